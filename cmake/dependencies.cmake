@@ -47,10 +47,13 @@ find_library(TURBOJPEG_LIBRARY turbojpeg REQUIRED)
 add_library(turbojpeg INTERFACE)
 target_link_libraries(turbojpeg INTERFACE "${TURBOJPEG_LIBRARY}")
 
-# The state of a coordinator.
+# Coordinator state, event spools and the results that a node stores.
 find_library(SQLITE3_LIBRARY sqlite3 REQUIRED)
 add_library(sqlite3 INTERFACE)
 target_link_libraries(sqlite3 INTERFACE "${SQLITE3_LIBRARY}")
+find_library(SQLITECPP_LIBRARY SQLiteCpp REQUIRED)
+add_library(sqlitecpp INTERFACE)
+target_link_libraries(sqlitecpp INTERFACE "${SQLITECPP_LIBRARY}" sqlite3)
 
 # The HTTP server: headers only (Asio and Beast).
 find_path(BOOST_INCLUDE boost/beast/http.hpp REQUIRED)

@@ -38,6 +38,10 @@ set(archives "")
 foreach(room IN LISTS rooms)
   string(APPEND archives "addlib $<TARGET_FILE:${room}>\\n")
 endforeach()
+# Debian has it as an archive only.
+if(SQLITECPP_LIBRARY MATCHES "[.]a$")
+  string(APPEND archives "addlib ${SQLITECPP_LIBRARY}\\n")
+endif()
 install(CODE "
   set(script \"\${CMAKE_CURRENT_BINARY_DIR}/libtideline.mri\")
   set(prefix \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}\")

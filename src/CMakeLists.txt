@@ -1,6 +1,7 @@
 # In the direction of dependencies: a folder may use only the ones above it.
 add_subdirectory(base)
 add_subdirectory(platform)
+add_subdirectory(sqlite)
 add_subdirectory(tensor)
 add_subdirectory(codec)
 add_subdirectory(image)
