@@ -1,5 +1,7 @@
 #include "answers/outlet.h"
 
+#include <algorithm>
+#include <array>
 #include <condition_variable>
 #include <deque>
 #include <mutex>
@@ -37,7 +39,7 @@ class Lane {
   Lane(const Lane&) = delete;
   Lane& operator=(const Lane&) = delete;
 
-  void push(Event event) {
+  void push(Event event, std::uint64_t sequence) {
     if (!wants_pictures_) event.picture = nullptr;
     {
       const std::lock_guard lock(mutex_);
@@ -55,6 +57,8 @@ class Lane {
         old->picture = nullptr;
       }
       ++pushed_;
+      sequences_.push_back(sequence);
+      while (sequences_.size() > pushed_ - done_) sequences_.pop_front();
     }
     wakes_.notify_one();
   }
@@ -62,6 +66,11 @@ class Lane {
   void settle(SteadyTime deadline) {
     std::unique_lock lock(mutex_);
     settled_.wait_until(lock, deadline, [this, until = pushed_] { return done_ >= until; });
+  }
+
+  std::uint64_t secured(std::uint64_t published) const {
+    const std::lock_guard lock(mutex_);
+    return pushed_ == done_ ? published : sequences_[sequences_.size() - (pushed_ - done_)] - 1;
   }
 
   SinkState state() const {
@@ -106,6 +115,7 @@ class Lane {
   std::condition_variable wakes_;
   std::condition_variable settled_;
   std::deque<Event> queue_;  // guarded by mutex_, as what follows
+  std::deque<std::uint64_t> sequences_;
   std::size_t picture_bytes_ = 0;
   std::uint64_t lost_ = 0;
   std::uint64_t pushed_ = 0;
@@ -118,11 +128,36 @@ class Lanes : public Outlet {
  public:
   void add(const AnswerSink& sink, std::unique_ptr<SinkWriter> writer) {
     lanes_.push_back(std::make_unique<Lane>(sink, std::move(writer)));
+    constexpr std::array kKinds{"file", "command", "mqtt", "post", "pictures"};
+    names_.push_back({.name = shown(sink), .kind = kKinds.at(static_cast<std::size_t>(sink.kind))});
   }
 
-  void publish(std::size_t sink, Event event) override { lanes_.at(sink)->push(std::move(event)); }
+  void publish(std::size_t sink, Event event) override {
+    const std::lock_guard lock(mutex_);
+    lanes_.at(sink)->push(std::move(event), ++published_);
+  }
+  std::uint64_t published() const override {
+    const std::lock_guard lock(mutex_);
+    return published_;
+  }
+  std::uint64_t secured() const override {
+    std::uint64_t mark = published();
+    for (const auto& lane : lanes_) mark = std::min(mark, lane->secured(mark));
+    return mark;
+  }
+  std::vector<SinkStatus> sink_statuses() const override {
+    std::vector<SinkStatus> statuses = names_;
+    for (std::size_t i = 0; i < lanes_.size(); ++i) {
+      const SinkState state = lanes_[i]->state();
+      statuses[i].delivered = state.delivered;
+      statuses[i].queued = state.waiting;
+      statuses[i].lost = state.lost;
+      statuses[i].error = statuses[i].last_error = state.trouble;
+    }
+    return statuses;
+  }
   void expect(std::size_t sink, const std::string& task, const std::string& source, std::int64_t period_ms) override {
-    lanes_.at(sink)->push({.task = task, .source = source, .line = "", .period_ms = period_ms});
+    publish(sink, {.task = task, .source = source, .line = "", .period_ms = period_ms});
   }
   void settle() override {
     const SteadyTime deadline = std::chrono::steady_clock::now() + kSettleTime;
@@ -136,6 +171,9 @@ class Lanes : public Outlet {
 
  private:
   std::vector<std::unique_ptr<Lane>> lanes_;
+  std::vector<SinkStatus> names_;
+  mutable std::mutex mutex_;
+  std::uint64_t published_ = 0;  // guarded by mutex_
 };
 
 Result<std::unique_ptr<SinkWriter>> open_writer(const AnswerSink& sink, const std::string& store) {

@@ -16,6 +16,7 @@
 
 #include "answers/answer_sink.h"
 #include "answers/event.h"
+#include "answers/sink_status.h"
 #include "base/result.h"
 
 namespace tideline::answers {
@@ -52,6 +53,11 @@ class Outlet {
   // Events of this source of this task are going to come, one in `period_ms`.
   virtual void expect(std::size_t sink, const std::string& task, const std::string& source, std::int64_t period_ms) = 0;
   virtual std::vector<SinkState> states() const = 0;
+  virtual std::vector<SinkStatus> sink_statuses() const = 0;
+  // A sequence number that covers everything published so far.
+  virtual std::uint64_t published() const = 0;
+  // Every event up to this sequence number is delivered, spooled, filtered out or counted as lost. Never blocks.
+  virtual std::uint64_t secured() const = 0;
   // Waits until the writers have taken all that was published: it is written, or waits on the disk. A few seconds at most.
   virtual void settle() = 0;
 };

@@ -74,6 +74,7 @@ enum class FleetModelKind : std::uint8_t { kPaper, kExtended, kQueueing };
 std::string_view to_string(FleetModelKind kind);
 
 struct Fleet {
+  std::string folder;  // of the fleet file; empty: the current one
   std::string cluster_file;
   Cluster cluster;
   std::vector<FleetModel> models;

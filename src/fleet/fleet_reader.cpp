@@ -438,6 +438,7 @@ Result<Fleet> load_fleet(const std::string& path) {
   };
   TIDELINE_TRY(const std::string text, read_file(path, limits::kYamlFileBytesMax));
   TIDELINE_TRY(Fleet fleet, parse_fleet(text, path, [&](const std::string& file) { return load_cluster(beside(file)); }));
+  fleet.folder = std::filesystem::path(path).parent_path().string();
   fleet.cluster_file = beside(fleet.cluster_file);
   for (FleetModel& model : fleet.models) {
     for (std::string* file : {&model.file, &model.config, &model.input, &model.profile}) *file = beside(*file);

@@ -59,6 +59,11 @@ class EventTeller {
   void tell(AnswerSeen seen, const LoadedModel& loaded, const std::vector<Tensor>& inputs, const RunAnswer& answer,
             const std::vector<answers::AnswerSink>& wanted);
 
+  // See Outlet. None of them blocks.
+  std::vector<answers::SinkStatus> sink_statuses() const { return outlet_->sink_statuses(); }
+  std::uint64_t published() const { return outlet_->published(); }
+  std::uint64_t secured() const { return outlet_->secured(); }
+
   // Waits until everything that was told is in its file or on the disk, or on its way: a few seconds at most.
   void settle() const { outlet_->settle(); }
 

@@ -15,6 +15,8 @@
 
 namespace tideline::fleet {
 
+using answers::SinkStatus;
+
 // Somebody who looks at some of the answers, whether or not a task says where they go. Called by many threads at once.
 class AnswerWatcher {
  public:
@@ -34,6 +36,15 @@ class AnswerTeller {
   void tell(const FleetTask& task, std::size_t source, const LoadedModel& loaded, const std::vector<Tensor>& inputs,
             const RunAnswer& answer, std::uint64_t number, Millis latency, std::int64_t taken_ms = 0, const std::string& id = "",
             std::vector<AnswerSeen::Missing> missing = {});
+
+  // One entry for each sink, then one for each orphan spool.
+  std::vector<SinkStatus> sink_statuses() const { return teller_ ? teller_->sink_statuses() : std::vector<SinkStatus>(); }
+  // A sequence number that covers every tell() that has returned.
+  std::uint64_t published() const { return teller_ ? teller_->published() : 0; }
+  // For every sink, all events up to this sequence number are delivered, committed to a spool, filtered out or counted as lost.
+  // An upstream copy may be released once secured() reaches the published() that was read after its tell(). Never blocks.
+  std::uint64_t secured() const { return teller_ ? teller_->secured() : 0; }
+
   // Waits until everything that was told is in its file or on the disk, or on its way: a few seconds at most.
   void settle() const {
     if (teller_) teller_->settle();
