@@ -71,6 +71,22 @@ function(tideline_library name)
   tideline_use_unity(tideline_${name})
 endfunction()
 
+set(tideline_test_environment "TIDELINE_BINARY=${PROJECT_BINARY_DIR}/bin/tideline;TIDELINE_SOURCE_DIR=${PROJECT_SOURCE_DIR};TIDELINE_THIRD_PARTY=${TIDELINE_THIRD_PARTY};RC_PARAMS=seed=2018")
+if(TIDELINE_TESTS)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/serial.txt")
+  file(STRINGS "${PROJECT_SOURCE_DIR}/tests/serial.txt" tideline_serial_tests REGEX "^[^#]")
+endif()
+
+# tideline_python_test(NAME SCRIPT [ARGUMENTS...] [LABEL e2e]): with Debian's Python, for which tools/setup installs the packages.
+function(tideline_python_test name script)
+  cmake_parse_arguments(ARG "" "LABEL" "ARGUMENTS" ${ARGN})
+  if(NOT ARG_LABEL)
+    set(ARG_LABEL e2e)
+  endif()
+  add_test(NAME ${name} COMMAND /usr/bin/python3 -B -u "${CMAKE_CURRENT_SOURCE_DIR}/${script}" ${ARG_ARGUMENTS})
+  set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT 600 ENVIRONMENT "${tideline_test_environment}")
+endfunction()
+
 # tideline_test(NAME SOURCES... DEPENDS... [LABEL unit]): one GoogleTest binary, each of its cases a test of its own.
 function(tideline_test name)
   if(NOT TIDELINE_TESTS)
@@ -88,18 +104,21 @@ function(tideline_test name)
   target_compile_options(${name} PRIVATE ${TIDELINE_ONCE_OPTIONS})
   tideline_use_precompiled(${name} tideline_test_pch)
   tideline_use_unity(${name})
-  set(environment "TIDELINE_BINARY=${PROJECT_BINARY_DIR}/bin/tideline;TIDELINE_SOURCE_DIR=${PROJECT_SOURCE_DIR};TIDELINE_THIRD_PARTY=${TIDELINE_THIRD_PARTY};RC_PARAMS=seed=2018")
   if(ARG_WHOLE)
     # For binaries whose cases share expensive set-up: run as one test.
     add_test(NAME ${name} COMMAND ${name})
-    set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT ${ARG_TIMEOUT} ENVIRONMENT "${environment}")
+    set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT ${ARG_TIMEOUT} ENVIRONMENT "${tideline_test_environment}")
   else()
     gtest_discover_tests(${name} TEST_PREFIX "${name}." DISCOVERY_MODE PRE_TEST
                          PROPERTIES LABELS ${ARG_LABEL} TIMEOUT ${ARG_TIMEOUT})
     # A list among those PROPERTIES would be taken apart and lose all but its first entry, so it is set by a script of its own.
     set(script "${CMAKE_CURRENT_BINARY_DIR}/${name}_environment.cmake")
     file(WRITE "${script}" "foreach(test IN LISTS ${name}_TESTS)\n"
-                           "  set_tests_properties(\"\${test}\" PROPERTIES ENVIRONMENT \"${environment}\")\nendforeach()\n")
+                           "  set_tests_properties(\"\${test}\" PROPERTIES ENVIRONMENT \"${tideline_test_environment}\")\nendforeach()\n")
+    # ctest ignores the names of tests that this binary does not have.
+    foreach(test IN LISTS tideline_serial_tests)
+      file(APPEND "${script}" "set_tests_properties(${name}.${test} PROPERTIES RUN_SERIAL TRUE)\n")
+    endforeach()
     set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES "${script}")
   endif()
 endfunction()

@@ -1,0 +1,142 @@
+"""The system under test: a gateway with cameras, a server, the coordinator and its sinks, all on one loopback address."""
+import contextlib
+import dataclasses
+import json
+import os
+import subprocess
+
+import frames
+from processes import Disk, Failure, Service, wait_for
+from receivers import Arrivals, Broker, FileReceiver, HttpReceiver
+
+DESTINATIONS = ("file", "mqtt-a", "mqtt-b", "http-a", "http-b")
+# Below the range of ephemeral ports, so nothing takes one while its service is down.
+PORTS = {"gateway": 27411, "server": 27412, "cameras": 27413, "broker": 27414, "http": 27415}
+
+
+@dataclasses.dataclass(frozen=True)
+class Task:
+    name: str
+    camera: int
+    reader: str  # of the camera: "gateway" or "coordinator"
+    sinks: tuple = ()  # empty: the fleet's
+
+
+@dataclasses.dataclass(frozen=True)
+class Fleet:
+    tasks: tuple
+    sinks: tuple
+    swapped: bool = False  # the variant of the model and its labels
+
+    def task(self, name):
+        return next((task for task in self.tasks if task.name == name), None)
+
+    def destinations(self, name):
+        task = self.task(name)
+        return set(task.sinks or self.sinks) if task else set()
+
+
+def own_loopback_address():
+    """One for each process, so runs in parallel do not meet."""
+    pid = os.getpid()
+    return f"127.{128 + (pid >> 16)}.{pid >> 8 & 255}.{pid & 255}"
+
+
+def write_json(path, value):
+    path.write_text(json.dumps(value, indent=1) + "\n")
+
+
+class Deployment(contextlib.ExitStack):
+    """Leaving it ends every process that it started. Paths in its files are relative to `folder`."""
+
+    def __init__(self, binary, folder, host, can_mount=False):
+        super().__init__()
+        self.binary, self.folder, self.host = binary, folder, host
+        self.clock, self.arrivals, self.lines = frames.Clock(), Arrivals(), []
+        # If another run has this address, it has this port too.
+        self.http = wait_for(f"{host} is in use", self.bind_http)
+        self.callback(self.http.close)
+        self.disks = {name: Disk(folder / name, can_mount) for name in ("coordinator", "gateway")}
+        self.cameras = frames.Cameras((host, PORTS["cameras"]), self.clock)
+        self.broker = Broker((host, PORTS["broker"]), folder, self.arrivals, self.log)
+        self.file = FileReceiver(folder / "coordinator/events.jsonl", self.arrivals)
+        commands = {name: ["node", "--name", name, "--listen", f"{host}:{PORTS[name]}", "--store", name]
+                    for name in ("gateway", "server")}
+        commands["gateway"] += ["--cameras", "cameras.yaml"]
+        self.services = {name: Service(name, [binary, *command], " is ready", self.log, folder)
+                         for name, command in commands.items()}
+        up = [binary, "fleet", "up", "fleet.yaml", "--state", "coordinator/fleet.state", "--page", "off"]
+        self.services["coordinator"] = Service("coordinator", up, "control at", self.log, folder)
+        self.services["broker"] = self.broker.server
+        for part in (*self.disks.values(), self.cameras, self.broker, *self.services.values()):
+            self.callback(part.close)
+
+    def bind_http(self):
+        try:
+            return HttpReceiver((self.host, PORTS["http"]), self.arrivals)
+        except OSError:
+            return None
+
+    def log(self, name, line):
+        self.lines.append(f"[frame {self.clock.frame()}] {name}: {line}")
+
+    def run(self, *arguments):
+        done = subprocess.run([self.binary, *arguments], cwd=self.folder, capture_output=True, text=True, timeout=300)
+        if done.returncode != 0:
+            raise Failure(f"tideline {' '.join(arguments)} exited with {done.returncode}: {done.stderr}")
+        return done.stdout
+
+    def status(self):
+        return json.loads(self.run("fleet", "status", "fleet.yaml", "-o", "json"))
+
+    def write_site(self):
+        nodes = [{"name": name, "tier": tier, "address": f"{self.host}:{PORTS[name]}"}
+                 for name, tier in (("gateway", "edge"), ("server", "cloud"))]
+        links = [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "0.1ms"}]
+        write_json(self.folder / "site.yaml", {"version": 2, "nodes": nodes, "links": links, "source": "gateway"})
+        write_json(self.folder / "cameras.yaml", {f"camera-{n}": self.cameras.url(n) for n in range(frames.CAMERAS)})
+        (self.folder / "sample.jpg").write_bytes(frames.jpeg(0, 7))
+
+    def write_model(self, swapped):
+        """With profiles of fixed times, so that the plan does not depend on this machine's load. The gateway is the slower
+        node, and has room for every task when the server is down."""
+        (self.folder / "detector.onnx").write_bytes(frames.detector(swapped))
+        write_json(self.folder / "model.yaml", frames.model_config(swapped))
+        self.run("profile", "detector.onnx", "--config", "model.yaml", "--input", "sample.jpg", "--codecs", "none",
+                 "--time", "0.05s", "--out", "server.profile.json")
+        profile = json.loads((self.folder / "server.profile.json").read_text())
+        for node, block_ms in (("gateway", 0.5), ("server", 0.05)):
+            for block in profile["blocks"]:
+                block["time_ms"] = block_ms
+            profile.update(whole_ms=block_ms * len(profile["blocks"]), segment_overhead_ms=0)
+            write_json(self.folder / f"{node}.profile.json", profile)
+
+    def sink(self, destination):
+        if destination == "file":
+            return {"file": "coordinator/events.jsonl"}
+        return (self.broker if destination.startswith("mqtt") else self.http).sink(destination)
+
+    def write_fleet(self, fleet):
+        tasks = []
+        for task in fleet.tasks:
+            source = {"camera": f"camera-{task.camera}"} if task.reader == "gateway" else self.cameras.url(task.camera)
+            tasks.append({"name": task.name, "model": "detector", "source": "gateway", "rate": f"{frames.FPS}/s",
+                          "deadline": "10s", "frames": source})
+            if task.sinks:
+                tasks[-1]["answers"] = [self.sink(name) for name in task.sinks]
+        model = {"name": "detector", "file": "detector.onnx", "config": "model.yaml", "input": "sample.jpg",
+                 "profiles": {node: f"{node}.profile.json" for node in ("gateway", "server")}}
+        write_json(self.folder / "fleet.yaml", {"version": 1, "cluster": "site.yaml", "models": [model],
+                                                "answers": [self.sink(name) for name in fleet.sinks], "tasks": tasks})
+
+    def wait_for_frame(self, fleet, frame):
+        """Until every destination of every task has an event of this frame or a later one."""
+        def behind():
+            for service in self.services.values():
+                service.check_alive()
+            self.file.poll()
+            return [f"{task.name} at {destination} (newest: {newest})" for task in fleet.tasks
+                    for destination in sorted(fleet.destinations(task.name))
+                    if (newest := self.arrivals.newest[destination, task.name]) < frame]
+
+        wait_for(lambda: f"no event from frame {frame} on for {', '.join(behind())}", lambda: not behind())
