@@ -1,18 +1,20 @@
 # The thin front door. Every target does its own set-up (tools/setup); a second run does nothing twice.
 #   make demo    a real model on a real photograph, split over three nodes of this machine
 #   make test    builds and runs every test
+#   make soak    the chaos test for SOAK_ROUNDS (300) rounds, with a random seed or SEED
 #   make bench   prints the benchmark tables of docs/benchmarks.md
 #   make fuzz    every fuzz target for FUZZ_SECONDS (60) each
 #   make dev     debug build with sanitizers, and its unit tests
-#   make lint    clang-tidy over the files that are new; make test begins with those that were changed last
+#   make lint    clang-tidy, ruff, mypy and tsc over all new files; make test lints those changed since the last release
 #   make fmt     formats the sources;  make tidy  checks the rules of CONTRIBUTING.md
 # Without training (and its libtorch): make test CMAKE_ARGS=-DTIDELINE_TRAIN=OFF
 # A user's own ONNX Runtime: make build CMAKE_ARGS=-DONNXRUNTIME_ROOT=/opt/onnxruntime
-.PHONY: build demo test bench fuzz dev tsan fmt lint tidy clean setup
+.PHONY: build demo test soak bench fuzz dev tsan fmt lint tidy clean setup
 .DEFAULT_GOAL := build
 
 CMAKE_ARGS ?=
 FUZZ_SECONDS ?= 60
+SOAK_ROUNDS ?= 300
 JOBS ?= $(shell nproc)
 # A sixth of the tests' time is waiting, for nodes that are killed and links that are slow: one more than there are processors.
 TEST_JOBS ?= $(shell expr $(JOBS) + 1)
@@ -33,14 +35,18 @@ demo:
 
 # Training needs libtorch, which nothing else does: the tests want it unless CMAKE_ARGS leaves training out.
 test:
-	@echo "make test: builds everything and runs every test. On two cores the first run takes about 20 minutes, a later one about 6."
+	@echo "make test: builds everything and runs every test. On two cores the first run takes about 30 minutes, a later one about 10."
 	@tools/setup $(if $(findstring TIDELINE_TRAIN=OFF,$(CMAKE_ARGS)),test-without-training,test)
-	@tools/lint --newest 8
+	@tools/lint_scripts --changed
+	@tools/lint --changed
 	@cmake --preset release -Wno-dev -DTIDELINE_TESTS=ON -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON $(CMAKE_ARGS) >build/configure.log || { cat build/configure.log; exit 1; }
 	@cmake --build --preset release -j $(JOBS)
-	@ctest --preset release -j $(TEST_JOBS) --output-on-failure --no-tests=error || { \
-	  echo "make test: real nodes want their share of the processors; what has failed runs again, one test at a time"; \
-	  ctest --preset release -j 1 --rerun-failed --output-on-failure --no-tests=error; }
+	@ctest --preset release -j $(TEST_JOBS) --output-on-failure --no-tests=error
+	@tools/skips build/release
+
+soak: build
+	@tools/setup test-without-training
+	@tests/chaos/chaos.py --rounds $(SOAK_ROUNDS) --longest 40 --log build/soak.log $(if $(SEED),--seed $(SEED))
 
 bench:
 	@tools/setup bench
@@ -66,6 +72,7 @@ fmt:
 
 lint:
 	@tools/setup test-without-training
+	@tools/lint_scripts
 	@tools/lint
 
 tidy:

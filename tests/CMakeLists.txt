@@ -1,8 +1,11 @@
 # What crosses folders; unit tests live beside the code.
 add_test(NAME tidy COMMAND "${PROJECT_SOURCE_DIR}/tools/tidy")
-set_tests_properties(tidy PROPERTIES LABELS unit)
+add_test(NAME locks COMMAND "${PROJECT_SOURCE_DIR}/tools/locks")
+set_tests_properties(tidy locks PROPERTIES LABELS unit)
+tideline_python_test(tools_test tools_test.py LABEL unit)
 add_subdirectory(agree)
 add_subdirectory(cameras)
+add_subdirectory(chaos)
 add_subdirectory(golden)
 add_subdirectory(page)
 add_subdirectory(e2e)

@@ -23,7 +23,7 @@ def sizes() -> list[tuple[float, float]]:
     return [(SIDE * 10 / 100, SIDE * 20 / 100), *later]
 
 
-def corners(clip: bool) -> Iterator[tuple[int, float, float, float, float]]:
+def corners(clip: bool) -> Iterator[tuple[float, ...]]:
     """The map, and xmin, ymin, xmax, ymax from 0 to 1."""
     for index, (cells, step, ratios, (smallest, largest)) in enumerate(zip(MAPS, STEPS, ASPECT_RATIOS, sizes(), strict=True)):
         for h in range(cells):

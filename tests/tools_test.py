@@ -1,0 +1,103 @@
+"""The tools that decide what CI checks, on a small repository and a test log of their own."""
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent
+UNTYPED = "def twice(x):\n    return 2 * x\n"
+
+
+class InFolder(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def write(self, name, text):
+        (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.folder / name).write_text(text)
+
+    def call(self, *command, **environment):
+        return subprocess.run(command, cwd=self.folder, env={**os.environ, **environment}, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+
+
+class Lint(InFolder):
+    def setUp(self):
+        super().setUp()
+        self.call("git", "init")
+        self.write(".gitignore", "/build\n/tools\n")
+        (self.folder / "build").symlink_to(ROOT / "build")
+        shutil.copytree(ROOT / "tools", self.folder / "tools")
+        self.write("old.py", "import os\n" + UNTYPED)
+        first = self.commit()
+        self.write("released.py", "import re\n")
+        self.set_commits(first, self.commit())
+
+    def commit(self):
+        self.call("git", "add", "-A")
+        self.call("git", "-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "-m", "change")
+        return self.call("git", "rev-parse", "HEAD").stdout.strip()
+
+    def set_commits(self, first, release):
+        text = (ROOT / "tools/new_files.py").read_text()
+        text = re.sub(r'FIRST_LINTED = ".*"', f'FIRST_LINTED = "{first}"', text)
+        self.write("tools/new_files.py", re.sub(r'LAST_RELEASE = ".*"', f'LAST_RELEASE = "{release}"', text))
+
+    def findings(self, *options):
+        """The files that have some."""
+        done = self.call(sys.executable, "-B", "tools/lint_scripts", *options)
+        files = set(re.findall(r"^(?: *--> )?([\w/.]+):(?:\d| not)", done.stdout, re.M))
+        self.assertEqual(done.returncode, 1 if files else 0, done.stdout)
+        return files
+
+    def test_changed_checks_new_files_that_differ_from_the_release(self):
+        self.assertEqual(self.findings("--changed"), set())
+        self.write("released.py", "import re\nimport sys\n")
+        self.write("old.py", "import os\nimport sys\n" + UNTYPED)
+        self.commit()
+        self.assertEqual(self.findings("--changed"), {"released.py"})
+
+    def test_a_moved_file_stays_old_when_it_is_rewritten_later(self):
+        self.call("git", "mv", "old.py", "moved.py")
+        self.commit()
+        self.write("moved.py", "import json\n")
+        self.commit()
+        self.assertEqual(self.findings(), {"released.py"})
+
+    def test_source_needs_types_and_tests_need_ruff_only(self):
+        self.write("bench/script", "#!/usr/bin/env python3\n" + UNTYPED)
+        self.write("tests/untyped.py", UNTYPED)
+        self.write("tests/script", "#!/usr/bin/python3\nimport os\n")
+        self.write("web/page.js", "export const a = 1;\n")
+        self.assertEqual(self.findings("--changed"), {"bench/script", "tests/script", "web/page.js"})
+
+    def test_a_missing_base_commit_fails(self):
+        self.set_commits("HEAD", "1234567")
+        for tool in ("lint", "lint_scripts"):
+            done = self.call(sys.executable, "-B", f"tools/{tool}")
+            self.assertEqual(done.returncode, 1)
+            self.assertIn("commit 1234567 is missing", done.stdout)
+
+
+class Skips(InFolder):
+    def skips(self, name, ci):
+        self.write("Testing/Temporary/LastTest.log",
+                   "[ RUN      ] Other.Test\n[       OK ] Other.Test (0 ms)\n"
+                   f"[ RUN      ] {name}\na_test.cpp:3: Skipped\nthe reason\n[  SKIPPED ] {name} (0 ms)\n[  SKIPPED ] {name}\n")
+        done = self.call(ROOT / "tools/skips", ".", CI=ci)
+        self.assertIn(f"{name}: the reason", done.stdout)
+        return done.returncode
+
+    def test_only_an_unlisted_skip_in_ci_fails(self):
+        self.assertEqual(self.skips("Cameras.NotListed", ci="true"), 1)
+        self.assertEqual(self.skips("Cameras.NotListed", ci=""), 0)
+        self.assertEqual(self.skips("Tcp.NamesAndIpv6Work", ci="true"), 0)
+        self.assertEqual(self.skips("OldKernels/RefusedCalls.Any/0", ci="true"), 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
