@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "camera/address_parts.h"
 #include "camera/camera_link.h"
 #include "camera/camera_moment.h"
 #include "camera/video_piece.h"

@@ -56,7 +56,7 @@ int run(const CameraSettings& settings) {
     stillness.start(start);
     Session session{settings, kind, teller, stillness};
     const End end = kind == AddressKind::kHttp ? read_http(session) : read_stream(session, nullptr);
-    if (!end.why.empty()) teller.trouble(fmt::format("{}: {}", without_credentials(settings.address), end.why));
+    if (!end.why.empty()) teller.trouble(end.why);
     if (end.is_over) {
       teller.end();
       return EXIT_SUCCESS;

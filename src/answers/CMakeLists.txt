@@ -4,5 +4,5 @@ tideline_library(answers ONCE
           post_sink.cpp spool.cpp task_states.cpp
   DEPENDS tideline_base tideline_platform tideline_image
   PRIVATE curl mosquitto sqlite3 fmt::fmt nlohmann_json::nlohmann_json)
-tideline_test(answers_test SOURCES answers_test.cpp event_filter_test.cpp mqtt_test.cpp pictures_test.cpp post_test.cpp
+tideline_test(answers_test SOURCES answers_test.cpp sink_address_test.cpp event_filter_test.cpp mqtt_test.cpp pictures_test.cpp post_test.cpp
               DEPENDS tideline_answers nlohmann_json::nlohmann_json)

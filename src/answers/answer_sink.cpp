@@ -8,8 +8,11 @@
 
 #include "answers/http_address.h"
 #include "base/address.h"
+#include "base/address_parts.h"
+#include "base/file_text.h"
 #include "base/limits.h"
 #include "base/text.h"
+#include "platform/environment.h"
 #include "platform/files.h"
 
 namespace tideline::answers {
@@ -17,9 +20,14 @@ namespace {
 
 constexpr std::string_view kTopic = "tideline/{task}";
 constexpr std::size_t kTopicBytesMax = 200;
+// Signed tokens reach several kilobytes, and twice that in UTF-16.
+constexpr Bytes kSecretFileBytesMax = 64 << 10;
 constexpr Bytes kPicturesBytesLeast = 1'000'000;
 
 constexpr std::string_view kPlaces = "file, command, mqtt, post or pictures";
+constexpr std::string_view kBrokerLogin =
+    "user and password of a broker do not belong in its address or on a command line: write '{mqtt: \"HOST:PORT\", user: NAME, "
+    "password_file: FILE}'";
 
 std::string with(std::string text, std::string_view key, const std::string& value) {
   for (std::size_t at = text.find(key); at != std::string::npos; at = text.find(key, at + value.size()))
@@ -34,21 +42,45 @@ std::string in_quotes(const std::string& text) {
   return quoted + '"';
 }
 
+// Of a broker or an HTTP server, without variables. No error repeats the address.
+Status check_address(AnswerSink::Kind kind, const std::string& address) {
+  if (kind == AnswerSink::Kind::kPost) return check_http_address(url_of(with_names(address, "task", "source")));
+  if (address.find('@') != std::string::npos) return Error{ErrorCode::kInvalidArgument, std::string(kBrokerLogin)};
+  if (parse_address(address)) return {};
+  return Error{ErrorCode::kInvalidArgument,
+               "expected the broker's address as HOST:PORT, without a scheme, such as 127.0.0.1:1883 or [::1]:1883"};
+}
+
+// The environment is not read here: submitted tasks pass through this too. connection_address() checks the rest.
+Status check_written_address(const YamlNode& node, const AnswerSink& sink) {
+  const auto variables = variables_in(sink.target);
+  if (!variables) return node.error(variables.error().message);
+  const bool has_login = sink.kind == AnswerSink::Kind::kMqtt && sink.target.find('@') != std::string::npos;
+  if (!variables->empty() && !has_login) return {};
+  const Status checked = check_address(sink.kind, sink.target);
+  return checked ? checked : node.error(checked.error().message);
+}
+
+Result<std::string> text_without_variables(const YamlNode& node, std::string_view fallback) {
+  TIDELINE_TRY(std::string text, node.text_or(std::string(fallback)));
+  if (has_variables(text)) return node.error("${NAME} is replaced in addresses only: write the value itself");
+  return text;
+}
+
 Status read_credentials(YamlMap& map, AnswerSink& sink) {
-  TIDELINE_TRY(sink.user, map.optional("user").text_or(""));
+  TIDELINE_TRY(sink.user, text_without_variables(map.optional("user"), ""));
   TIDELINE_TRY(sink.password_file, map.optional("password_file").text_or(""));
   TIDELINE_TRY(sink.ca_file, map.optional("ca").text_or(""));
   return {};
 }
 
 Status read_mqtt(YamlMap& map, const YamlNode& mqtt, AnswerSink& sink) {
-  if (const auto address = parse_address(sink.target); !address)
-    return mqtt.error("expected the broker's address, such as 127.0.0.1:1883: " + address.error().message);
+  TIDELINE_CHECK_OK(check_written_address(mqtt, sink));
   const YamlNode topic = map.optional("topic");
-  TIDELINE_TRY(sink.topic, topic.text_or(std::string(kTopic)));
+  TIDELINE_TRY(sink.topic, text_without_variables(topic, kTopic));
   if (sink.topic.empty() || sink.topic.size() > kTopicBytesMax || sink.topic.find_first_of("+#") != std::string::npos)
     return topic.error(fmt::format("expected a topic such as home/{{task}}, of at most {} bytes and without + and #, found '{}'",
-                                   kTopicBytesMax, printable(sink.topic)));
+                                   kTopicBytesMax, shown_value(sink.topic)));
   TIDELINE_TRY(sink.picture, map.optional("picture").boolean_or(false));
   TIDELINE_TRY(sink.home_assistant, map.optional("home_assistant").boolean_or(false));
   const YamlNode version = map.optional("version");
@@ -59,8 +91,7 @@ Status read_mqtt(YamlMap& map, const YamlNode& mqtt, AnswerSink& sink) {
 }
 
 Status read_post(YamlMap& map, const YamlNode& post, AnswerSink& sink) {
-  if (const auto address = read_http_address(with_names(sink.target, "task", "source")); !address)
-    return post.error(address.error().message);
+  TIDELINE_CHECK_OK(check_written_address(post, sink));
   TIDELINE_CHECK_OK(read_credentials(map, sink));
   TIDELINE_TRY(sink.token_file, map.optional("token_file").text_or(""));
   return {};
@@ -89,6 +120,34 @@ Status read_filter(YamlMap& map, AnswerFilter& filter) {
   return {};
 }
 
+// "HOST[:PORT][/TOPIC]" as an entry.
+Result<std::string> broker_entry(const AddressParts& parts) {
+  if (!parts.credentials.empty()) return Error{ErrorCode::kInvalidArgument, std::string(kBrokerLogin)};
+  const std::size_t slash = parts.rest.find('/');
+  std::string broker(parts.rest.substr(0, slash));
+  if (broker.ends_with(']') || broker.find(':') == std::string::npos) broker += ":1883";
+  const std::string topic(slash == std::string_view::npos ? "" : parts.rest.substr(slash + 1));
+  return fmt::format("{{mqtt: {}{}}}", in_quotes(broker), topic.empty() ? "" : ", topic: " + in_quotes(topic));
+}
+
+// What a command line names, as an entry of `answers:`.
+Result<std::string> entry_of(const std::string& text) {
+  if (text.starts_with('{')) return text;
+  std::string scheme = scheme_of(text);
+  if (scheme == "mqtt") return broker_entry(address_parts(text));
+  if (text.starts_with("${")) {
+    TIDELINE_TRY(const std::string address, with_environment(text));
+    scheme = scheme_of(address);
+  } else if (!looks_like_url(text)) {
+    return fmt::format("{{file: {}}}", in_quotes(text));
+  }
+  if (scheme == "http" || scheme == "https") return fmt::format("{{post: {}}}", in_quotes(text));
+  const std::string_view expected = scheme == "mqtts"  ? "for a broker with TLS write '{mqtt: \"HOST:PORT\", ca: FILE}'"
+                                    : scheme == "mqtt" ? "write 'mqtt://${HOST}:PORT/TOPIC' or '{mqtt: \"${BROKER}\"}'"
+                                                       : "expected a file, mqtt://HOST:PORT/TOPIC, http://.. or https://..";
+  return Error{ErrorCode::kInvalidArgument, fmt::format("--answers '{}': {}", shown_host(text), expected)};
+}
+
 }  // namespace
 
 Result<AnswerSink> read_answer_sink(const YamlNode& node) {
@@ -110,6 +169,8 @@ Result<AnswerSink> read_answer_sink(const YamlNode& node) {
   if (!place) return node.error(fmt::format("expected one of {}: the place where answers go", kPlaces));
   TIDELINE_TRY(sink.target, place->text());
   if (sink.target.empty()) return node.error("expected a file, a command or an address, found nothing");
+  const bool is_path = sink.kind == AnswerSink::Kind::kFile || sink.kind == AnswerSink::Kind::kPictures;
+  if (is_path && !scheme_of(sink.target).empty()) return place->error("expected a path, found an address: use `post` or `mqtt`");
   if (sink.kind == AnswerSink::Kind::kMqtt) TIDELINE_CHECK_OK(read_mqtt(map, *place, sink));
   if (sink.kind == AnswerSink::Kind::kPost) TIDELINE_CHECK_OK(read_post(map, *place, sink));
   if (sink.kind == AnswerSink::Kind::kPictures) TIDELINE_CHECK_OK(read_pictures(map, sink));
@@ -119,28 +180,7 @@ Result<AnswerSink> read_answer_sink(const YamlNode& node) {
 }
 
 Result<AnswerSink> parse_answer_sink(const std::string& text) {
-  constexpr std::string_view kMqtt = "mqtt://";
-  constexpr std::string_view kMqttPort = ":1883";
-  std::string entry = text;
-  if (text.starts_with(kMqtt)) {
-    const std::string rest = text.substr(kMqtt.size());
-    const std::size_t slash = rest.find('/');
-    std::string broker = rest.substr(0, slash);
-    // Other users of this machine see command lines.
-    if (broker.find('@') != std::string::npos)
-      return Error{ErrorCode::kInvalidArgument,
-                   "user and password of a broker do not belong on a command line: write '{mqtt: \"HOST:PORT\", user: NAME, "
-                   "password_file: FILE}'"};
-    if (broker.find(':') == std::string::npos) broker += kMqttPort;
-    entry = fmt::format("{{mqtt: {}", in_quotes(broker));
-    if (slash != std::string::npos && slash + 1 < rest.size())
-      entry += fmt::format(", topic: {}", in_quotes(rest.substr(slash + 1)));
-    entry += "}";
-  } else if (text.starts_with("http://") || text.starts_with("https://")) {
-    entry = fmt::format("{{post: {}}}", in_quotes(text));
-  } else if (!text.starts_with("{")) {
-    entry = fmt::format("{{file: {}}}", in_quotes(text));
-  }
+  TIDELINE_TRY(const std::string entry, entry_of(text));
   TIDELINE_TRY(const YamlNode yaml, parse_yaml(entry, "--answers"));
   return read_answer_sink(yaml);
 }
@@ -149,17 +189,35 @@ std::string with_names(std::string text, const std::string& task, const std::str
   return with(with(std::move(text), "{task}", task), "{source}", source);
 }
 
+Result<std::string> connection_address(const AnswerSink& sink) {
+  if (sink.kind != AnswerSink::Kind::kMqtt && sink.kind != AnswerSink::Kind::kPost) return sink.target;
+  TIDELINE_TRY(std::string address, with_environment(sink.target));
+  TIDELINE_CHECK_OK(check_address(sink.kind, address));
+  return address;
+}
+
 std::string shown(const AnswerSink& sink) {
-  if (sink.kind != AnswerSink::Kind::kPost) return printable(sink.target, 200);
-  const auto address = read_http_address(with_names(sink.target, "task", "source"));
-  return address ? address->shown : "an http address";
+  return sink.kind == AnswerSink::Kind::kPost ? shown_host(sink.target) : shown_value(sink.target, 200);
 }
 
 Result<std::string> read_secret(const std::string& path) {
   if (path.empty()) return std::string();
-  TIDELINE_TRY(std::string secret, read_file(path, limits::kNameBytesMax));
-  secret.erase(std::min(secret.find_first_of("\r\n"), secret.size()));
-  return secret;
+  TIDELINE_TRY(const std::string bytes, read_file(path, kSecretFileBytesMax));
+  const std::string name = printable(path, 400);
+  std::string storage;
+  TIDELINE_TRY(const std::string_view text, text_of(bytes, name, storage));
+  const std::vector<std::string> lines = split(text, '\n');
+  const auto is_filled = [](const std::string& line) { return line.find_first_not_of(" \t") != std::string::npos; };
+  const auto secret = std::find_if(lines.begin(), lines.end(), is_filled);
+  if (secret == lines.end())
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{}: expected a password or token, the file is empty", name)};
+  // A zero byte would end it early, unnoticed.
+  if (std::any_of(secret->begin(), secret->end(),
+                  [](char each) { return static_cast<unsigned char>(each) < ' ' && each != '\t'; }))
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("{}:{}: expected a password or token, found control characters: save the file as UTF-8 text", name,
+                             secret - lines.begin() + 1)};
+  return *secret;
 }
 
 }  // namespace tideline::answers

@@ -28,8 +28,10 @@ struct AnswerSink {
     kPictures,  // a folder: what was found is drawn on each picture
   };
   Kind kind = Kind::kFile;
-  std::string target;  // a file; a command as a shell reads it; host:port; http://.. with {task} and {source} as in a topic
-  std::string topic;   // of MQTT; {task} and {source} stand for their names
+  // A file; a command as a shell reads it; host:port; http://.. with {task} and {source} as in a topic. As written: an address
+  // may contain ${NAME} and secrets. Connect to connection_address(), print shown().
+  std::string target;
+  std::string topic;  // of MQTT; {task} and {source} stand for their names
   // Of MQTT and HTTP:
   std::string user;           // empty: none
   std::string password_file;  // its first line; empty: none
@@ -59,10 +61,15 @@ Result<AnswerSink> parse_answer_sink(const std::string& text);
 // '/' nor '+' nor '#' nor '%'.
 std::string with_names(std::string text, const std::string& task, const std::string& source);
 
-// The place as logs and errors may call it: of an http address scheme, host and port, since all the rest may be a secret.
+// The target with ${NAME} expanded (platform/environment.h), for connecting only: never log or store it. Of an http address,
+// {task} and {source} remain. Targets that are no addresses are returned unchanged. Errors contain no value of a variable.
+Result<std::string> connection_address(const AnswerSink& sink);
+
+// The sink's name in logs and errors, never expanded: of an http address scheme, host and port, since the rest may be a secret.
 std::string shown(const AnswerSink& sink);
 
-// The first line of a file with a password or a token; nothing of an empty name.
+// The password or token in a text file (base/file_text.h): its first line that is not blank. Nothing for an empty `path`. Errors
+// name the file and never its content.
 Result<std::string> read_secret(const std::string& path);
 
 }  // namespace tideline::answers

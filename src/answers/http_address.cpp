@@ -4,8 +4,6 @@
 
 #include <curl/curl.h>
 
-#include "base/text.h"
-
 namespace tideline::answers {
 namespace {
 
@@ -24,17 +22,16 @@ std::string part_of(CURLU* url, CURLUPart part) {
 
 }  // namespace
 
-Result<HttpAddress> read_http_address(const std::string& text) {
+Status check_http_address(const std::string& url) {
   const Error wrong{ErrorCode::kInvalidArgument,
                     "expected an address such as http://127.0.0.1:8123/api/webhook/door or https://.."};
-  if (text.size() > kAddressBytesMax) return wrong;
-  const std::unique_ptr<CURLU, FreeUrl> url(curl_url());
-  if (!url || curl_url_set(url.get(), CURLUPART_URL, text.c_str(), 0) != CURLUE_OK) return wrong;
-  const std::string scheme = part_of(url.get(), CURLUPART_SCHEME);
-  const std::string host = part_of(url.get(), CURLUPART_HOST);
-  const std::string port = part_of(url.get(), CURLUPART_PORT);
+  if (url.size() > kAddressBytesMax) return wrong;
+  const std::unique_ptr<CURLU, FreeUrl> parsed(curl_url());
+  if (!parsed || curl_url_set(parsed.get(), CURLUPART_URL, url.c_str(), 0) != CURLUE_OK) return wrong;
+  const std::string scheme = part_of(parsed.get(), CURLUPART_SCHEME);
+  const std::string host = part_of(parsed.get(), CURLUPART_HOST);
   if ((scheme != "http" && scheme != "https") || host.empty()) return wrong;
-  return HttpAddress{.url = text, .shown = printable(scheme + "://" + host + (port.empty() ? "" : ":" + port), 300)};
+  return {};
 }
 
 }  // namespace tideline::answers

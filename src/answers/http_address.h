@@ -1,4 +1,4 @@
-// Addresses of HTTP servers, read by libcurl, which also calls them. Pure.
+// Addresses of HTTP servers, checked by libcurl, which also calls them. Pure.
 #pragma once
 
 #include <string>
@@ -7,12 +7,7 @@
 
 namespace tideline::answers {
 
-struct HttpAddress {
-  std::string url;    // whole, with whatever credentials are in it
-  std::string shown;  // "http://192.0.2.7:8123": user, password, path and query may be secrets
-};
-
-// http:// and https:// alone. The error repeats nothing of the text.
-Result<HttpAddress> read_http_address(const std::string& text);
+// http:// and https:// alone, as url_of() writes them. The error repeats nothing of the text.
+Status check_http_address(const std::string& url);
 
 }  // namespace tideline::answers

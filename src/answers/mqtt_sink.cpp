@@ -63,7 +63,8 @@ class MqttWriter : public SinkWriter {
   MqttWriter& operator=(const MqttWriter&) = delete;
 
   Status connect() {
-    TIDELINE_TRY(const Address address, parse_address(sink_.target));
+    TIDELINE_TRY(const std::string broker, connection_address(sink_));
+    TIDELINE_TRY(const Address address, parse_address(broker));
     client_.reset(mosquitto_new(nullptr, true, this));
     if (!client_) return Error{ErrorCode::kOverloaded, "[answers] out of memory"};
     if (!sink_.user.empty() || !sink_.password_file.empty()) {

@@ -149,6 +149,7 @@ class PostWriter : public SinkWriter {
   PostWriter& operator=(const PostWriter&) = delete;
 
   Status start() {
+    TIDELINE_TRY(url_, connection_address(sink_));
     TIDELINE_CHECK_OK(call_.open());
     try {
       thread_ = std::thread([this] { work(); });
@@ -197,8 +198,7 @@ class PostWriter : public SinkWriter {
       for (const SpooledEvent& event : *events) {
         lock.unlock();
         const std::size_t slash = event.topic.find('/');
-        const Reply reply =
-            call_.post(with_names(sink_.target, event.topic.substr(0, slash), event.topic.substr(slash + 1)), event.line);
+        const Reply reply = call_.post(with_names(url_, event.topic.substr(0, slash), event.topic.substr(slash + 1)), event.line);
         lock.lock();
         if (stops_) return;
         if (!settle(event, reply)) {
@@ -242,6 +242,7 @@ class PostWriter : public SinkWriter {
   std::chrono::milliseconds pause_ = kPauseLeast;
   std::optional<Clock::time_point> refused_since_;
   // Of the thread alone:
+  std::string url_;
   HttpCall call_;
   std::thread thread_;
 };

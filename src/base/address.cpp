@@ -6,6 +6,7 @@
 
 #include <arpa/inet.h>
 
+#include "base/address_parts.h"
 #include "base/first_release.h"
 #include "base/limits.h"
 #include "base/text.h"
@@ -15,7 +16,7 @@ namespace {
 
 Error bad_address(std::string_view text, const char* what) {
   return {ErrorCode::kInvalidArgument,
-          "[address] '" + printable(text) + "' " + what + "; write HOST:PORT, such as 127.0.0.1:7411 or [::1]:7411"};
+          "[address] '" + shown_value(text) + "' " + what + "; write HOST:PORT, such as 127.0.0.1:7411 or [::1]:7411"};
 }
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }

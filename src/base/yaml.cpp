@@ -13,6 +13,7 @@
 #include <yaml-cpp/eventhandler.h>
 #include <yaml-cpp/yaml.h>
 
+#include "base/address_parts.h"
 #include "base/file_text.h"
 #include "base/first_release.h"
 #include "base/json.h"
@@ -48,6 +49,8 @@ std::string syntax_error(std::string_view text, int number, const std::string& m
   if (line.substr(indent.size()).starts_with("```")) return "a mark of Markdown (```) stands here: take that line out";
   if (indent.find('\t') != std::string_view::npos) return "the line begins with a tab: YAML indents with spaces";
   if (std::string odd = odd_typing(line); !odd.empty()) return message + odd;
+  if (message.ends_with("flow not found") && line.find("${") != std::string_view::npos)
+    return message + "; inside of { } and [ ], an address with ${NAME} needs quotes";
   for (int above = number - 1; above > 0 && above > number - 10; --above) {
     const std::string_view before = line_of(text, above);
     const std::size_t start = before.find_first_not_of(' ');
@@ -55,7 +58,7 @@ std::string syntax_error(std::string_view text, int number, const std::string& m
     if (std::string odd = odd_typing(before); !odd.empty()) return fmt::format("{}; on line {}{}", message, above, odd.substr(1));
     if (before.find(':') == std::string_view::npos && std::isalnum(static_cast<unsigned char>(before[start])) != 0)
       return fmt::format("{}; line {}, '{}', is no key with a value: a title is written as a comment (# ...)", message, above,
-                         printable(before, 40));
+                         shown_value(before, 40));
     break;
   }
   if (message == "end of map flow not found") return "a comma or the closing '}' is missing before this";
@@ -130,7 +133,7 @@ class Builder final : public YAML::EventHandler {
     const bool is_quoted = tag == "!";
     const std::string_view value = is_quoted ? std::string_view(scalar) : plain(mark, scalar);
     if (!open_.empty() && open_.back()->kind == Kind::kMap && keys_.back().empty() && !key_given_.back()) {
-      if (!seen_.back().emplace(value).second) fail(mark, fmt::format("the key '{}' appears twice", printable(value)));
+      if (!seen_.back().emplace(value).second) fail(mark, fmt::format("the key '{}' appears twice", shown_value(value)));
       keys_.back() = value;
       key_given_.back() = true;
       return;
@@ -165,7 +168,7 @@ class Builder final : public YAML::EventHandler {
     while (value.starts_with(kNoBreakSpace)) value.remove_prefix(kNoBreakSpace.size());
     while (value.ends_with(kNoBreakSpace)) value.remove_suffix(kNoBreakSpace.size());
     for (const std::string_view quote : {"\u201c", "\u201d", "\u201e", "\u2018", "\u2019", "\u201a"})
-      if (value.starts_with(quote)) fail(mark, fmt::format("'{}' begins with a typographic quote: type \"", printable(value)));
+      if (value.starts_with(quote)) fail(mark, fmt::format("'{}' begins with a typographic quote: type \"", shown_value(value)));
     return value;
   }
   std::shared_ptr<Data> make(const YAML::Mark& mark, Kind kind) const {
@@ -293,13 +296,13 @@ namespace {
 Error wrong_kind(const YamlNode& node, const std::shared_ptr<const Data>& data, std::string_view expected) {
   if (!data || data->kind == Kind::kMissing)
     return node.error(fmt::format("this key is required (expected {}){}", expected, data ? data->scalar : ""));
-  if (data->kind == Kind::kScalar) return node.error(fmt::format("expected {}, found '{}'", expected, printable(data->scalar)));
+  if (data->kind == Kind::kScalar) return node.error(fmt::format("expected {}, found '{}'", expected, shown_value(data->scalar)));
   return node.error(fmt::format("expected {}, found {}", expected, kind_name(data->kind)));
 }
 
 Error no_number(const YamlNode& node, const std::shared_ptr<const Data>& data, std::string_view expected) {
   if (!data || data->kind != Kind::kScalar) return wrong_kind(node, data, expected);
-  return node.error(fmt::format("expected {}, found '{}'{}", expected, printable(data->scalar),
+  return node.error(fmt::format("expected {}, found '{}'{}", expected, shown_value(data->scalar),
                                 data->quoted ? "; leave the quotes out" : instead_of_number(data->scalar)));
 }
 
@@ -413,14 +416,15 @@ YamlNode YamlMap::required(std::string_view key) {
   if (node.present()) return node;
   std::string slip;
   for (const auto& [name, entry] : data_->entries)
-    if (!known_.contains(name) && is_slip_of(name, key)) slip = fmt::format("; is it '{}' here?", printable(name));
+    if (!known_.contains(name) && is_slip_of(name, key)) slip = fmt::format("; is it '{}' here?", shown_value(name));
   return YamlNode(missing_in(*data_, std::move(slip)), path_.empty() ? std::string(key) : fmt::format("{}.{}", path_, key));
 }
 
 std::vector<std::pair<std::string, YamlNode>> YamlMap::entries() const {
   std::vector<std::pair<std::string, YamlNode>> all;
   for (const auto& [key, node] : data_->entries)
-    all.emplace_back(key, YamlNode(node, path_.empty() ? key : fmt::format("{}.{}", path_, key)));
+    all.emplace_back(key, YamlNode(node, fmt::format("{}{}{}", path_, path_.empty() ? "" : ".",
+                                                     looks_like_url(key) ? shown_address(key) : key)));
   return all;
 }
 
@@ -428,7 +432,7 @@ Status YamlMap::finish() const {
   for (const auto& [name, node] : data_->entries) {
     if (known_.contains(name)) continue;
     const std::vector<std::string_view> candidates(known_.begin(), known_.end());
-    return YamlNode(node, path_).error(fmt::format("unknown key '{}'{}", printable(name), instead_of(name, candidates)));
+    return YamlNode(node, path_).error(fmt::format("unknown key '{}'{}", shown_value(name), instead_of(name, candidates)));
   }
   return {};
 }

@@ -13,12 +13,14 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "base/address_parts.h"
 #include "base/text.h"
 #include "camera/camera_link.h"
 #include "camera/limits.h"
 #include "camera/pause.h"
 #include "camera/program.h"
 #include "camera/video_group.h"
+#include "platform/environment.h"
 #include "platform/process.h"
 
 namespace tideline::camera {
@@ -27,8 +29,8 @@ namespace {
 // The program says something every few seconds. Longer than a resolver looks for a name.
 constexpr int kSilentMsMax = 60'000;
 
-Status check(const CameraSettings& settings) {
-  const std::string shown = without_credentials(settings.address);
+// `settings` has the expanded address, `shown` is of the written one.
+Status check(const CameraSettings& settings, const std::string& shown) {
   const auto wrong = [&](std::string_view what) {
     return Error{ErrorCode::kInvalidArgument, fmt::format("[camera] '{}': {}", shown, what)};
   };
@@ -45,7 +47,9 @@ Status check(const CameraSettings& settings) {
     return wrong("expected rtsp://HOST/PATH, http://HOST/PATH, /dev/videoN or a video file");
   std::error_code missing;
   if (std::filesystem::is_regular_file(settings.address, missing)) return {};
-  return Error{ErrorCode::kNotFound, fmt::format("[camera] there is no video file '{}'", shown)};
+  return Error{ErrorCode::kNotFound,
+               fmt::format("[camera] there is no video file '{}'{}", shown,
+                           looks_like_url(settings.address) ? "; a camera's address begins with rtsp:// or http://" : "")};
 }
 
 }  // namespace
@@ -54,11 +58,13 @@ Status check(const CameraSettings& settings) {
 class Camera::Reader {
  public:
   static Result<std::unique_ptr<Reader>> start(CameraSettings settings) {
-    TIDELINE_CHECK_OK(check(settings));
+    std::string shown = without_credentials(settings.address);
+    TIDELINE_TRY(settings.address, with_environment(settings.address));
+    TIDELINE_CHECK_OK(check(settings, shown));
     TIDELINE_TRY(std::string program, camera_program());
     Descriptor stop(::eventfd(0, EFD_CLOEXEC));
     if (!stop) return Error{ErrorCode::kOverloaded, "[camera] the system gives no descriptor to read a camera with"};
-    std::unique_ptr<Reader> reader(new Reader(std::move(settings), std::move(program), std::move(stop)));
+    std::unique_ptr<Reader> reader(new Reader(std::move(settings), std::move(shown), std::move(program), std::move(stop)));
     try {
       reader->thread_ = std::thread([raw = reader.get()] { raw->run(); });
     } catch (const std::system_error&) {
@@ -97,8 +103,8 @@ class Camera::Reader {
   }
 
  private:
-  Reader(CameraSettings settings, std::string program, Descriptor stop)
-      : settings_(std::move(settings)), program_(std::move(program)), stop_(std::move(stop)) {}
+  Reader(CameraSettings settings, std::string shown, std::string program, Descriptor stop)
+      : settings_(std::move(settings)), shown_(std::move(shown)), program_(std::move(program)), stop_(std::move(stop)) {}
 
   // With the mutex. A camera sends one or the other.
   std::optional<Frame> take_newest() { return newest_ ? std::exchange(newest_, std::nullopt) : video_.take(); }
@@ -158,7 +164,7 @@ class Camera::Reader {
       case Message::Kind::kDamage: state_.bad += static_cast<std::uint64_t>(message.number); break;
       case Message::Kind::kTrouble:
         state_.is_up = false;
-        state_.trouble = terminal_safe(message.bytes);
+        state_.trouble = fmt::format("{}: {}", shown_, terminal_safe(message.bytes));
         break;
       case Message::Kind::kWaiting: return;
       case Message::Kind::kEnd:
@@ -172,7 +178,7 @@ class Camera::Reader {
   void tell(std::string_view why) {
     const std::lock_guard lock(mutex_);
     state_.is_up = false;
-    state_.trouble = fmt::format("{}: {}", without_credentials(settings_.address), why);
+    state_.trouble = fmt::format("{}: {}", shown_, why);
   }
 
   // Waits for something to read, at most so long; false also when the camera is to end.
@@ -185,7 +191,8 @@ class Camera::Reader {
     return ready > 0 && !has_stopped_;
   }
 
-  const CameraSettings settings_;
+  const CameraSettings settings_;  // with the expanded address, for the program alone
+  const std::string shown_;
   const std::string program_;
   const Descriptor stop_;
   bool has_stopped_ = false;  // of the thread alone

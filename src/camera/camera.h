@@ -25,7 +25,7 @@ struct Frame {
 };
 
 struct CameraSettings {
-  std::string address;      // rtsp://.., http(s)://.. (MJPEG or snapshots), /dev/videoN, a video file; with user and password
+  std::string address;      // rtsp://.., http(s)://.. (MJPEG or snapshots), /dev/videoN, a video file; as written, with ${NAME}
   double rate_hz = 0;       // frames that are wanted per second; 0: all of them, of snapshots one
   bool key_frames = false;  // only those: cheap to decode
   bool video = false;       // frames as the camera sends them, where somebody else can decode them
@@ -65,13 +65,12 @@ class Camera {
   std::unique_ptr<Reader> reader_;
 };
 
-// What an address names, by its form alone: "rtsp://host/path" (rtsps), "http://host/path" (https), "/dev/video0", and a file's
-// name with the ending of a video. kNone: something else, such as a folder or a picture.
+// What an address names: "rtsp://host/path" (rtsps), "http://host/path" (https), "/dev/video0" or a link to it in /dev, and a
+// file's name with the ending of a video. kNone: something else, such as a folder or a picture.
 enum class AddressKind : std::uint8_t { kNone, kRtsp, kHttp, kDevice, kFile };
 AddressKind address_kind(std::string_view address);
 
-// `address` for logs, status and errors: without user, password, and what follows the first '=' or '?', where many cameras want
-// them.
+// An address as it was written, for logs, status and errors: shown_address() of base/address_parts.h, or a video file's name.
 std::string without_credentials(std::string_view address);
 
 }  // namespace tideline::camera

@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "camera/address_parts.h"
+#include "base/address_parts.h"
 #include "camera/camera_link.h"
 #include "camera/frame_rules.h"
 #include "camera/limits.h"
@@ -28,7 +28,8 @@ TEST(CameraAddress, ShowsNoCredentialsHoweverTheyAreWritten) {
            {"rtsp://me:se@cret@192.0.2.30/stream1", "rtsp://192.0.2.30/stream1"},
            {"rtsp://me:se/cret@192.0.2.30/stream1", "rtsp://192.0.2.30/stream1"},
            {"rtsp://me:se?cret#@192.0.2.30/stream1", "rtsp://192.0.2.30/stream1"},
-           {"rtsp://me:s@e/cr@et@192.0.2.30/", "rtsp://.."},
+           {"rtsp://me:s@e/cr@et@192.0.2.30/", "rtsp://192.0.2.30/"},
+           {"me:secret@192.0.2.30/clip.mp4", "..@192.0.2.30/clip.mp4"},
            {"http://[2001:db8::1]:80/a.jpg", "http://[2001:db8::1]:80/a.jpg"},
            {"http://192.0.2.30/snap.cgi?user=me&pwd=secret", "http://192.0.2.30/snap.cgi?.."},
            {"rtsp://192.0.2.30/user=me_password=secret", "rtsp://192.0.2.30/user=.."},
@@ -46,15 +47,21 @@ TEST(CameraAddress, PasswordsReachTheCameraAsTheyAre) {
 }
 
 TEST(CameraAddress, SaysByItsFormWhatItNames) {
-  for (const auto& [address, kind] : std::vector<std::pair<std::string, AddressKind>>{{"rtsp://a/b", AddressKind::kRtsp},
-                                                                                      {"RTSPS://a/b", AddressKind::kRtsp},
-                                                                                      {"https://a/b.jpg", AddressKind::kHttp},
-                                                                                      {"/dev/video0", AddressKind::kDevice},
-                                                                                      {"clips/Yard.MP4", AddressKind::kFile},
-                                                                                      {"ftp://a/b.mp4", AddressKind::kNone},
-                                                                                      {"pictures", AddressKind::kNone},
-                                                                                      {"picture.jpg", AddressKind::kNone},
-                                                                                      {"", AddressKind::kNone}})
+  for (const auto& [address, kind] :
+       std::vector<std::pair<std::string, AddressKind>>{{"rtsp://a/b", AddressKind::kRtsp},
+                                                        {"RTSPS://a/b", AddressKind::kRtsp},
+                                                        {"https://a/b.jpg", AddressKind::kHttp},
+                                                        {"/dev/video0", AddressKind::kDevice},
+                                                        {"/dev/v4l/by-id/usb-1-video-index0", AddressKind::kDevice},
+                                                        {"/dev/unplugged-camera", AddressKind::kDevice},
+                                                        {"/dev/shm/clip.mjpeg", AddressKind::kFile},
+                                                        {"/dev/shm/pictures", AddressKind::kNone},
+                                                        {"/dev/null", AddressKind::kNone},
+                                                        {"clips/Yard.MP4", AddressKind::kFile},
+                                                        {"ftp://a/b.mp4", AddressKind::kNone},
+                                                        {"pictures", AddressKind::kNone},
+                                                        {"picture.jpg", AddressKind::kNone},
+                                                        {"", AddressKind::kNone}})
     EXPECT_EQ(address_kind(address), kind) << address;
 }
 

@@ -6,16 +6,18 @@
 #include <fmt/format.h>
 
 #include "base/address.h"
+#include "base/address_parts.h"
 #include "base/limits.h"
 #include "base/name.h"
 #include "base/text.h"
+#include "platform/environment.h"
 
 namespace tideline::fleet {
 namespace {
 
 // Of an address, or of a command.
 constexpr std::size_t kOriginBytesMax = 4096;
-constexpr std::array<std::string_view, 4> kSchemes{"rtsp://", "rtsps://", "http://", "https://"};
+constexpr std::array<std::string_view, 4> kSchemes{"rtsp", "rtsps", "http", "https"};
 constexpr std::string_view kExpectedOrigin =
     "expected rtsp://.., http://.., /dev/video0, a video file, {camera: NAME}, {command: ..} or {listen: \"127.0.0.1:5000\"}";
 
@@ -50,7 +52,7 @@ Result<FrameOrigin> read_named_origin(const YamlNode& node, YamlMap& map) {
   if (camera.present()) {
     TIDELINE_TRY(origin.text, camera.text());
     if (!is_name(origin.text))
-      return camera.error(fmt::format("the name of a camera of the node is {}, found '{}'", kNameRule, printable(origin.text)));
+      return camera.error(fmt::format("the name of a camera of the node is {}, found '{}'", kNameRule, shown_value(origin.text)));
     return origin;
   }
   if (command.present()) {
@@ -69,7 +71,7 @@ Result<FrameOrigin> read_named_origin(const YamlNode& node, YamlMap& map) {
 
 bool is_camera_address(std::string_view text) {
   return text.starts_with("/dev/") || text.starts_with("${") ||
-         std::any_of(kSchemes.begin(), kSchemes.end(), [&](std::string_view scheme) { return text.starts_with(scheme); });
+         std::find(kSchemes.begin(), kSchemes.end(), scheme_of(text)) != kSchemes.end();
 }
 
 Result<FrameOrigin> read_frame_origin(const YamlNode& node) {
@@ -79,10 +81,12 @@ Result<FrameOrigin> read_frame_origin(const YamlNode& node) {
   if (text.empty() || text.size() > kOriginBytesMax || text.find('\0') != std::string::npos) return node.error(kExpectedOrigin);
   if (text == "stdin")
     return node.error("the frames of a whole model come on standard input: write `frames: stdin` in `models`, for one task");
+  if (const auto variables = variables_in(text); !variables) return node.error(variables.error().message);
   if (is_camera_address(text)) return FrameOrigin{.kind = FrameOrigin::Kind::kAddress, .text = std::move(text)};
-  if (const std::size_t scheme = text.find("://"); scheme != std::string::npos)
-    return node.error(
-        fmt::format("no camera is read by '{}': {}", printable(std::string_view(text).substr(0, scheme), 40), kExpectedOrigin));
+  if (const std::string scheme = scheme_of(text); !scheme.empty())
+    return node.error(fmt::format("no camera is read by '{}': {}", printable(scheme, 40), kExpectedOrigin));
+  if (text.find("://") != std::string::npos || (text.find_first_of("./") == std::string::npos && !is_name(text)))
+    return node.error(fmt::format("{}; found '{}'", kExpectedOrigin, shown_address(text)));
   if (text.find_first_of("./") == std::string::npos)
     return node.error(fmt::format("{}; a camera '{}' of the node is written {{camera: {}}}", kExpectedOrigin, printable(text),
                                   printable(text)));

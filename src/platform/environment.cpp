@@ -5,54 +5,72 @@
 
 #include <fmt/format.h>
 
+#include "base/address_parts.h"
 #include "base/text.h"
 
 namespace tideline {
 namespace {
 
-bool is_plain(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_'; }
+constexpr std::string_view kReservedInLogin = "!\"#$%&'()*+,/:;<=>?@[\\]^`{|}";
+// Many cameras compare the query without decoding it, so only what would change its meaning is encoded.
+constexpr std::string_view kReservedInQuery = "\"#%&+<>";
 
-// As RFC 3986 has it.
-std::string percent_encoded(std::string_view value) {
-  std::string text;
-  for (const char c : value) {
-    if (is_plain(c) || c == '-' || c == '.' || c == '~')
-      text += c;
-    else
-      text += fmt::format("%{:02X}", static_cast<unsigned char>(c));
-  }
-  return text;
+bool is_variable_character(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
+}
+
+Result<std::string_view> value_of_variable(const std::string& name) {
+  const char* const found = std::getenv(name.c_str());
+  const std::string_view value = found == nullptr ? "" : found;
+  if (value.empty())
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("the environment has no {0}, which an address names: set it (export {0}=..)", printable(name))};
+  if (value.find_first_of("\r\n") != std::string_view::npos)
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("the variable {}, which an address names, contains a line end: was its file saved on Windows?",
+                             printable(name))};
+  return value;
 }
 
 }  // namespace
 
+Result<std::vector<std::string>> variables_in(std::string_view address) {
+  std::vector<std::string> names;
+  for (std::size_t begin = address.find("${"); begin != std::string_view::npos; begin = address.find("${", begin + 2)) {
+    const std::size_t end = address.find('}', begin);
+    const std::string_view name = address.substr(begin + 2, end == std::string_view::npos ? 0 : end - begin - 2);
+    if (name.empty() || !std::all_of(name.begin(), name.end(), is_variable_character))
+      return Error{ErrorCode::kInvalidArgument,
+                   "expected ${NAME}, the name of a variable of the environment, in an address; in a password write ${ as %24{"};
+    names.emplace_back(name);
+  }
+  return names;
+}
+
 Result<std::string> with_environment(std::string_view address) {
-  // Users and passwords stand between the scheme and the last '@' before the path.
-  const std::size_t scheme = address.find("://");
-  const std::size_t authority = scheme == std::string_view::npos ? address.size() : scheme + 3;
-  const std::size_t query = std::min(address.find('?', authority), address.size());
-  const std::size_t path = std::min(address.find('/', authority), query);
-  const std::size_t at = address.substr(0, path).rfind('@');
-  const std::size_t host = at == std::string_view::npos || at < authority ? authority : at;
+  TIDELINE_TRY(const std::vector<std::string> names, variables_in(address));
+  const AddressParts parts = address_parts(address);
+  const std::size_t host = address.size() - parts.rest.size();
+  const std::size_t path = address.find('/', host);
+  const std::size_t query = address.find('?', host);
   std::string filled;
   std::size_t done = 0;
-  while (true) {
+  for (const std::string& name : names) {
     const std::size_t begin = address.find("${", done);
-    if (begin == std::string_view::npos) break;
-    const std::size_t end = address.find('}', begin);
-    const std::string name(address.substr(begin + 2, end == std::string_view::npos ? 0 : end - begin - 2));
-    if (name.empty() || !std::all_of(name.begin(), name.end(), is_plain))
-      return Error{ErrorCode::kInvalidArgument, "expected ${NAME}, the name of a variable of the environment, in an address"};
-    const char* const value = std::getenv(name.c_str());
-    if (value == nullptr || *value == '\0')
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("the environment has no {0}, which an address names: set it (export {0}=..)", printable(name))};
+    TIDELINE_TRY(const std::string_view value, value_of_variable(name));
     filled += address.substr(done, begin - done);
-    const bool is_secret = (begin >= authority && begin < host) || begin > query;
-    filled += is_secret ? percent_encoded(value) : std::string(value);
-    done = end + 1;
+    const std::string scheme = scheme_of(filled);
+    if (begin < host)
+      filled += percent_encoded(value, kReservedInLogin);
+    else if (begin > query && !scheme.empty())
+      filled += percent_encoded(value, kReservedInQuery);
+    else if (begin > path && scheme.starts_with("http"))
+      filled += percent_encoded(value, "#");
+    else
+      filled += value;
+    done = begin + name.size() + 3;
   }
-  return filled + std::string(address.substr(done));
+  return url_of(filled.append(address.substr(done)));
 }
 
 }  // namespace tideline

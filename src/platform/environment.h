@@ -1,18 +1,29 @@
-// An address with ${NAME} in it, and what the environment has in its place: so a file names a camera and not its password.
+// ${NAME} in the address of a camera, a broker or an HTTP server stands for a variable of the environment, so that files and
+// command lines need not contain passwords (docs/formats/addresses.md).
 //
-//   TIDELINE_TRY(const std::string address, with_environment("rtsp://viewer:${DOOR_PASSWORD}@192.0.2.30/stream1"));
+// Addresses are stored, compared and shown as written. Only the code that opens the connection expands one; parsers never do,
+// since they also read what remote callers submit.
+//
+//   TIDELINE_TRY(const std::string url, with_environment("rtsp://viewer:${DOOR_PASSWORD}@192.0.2.30/stream1"));
 #pragma once
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 
 namespace tideline {
 
-// Users, passwords and what follows a '?' are given as they are: "p@ss" becomes "p%40ss". All else is taken as it is, so that a
-// variable may also be a whole address. kInvalidArgument names a variable that is not set; no error has a value in it. Not while
-// another thread changes the environment.
+inline bool has_variables(std::string_view address) { return address.find("${") != std::string_view::npos; }
+
+// The names in `address`, without reading the environment. kInvalidArgument for a "${" that begins no ${NAME}.
+Result<std::vector<std::string>> variables_in(std::string_view address);
+
+// The address to connect to, normalised by url_of(). Values are percent-encoded as far as their place requires: "p@ss" becomes
+// "p%40ss" in a password and stays in a query. A variable may also hold a host or a whole address. kInvalidArgument names a
+// variable that is unset, empty or more than one line; no error contains a value. Not while another thread changes the
+// environment.
 Result<std::string> with_environment(std::string_view address);
 
 }  // namespace tideline

@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "base/address_parts.h"
 #include "image/image.h"
-#include "platform/environment.h"
 #include "platform/files.h"
 
 namespace tideline {
@@ -20,7 +20,10 @@ constexpr std::chrono::seconds kRefusedPatience{5};
 }  // namespace
 
 bool is_live_input(std::string_view input) {
-  return input.starts_with("${") || camera::address_kind(input) != camera::AddressKind::kNone;
+  if (input.starts_with("${") || camera::address_kind(input) != camera::AddressKind::kNone) return true;
+  // A malformed address is refused as one: the error for a missing file would repeat its password.
+  std::error_code ignored;
+  return looks_like_url(input) && !std::filesystem::exists(input, ignored);
 }
 
 Result<std::vector<Tensor>> read_frame(const LoadedModel& loaded, std::string_view bytes) {
@@ -33,9 +36,8 @@ LiveInput::LiveInput(camera::CameraSettings settings, TempFolder folder)
     : settings_(std::move(settings)), folder_(std::move(folder)), first_(folder_.path() + "/first.jpg") {}
 
 Result<std::unique_ptr<LiveInput>> LiveInput::open(const std::string& input, double rate_hz, const Control& control) {
-  TIDELINE_TRY(std::string address, with_environment(input));
   TIDELINE_TRY(TempFolder folder, TempFolder::make("tideline-live"));
-  std::unique_ptr<LiveInput> live(new LiveInput({.address = std::move(address), .rate_hz = rate_hz}, std::move(folder)));
+  std::unique_ptr<LiveInput> live(new LiveInput({.address = input, .rate_hz = rate_hz}, std::move(folder)));
   TIDELINE_TRY(const auto camera, camera::Camera::open(live->settings_));
   const SteadyTime begin = std::chrono::steady_clock::now();
   std::optional<camera::Frame> frame;

@@ -4,14 +4,20 @@
 
 #include <fmt/format.h>
 
+#include "base/address_parts.h"
 #include "base/limits.h"
 #include "base/name.h"
-#include "base/text.h"
 #include "base/yaml.h"
+#include "platform/environment.h"
 #include "platform/files.h"
 
 namespace tideline::streams {
 namespace {
+
+std::string no_camera(std::string_view written) {
+  return fmt::format("expected rtsp://HOST/PATH, http://HOST/PATH, /dev/videoN or a video file, found '{}'",
+                     camera::without_credentials(written));
+}
 
 Result<camera::CameraSettings> read_camera(const YamlNode& node) {
   camera::CameraSettings settings;
@@ -24,9 +30,10 @@ Result<camera::CameraSettings> read_camera(const YamlNode& node) {
     TIDELINE_TRY(settings.key_frames, map->optional("key_frames").boolean_or(false));
     TIDELINE_CHECK_OK(map->finish());
   }
-  if (camera::address_kind(settings.address) == camera::AddressKind::kNone)
-    return node.error(fmt::format("expected rtsp://HOST/PATH, http://HOST/PATH, /dev/videoN or a video file, found '{}'",
-                                  camera::without_credentials(settings.address)));
+  if (const auto variables = variables_in(settings.address); !variables) return node.error(variables.error().message);
+  // What a variable at the start holds is known when the file is loaded.
+  if (!settings.address.starts_with("${") && camera::address_kind(settings.address) == camera::AddressKind::kNone)
+    return node.error(no_camera(settings.address));
   return settings;
 }
 
@@ -37,7 +44,7 @@ Result<NamedCameras> parse_cameras(std::string_view yaml, const std::string& nam
   TIDELINE_TRY(const YamlMap map, root.map());
   NamedCameras cameras;
   for (const auto& [camera, node] : map.entries()) {
-    if (!is_name(camera)) return node.error(fmt::format("'{}': a camera's name is {}", printable(camera), kNameRule));
+    if (!is_name(camera)) return node.error(fmt::format("'{}': a camera's name is {}", shown_value(camera), kNameRule));
     if (cameras.size() == limits::kNodeConnectionsMax)
       return node.error(fmt::format("one node reads at most {} cameras", limits::kNodeConnectionsMax));
     TIDELINE_TRY(cameras[camera], read_camera(node));
@@ -50,9 +57,17 @@ Result<NamedCameras> load_cameras(const std::string& path) {
   TIDELINE_TRY(const std::string text, read_file(path, limits::kYamlFileBytesMax));
   TIDELINE_TRY(NamedCameras cameras, parse_cameras(text, path));
   const std::filesystem::path folder = std::filesystem::absolute(path).parent_path();
-  for (auto& [name, settings] : cameras)
-    if (camera::address_kind(settings.address) == camera::AddressKind::kFile)
+  for (auto& [name, settings] : cameras) {
+    // The operator learns of a missing variable now, and not a caller later.
+    const std::string where = fmt::format("{}: {}", path, name);
+    const auto address = with_environment(settings.address);
+    if (!address) return with_context(address.error(), where);
+    const camera::AddressKind kind = camera::address_kind(*address);
+    if (kind == camera::AddressKind::kNone)
+      return Error{ErrorCode::kInvalidArgument, fmt::format("{}: {}", where, no_camera(settings.address))};
+    if (kind == camera::AddressKind::kFile && std::filesystem::path(*address).is_relative())
       settings.address = (folder / settings.address).string();
+  }
   return cameras;
 }
 

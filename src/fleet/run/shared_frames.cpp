@@ -12,7 +12,6 @@
 #include "camera/pause.h"
 #include "fleet/run/frame_cutter.h"
 #include "fleet/run/frame_feed.h"
-#include "platform/environment.h"
 #include "platform/process.h"
 #include "platform/wall_time.h"
 
@@ -28,8 +27,7 @@ constexpr std::chrono::milliseconds kCommandPatience{300};
 Result<std::shared_ptr<SharedFrames>> SharedFrames::open(const FrameOrigin& origin, double rate_hz) {
   std::unique_ptr<camera::Camera> camera;
   if (origin.kind == FrameOrigin::Kind::kAddress) {
-    TIDELINE_TRY(std::string address, with_environment(origin.text));
-    TIDELINE_TRY(camera, camera::Camera::open({.address = std::move(address), .rate_hz = rate_hz}));
+    TIDELINE_TRY(camera, camera::Camera::open({.address = origin.text, .rate_hz = rate_hz}));
   }
   const bool is_camera = camera != nullptr;
   std::shared_ptr<SharedFrames> frames(new SharedFrames(is_camera ? "" : origin.text, std::move(camera), rate_hz));
