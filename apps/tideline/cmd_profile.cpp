@@ -117,7 +117,7 @@ report::Table codec_table(const Profile& profile) {
   return table;
 }
 
-// Cuts whose answers were not measured.
+// Cuts at which a codec is unusable or was not measured.
 std::size_t unknown_answers(const Profile& profile) {
   std::size_t most = 0;
   for (const CodecProfile& codec : profile.codecs)
@@ -132,9 +132,11 @@ void print_codecs(const Context& context, const Profile& profile, bool chosen) {
   fmt::print("\nwhat codecs make of the cuts (time: encode and decode; error: of the answer, over its largest number)\n");
   print_table(context, codec_table(profile));
   const std::size_t unknown = unknown_answers(profile);
-  if (unknown > 0 && !chosen)
-    fmt::print("{} of {} answers were not measured for want of time; --codecs {} measures all\n", unknown, profile.cuts.size(),
-               fmt::join(measured_codecs(), ","));
+  if (unknown == 0) return;
+  fmt::print("?: no plan uses the codec at that cut ({} of {} cuts), because it spoils the result there", unknown,
+             profile.cuts.size());
+  if (!chosen) fmt::print(" or was not measured for want of time; --codecs {} measures all", fmt::join(measured_codecs(), ","));
+  fmt::print("\n");
 }
 
 // What each early output takes beyond the trunk, and with it.

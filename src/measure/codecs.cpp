@@ -23,6 +23,8 @@ constexpr int kRunsMin = 3;
 constexpr int kRunsMax = 15;
 constexpr Millis kRunsTime{2};
 constexpr double kProbabilitySum = 1e-3;
+// Above every tolerance, so no plan takes the codec at that cut.
+constexpr AnswerDifference kUnusable{.absolute = kInfinite, .relative = kInfinite, .squares = kInfinite};
 
 template <class T>
 double number_at(const std::byte* from) {
@@ -243,20 +245,7 @@ class Measurement {
       // A packing changes nothing.
       auto& known = by_scheme[static_cast<std::size_t>(codecs_[k].scheme)];
       if (!known) {
-        std::vector<Tensor> coded;
-        for (const Tensor* tensor : tensors) {
-          TIDELINE_TRY(const Buffer form, encode({codecs_[k].scheme, Packing::kNone}, view(*tensor)));
-          TIDELINE_TRY(Tensor decoded, decode(form.span(), tensor->spec.name));
-          coded.push_back(std::move(decoded));
-        }
-        // What was not changed, as the bytes of a picture, needs no run.
-        std::vector<Tensor> answer;
-        if (!are_equal(tensors, coded)) {
-          TIDELINE_TRY(answer, answer_of(tail, std::move(coded)));
-        }
-        known.emplace();
-        for (std::size_t i = 0; i < reference.size(); ++i)
-          known->merge(answer_difference(reference[i], answer.empty() ? reference[i] : answer[i]));
+        TIDELINE_TRY(known, difference_with(codecs_[k].scheme, cut, tensors, tail, reference));
       }
       result_[k].max_abs_error[cut] = known->absolute;
       result_[k].max_rel_error[cut] = known->relative;
@@ -264,6 +253,42 @@ class Measurement {
       set_top1(k, cut, *known);
     }
     return {};
+  }
+
+  // Whether the float tensors of a cut hold class ids: those of a model that finishes its boxes, and those after `boxes`.
+  bool carries_class_ids(std::size_t cut) const {
+    for (std::size_t k = 0; k < chain_.output_steps.size(); ++k)
+      if (const OutputStep& step = chain_.output_steps[k]; step.kind == OutputKind::kBoxes)
+        return cut >= chain_.output_cut() + k + (step.format == BoxFormat::kDetections ? 0 : 1);
+    return false;
+  }
+
+  // What a lossy scheme at this cut does to the result; kUnusable where it spoils it, or the sample cannot show that it does not.
+  Result<AnswerDifference> difference_with(Scheme scheme, std::size_t cut, const std::vector<const Tensor*>& tensors,
+                                           std::optional<SegmentBench::Tail>& tail, const std::vector<Tensor>& reference) {
+    // Eight bits may keep the ids of this sample, but not those of every frame.
+    if (scheme != Scheme::kFloat16 && carries_class_ids(cut)) return kUnusable;
+    std::vector<Tensor> coded;
+    for (const Tensor* tensor : tensors) {
+      TIDELINE_TRY(const Buffer form, encode({scheme, Packing::kNone}, view(*tensor)));
+      TIDELINE_TRY(Tensor decoded, decode(form.span(), tensor->spec.name));
+      coded.push_back(std::move(decoded));
+    }
+    const auto is_empty = [](const Tensor* tensor) { return tensor->spec.dtype == DType::kFloat32 && tensor->data.empty(); };
+    if (std::any_of(tensors.begin(), tensors.end(), is_empty)) return kUnusable;
+    // What was not changed, as the bytes of a picture, needs no run.
+    std::vector<Tensor> answer;
+    if (!are_equal(tensors, coded)) {
+      auto made = answer_of(tail, std::move(coded));
+      if (!made && made.error().code == ErrorCode::kCancelled) return std::move(made).error();
+      // The same blocks accepted the exact tensors, so the failure is the codec's.
+      if (!made) return kUnusable;
+      answer = std::move(*made);
+    }
+    AnswerDifference difference;
+    for (std::size_t i = 0; i < reference.size(); ++i)
+      difference.merge(answer_difference(reference[i], answer.empty() ? reference[i] : answer[i]));
+    return difference;
   }
 
   // The tensors of the last cut: what the blocks behind make of these, and those of these that are results already.
@@ -320,7 +345,7 @@ double AnswerDifference::rms() const {
 
 AnswerDifference answer_difference(const Tensor& reference, const Tensor& answer) {
   if (reference.spec.dtype != answer.spec.dtype || reference.spec.shape != answer.spec.shape)
-    return {.absolute = kInfinite, .relative = kInfinite, .squares = kInfinite};
+    return kUnusable;
   const std::size_t element = element_bytes(reference.spec.dtype);
   const std::size_t count = element == 0 ? 0 : reference.data.size() / element;
   AnswerDifference difference;

@@ -43,7 +43,7 @@ struct CodecMeasureOptions {
 };
 
 // One for each codec, with one value for each cut. REQUIRES: bench.fill_cuts() has been called. kUnsupported for an unknown
-// codec.
+// codec. A codec that makes the rest of the model fail at a cut has infinite errors there, and measuring goes on.
 Result<std::vector<CodecProfile>> measure_codecs(SegmentBench& bench, const Chain& chain, const CodecMeasureOptions& options);
 
 }  // namespace tideline
