@@ -6,6 +6,7 @@
 #include <functional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <onnx/onnx_pb.h>
@@ -28,6 +29,9 @@ struct OpReach {
   bool is_pointwise = true;    // each point by itself: the regions of inputs and outputs are one
   bool pads_lowest = false;    // what lies beyond the border is lower than every number, not zero
 };
+
+// kUnsupported, with the op's name and type in front of `why`.
+Error unsupported_op(const onnx::NodeProto& node, std::string_view why);
 
 using ShapeOf = std::function<const std::vector<std::int64_t>&(const std::string& tensor)>;
 

@@ -7,36 +7,10 @@
 #include <numeric>
 
 #include "base/rounds_fixture.h"
-#include "tiles/random_network_fixture.h"
+#include "tiles/merge_fixture.h"
 
 namespace tideline {
 namespace {
-
-using Outputs = std::vector<Tensor>;
-
-// Each tile in its turn; of the second colour those whose number `alone` divides compute everything themselves.
-Tensor merge(Engine& engine, const OverlapTiles& part, std::span<const std::byte> picture, std::size_t alone) {
-  const auto session = engine.load_onnx(part.onnx, {});
-  EXPECT_TRUE(session) << session.error().message;
-  Tensor merged{.spec = part.output, .data = Buffer(byte_size(part.output.dtype, part.output.shape).value())};
-  std::memset(merged.data.data(), 0x7f, merged.data.size());
-  std::vector<Outputs> made(part.tiles.size());
-  for (const bool is_first : {true, false})
-    for (std::size_t i = 0; i < part.tiles.size(); ++i) {
-      const OverlapTiles::Tile& tile = part.tiles[i];
-      if (tile.hands_on != is_first) continue;
-      const bool shares = !is_first && i % alone != 0;
-      std::array<const Outputs*, 4> from{};
-      for (std::size_t side = 0; shares && side < from.size(); ++side)
-        if (tile.neighbours[side]) from[side] = &made[*tile.neighbours[side]];
-      const auto inputs = overlap_inputs(part, shares ? *tile.sharing : tile.alone, picture, from);
-      EXPECT_TRUE(inputs) << inputs.error().message;
-      made[i] = run_all(**session, *inputs);
-      const Status placed = place_overlap_tile(part, tile, made[i].front(), merged.data.span());
-      EXPECT_TRUE(placed) << placed.error().message;
-    }
-  return merged;
-}
 
 TEST(OverlapTiles, MergeToTheWholeForAnyNetwork) {
   const auto engine = make_engine({}).value();

@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "model/segment.h"
+#include "tiles/zero_pad.h"
 
 namespace tideline {
 
@@ -22,7 +23,7 @@ Result<PicturePart> PicturePart::make(const Model& model, const Chain& chain, st
   onnx::ModelProto proto;
   if (!proto.ParseFromString(onnx)) return Error{ErrorCode::kInternal, "[tiles] the part cannot be read again"};
   PicturePart part(model, std::move(proto));
-  TIDELINE_CHECK_OK(part.look());
+  TIDELINE_CHECK_OK(part.look(model.graph()));
   return part;
 }
 
@@ -44,7 +45,7 @@ double PicturePart::flops(const std::string& name) const {
   return found == flops_.end() ? 0 : found->second;
 }
 
-Status PicturePart::look() {
+Status PicturePart::look(const Graph& whole) {
   if (graph().input_size() != 1 || graph().output_size() != 1)
     return Error{ErrorCode::kUnsupported, "[tiles] these blocks do not begin and end with one tensor each"};
   for (const onnx::ValueInfoProto* end : {&graph().input(0), &graph().output(0)}) {
@@ -60,7 +61,7 @@ Status PicturePart::look() {
   for (const onnx::TensorProto& weight : graph().initializer()) constants_.insert(weight.name());
   for (const onnx::SparseTensorProto& weight : graph().sparse_initializer()) constants_.insert(weight.values().name());
   const ShapeOf shape_of = [this](const std::string& name) -> const std::vector<std::int64_t>& { return shape(name); };
-  for (const onnx::NodeProto& node : graph().node()) {
+  for (onnx::NodeProto& node : *part_.mutable_graph()->mutable_node()) {
     const bool from_constants =
         std::all_of(node.input().begin(), node.input().end(), [&](const std::string& input) { return is_constant(input); });
     if (from_constants) {
@@ -68,7 +69,17 @@ Status PicturePart::look() {
       reaches_.emplace_back();
       continue;
     }
+    if (node.op_type() == "Pad" && node.domain().empty() && tensors_.contains(node.output(0))) {
+      TIDELINE_CHECK_OK(replace_zero_pad(node, *part_.mutable_graph(), whole, *tensors_.at(node.output(0))));
+      constants_.insert(node.input(1));
+    }
     TIDELINE_TRY(OpReach reach, reach_of(node, shape_of, constants_));
+    // Padding is written as float32, and an integer division would fail on the zeros outside the picture.
+    const DType type = spec_of(node.output(0)).dtype;
+    const bool pads = reach.sides[0].pads() || reach.sides[1].pads();
+    const bool is_real = type == DType::kFloat32 || type == DType::kFloat16 || type == DType::kFloat64;
+    if (pads && type != DType::kFloat32) return unsupported_op(node, "pads numbers that are not float32");
+    if (node.op_type() == "Div" && !is_real && !is_constant(node.input(1))) return unsupported_op(node, "divides integers");
     reaches_.push_back(reach);
   }
   return {};

@@ -141,6 +141,7 @@ inline Tensor run(Engine& engine, const std::string& onnx, const std::vector<Ten
   return {.spec = outputs[0].spec, .data = Buffer::copy_of(outputs[0].bytes)};
 }
 
+// Infinite if either has a NaN.
 inline double largest_difference(const Tensor& a, const Tensor& b) {
   EXPECT_EQ(a.data.size(), b.data.size());
   double most = 0;
@@ -149,7 +150,8 @@ inline double largest_difference(const Tensor& a, const Tensor& b) {
     float right = 0;
     std::memcpy(&left, a.data.data() + i * sizeof(float), sizeof(float));
     std::memcpy(&right, b.data.data() + i * sizeof(float), sizeof(float));
-    most = std::max(most, std::abs(static_cast<double>(left) - right));
+    const double difference = std::abs(static_cast<double>(left) - right);
+    most = std::isnan(difference) ? HUGE_VAL : std::max(most, difference);
   }
   return most;
 }

@@ -9,66 +9,10 @@
 #include <numeric>
 
 #include "base/rounds_fixture.h"
-#include "tiles/random_network_fixture.h"
+#include "tiles/merge_fixture.h"
 
 namespace tideline {
 namespace {
-
-Tensor empty_strip(const StripPart& part, std::size_t tensor) {
-  Tensor strip{.spec = part.tensors[tensor].spec, .data = {}};
-  strip.spec.shape[part.axis] = 0;
-  return strip;
-}
-
-struct Merged {
-  Tensor output;
-  Bytes border_bytes = 0;
-};
-
-// Each node has a map for its memory.
-Merged run_strips(Engine& engine, const StripPart& part, const std::vector<double>& speeds, const Tensor& picture) {
-  Merged merged;
-  StripPicture strips(part, speeds, {.spec = picture.spec, .data = Buffer::copy_of(picture.data.span())});
-  std::vector<std::map<std::size_t, Tensor>> memory(speeds.size());
-  for (std::size_t step = 0; step < part.steps.size(); ++step) {
-    const StripStep& asked = part.steps[step];
-    const bool is_last = step + 1 == part.steps.size();
-    auto session = engine.load_onnx(asked.onnx, {});
-    EXPECT_TRUE(session) << session.error().message;
-    if (!session) return merged;
-    std::vector<std::int64_t> lines(asked.makes.size());
-    for (std::size_t node = 0; node < speeds.size(); ++node) {
-      if (!strips.has_lines(step, node)) continue;
-      std::vector<Tensor> inputs = strips.inputs(step, node);
-      std::vector<TensorView> views;
-      for (const Tensor& input : inputs) views.push_back(view(input));
-      for (const std::size_t kept : asked.kept) {
-        const auto [found, is_new] = memory[node].try_emplace(kept);
-        if (is_new) found->second = empty_strip(part, kept);
-        views.push_back(view(found->second));
-      }
-      std::vector<RunOutput> outputs((*session)->outputs().size());
-      const Status done = (*session)->run(views, outputs, {});
-      EXPECT_TRUE(done) << done.error().message;
-      if (!done) return merged;
-      std::vector<Tensor> made;
-      for (const RunOutput& output : outputs) made.push_back({.spec = output.spec, .data = Buffer::copy_of(output.bytes)});
-      const Status taken = strips.take(step, node, made);
-      EXPECT_TRUE(taken) << taken.error().message;
-      for (std::size_t i = 0; i < asked.makes.size(); ++i) {
-        Tensor& strip = made[is_last ? i : asked.makes.size() + i];
-        EXPECT_EQ(strip.spec.shape[part.axis], strips.lines_of(asked.makes[i], node));
-        lines[i] += strip.spec.shape[part.axis];
-        if (!is_last) memory[node][asked.makes[i]] = std::move(strip);
-      }
-    }
-    // Each line is made once.
-    for (std::size_t i = 0; i < lines.size(); ++i) EXPECT_EQ(lines[i], part.tensors[asked.makes[i]].spec.shape[part.axis]);
-  }
-  merged.output = strips.output();
-  merged.border_bytes = strips.border_bytes();
-  return merged;
-}
 
 TEST(Strips, MergeToTheWholeForAnyNetworkAndSpeeds) {
   const auto engine = make_engine({}).value();

@@ -18,6 +18,8 @@ namespace {
 
 constexpr const char* kRow = "tile.row";
 constexpr const char* kColumn = "tile.column";
+// The first with Where.
+constexpr std::int64_t kMaskOpset = 9;
 
 Error tiles_error(ErrorCode code, std::string message) { return Error{code, "[tiles] " + std::move(message)}; }
 
@@ -209,6 +211,20 @@ class TileMaker {
       }
       *graph.add_node() = std::move(node);
     }
+    if (part_.opset() < kMaskOpset) raise_opset();
+  }
+
+  // Of the ops that can be tiled, only BatchNormalization changed from opset 7 to 9: it lost an attribute.
+  void raise_opset() {
+    for (onnx::OperatorSetIdProto& opset : *model_.mutable_opset_import())
+      if (opset.domain().empty() || opset.domain() == "ai.onnx") opset.set_version(kMaskOpset);
+    for (onnx::NodeProto& node : *model_.mutable_graph()->mutable_node()) {
+      if (node.op_type() != "BatchNormalization") continue;
+      auto& attributes = *node.mutable_attribute();
+      attributes.erase(
+          std::remove_if(attributes.begin(), attributes.end(), [](const auto& one) { return one.name() == "spatial"; }),
+          attributes.end());
+    }
   }
 
   static void set_size(onnx::ValueInfoProto& value, std::int64_t rows, std::int64_t columns) {
@@ -263,25 +279,24 @@ class TileMaker {
     return slice;
   }
 
-  // 1 where a point of the window lies in the picture, else 0; along one side.
+  // True where a point of the window lies in the picture; along one side.
   std::string inside(const TileSpan& span, std::int64_t size, bool is_row) {
     std::vector<float> places(static_cast<std::size_t>(span.length));
     for (std::size_t i = 0; i < places.size(); ++i) places[i] = static_cast<float>(static_cast<std::int64_t>(i) - span.before);
     const std::vector<std::int64_t> dims =
         is_row ? std::vector<std::int64_t>{1, 1, span.length, 1} : std::vector<std::int64_t>{1, 1, 1, span.length};
-    const std::string begin = fresh_name(), place = fresh_name(), after = fresh_name(), before = fresh_name(),
-                      both = fresh_name();
-    std::string number = fresh_name();
+    const std::string begin = fresh_name(), place = fresh_name(), after = fresh_name(), before = fresh_name();
+    std::string both = fresh_name();
     add("Mul", {is_row ? kRow : kColumn, constant(std::vector<float>{static_cast<float>(span.scale)}, {1})}, begin);
     add("Add", {constant(places, dims), begin}, place);
     add("Greater", {place, constant(std::vector<float>{-0.5F}, {1})}, after);
     add("Less", {place, constant(std::vector<float>{static_cast<float>(size) - 0.5F}, {1})}, before);
     add("And", {after, before}, both);
-    set_attribute(add("Cast", {both}, number), "to", onnx::TensorProto::FLOAT);
-    return number;
+    return both;
   }
 
-  // `name`, which is `read` of `whole`, with what padding has beyond the border of the picture.
+  // `name`, which is `read` of `whole`, with what padding has beyond the border of the picture. The padding is selected, not
+  // multiplied in: outside the picture earlier ops may have produced infinity or NaN.
   std::string masked(const std::string& whole, const std::string& name, const Window& read, bool lowest) {
     const std::vector<std::int64_t>& size = shape(whole);
     std::string& mask = masks_[{size[2], size[3], read.key()}];
@@ -290,22 +305,14 @@ class TileMaker {
       const std::string rows = is_cut_[0] ? inside(read.rows, size[2], true) : "";
       const std::string columns = is_cut_[1] ? inside(read.columns, size[3], false) : "";
       if (!rows.empty() && !columns.empty())
-        add("Mul", {rows, columns}, mask);
+        add("And", {rows, columns}, mask);
       else
         mask = rows + columns;
     }
     std::string& made = masked_[{name, lowest}];
     if (!made.empty()) return made;
     made = fresh_name();
-    if (!lowest) {
-      add("Mul", {name, mask}, made);
-      return made;
-    }
-    const std::string kept = fresh_name(), outside = fresh_name(), floor = fresh_name();
-    add("Mul", {name, mask}, kept);
-    add("Sub", {mask, constant(std::vector<float>{1}, {1})}, outside);
-    add("Mul", {outside, constant(std::vector<float>{std::numeric_limits<float>::max()}, {1})}, floor);
-    add("Add", {kept, floor}, made);
+    add("Where", {mask, name, constant(std::vector<float>{lowest ? std::numeric_limits<float>::lowest() : 0}, {1})}, made);
     return made;
   }
 

@@ -7,7 +7,7 @@
 #include <random>
 
 #include "base/rounds_fixture.h"
-#include "tiles/random_network_fixture.h"
+#include "tiles/merge_fixture.h"
 
 namespace tideline {
 namespace {
@@ -30,12 +30,7 @@ TEST(Tiles, MergeToTheWholeForAnyNetwork) {
     ASSERT_TRUE(part) << part.error().message;
     const std::vector<Tensor> inputs = seeded_inputs(model, seed).value();
     const Tensor whole = run(*engine, model.onnx_bytes().value(), inputs);
-    Tensor merged{.spec = whole.spec, .data = Buffer(whole.data.size())};
-    std::memset(merged.data.data(), 0x7f, merged.data.size());
-    for (const Tile& tile : part->tiles)
-      place_tile(*part, tile, run(*engine, part->onnx, tile_inputs(*part, tile, inputs[0].data.span())).data.span(),
-                 merged.data.span());
-    EXPECT_LE(largest_difference(whole, merged), 1e-5);
+    EXPECT_LE(largest_difference(whole, run_tiles(*engine, *part, inputs[0].data.span())), 1e-5);
     ++tried;
   }
   EXPECT_GE(tried, rounds(300) / 2);
