@@ -1,6 +1,6 @@
 # Several devices that answer one question together.
 tideline_library(together ONCE
-  SOURCES absent_devices.cpp copy_model.cpp device_group.cpp group_answers.cpp group_from_here.cpp group_model.cpp group_part.cpp group_parts.cpp group_program.cpp group_reference.cpp joined_group.cpp moments.cpp picture_copy.cpp
+  SOURCES absent_devices.cpp copy_model.cpp device_group.cpp group_answers.cpp group_from_here.cpp group_model.cpp group_part.cpp group_parts.cpp group_program.cpp group_reference.cpp joined_group.cpp moments.cpp picture_copy.cpp zero_features.cpp
   DEPENDS tideline_base tideline_camera tideline_codec tideline_platform tideline_tensor tideline_input tideline_model tideline_engine tideline_cluster tideline_plan tideline_transport tideline_client
           tideline_session tideline_train_data tideline_train_evaluate
   PRIVATE onnx_proto fmt::fmt nlohmann_json::nlohmann_json)

@@ -99,7 +99,7 @@ Result<GroupModel> GroupModel::load(const GroupArguments& arguments, const Contr
     TIDELINE_TRY(config, parse_model_config(text, arguments.config));
   }
   TIDELINE_TRY(const LoadedModel whole, load_model({.model = arguments.model}, control));
-  TIDELINE_TRY(GroupParts parts, take_apart(whole.model));
+  TIDELINE_TRY(GroupParts parts, take_apart(whole.model, *whole.engine));
   TIDELINE_TRY(std::vector<GroupExit> exits, find_exits(whole.model.graph(), parts, config.gates));
   TIDELINE_TRY(const PartConfig configs, PartConfig::make());
   std::string device_config, device_text = "version: 1\n";

@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "model/onnx_nodes.h"
+#include "together/zero_features.h"
 
 namespace tideline {
 namespace {
@@ -88,7 +89,8 @@ class Nodes {
 
 class Group {
  public:
-  Group(const Model& model, onnx::ModelProto proto) : graph_(model.graph()), proto_(std::move(proto)) {
+  Group(const Model& model, onnx::ModelProto proto, Engine& engine)
+      : engine_(engine), graph_(model.graph()), proto_(std::move(proto)) {
     for (const GraphTensor& tensor : graph_.tensors) tensors_[tensor.spec.name] = &tensor;
     for (const onnx::NodeProto& node : proto_.graph().node())
       for (const std::string& output : node.output()) made_by_[output] = &node;
@@ -115,6 +117,7 @@ class Group {
     }
     TIDELINE_TRY(onnx::ModelProto local, between(scores, {parts.local_output}));
     parts.local = local.SerializeAsString();
+    TIDELINE_CHECK_OK(tie(std::move(local), parts));
     TIDELINE_TRY(onnx::ModelProto behind, between(features, parts.outputs_behind));
     unpack(parts.devices, behind);
     parts.behind = behind.SerializeAsString();
@@ -151,9 +154,11 @@ class Group {
     if (device.scores.dtype != DType::kFloat32 || features.dtype != DType::kFloat32)
       return group_error(fmt::format("'{}' and '{}' must be float32", device.scores.name, features.name));
     TIDELINE_TRY(onnx::ModelProto part, between({device.picture.name}, {device.scores.name, features.name}));
-    const std::int64_t bytes = (numbers_of(features) + 7) / 8;
+    TIDELINE_TRY(device.has_zeros,
+                 may_have_zeros(engine_, graph_, *tensors_.at(features.name), part.SerializeAsString(), device.picture));
+    const std::int64_t bytes = (numbers_of(features) * (device.has_zeros ? 2 : 1) + 7) / 8;
     device.bits = {of_device(i, "bits"), DType::kUint8, {1, bytes}};
-    pack(features, device.bits, part);
+    pack(features, device, part);
     device.onnx = part.SerializeAsString();
     return device;
   }
@@ -162,15 +167,20 @@ class Group {
   Status find_outputs(GroupParts& parts) const {
     std::unordered_set<std::string> features;
     for (std::size_t i = 0; i < parts.devices.size(); ++i) features.insert(of_device(i, "features"));
+    std::unordered_set<std::string> ends = features;
+    for (std::size_t i = 0; i < parts.devices.size(); ++i) ends.insert(of_device(i, "scores"));
+    std::string skipped_answer;  // comes after all outputs that a group can compute
     for (const TensorId id : graph_.outputs) {
       const std::string& output = graph_.tensor(id).spec.name;
-      std::unordered_set<std::string> ends = features;
-      for (std::size_t i = 0; i < parts.devices.size(); ++i) ends.insert(of_device(i, "scores"));
       const std::unordered_set<std::string> read = reached(output, ends);
-      // Of a device alone.
-      if (!read.contains("present")) continue;
-      const bool is_behind =
-          std::any_of(features.begin(), features.end(), [&](const std::string& name) { return read.contains(name); });
+      const auto is_read = [&](const std::string& name) { return read.contains(name); };
+      const bool is_behind = std::any_of(features.begin(), features.end(), is_read);
+      if (!read.contains("present")) {
+        // The scores of a single device are an output for training.
+        if (is_behind || std::count_if(ends.begin(), ends.end(), is_read) != 1) skipped_answer = output;
+        continue;
+      }
+      if (is_behind) skipped_answer.clear();
       if (is_behind)
         parts.outputs_behind.push_back(output);
       else if (parts.local_output.empty())
@@ -179,6 +189,11 @@ class Group {
         return group_error(fmt::format("'{}' and '{}' are both made of scores alone; one output may be",
                                        printable(parts.local_output), printable(output)));
     }
+    if (!skipped_answer.empty())
+      return group_error(
+          fmt::format("the model's answer '{}' does not read 'present', so it cannot leave out a missing device: "
+                      "multiply each device's features by its entry of 'present' (docs/together.md)",
+                      printable(skipped_answer)));
     if (parts.local_output.empty()) return group_error("no output is made of the devices' scores and 'present'");
     if (parts.outputs_behind.empty()) return group_error("no output is made of the devices' features and 'present'");
     return {};
@@ -232,14 +247,42 @@ class Group {
     return part;
   }
 
-  static void pack(const TensorSpec& features, const TensorSpec& bits, onnx::ModelProto& part) {
+  Status tie(onnx::ModelProto local, GroupParts& parts) const {
+    TIDELINE_TRY(const TensorSpec exit, tensor(parts.local_output));
+    const std::int64_t classes = numbers_of(exit);
+    const TensorSpec tied{"tideline/tied", exit.dtype, {1, 2 * classes}};
+    onnx::GraphProto& graph = *local.mutable_graph();
+    Nodes doubling(graph);
+    const std::string row = doubling.reshape(exit.name, {1, classes});
+    doubling.add("Concat", {row, row}, tied.name);
+    doubling.set("axis", 1);
+    doubling.append();
+    graph.clear_output();
+    describe_value(*graph.add_output(), tied);
+    parts.tied = local.SerializeAsString();
+    graph.Clear();
+    graph.set_name(proto_.graph().name());
+    Nodes halving(graph);
+    halving.reshape(halving.slice(tied.name, 0, classes), exit.shape, exit.name);
+    halving.append();
+    describe_value(*graph.add_input(), tied);
+    describe_value(*graph.add_output(), exit);
+    parts.untied = local.SerializeAsString();
+    return {};
+  }
+
+  static void pack(const TensorSpec& features, const GroupDevice& device, onnx::ModelProto& part) {
+    const TensorSpec& bits = device.bits;
     onnx::GraphProto& graph = *part.mutable_graph();
     Nodes nodes(graph);
     const std::int64_t count = numbers_of(features), bytes = bits.shape.back();
-    // Sign makes 0 of 0, which has no bit: it counts as +1.
     std::string x = nodes.cast(nodes.add("Greater", {features.name, nodes.numbers({-0.5F}, {1})}), DType::kFloat32);
     x = nodes.reshape(x, {1, count});
-    if (const std::int64_t missing = 8 * bytes - count; missing > 0) {
+    if (device.has_zeros) {
+      x = nodes.add("Concat", {x, nodes.reshape(nodes.add("Abs", {features.name}), {1, count})});
+      nodes.set("axis", 1);
+    }
+    if (const std::int64_t missing = 8 * bytes - count * (device.has_zeros ? 2 : 1); missing > 0) {
       x = nodes.add("Concat", {x, nodes.numbers(std::vector<float>(static_cast<std::size_t>(missing), 0), {1, missing})});
       nodes.set("axis", 1);
     }
@@ -268,7 +311,11 @@ class Group {
     for (std::size_t i = 0; i < devices.size(); ++i) {
       const GraphTensor& features = *tensors_.at(of_device(i, "features"));
       const std::vector<std::int64_t>& shape = features.is_measured ? features.measured_shape : features.spec.shape;
-      nodes.reshape(nodes.slice(x, first, first + numbers_of({"", DType::kFloat32, shape})), shape, features.spec.name);
+      const std::int64_t count = numbers_of({"", DType::kFloat32, shape});
+      std::string values = nodes.slice(x, first, first + count);
+      if (devices[i].has_zeros)
+        values = nodes.add("Mul", {values, nodes.add("Relu", {nodes.slice(x, first + count, first + 2 * count)})});
+      nodes.reshape(values, shape, features.spec.name);
       first += 8 * devices[i].bits.shape.back();
     }
     nodes.put_in_front();
@@ -277,6 +324,7 @@ class Group {
     describe_value(*graph.add_input(), *tensor("present"));
   }
 
+  Engine& engine_;
   const Graph& graph_;
   onnx::ModelProto proto_;
   std::unordered_map<std::string, const GraphTensor*> tensors_;
@@ -285,11 +333,11 @@ class Group {
 
 }  // namespace
 
-Result<GroupParts> take_apart(const Model& model) {
+Result<GroupParts> take_apart(const Model& model, Engine& engine) {
   TIDELINE_TRY(const std::string onnx, model.onnx_bytes());
   onnx::ModelProto proto;
   if (!proto.ParseFromString(onnx)) return Error{ErrorCode::kInternal, "[together] the checked form of the model does not parse"};
-  return Group(model, std::move(proto)).take_apart();
+  return Group(model, std::move(proto), engine).take_apart();
 }
 
 }  // namespace tideline

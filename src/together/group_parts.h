@@ -2,9 +2,9 @@
 //
 // The file is one ONNX model. Its tensors say by their names where it is cut: `device1.picture`, `device1.scores` and
 // `device1.features` of each device, numbered from 1 on, and `present`, which has a one for each device that is there. Features
-// are made by Sign, so that each travels as one bit.
+// are made by Sign, so that each travels as one bit, or as two where it can be 0.
 //
-//   TIDELINE_TRY(const GroupParts parts, take_apart(loaded.model));
+//   TIDELINE_TRY(const GroupParts parts, take_apart(loaded.model, *loaded.engine));
 //   parts.devices[0].onnx;                 // picture -> scores, and its features in bits
 //   parts.local;                           // the scores of all, present -> the first exit
 //   parts.behind;                          // the bits of all, present -> the later exits and the answer
@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "engine/engine.h"
 #include "model/model.h"
 
 namespace tideline {
@@ -22,7 +23,8 @@ struct GroupDevice {
   std::string onnx;
   TensorSpec picture;
   TensorSpec scores;
-  TensorSpec bits;  // uint8 [1, bytes]: eight features each, the first in the lowest bit, 1 for +1
+  TensorSpec bits;         // uint8 [1, bytes]: eight features each, the first in the lowest bit, 1 for +1
+  bool has_zeros = false;  // then a second bit for each feature follows all first bits: 0 for a feature that is 0
 };
 
 struct GroupParts {
@@ -34,6 +36,10 @@ struct GroupParts {
   // which come first. What the parts are held against.
   std::string whole;
   std::string masked;
+  // For a first exit without a gate. `tied` is `local` with every class twice, so the margin between its two best classes is
+  // always 0; `untied` turns that into the output of `local`.
+  std::string tied;
+  std::string untied;
   std::string local_output;
   std::vector<std::string> outputs_behind;  // the exits, then the answer
 };
@@ -41,6 +47,6 @@ inline constexpr const char* kGroupBits = "bits";
 
 // REQUIRES: the shapes of the model are known (probe_shapes()). kInvalidArgument, saying what is missing, for a model that is not
 // made for a group.
-Result<GroupParts> take_apart(const Model& model);
+Result<GroupParts> take_apart(const Model& model, Engine& engine);
 
 }  // namespace tideline

@@ -2,11 +2,13 @@
 // their last byte; what is no such model is refused by a sentence. Method: every part and the whole run in one engine.
 #include "together/group_parts.h"
 
+#include <algorithm>
 #include <cmath>
 #include <cstring>
 #include <random>
 
 #include <gtest/gtest.h>
+#include <onnx/onnx_pb.h>
 
 #include "engine/engine.h"
 #include "session/load.h"
@@ -46,10 +48,10 @@ void expect_same(const Tensor& got, const Tensor& expected) {
   }
 }
 
-void expect_parts_as_whole(const std::string& onnx) {
+void expect_parts_as_whole(const std::string& onnx, std::int64_t feature_bytes) {
   const auto loaded = load_model_bytes(onnx, "group", {}, {});
   ASSERT_TRUE(loaded) << loaded.error().message;
-  const auto parts = take_apart(loaded->model);
+  const auto parts = take_apart(loaded->model, *loaded->engine);
   ASSERT_TRUE(parts) << parts.error().message;
   Engine& engine = *loaded->engine;
   std::mt19937 draw(7);
@@ -64,11 +66,14 @@ void expect_parts_as_whole(const std::string& onnx) {
     for (const GroupDevice& device : parts->devices) {
       std::vector<float> points(static_cast<std::size_t>(device.picture.shape[2] * device.picture.shape[3]));
       for (float& point : points) point = static_cast<float>(draw() % 1000) / 300 - 1.5F;
+      // A black band.
+      if (tries == 1) std::fill_n(points.begin(), 3 * device.picture.shape[3], 0.0F);
       pictures.push_back(tensor_of(device.picture, points));
       std::vector<Tensor> made = run(engine, device.onnx, {&pictures.back()});
       ASSERT_EQ(made.size(), 2U);
       const auto sent = made[1].data.span();
       EXPECT_EQ(static_cast<std::int64_t>(sent.size()), device.bits.shape.back());
+      EXPECT_EQ(device.bits.shape.back(), feature_bytes);
       bits.insert(bits.end(), sent.begin(), sent.end());
       scores.push_back(std::move(made[0]));
     }
@@ -87,12 +92,19 @@ void expect_parts_as_whole(const std::string& onnx) {
 TEST(GroupPartsTest, MakeWhatTheWholeMakes) {
   for (const char* network : {"ddnn", "ddnn-concat", "ddnn-mean"}) {
     SCOPED_TRACE(network);
-    expect_parts_as_whole(*zoo_model(network, 5));
+    expect_parts_as_whole(*zoo_model(network, 5), 32);
   }
 }
 
-// Two devices with 5x5 pictures: 9 features each. `binary`: what makes them.
-std::string small_group(const std::string& binary) {
+struct SmallGroup {
+  std::string binary = "Sign";  // makes the features
+  bool bias = true;
+  bool relu = false;  // in front of `binary`
+  bool answer_reads_present = true;
+};
+
+// Two devices with 5x5 pictures: 9 features each.
+std::string small_group(const SmallGroup& shape) {
   zoo::OnnxBuilder b("small");
   const Value views = b.input("input", {1, 2, 5, 5});
   const Value present = b.clip("present", b.global_average_pool("mean", views), 1, 1);
@@ -100,29 +112,46 @@ std::string small_group(const std::string& binary) {
   for (std::int64_t i = 0; i < 2; ++i) {
     const std::string device = "device" + std::to_string(i + 1);
     const Value picture = b.slice_channels(device + ".picture", views, i, i + 1);
-    const Value map = b.conv(device + ".conv", picture, {.channels = 1, .kernel = {3, 3}});
-    maps.push_back(b.unary(binary, device + ".features", map));
+    Value map = b.conv(device + ".conv", picture, {.channels = 1, .kernel = {3, 3}, .bias = shape.bias});
+    if (shape.relu) map = b.relu(device + ".relu", map);
+    maps.push_back(b.unary(shape.binary, device + ".features", map));
     const Value row = b.fully_connected(device + ".scores", b.flatten(device + ".row", maps.back()), 3, zoo::kLinearGain);
     scores.push_back(b.reshape(device + ".stacked", row, {1, 1, 1, 3}));
   }
   const Value known = b.binary("Mul", "known", b.concat("all", scores), present);
   b.early_output(b.softmax("local", b.flatten("local.row", b.reduce_max("local.max", known, 1))));
-  const Value seen = b.binary("Mul", "seen", b.concat("maps", maps), present);
+  const Value all = b.concat("maps", maps);
+  const Value masked = b.binary("Mul", "seen", all, present);
+  b.early_output(b.softmax("edge", b.fully_connected("edge.fc", b.flatten("edge.row", masked), 3, zoo::kLinearGain)));
+  const Value seen = shape.answer_reads_present ? masked : all;
   b.output(b.softmax("answer", b.fully_connected("fc", b.flatten("seen.row", seen), 3, zoo::kLinearGain)));
   return *b.finish(11);
 }
 
-TEST(GroupPartsTest, FeaturesNeedNotFillTheirBytes) { expect_parts_as_whole(small_group("Sign")); }
+TEST(GroupPartsTest, FeaturesNeedNotFillTheirBytes) { expect_parts_as_whole(small_group({}), 2); }
+
+TEST(GroupPartsTest, FeaturesThatCanBeZeroTakeTwoBits) {
+  expect_parts_as_whole(small_group({.bias = false}), 3);
+  expect_parts_as_whole(small_group({.relu = true}), 3);
+  // Biases of zero show only when the model is run.
+  onnx::ModelProto model;
+  ASSERT_TRUE(model.ParseFromString(small_group({})));
+  for (const onnx::NodeProto& node : model.graph().node())
+    for (onnx::TensorProto& weight : *model.mutable_graph()->mutable_initializer())
+      if (node.op_type() == "Conv" && weight.name() == node.input(2)) weight.set_raw_data(std::string(sizeof(float), '\0'));
+  expect_parts_as_whole(model.SerializeAsString(), 3);
+}
 
 TEST(GroupPartsTest, OtherModelsAreRefused) {
   const auto refusal = [](const std::string& onnx) {
     const auto loaded = load_model_bytes(onnx, "group", {}, {});
     EXPECT_TRUE(loaded);
-    const auto parts = take_apart(loaded->model);
+    const auto parts = take_apart(loaded->model, *loaded->engine);
     return parts ? std::string() : parts.error().message;
   };
   EXPECT_NE(refusal(*zoo_model("lenet5", 1)).find("has no tensor 'present'"), std::string::npos);
-  EXPECT_NE(refusal(small_group("Sigmoid")).find("'device1.features' is not made by Sign"), std::string::npos);
+  EXPECT_NE(refusal(small_group({.binary = "Sigmoid"})).find("'device1.features' is not made by Sign"), std::string::npos);
+  EXPECT_NE(refusal(small_group({.answer_reads_present = false})).find("'answer' does not read 'present'"), std::string::npos);
 }
 
 }  // namespace

@@ -51,13 +51,40 @@ wire::StageGate gate_that_asks(std::vector<std::string> tensors, wire::StageAsk 
   return gate;
 }
 
-// Where it has no gate, no answer is sure enough.
-void set_rule(const GroupExit& exit, wire::StageGate& gate) {
-  const ExitRule rule = exit.rule.value_or(ExitRule{.measure = ExitMeasure::kEntropy, .threshold = 0});
+// Pushes one of the models of the first exit to the source.
+struct ExitSegment {
+  Sha256 hash;
+  std::vector<TensorSpec> outputs;
+};
+Result<ExitSegment> push_exit_segment(ClusterClient& client, const Cluster& cluster, const std::string& onnx,
+                                      const Control& control) {
+  TIDELINE_TRY(const LoadedModel loaded, load_model_bytes(onnx, "the first exit", {}, control));
+  TIDELINE_TRY(const Segment segment, extract_segment(loaded.model, loaded.chain, 0, loaded.chain.block_count() - 1));
+  TIDELINE_CHECK_OK(client.push(static_cast<std::size_t>(cluster.source), segment.hash, segment.bytes, control.cancel, {}));
+  return ExitSegment{segment.hash, loaded.chain.cuts.back().tensors};
+}
+
+// Fills in the segments and the rule of the first exit, and returns its outputs.
+//
+// An exit without a gate still answers when the nodes behind it fail. The protocol has no threshold that cannot be met, so such
+// an exit asks for a margin of 1 between scores that are always tied. Nodes of every release understand that.
+Result<std::vector<TensorSpec>> push_first_exit(ClusterClient& client, const GroupProgram& program, wire::StageGate& gate,
+                                                const Control& control) {
+  const GroupExit& exit = program.model.exits.front();
+  const GroupParts& parts = program.model.parts;
+  const ExitRule rule = exit.rule.value_or(ExitRule{.measure = ExitMeasure::kMargin, .threshold = 1});
   gate.measure = static_cast<std::uint8_t>(rule.measure);
   gate.threshold = rule.threshold;
   gate.is_probability = exit.has_softmax;
   for (const ExitRule::OfClass& one : rule.classes) gate.classes.push_back({one.index, one.threshold});
+  TIDELINE_TRY(ExitSegment head, push_exit_segment(client, program.cluster, exit.rule ? parts.local : parts.tied, control));
+  gate.head = head.hash;
+  gate.scores = names_of(head.outputs);
+  if (exit.rule) return std::move(head.outputs);
+  TIDELINE_TRY(ExitSegment finish, push_exit_segment(client, program.cluster, parts.untied, control));
+  gate.finish = finish.hash;
+  gate.outputs = names_of(finish.outputs);
+  return std::move(finish.outputs);
 }
 
 // The source's node goes on behind the devices: with the gates there, and then with its blocks or the call to the next node.
@@ -161,18 +188,13 @@ Result<PlanParts> push_group(ClusterClient& client, const GroupProgram& program,
     devices.push_back(std::move(device));
   }
   exit.tensors.push_back(parts.present.name);
-  TIDELINE_TRY(const LoadedModel first, load_model_bytes(parts.local, "the first exit", {}, control));
-  TIDELINE_TRY(const Segment head, extract_segment(first.model, first.chain, 0, first.chain.block_count() - 1));
-  TIDELINE_CHECK_OK(client.push(static_cast<std::size_t>(program.cluster.source), head.hash, head.bytes, control.cancel, {}));
+  TIDELINE_TRY(std::vector<TensorSpec> exit_outputs, push_first_exit(client, program, exit, control));
   TIDELINE_TRY(PlanParts plan, client.push(program.behind.model, program.behind.chain, program.plan, control.cancel,
                                            program.shares, gated_exits(program.behind)));
   std::vector<wire::ProgramStage>& at_source = plan.parts.front().program.stages;
   if (at_source.size() != 1) return cannot("blocks behind the devices come back to the source");
-  plan.endings.push_back(first.chain.cuts.back().tensors);
+  plan.endings.push_back(std::move(exit_outputs));
   exit.ending = static_cast<std::uint8_t>(plan.endings.size());
-  exit.head = head.hash;
-  exit.scores = names_of(first.chain.cuts.back().tensors);
-  set_rule(program.model.exits.front(), exit);
   stage.gates = {gate_that_asks(stage.inputs, std::move(scores)), std::move(exit),
                  gate_that_asks(std::move(receipts), std::move(features))};
   TIDELINE_CHECK_OK(go_on(std::move(at_source.front()), stage));

@@ -2,7 +2,10 @@
 // nodes in one process; every answer is held against the whole model with the same devices missing.
 #include "together/joined_group.h"
 
+#include <cstring>
+
 #include <gmock/gmock.h>
+#include <onnx/onnx_pb.h>
 
 #include "together/group_fixture.h"
 
@@ -88,6 +91,34 @@ TEST_F(JoinedGroupTest, TheFirstExitAnswersWhileTheServerIsGone) {
     is_back = right(*group, 2).exit == 2;
   }
   EXPECT_TRUE(is_back);
+}
+
+TEST_F(JoinedGroupTest, AFirstExitWithoutAGateAnswersOnlyWhenTheServerIsGone) {
+  // Scores so large that the softmax is saturated.
+  onnx::ModelProto network;
+  ASSERT_TRUE(network.ParseFromString(*zoo_model("ddnn", 3)));
+  for (const onnx::NodeProto& node : network.graph().node())
+    for (onnx::TensorProto& weight : *network.mutable_graph()->mutable_initializer()) {
+      if (!node.output(0).ends_with(".scores") || !node.output(0).starts_with("device") || weight.name() != node.input(1))
+        continue;
+      std::vector<float> values(weight.raw_data().size() / sizeof(float));
+      std::memcpy(values.data(), weight.raw_data().data(), weight.raw_data().size());
+      for (float& value : values) value *= 1e5F;
+      weight.set_raw_data(values.data(), weight.raw_data().size());
+    }
+  const std::string file = folder_.path() + "/saturated.onnx";
+  ASSERT_TRUE(write_file_atomic(file, network.SerializeAsString()));
+  model_ = GroupModel::load({.model = file, .config = "", .pictures = {}}, {}).value();
+  const auto group = DeviceGroup::open(*model_, cluster_, *transport_,
+                                       {.devices = devices_of(cluster_), .patience = std::chrono::seconds(60)}, {})
+                         .value();
+  for (std::size_t i = 0; i < 3; ++i) EXPECT_EQ(right(*group, i).exit, 2U);
+  EXPECT_EQ(requests_at(kGateway), 3U);
+  nodes_[kServer].reset();
+  const DeviceGroup::Answer alone = right(*group, 1);
+  EXPECT_EQ(alone.exit, 0U);
+  ASSERT_THAT(alone.probabilities, SizeIs(10));
+  EXPECT_EQ(normalised_entropy(alone.probabilities), 0);
 }
 
 TEST_F(JoinedGroupTest, ADeviceWithoutAPictureIsLeftOut) {

@@ -1,0 +1,18 @@
+// Sign has three values. Decides whether a device's features can be 0, and so need a second bit.
+#pragma once
+
+#include <string>
+
+#include "base/result.h"
+#include "engine/engine.h"
+#include "model/graph.h"
+
+namespace tideline {
+
+// False only if the input of Sign has a learned offset (a bias or a batch normalisation), and no feature is 0 on a blank picture
+// or on a few seeded ones. A zero then needs a sum that cancels exactly, which rounding decides in the unsplit model too.
+// `features`: made by Sign in `graph`. `device_onnx`: `picture` -> scores, features.
+Result<bool> may_have_zeros(Engine& engine, const Graph& graph, const GraphTensor& features, const std::string& device_onnx,
+                            const TensorSpec& picture);
+
+}  // namespace tideline
