@@ -1,5 +1,5 @@
-// Any bytes as a form: the first line is its type, the rest its body. Contents lie in the body, one behind the other; the same
-// parts, written as a form again, are read again; and DeepStack's interface answers whatever comes.
+// Any bytes as a form: the first line is its type and its query, the rest its body. Contents lie in the body, one behind the
+// other; the same parts, written as a form again, are read again; and DeepStack's interface answers whatever comes.
 #include <algorithm>
 #include <cstdint>
 #include <cstdlib>
@@ -22,7 +22,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
                      }});
   const http::Response response = deepstack.handle({.method = "POST",
                                                     .path = "/v1/vision/detection",
-                                                    .query = "",
+                                                    .query = std::string(type),
                                                     .headers = {{"Content-Type", std::string(type)}},
                                                     .body = std::string(body)});
   if (response.status != 200 && response.status != 400) std::abort();

@@ -21,6 +21,7 @@
 #include <boost/beast/core.hpp>
 #include <boost/beast/http.hpp>
 
+#include "base/guard.h"
 #include "http/form.h"
 #include "http/server.h"
 #include "http/workers.h"
@@ -51,12 +52,10 @@ struct Shared {
   bool is_stopping = false;                   // of the thread that moves bytes
 };
 
-Response call(const Handler& handler, const Request& request) {
-  try {
-    return handler(request);
-  } catch (const std::exception&) {
-    return {.status = 500, .type = "text/plain", .body = "out of memory or threads; ask again\n"};
-  }
+Response call(const Shared& shared, const Request& request) {
+  Response response;
+  if (guarded("handling an HTTP request", [&] { response = shared.handler(request); })) return response;
+  return shared.settings.error_reply(500, "internal error, see the server's log; try again");
 }
 
 class Session : public std::enable_shared_from_this<Session> {
@@ -91,10 +90,10 @@ class Session : public std::enable_shared_from_this<Session> {
   void on_head(Failure failure) {
     waits_since_.reset();
     if (failure) return refuse(failure);
-    const auto length = parser_->content_length();
-    room_ = parser_->is_done() ? 0 : length ? *length : shared_.settings.body_bytes_max;
-    if (shared_.body_bytes.fetch_add(room_) + room_ > limits::kHttpBodiesBytesMax)
-      return write({.status = 503, .type = "text/plain", .body = "too much is being received; ask again\n"}, false);
+    if (parser_->is_done()) return answer();
+    if (!take_room(parser_->content_length().value_or(0))) return;
+    // Beast reads only as much as the buffer's capacity, and 512 bytes at first.
+    buffer_.reserve(kBufferBytesMax);
     stream_.expires_after(shared_.settings.transfer);
     if (!is_same_word(view(parser_->get()[bhttp::field::expect]), "100-continue")) return read_body();
     // Callers with a large file ask first, and wait a second for this.
@@ -105,11 +104,26 @@ class Session : public std::enable_shared_from_this<Session> {
   }
 
   void read_body() {
-    bhttp::async_read(stream_, buffer_, *parser_, [self = shared_from_this()](Failure failure, std::size_t) {
+    bhttp::async_read_some(stream_, buffer_, *parser_, [self = shared_from_this()](Failure failure, std::size_t) {
       if (failure) return self->refuse(failure);
-      self->answer();
+      // A chunked body has no declared length, and counts with the bytes that have arrived.
+      if (!self->take_room(self->parser_->get().body().size())) return;
+      if (self->parser_->is_done()) return self->answer();
+      self->read_body();
     });
   }
+
+  // Grows this request's part of the memory for bodies to `bytes`. False: the request has been refused.
+  bool take_room(std::uint64_t bytes) {
+    if (bytes <= room_) return true;
+    const std::uint64_t more = bytes - std::exchange(room_, bytes);
+    if (shared_.body_bytes.fetch_add(more) + more <= limits::kHttpBodiesBytesMax) return true;
+    fail(503, "too much is being received; ask again");
+    return false;
+  }
+
+  // Reports an error and closes the connection.
+  void fail(int status, std::string_view message) { write(shared_.settings.error_reply(status, message), false); }
 
   void answer() {
     auto message = parser_->release();
@@ -126,29 +140,23 @@ class Session : public std::enable_shared_from_this<Session> {
     // Nothing is under way on the connection meanwhile, so the thread must be told to stay.
     auto stays = asio::make_work_guard(stream_.get_executor());
     const bool runs = shared_.workers.run([self = shared_from_this(), request, stays]() mutable {
-      auto response = std::make_shared<Response>(call(self->shared_.handler, *request));
+      auto response = std::make_shared<Response>(call(self->shared_, *request));
       request.reset();
       const auto executor = stays.get_executor();
       asio::post(executor, [self = std::move(self), response] { self->write(std::move(*response), self->keeps_alive_); });
     });
-    if (!runs) write({.status = 503, .type = "text/plain", .body = "no thread is free; ask again\n"}, false);
+    if (!runs) fail(503, "no thread is free; ask again");
   }
 
   // What the caller did wrong, if it is still there to hear it.
   void refuse(Failure failure) {
     if (failure == bhttp::error::body_limit)
-      return write({.status = 413,
-                    .type = "text/plain",
-                    .body = fmt::format("a request may have {} bytes\n", shared_.settings.body_bytes_max)},
-                   false);
+      return fail(413, fmt::format("a request may have {} bytes", shared_.settings.body_bytes_max));
     if (failure == bhttp::error::header_limit || failure == bhttp::error::buffer_overflow)
-      return write({.status = 431,
-                    .type = "text/plain",
-                    .body = fmt::format("a request's head may have {} bytes\n", limits::kHttpHeadBytesMax)},
-                   false);
+      return fail(431, fmt::format("a request's head may have {} bytes", limits::kHttpHeadBytesMax));
     const bool is_gone = failure == bhttp::error::end_of_stream || failure == bhttp::error::partial_message;
     if (!is_gone && failure.category() == make_error_code(bhttp::error::bad_method).category())
-      return write({.status = 400, .type = "text/plain", .body = "this is no HTTP request\n"}, false);
+      return fail(400, "this is no HTTP request");
     stream_.close();
   }
 
@@ -295,8 +303,8 @@ class BeastServer final : public Server {
     for (tcp::acceptor& acceptor : acceptors_) accept(acceptor);
     try {
       thread_ = std::thread([this] { move_bytes(); });
-    } catch (const std::system_error&) {
-      return Error{ErrorCode::kOverloaded, "[http] the system gives no thread to listen with"};
+    } catch (const std::system_error& thrown) {
+      return Error{ErrorCode::kOverloaded, fmt::format("[http] the system gives no thread to listen with: {}", thrown.what())};
     }
     return {};
   }
@@ -307,14 +315,8 @@ class BeastServer final : public Server {
   void move_bytes() {
     // For who looks at what takes the processor. Threads of the handlers are started by this one, and have its name.
     ::pthread_setname_np(::pthread_self(), "http");
-    while (true) {
-      try {
-        io_.run();
-        break;
-      } catch (const std::exception&) {
-        // Out of memory: that costs the session whose turn it was.
-      }
-    }
+    // An exception ends only the session that threw it.
+    while (!guarded("serving an HTTP connection", [this] { io_.run(); })) continue;
     is_over_.set_value();
   }
 
@@ -329,7 +331,7 @@ class BeastServer final : public Server {
         });
         return;
       }
-      take(std::move(socket));
+      guarded("accepting an HTTP connection", [&] { take(std::move(socket)); });
       accept(acceptor);
     });
   }
@@ -384,13 +386,29 @@ std::string_view Request::header(std::string_view name) const {
   return {};
 }
 
+std::size_t Request::header_count(std::string_view name) const {
+  return static_cast<std::size_t>(
+      std::count_if(headers.begin(), headers.end(), [&](const auto& one) { return is_same_word(one.first, name); }));
+}
+
+bool Request::is_cross_origin() const {
+  if (header_count("origin") != 1) return header_count("origin") > 1;
+  const std::string_view origin = header("origin");
+  const std::size_t scheme = origin.find("://");
+  return scheme == std::string_view::npos || !is_same_word(origin.substr(scheme + 3), header("host"));
+}
+
+Response plain_error(int status, std::string_view message) {
+  return {.status = status, .type = "text/plain", .body = fmt::format("{}\n", message)};
+}
+
 Result<std::unique_ptr<Server>> Server::open(const ServerSettings& settings, Handler handler) {
   try {
     auto server = std::make_unique<BeastServer>(settings, std::move(handler));
     TIDELINE_CHECK_OK(server->start());
     return std::unique_ptr<Server>(std::move(server));
-  } catch (const std::exception&) {
-    return Error{ErrorCode::kOverloaded, "[http] out of memory or descriptors"};
+  } catch (const std::exception& error) {
+    return Error{ErrorCode::kOverloaded, fmt::format("[http] cannot start the server: {}", error.what())};
   }
 }
 

@@ -21,6 +21,8 @@ using Json = nlohmann::ordered_json;
 constexpr std::string_view kVision = "/v1/vision/";
 constexpr std::string_view kCustom = "/v1/vision/custom/";
 constexpr double kConfidenceDefault = 0.4;
+// Frigate's plugin has an array of this many rows, and fails on a longer reply.
+constexpr std::size_t kFrigatePredictionsMax = 20;
 
 Response reply(int status, const Json& json) {
   return {.status = status, .body = json.dump(-1, ' ', false, Json::error_handler_t::replace)};
@@ -70,7 +72,7 @@ Sides sides_of(const Json& box) {
 }
 
 // The surest first: some recorders read no further than the first that is not sure enough.
-Json predictions_of(const Json& boxes, double least) {
+Json predictions_of(const Json& boxes, double least, std::size_t most) {
   std::vector<std::pair<double, Json>> found;
   for (const Json& box : boxes) {
     const double score = number_of(box, "score");
@@ -84,6 +86,7 @@ Json predictions_of(const Json& boxes, double least) {
                                    {"x_max", std::lround(sides.x_max)}});
   }
   std::stable_sort(found.begin(), found.end(), [](const auto& a, const auto& b) { return a.first > b.first; });
+  found.resize(std::min(found.size(), most));
   Json predictions = Json::array();
   for (auto& [score, prediction] : found) predictions.push_back(std::move(prediction));
   return predictions;
@@ -92,7 +95,34 @@ Json predictions_of(const Json& boxes, double least) {
 struct Question {
   std::string picture;
   double least = kConfidenceDefault;
+  std::size_t predictions_max = SIZE_MAX;
 };
+
+template <class Number>
+bool read_number(std::string_view text, Number& number) {
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  return error == std::errc() && end == text.data() + text.size();
+}
+
+std::optional<std::string_view> query_value(std::string_view query, std::string_view name) {
+  while (!query.empty()) {
+    const std::string_view pair = query.substr(0, query.find('&'));
+    if (pair.substr(0, pair.find('=')) == name) return pair.substr(std::min(name.size() + 1, pair.size()));
+    query.remove_prefix(std::min(pair.size() + 1, query.size()));
+  }
+  return std::nullopt;
+}
+
+// Frigate does not name itself. With its default settings it sends exactly this; DeepStack's SDK always adds min_confidence.
+bool is_from_frigate(const Request& request, const std::vector<FormPart>& parts) {
+  return request.header("user-agent").starts_with("python-requests/") && parts.size() == 2 && parts[0].name == "api_key" &&
+         parts[0].content.empty() && parts[1].file == "image";
+}
+
+bool has_picture(const Request& request) {
+  const auto parts = parse_form(request.header("content-type"), request.body);
+  return parts && find_part(*parts, "image") != nullptr;
+}
 
 Result<Question> question_of(const Request& request) {
   TIDELINE_TRY(const std::vector<FormPart> parts, parse_form(request.header("content-type"), request.body));
@@ -101,12 +131,18 @@ Result<Question> question_of(const Request& request) {
     return Error{ErrorCode::kInvalidArgument, "[http] the form has no picture: send its file as the field 'image'"};
   Question question{.picture = std::string(image->content)};
   if (const FormPart* const field = find_part(parts, "min_confidence"); field != nullptr && !field->content.empty()) {
-    const std::string_view text = field->content;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), question.least);
-    if (error != std::errc() || end != text.data() + text.size() || !(question.least >= 0 && question.least <= 1))
+    // Recorders format the number in the user's locale.
+    std::string text(field->content);
+    std::replace(text.begin(), text.end(), ',', '.');
+    if (!read_number(text, question.least) || !(question.least >= 0 && question.least <= 1))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[http] min_confidence is a number from 0 to 1, not '{}'", printable(text, 40))};
+                   fmt::format("[http] min_confidence is a number from 0 to 1, not '{}'", printable(field->content, 40))};
   }
+  if (is_from_frigate(request, parts)) question.predictions_max = kFrigatePredictionsMax;
+  if (const auto limit = query_value(request.query, "max_predictions"))
+    if (!read_number(*limit, question.predictions_max) || question.predictions_max == 0)
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("[http] max_predictions is a whole number from 1 on, not '{}'", printable(*limit, 40))};
   return question;
 }
 
@@ -120,7 +156,9 @@ Response answer(const VisionTask& task, const Request& request) {
   const double seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
   const double duration = std::round(seconds * 1e4) / 1e4;
   if (const auto boxes = seen.find("boxes"); boxes != seen.end())
-    return reply(200, {{"success", true}, {"predictions", predictions_of(*boxes, question->least)}, {"duration", duration}});
+    return reply(200, {{"success", true},
+                       {"predictions", predictions_of(*boxes, question->least, question->predictions_max)},
+                       {"duration", duration}});
   const auto classes = seen.find("classes");
   if (classes == seen.end() || !classes->is_array() || classes->empty())
     return refuse(500, fmt::format("[http] task '{}' answered with neither boxes nor classes", task.name));
@@ -148,10 +186,18 @@ std::vector<std::shared_ptr<const VisionTask>> DeepStack::tasks() const {
   return all;
 }
 
+Response DeepStack::error_reply(int status, std::string_view message) {
+  return refuse(status, fmt::format("[http] {}", message));
+}
+
 Response DeepStack::handle(const Request& request) const {
-  const std::string_view path = request.path;
+  // Any web page can make a browser post a form to this address.
+  if (request.is_cross_origin()) return refuse(403, "[http] requests from web pages of other sites are refused");
+  std::string_view path = request.path;
+  if (path.ends_with('/')) path.remove_suffix(1);
   const auto all = tasks();
-  if (path == "/v1/vision/custom/list") {
+  const bool has_list_task = std::any_of(all.begin(), all.end(), [](const auto& task) { return task->name == "list"; });
+  if (path == "/v1/vision/custom/list" && !(has_list_task && has_picture(request))) {
     Json names = Json::array();
     for (const auto& task : all) names.push_back(task->name);
     return reply(200, {{"success", true}, {"models", std::move(names)}, {"duration", 0}});
@@ -159,7 +205,7 @@ Response DeepStack::handle(const Request& request) const {
   const bool is_scene = path == "/v1/vision/scene";
   const bool is_custom = path.starts_with(kCustom);
   if (!is_scene && !is_custom && path != "/v1/vision/detection")
-    return refuse(path.starts_with(kVision) ? 403 : 404,
+    return refuse(request.path.starts_with(kVision) ? 403 : 404,
                   "[http] there are /v1/vision/detection, /v1/vision/scene, /v1/vision/custom/TASK and /v1/vision/custom/list");
   if (request.method != "POST") {
     Response response = refuse(405, "[http] send the picture with POST, as a form with the file 'image'");

@@ -3,19 +3,22 @@
 //   POST /v1/vision/scene           the first classifier
 //   POST /v1/vision/custom/NAME     the task of that name
 //   POST /v1/vision/custom/list     their names
-// Each with a form: `image`, and `min_confidence` (0.4 unless it is there).
+// Each with a form: `image`, and `min_confidence` (0.4 unless it is there). `?max_predictions=N` limits the reply to the N best
+// boxes.
 //
 // Thread-safe; tasks may come and go while requests are answered.
 //
 //   DeepStack deepstack;
 //   const auto door = deepstack.add({.name = "door", .ask = [&](std::string picture) { return answer_json_of(picture); }});
-//   auto server = Server::open({.listen = address}, [&](const Request& request) { return deepstack.handle(request); });
+//   auto server = Server::open({.listen = address, .error_reply = DeepStack::error_reply},
+//                              [&](const Request& request) { return deepstack.handle(request); });
 #pragma once
 
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -36,6 +39,8 @@ class DeepStack {
   // The task is there as long as somebody keeps what this returns. The first is the one that was added first.
   [[nodiscard]] std::shared_ptr<const VisionTask> add(VisionTask task);
   Response handle(const Request& request) const;
+  // For ServerSettings: clients parse every reply as JSON.
+  static Response error_reply(int status, std::string_view message);
 
  private:
   std::vector<std::shared_ptr<const VisionTask>> tasks() const;

@@ -66,6 +66,64 @@ TEST_F(DeepStackTest, ADetectorAnswersWithWholePixelsTheSurestFirst) {
   EXPECT_EQ(ask("/v1/vision/custom/door", "0.95").body["predictions"].size(), 0U);
 }
 
+TEST_F(DeepStackTest, ADecimalCommaAndATrailingSlashAreAccepted) {
+  EXPECT_EQ(ask("/v1/vision/detection", "0,45").body["predictions"].size(), 1U);
+  EXPECT_EQ(ask("/v1/vision/detection", "0,4,5").status, 400);
+  for (const char* path : {"/v1/vision/detection/", "/v1/vision/custom/door/"})
+    EXPECT_EQ(ask(path).body["predictions"].size(), 2U) << path;
+  EXPECT_EQ(ask("/v1/vision/custom/list/").body["models"].size(), 2U);
+}
+
+TEST_F(DeepStackTest, FrigateGetsTheTwentyBestBoxesAndOtherClientsAll) {
+  const auto crowd =
+      deepstack_.add({.name = "crowd", .ask = [](const std::string&) -> Result<std::string> {
+                        json boxes = json::array();
+                        for (int i = 0; i < 25; ++i)
+                          boxes.push_back({{"x1", i}, {"y1", 0}, {"x2", 30}, {"y2", 9}, {"score", 0.5 + i / 100.0}});
+                        return json{{"boxes", boxes}}.dump();
+                      }});
+  const auto field = [](const std::string& name, const std::string& value) {
+    return "--b\r\nContent-Disposition: form-data; name=\"" + name + "\"\r\n\r\n" + value + "\r\n";
+  };
+  const auto post = [&](const std::string& agent, const std::string& fields, const std::string& query = "") {
+    return reply_to(
+        {.method = "POST",
+         .path = "/v1/vision/custom/crowd",
+         .query = query,
+         .headers = {{"content-type", "multipart/form-data; boundary=b"}, {"User-Agent", agent}},
+         .body = fields + "--b\r\nContent-Disposition: form-data; name=\"image\"; filename=\"image\"\r\n\r\nx\r\n--b--"});
+  };
+  const std::string python = "python-requests/2.32.3", no_key = field("api_key", "");
+  const json frigate = post(python, no_key).body["predictions"];
+  ASSERT_EQ(frigate.size(), 20U);
+  EXPECT_EQ(frigate.front()["x_min"], 24);
+  EXPECT_EQ(frigate.back()["x_min"], 5);
+  for (const std::string& fields : {std::string(), field("api_key", "key"), no_key + field("min_confidence", "0.45")})
+    EXPECT_EQ(post(python, fields).body["predictions"].size(), 25U) << fields;
+  EXPECT_EQ(post("curl/8.0", no_key).body["predictions"].size(), 25U);
+  EXPECT_EQ(post(python, field("api_key", "key"), "a=b&max_predictions=20").body["predictions"], frigate);
+  EXPECT_EQ(post(python, no_key, "max_predictions=100").body["predictions"].size(), 25U);
+  for (const char* query : {"max_predictions", "max_predictions=0", "max_predictions=-1", "max_predictions=2x"})
+    EXPECT_EQ(post(python, "", query).status, 400) << query;
+}
+
+TEST_F(DeepStackTest, ATaskNamedListAnswersPictures) {
+  const auto list = deepstack_.add({.name = "list", .ask = door_->ask});
+  EXPECT_EQ(ask("/v1/vision/custom/list").body["predictions"].size(), 2U);
+  const Reply names = reply_to({.method = "POST", .path = "/v1/vision/custom/list", .query = "", .headers = {}, .body = ""});
+  EXPECT_EQ(names.body["models"], json::parse(R"(["scene", "door", "list"])"));
+}
+
+TEST_F(DeepStackTest, WebPagesOfOtherSitesAreRefused) {
+  const auto from = [&](const std::string& origin) {
+    const Headers headers{{"Host", "gateway.lan:5000"}, {"Origin", origin}};
+    return reply_to({.method = "POST", .path = "/v1/vision/custom/list", .query = "", .headers = headers, .body = ""}).status;
+  };
+  EXPECT_EQ(from("http://gateway.lan:5000"), 200);
+  EXPECT_EQ(from("http://example.org"), 403);
+  EXPECT_EQ(from("null"), 403);
+}
+
 TEST_F(DeepStackTest, AClassifierNamesTheScene) {
   for (const char* path : {"/v1/vision/scene", "/v1/vision/custom/scene"}) {
     const Reply reply = ask(path);

@@ -38,6 +38,9 @@ struct Request {
   std::string body;
   // The first of that name, in whatever case; empty: there is none.
   std::string_view header(std::string_view name) const;
+  std::size_t header_count(std::string_view name) const;
+  // Whether a browser sent it for a page of another site: it has an `Origin` other than its `Host`.
+  bool is_cross_origin() const;
 };
 
 struct Response {
@@ -51,12 +54,17 @@ struct Response {
 
 using Handler = std::function<Response(const Request&)>;
 
+// The message as a line of text.
+Response plain_error(int status, std::string_view message);
+
 struct ServerSettings {
   Address listen;  // port 0: a free one
   std::size_t connections_max = limits::kHttpConnectionsMax;
   std::uint64_t body_bytes_max = limits::kHttpBodyBytesMax;
   std::chrono::milliseconds idle = limits::kHttpIdle;
   std::chrono::milliseconds transfer = limits::kHttpTransfer;
+  // Formats the errors that the server reports itself, such as a body that is too large.
+  Response (*error_reply)(int status, std::string_view message) = plain_error;
 };
 
 class Server {

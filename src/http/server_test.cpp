@@ -12,6 +12,8 @@
 
 #include <gmock/gmock.h>
 
+#include "base/guard.h"
+#include "http/deepstack.h"
 #include "platform/descriptor.h"
 
 namespace tideline::http {
@@ -82,8 +84,10 @@ TEST(HttpServer, AnswersOneRequestAfterTheOtherOnAConnection) {
   EXPECT_THAT(caller.hear("3."), HasSubstr("POST /p"));
   caller.send("0\r\n\r\n");
   EXPECT_THAT(caller.hear("2."), HasSubstr("POST /q"));
+  const std::uint64_t exceptions = exception_count();
   caller.send("GET /throw HTTP/1.1\r\n\r\n");
   EXPECT_THAT(caller.hear("again\n"), StartsWith("HTTP/1.1 500"));
+  EXPECT_EQ(exception_count(), exceptions + 1);
   caller.send("HEAD /h HTTP/1.1\r\nConnection: close\r\n\r\n");
   EXPECT_THAT(caller.hear(), AllOf(HasSubstr("Content-Length: 12\r\n"), testing::EndsWith("\r\n\r\n(closed)")));
 }
@@ -112,6 +116,38 @@ TEST(HttpServer, WhatIsTooLargeIsRefusedBeforeItIsRead) {
   const Caller noise(*server);
   noise.send("what is this\r\n\r\n");
   EXPECT_THAT(noise.hear("request\n"), StartsWith("HTTP/1.1 400"));
+}
+
+TEST(HttpServer, ItsOwnErrorsUseTheConfiguredFormat) {
+  const auto server = serve({.listen = {}, .body_bytes_max = 10, .error_reply = DeepStack::error_reply}, echo);
+  for (const char* request : {"POST / HTTP/1.1\r\nContent-Length: 11\r\n\r\n", "GET /throw HTTP/1.1\r\n\r\n", "what\r\n\r\n"}) {
+    const Caller caller(*server);
+    caller.send(request);
+    EXPECT_THAT(caller.hear("}"), AllOf(HasSubstr("application/json"), HasSubstr(R"({"success":false,"error":"[http] )")));
+  }
+}
+
+TEST(HttpServer, ChunkedUploadsCountWithTheBytesThatArrived) {
+  // Each of them may grow to all the memory that there is for bodies.
+  const auto server = serve({.listen = {}, .body_bytes_max = limits::kHttpBodiesBytesMax}, echo);
+  std::vector<std::unique_ptr<Caller>> callers;
+  for (int i = 0; i < 16; ++i) {
+    callers.push_back(std::make_unique<Caller>(*server));
+    callers.back()->send("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\nExpect: 100-continue\r\n\r\n");
+    ASSERT_THAT(callers.back()->hear("\r\n\r\n"), StartsWith("HTTP/1.1 100"));
+  }
+  for (std::size_t i = 1; i < callers.size(); ++i) {
+    callers[i]->send("3\r\nabc\r\n0\r\n\r\n");
+    EXPECT_THAT(callers[i]->hear("3."), StartsWith("HTTP/1.1 200"));
+  }
+  // When a declared body has taken all of it, the next chunk is refused.
+  callers.resize(1);
+  const Caller large(*server);
+  large.send("POST / HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: " + std::to_string(limits::kHttpBodiesBytesMax - 1000) +
+             "\r\n\r\n");
+  ASSERT_THAT(large.hear("\r\n\r\n"), StartsWith("HTTP/1.1 100"));
+  callers[0]->send("400\r\n" + std::string(0x400, 'x') + "\r\n");
+  EXPECT_THAT(callers[0]->hear("again\n"), StartsWith("HTTP/1.1 503"));
 }
 
 TEST(HttpServer, SlowSendersAreClosed) {

@@ -3,6 +3,8 @@
 #include <system_error>
 #include <utility>
 
+#include "base/guard.h"
+
 namespace tideline::http {
 
 bool Workers::run(std::function<void()> task) {
@@ -12,6 +14,7 @@ bool Workers::run(std::function<void()> task) {
     try {
       threads_.emplace_back([this] { work(); });
     } catch (const std::system_error&) {
+      report_exception("starting an HTTP worker thread");
       if (threads_.empty()) return false;  // else it waits for one of those that there are
     }
   }
@@ -29,7 +32,7 @@ void Workers::work() {
     tasks_.pop_front();
     ++busy_;
     lock.unlock();
-    task();
+    guarded("sending an HTTP response", task);
     task = nullptr;
     lock.lock();
     --busy_;

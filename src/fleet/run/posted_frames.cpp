@@ -93,7 +93,7 @@ Result<std::shared_ptr<FrameFeed>> PostedFeeds::feed_of(const FleetTask& task, c
   Place& place = places_[task.frames.text];
   if (!place.server) {
     TIDELINE_TRY(const Address address, parse_address(task.frames.text));
-    auto server = http::Server::open({.listen = address},
+    auto server = http::Server::open({.listen = address, .error_reply = http::DeepStack::error_reply},
                                      [tasks = place.tasks](const http::Request& request) { return tasks->handle(request); });
     if (!server) return with_context(server.error(), fmt::format("[fleet] task '{}'", task.name));
     place.server = std::move(*server);
