@@ -2,6 +2,7 @@
 
 #include <cstdio>
 #include <filesystem>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -10,24 +11,35 @@
 
 namespace tideline::app {
 
-void add_page_option(CLI::App& command, std::string& address) {
+void add_page_option(CLI::App& command, PageArguments& arguments) {
   command
       .add_option(
-          "--page", address,
+          "--page", arguments.address,
           fmt::format("Where a page in the browser shows the site; off: nowhere (default: 127.0.0.1:{}, or the next free port)",
                       page::kDefaultPort))
       ->type_name("ADDRESS|off");
+  command
+      .add_option("--page-url", arguments.url,
+                  "The page's public address behind a reverse proxy, such as https://site.example.org")
+      ->type_name("URL");
 }
 
-Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const std::string& address, const std::string& file,
+Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const PageArguments& arguments, const std::string& file,
                                                   const fleet::Fleet& fleet, double time_scale) {
+  const std::string& address = arguments.address;
+  page::PublicUrl proxy;
+  if (!arguments.url.empty()) {
+    if (address == "off") return Error{ErrorCode::kInvalidArgument, "[page] --page-url needs a page: leave out --page off"};
+    TIDELINE_TRY(proxy, page::parse_public_url(arguments.url));
+  }
   if (address == "off") return std::unique_ptr<page::SitePage>();
   // "home" of site/home.yaml, and "site" of site/fleet.yaml.
   const std::filesystem::path path = std::filesystem::absolute(file);
   const std::string stem = path.stem().string(), folder = path.parent_path().filename().string();
   auto page = page::SitePage::open(
-      address, {.name = stem == "fleet" && !folder.empty() ? folder : stem, .cluster = fleet.cluster, .time_scale = time_scale});
-  if (!page && !address.empty()) return page;
+      address, {.name = stem == "fleet" && !folder.empty() ? folder : stem, .cluster = fleet.cluster, .time_scale = time_scale},
+      std::move(proxy));
+  if (!page && !(address.empty() && arguments.url.empty())) return page;
   if (!page) {
     log(LogLevel::kWarning, fmt::format("there is no page: {}", page.error().message));
     return std::unique_ptr<page::SitePage>();

@@ -1,4 +1,4 @@
-// The page of a site, as commands offer it: `--page`.
+// The page of a site, as commands offer it: `--page` and `--page-url`.
 #pragma once
 
 #include <memory>
@@ -10,11 +10,16 @@
 
 namespace tideline::app {
 
-void add_page_option(CLI::App& command, std::string& address);
+struct PageArguments {
+  std::string address;  // empty: the default one
+  std::string url;      // of a reverse proxy; empty: there is none
+};
 
-// Says where it is, on standard error. Null: `address` is "off", or nobody asked for a page and there cannot be one. `file`: the
-// fleet's.
-Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const std::string& address, const std::string& file,
+void add_page_option(CLI::App& command, PageArguments& arguments);
+
+// Says where it is, on standard error. Null: the address is "off", or nobody asked for a page and there cannot be one. `file`:
+// the fleet's.
+Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const PageArguments& arguments, const std::string& file,
                                                   const fleet::Fleet& fleet, double time_scale = 1);
 
 }  // namespace tideline::app

@@ -46,7 +46,7 @@ struct UpArguments {
   std::string file;
   std::string state;   // empty: FILE.state
   std::string socket;  // empty: FILE.sock
-  std::string page;    // empty: at the default address
+  PageArguments page;
   std::uint32_t moves = 0;
   std::uint32_t evictions = 0;
   FleetPlanArguments plan;

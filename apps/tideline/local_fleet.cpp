@@ -39,7 +39,7 @@ struct LocalFleetArguments {
   std::string duration = "60s";
   std::string links = "auto";
   std::string logs;
-  std::string page;  // empty: at the default address
+  PageArguments page;
   std::string report;
   std::string cameras;
   double time_scale = 1;

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/address.h"
 #include "base/text.h"
 #include "http/form.h"
 
@@ -31,25 +32,41 @@ http::Response refuse(std::string why) { return {.status = 403, .type = "text/pl
 
 }  // namespace
 
-std::optional<http::Response> refuse_stranger(const http::Request& request, std::string_view own_name) {
-  const auto count = [&](std::string_view name) {
-    return std::count_if(request.headers.begin(), request.headers.end(),
-                         [&](const auto& header) { return is_same_word(header.first, name); });
+Result<PublicUrl> parse_public_url(std::string_view text) {
+  const auto invalid = [&](std::string_view why) {
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[page] --page-url '{}' {}", printable(text, 100), why)};
   };
-  const std::string_view host = request.header("host");
-  const std::string_view name = host_of(host);
-  const bool is_known =
-      is_address(name) || is_same_word(name, "localhost") || (!own_name.empty() && is_same_word(name, own_name));
-  if (count("host") != 1 || !is_known)
+  if (text.find('@') != std::string_view::npos)
+    return Error{ErrorCode::kInvalidArgument, "[page] --page-url takes no user or password: set these in the proxy"};
+  const bool is_secure = is_same_word(text.substr(0, 8), "https://");
+  if (!is_secure && !is_same_word(text.substr(0, 7), "http://")) return invalid("must start with https:// or http://");
+  std::string_view authority = text.substr(is_secure ? 8 : 7);
+  if (authority.ends_with('/')) authority.remove_suffix(1);
+  if (authority.find_first_of("/?#") != std::string_view::npos)
+    return invalid("has a path: the page must be at the root of its own host name or port");
+  const std::string_view host = host_of(authority);
+  const std::uint16_t usual_port = is_secure ? 443 : 80;
+  const auto address = parse_address(host == authority ? fmt::format("{}:{}", host, usual_port) : std::string(authority));
+  if (host.empty() || !address || address->port == 0) return invalid("has no valid host name or port");
+  // Browsers leave the usual port out.
+  const std::string port = address->port == usual_port ? "" : fmt::format(":{}", address->port);
+  return PublicUrl{.host = std::string(host), .origin = fmt::format("{}://{}{}", is_secure ? "https" : "http", host, port)};
+}
+
+std::optional<http::Response> refuse_stranger(const http::Request& request, std::string_view own_name, const PublicUrl& proxy) {
+  const std::string_view name = host_of(request.header("host"));
+  const bool is_known = is_address(name) || is_same_word(name, "localhost") ||
+                        (!name.empty() && (is_same_word(name, own_name) || is_same_word(name, proxy.host)));
+  if (request.header_count("host") != 1 || !is_known)
     return refuse(
         fmt::format("this page is not known as '{}': open it by its address in numbers, or start it with that name "
-                    "(--page NAME:PORT)\n",
+                    "(--page NAME:PORT, or --page-url URL behind a reverse proxy)\n",
                     printable(name, 100)));
-  if (count("origin") == 0) return std::nullopt;
-  const std::string_view origin = request.header("origin");
-  const std::size_t scheme = origin.find("://");
-  if (count("origin") > 1 || scheme == std::string_view::npos || !is_same_word(origin.substr(scheme + 3), host))
-    return refuse("pages of other sites are not answered\n");
+  // A proxy may replace `Host` with the address that it connects to.
+  const bool is_public_origin =
+      !proxy.origin.empty() && request.header_count("origin") == 1 && is_same_word(request.header("origin"), proxy.origin);
+  if (request.is_cross_origin() && !is_public_origin)
+    return refuse("pages of other sites are not answered; behind a reverse proxy, give its address with --page-url\n");
   return std::nullopt;
 }
 

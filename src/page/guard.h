@@ -4,14 +4,26 @@
 #pragma once
 
 #include <optional>
+#include <string>
+#include <string_view>
 
+#include "base/result.h"
 #include "http/server.h"
 
 namespace tideline::page {
 
+// The address at which browsers open the page when it is behind a reverse proxy. Empty: there is none.
+struct PublicUrl {
+  std::string host;    // as in `Host`, without the port
+  std::string origin;  // as in `Origin`
+};
+// "https://NAME[:PORT][/]", or the same with http. kInvalidArgument otherwise.
+Result<PublicUrl> parse_public_url(std::string_view text);
+
 // Why the request is refused; nothing: it is not. `own_name`: the name that the server was told to listen at, besides localhost
 // and addresses in numbers.
-std::optional<http::Response> refuse_stranger(const http::Request& request, std::string_view own_name);
+std::optional<http::Response> refuse_stranger(const http::Request& request, std::string_view own_name,
+                                              const PublicUrl& proxy = {});
 
 // What every answer says to the browser: nothing from elsewhere is loaded, and nobody else may read, frame or keep it.
 http::Headers safe_headers();

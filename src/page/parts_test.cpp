@@ -39,6 +39,28 @@ TEST(PageGuard, AnswersItsOwnPageAndNobodyElses) {
   EXPECT_TRUE(refuse_stranger({}, ""));
 }
 
+TEST(PageGuard, AnswersItsPublicUrlBehindAProxy) {
+  const PublicUrl proxy = parse_public_url("https://Site.example.org:443/").value();
+  // The proxy passes the browser's Host on, or sends its own.
+  for (const char* host : {"site.example.org", "site.example.org:443", "127.0.0.1:7300"}) {
+    EXPECT_FALSE(refuse_stranger(from(host), "127.0.0.1", proxy)) << host;
+    EXPECT_FALSE(refuse_stranger(from(host, "https://site.example.org"), "127.0.0.1", proxy)) << host;
+    for (const char* origin : {"https://example.org", "https://site.example.org:8443", "https://site.example.org.test", "null"})
+      EXPECT_TRUE(refuse_stranger(from(host, origin), "127.0.0.1", proxy)) << host << " " << origin;
+  }
+  EXPECT_TRUE(refuse_stranger(from("example.org", "https://site.example.org"), "127.0.0.1", proxy));
+  EXPECT_TRUE(refuse_stranger(from("127.0.0.1:7300", "https://site.example.org"), "127.0.0.1"));
+}
+
+TEST(PageGuard, APublicUrlIsAnOriginAlone) {
+  EXPECT_EQ(parse_public_url("http://gateway.lan:8080").value().origin, "http://gateway.lan:8080");
+  EXPECT_EQ(parse_public_url("HTTP://[2001:db8::1]:80/").value().origin, "http://[2001:db8::1]");
+  for (const char* url : {"", "gateway.lan", "ftp://gateway.lan", "https://", "https://:8443", "https://a/tideline/",
+                          "https://a?b", "https://a:0", "https://a:70000", "https://a:", "https://[::1", "https://a b"})
+    EXPECT_FALSE(parse_public_url(url)) << url;
+  EXPECT_THAT(parse_public_url("https://me:secret@a").error().message, testing::Not(testing::HasSubstr("secret")));
+}
+
 json random_document(std::mt19937& random, int depth) {
   if (depth == 0 || random() % 3 == 0) return random() % 4 == 0 ? json{random() % 3, nullptr} : json(random() % 4);
   json object = json::object();

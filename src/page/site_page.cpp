@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <charconv>
-#include <system_error>
 #include <utility>
 
 #include <fmt/format.h>
 #include <pthread.h>
 
 #include "base/address.h"
+#include "base/guard.h"
 #include "page/files.h"
 #include "page/guard.h"
 #include "page/limits.h"
@@ -42,12 +42,12 @@ int status_of(ErrorCode code) {
 
 }  // namespace
 
-Result<std::unique_ptr<SitePage>> SitePage::open(const std::string& address, ShownSite site) {
+Result<std::unique_ptr<SitePage>> SitePage::open(const std::string& address, ShownSite site, PublicUrl proxy) {
   Address wanted{.host = "127.0.0.1", .port = kDefaultPort};
   if (!address.empty()) {
     TIDELINE_TRY(wanted, parse_address(address));
   }
-  std::unique_ptr<SitePage> page(new SitePage(std::move(site)));
+  std::unique_ptr<SitePage> page(new SitePage(std::move(site), std::move(proxy)));
   const auto handler = [raw = page.get(), own_name = wanted.host](const http::Request& request) {
     return raw->answer(request, own_name);
   };
@@ -113,11 +113,8 @@ std::shared_ptr<void> SitePage::show(Source source) {
     view_ = std::move(source.view);
     what_if_ = showing->what_if;
   }
-  try {
-    showing->thread = std::thread([this] { watch(); });
-  } catch (const std::system_error&) {
-    // What the page shows is then as old as it is; nothing else suffers.
-  }
+  // Without the thread the page gets no updates; the site keeps running.
+  guarded("starting the dashboard's thread", [&] { showing->thread = std::thread([this] { watch(); }); });
   return showing;
 }
 
@@ -128,11 +125,7 @@ void SitePage::watch() {
   while (!is_over_) {
     // A machine that has much else to do makes no page dearer.
     const Nanos begin = thread_cpu_time();
-    try {
-      look();
-    } catch (const std::exception&) {
-      // Out of memory: there may be some the next time.
-    }
+    guarded("updating the dashboard", [this] { look(); });
     const auto pause = std::max<Nanos>(kPeriod, kPausesPerLook * (thread_cpu_time() - begin));
     changed_.wait_for(lock, pause, [this] { return is_over_; });
   }
@@ -169,7 +162,7 @@ const SharedText& SitePage::whole() {
 }
 
 Response SitePage::answer(const http::Request& request, std::string_view own_name) {
-  auto refused = refuse_stranger(request, own_name);
+  auto refused = refuse_stranger(request, own_name, proxy_);
   Response response = refused ? std::move(*refused) : answer_known(request);
   for (auto& header : safe_headers()) response.headers.push_back(std::move(header));
   return response;
@@ -211,7 +204,8 @@ Response SitePage::follow() {
   for (const SharedText& piece : {kBegin, whole(), kEnd}) (void)page->send(piece);
   pages_.push_back(page);
   answers_->set_open(true);
-  return {.type = "text/event-stream", .body = "", .feed = page};
+  // nginx buffers a response unless it has this header.
+  return {.type = "text/event-stream", .body = "", .headers = {{"X-Accel-Buffering", "no"}}, .feed = page};
 }
 
 Response SitePage::what_if(const std::string& question) {

@@ -27,6 +27,7 @@
 #include "base/result.h"
 #include "fleet/up/fleet_view.h"
 #include "http/server.h"
+#include "page/guard.h"
 #include "page/newest_answers.h"
 #include "page/past.h"
 #include "page/site_json.h"
@@ -41,7 +42,8 @@ class SitePage {
  public:
   // `address`: as parse_address() has it. Empty: loopback at kDefaultPort, or the next port that is free and no node of the
   // site's. kOverloaded when the address that was asked for is taken.
-  static Result<std::unique_ptr<SitePage>> open(const std::string& address, ShownSite site);
+  // `proxy`: where browsers open the page, if it is behind a reverse proxy.
+  static Result<std::unique_ptr<SitePage>> open(const std::string& address, ShownSite site, PublicUrl proxy = {});
   ~SitePage();
   SitePage(const SitePage&) = delete;
   SitePage& operator=(const SitePage&) = delete;
@@ -62,7 +64,7 @@ class SitePage {
   [[nodiscard]] std::shared_ptr<void> show(Source source);
 
  private:
-  explicit SitePage(ShownSite site) : site_(std::move(site)) {}
+  SitePage(ShownSite site, PublicUrl proxy) : site_(std::move(site)), proxy_(std::move(proxy)) {}
   void watch();
   // With mutex_:
   void look();
@@ -75,6 +77,7 @@ class SitePage {
   http::Response what_if(const std::string& question);
 
   const ShownSite site_;
+  const PublicUrl proxy_;
   const std::shared_ptr<NewestAnswers> answers_ = std::make_shared<NewestAnswers>();
   std::mutex mutex_;
   // Guarded by mutex_:

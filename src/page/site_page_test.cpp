@@ -103,8 +103,8 @@ class SitePageTest : public testing::Test {
 TEST_F(SitePageTest, TellsTheStateAndThenWhatChanges) {
   Browser browser(*page_);
   browser.ask("GET /events");
-  EXPECT_THAT(browser.hear("\r\n\r\n"),
-              testing::AllOf(StartsWith("HTTP/1.1 200"), HasSubstr("text/event-stream"), Not(HasSubstr("Length"))));
+  EXPECT_THAT(browser.hear("\r\n\r\n"), testing::AllOf(StartsWith("HTTP/1.1 200"), HasSubstr("text/event-stream"),
+                                                       HasSubstr("X-Accel-Buffering: no\r\n"), Not(HasSubstr("Length"))));
   const std::string first = browser.hear("\n\n");
   json state = json::parse(first.substr(first.find('{')), nullptr, false);
   EXPECT_EQ(state["tasks"]["door"]["state"], "running") << first;
