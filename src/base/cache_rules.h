@@ -14,6 +14,18 @@ enum class Eviction : std::uint8_t {
 // Each answer takes its bytes and some 100 more; how many fit into the memory is known when the model is.
 inline constexpr std::int64_t kCacheEntriesMax = 1'000'000;
 
+// How long a gate may repeat a result unless `max_age` says otherwise: the longest time for which a change that the gate cannot
+// see stays hidden. It costs a still camera one request in ten seconds.
+inline constexpr std::uint32_t kMaxAgeDefaultMs = 10'000;
+// 30 days: ages travel as 32 bits of milliseconds.
+inline constexpr std::uint32_t kMaxAgeLimitMs = 30U * 24 * 3600 * 1000;
+
+// Motion detection by region divides a frame into a grid with this many cells on each side (gates/motion.h).
+inline constexpr std::uint32_t kMotionGridSide = 64;
+// Its defaults; docs/gates.md has what they detect.
+inline constexpr std::uint16_t kMotionCellsDefault = 3;
+inline constexpr std::uint8_t kMotionThresholdDefault = 6;
+
 // Of the keys of features (gates/feature_key.h).
 inline constexpr std::uint32_t kFeatureKeyBits = 256;
 

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "client/stage_cache.h"
 #include "output/output_steps.h"
 
 namespace tideline {
@@ -107,6 +108,7 @@ Result<std::unique_ptr<ClusterClient::Ticket>> ClusterClient::start(const std::v
   run.epoch = plan.epoch;
   run.deadline_us = static_cast<std::uint64_t>(
       std::max<std::int64_t>(1, std::chrono::duration_cast<std::chrono::microseconds>(timeout).count()));
+  if (plan.has_expiring_caches()) run.geometry = request.geometry != 0 ? request.geometry : geometry_among(inputs);
   std::vector<std::span<const std::byte>> payload;
   for (std::size_t i = 0; i < inputs.size(); ++i) {
     TIDELINE_TRY(auto tensor, wire::wire_tensor(static_cast<std::uint16_t>(i), inputs[i].spec->dtype, inputs[i].spec->shape));

@@ -53,7 +53,8 @@ struct PlanParts {
 struct RunRequest {
   Nanos timeout = limits::kRequestDeadlineDefault;
   CancelToken cancel;
-  std::uint32_t plan = 0;  // 0: that of deploy(); otherwise what deploy_beside() returned
+  std::uint32_t plan = 0;      // 0: that of deploy(); otherwise what deploy_beside() returned
+  std::uint64_t geometry = 0;  // picture_geometry() of a frame that travels as video; 0: read from the inputs where needed
 };
 
 // Tensors that stay on the node of a plan with one segment, from one request to a later one by another plan of the same client.
@@ -155,6 +156,7 @@ class ClusterClient {
     std::optional<OutputKind> answers;             // the output step that makes the answer, if there is one
     std::optional<std::size_t> keeper;             // the node that keeps the answer
     std::vector<std::vector<TensorSpec>> endings;  // what may come home early, by exit
+    bool has_expiring_caches() const;
     // Whether the outputs are those of the ending that the answer names; they then have its names.
     Status settle(RunAnswer& came) const;
     std::size_t running = 0;     // guarded by mutex_

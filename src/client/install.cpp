@@ -4,7 +4,9 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "base/log.h"
 #include "client/reach.h"
+#include "client/stage_cache.h"
 
 namespace tideline {
 namespace {
@@ -61,9 +63,10 @@ std::uint64_t capabilities_for(const std::vector<wire::ProgramStage>& stages) {
     wire::Capability capability;
   };
   static constexpr Need kNeeds[] = {
-      {uses_codecs, wire::kCapCodecs}, {has_share, wire::kCapShares}, {keeps_answer, wire::kCapAnswers},
-      {keeps_part, wire::kCapParts},   {has_gates, wire::kCapGates},  {has_caches, wire::kCapCaches},
-      {recalls, wire::kCapRecalls},    {asks_others, wire::kCapAsks}, {has_many_tensors, wire::kCapManyTensors},
+      {uses_codecs, wire::kCapCodecs},  {has_share, wire::kCapShares}, {keeps_answer, wire::kCapAnswers},
+      {keeps_part, wire::kCapParts},    {has_gates, wire::kCapGates},  {has_caches, wire::kCapCaches},
+      {recalls, wire::kCapRecalls},     {asks_others, wire::kCapAsks}, {has_many_tensors, wire::kCapManyTensors},
+      {needs_expiry, wire::kCapExpiry},
   };
   std::uint64_t needed = wire::kCapFlow;
   for (const Need& need : kNeeds)
@@ -98,11 +101,13 @@ Status ClusterClient::install_part(const Peer::Path& via, Peer& target, const De
   Error no_parts = too_old("to keep a part of an answer; update it");
   Error no_recalls = too_old("to keep tensors from one request to the next; update it");
   Error no_caches = too_old("for a cache of features; update it, or leave the cache out of model.yaml");
+  Error no_expiry = too_old("to expire cached results; update it");
   // An old node behind others cannot read the message. This program wrote the packages: a key that a node does not know there is
   // younger than the node.
   const auto explained = [&](Error error) {
     if (has_many && !via.empty() && error.code == ErrorCode::kCorrupt) return too_many;
     if (any(recalls) && !via.empty() && error.code == ErrorCode::kCorrupt) return no_recalls;
+    if (any(needs_expiry) && !via.empty() && error.code == ErrorCode::kCorrupt) return no_expiry;
     if (any(has_caches) && !via.empty() && error.code == ErrorCode::kCorrupt) return no_caches;
     if (any(has_gates) && !via.empty() && error.code == ErrorCode::kCorrupt) return no_gates;
     if (any(keeps_part) && !via.empty() && error.code == ErrorCode::kCorrupt) return no_parts;
@@ -118,6 +123,7 @@ Status ClusterClient::install_part(const Peer::Path& via, Peer& target, const De
     if (!target.knows_gates() && any(has_gates)) return no_gates;
     if (!target.keeps_parts() && any(keeps_part)) return no_parts;
     if (!target.knows_caches() && any(has_caches)) return no_caches;
+    if (!target.knows(wire::kCapExpiry) && any(needs_expiry)) return no_expiry;
     if (!target.recalls() && any(recalls)) return no_recalls;
     if (!target.asks_others() && any(asks_others)) return too_old("to ask several nodes at once; update it");
   }
@@ -238,8 +244,21 @@ Result<DeployReport> ClusterClient::deploy(const Model& model, const Chain& chai
                                            std::uint16_t sent) {
   DeployReport report;
   TIDELINE_TRY(const auto next, prepare(model, chain, plan, exits, caches, cancel, progress, shares, report, sent));
-  TIDELINE_CHECK_OK(take_over(next, {kNoDeadline, cancel}));
+  const Status installed = take_over(next, {kNoDeadline, cancel});
+  if (installed) return report;
+  if (installed.error().code != ErrorCode::kUnsupported || !next->has_expiring_caches()) return installed.error();
+  uninstall(*next);
+  TIDELINE_TRY(const auto exact, prepare(model, chain, plan, exits, exact_only(caches), cancel, progress, shares, report, sent));
+  TIDELINE_CHECK_OK(take_over(exact, {kNoDeadline, cancel}));
+  log(LogLevel::kWarning, fmt::format("feature caches match identical features only, without `distance` and `max_age`: {}",
+                                      installed.error().message));
   return report;
+}
+
+bool ClusterClient::Deployed::has_expiring_caches() const {
+  return std::ranges::any_of(parts, [](const Part& part) {
+    return std::ranges::any_of(part.stages, [](const wire::ProgramStage& stage) { return needs_expiry(stage); });
+  });
 }
 
 Result<std::uint32_t> ClusterClient::deploy_beside(const Model& model, const Chain& chain, const Plan& plan,

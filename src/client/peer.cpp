@@ -10,6 +10,7 @@
 
 #include "base/limits.h"
 #include "base/units.h"
+#include "client/stage_cache.h"
 #include "transport/silence.h"
 
 namespace tideline {
@@ -387,6 +388,9 @@ Result<std::vector<Tensor>> Peer::answer(std::uint64_t receipt, const Patience& 
 Status Peer::start_stream(const wire::StartStream& stream, ConstPieces inputs, const Patience& patience) {
   if (!(stream.endings.empty() && stream.gates.empty()) && !knows(wire::kCapStreamGates))
     return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old for gates in front of its cameras", name_)};
+  if (needs_expiry(stream) && !knows(wire::kCapExpiry))
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("[peer] node '{}' is too old to expire repeated results; update it", name_)};
   if (stream.moment_age_ms > 0 && !asks_others())
     return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old to keep a group of devices up", name_)};
   const auto started = ask<wire::StreamNews>(stream, inputs, patience, {});

@@ -116,6 +116,8 @@ class ClusterClient::Preparation {
         told.next_address = to_string(client_.address_over(client_.cluster_.links[stage.link]));
         told.early_answers = early_answers(program, stage);
         told.hears_caches = hears_caches(program, stage);
+        told.relays_ages =
+            told.hears_caches && std::ranges::any_of(caches_, [](const GatedCache& cache) { return cache.max_age_ms > 0; });
       }
       if (stage.blocks) TIDELINE_CHECK_OK(place_blocks(at, stage, cut_of_answer(program, stage), told));
       told.share = share_of(shares, stage.node, told);

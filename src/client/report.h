@@ -26,6 +26,14 @@ struct StageReport {
   Millis encode{0};   // of those that leave in one
 };
 
+// Where a result comes from when the whole model did not compute it for this request. Events carry it (session/result_origin.h).
+struct ResultOrigin {
+  std::string exit = {};           // the output that computed it, also of a repeated result; empty: the model's last
+  std::string gate = {};           // the cache or filter that returned it; empty: none
+  bool is_repeated = false;        // it was computed for an earlier request
+  std::optional<Millis> age = {};  // since that request; unknown for a cache on a node of an earlier release
+};
+
 struct RunAnswer {
   std::vector<Tensor> outputs;  // in the order of the last cut; none of an answer that is wanted elsewhere
   std::vector<StageReport> stages;
@@ -36,6 +44,7 @@ struct RunAnswer {
   std::uint32_t plan = 0;                     // as the request had it
   std::vector<wire::CacheWord> caches = {};   // what the plan's caches have done with it
   std::vector<wire::Absent> absent = {};      // nodes that were asked on the way and have not answered
+  ResultOrigin origin = {};                   // filled in by the caller, who knows the names (session/result_origin.h)
 };
 
 // What the client knows of a plan's stages beforehand: by stage, the first one of the same visit of its node (itself, unless it

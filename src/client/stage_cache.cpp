@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "gates/picture_look.h"
 #include "output/same_answer.h"
 
 namespace tideline {
@@ -21,7 +22,39 @@ wire::StageCache stage_cache_of(const GatedCache& cache, const Chain& chain, con
   const SameRule same = same_rule(is_whole ? std::span(chain.output_steps) : std::span<const OutputStep>(), answer.tensors);
   told.same_by = static_cast<std::uint8_t>(is_whole ? same.by : SameBy::kNumbers);
   told.classes = std::max(1U, same.classes);
+  told.max_age_ms = cache.max_age_ms;
   return told;
+}
+
+bool needs_expiry(const wire::ProgramStage& stage) {
+  return stage.relays_ages ||
+         std::ranges::any_of(stage.gates, [](const wire::StageGate& gate) { return gate.cache && gate.cache->max_age_ms > 0; });
+}
+
+bool needs_expiry(const wire::StartStream& stream) {
+  for (const wire::StartStream::Part& part : stream.parts)
+    for (const wire::ProgramStage& stage : part.program.stages)
+      if (needs_expiry(stage)) return true;
+  return std::ranges::any_of(
+      stream.gates, [](const wire::PictureGate& gate) { return (gate.cache ? gate.cache->max_age_ms : gate.max_age_ms) > 0; });
+}
+
+std::vector<GatedCache> exact_only(std::vector<GatedCache> caches) {
+  for (GatedCache& cache : caches) cache.distance = cache.max_age_ms = 0;
+  return caches;
+}
+
+std::optional<Millis> repeated_age(const std::vector<wire::CacheWord>& words) {
+  for (const wire::CacheWord& word : words)
+    if (word.age_ms) return Millis(*word.age_ms);
+  return std::nullopt;
+}
+
+std::uint64_t geometry_among(const std::vector<TensorView>& inputs) {
+  for (const TensorView& input : inputs)
+    if (input.spec->dtype == DType::kUint8 && input.spec->shape.size() == 1)
+      if (const std::uint64_t geometry = picture_geometry(input.bytes); geometry != 0) return geometry;
+  return 0;
 }
 
 }  // namespace tideline

@@ -1,16 +1,31 @@
 // What a node is told of a cache of answers, wherever it stands.
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "model/chain.h"
 #include "plan/program.h"
-#include "wire/messages.h"
+#include "wire/stream_messages.h"
 
 namespace tideline {
 
 // `answer`: the cut of `chain` whose tensors it keeps, beside those of `exits`. Its number is the caller's to give.
 wire::StageCache stage_cache_of(const GatedCache& cache, const Chain& chain, const Cut& answer,
                                 const std::vector<GatedExit>& exits);
+
+// Whether the stage has a cache with a maximum age, or calls a stage that leads to one: its node needs wire::kCapExpiry.
+bool needs_expiry(const wire::ProgramStage& stage);
+// Whether the stream's own node needs it.
+bool needs_expiry(const wire::StartStream& stream);
+
+// The caches for nodes without wire::kCapExpiry: only identical features are a hit, so no repeated result can be stale.
+std::vector<GatedCache> exact_only(std::vector<GatedCache> caches);
+
+// The age of a result according to the cache that repeated it; nothing when none did, or when it did not report an age.
+std::optional<Millis> repeated_age(const std::vector<wire::CacheWord>& words);
+
+// picture_geometry() of the first input that is a JPEG or PNG file; 0 when there is none.
+std::uint64_t geometry_among(const std::vector<TensorView>& inputs);
 
 }  // namespace tideline

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
-#include <cstring>
 #include <numbers>
 
 #include "image/image.h"
@@ -23,7 +22,11 @@ std::array<std::array<double, kPixels>, kWaves> make_waves() {
   return waves;
 }
 
-std::uint64_t hash_of(const ImageView& image) {
+// The amplitude, in grey levels, that half of the frequencies of a picture with structure exceed. Rounding and compression leave
+// less in a picture without any.
+constexpr double kStructureAmplitude = 0.1;
+
+void set_hash(const ImageView& image, PictureLook& look) {
   static const auto waves = make_waves();
   std::array<std::array<double, kPixels>, kWaves> rows{};
   for (std::size_t y = 0; y < kPixels; ++y)
@@ -40,19 +43,43 @@ std::uint64_t hash_of(const ImageView& image) {
   std::array<double, kWaves* kWaves> sorted = parts;
   std::nth_element(sorted.begin(), sorted.begin() + sorted.size() / 2, sorted.end());
   const double median = sorted[sorted.size() / 2];
-  std::uint64_t hash = 0;
-  for (std::size_t i = 0; i < parts.size(); ++i) hash |= std::uint64_t{parts[i] > median ? 1U : 0U} << i;
-  return hash;
+  for (std::size_t i = 0; i < parts.size(); ++i) look.hash |= std::uint64_t{parts[i] > median ? 1U : 0U} << i;
+  const auto is_strong = [](double part) { return std::abs(part) > kStructureAmplitude * kPixels * kPixels / 4; };
+  look.has_structure = 2 * std::ranges::count_if(parts, is_strong) >= std::ssize(parts);
 }
+
+std::uint64_t pack_geometry(std::uint64_t width, std::uint64_t height, std::span<const std::byte> file) {
+  const auto orientation = exif_orientation(file);
+  return (width << 34) | (height << 4) | static_cast<std::uint64_t>(orientation ? *orientation : 0);
+}
+
+std::uint8_t nearest_level(double value) { return static_cast<std::uint8_t>(std::clamp(std::lround(value), 0L, 255L)); }
 
 }  // namespace
 
+std::uint64_t picture_geometry(std::span<const std::byte> file) {
+  const auto info = image_info(file);
+  return info ? pack_geometry(info->width, info->height, file) : 0;
+}
+
 Result<PictureLook> look_at(std::span<const std::byte> file) {
-  TIDELINE_TRY(const Image picture, decode_image(file, PixelOrder::kGrey));
+  TIDELINE_TRY(const Image picture, decode_image(file, PixelOrder::kRgb));
   TIDELINE_TRY(const Image small, resize_image(picture.view(), PictureLook::kSide, PictureLook::kSide, Fit::kStretch));
-  TIDELINE_TRY(const Image smaller, resize_image(small.view(), kPixels, kPixels, Fit::kStretch));
-  PictureLook look{.grey = {}, .hash = hash_of(smaller.view())};
-  std::memcpy(look.grey.data(), small.pixels.data(), look.grey.size());
+  const std::uint64_t longer = std::max(picture.width, picture.height);
+  const auto percent = [longer](std::uint64_t side) { return (100 * side + longer / 2) / longer; };
+  PictureLook look{.geometry = pack_geometry(picture.width, picture.height, file),
+                   .proportions = pack_geometry(percent(picture.width), percent(picture.height), file)};
+  const std::uint8_t* rgb = small.view().pixels;
+  for (std::size_t i = 0; i < look.grey.size(); ++i, rgb += 3) {
+    // ITU-R BT.601 at full range.
+    const double luma = 0.299 * rgb[0] + 0.587 * rgb[1] + 0.114 * rgb[2];
+    look.grey[i] = nearest_level(luma);
+    look.chroma[0][i] = nearest_level(128 + 0.564 * (rgb[2] - luma));
+    look.chroma[1][i] = nearest_level(128 + 0.713 * (rgb[0] - luma));
+  }
+  const ImageView grey{PictureLook::kSide, PictureLook::kSide, 1, look.grey.data()};
+  TIDELINE_TRY(const Image smaller, resize_image(grey, kPixels, kPixels, Fit::kStretch));
+  set_hash(smaller.view(), look);
   return look;
 }
 

@@ -146,6 +146,13 @@ Result<Question> question_of(const Request& request) {
   return question;
 }
 
+// Passes on what the result says of the gate that returned it.
+Response reply_with_origin(const Json& seen, Json body) {
+  for (const char* key : {"exit", "gate", "repeated", "age_ms"})
+    if (seen.contains(key)) body[key] = seen[key];
+  return reply(200, body);
+}
+
 Response answer(const VisionTask& task, const Request& request) {
   const auto start = std::chrono::steady_clock::now();
   auto question = question_of(request);
@@ -156,16 +163,16 @@ Response answer(const VisionTask& task, const Request& request) {
   const double seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
   const double duration = std::round(seconds * 1e4) / 1e4;
   if (const auto boxes = seen.find("boxes"); boxes != seen.end())
-    return reply(200, {{"success", true},
-                       {"predictions", predictions_of(*boxes, question->least, question->predictions_max)},
-                       {"duration", duration}});
+    return reply_with_origin(seen, {{"success", true},
+                                    {"predictions", predictions_of(*boxes, question->least, question->predictions_max)},
+                                    {"duration", duration}});
   const auto classes = seen.find("classes");
   if (classes == seen.end() || !classes->is_array() || classes->empty())
     return refuse(500, fmt::format("[http] task '{}' answered with neither boxes nor classes", task.name));
-  return reply(200, {{"success", true},
-                     {"label", label_of(classes->front())},
-                     {"confidence", number_of(classes->front(), "score")},
-                     {"duration", duration}});
+  return reply_with_origin(seen, {{"success", true},
+                                  {"label", label_of(classes->front())},
+                                  {"confidence", number_of(classes->front(), "score")},
+                                  {"duration", duration}});
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cmath>
 #include <optional>
 #include <utility>
 
@@ -19,6 +20,13 @@ Result<double> read_share(const YamlNode& node, std::string_view what) {
   TIDELINE_TRY(const double value, node.number());
   if (!(value >= 0 && value <= 1)) return node.error(fmt::format("{} is 0 to 1, found {:g}", what, value));
   return value;
+}
+
+Result<std::uint32_t> read_max_age(const YamlNode& node) {
+  TIDELINE_TRY(const Millis age, node.duration_or(Millis(kMaxAgeDefaultMs)));
+  if (!(age >= Millis(1) && age <= Millis(kMaxAgeLimitMs)))
+    return node.error(fmt::format("max_age is 1ms to {}h, as in max_age: 10s", kMaxAgeLimitMs / 3'600'000));
+  return static_cast<std::uint32_t>(std::llround(age.count()));
 }
 
 std::optional<std::uint32_t> class_number(std::string_view text) {
@@ -74,6 +82,7 @@ Result<GateSection> read_cache(const YamlNode& key, YamlMap& map) {
   const YamlNode evict = map.optional("evict");
   const YamlNode distance = map.optional("distance");
   const YamlNode size = map.optional("size");
+  const YamlNode max_age = map.optional("max_age");
   const YamlNode check = map.optional("check");
   TIDELINE_CHECK_OK(map.finish());
   TIDELINE_TRY(const std::int64_t bits, distance.integer_or(0));
@@ -83,6 +92,7 @@ Result<GateSection> read_cache(const YamlNode& key, YamlMap& map) {
   if (entries < 1 || entries > kCacheEntriesMax)
     return size.error(fmt::format("a cache has 1 to {} answers, found {}", kCacheEntriesMax, entries));
   CacheGate gate{.distance = static_cast<std::uint32_t>(bits), .size = static_cast<std::uint32_t>(entries)};
+  TIDELINE_TRY(gate.max_age_ms, read_max_age(max_age));
   if (at) {
     TIDELINE_TRY(gate.at, at->text());
     if (gate.at.empty() || gate.at.size() > limits::kNameBytesMax) return at->error("the name of a block is missing or too long");
@@ -139,15 +149,33 @@ Result<GateSection> read_model_filter(const YamlNode& key, YamlMap& map) {
   return GateSection(std::move(gate));
 }
 
+Result<GateSection> read_motion_filter(YamlMap& map) {
+  const YamlNode least = map.optional("least");
+  const YamlNode cells = map.optional("cells");
+  const YamlNode threshold = map.optional("threshold");
+  const YamlNode max_age = map.optional("max_age");
+  TIDELINE_CHECK_OK(map.finish());
+  MotionGate gate;
+  TIDELINE_TRY(gate.max_age_ms, read_max_age(max_age));
+  if (least.present()) {
+    TIDELINE_TRY(gate.least, read_share(least, "a difference"));
+    if (!cells.present() && !threshold.present()) return GateSection(gate);
+  }
+  constexpr std::int64_t kCells = std::int64_t{kMotionGridSide} * kMotionGridSide;
+  TIDELINE_TRY(const std::int64_t count, cells.integer_or(kMotionCellsDefault));
+  if (count < 1 || count > kCells) return cells.error(fmt::format("a region has 1 to {} cells, found {}", kCells, count));
+  TIDELINE_TRY(const std::int64_t levels, threshold.integer_or(kMotionThresholdDefault));
+  if (levels < 1 || levels > 255) return threshold.error(fmt::format("the threshold is 1 to 255 levels, found {}", levels));
+  gate.cells = static_cast<std::uint16_t>(count);
+  gate.threshold = static_cast<std::uint8_t>(levels);
+  return GateSection(gate);
+}
+
 Result<GateSection> read_filter(const YamlNode& key, YamlMap& map) {
   TIDELINE_TRY(const std::string word, key.text());
   if (word.ends_with(".onnx")) return read_model_filter(key, map);
   if (word != "motion") return key.error(fmt::format("a filter is `motion` or an ONNX file, not '{}'", printable(word)));
-  const YamlNode least = map.required("least");
-  TIDELINE_CHECK_OK(map.finish());
-  MotionGate gate;
-  TIDELINE_TRY(gate.least, read_share(least, "a difference"));
-  return GateSection(gate);
+  return read_motion_filter(map);
 }
 
 Result<GateSection> read_gate(const YamlNode& item) {

@@ -4,7 +4,7 @@
 //     - {exit: exit1, entropy: 0.5}
 //     - {cache: picture, distance: 4, size: 1000, check: 0.02}
 //     - {cache: features, at: conv3, distance: 8, evict: lfu}
-//     - {filter: motion, least: 0.01}
+//     - {filter: motion, cells: 3, threshold: 6, max_age: 10s}
 //     - {filter: seen.onnx, no: 0.05, yes: 0.95}
 #pragma once
 
@@ -36,12 +36,16 @@ struct CacheGate {
   std::uint32_t size = 0;      // answers that are kept
   double check = 0;            // the share of hits that are computed all the same, to count the wrong ones
   Eviction eviction = Eviction::kLru;
+  std::uint32_t max_age_ms = kMaxAgeDefaultMs;
   bool operator==(const CacheGate&) const = default;
 };
 
-// The last answer again, where nothing has moved since.
+// Repeats the last result while nothing moves. It has one or both measures; a frame is sent when either detects motion.
 struct MotionGate {
-  double least = 0;  // the difference to the last picture sent (0 to 1) from which on a picture is sent
+  std::optional<double> least = {};  // the mean squared difference to the last frame sent (0 to 1) that counts as motion
+  std::uint16_t cells = 0;           // the smallest region of changed cells that counts as motion; 0: regions are not examined
+  std::uint8_t threshold = kMotionThresholdDefault;  // levels (of 255) by which a changed cell differs
+  std::uint32_t max_age_ms = kMaxAgeDefaultMs;
   bool operator==(const MotionGate&) const = default;
 };
 

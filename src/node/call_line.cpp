@@ -41,7 +41,9 @@ class OutgoingCall final : public Outgoing {
         deadline_(request.deadline),
         cancel_(request.cancel),
         stage_(request.stage),
-        tensors_(std::move(tensors)) {}
+        tensors_(std::move(tensors)) {
+    if (stage_->relays_ages()) run.geometry = request.geometry;
+  }
 
   wire::Run run;
 

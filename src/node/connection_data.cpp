@@ -377,6 +377,7 @@ Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool p
   if (!received) return fail(received.error());
   Request& ready = **request;
   ready.fired = arrived;
+  ready.geometry = run->geometry;
   ready.timing = stage->new_timing(inputs);
   ready.timing.receive_ns = nanoseconds(Clock::now() - arrived);
   ready.stage = std::move(stage);

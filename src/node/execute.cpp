@@ -87,11 +87,11 @@ Status recall(Request& request, const Stage& stage, NodeCore& core) {
 // What leaves the request's stage. `is_answer`: there and then, whatever would come behind it.
 Result<TensorSet> compute(Request& request, Stage& stage, BufferPool& buffers, bool& is_answer) {
   if (stage.gates() == nullptr) return stage.compute(request.tensors, request.timing, buffers, request.deadline, request.cancel);
-  TIDELINE_TRY(StageGates::Outcome outcome,
-               stage.gates()->compute(request.tensors, request.timing, buffers, request.deadline, request.cancel));
+  TIDELINE_TRY(StageGates::Outcome outcome, stage.gates()->compute(request.tensors, request.geometry, request.timing, buffers,
+                                                                   request.deadline, request.cancel));
   request.ending = outcome.ending;
   is_answer = outcome.is_answer;
-  if (outcome.cache) request.caches.push_back({*outcome.cache, wire::CacheWord::What::kAnswered});
+  if (outcome.cache) request.caches.push_back(*outcome.cache);
   for (FeatureCache::Visit& visit : outcome.visits) request.visits.push_back(std::move(visit));
   std::move(outcome.absent.begin(), outcome.absent.end(), std::back_inserter(request.absent));
   request.asked = std::move(outcome.timings);

@@ -4,6 +4,7 @@
 
 #include "codec/codec.h"
 #include "gates/checked_share.h"
+#include "gates/result_age.h"
 
 namespace tideline {
 namespace {
@@ -15,6 +16,15 @@ std::vector<TensorView> views_of(const TensorSet& tensors) {
   std::vector<TensorView> views;
   for (std::size_t i = 0; i < tensors.size(); ++i) views.push_back({&tensors.about[i].spec, tensors.bytes[i]});
   return views;
+}
+
+// Similar features say nothing about the frame's size, nor about their own shapes where the model leaves those open.
+std::uint64_t scope_of(const std::vector<TensorView>& features, std::uint64_t geometry) {
+  constexpr std::uint64_t kPrime = 0x100000001b3;
+  std::uint64_t scope = geometry;
+  for (const TensorView& tensor : features)
+    for (const std::int64_t dimension : tensor.spec->shape) scope = scope * kPrime + static_cast<std::uint64_t>(dimension);
+  return scope;
 }
 
 }  // namespace
@@ -29,22 +39,35 @@ TensorSet FeatureCache::Known::tensors(const std::shared_ptr<const Known>& known
 }
 
 FeatureCache::FeatureCache(const wire::StageCache& told, std::shared_ptr<void> room)
-    : told_(told), room_(std::move(room)), answers_(told.size, told.distance, static_cast<Eviction>(told.eviction)) {}
+    : told_(told),
+      room_(std::move(room)),
+      answers_(told.size, told.distance, static_cast<Eviction>(told.eviction), max_age_or_default(told.max_age_ms)) {}
 
 Bytes FeatureCache::bytes_each(const wire::StageCache& told) { return told.answer_bytes + kEntryBytes; }
 
-FeatureCache::Visit FeatureCache::find(const std::shared_ptr<FeatureCache>& cache, const TensorSet& features) {
+FeatureCache::Visit FeatureCache::find(const std::shared_ptr<FeatureCache>& cache, const TensorSet& features,
+                                       std::uint64_t geometry, SteadyTime now) {
   const std::vector<TensorView> views = views_of(features);
-  Visit visit{.cache = cache, .key = cache->told_.distance == 0 ? exact_key(views) : similar_key(views)};
+  const bool is_exact = cache->told_.distance == 0;
+  Visit visit{.cache = cache, .key = is_exact ? exact_key(views) : similar_key(views), .time = now};
+  if (!is_exact && !is_classification(static_cast<SameBy>(cache->told_.same_by))) visit.scope = scope_of(views, geometry);
   const MutexLock lock(cache->mutex_);
-  if (const auto* known = cache->answers_.find(visit.key)) {
-    visit.known = *known;
+  if (const auto hit = cache->answers_.find(visit.key, visit.scope, now)) {
+    visit.known = *hit->answer;
+    visit.age = hit->age;
     visit.is_checked = is_checked(++cache->hits_, cache->told_.check);
   }
   return visit;
 }
 
-std::optional<wire::CacheWord> FeatureCache::learn(const Visit& visit, const TensorSet& answer, std::uint8_t ending) {
+wire::CacheWord FeatureCache::hit_word(const Visit& visit) const {
+  wire::CacheWord word{.cache = told_.number};
+  if (told_.max_age_ms > 0) word.age_ms = whole_ms(visit.age);
+  return word;
+}
+
+std::optional<wire::CacheWord> FeatureCache::learn(const Visit& visit, const TensorSet& answer, std::uint8_t ending,
+                                                   std::optional<Millis> age) {
   FeatureCache& cache = *visit.cache;
   auto found = std::make_shared<Known>();
   found->ending = ending;
@@ -60,7 +83,8 @@ std::optional<wire::CacheWord> FeatureCache::learn(const Visit& visit, const Ten
             cache.is_right(*visit.known, *found) ? wire::CacheWord::What::kRight : wire::CacheWord::What::kWrong};
   if (answer.total_bytes() + answer.size() * wire::StageCache::kTensorBytes <= cache.told_.answer_bytes) {
     const MutexLock lock(cache.mutex_);
-    cache.answers_.put(visit.key, std::move(found));
+    cache.answers_.put(visit.key, visit.scope, visit.time - std::chrono::duration_cast<Nanos>(age.value_or(Millis(0))),
+                       std::move(found));
   }
   return word;
 }

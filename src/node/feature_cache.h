@@ -1,6 +1,7 @@
 // FeatureCache: answers that a node keeps for one stage, by what the stage's blocks have made of a request so far. What it keeps
 // is what this node answered its caller with, so a hit goes home as any other answer. It belongs to one installed plan of one
-// caller, and ends with it. Thread-safe.
+// caller, and ends with it. Results expire, and those that hold positions are repeated for frames of the same geometry only.
+// Thread-safe.
 //
 //   auto visit = cache->find(features);
 //   if (visit.known && !visit.is_checked) return visit.known->tensors(visit.known);
@@ -39,17 +40,24 @@ class FeatureCache {
     FeatureKey key{};
     std::shared_ptr<const Known> known;  // null: it is new here
     bool is_checked = false;             // it is known, and computed all the same
+    std::uint64_t scope = 0;             // of its entry in the AnswerCache
+    SteadyTime time{};                   // of the look-up
+    Nanos age{0};                        // of `known` at that time
   };
 
   // `room`: the memory that is set aside for it, told.size * bytes_each(told).
   FeatureCache(const wire::StageCache& told, std::shared_ptr<void> room);
   static Bytes bytes_each(const wire::StageCache& told);
 
-  std::uint8_t number() const { return told_.number; }
-  // `cache`: this.
-  static Visit find(const std::shared_ptr<FeatureCache>& cache, const TensorSet& features);
-  // The request of that visit is answered. What to say of a hit that was checked; nothing: it was none.
-  static std::optional<wire::CacheWord> learn(const Visit& visit, const TensorSet& answer, std::uint8_t ending);
+  // `cache`: this. `geometry`: as wire::Run has it.
+  static Visit find(const std::shared_ptr<FeatureCache>& cache, const TensorSet& features, std::uint64_t geometry,
+                    SteadyTime now);
+  // What the RESULT says when the request is answered with visit.known.
+  wire::CacheWord hit_word(const Visit& visit) const;
+  // The request of that visit is answered; `age`: with a result that a later cache repeated. What to say of a hit that was
+  // checked; nothing: it was none.
+  static std::optional<wire::CacheWord> learn(const Visit& visit, const TensorSet& answer, std::uint8_t ending,
+                                              std::optional<Millis> age);
 
  private:
   bool is_right(const Known& known, const Known& found) const;

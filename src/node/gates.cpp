@@ -83,6 +83,7 @@ const Stage& StageGates::first() const { return *gates_.front().before; }
 
 struct StageGates::Passage {
   SteadyTime deadline;
+  std::uint64_t geometry = 0;
   std::vector<FeatureCache::Visit> visits = {};
   std::vector<wire::StageTiming> timings = {};
   std::vector<wire::Absent> absent = {};
@@ -92,9 +93,9 @@ struct StageGates::Passage {
   std::size_t at = 0;  // the gate that it has come to
 };
 
-Result<StageGates::Outcome> StageGates::compute(TensorSet& inputs, wire::StageTiming& timing, BufferPool& buffers,
-                                                SteadyTime deadline, const CancelToken& cancel) const {
-  Passage passage{.deadline = deadline};
+Result<StageGates::Outcome> StageGates::compute(TensorSet& inputs, std::uint64_t geometry, wire::StageTiming& timing,
+                                                BufferPool& buffers, SteadyTime deadline, const CancelToken& cancel) const {
+  Passage passage{.deadline = deadline, .geometry = geometry};
   Result<Outcome> outcome = pass(passage, inputs, timing, buffers, cancel);
   if (!outcome) {
     if (!passage.said || cancel.cancelled()) return outcome;
@@ -150,12 +151,12 @@ Result<StageGates::Outcome> StageGates::pass(Passage& passage, TensorSet& inputs
       continue;
     }
     if (gate.cache) {
-      FeatureCache::Visit visit = FeatureCache::find(gate.cache, *there);
+      FeatureCache::Visit visit = FeatureCache::find(gate.cache, *there, passage.geometry, std::chrono::steady_clock::now());
       if (visit.known && !visit.is_checked)
         return Outcome{.tensors = FeatureCache::Known::tensors(visit.known),
                        .ending = visit.known->ending,
                        .is_answer = true,
-                       .cache = gate.cache->number()};
+                       .cache = gate.cache->hit_word(visit)};
       passage.visits.push_back(std::move(visit));
       continue;
     }

@@ -31,14 +31,14 @@ class StageGates {
     TensorSet tensors;                             // the stage's outputs as they leave, or the early answer, raw
     std::uint8_t ending = 0;                       // by which exit it left; 0: by none
     bool is_answer = false;                        // of the request: nobody goes on with it
-    std::optional<std::uint8_t> cache = {};        // whose answer it is
+    std::optional<wire::CacheWord> cache = {};     // whose answer it is
     std::vector<FeatureCache::Visit> visits = {};  // of caches that learn the answer when it is there
     std::vector<wire::StageTiming> timings = {};   // of the nodes that were asked
     std::vector<wire::Absent> absent = {};         // of them, those without an answer; and why an exit had to answer
   };
-  // Times of all pieces are added up.
-  Result<Outcome> compute(TensorSet& inputs, wire::StageTiming& timing, BufferPool& buffers, SteadyTime deadline,
-                          const CancelToken& cancel) const;
+  // Times of all pieces are added up. `geometry`: as wire::Run has it.
+  Result<Outcome> compute(TensorSet& inputs, std::uint64_t geometry, wire::StageTiming& timing, BufferPool& buffers,
+                          SteadyTime deadline, const CancelToken& cancel) const;
 
  private:
   struct Gate {

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/log.h"
+#include "client/stage_cache.h"
 #include "node/coding.h"
 #include "node/core.h"
 #include "node/upstream.h"
@@ -102,7 +103,8 @@ std::optional<Error> Request::over(SteadyTime now) const {
 
 void Request::answer(std::unique_ptr<Request> request) {
   for (const FeatureCache::Visit& visit : request->visits)
-    if (const auto word = FeatureCache::learn(visit, request->tensors, request->ending)) request->caches.push_back(*word);
+    if (const auto word = FeatureCache::learn(visit, request->tensors, request->ending, repeated_age(request->caches)))
+      request->caches.push_back(*word);
   auto outgoing = std::make_unique<OutgoingAnswer>(request->from_, request->id_);
   outgoing->result.epoch = request->epoch_;
   outgoing->result.ending = request->ending;

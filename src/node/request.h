@@ -52,6 +52,7 @@ class Request {
  public:
   // Of whoever owns it:
   std::uint8_t ending = 0;                       // by which exit `tensors` are its answer, wherever that was; 0: by none
+  std::uint64_t geometry = 0;                    // as its RUN has it
   std::vector<FeatureCache::Visit> visits = {};  // of caches here, which learn the answer
   std::vector<wire::CacheWord> caches = {};      // what caches have said of it, wherever they are
   std::vector<wire::Absent> absent = {};         // nodes that were asked here and have not answered

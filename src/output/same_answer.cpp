@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
-#include <map>
 #include <vector>
 
 #include "output/boxes.h"
 #include "output/floats.h"
+#include "output/output_steps.h"
 
 namespace tideline {
 namespace {
@@ -32,14 +32,66 @@ std::vector<std::int64_t> first_classes(const TensorView& tensor, std::size_t ea
   return classes;
 }
 
-std::map<int, int> boxes_by_class(const TensorView& tensor) {
-  std::map<int, int> counts;
+// Noise moves a detector's box by a few percent of its size; a box that has moved sideways by 18 % of its width overlaps less.
+constexpr float kSameBoxOverlap = 0.7F;
+constexpr std::size_t kTextBoxNumbers = 9;
+
+// A row of six numbers, or the upright bounds of a text box's four corners.
+Box box_in_row(std::span<const float> row) {
+  if (row.size() != kTextBoxNumbers) return {row[0], row[1], row[2], row[3], row[4], row[5]};
+  return {std::min({row[0], row[2], row[4], row[6]}),
+          std::min({row[1], row[3], row[5], row[7]}),
+          std::max({row[0], row[2], row[4], row[6]}),
+          std::max({row[1], row[3], row[5], row[7]}),
+          row[8],
+          0};
+}
+
+// Of each picture of a batch, without the rows that pad it.
+std::vector<std::vector<Box>> boxes_by_picture(const TensorView& tensor) {
   const auto floats = Floats::of(tensor);
-  if (!floats) return counts;
-  constexpr std::size_t kEach = sizeof(Box) / sizeof(float);
+  const std::vector<std::int64_t>& shape = tensor.spec->shape;
+  if (!floats || shape.empty()) return {};
   const std::span<const float> values = floats->values();
-  for (std::size_t i = 0; i + kEach <= values.size(); i += kEach) ++counts[static_cast<int>(values[i + kEach - 1])];
-  return counts;
+  const std::size_t width = shape.back() == kTextBoxNumbers ? kTextBoxNumbers : sizeof(Box) / sizeof(float);
+  const std::size_t rows = values.size() / width;
+  const std::size_t rows_each = shape.size() == 3 && shape[1] > 0 ? static_cast<std::size_t>(shape[1]) : rows;
+  std::vector<std::vector<Box>> pictures;
+  for (std::size_t row = 0; row < rows; ++row) {
+    const Box box = box_in_row(values.subspan(row * width, width));
+    if (box.score == kMissing) continue;
+    pictures.resize(row / rows_each + 1);
+    pictures.back().push_back(box);
+  }
+  return pictures;
+}
+
+// Intersection over union; 0 between classes.
+float same_class_overlap(const Box& a, const Box& b) {
+  if (a.label != b.label) return 0;
+  if (a.x1 == b.x1 && a.y1 == b.y1 && a.x2 == b.x2 && a.y2 == b.y2) return 1;
+  const float common =
+      std::max(0.0F, std::min(a.x2, b.x2) - std::max(a.x1, b.x1)) * std::max(0.0F, std::min(a.y2, b.y2) - std::max(a.y1, b.y1));
+  const float all = (a.x2 - a.x1) * (a.y2 - a.y1) + (b.x2 - b.x1) * (b.y2 - b.y1) - common;
+  return all > 0 ? common / all : 0;
+}
+
+// Greedy: each box takes the free partner that overlaps it most.
+bool are_at_same_positions(const std::vector<Box>& boxes, const std::vector<Box>& others) {
+  if (boxes.size() != others.size()) return false;
+  std::vector<Box> free = others;
+  for (std::size_t i = 0; i < boxes.size(); ++i) {
+    std::size_t best = i;
+    float most = 0;
+    for (std::size_t k = i; k < free.size() && most < 1; ++k)
+      if (const float overlap = same_class_overlap(boxes[i], free[k]); overlap > most) {
+        most = overlap;
+        best = k;
+      }
+    if (most < kSameBoxOverlap) return false;
+    std::swap(free[i], free[best]);
+  }
+  return true;
 }
 
 bool are_near(const TensorView& a, const TensorView& b) {
@@ -60,7 +112,8 @@ SameRule same_rule(std::span<const OutputStep> steps, std::span<const TensorSpec
   if (!steps.empty()) {
     const OutputStep& last = steps.back();
     if (last.kind == OutputKind::kTopk && answer.size() == 2) return {SameBy::kFirstClass, last.k};
-    if (last.kind == OutputKind::kBoxes || last.kind == OutputKind::kNms) return {SameBy::kBoxes};
+    if (last.kind == OutputKind::kBoxes || last.kind == OutputKind::kNms || last.kind == OutputKind::kTextBoxes)
+      return {SameBy::kBoxes};
   }
   const bool has_scores = answer.size() == 1 && is_float(answer[0].dtype);
   return {has_scores && answer[0].shape.size() == 2 && answer[0].shape[1] > 1 ? SameBy::kBestClass : SameBy::kNumbers};
@@ -71,7 +124,7 @@ bool says_the_same(const SameRule& rule, std::span<const TensorView> a, std::spa
   switch (rule.by) {
     case SameBy::kBestClass: return a[0].spec->shape == b[0].spec->shape && best_of_rows(a[0]) == best_of_rows(b[0]);
     case SameBy::kFirstClass: return a.size() == 2 && first_classes(a[1], rule.classes) == first_classes(b[1], rule.classes);
-    case SameBy::kBoxes: return boxes_by_class(a[0]) == boxes_by_class(b[0]);
+    case SameBy::kBoxes: return std::ranges::equal(boxes_by_picture(a[0]), boxes_by_picture(b[0]), are_at_same_positions);
     case SameBy::kNumbers: break;
   }
   return std::equal(a.begin(), a.end(), b.begin(), are_near);

@@ -14,8 +14,11 @@ enum class SameBy : std::uint8_t {
   kNumbers = 0,     // all of them, within a thousandth of the largest
   kBestClass = 1,   // of each row of scores
   kFirstClass = 2,  // of each row of `classes` classes, which stand in the second tensor
-  kBoxes = 3,       // how many of each class
+  kBoxes = 3,       // each box has a partner of its class at the same position: intersection over union of 0.7 or more
 };
+// Whether results are classes, which do not depend on positions in the frame.
+constexpr bool is_classification(SameBy by) { return by == SameBy::kBestClass || by == SameBy::kFirstClass; }
+
 struct SameRule {
   SameBy by = SameBy::kNumbers;
   std::uint32_t classes = 1;

@@ -45,6 +45,7 @@ struct GatedCache {
   std::uint32_t size = 0;      // answers
   double check = 0;            // the share of hits that are computed all the same
   Eviction eviction = Eviction::kLru;
+  std::uint32_t max_age_ms = kMaxAgeDefaultMs;  // 0: in the form that nodes without wire::kCapExpiry accept
 };
 
 struct ProgramGate {

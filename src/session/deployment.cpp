@@ -33,7 +33,13 @@ struct Deployment::State {
     const auto send = [&] { return client->run(views_of(inputs), {.timeout = timeout, .cancel = cancel}); };
     TIDELINE_TRY(GatedRequests::Passed passed, gates->pass(inputs, send, cancel));
     const Millis latency = passed.is_from_here ? Millis(std::chrono::steady_clock::now() - start) : passed.answer.latency;
-    return Answer{std::move(passed.answer.outputs), latency, passed.gate ? name_of(loaded.gates[*passed.gate]) : ""};
+    const ResultOrigin& origin = passed.answer.origin;
+    return Answer{.outputs = std::move(passed.answer.outputs),
+                  .latency = latency,
+                  .left_by = passed.gate ? name_of(loaded.gates[*passed.gate]) : "",
+                  .exit = origin.exit,
+                  .is_repeated = origin.is_repeated,
+                  .age = origin.age};
   }
 };
 
@@ -96,7 +102,7 @@ Result<Deployment::StreamResult> Deployment::stream(const StreamOptions& options
                                                     const CancelToken& cancel) const {
   StreamResult result;
   std::mutex mutex;
-  std::map<std::uint64_t, std::string> left_by;  // guarded by mutex, until the answer is taken
+  std::map<std::uint64_t, Answer> answers;  // guarded by mutex, until the answer is taken
   const StreamEnd end = run_stream(
       {.rate_per_s = options.rate_per_s,
        .drop = options.drop_oldest ? DropRule::kOldest : DropRule::kNone,
@@ -106,15 +112,16 @@ Result<Deployment::StreamResult> Deployment::stream(const StreamOptions& options
         TIDELINE_TRY(const std::vector<Tensor> inputs, source(frame.number));
         TIDELINE_TRY(Answer answer, state_->ask(inputs, stop));
         const std::lock_guard lock(mutex);
-        left_by[frame.number] = std::move(answer.left_by);
-        return RunAnswer{.outputs = std::move(answer.outputs), .latency = answer.latency};
+        const Millis latency = answer.latency;
+        answers[frame.number] = std::move(answer);
+        return RunAnswer{.outputs = {}, .stages = {}, .latency = latency};
       },
       [&](StreamAnswer&& answer) {
         ++result.answers;
         std::unique_lock lock(mutex);
-        std::string gate = std::move(left_by.extract(answer.frame.number).mapped());
+        Answer whole = std::move(answers.extract(answer.frame.number).mapped());
         lock.unlock();
-        return sink(answer.frame.number, {std::move(answer.answer.outputs), answer.answer.latency, std::move(gate)});
+        return sink(answer.frame.number, std::move(whole));
       },
       cancel);
   result.dropped = end.dropped;

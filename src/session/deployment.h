@@ -48,7 +48,10 @@ class Deployment {
   struct Answer {
     std::vector<Tensor> outputs;
     Millis latency{0};
-    std::string left_by;  // the gate of model.yaml that has answered, such as "exit1"; empty: the whole model
+    std::string left_by;             // the gate of model.yaml that has answered, such as "exit1"; empty: the whole model
+    std::string exit = {};           // the early output that computed it, also when a gate repeats it; empty: the model's last
+    bool is_repeated = false;        // it was computed for an earlier request
+    std::optional<Millis> age = {};  // since that request; unknown for a cache on a node of an earlier release
   };
   struct StreamOptions {
     std::uint32_t in_flight = 4;  // requests under way at once

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "platform/wall_time.h"
 #include "session/answer_json.h"
+#include "session/result_origin.h"
 
 namespace tideline {
 namespace {
@@ -64,6 +65,7 @@ std::string event_json(const AnswerSeen& seen, const LoadedModel& loaded, const 
                   {"nodes", EventJson::array()}};
   for (const StageReport& stage : answer.stages)
     if (event["nodes"].empty() || event["nodes"].back() != stage.node) event["nodes"].push_back(stage.node);
+  add_origin(answer.origin, event);
   for (const AnswerSeen::Missing& missing : seen.missing)
     event["missing"].push_back({{"node", missing.node}, {"why", printable(missing.why, kWhyBytesMax)}});
   if (const auto text = answer_json(loaded, answer.outputs, seen_pictures(loaded, inputs))) {

@@ -4,6 +4,7 @@
 
 #include "session/exit_gates.h"
 #include "session/node_caches.h"
+#include "session/result_origin.h"
 
 namespace tideline {
 
@@ -45,6 +46,7 @@ Result<GatedRequests::Passed> GatedRequests::pass(const std::vector<Tensor>& inp
   } else {
     TIDELINE_TRY(passed.answer, send());
   }
+  name_origin(loaded_, exits_, passed.gate, passed.answer);
   passed.is_from_here = passed.gate.has_value();
   const MutexLock lock(mutex_);
   counts_->add(passed.answer, passed.gate);

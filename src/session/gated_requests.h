@@ -32,7 +32,7 @@ class GatedRequests {
                 const std::vector<GatedCache>& caches);
 
   struct Passed {
-    RunAnswer answer;
+    RunAnswer answer;                 // with its origin
     std::optional<std::size_t> gate;  // of loaded.gates, that gave it; nothing: the whole model did
     bool is_from_here = false;        // no node was asked
     bool is_repeated = false;         // it is the answer to an earlier request, here or on a node

@@ -36,7 +36,8 @@ Result<std::vector<GatedCache>> gated_caches(const LoadedModel& loaded) {
                       .distance = section->distance,
                       .size = section->size,
                       .check = section->check,
-                      .eviction = section->eviction});
+                      .eviction = section->eviction,
+                      .max_age_ms = section->max_age_ms});
   }
   return caches;
 }

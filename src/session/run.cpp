@@ -17,6 +17,7 @@
 #include "session/inputs.h"
 #include "session/live_input.h"
 #include "session/node_caches.h"
+#include "session/result_origin.h"
 #include "session/saved_answers.h"
 #include "session/statistics.h"
 #include "session/verdict.h"
@@ -286,11 +287,14 @@ class Run {
       TIDELINE_TRY(live, taken(done.frame.number));
     }
     const Request& asked = live_ != nullptr ? live : request(done.frame.number);
-    const std::optional<std::size_t> gate = judge(asked, done);
+    const std::optional<std::size_t> at_source = take_gate_at_source(done.frame.number);
+    judge(asked, done, at_source);
+    if (gates_.by_deadline == nullptr) done.answer.origin.exit = report_.exit.value_or("");
+    name_origin(loaded_, *gates_.exits, at_source, done.answer);
     make_room(done.answer.outputs.size());
     if (!settings_.save_output.empty())
-      TIDELINE_CHECK_OK(save_answer(folder_of(asked, done.frame.number), loaded_, done.answer.outputs, asked.pictures,
-                                    came_by(done.answer, gate)));
+      TIDELINE_CHECK_OK(
+          save_answer(folder_of(asked, done.frame.number), loaded_, done.answer.outputs, asked.pictures, done.answer.origin));
     if (settings_.teller != nullptr) {
       // A repeated answer has come by no node.
       if (!done.answer.stages.empty()) source_ = done.answer.stages.front().node;
@@ -321,32 +325,25 @@ class Run {
     return {};
   }
 
-  // Counts an answer and compares it. Which of the model's gates gave it; nothing: the whole model did.
-  std::optional<std::size_t> judge(const Request& asked, const StreamAnswer& done) {
-    std::optional<std::size_t> at_source;
-    {
-      const std::lock_guard lock(mutex_);
-      if (const auto found = answered_at_source_.extract(done.frame.number)) at_source = found.mapped();
-    }
+  std::optional<std::size_t> take_gate_at_source(std::uint64_t number) {
+    const std::lock_guard lock(mutex_);
+    const auto found = answered_at_source_.extract(number);
+    return found ? std::optional(found.mapped()) : std::nullopt;
+  }
+
+  // Counts an answer and compares it.
+  void judge(const Request& asked, const StreamAnswer& done, std::optional<std::size_t> at_source) {
     std::optional<std::size_t> gate;
     if (gates_.by_deadline == nullptr) {
       gates_.counts->add(done.answer, at_source);
       gate = gates_.counts->gate_of(done.answer, at_source);
     }
-    if (!settings_.verify) return gate;
+    if (!settings_.verify) return;
     // What a gate repeats was compared when it was new.
     if (!at_source && !is_of_another(gate)) verify(asked, done.answer, report_.verification);
     if (!fits_filters(loaded_, asked.reference, at_source)) report_.verification.add_unlike();
     if (gate)
       gates_.counts->judge(*gate, judge_early(loaded_, loaded_.gates[*gate], done.answer.outputs, asked.reference.of_whole()));
-    return gate;
-  }
-
-  CameBy came_by(const RunAnswer& answer, const std::optional<std::size_t>& gate) const {
-    CameBy by{.exit = gates_.by_deadline == nullptr ? report_.exit : std::nullopt};
-    if (answer.ending > 0) by.exit = (*gates_.exits)[answer.ending - 1U].chain->exit->output;
-    if (gate && !std::holds_alternative<ExitGate>(loaded_.gates[*gate])) by.gate = name_of(loaded_.gates[*gate]);
-    return by;
   }
 
   const RunSettings& settings_;

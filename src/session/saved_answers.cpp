@@ -11,6 +11,7 @@
 
 #include "base/limits.h"
 #include "platform/files.h"
+#include "session/result_origin.h"
 #include "tensor/npy.h"
 
 namespace tideline {
@@ -47,8 +48,8 @@ bool is_our_json(const fs::path& path) {
   if (!text) return false;
   const auto json = nlohmann::json::parse(*text, nullptr, false);
   if (!json.is_object() || json.empty()) return false;
-  constexpr std::array<std::string_view, 8> kKeys{"coordinates", "picture", "pictures", "boxes",
-                                                  "classes",     "rows",    "exit",     "gate"};
+  constexpr std::array<std::string_view, 10> kKeys{"coordinates", "picture", "pictures", "boxes",    "classes",
+                                                   "rows",        "exit",    "gate",     "repeated", "age_ms"};
   return std::all_of(json.items().begin(), json.items().end(),
                      [&](const auto& item) { return std::find(kKeys.begin(), kKeys.end(), item.key()) != kKeys.end(); });
 }
@@ -92,17 +93,17 @@ std::vector<std::string> remove_saved_answer(const std::string& folder) {
 }
 
 Status save_answer(const std::string& folder, const LoadedModel& loaded, const std::vector<Tensor>& outputs,
-                   std::span<const SeenPicture> pictures, const CameBy& by) {
+                   std::span<const SeenPicture> pictures, const ResultOrigin& origin) {
   TIDELINE_CHECK_OK(make_folders(folder));
   for (std::size_t i = 0; i < outputs.size(); ++i) {
     TIDELINE_TRY(const std::string bytes, write_npy(view(outputs[i])));
     TIDELINE_CHECK_OK(write_file_atomic(fmt::format("{}/output{}.npy", folder, i), bytes));
   }
   const auto answer = answer_json(loaded, outputs, pictures);
-  if (!answer && !by.exit && loaded.exits.empty() && loaded.gates.empty()) return {};
+  if (!answer && origin.exit.empty() && loaded.exits.empty() && loaded.gates.empty()) return {};
   auto json = answer ? nlohmann::ordered_json::parse(*answer) : nlohmann::ordered_json::object();
-  json["exit"] = by.exit ? nlohmann::ordered_json(*by.exit) : nlohmann::ordered_json(nullptr);
-  if (!by.gate.empty()) json["gate"] = by.gate;
+  json["exit"] = nullptr;
+  add_origin(origin, json);
   constexpr auto kReplace = nlohmann::ordered_json::error_handler_t::replace;
   return write_file_atomic(folder + "/answer.json", json.dump(2, ' ', false, kReplace) + "\n");
 }

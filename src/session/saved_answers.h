@@ -4,12 +4,12 @@
 // answer.json with the keys of answer_json(), and folders again1 and so on with nothing else in them. Everything else stays.
 #pragma once
 
-#include <optional>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
+#include "client/report.h"
 #include "session/answer_json.h"
 #include "session/load.h"
 #include "tensor/tensor.h"
@@ -20,14 +20,8 @@ namespace tideline {
 // none): "output1.npy".
 std::vector<std::string> remove_saved_answer(const std::string& folder);
 
-// How an answer came about, for answer.json.
-struct CameBy {
-  std::optional<std::string> exit = {};  // by which output the request left; nothing: the whole model ran
-  std::string gate = {};                 // that repeated an earlier answer; empty: none did
-};
-
 // output0.npy and so on, and answer.json where the model has classes, boxes, exits or gates.
 Status save_answer(const std::string& folder, const LoadedModel& loaded, const std::vector<Tensor>& outputs,
-                   std::span<const SeenPicture> pictures, const CameBy& by = {});
+                   std::span<const SeenPicture> pictures, const ResultOrigin& origin = {});
 
 }  // namespace tideline

@@ -1,6 +1,6 @@
 // SourceGates: the gates that stand in front of a run, where its pictures come from: a filter that leaves out pictures in which
 // nothing has moved, small models that answer easy pictures by themselves, and a cache of what was found for others that looked
-// the same. Thread-safe.
+// the same. gates/picture_gates.h has the rule. Thread-safe.
 //
 // Requests pass in their order: each decides by what was sent before it, however many are under way at once. One that needs the
 // answer to an earlier one waits for it; where that fails, it is sent itself.
@@ -16,7 +16,7 @@
 
 #include "base/mutex.h"
 #include "client/client.h"
-#include "gates/picture_memory.h"
+#include "gates/picture_gates.h"
 #include "session/filter_model.h"
 #include "session/gated_reference.h"
 #include "session/load.h"
@@ -60,7 +60,8 @@ class SourceGates {
 
   using Send = std::function<Result<RunAnswer>()>;
   // One request, the `turn`-th, each once, from 0 on; `take` is called in its turn and gives the picture, or an error with which
-  // the request ends. By which gate it was answered is in `gate`: a position in loaded.gates, or nothing.
+  // the request ends. By which gate it was answered is in `gate`: a position in loaded.gates, or nothing. A repeated result has
+  // the `ending` of the original, and its age in `origin`.
   Result<RunAnswer> pass(std::uint64_t turn, const std::function<Result<std::span<const std::byte>>()>& take, const Send& send,
                          const CancelToken& cancel, std::optional<std::size_t>& gate);
 
@@ -68,33 +69,17 @@ class SourceGates {
   std::vector<GateCount> counts() const;
 
  private:
-  // The answer to a request that was sent, for all that look the same.
-  struct Known {
-    Mutex mutex;
-    Condition changed;
-    bool is_over TIDELINE_GUARDED_BY(mutex) = false;
-    std::optional<std::vector<Tensor>> outputs TIDELINE_GUARDED_BY(mutex);  // nothing after a failure
-  };
-  struct Way {
-    std::optional<std::size_t> gate;  // that has an answer
-    std::shared_ptr<Known> known;     // that answer
-    bool is_checked = false;          // it is computed all the same
-    std::shared_ptr<Known> own;       // where the request's own answer goes, when it is sent
-  };
-
   explicit SourceGates(const LoadedModel& loaded) : loaded_(loaded) {}
-  Way decide(std::span<const std::byte> picture, const PictureLook& look, const CancelToken& cancel) TIDELINE_REQUIRES(mutex_);
-  static bool has_failed(Known& known);
-  // Waits for it; nothing: it failed, or `cancel`.
-  static std::optional<std::vector<Tensor>> outputs_of(Known& known, const CancelToken& cancel);
+  PictureGates::Decision decide(std::span<const std::byte> picture, const PictureLook& look, SteadyTime now,
+                                const CancelToken& cancel) TIDELINE_REQUIRES(mutex_);
 
   const LoadedModel& loaded_;
+  std::vector<std::size_t> positions_;  // in loaded_.gates, of each rule
   mutable Mutex mutex_;
   Condition turned_;
   std::uint64_t turn_ TIDELINE_GUARDED_BY(mutex_) = 0;
-  PictureMemory<Known> memory_ TIDELINE_GUARDED_BY(mutex_){std::nullopt};
-  std::map<std::size_t, FilterModel> models_ TIDELINE_GUARDED_BY(mutex_);  // by position in loaded_.gates
-  std::vector<std::uint64_t> hits_ TIDELINE_GUARDED_BY(mutex_);            // the same: of those whose hits are checked
+  std::optional<PictureGates> rules_ TIDELINE_GUARDED_BY(mutex_);
+  std::map<std::size_t, FilterModel> models_ TIDELINE_GUARDED_BY(mutex_);  // by position among the rules
   std::vector<GateCount> counts_ TIDELINE_GUARDED_BY(mutex_);              // by position in loaded_.gates
 };
 

@@ -329,7 +329,7 @@ void CameraStream::send_pictures() {
       else
         request.picture = now->request.wants_pictures ? frame->bytes : picture_head(frame->bytes);
       if (request.gates && !video) request.way = request.gates->look_at(frame->bytes);
-      if (!request.way.is_known()) send(*now, frame->bytes, request);
+      if (!request.way.is_hit()) send(*now, frame->bytes, request);
       const std::lock_guard lock(mutex_);
       if (video && video->begins_anew) key_number_ = request.answer.number;
       ++in_flight_;
@@ -355,8 +355,9 @@ void CameraStream::send(const StreamStore::Stream& stream, const std::string& pi
   }
   const std::size_t place = std::min<std::size_t>(stream.request.picture, inputs.size());
   inputs.insert(inputs.begin() + static_cast<std::ptrdiff_t>(place), {&picture_spec, std::as_bytes(std::span(picture))});
-  auto ticket =
-      request.client->start(inputs, {.timeout = std::chrono::microseconds(stream.request.patience_us), .cancel = give_up_});
+  auto ticket = request.client->start(inputs, {.timeout = std::chrono::microseconds(stream.request.patience_us),
+                                               .cancel = give_up_,
+                                               .geometry = picture_geometry(std::as_bytes(std::span(request.picture)))});
   if (ticket)
     request.ticket = std::move(*ticket);
   else
@@ -391,9 +392,9 @@ void CameraStream::keep_answers() {
 }
 
 void CameraStream::finish(UnderWay& request) {
-  Result<RunAnswer> result = request.way.is_known() ? StreamGates::repeat(request.way, request.answer)
-                             : request.ticket       ? request.client->finish(*request.ticket)
-                                                    : Result<RunAnswer>(*request.failed);
+  Result<RunAnswer> result = request.way.is_hit() ? request.gates->repeat(request.way, request.answer)
+                             : request.ticket     ? request.client->finish(*request.ticket)
+                                                  : Result<RunAnswer>(*request.failed);
   if (request.gates) request.gates->settle(request.way, result, request.answer);
   KeptAnswer kept{std::move(request.answer), {}};
   if (result) {

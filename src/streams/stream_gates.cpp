@@ -6,7 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "gates/checked_share.h"
+#include "client/stage_cache.h"
+#include "gates/result_age.h"
 #include "output/same_answer.h"
 #include "platform/host.h"
 #include "tensor/lists.h"
@@ -20,10 +21,21 @@ const wire::StageCache* cache_among(const std::vector<wire::PictureGate>& gates)
   return found == gates.end() ? nullptr : &*found->cache;
 }
 
-std::optional<PictureMemory<StreamGates::Known>::Cache> cache_of(const std::vector<wire::PictureGate>& gates) {
-  const wire::StageCache* const told = cache_among(gates);
-  if (told == nullptr) return std::nullopt;
-  return PictureMemory<StreamGates::Known>::Cache{told->size, told->distance, static_cast<Eviction>(told->eviction)};
+std::vector<PictureGates::Rule> rules_of(const std::vector<wire::PictureGate>& gates) {
+  std::vector<PictureGates::Rule> rules;
+  for (const wire::PictureGate& gate : gates) {
+    if (!gate.cache) {
+      rules.emplace_back(PictureGates::Motion{gate.least, gate.cells, gate.threshold, max_age_or_default(gate.max_age_ms)});
+      continue;
+    }
+    rules.emplace_back(PictureGates::Cache{.size = gate.cache->size,
+                                           .distance = gate.cache->distance,
+                                           .eviction = static_cast<Eviction>(gate.cache->eviction),
+                                           .check = gate.cache->check,
+                                           .max_age = max_age_or_default(gate.cache->max_age_ms),
+                                           .is_classification = is_classification(static_cast<SameBy>(gate.cache->same_by))});
+  }
+  return rules;
 }
 
 // Whether the cache has room for it, as the request has promised.
@@ -35,61 +47,55 @@ bool is_small_enough(const wire::StageCache* cache, const std::vector<Tensor>& a
 
 }  // namespace
 
-StreamGates::StreamGates(std::vector<wire::PictureGate> gates) : gates_(std::move(gates)), memory_(cache_of(gates_)) {}
+StreamGates::StreamGates(std::vector<wire::PictureGate> gates) : gates_(std::move(gates)), rules_(rules_of(gates_)) {}
 
 Result<std::unique_ptr<StreamGates>> StreamGates::make(const wire::StartStream& request) {
   if (const wire::StageCache* cache = cache_among(request.gates)) {
     const Bytes room = memory_share_bytes();
-    if (cache->size > room / cache->answer_bytes)
+    const Bytes entry = cache->answer_bytes + PictureGates::kEntryBytes;
+    if (cache->size > room / entry)
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("[streams] a cache of {} answers takes {}, and there are {} for this node: make its `size` at "
                                "most {}",
-                               cache->size, format_bytes(cache->size * cache->answer_bytes), format_bytes(room),
-                               room / cache->answer_bytes)};
+                               cache->size, format_bytes(cache->size * entry), format_bytes(room), room / entry)};
   }
   return std::unique_ptr<StreamGates>(new StreamGates(request.gates));
 }
 
 StreamGates::Way StreamGates::look_at(const std::string& picture) {
-  Way way;
+  const SteadyTime now = std::chrono::steady_clock::now();
   const auto look = tideline::look_at(std::as_bytes(std::span(picture)));
-  if (!look) return way;
-  for (std::size_t i = 0; i < gates_.size() && !way.gate; ++i) {
-    const std::optional<wire::StageCache>& cache = gates_[i].cache;
-    const auto known = cache ? memory_.alike(*look) : memory_.while_still(*look, gates_[i].least);
-    if (!known || known->has_failed) continue;
-    way.gate = static_cast<std::uint8_t>(i);
-    way.known = known;
-    way.is_checked = cache && is_checked(++hits_, cache->check);
-  }
-  if (way.is_known()) return way;
-  way.own = std::make_shared<Known>();
-  memory_.sent(*look, way.own);
-  return way;
+  return look ? rules_.decide(*look, now) : Way{};
 }
 
-Result<RunAnswer> StreamGates::repeat(const Way& way, wire::StreamAnswer& said) {
-  if (way.known->has_failed)
+Result<RunAnswer> StreamGates::repeat(const Way& way, wire::StreamAnswer& said) const {
+  const SharedResult::Value* const known = way.known->get();
+  if (known == nullptr) {
+    // Answers are settled in order, so one that is still pending will never come.
+    way.known->fail();
     return Error{ErrorCode::kOverloaded, "[streams] the picture looks like the one before, which has had no answer"};
-  said.gates.push_back({*way.gate, wire::CacheWord::What::kAnswered});
-  RunAnswer answer{.outputs = copies_of(way.known->outputs), .stages = {}};
-  answer.ending = way.known->ending;
+  }
+  said.gates.push_back({static_cast<std::uint8_t>(*way.gate), wire::CacheWord::What::kAnswered});
+  const wire::PictureGate& gate = gates_[*way.gate];
+  if ((gate.cache ? gate.cache->max_age_ms : gate.max_age_ms) > 0)
+    said.gates.back().age_ms = whole_ms(way.since_sent + known->age);
+  RunAnswer answer{.outputs = copies_of(known->outputs), .stages = {}};
+  answer.ending = known->ending;
   return answer;
 }
 
 void StreamGates::settle(const Way& way, const Result<RunAnswer>& answer, wire::StreamAnswer& said) const {
   if (!way.own) return;
-  if (!answer || !is_small_enough(cache_among(gates_), answer->outputs)) {
-    way.own->has_failed = true;
-    return;
-  }
-  way.own->outputs = copies_of(answer->outputs);
-  way.own->ending = answer->ending;
-  if (!way.gate || way.known->has_failed) return;
+  if (!answer || !is_small_enough(cache_among(gates_), answer->outputs)) return way.own->fail();
+  way.own->set({copies_of(answer->outputs), answer->ending,
+                std::chrono::duration_cast<Nanos>(repeated_age(answer->caches).value_or(Millis(0)))});
+  const SharedResult::Value* const known = way.gate ? way.known->get() : nullptr;
+  if (known == nullptr) return;
   const wire::StageCache& cache = *gates_[*way.gate].cache;
   const bool is_right =
-      says_the_same({static_cast<SameBy>(cache.same_by), cache.classes}, views_of(way.known->outputs), views_of(answer->outputs));
-  said.gates.push_back({*way.gate, is_right ? wire::CacheWord::What::kRight : wire::CacheWord::What::kWrong});
+      says_the_same({static_cast<SameBy>(cache.same_by), cache.classes}, views_of(known->outputs), views_of(answer->outputs));
+  said.gates.push_back(
+      {static_cast<std::uint8_t>(*way.gate), is_right ? wire::CacheWord::What::kRight : wire::CacheWord::What::kWrong});
 }
 
 }  // namespace tideline::streams

@@ -30,7 +30,9 @@ Result<GroupAnswers> GroupAnswers::load(const GroupModel& model, const std::stri
   TIDELINE_TRY(LoadedModel loaded, load_configured(std::move(told), {.model = file}, control));
   auto kept = std::make_unique<LoadedModel>(std::move(loaded));
   TIDELINE_TRY(Unsplit unsplit, Unsplit::load(*kept));
-  return GroupAnswers(std::move(kept), std::move(unsplit));
+  GroupAnswers answers(std::move(kept), std::move(unsplit));
+  for (std::size_t i = 0; i + 1 < model.exits.size(); ++i) answers.early_exits_.push_back(model.exits[i].output);
+  return answers;
 }
 
 Result<RunAnswer> GroupAnswers::told(const DeviceGroup::Answer& answer, const CancelToken& cancel) {
@@ -42,6 +44,7 @@ Result<RunAnswer> GroupAnswers::told(const DeviceGroup::Answer& answer, const Ca
   TIDELINE_TRY(told.outputs, steps_.run(inputs, cancel));
   told.stages = answer.stages;
   told.latency = answer.latency;
+  if (answer.exit < early_exits_.size()) told.origin.exit = early_exits_[answer.exit];
   return told;
 }
 

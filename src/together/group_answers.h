@@ -8,6 +8,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "client/report.h"
 #include "session/load.h"
@@ -29,6 +30,7 @@ class GroupAnswers {
   GroupAnswers(std::unique_ptr<LoadedModel> loaded, Unsplit steps) : loaded_(std::move(loaded)), steps_(std::move(steps)) {}
   std::unique_ptr<LoadedModel> loaded_;
   Unsplit steps_;
+  std::vector<std::string> early_exits_;  // the outputs of GroupModel::exits but the last
 };
 
 }  // namespace tideline

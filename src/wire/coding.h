@@ -63,6 +63,15 @@ void visit_optional_hash(Codec& codec, Ref<Codec, std::optional<Sha256>> hash) {
 }
 
 template <class Codec>
+void visit_max_age(Codec& codec, Ref<Codec, std::uint32_t> max_age_ms) {
+  codec.number(max_age_ms);
+  codec.require(max_age_ms >= 1 && max_age_ms <= kMaxAgeLimitMs, "has an impossible maximum age");
+}
+
+// Set in a cache's `eviction` and in a cache word's `what` when an age follows.
+inline constexpr std::uint8_t kAgeFollows = 128;
+
+template <class Codec>
 void visit_cache(Codec& codec, Ref<Codec, StageCache> cache) {
   codec.number(cache.number);
   codec.number(cache.size);
@@ -73,21 +82,30 @@ void visit_cache(Codec& codec, Ref<Codec, StageCache> cache) {
   codec.number(cache.distance);
   codec.require(cache.distance <= kFeatureKeyBits, "has a cache with an impossible distance");
   visit_share_of_one<Codec>(codec, cache.check);
-  codec.number(cache.eviction);
+  auto eviction = static_cast<std::uint8_t>(cache.eviction | (cache.max_age_ms > 0 ? kAgeFollows : 0));
+  codec.number(eviction);
+  if constexpr (Codec::kReading) cache.eviction = static_cast<std::uint8_t>(eviction & ~kAgeFollows);
   codec.number(cache.same_by);
   codec.number(cache.classes);
   codec.require(cache.eviction <= 1 && cache.same_by <= 3 && cache.classes >= 1 && cache.classes <= limits::kBoxClassesMax,
                 "has a cache with an unknown rule");
+  if ((eviction & kAgeFollows) != 0) visit_max_age<Codec>(codec, cache.max_age_ms);
 }
 
 template <class Codec>
 void visit_cache_words(Codec& codec, Ref<Codec, std::vector<CacheWord>> words) {
   codec.list(words, limits::kExitsMax, [](Codec& c, auto& word) {
-    auto what = static_cast<std::uint8_t>(word.what);
+    auto flagged = static_cast<std::uint8_t>(static_cast<std::uint8_t>(word.what) | (word.age_ms ? kAgeFollows : 0));
     c.number(word.cache);
-    c.number(what);
+    c.number(flagged);
+    const auto what = static_cast<std::uint8_t>(flagged & ~kAgeFollows);
     c.require(word.cache < limits::kExitsMax && what >= 1 && what <= 3, "has an unknown word of a cache");
     if constexpr (Codec::kReading) word.what = static_cast<CacheWord::What>(what);
+    if ((flagged & kAgeFollows) == 0) return;
+    c.require(word.what == CacheWord::What::kAnswered, "has the age of a result that was not repeated");
+    std::uint32_t age_ms = word.age_ms.value_or(0);
+    c.number(age_ms);
+    if constexpr (Codec::kReading) word.age_ms = age_ms;
   });
 }
 
@@ -211,12 +229,13 @@ void visit(Codec& codec, Ref<Codec, InstallProgram> message) {
     c.require(stage.on_answer ? stage.after < stage.id : stage.after == 0, "has a stage that fires before what it waits for");
     // Bit 1: codecs follow, which raw ones need not. Bit 2: a share does, unless there is none. Bit 4: so do gates. Bit 5: so
     // does how many outputs are sent of an answer that is kept. Bit 6: it hears of caches. Bit 7: so does another byte of flags,
-    // of which bit 0 says that inputs are kept.
+    // of which bit 0 says that inputs are kept, and bit 1 that it relays ages.
     constexpr tideline::Codec kNone;
-    auto flags = static_cast<std::uint8_t>(
-        (stage.calls ? 1 : 0) | (stage.codec_in != kNone || stage.codec_out != kNone ? 2 : 0) | (stage.share != Share{} ? 4 : 0) |
-        (stage.keeps_answer ? 8 : 0) | (!stage.gates.empty() || stage.early_answers > 0 ? 16 : 0) |
-        (stage.sent_outputs > 0 ? 32 : 0) | (stage.hears_caches ? 64 : 0) | (stage.kept_inputs > 0 ? 128 : 0));
+    auto flags =
+        static_cast<std::uint8_t>((stage.calls ? 1 : 0) | (stage.codec_in != kNone || stage.codec_out != kNone ? 2 : 0) |
+                                  (stage.share != Share{} ? 4 : 0) | (stage.keeps_answer ? 8 : 0) |
+                                  (!stage.gates.empty() || stage.early_answers > 0 ? 16 : 0) | (stage.sent_outputs > 0 ? 32 : 0) |
+                                  (stage.hears_caches ? 64 : 0) | (stage.kept_inputs > 0 || stage.relays_ages ? 128 : 0));
     c.number(flags);
     if constexpr (Codec::kReading) {
       stage.calls = (flags & 1) != 0;
@@ -254,10 +273,13 @@ void visit(Codec& codec, Ref<Codec, InstallProgram> message) {
       c.require(stage.keeps_answer && stage.sent_outputs > 0 && stage.sent_outputs < stage.outputs.size(),
                 "sends a part of an answer that it does not keep the rest of");
     }
-    if ((flags & 128) != 0) {
-      std::uint8_t more = 1;
-      c.number(more);
-      c.require(more == 1, "has a stage with unknown flags");
+    if ((flags & 128) == 0) return;
+    auto more = static_cast<std::uint8_t>((stage.kept_inputs > 0 ? 1 : 0) | (stage.relays_ages ? 2 : 0));
+    c.number(more);
+    c.require(more >= 1 && more <= 3, "has a stage with unknown flags");
+    if constexpr (Codec::kReading) stage.relays_ages = (more & 2) != 0;
+    c.require(!stage.relays_ages || stage.hears_caches, "relays the ages of no cache");
+    if ((more & 1) != 0) {
       c.number(stage.kept_inputs);
       c.require(stage.kept_inputs > 0 && stage.kept_inputs <= stage.inputs.size(), "reads more that is kept than it reads");
       c.require(stage.segment && stage.gates.empty() && !stage.on_answer && stage.codec_in == kNone,

@@ -151,6 +151,13 @@ void visit(Codec& codec, Ref<Codec, Run> message) {
   codec.require(message.stage < limits::kPlanStagesMax, "has a stage that no plan has");
   codec.number(message.deadline_us);
   visit_tensors(codec, message.tensors);
+  if constexpr (Codec::kReading) {
+    if (codec.at_end()) return;
+  } else {
+    if (message.geometry == 0) return;
+  }
+  codec.number(message.geometry);
+  codec.require(message.geometry != 0, "has an empty geometry");
 }
 
 template <class Codec>

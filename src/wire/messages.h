@@ -52,6 +52,7 @@ enum Capability : std::uint64_t {
   kCapStreamGates = 1u << 11,     // the same for streams
   kCapRecalls = 1u << 12,         // stages that read what their node keeps
   kCapAsks = 1u << 13,            // gates that ask several nodes, streams of groups, and nodes that were missing
+  kCapExpiry = 1u << 14,          // repeated results expire, match the geometry and report their age; motion by region
 };
 
 // Random, made by whoever calls; ties the connections of one caller together along the whole chain.
@@ -71,7 +72,7 @@ struct Hello {
   std::uint16_t status = 0;
   std::uint64_t capabilities = kCapPayloadChecksum | kCapFlow | kCapCodecs | kCapShares | kCapAnswers | kCapManyTensors |
                                kCapStreams | kCapMeasures | kCapGates | kCapParts | kCapCaches | kCapStreamGates | kCapRecalls |
-                               kCapAsks;
+                               kCapAsks | kCapExpiry;
   SessionId session;
   std::string name;     // [A-Za-z0-9._-]{1,63}
   std::string message;  // printable ASCII, at most 147 bytes; encode cuts and cleans it
@@ -297,6 +298,8 @@ struct StageCache {
   std::uint8_t eviction = 0;   // Eviction of base/cache_rules.h
   std::uint8_t same_by = 0;    // SameBy of output/same_answer.h: whether a hit was right
   std::uint32_t classes = 1;   // of that rule
+  // Up to kMaxAgeLimitMs; only to a peer with kCapExpiry. 0: the node applies its default, and hits do not report their age.
+  std::uint32_t max_age_ms = 0;
   bool operator==(const StageCache&) const = default;
 };
 
@@ -385,6 +388,8 @@ struct ProgramStage {
   std::uint8_t early_answers = 0;
   // Caches behind it say what they have done with a request: its call's RESULT may have `caches`.
   bool hears_caches = false;
+  // Some of those caches have a maximum age: the call carries Run::geometry, and hits report their age. Needs kCapExpiry.
+  bool relays_ages = false;
   bool operator==(const ProgramStage&) const = default;
 };
 // A node's part of a program, whole: all stages of one epoch at once. Answered by PROGRAM_INSTALLED.
@@ -445,6 +450,8 @@ struct Run {
   std::uint32_t stage = 0;        // which of the plan's stages the receiver runs
   std::uint64_t deadline_us = 0;  // what is left; a duration, because clocks differ. 0 = it is over
   std::vector<WireTensor> tensors;
+  // picture_geometry() of the frame that the tensors come from; 0: none. Only on the way to a cache with a maximum age.
+  std::uint64_t geometry = 0;
   bool operator==(const Run&) const = default;
 };
 
@@ -476,6 +483,8 @@ struct CacheWord {
   };
   std::uint8_t cache = 0;  // StageCache::number
   What what = What::kAnswered;
+  std::optional<std::uint32_t> age_ms =
+      {};  // of the repeated result; only with kAnswered, from a gate that was given a maximum age
   bool operator==(const CacheWord&) const = default;
 };
 

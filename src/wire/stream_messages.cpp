@@ -10,11 +10,30 @@ namespace tideline::wire {
 // One of each kind.
 constexpr std::size_t kPictureGatesMax = 2;
 
+enum class PictureGateKind : std::uint8_t { kPlainMotion = 0, kCache = 1, kMotion = 2 };
+
+template <class Codec>
+void visit_motion_gate(Codec& codec, Ref<Codec, PictureGate> gate, bool is_plain) {
+  bool has_least = gate.least.has_value();
+  if (!is_plain) codec.flag(has_least);
+  double least = gate.least.value_or(0);
+  if (has_least) visit_share_of_one<Codec>(codec, least);
+  if constexpr (Codec::kReading) gate.least = has_least ? std::optional(least) : std::nullopt;
+  if (is_plain) return codec.require(has_least && gate.cells == 0, "has motion by region without a maximum age");
+  codec.number(gate.cells);
+  codec.number(gate.threshold);
+  codec.require(gate.cells == 0 ? has_least : gate.cells <= kMotionGridSide * kMotionGridSide && gate.threshold > 0,
+                "has a motion filter with an impossible measure");
+  visit_max_age<Codec>(codec, gate.max_age_ms);
+}
+
 template <class Codec>
 void visit_picture_gate(Codec& codec, Ref<Codec, PictureGate> gate) {
-  bool is_cache = gate.cache.has_value();
-  codec.flag(is_cache);
-  if (!is_cache) return visit_share_of_one<Codec>(codec, gate.least);
+  using enum PictureGateKind;
+  PictureGateKind kind = gate.cache ? kCache : gate.max_age_ms > 0 ? kMotion : kPlainMotion;
+  codec.number(kind);
+  codec.require(kind <= kMotion, "has an unknown kind of gate");
+  if (kind != kCache) return visit_motion_gate<Codec>(codec, gate, kind == kPlainMotion);
   if constexpr (Codec::kReading) gate.cache.emplace();
   visit_cache<Codec>(codec, *gate.cache);
   codec.require(gate.cache->distance <= 64, "has a cache with an impossible distance");
@@ -157,6 +176,9 @@ void cut_for(std::uint64_t capabilities, StreamNews& news) {
   for (StreamNews::Stream& stream : news.streams)
     for (StreamAnswer& answer : stream.answers) {
       if ((capabilities & kCapAsks) == 0) answer.absent.clear();
+      if ((capabilities & kCapExpiry) == 0)
+        for (std::vector<CacheWord>* words : {&answer.caches, &answer.gates})
+          for (CacheWord& word : *words) word.age_ms.reset();
       if ((capabilities & kCapStreamGates) != 0) continue;
       answer.ending = 0;
       answer.caches.clear();

@@ -15,9 +15,14 @@ namespace tideline::wire {
 
 // Answers a picture that looks like an earlier one with the answer to that one.
 struct PictureGate {
-  double least = 0;  // the difference to the last picture that was sent, from which on a picture is sent
-  // Instead of `least`: answers by how their pictures look, 0 to 64 bits apart. The cache's number has no meaning here.
-  std::optional<StageCache> cache;
+  std::optional<double> least = 0.0;  // as in MotionGate (model/gate_section.h); may be absent only with `cells`
+  // Instead of a motion filter: answers by how their pictures look, 0 to 64 bits apart. The cache's number has no meaning here.
+  std::optional<StageCache> cache = {};
+  // The rest of a motion filter, only to a peer with kCapExpiry. With max_age_ms 0 there are no cells, the node applies its
+  // default age, and repeated results do not report theirs.
+  std::uint16_t cells = 0;
+  std::uint8_t threshold = 0;
+  std::uint32_t max_age_ms = 0;
   bool operator==(const PictureGate&) const = default;
 };
 

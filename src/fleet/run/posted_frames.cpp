@@ -4,11 +4,13 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include "base/address.h"
 #include "output/output_steps.h"
 #include "platform/wall_time.h"
 #include "session/answer_json.h"
+#include "session/result_origin.h"
 
 namespace tideline::fleet {
 namespace {
@@ -60,7 +62,10 @@ Result<std::string> PostedFrames::ask(const std::string& picture) {
   TIDELINE_TRY(const RunAnswer seen, (*answer)(frame));
   auto json = answer_json(loaded_, seen.outputs, seen_pictures(loaded_, frame.values));
   if (!json) return Error{ErrorCode::kCorrupt, fmt::format("[fleet] a node's answer for task '{}' is none of its model", task_)};
-  return std::move(*json);
+  if (seen.origin.exit.empty() && seen.origin.gate.empty()) return std::move(*json);
+  auto marked = nlohmann::ordered_json::parse(*json);
+  add_origin(seen.origin, marked);
+  return marked.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
 }
 
 void PostedFrames::answer_by(std::size_t source, double share, FrameAnswerer answerer) {

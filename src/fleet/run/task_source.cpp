@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/limits.h"
+#include "base/log.h"
 #include "fleet/site.h"
 #include "plan/program.h"
 #include "schedule/random.h"
@@ -223,7 +224,8 @@ Status TaskSource::install(const LoadedModel& loaded, const Plan& plan, const No
   std::vector<GatedCache> caches = gates_ ? gates_->caches() : std::vector<GatedCache>();
   auto deployed = client_->deploy(loaded.model, loaded.chain, plan, cancel, {}, shares, exits, caches);
   if (!deployed && deployed.error().code == ErrorCode::kUnsupported && !(exits.empty() && caches.empty())) {
-    // Nodes of an earlier version run the whole model.
+    log(LogLevel::kWarning, fmt::format("task '{}' runs the whole model, without exits and feature caches: {}", task_.name,
+                                        deployed.error().message));
     exits.clear();
     caches.clear();
     deployed = client_->deploy(loaded.model, loaded.chain, plan, cancel, {}, shares);

@@ -3,10 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "base/log.h"
+#include "base/text.h"
 #include "client/stage_cache.h"
 #include "session/exit_gates.h"
 #include "session/gated_requests.h"
 #include "session/node_caches.h"
+#include "session/result_origin.h"
 
 namespace tideline::fleet {
 Result<std::unique_ptr<CameraGates>> CameraGates::make(const LoadedModel& loaded) {
@@ -15,40 +20,63 @@ Result<std::unique_ptr<CameraGates>> CameraGates::make(const LoadedModel& loaded
   TIDELINE_TRY(gates->caches_, gated_caches(loaded));
   for (std::size_t i = 0; i < loaded.gates.size(); ++i) {
     const GateSection& gate = loaded.gates[i];
-    if (!stands_at_source(gate) || std::holds_alternative<ModelGate>(gate)) continue;
+    if (!stands_at_source(gate)) continue;
+    if (std::holds_alternative<ModelGate>(gate)) {
+      log(LogLevel::kWarning,
+          fmt::format("the gate `{}` is skipped: filter models do not run on cameras that nodes read", printable(name_of(gate))));
+      continue;
+    }
     wire::PictureGate& told = gates->of_pictures_.emplace_back();
     if (const auto* motion = std::get_if<MotionGate>(&gate)) {
-      told.least = motion->least;
+      told = {.least = motion->least, .cells = motion->cells, .threshold = motion->threshold, .max_age_ms = motion->max_age_ms};
     } else {
       const auto& cache = std::get<CacheGate>(gate);
-      told.cache =
-          stage_cache_of({.distance = cache.distance, .size = cache.size, .check = cache.check, .eviction = cache.eviction},
-                         loaded.chain, loaded.chain.cuts.back(), gates->exits_);
+      told.cache = stage_cache_of({.distance = cache.distance,
+                                   .size = cache.size,
+                                   .check = cache.check,
+                                   .eviction = cache.eviction,
+                                   .max_age_ms = cache.max_age_ms},
+                                  loaded.chain, loaded.chain.cuts.back(), gates->exits_);
     }
     gates->positions_.push_back(i);
   }
   return gates;
 }
 
-Status CameraGates::follow(const Plan& plan, const Cluster& cluster, bool with_gates) {
+std::vector<GatedCache> CameraGates::caches(Use use) const {
+  if (use == Use::kNone) return {};
+  return use == Use::kAll ? caches_ : exact_only(caches_);
+}
+
+Status CameraGates::follow(const Plan& plan, const Cluster& cluster, Use use) {
   ProgramShape shape = shape_of(loaded_.chain);
-  if (with_gates) {
-    shape.exits = exits_;
-    shape.caches = caches_;
-  }
+  if (use != Use::kNone) shape.exits = exits_;
+  shape.caches = caches(use);
   TIDELINE_TRY(Program program, lower(plan, cluster, shape));
   const MutexLock lock(mutex_);
   if (counts_) add_counts(before_, counts_->finish(of_cameras_));
   counts_.emplace(loaded_, shape.exits, shape.caches, program);
   program_ = std::move(program);
-  with_gates_ = with_gates;
+  use_ = use;
   of_cameras_.assign(loaded_.gates.size(), {});
   return {};
+}
+
+// Also of answers that a node stored before this program started, so nothing here depends on follow().
+void CameraGates::name_origin_of(const wire::StreamAnswer& told, RunAnswer& made) const {
+  std::optional<std::size_t> at_source;
+  for (const wire::CacheWord& word : told.gates) {
+    if (word.what != wire::CacheWord::What::kAnswered) continue;
+    made.origin = {.is_repeated = true, .age = repeated_age(told.gates)};
+    if (word.cache < positions_.size()) at_source = positions_[word.cache];
+  }
+  name_origin(loaded_, exits_, at_source, made);
 }
 
 void CameraGates::add(const wire::StreamAnswer& told, RunAnswer& made) {
   made.ending = told.ending;
   made.caches = told.caches;
+  name_origin_of(told, made);
   const MutexLock lock(mutex_);
   if (!counts_) return;
   // A node names the stages' nodes, in the order of the route.
@@ -59,7 +87,7 @@ void CameraGates::add(const wire::StreamAnswer& told, RunAnswer& made) {
     report.stage = stage->id;
     ++stage;
   }
-  std::size_t met = with_gates_ ? positions_.size() : 0;
+  std::size_t met = use_ == Use::kAll ? positions_.size() : 0;
   std::optional<std::size_t> answered;
   for (const wire::CacheWord& word : told.gates) {
     if (word.cache >= met) continue;

@@ -2,9 +2,9 @@
 // say that they have done. The node looks at the pictures; small models in front of the large one do not run there. Thread-safe.
 //
 //   TIDELINE_TRY(const auto gates, CameraGates::make(loaded));
-//   TIDELINE_TRY(PlanParts parts, client.push(model, chain, plan, cancel, shares, gates->exits(), gates->caches()));
+//   TIDELINE_TRY(PlanParts parts, client.push(model, chain, plan, cancel, shares, gates->exits(), gates->caches(use)));
 //   stream.gates = gates->of_pictures();
-//   TIDELINE_CHECK_OK(gates->follow(plan, cluster));
+//   TIDELINE_CHECK_OK(gates->follow(plan, cluster, use));
 //   gates->add(told, made);                                    // an answer, as the node said it and as it was read
 #pragma once
 
@@ -23,22 +23,30 @@ namespace tideline::fleet {
 
 class CameraGates {
  public:
+  // How much of them the nodes take, by their release.
+  enum class Use : std::uint8_t {
+    kAll,
+    kExact,  // without wire::kCapExpiry: exits, and feature caches for identical features
+    kNone,
+  };
+
   // `loaded` must outlive it. kInvalidArgument for a cache at a cut that there is not.
   static Result<std::unique_ptr<CameraGates>> make(const LoadedModel& loaded);
 
   const std::vector<GatedExit>& exits() const { return exits_; }
-  const std::vector<GatedCache>& caches() const { return caches_; }
+  std::vector<GatedCache> caches(Use use) const;
   const std::vector<wire::PictureGate>& of_pictures() const { return of_pictures_; }
 
-  // Pictures are answered by this plan from now on; `with_gates`: by these gates too, else by none.
-  Status follow(const Plan& plan, const Cluster& cluster, bool with_gates);
-  // Says which stages of the plan an answer's reports are of, and counts it.
+  // Pictures are answered by this plan from now on.
+  Status follow(const Plan& plan, const Cluster& cluster, Use use);
+  // Says which stages of the plan an answer's reports are of, names its origin, and counts it.
   void add(const wire::StreamAnswer& told, RunAnswer& made);
   // By position in loaded.gates.
   std::vector<GateCount> counts() const;
 
  private:
   explicit CameraGates(const LoadedModel& loaded) : loaded_(loaded) {}
+  void name_origin_of(const wire::StreamAnswer& told, RunAnswer& made) const;
 
   const LoadedModel& loaded_;
   std::vector<GatedExit> exits_;
@@ -48,7 +56,7 @@ class CameraGates {
   mutable Mutex mutex_;
   Program program_ TIDELINE_GUARDED_BY(mutex_);
   std::optional<GateCounts> counts_ TIDELINE_GUARDED_BY(mutex_);  // of the plan under way
-  bool with_gates_ TIDELINE_GUARDED_BY(mutex_) = false;
+  Use use_ TIDELINE_GUARDED_BY(mutex_) = Use::kNone;
   std::vector<GateCount> of_cameras_ TIDELINE_GUARDED_BY(mutex_);  // what the gates of pictures have done under it
   std::vector<GateCount> before_ TIDELINE_GUARDED_BY(mutex_);      // of earlier plans
 };

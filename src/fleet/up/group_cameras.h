@@ -43,7 +43,7 @@ class GroupCameras final : public TaskCameras {
   bool take_lost() override { return news_->take_lost(); }
   bool go_on_alone() const override { return is_kept_up_; }
   FrameCounts counts() const override { return news_->counts(); }
-  std::vector<GateCount> gates() const override { return {}; }
+  std::vector<GateCount> gates() const override { return news_->gates(); }
 
  private:
   GroupCameras(Setup setup, std::shared_ptr<GroupNews> news);

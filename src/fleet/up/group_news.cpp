@@ -1,6 +1,7 @@
 #include "fleet/up/group_news.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 #include <fmt/format.h>
@@ -34,6 +35,7 @@ GroupNews::GroupNews(Setup setup, GroupAnswers answers)
     : setup_(std::move(setup)),
       devices_(names_of_devices(setup_.task, setup_.cluster)),
       answers_(std::move(answers)),
+      left_by_(setup_.model.exits.size()),
       ends_(ends_of(setup_.behind, gated_exits(setup_.behind))) {
   // The first exit's.
   ends_.endings.push_back({{setup_.model.parts.local_output, DType::kFloat32, {kUnknownRank}}});
@@ -41,6 +43,10 @@ GroupNews::GroupNews(Setup setup, GroupAnswers answers)
 
 void GroupNews::answered(const DeviceGroup::Answer& answer, std::uint64_t number, std::int64_t taken_ms, const std::string& id) {
   note(false, who_is_missing(answer));
+  {
+    const std::lock_guard lock(mutex_);
+    ++left_by_[answer.exit];
+  }
   const std::lock_guard answering(answers_mutex_);
   const Result<RunAnswer> told = answers_.told(answer, {});
   if (!told) return setup_.sink.failed(told.error());
@@ -100,6 +106,18 @@ void GroupNews::has_lost() {
 bool GroupNews::take_lost() {
   const std::lock_guard lock(mutex_);
   return std::exchange(is_lost_, false);
+}
+
+std::vector<GateCount> GroupNews::gates() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<GateCount> gates;
+  std::uint64_t seen = std::accumulate(left_by_.begin(), left_by_.end(), std::uint64_t{0});
+  for (std::size_t i = 0; i < left_by_.size(); ++i) {
+    const GroupExit& exit = setup_.model.exits[i];
+    if (exit.rule) gates.push_back({.gate = exit.output, .seen = seen, .answered = left_by_[i]});
+    seen -= left_by_[i];
+  }
+  return gates;
 }
 
 FrameCounts GroupNews::counts() const {

@@ -11,6 +11,7 @@
 #include "fleet/run/task_source.h"
 #include "fleet/up/kept_answer.h"
 #include "fleet/up/site_streams.h"
+#include "session/source_gates.h"
 #include "together/device_group.h"
 #include "together/group_answers.h"
 
@@ -44,6 +45,8 @@ class GroupNews final : public SiteStreams::Listener {
   bool take_lost();
 
   FrameCounts counts() const;
+  // Of each exit that has a threshold, in the order in which a request meets them.
+  std::vector<GateCount> gates() const;
 
  private:
   // Why there is no answer; or which devices it lacks, and why.
@@ -56,6 +59,7 @@ class GroupNews final : public SiteStreams::Listener {
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   FrameCounts counts_;
+  std::vector<std::uint64_t> left_by_;  // requests, by GroupModel::exits
   PlanEnds ends_;
   bool is_kept_ = false;  // by a node
   bool is_lost_ = false;

@@ -164,38 +164,47 @@ Status NodeCameras::deploy(std::size_t source, const Plan& plan, const NodeShare
   std::replace_if(as_jpegs.codecs.begin(), as_jpegs.codecs.end(), is_as_video, std::string("raw"));
   // The best first. Nodes of an earlier release know no gates, or no video; others lack FFmpeg's libraries.
   struct Way {
-    bool with_gates = false;
+    CameraGates::Use gates = CameraGates::Use::kNone;
     bool with_video = false;
   };
   std::vector<Way> ways;
-  if (gates != nullptr && !needs_jpegs) ways.push_back({true, true});
-  if (gates != nullptr && (needs_jpegs || has_video)) ways.push_back({true, false});
-  ways.push_back({false, true});
-  if (has_video) ways.push_back({false, false});
+  using enum CameraGates::Use;
+  if (gates != nullptr && !needs_jpegs) ways.push_back({kAll, true});
+  if (gates != nullptr && (needs_jpegs || has_video)) ways.push_back({kAll, false});
+  for (const CameraGates::Use use : {kExact, kNone}) {
+    if (use == kExact && (gates == nullptr || (gates->exits().empty() && gates->caches(use).empty()))) continue;
+    ways.push_back({use, true});
+    if (has_video) ways.push_back({use, false});
+  }
   Status started;
   std::string no_gates, no_video;  // why
   for (const Way& way : ways) {
-    started = start(source, way.with_video ? plan : as_jpegs, shares, seen, way.with_gates, cancel);
-    if (started && gates != nullptr && !way.with_gates)
+    started = start(source, way.with_video ? plan : as_jpegs, shares, seen, way.gates, cancel);
+    if (started && way.gates == kExact)
+      log(LogLevel::kWarning,
+          fmt::format("task '{}': results are repeated for identical features only, and no frame is filtered: {}",
+                      setup_.task.name, no_gates));
+    if (started && gates != nullptr && way.gates == kNone)
       log(LogLevel::kWarning, fmt::format("task '{}': its gates answer nothing, every picture runs through the whole model: {}",
                                           setup_.task.name, no_gates));
     if (started && !way.with_video && !no_video.empty())
       log(LogLevel::kWarning, fmt::format("task '{}': its pictures travel as JPEGs, which are larger than the plan counts: {}",
                                           setup_.task.name, no_video));
     if (started || started.error().code != ErrorCode::kUnsupported) return started;
-    if (way.with_gates) no_gates = started.error().message;
+    if (way.gates == kAll) no_gates = started.error().message;
     if (way.with_video && has_video) no_video = started.error().message;
   }
   return started;
 }
 
-Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares& shares, const Cluster& seen, bool with_gates,
-                          const CancelToken& cancel) {
+Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares& shares, const Cluster& seen,
+                          CameraGates::Use use, const CancelToken& cancel) {
   Source& own = *sources_[source];
   const FleetTask& task = setup_.task;
   CameraGates* const gates = own.gates();
+  const bool with_gates = use != CameraGates::Use::kNone;
   const auto exits = with_gates ? gates->exits() : std::vector<GatedExit>();
-  const auto caches = with_gates ? gates->caches() : std::vector<GatedCache>();
+  const auto caches = with_gates ? gates->caches(use) : std::vector<GatedCache>();
   ClusterClient client(setup_.transport, seen);
   TIDELINE_TRY(PlanParts parts, client.push(setup_.loaded.model, setup_.loaded.chain, plan, cancel, shares, exits, caches));
   const double rate_hz = task.rate_hz * task.sources[source].share;
@@ -216,8 +225,8 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
     inputs.push_back(value.data.span());
   }
   own.expect(parts);
-  if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(plan, seen, with_gates));
-  if (with_gates) stream.gates = gates->of_pictures();
+  if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(plan, seen, use));
+  if (use == CameraGates::Use::kAll) stream.gates = gates->of_pictures();
   stream.parts = std::move(parts.parts);
   stream.roots = std::move(parts.roots);
   stream.outputs = std::move(parts.outputs);

@@ -51,7 +51,7 @@ class NodeCameras final : public TaskCameras {
   class Source;
   explicit NodeCameras(Setup setup);
   // deploy(), with the plan's codecs as they are.
-  Status start(std::size_t source, const Plan& plan, const NodeShares& shares, const Cluster& seen, bool with_gates,
+  Status start(std::size_t source, const Plan& plan, const NodeShares& shares, const Cluster& seen, CameraGates::Use use,
                const CancelToken& cancel);
 
   const Setup setup_;

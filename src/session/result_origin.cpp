@@ -1,0 +1,39 @@
+#include "session/result_origin.h"
+
+#include <cmath>
+
+#include <nlohmann/json.hpp>
+
+#include "client/stage_cache.h"
+
+namespace tideline {
+
+void name_origin(const LoadedModel& loaded, const std::vector<GatedExit>& exits, std::optional<std::size_t> at_source,
+                 RunAnswer& answer) {
+  ResultOrigin& origin = answer.origin;
+  if (answer.ending > 0 && answer.ending <= exits.size()) origin.exit = exits[answer.ending - 1U].chain->exit->output;
+  if (at_source) {
+    origin.gate = name_of(loaded.gates[*at_source]);
+    origin.is_repeated = !std::holds_alternative<ModelGate>(loaded.gates[*at_source]);
+    return;
+  }
+  for (const wire::CacheWord& word : answer.caches) {
+    if (word.what != wire::CacheWord::What::kAnswered) continue;
+    origin.is_repeated = true;
+    origin.age = repeated_age(answer.caches);
+    // Feature caches are numbered in the order of the file.
+    std::size_t number = 0;
+    for (const GateSection& gate : loaded.gates)
+      if (std::holds_alternative<CacheGate>(gate) && !stands_at_source(gate) && number++ == word.cache)
+        origin.gate = name_of(gate);
+  }
+}
+
+void add_origin(const ResultOrigin& origin, nlohmann::ordered_json& object) {
+  if (!origin.exit.empty()) object["exit"] = origin.exit;
+  if (!origin.gate.empty()) object["gate"] = origin.gate;
+  if (origin.is_repeated) object["repeated"] = true;
+  if (origin.age) object["age_ms"] = static_cast<std::int64_t>(std::floor(origin.age->count()));
+}
+
+}  // namespace tideline

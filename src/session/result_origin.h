@@ -1,0 +1,24 @@
+// Which gate a result comes from, and how events, answer.json and HTTP responses say so (docs/gates.md). Pure; thread-safe.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "client/report.h"
+#include "plan/program.h"
+#include "session/load.h"
+
+namespace tideline {
+
+// Completes answer.origin from what the nodes have reported. `exits`: those of the plan, by ending - 1. `at_source`: the position
+// in loaded.gates of the gate that returned the result before it reached a node.
+void name_origin(const LoadedModel& loaded, const std::vector<GatedExit>& exits, std::optional<std::size_t> at_source,
+                 RunAnswer& answer);
+
+// Sets those of the keys `exit`, `gate`, `repeated` and `age_ms` that apply.
+void add_origin(const ResultOrigin& origin, nlohmann::ordered_json& object);
+
+}  // namespace tideline
