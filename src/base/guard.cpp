@@ -38,10 +38,11 @@ const char* current_exception_text() noexcept {
 }  // namespace
 
 void report_exception(std::string_view activity) noexcept {
-  ++exceptions_reported;
+  const std::uint64_t number = ++exceptions_reported;
   const char* reason = current_exception_text();
   try {
-    log_limit_of(activity).log(LogLevel::kError, fmt::format("{} failed: {}", activity, printable(reason, 400)));
+    log_limit_of(activity).log(LogLevel::kError,
+                               fmt::format("{} failed: {} (internal error {})", activity, printable(reason, 400), number));
   } catch (...) {
     // Standard error is unbuffered, so this allocates nothing.
     std::fwrite(activity.data(), 1, activity.size(), stderr);

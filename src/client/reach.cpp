@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/guard.h"
 #include "base/limits.h"
 #include "cluster/routes.h"
 
@@ -118,6 +119,7 @@ Result<std::shared_ptr<Peer>> ClusterClient::peer(std::size_t node, const Patien
                             .role = wire::Role::kCaller},
                            soon);
     } catch (const std::exception&) {
+      report_exception("connecting to a node");
       return Error{ErrorCode::kOverloaded, "[client] out of memory or threads"};
     }
   }();

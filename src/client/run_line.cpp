@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/guard.h"
 #include "base/limits.h"
 
 namespace tideline {
@@ -66,6 +67,7 @@ bool RunLine::read_one(SteadyTime deadline) {
     const Status done = frame ? dispatch(*frame) : Status(frame.error());
     if (!done) end(done.error());
   } catch (const std::exception&) {
+    report_exception("reading a response");
     end(Error{ErrorCode::kOverloaded, "[peer] out of memory while an answer was read"});
   }
   return true;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <system_error>
 
+#include "base/guard.h"
 #include "base/limits.h"
 
 namespace tideline {
@@ -38,6 +39,7 @@ void Outbox::post(std::unique_ptr<Outgoing> message) {
     try {
       sent = message->write(channel_);
     } catch (const std::exception&) {
+      report_exception("sending a message");
       sent = Error{ErrorCode::kInternal, "[node] out of memory while sending"};
     }
     message.reset();
@@ -54,6 +56,7 @@ void Outbox::post(std::unique_ptr<Outgoing> message) {
       wake();
       return;
     } catch (const std::exception&) {
+      report_exception("queuing a message");
       // No thread or no memory to wait with.
     }
   }
@@ -81,6 +84,7 @@ void Outbox::run() {
     try {
       sent = message->write(channel_);
     } catch (const std::exception&) {
+      report_exception("sending a message");
       sent = Error{ErrorCode::kInternal, "[node] out of memory while sending"};
     }
     message.reset();

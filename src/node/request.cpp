@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/guard.h"
 #include "base/log.h"
 #include "client/stage_cache.h"
 #include "node/coding.h"
@@ -88,6 +89,7 @@ Request::~Request() {
     outgoing->counts = true;
     from_->outbox().post(std::move(outgoing));
   } catch (const std::exception&) {
+    report_exception("reporting a failed request");
     // Not even memory to say so: the connection's end is the answer to everything on it.
     from_->end(id_);
     from_->answered();

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/guard.h"
 #include "node/core.h"
 
 namespace tideline {
@@ -157,6 +158,7 @@ void Upstream::post(std::unique_ptr<Request> request, bool answered, bool may_ru
       queued_.notify_one();
       return;
     } catch (const std::exception&) {
+      report_exception("queuing a request");
       // No thread or memory to be had: in turn, on this one.
       request = std::move(waiting.request);
       while (!closed_ && computing_) changed_.wait(lock);

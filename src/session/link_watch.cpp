@@ -4,6 +4,8 @@
 #include <cmath>
 #include <system_error>
 
+#include "base/guard.h"
+
 namespace tideline {
 namespace {
 
@@ -34,6 +36,7 @@ LinkWatch::LinkWatch(ClusterClient& client, const Cluster& cluster, std::vector<
   try {
     thread_ = std::thread([this] { watch(); });
   } catch (const std::system_error&) {
+    report_exception("starting the link monitor");
     // Requests alone tell then.
     const MutexLock lock(mutex_);
     for (Seen& seen : seen_) seen.has_echoes = false;

@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/guard.h"
 #include "base/limits.h"
 #include "base/text.h"
 #include "client/client.h"
@@ -114,6 +115,7 @@ class Asking {
     try {
       for (std::size_t t = 0; t < count; ++t) threads.emplace_back(work);
     } catch (const std::system_error&) {
+      report_exception("starting a profiling thread");
       // Those that there are do the others' work.
       if (threads.empty()) return Error{ErrorCode::kOverloaded, "[profiles] the system gives no thread to ask nodes with"};
     }

@@ -8,6 +8,8 @@
 #include <system_error>
 #include <thread>
 
+#include "base/guard.h"
+
 namespace tideline {
 namespace {
 
@@ -93,6 +95,7 @@ class Runner {
     try {
       return run_(frame, stop_);
     } catch (const std::exception&) {
+      report_exception("running a request");
       return Error{ErrorCode::kOverloaded, "[stream] out of memory or threads"};
     }
   }
@@ -197,6 +200,7 @@ StreamEnd run_stream(const SourceOptions& options, std::uint32_t in_flight,
   try {
     while (threads.size() < count) threads.emplace_back([&runner] { runner->send(); });
   } catch (const std::system_error&) {
+    report_exception("starting a request thread");
     // Fewer than wanted make a slower stream, and none makes none.
     if (threads.empty()) runner->stop(Error{ErrorCode::kOverloaded, "[stream] the system gives no thread to send with"});
   }

@@ -3,6 +3,8 @@
 #include <system_error>
 #include <utility>
 
+#include "base/guard.h"
+
 namespace tideline::fleet {
 namespace {
 
@@ -53,6 +55,7 @@ bool SendPool::add_thread() {
     // It takes the lock first, and so finds itself in the list.
     *self = std::thread([this, self] { work(self); });
   } catch (const std::system_error&) {
+    report_exception("starting a request thread");
     threads_.erase(self);
     return false;
   }

@@ -3,6 +3,8 @@
 #include <system_error>
 #include <utility>
 
+#include "base/guard.h"
+
 namespace tideline::fleet {
 
 Crew::~Crew() {
@@ -24,6 +26,7 @@ bool Crew::take(std::function<void()> work) {
         // It takes the lock first, and so finds itself in the list.
         *self = std::thread([this, self] { go_on(self); });
       } catch (const std::system_error&) {
+        report_exception("starting a worker thread");
         threads_.erase(self);
         // Those that are there will do.
         if (threads_.empty()) waiting_.pop_back();

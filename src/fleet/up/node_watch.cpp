@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <system_error>
 
+#include "base/guard.h"
 #include "client/client.h"
 
 namespace tideline::fleet {
@@ -99,7 +100,9 @@ void NodeWatch::watch(Watched& watched, const WatchedWay& way) {
       if (!*answers && way.gateway != WatchedWay::kStraight && !client.status(way.gateway, deadline_in(kAskTimeout)))
         answers = std::nullopt;
     } catch (const std::exception&) {
-      // Out of memory or threads here.
+      // A fault of this process says nothing about the node.
+      report_exception("probing a node");
+      answers = std::nullopt;
     }
     const std::lock_guard lock(mutex_);
     watched.answers = answers;
