@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "base/limits.h"
 #include "base/log.h"
 #include "fleet/site.h"
@@ -324,29 +325,34 @@ void TaskSource::tell_dropped_frames(const RequestSink& sink) {
 
 void TaskSource::send(StreamFrame request, const RequestSink& sink, const CancelToken& cancel) {
   if (cancel.cancelled()) return;
+  std::unique_lock taking(taking_);
+  const Turnstile::Ticket turn = publishing_.take();
   std::optional<FedFrame> frame;
   if (feed_) {
     try {
       frame = feed_->take();
     } catch (const std::bad_alloc&) {
+      report_exception("taking a frame");
       // There may be memory for the next one.
     }
     tell_dropped_frames(sink);
     if (!frame) return;
     request.arrived = std::max(request.arrived, frame->came);
   }
+  taking.unlock();
   const std::vector<Tensor>& values = frame ? frame->values : inputs_.values[request.number % inputs_.values.size()];
   const bool is_read = (inputs_.teller && !task_.answers.empty()) || !inputs_.references.empty();
-  (void)answer(request, values, frame ? frame->taken_ms : 0, is_read, sink, cancel);
+  (void)answer(request, values, frame ? frame->taken_ms : 0, is_read, &turn, sink, cancel);
 }
 
 Result<RunAnswer> TaskSource::answer(const StreamFrame& request, const FedFrame& frame, const RequestSink& sink,
                                      const CancelToken& cancel) {
-  return answer(request, frame.values, frame.taken_ms, true, sink, cancel);
+  return answer(request, frame.values, frame.taken_ms, true, nullptr, sink, cancel);
 }
 
 Result<RunAnswer> TaskSource::answer(const StreamFrame& request, const std::vector<Tensor>& values, std::int64_t taken_ms,
-                                     bool is_read, const RequestSink& sink, const CancelToken& cancel) {
+                                     bool is_read, const Turnstile::Ticket* turn, const RequestSink& sink,
+                                     const CancelToken& cancel) {
   Result<RunAnswer> answer = Error{ErrorCode::kOverloaded, "[fleet] out of memory or threads"};
   Millis latency{0};
   bool is_repeated = false;  // it was compared when it was new
@@ -368,10 +374,13 @@ Result<RunAnswer> TaskSource::answer(const StreamFrame& request, const std::vect
       else
         answer = outputs.error();
     }
+    if (answer && turn != nullptr && !task_.answers.empty()) turn->wait();
     if (answer && inputs_.teller)
       inputs_.teller->tell(task_, source_, *inputs_.loaded, values, *answer, request.number, latency, taken_ms);
   } catch (const std::exception&) {
-    // The next request may have what this one lacked.
+    // The next request may have what this one lacked. This one has failed, also when only its event could not be made.
+    report_exception("running a request");
+    answer = Error{ErrorCode::kOverloaded, "[fleet] out of memory or threads"};
   }
   if (answer) {
     sink.answered(latency, *answer, is_repeated || inputs_.is_answer(request.number, *answer, task_.tolerance));

@@ -19,6 +19,7 @@
 #include "fleet/run/answer_teller.h"
 #include "fleet/run/frame_pipe.h"
 #include "fleet/run/send_pool.h"
+#include "fleet/run/turnstile.h"
 #include "session/control.h"
 #include "session/gated_reference.h"
 #include "session/gated_requests.h"
@@ -103,9 +104,10 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
  private:
   Status install(const LoadedModel& loaded, const Plan& plan, const NodeShares& shares, const CancelToken& cancel);
   Result<RunAnswer> ask(const std::vector<Tensor>& values, const CancelToken& cancel) const;
-  // `is_read`: somebody here wants the answer, wherever it is kept.
+  // `is_read`: somebody here wants the answer, wherever it is kept. `turn`: the event is published after those of earlier
+  // tickets; null: at once.
   Result<RunAnswer> answer(const StreamFrame& request, const std::vector<Tensor>& values, std::int64_t taken_ms, bool is_read,
-                           const RequestSink& sink, const CancelToken& cancel);
+                           const Turnstile::Ticket* turn, const RequestSink& sink, const CancelToken& cancel);
   // stream() of a feed whose frames somebody waits for.
   Result<std::shared_ptr<SendPool::Stream>> come_by_themselves(SendPool& pool, SteadyTime start, const SourceTiming& timing,
                                                                RequestSink sink, const CancelToken& cancel);
@@ -120,6 +122,9 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   Cluster cluster_;  // as this source sees it
   std::unique_ptr<ClusterClient> client_;
   std::unique_ptr<GatedRequests> gates_;  // from the first deploy() on; null: nothing leaves early
+  // Requests end in any order, and their events are published in the order of their frames.
+  Turnstile publishing_;
+  std::mutex taking_;  // a frame and its ticket are taken together
   std::mutex mutex_;
   std::uint64_t frames_dropped_ = 0;  // guarded by mutex_: those that the sink knows of
 };
