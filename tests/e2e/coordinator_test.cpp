@@ -284,6 +284,92 @@ TEST_F(CoordinatorTest, TheTasksOfADeadCloudRunOnTheirGatewaysOrAreDown) {
   EXPECT_TRUE(eventually([&] { return status()["silent"] == json::array(); })) << status().dump();
 }
 
+// Stored state never overrides an edit: after each kind of edit the fleet runs as `fleet plan` says.
+TEST_F(CoordinatorTest, AfterAnEditTheFleetRunsAsPlanned) {
+  json slower = json::parse(slurp(path("digits.profile.json")));
+  slower["blocks"][0]["time_ms"] = 30;
+  const std::string kDoor = "  - {name: door,";
+  const struct {
+    std::string file, from, to;
+  } edits[] = {
+      {"fleet.yaml", kDoor, "  - {name: gate, model: digits, source: gw1, rate: 1/s, deadline: 2s, count: 2}\n" + kDoor},
+      {"fleet.yaml", "count: 2", "count: 3"},
+      {"fleet.yaml", "name: yard", "name: garden"},
+      {"fleet.yaml", "keep_on_source: 3", "keep_on_source: 13"},
+      {"fleet.yaml", "rate: 5/s, deadline: 2s, keep_on_source: 13", "rate: 50/s, deadline: 2s, keep_on_source: 13"},  // refused
+      {"fleet.yaml", "rate: 50/s, deadline: 2s, keep_on_source: 13", "rate: 1/s, deadline: 2s"},
+      {"site.yaml", "to: cloud, bandwidth: 20Mbit/s", "to: cloud, bandwidth: 200kbit/s"},
+      {"site.yaml", "bandwidth: 200kbit/s", "bandwidth: 20Mbit/s"},
+      {"digits.profile.json", slurp(path("digits.profile.json")), slower.dump()},
+      {"fleet.yaml", kDoor, "#"},
+  };
+  start_coordinator();
+  std::set<std::string> cuts;
+  for (const auto& edit : edits) {
+    SCOPED_TRACE(edit.file + ": " + edit.to.substr(0, 80));
+    ASSERT_EQ(run("fleet down " + file_).exit_code, 0);
+    ASSERT_TRUE(coordinator_->wait(std::chrono::steady_clock::now() + std::chrono::seconds(30)));
+    std::string text = slurp(path(edit.file));
+    ASSERT_THAT(text, HasSubstr(edit.from));
+    write(edit.file, text.replace(text.find(edit.from), edit.from.size(), edit.to));
+    start_coordinator();
+    const json plan = run("fleet plan " + file_ + " -o json").json();
+    const auto as_planned = [&] {
+      const json now = status();
+      return now["tasks"].size() == plan["tasks"].size() &&
+             std::all_of(plan["tasks"].begin(), plan["tasks"].end(), [&](const json& planned) {
+               const json found = task(now, planned["name"]);
+               return found["admitted"] == planned["admitted"] &&
+                      (planned["admitted"] == false || found["cut"] == planned["cut"]);
+             });
+    };
+    EXPECT_TRUE(eventually(as_planned)) << status()["tasks"].dump() << "\n" << plan["tasks"].dump();
+    for (const json& planned : plan["tasks"]) cuts.insert(planned["cut"].dump());
+  }
+  EXPECT_GE(cuts.size(), 3U);
+}
+
+TEST_F(CoordinatorTest, TasksThatStartedWithoutTheirCloudOrGatewayRunWhenItIsBack) {
+  write("fleet.yaml",
+        "version: 1\ncluster: site.yaml\nmodels:\n  - {name: digits, file: lenet5.onnx, profiles: digits.profile.json}\ntasks:\n"
+        "  - {name: hall, model: digits, source: gw2, rate: 2/s, deadline: 2s}\n"
+        "  - {name: yard, model: digits, source: gw1, rate: 2/s, deadline: 2s}\n");
+  nodes_.erase("cloud");
+  nodes_.erase("gw2");
+  start_coordinator();
+  EXPECT_TRUE(grows("yard"));
+  start_node("cloud", 0);
+  EXPECT_TRUE(eventually([&] { return status()["silent_nodes"] == json::array({"gw2"}); }));
+  EXPECT_TRUE(grows("yard")) << task(status(), "yard").dump();
+  // The state has a cut for one of the two.
+  coordinator_.reset();
+  start_node("gw2", 0);
+  start_coordinator();
+  EXPECT_THAT(ready_, HasSubstr("2 of 2 tasks run"));
+}
+
+TEST_F(CoordinatorTest, StatusCountsEventsOfEachSinkAcrossARestart) {
+  write("fleet.yaml", slurp(file_) + "answers:\n  - {file: seen.jsonl}\n  - {mqtt: \"127.0.0.1:1\"}\n");
+  start_coordinator();
+  json sinks;
+  ASSERT_TRUE(eventually([&] {
+    sinks = status()["sinks"];
+    return sinks.size() == 2 && sinks[0]["delivered"] >= 20 && sinks[1]["queued"] >= 20 && sinks[1]["error"].is_string();
+  })) << sinks.dump();
+  EXPECT_EQ(sinks[0]["error"], nullptr);
+  EXPECT_THAT(run("fleet status " + file_).out, testing::AllOf(HasSubstr("1 with an error"), HasSubstr("seen.jsonl")));
+  for (int start = 0; start < 2; ++start) {
+    if (start > 0) start_coordinator();
+    ASSERT_EQ(run("fleet down " + file_).exit_code, 0);
+    ASSERT_TRUE(coordinator_->wait(std::chrono::steady_clock::now() + std::chrono::seconds(30)));
+  }
+  const std::string lines = slurp(path("seen.jsonl"));
+  const fleet::StoredFleet state = fleet::FleetStore::open(file_ + ".state").value()->load().value();
+  const fleet::SinkCounters& counters = state.sinks.at(sinks[0]["name"]);
+  EXPECT_EQ(counters.delivered, static_cast<std::uint64_t>(std::count(lines.begin(), lines.end(), '\n')));
+  EXPECT_EQ(counters.lost, 0U);
+}
+
 // The disk is full: what is refused has no effect, and whoever asks is answered.
 TEST_F(CoordinatorTest, WhatCannotBeStoredIsRefused) {
   // No file may grow beyond that; SQLite is told so as it is of a full disk.

@@ -6,16 +6,22 @@
 
 #include <fmt/format.h>
 
+#include "base/guard.h"
 #include "base/limits.h"
 #include "fleet/up/group_cameras.h"
 #include "fleet/up/node_cameras.h"
+#include "fleet/up/state_keys.h"
 
 namespace tideline::fleet {
 namespace {
 
 // What the thread that decides looks at by itself.
 constexpr std::chrono::milliseconds kLookPeriod{100};
-constexpr std::chrono::milliseconds kSavePeriod{500};
+constexpr std::chrono::milliseconds kSnapshotPeriod{500};
+// Between writes of request statistics alone. Each write is several pages and a sync, which wears out a memory card.
+constexpr std::chrono::seconds kStatisticsPeriod{60};
+// How long a status request waits for its counters to be written.
+constexpr std::chrono::milliseconds kStatusSaveTimeout{250};
 // Between attempts to let in again what is down although its nodes answer.
 constexpr std::chrono::seconds kRetryPeriod{2};
 // Tasks that are deployed at the same time; each holds one segment in memory meanwhile.
@@ -74,11 +80,20 @@ Coordinator::~Coordinator() {
   ending_runners_.reset();
   pool_.reset();
   if (streams_ && ending_) streams_->wait_until_heard(deadline_in(kLetGoTime));
+  // So that the counters of the sinks are final.
+  if (teller_) (void)teller_->finish();
   // What was not read in whole must not be written back, nor what has never run.
   if (has_plan_) (void)save();
 }
 
 Status Coordinator::open() {
+  // The state's lock comes first: a second coordinator must end before it touches a broker or a spool of the first.
+  TIDELINE_TRY(store_, FleetStore::open(setup_.state_file));
+  TIDELINE_TRY(StoredFleet stored, store_->load());
+  for (const LoadedModel& model : setup_.models) model_keys_.push_back(model_key(model));
+  plan_inputs_ = plan_inputs_key(setup_.file_sha256, setup_.fleet.cluster, setup_.models, setup_.profiles, setup_.plan);
+  if (stored.plan_inputs_sha256 != plan_inputs_)
+    for (StoredTask& task : stored.tasks) task.blocks.reset();
   for (const FleetModel& model : setup_.fleet.models) {
     TIDELINE_TRY(ModelInputs inputs, read_inputs(model, setup_.models[inputs_.size()], false, control_));
     if (!inputs.left_out.empty()) news_.push_back(inputs.left_out);
@@ -86,15 +101,10 @@ Status Coordinator::open() {
   }
   TIDELINE_TRY(teller_, AnswerTeller::open(setup_.fleet, setup_.state_file + ".answers", setup_.watcher));
   for (ModelInputs& inputs : inputs_) inputs.teller = teller_;
-  TIDELINE_TRY(store_, FleetStore::open(setup_.state_file));
-  TIDELINE_TRY(StoredFleet stored, store_->load());
   seconds_before_ = stored.seconds;
+  sinks_before_ = stored.sinks;
   use_ = std::make_shared<UseTally>(stored.used);
-  owner_ = stored.owner;
-  if (owner_.empty()) {
-    const wire::SessionId random = wire::random_session_id();
-    for (const std::uint8_t byte : random.bytes) owner_ += fmt::format("{:02x}", byte);
-  }
+  owner_ = stored.owner.empty() ? new_owner(setup_.state_file) : stored.owner;
   streams_ = std::make_unique<SiteStreams>(transport_, setup_.fleet.cluster, stored.streams, [teller = teller_] {
     if (teller) teller->settle();
   });
@@ -102,7 +112,7 @@ Status Coordinator::open() {
   streams_->end_others();
   watch_ = std::make_unique<NodeWatch>(transport_, setup_.fleet.cluster);
   for (const auto& task : tasks_) TIDELINE_CHECK_OK(watch(task->task));
-  told_ = std::make_shared<const StoredFleet>(snapshot());
+  take_snapshot();
   make_known();
   return {};
 }
@@ -120,7 +130,7 @@ Status Coordinator::adopt(const FleetTask& task, std::string spec, const StoredT
   TaskCounters counters;
   if (before != nullptr) {
     counters = before->counters;
-    // The model may be another one by now, with fewer blocks.
+    if (!before->model_sha256.empty() && before->model_sha256 != model_keys_[task.model]) counters.latencies = {};
     if (before->blocks && *before->blocks <= setup_.models[task.model].chain.block_count()) added->blocks = before->blocks;
     added->removed = is_same_file && before->removed;
   }
@@ -258,6 +268,7 @@ void Coordinator::work() {
       go_on();
     } catch (const std::exception&) {
       // Whatever lacked memory is done when there is some.
+      report_exception("supervising the fleet");
     }
   }
 }
@@ -269,7 +280,6 @@ void Coordinator::wait_for_news() {
 }
 
 void Coordinator::go_on() {
-  const SteadyTime now = setup_.clock->now();
   bool has_news = take_results();
   if (look()) {
     reconcile(setup_.readmit);
@@ -279,11 +289,17 @@ void Coordinator::go_on() {
   }
   has_news = retry() || has_news;
   std::vector<std::pair<std::promise<std::string>, std::string>> answers = answer_requests();
-  if (now - saved_ > kSavePeriod) {
-    (void)save();
-    has_news = true;
-  }
+  std::unique_lock lock(mutex_);
+  const bool is_save_requested = std::exchange(is_save_requested_, false);
+  lock.unlock();
+  has_news = save_if_due(is_save_requested) || has_news;
   if (has_news || !answers.empty()) make_known();
+  if (is_save_requested) {
+    lock.lock();
+    saved_view_ = view_;
+    changed_.notify_all();
+    lock.unlock();
+  }
   // Whoever asks again sees it.
   for (auto& [promise, answer] : answers) promise.set_value(std::move(answer));
 }
@@ -366,6 +382,7 @@ void Coordinator::begin(Task& task) {
           done = started.error();
       }
     } catch (const std::exception&) {
+      report_exception("deploying a task");
       done = kShort;
     }
     const std::lock_guard lock(mutex_);
@@ -440,26 +457,68 @@ bool Coordinator::retry() {
   return true;
 }
 
-StoredFleet Coordinator::snapshot() const {
-  StoredFleet stored{
-      .owner = owner_, .streams = streams_->known(), .file_sha256 = setup_.file_sha256, .used = use_->used(), .tasks = {}};
+void Coordinator::take_snapshot() {
+  snapshot_at_ = setup_.clock->now();
+  StoredFleet stored{.owner = owner_,
+                     .streams = streams_->known(),
+                     .file_sha256 = setup_.file_sha256,
+                     .used = use_->used(),
+                     .tasks = {},
+                     .plan_inputs_sha256 = plan_inputs_};
   stored.seconds = seconds_before_ + std::chrono::duration<double>(setup_.clock->now() - started_).count();
   for (const auto& task : tasks_)
     stored.tasks.push_back({.name = task->task.name,
                             .spec = task->spec,
                             .blocks = task->blocks,
                             .removed = task->removed,
-                            .counters = task->tally->counters()});
+                            .counters = task->tally->counters(),
+                            .model_sha256 = model_keys_[task->task.model]});
   for (const UnfitTask& task : unfit_) stored.tasks.push_back(task.stored);
-  return stored;
+  sinks_ = teller_ ? teller_->sink_statuses() : std::vector<answers::SinkStatus>();
+  std::map<std::string, int> namesakes;
+  for (answers::SinkStatus& sink : sinks_) {
+    // One destination may be listed several times, with different filters.
+    if (const int count = ++namesakes[sink.name]; count > 1) sink.name += fmt::format(" ({})", count);
+    if (const auto before = sinks_before_.find(sink.name); before != sinks_before_.end()) {
+      sink.delivered += before->second.delivered;
+      sink.lost += before->second.lost;
+      if (sink.last_error.empty()) sink.last_error = before->second.last_error;
+    }
+    stored.sinks[sink.name] = {.delivered = sink.delivered, .lost = sink.lost, .last_error = sink.last_error};
+  }
+  told_ = std::make_shared<const StoredFleet>(std::move(stored));
 }
 
 Status Coordinator::save() {
+  take_snapshot();
+  return write_snapshot();
+}
+
+Status Coordinator::write_snapshot() {
   saved_ = setup_.clock->now();
-  told_ = std::make_shared<const StoredFleet>(snapshot());
   const Status saved = store_->save(*told_);
   state_error_ = saved ? "" : saved.error().message;
   return saved;
+}
+
+bool Coordinator::save_if_due(bool is_requested) {
+  const SteadyTime now = setup_.clock->now();
+  const bool is_new = now - snapshot_at_ > kSnapshotPeriod;
+  if (!is_new && !is_requested) return false;
+  if (is_new) take_snapshot();
+  if (is_requested || !state_error_.empty() || now - saved_ > kStatisticsPeriod || store_->differs_beyond_statistics(*told_))
+    (void)write_snapshot();
+  return true;
+}
+
+std::shared_ptr<const FleetView> Coordinator::saved_view() {
+  std::unique_lock lock(mutex_);
+  if (!has_started_) return view_;
+  saved_view_.reset();
+  is_save_requested_ = has_changed_ = true;
+  changed_.notify_all();
+  changed_.wait_for(lock, kStatusSaveTimeout, [&] { return saved_view_ != nullptr; });
+  return saved_view_ ? std::exchange(saved_view_, nullptr) : view_;
 }
 
 }  // namespace tideline::fleet

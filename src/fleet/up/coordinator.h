@@ -11,7 +11,8 @@
 //   - Nothing here ends for want of threads, memory or descriptors: the task or request that lacks them says so, and is tried
 //     again.
 //   - What must not be forgotten is in a FleetStore, so that a coordinator that was killed continues where it was: same tasks,
-//     same cuts, same counters. What cannot be stored is refused, and has no effect.
+//     same cuts, same counters. What cannot be stored is refused, and has no effect. After an edit of the fleet, its cluster or
+//     a model, the stored cuts are discarded and the plan is that of `fleet plan`.
 //
 // It decides on a thread of its own, which waits for no node: what has to is done by a Crew. So a node that hangs holds up its
 // own tasks and nobody else. The public functions only look at what that thread has made known; they are thread-safe.
@@ -77,7 +78,7 @@ class Coordinator {
 
   // As if somebody had sent `down`: cameras that nodes read are let go too, and not when this merely ends.
   void take_down() { ending_ = true; }
-  // One request of control.h as a line, and its answer: of `status` at once, whatever nodes and disks do.
+  // One request of control.h as a line, and its answer: of `status` within a moment, whatever nodes and disks do.
   std::future<std::string> answer(std::string_view line);
   bool is_ending() const { return ending_; }
   // Every task has run, or has said why it does not.
@@ -207,7 +208,13 @@ class Coordinator {
 
   // An error: nothing of it is stored.
   Status save();
-  StoredFleet snapshot() const;
+  Status write_snapshot();
+  // Takes a new snapshot twice a second, and writes it if that cannot wait. Returns whether it did either.
+  bool save_if_due(bool is_requested);
+  // The view for `fleet status`. Its counters are written first, unless that takes long, so that a crash does not take them back.
+  std::shared_ptr<const FleetView> saved_view();
+  // Sets told_ and sinks_.
+  void take_snapshot();
   TaskView view_of(const Task& task, SteadyTime now) const;
   // For those who ask, and as news.
   void make_known();
@@ -215,11 +222,13 @@ class Coordinator {
   CoordinatorSetup setup_;
   Transport& transport_;
   const Control control_;
+  std::vector<std::string> model_keys_;   // by model
   std::vector<ModelInputs> inputs_;       // by model
   TaskFeeds feeds_;                       // of the thread that decides, once it runs
   std::shared_ptr<AnswerTeller> teller_;  // null: nobody hears of answers
   const SteadyTime started_;
-  std::string owner_;  // as in the store
+  std::string owner_;        // as in the store
+  std::string plan_inputs_;  // plan_inputs_key()
   // Of the thread that decides, once it runs:
   std::unique_ptr<FleetStore> store_;
   std::shared_ptr<UseTally> use_;
@@ -232,8 +241,11 @@ class Coordinator {
   std::map<std::size_t, SilentNode> silent_;  // by node
   FleetPlan plan_;                            // of what runs now
   bool has_plan_ = false;
-  std::shared_ptr<const StoredFleet> told_;  // as it is on the disk, or as it is when that cannot be written
+  std::shared_ptr<const StoredFleet> told_;           // the latest snapshot
+  std::map<std::string, SinkCounters> sinks_before_;  // as the state had them at the start
+  std::vector<answers::SinkStatus> sinks_;            // of the latest snapshot
   std::string state_error_;
+  SteadyTime snapshot_at_{};
   SteadyTime saved_{};
   SteadyTime retried_{};
   std::shared_ptr<const FleetView> told_tasks_;  // as the news have told of them
@@ -247,6 +259,8 @@ class Coordinator {
   std::condition_variable changed_;
   bool has_changed_ = false;
   bool stop_ = false;
+  bool is_save_requested_ = false;
+  std::shared_ptr<const FleetView> saved_view_;  // the reply to that request
   std::list<Asked> new_requests_;
   std::shared_ptr<const FleetView> view_ = std::make_shared<FleetView>();
   std::vector<std::string> news_;

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/guard.h"
 #include "base/limits.h"
 #include "fleet/up/coordinator.h"
 
@@ -22,7 +23,7 @@ std::future<std::string> Coordinator::answer(std::string_view line) {
   try {
     auto request = parse_control(line);
     if (!request) return at_once(write_answer(request.error()));
-    if (request->command == ControlCommand::kStatus) return at_once(write_answer(status_json(*view())));
+    if (request->command == ControlCommand::kStatus) return at_once(write_answer(status_json(*saved_view())));
     if (request->command == ControlCommand::kDown) {
       ending_ = true;
       return at_once(write_answer(nlohmann::json{{"ending", true}}.dump()));
@@ -34,6 +35,7 @@ std::future<std::string> Coordinator::answer(std::string_view line) {
     changed_.notify_all();
     return asked.promise.get_future();
   } catch (const std::exception&) {
+    report_exception("reading a control request");
     return at_once(write_answer(Error{ErrorCode::kOverloaded, "[fleet] out of memory or threads; try again later"}));
   }
 }
@@ -45,6 +47,7 @@ std::vector<std::pair<std::promise<std::string>, std::string>> Coordinator::answ
     try {
       result = go_on_with(*asked);
     } catch (const std::exception&) {
+      report_exception("handling a control request");
       result = Error{ErrorCode::kOverloaded, "[fleet] out of memory or threads; try again later"};
     }
     if (!result) {
@@ -187,7 +190,7 @@ Result<nlohmann::json> Coordinator::submit(Asked& asked) {
     for (auto& [slot, task] : replaced) tasks_[slot] = std::move(task);
     tasks_.resize(before);
     unfit_ = unfit;
-    told_ = std::make_shared<const StoredFleet>(snapshot());
+    take_snapshot();
     return saved.error();
   }
   for (const auto& [e, whom] : put_off) {
@@ -207,7 +210,7 @@ Result<std::string> Coordinator::remove(const std::string& name) {
     if (std::erase_if(unfit_, [&](const UnfitTask& task) { return task.stored.name == name; }) > 0) {
       if (const Status saved = save(); !saved) {
         unfit_ = unfit;
-        told_ = std::make_shared<const StoredFleet>(snapshot());
+        take_snapshot();
         return saved.error();
       }
       return nlohmann::json{{"removed", name}}.dump();
@@ -232,7 +235,7 @@ Result<std::string> Coordinator::remove(const std::string& name) {
       tasks_[static_cast<std::size_t>(at)] = std::move(gone);
     else
       tasks_.insert(tasks_.begin() + at, std::move(gone));
-    told_ = std::make_shared<const StoredFleet>(snapshot());
+    take_snapshot();
     return saved.error();
   }
   gone->place.reset();

@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "base/guard.h"
 #include "fleet/up/coordinator.h"
 #include "platform/wall_time.h"
 
@@ -142,6 +143,8 @@ void Coordinator::make_known() {
   for (const FleetResource& resource : plan_.resources)
     next->node_status.push_back(resource.is_link ? std::nullopt : watch_->status(resource.index));
   next->state_error = state_error_;
+  next->sinks = sinks_;
+  next->internal_errors = exception_count();
   const std::lock_guard lock(mutex_);
   const auto tell = [&](std::vector<std::string> lines) {
     news_.insert(news_.end(), std::make_move_iterator(lines.begin()), std::make_move_iterator(lines.end()));

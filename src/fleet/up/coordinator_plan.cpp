@@ -173,18 +173,24 @@ Status Coordinator::first_plan() {
     if (is_known) {
       TIDELINE_TRY(plan, plan_as(now.fleet, setup_.profiles, placement, quick_search()));
     }
+    // Tasks without a stored cut: their node was down, or there was no capacity then.
+    if (plan && std::find(placement.begin(), placement.end(), std::nullopt) != placement.end()) {
+      place_others(now, placement, setup_.readmit);
+      plan = plan_that_fits(now, placement);
+    }
     if (!plan) {
       TIDELINE_TRY(plan, plan_fleet(now.fleet, setup_.profiles, setup_.plan));
       placement = placement_of(*plan);
       TIDELINE_TRY(auto exact, plan_as(now.fleet, setup_.profiles, placement, quick_search()));
       if (exact) plan = std::move(exact);
     }
-    // Nodes may hear from us now, and must know us again.
-    TIDELINE_CHECK_OK(save());
+    // Nodes may hear from us now, and must know us again. On a full disk the fleet starts all the same, and status says so.
+    (void)save();
     apply(now, *plan);
   }
   has_plan_ = true;
-  return save();
+  (void)save();
+  return {};
 }
 
 std::optional<FleetPlan> Coordinator::plan_that_fits(const Reachable& now, Placement& placement) {
@@ -201,11 +207,6 @@ std::optional<FleetPlan> Coordinator::plan_that_fits(const Reachable& now, Place
 }
 
 void Coordinator::place_others(const Reachable& now, Placement& placement, const ReadmitLimits& limits) {
-  std::vector<std::size_t> others;
-  for (std::size_t e = 0; e < placement.size(); ++e)
-    if (!placement[e]) others.push_back(e);
-  std::stable_sort(others.begin(), others.end(),
-                   [&](std::size_t a, std::size_t b) { return now.fleet.tasks[a].priority > now.fleet.tasks[b].priority; });
   const auto as_it_was = [&](std::size_t e) {
     const auto& blocks = tasks_[now.tasks[e]]->blocks;
     // Where a cloud is silent, everything is on the gateway.
@@ -227,6 +228,12 @@ void Coordinator::place_others(const Reachable& now, Placement& placement, const
     placement = again;
     break;
   }
+  // Only now: a task that has never run with its cloud has lost its cut above.
+  std::vector<std::size_t> others;
+  for (std::size_t e = 0; e < placement.size(); ++e)
+    if (!placement[e]) others.push_back(e);
+  std::stable_sort(others.begin(), others.end(),
+                   [&](std::size_t a, std::size_t b) { return now.fleet.tasks[a].priority > now.fleet.tasks[b].priority; });
   std::map<decltype(likeness(FleetTask{})), std::string> refused;
   for (const std::size_t e : others) {
     if (placement[e]) continue;

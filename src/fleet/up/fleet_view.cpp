@@ -125,6 +125,15 @@ std::string status_json(const FleetView& view) {
     silent.push_back(
         {{"node", node.name}, {"for_s", std::chrono::duration<double>(now - node.since).count()}, {"tasks", node.tasks}});
   }
+  Json sinks = Json::array();
+  for (const answers::SinkStatus& sink : view.sinks)
+    sinks.push_back({{"name", sink.name},
+                     {"kind", sink.kind},
+                     {"delivered", sink.delivered},
+                     {"queued", sink.queued},
+                     {"lost", sink.lost},
+                     {"error", text_or_null(sink.error)},
+                     {"last_error", text_or_null(sink.last_error)}});
   return Json{{"up_s", stored.seconds},
               {"policy", view.policy},
               {"model", to_string(FleetModelKind::kQueueing)},
@@ -140,7 +149,9 @@ std::string status_json(const FleetView& view) {
               {"silent_nodes", std::move(silent_nodes)},
               {"silent", std::move(silent)},
               {"state_error", text_or_null(view.state_error)},
+              {"internal_errors", view.internal_errors},
               {"tasks", std::move(tasks)},
+              {"sinks", std::move(sinks)},
               {"links", std::move(links)},
               {"nodes", std::move(nodes)}}
       .dump(-1, ' ', true, Json::error_handler_t::replace);

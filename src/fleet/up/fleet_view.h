@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "answers/sink_status.h"
 #include "fleet/plan_fleet.h"
 #include "fleet/run/frame_pipe.h"
 #include "fleet/up/store.h"
@@ -63,6 +64,8 @@ struct FleetView {
   std::vector<FleetResource> resources;
   std::vector<std::optional<wire::NodeStatus>> node_status;  // of the resources that are nodes
   std::string state_error;                                   // why the state cannot be written; empty: it is
+  std::vector<answers::SinkStatus> sinks;                    // with distinct names, and counters since the state was created
+  std::uint64_t internal_errors = 0;                         // exception_count()
   const MonotonicClock* clock = &real_clock();               // whose times these are
   std::size_t running() const;
 };

@@ -1,332 +1,276 @@
 #include "fleet/up/store.h"
 
 #include <algorithm>
-#include <array>
 #include <filesystem>
+#include <fstream>
 
-#include <fcntl.h>
+#include <SQLiteCpp/VariadicBind.h>
 #include <fmt/format.h>
-#include <sqlite3.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/limits.h"
+#include "base/log.h"
 #include "base/text.h"
-#include "platform/descriptor.h"
+#include "sqlite/database.h"
 
 namespace tideline::fleet {
 namespace {
 
-// "TdlF": so that no other program's file is taken for ours.
-constexpr std::uint32_t kApplicationId = 0x54646c46;
-constexpr int kStateVersion = 1;
+constexpr sqlite::Format kStateFormat{
+    .name = "state file",
+    .application_id = 0x54646c46,  // "TdlF"
+    .schema =
+        "CREATE TABLE IF NOT EXISTS fleet (id INTEGER PRIMARY KEY CHECK (id = 1), file_sha256 TEXT NOT NULL,"
+        " seconds REAL NOT NULL);"
+        "CREATE TABLE IF NOT EXISTS used (name TEXT PRIMARY KEY, amount REAL NOT NULL);"
+        "CREATE TABLE IF NOT EXISTS tasks (name TEXT PRIMARY KEY, place INTEGER NOT NULL, spec TEXT NOT NULL, blocks INTEGER,"
+        " removed INTEGER NOT NULL, requests INTEGER NOT NULL, late INTEGER NOT NULL, dropped INTEGER NOT NULL,"
+        " failed INTEGER NOT NULL, latencies TEXT NOT NULL);",
+    .sync_commits = true};
 
-constexpr const char* kSchema =
-    "CREATE TABLE fleet (id INTEGER PRIMARY KEY CHECK (id = 1), file_sha256 TEXT NOT NULL, seconds REAL NOT NULL);"
-    "CREATE TABLE used (name TEXT PRIMARY KEY, amount REAL NOT NULL);"
-    "CREATE TABLE tasks (name TEXT PRIMARY KEY, place INTEGER NOT NULL, spec TEXT NOT NULL, blocks INTEGER, removed INTEGER NOT "
-    "NULL,"
-    " requests INTEGER NOT NULL, late INTEGER NOT NULL, dropped INTEGER NOT NULL, failed INTEGER NOT NULL, latencies TEXT NOT "
-    "NULL);";
-
-// What came later, in files of before too; older programs leave it alone.
-constexpr const char* kLaterSchema =
+// Added within version 1; earlier releases leave them alone. They are created by the first save and not by open(), so that an
+// older file opens on a full disk.
+constexpr const char* kLaterTables =
     "CREATE TABLE IF NOT EXISTS owner (id INTEGER PRIMARY KEY CHECK (id = 1), name TEXT NOT NULL);"
-    "CREATE TABLE IF NOT EXISTS streams (id TEXT PRIMARY KEY, node TEXT NOT NULL);";
+    "CREATE TABLE IF NOT EXISTS streams (id TEXT PRIMARY KEY, node TEXT NOT NULL);"
+    "CREATE TABLE IF NOT EXISTS plan (id INTEGER PRIMARY KEY CHECK (id = 1), inputs_sha256 TEXT NOT NULL);"
+    "CREATE TABLE IF NOT EXISTS task_models (name TEXT PRIMARY KEY, sha256 TEXT NOT NULL);"
+    "CREATE TABLE IF NOT EXISTS sinks (name TEXT PRIMARY KEY, delivered INTEGER NOT NULL, lost INTEGER NOT NULL,"
+    " last_error TEXT NOT NULL) WITHOUT ROWID;";
 
-Error not_a_state(const std::string& path, std::string_view more = "") {
-  return {ErrorCode::kInvalidArgument,
-          fmt::format("[fleet] {} is no state of a fleet{}: name another file with --state", path, more)};
+// With less free space, a failure to create the file is put down to a full disk.
+constexpr std::uintmax_t kFullDiskBytes = std::uintmax_t{256} * 1024;
+// SQLite's first page: a file of this size whose log has no tables holds nothing.
+constexpr std::uintmax_t kEmptyStateBytes = 4096;
+
+Error state_error(const std::string& path, const Error& error) {
+  switch (error.code) {
+    case ErrorCode::kOverloaded:
+      return {error.code,
+              fmt::format("[fleet] another coordinator has the state file {}: end it with `tideline fleet down`", path)};
+    case ErrorCode::kNotFound: return error;
+    default:
+      return {ErrorCode::kInvalidArgument,
+              fmt::format("{}; it is no state of a fleet: name another file with --state", error.message)};
+  }
 }
 
-// Looks at the file before SQLite does, which changes what it opens: the head of a database has the mark of its program. One
-// without tables may have them in its log, and is left to SQLite.
-Status check_owner(const std::string& path) {
-  struct stat status {};
-  if (::lstat(path.c_str(), &status) != 0) return {};
-  if (S_ISLNK(status.st_mode))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] {} is a link: name the file itself with --state", path)};
-  if (!S_ISREG(status.st_mode)) return not_a_state(path);
-  if (status.st_size == 0) return {};
-  const Descriptor file(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
-  std::array<unsigned char, 100> head{};
-  if (!file) return {};  // SQLite says why
-  if (::pread(file.get(), head.data(), head.size(), 0) != static_cast<ssize_t>(head.size()) ||
-      std::string_view(reinterpret_cast<const char*>(head.data()), 16) != std::string_view("SQLite format 3\0", 16))
-    return not_a_state(path, ", or is damaged");
-  const auto number = [&](std::size_t at) {
-    return std::uint32_t{head[at]} << 24U | std::uint32_t{head[at + 1]} << 16U | std::uint32_t{head[at + 2]} << 8U | head[at + 3];
+// An SQLite file that was cut short or whose first page was zeroed, as opposed to a file of another kind.
+bool is_damaged_state(const std::string& path) {
+  std::string header(16, '\0');
+  std::ifstream file(path, std::ios::binary);
+  file.read(header.data(), static_cast<std::streamsize>(header.size()));
+  header.resize(static_cast<std::size_t>(file.gcount()));
+  return std::string_view("SQLite format 3\0", 16).starts_with(header) || header == std::string(16, '\0');
+}
+
+bool is_empty_on_a_full_disk(const std::string& path) {
+  std::error_code no_file, no_folder;
+  const std::uintmax_t bytes = std::filesystem::file_size(path, no_file);
+  const auto space = std::filesystem::space(std::filesystem::absolute(path).parent_path(), no_folder);
+  return (no_file || bytes <= kEmptyStateBytes) && !no_folder && space.available < kFullDiskBytes;
+}
+
+template <typename OnRow>
+void for_rows(SQLite::Database& db, const char* table, const char* sql, OnRow on_row) {
+  if (!db.tableExists(table)) return;
+  for (SQLite::Statement rows(db, sql); rows.executeStep();) on_row(rows);
+}
+
+template <typename... Values>
+void execute(SQLite::Database& db, const char* sql, const Values&... values) {
+  SQLite::Statement statement(db, sql);
+  SQLite::bind(statement, values...);
+  statement.exec();
+}
+
+std::uint64_t count_in(const SQLite::Column& column) { return static_cast<std::uint64_t>(column.getInt64()); }
+std::int64_t as_column(std::uint64_t count) { return static_cast<std::int64_t>(count); }
+
+// Each table by itself, so that a damaged one costs no other. Returns the first error.
+Status read_state(sqlite::Database& database, StoredFleet& fleet) {
+  Status first;
+  const auto read = [&](const char* table, const char* sql, const std::function<void(SQLite::Statement&)>& on_row) {
+    const Status done = database.run([&](SQLite::Database& db) { for_rows(db, table, sql, on_row); });
+    if (first && !done) first = done;
   };
-  constexpr std::size_t kSchemaChangesAt = 40, kApplicationIdAt = 68;
-  const std::uint32_t application = number(kApplicationIdAt);
-  const bool is_empty = number(kSchemaChangesAt) == 0 && application == 0;
-  return is_empty || application == kApplicationId ? Status() : not_a_state(path);
+  read("fleet", "SELECT file_sha256, seconds FROM fleet", [&](SQLite::Statement& row) {
+    fleet.file_sha256 = row.getColumn(0).getString();
+    fleet.seconds = row.getColumn(1).getDouble();
+  });
+  read("owner", "SELECT name FROM owner", [&](SQLite::Statement& row) { fleet.owner = row.getColumn(0).getString(); });
+  read("plan", "SELECT inputs_sha256 FROM plan",
+       [&](SQLite::Statement& row) { fleet.plan_inputs_sha256 = row.getColumn(0).getString(); });
+  read("streams", "SELECT id, node FROM streams",
+       [&](SQLite::Statement& row) { fleet.streams[row.getColumn(0).getString()] = row.getColumn(1).getString(); });
+  read("used", "SELECT name, amount FROM used",
+       [&](SQLite::Statement& row) { fleet.used[row.getColumn(0).getString()] = row.getColumn(1).getDouble(); });
+  read("sinks", "SELECT name, delivered, lost, last_error FROM sinks", [&](SQLite::Statement& row) {
+    fleet.sinks[row.getColumn(0).getString()] = {
+        .delivered = count_in(row.getColumn(1)), .lost = count_in(row.getColumn(2)), .last_error = row.getColumn(3).getString()};
+  });
+  std::map<std::string, std::string> models;
+  read("task_models", "SELECT name, sha256 FROM task_models",
+       [&](SQLite::Statement& row) { models[row.getColumn(0).getString()] = row.getColumn(1).getString(); });
+  read("tasks", "SELECT name, spec, blocks, removed, requests, late, dropped, failed, latencies FROM tasks ORDER BY place",
+       [&](SQLite::Statement& row) {
+         if (fleet.tasks.size() >= limits::kFleetTasksMax) throw SQLite::Exception("more tasks than a fleet may have");
+         StoredTask task{.name = row.getColumn(0).getString(),
+                         .spec = row.getColumn(1).getString(),
+                         .removed = row.getColumn(3).getInt64() != 0};
+         if (!row.isColumnNull(2))
+           task.blocks =
+               static_cast<std::uint32_t>(std::clamp<std::int64_t>(row.getColumn(2).getInt64(), 0, limits::kInstanceLayersMax));
+         task.counters.requests = count_in(row.getColumn(4));
+         task.counters.late = count_in(row.getColumn(5));
+         task.counters.dropped = count_in(row.getColumn(6));
+         task.counters.failed = count_in(row.getColumn(7));
+         if (auto latencies = Latencies::parse(row.getColumn(8).getString()))
+           task.counters.latencies = std::move(*latencies);
+         else if (first)
+           first = latencies.error();
+         task.model_sha256 = models[task.name];
+         fleet.tasks.push_back(std::move(task));
+       });
+  return first;
 }
 
-// Device and number of a file.
-using FilePlace = std::pair<dev_t, ino_t>;
-std::optional<FilePlace> place_of_file(const std::string& path) {
-  struct stat status {};
-  if (::lstat(path.c_str(), &status) != 0) return std::nullopt;
-  return FilePlace{status.st_dev, status.st_ino};
+// Rows are updated in place: replacing them would write their index pages too.
+void write_tasks(SQLite::Database& db, const std::vector<StoredTask>& tasks, const std::vector<StoredTask>& written) {
+  std::map<std::string_view, std::size_t> before;
+  for (std::size_t n = 0; n < written.size(); ++n) before[written[n].name] = n;
+  SQLite::Statement upsert(db,
+                           "INSERT INTO tasks VALUES (?1, ?2, ?3, ?10, ?4, ?5, ?6, ?7, ?8, ?9) ON CONFLICT (name) DO UPDATE SET"
+                           " place = ?2, spec = ?3, removed = ?4, requests = ?5, late = ?6, dropped = ?7, failed = ?8,"
+                           " latencies = ?9, blocks = ?10");
+  for (std::size_t n = 0; n < tasks.size(); ++n) {
+    const StoredTask& task = tasks[n];
+    const auto known = before.extract(task.name);
+    const StoredTask* old = known ? &written[known.mapped()] : nullptr;
+    if (old != nullptr && known.mapped() == n && *old == task) continue;
+    const TaskCounters& counters = task.counters;
+    upsert.reset();
+    upsert.clearBindings();
+    SQLite::bind(upsert, task.name, as_column(n), task.spec, std::int64_t{task.removed}, as_column(counters.requests),
+                 as_column(counters.late), as_column(counters.dropped), as_column(counters.failed), counters.latencies.text());
+    if (task.blocks) upsert.bind(10, std::int64_t{*task.blocks});
+    upsert.exec();
+    if (old == nullptr || old->model_sha256 != task.model_sha256)
+      execute(db, "INSERT OR REPLACE INTO task_models VALUES (?, ?)", task.name, task.model_sha256);
+  }
+  for (const auto& [name, n] : before) {
+    execute(db, "DELETE FROM tasks WHERE name = ?", written[n].name);
+    execute(db, "DELETE FROM task_models WHERE name = ?", written[n].name);
+  }
 }
 
-// Without links, which SQLite would refuse anywhere on the way.
-std::string without_links(const std::string& path) {
-  const std::filesystem::path given(path);
-  std::error_code unknown;
-  const std::filesystem::path folder =
-      std::filesystem::canonical(given.has_parent_path() ? given.parent_path() : std::filesystem::path("."), unknown);
-  return unknown ? path : (folder / given.filename()).string();
+void write_state(SQLite::Database& db, const StoredFleet& fleet, const StoredFleet& written) {
+  db.exec(kLaterTables);
+  execute(db, "INSERT OR REPLACE INTO fleet VALUES (1, ?, ?)", fleet.file_sha256, fleet.seconds);
+  if (fleet.owner != written.owner) execute(db, "INSERT OR REPLACE INTO owner VALUES (1, ?)", fleet.owner);
+  if (fleet.plan_inputs_sha256 != written.plan_inputs_sha256)
+    execute(db, "INSERT OR REPLACE INTO plan VALUES (1, ?)", fleet.plan_inputs_sha256);
+  if (fleet.streams != written.streams) {
+    db.exec("DELETE FROM streams");
+    for (const auto& [id, node] : fleet.streams) execute(db, "INSERT INTO streams VALUES (?, ?)", id, node);
+  }
+  for (const auto& [name, amount] : fleet.used)
+    execute(db, "INSERT INTO used VALUES (?1, ?2) ON CONFLICT (name) DO UPDATE SET amount = ?2", name, amount);
+  if (fleet.sinks != written.sinks) {
+    db.exec("DELETE FROM sinks");
+    for (const auto& [name, sink] : fleet.sinks)
+      execute(db, "INSERT INTO sinks VALUES (?, ?, ?, ?)", name, as_column(sink.delivered), as_column(sink.lost),
+              sink.last_error);
+  }
+  write_tasks(db, fleet.tasks, written.tasks);
+}
+
+StoredFleet without_statistics(StoredFleet fleet) {
+  fleet.seconds = 0;
+  fleet.used.clear();
+  for (auto& [name, sink] : fleet.sinks) sink = {.lost = sink.lost};
+  for (StoredTask& task : fleet.tasks) {
+    TaskCounters& counters = task.counters;
+    counters.requests = counters.late = counters.dropped = counters.failed = 0;
+    counters.latencies = {};
+  }
+  return fleet;
 }
 
 }  // namespace
 
-struct FleetStore::Database {
-  std::string path;
-  sqlite3* handle = nullptr;
-  std::optional<FilePlace> place;  // of the file that was opened
-  ~Database() { sqlite3_close(handle); }
-
-  Error error(int code) const {
-    const int kind = code & 0xff;
-    if (kind == SQLITE_BUSY || kind == SQLITE_LOCKED)
-      return {ErrorCode::kOverloaded,
-              fmt::format("[fleet] another coordinator has the state file {}: end it with `tideline fleet down`", path)};
-    if (kind == SQLITE_NOTADB || kind == SQLITE_CORRUPT) return not_a_state(path, ", or is damaged");
-    return {ErrorCode::kNotFound,
-            fmt::format("[fleet] cannot read or write the state file {}: {}", path, printable(sqlite3_errmsg(handle)))};
-  }
-
-  Status run(const char* sql) {
-    const int code = sqlite3_exec(handle, sql, nullptr, nullptr, nullptr);
-    if (code != SQLITE_OK) return error(code);
-    return {};
-  }
-
-  // One statement; `row` is called for each row.
-  class Statement {
-   public:
-    Statement(Database& database, const char* sql) : database_(database) {
-      code_ = sqlite3_prepare_v2(database.handle, sql, -1, &statement_, nullptr);
-    }
-    ~Statement() { sqlite3_finalize(statement_); }
-    Statement(const Statement&) = delete;
-    Statement& operator=(const Statement&) = delete;
-
-    void bind(const std::string& text) {
-      note(sqlite3_bind_text(statement_, ++bound_, text.data(), static_cast<int>(text.size()), SQLITE_TRANSIENT));
-    }
-    void bind(std::int64_t number) { note(sqlite3_bind_int64(statement_, ++bound_, number)); }
-    void bind(double number) { note(sqlite3_bind_double(statement_, ++bound_, number)); }
-    void bind_null() { note(sqlite3_bind_null(statement_, ++bound_)); }
-    // Whether there is a row.
-    Result<bool> step() {
-      if (code_ == SQLITE_OK) code_ = sqlite3_step(statement_);
-      const int code = std::exchange(code_, SQLITE_OK);
-      if (code == SQLITE_ROW) return true;
-      if (code == SQLITE_DONE) return false;
-      return database_.error(code);
-    }
-    std::string text(int column) const {
-      const auto* bytes = reinterpret_cast<const char*>(sqlite3_column_text(statement_, column));
-      return bytes == nullptr ? "" : std::string(bytes, static_cast<std::size_t>(sqlite3_column_bytes(statement_, column)));
-    }
-    std::int64_t integer(int column) const { return sqlite3_column_int64(statement_, column); }
-    double real(int column) const { return sqlite3_column_double(statement_, column); }
-    bool is_null(int column) const { return sqlite3_column_type(statement_, column) == SQLITE_NULL; }
-
-   private:
-    void note(int code) {
-      if (code_ == SQLITE_OK) code_ = code;
-    }
-    Database& database_;
-    sqlite3_stmt* statement_ = nullptr;
-    int code_ = SQLITE_OK;
-    int bound_ = 0;
-  };
-
-  Result<std::int64_t> number(const char* sql) {
-    Statement statement(*this, sql);
-    TIDELINE_TRY(const bool found, statement.step());
-    return found ? statement.integer(0) : 0;
-  }
-};
-
-FleetStore::FleetStore(std::unique_ptr<Database> database) : database_(std::move(database)) {}
+FleetStore::FleetStore(std::string path) : path_(std::move(path)) {}
 FleetStore::~FleetStore() = default;
 
 Result<std::unique_ptr<FleetStore>> FleetStore::open(const std::string& path) {
-  TIDELINE_TRY(auto database, open_database(without_links(path)));
-  return std::unique_ptr<FleetStore>(new FleetStore(std::move(database)));
-}
-
-Result<std::unique_ptr<FleetStore::Database>> FleetStore::open_database(const std::string& path) {
-  TIDELINE_CHECK_OK(check_owner(path));
-  auto database = std::make_unique<Database>();
-  database->path = path;
-  const mode_t mask = ::umask(0077);
-  const int opened = sqlite3_open_v2(path.c_str(), &database->handle,
-                                     SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOFOLLOW, nullptr);
-  ::umask(mask);
-  if (opened != SQLITE_OK) return database->error(opened);
-  // Exclusive: the lock is held as long as the file is open, so that there is one coordinator.
-  TIDELINE_CHECK_OK(
-      database->run("PRAGMA trusted_schema=OFF; PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; "
-                    "BEGIN EXCLUSIVE; "
-                    "COMMIT;"));
-  TIDELINE_TRY(const std::int64_t version, database->number("PRAGMA user_version"));
-  TIDELINE_TRY(const std::int64_t application, database->number("PRAGMA application_id"));
-  TIDELINE_TRY(const std::int64_t tables, database->number("SELECT count(*) FROM sqlite_master"));
-  if (version == 0 && application == 0 && tables == 0) {
-    const std::string make = fmt::format("BEGIN; {} PRAGMA application_id={}; PRAGMA user_version={}; COMMIT;", kSchema,
-                                         kApplicationId, kStateVersion);
-    TIDELINE_CHECK_OK(database->run(make.c_str()));
-  } else if (application != std::int64_t{kApplicationId} || version != kStateVersion) {
-    return Error{ErrorCode::kInvalidArgument,
-                 application == std::int64_t{kApplicationId}
-                     ? fmt::format("[fleet] {} is of version {}, and this build reads {}: name another file with --state", path,
-                                   version, kStateVersion)
-                     : not_a_state(path).message};
+  std::unique_ptr<FleetStore> store(new FleetStore(path));
+  Status opened = store->connect();
+  if (!opened && opened.error().code == ErrorCode::kCorrupt && is_damaged_state(path)) {
+    TIDELINE_CHECK_OK(store->set_aside(opened.error()));
+    opened = store->connect();
   }
-  TIDELINE_CHECK_OK(database->run(kLaterSchema));
-  database->place = place_of_file(path);
-  return database;
+  if (!opened && !(opened.error().code == ErrorCode::kNotFound && is_empty_on_a_full_disk(path)))
+    return state_error(path, opened.error());
+  return store;
 }
 
-Status FleetStore::keep_in_place() {
-  const auto there = place_of_file(database_->path);
-  if (there && there == database_->place && database_->handle != nullptr) return {};
-  if (there)
-    return Error{
-        ErrorCode::kInvalidArgument,
-        fmt::format("[fleet] another file is at {} than the one that this coordinator keeps its state in: put that back, or "
-                    "delete the new one",
-                    database_->path)};
-  // First, so that it finds its own log and not the next one's.
-  sqlite3_close(std::exchange(database_->handle, nullptr));
-  TIDELINE_TRY(auto again, open_database(database_->path));
-  database_ = std::move(again);
+Status FleetStore::connect() {
+  // First, so that it finds its own log and not the next file's.
+  database_.reset();
   written_ = {};
+  TIDELINE_TRY(sqlite::Database database, sqlite::Database::open(path_, kStateFormat));
+  database_ = std::make_unique<sqlite::Database>(std::move(database));
+  return {};
+}
+
+Status FleetStore::set_aside(const Error& damage) {
+  database_.reset();
+  written_ = {};
+  TIDELINE_TRY(const std::string aside, sqlite::set_aside(path_));
+  log(LogLevel::kWarning, fmt::format("{}; it is kept as {}, and a new one is written. Check for missing submitted tasks",
+                                      damage.message, printable(aside, 400)));
   return {};
 }
 
 Result<StoredFleet> FleetStore::load() {
   StoredFleet fleet;
-  {
-    Database::Statement statement(*database_, "SELECT file_sha256, seconds FROM fleet");
-    TIDELINE_TRY(const bool found, statement.step());
-    if (found) {
-      fleet.file_sha256 = statement.text(0);
-      fleet.seconds = statement.real(1);
-    }
+  if (!database_) return fleet;
+  const Status read = read_state(*database_, fleet);
+  if (read) {
+    written_ = fleet;
+    return fleet;
   }
-  {
-    Database::Statement owner(*database_, "SELECT name FROM owner");
-    TIDELINE_TRY(const bool found, owner.step());
-    if (found) fleet.owner = owner.text(0);
-  }
-  Database::Statement streams(*database_, "SELECT id, node FROM streams");
-  while (true) {
-    TIDELINE_TRY(const bool found, streams.step());
-    if (!found) break;
-    fleet.streams[streams.text(0)] = streams.text(1);
-  }
-  Database::Statement used(*database_, "SELECT name, amount FROM used");
-  while (true) {
-    TIDELINE_TRY(const bool found, used.step());
-    if (!found) break;
-    fleet.used[used.text(0)] = used.real(1);
-  }
-  Database::Statement rows(
-      *database_, "SELECT name, spec, blocks, removed, requests, late, dropped, failed, latencies FROM tasks ORDER BY place");
-  while (true) {
-    TIDELINE_TRY(const bool found, rows.step());
-    if (!found) break;
-    if (fleet.tasks.size() >= limits::kFleetTasksMax)
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] {} has more tasks than a fleet may", database_->path)};
-    StoredTask task{.name = rows.text(0), .spec = rows.text(1), .removed = rows.integer(3) != 0};
-    if (!rows.is_null(2))
-      task.blocks = static_cast<std::uint32_t>(std::clamp<std::int64_t>(rows.integer(2), 0, limits::kInstanceLayersMax));
-    task.counters.requests = static_cast<std::uint64_t>(rows.integer(4));
-    task.counters.late = static_cast<std::uint64_t>(rows.integer(5));
-    task.counters.dropped = static_cast<std::uint64_t>(rows.integer(6));
-    task.counters.failed = static_cast<std::uint64_t>(rows.integer(7));
-    TIDELINE_TRY(task.counters.latencies, Latencies::parse(rows.text(8)));
-    fleet.tasks.push_back(std::move(task));
-  }
-  written_ = fleet;
+  if (read.error().code != ErrorCode::kCorrupt) return state_error(path_, read.error());
+  TIDELINE_CHECK_OK(set_aside(read.error()));
+  // Takes the lock again. If it fails, so does the next save, which reports it.
+  (void)save(fleet);
   return fleet;
 }
 
+bool FleetStore::differs_beyond_statistics(const StoredFleet& fleet) const {
+  return !database_ || !database_->is_in_place() || without_statistics(fleet) != without_statistics(written_);
+}
+
 Status FleetStore::save(const StoredFleet& fleet) {
-  TIDELINE_CHECK_OK(keep_in_place());
-  if (fleet == written_) return {};
-  TIDELINE_CHECK_OK(database_->run("BEGIN"));
-  const auto write = [&]() -> Status {
-    {
-      Database::Statement statement(*database_, "INSERT OR REPLACE INTO fleet VALUES (1, ?, ?)");
-      statement.bind(fleet.file_sha256);
-      statement.bind(fleet.seconds);
-      TIDELINE_TRY([[maybe_unused]] const bool row, statement.step());
-    }
-    if (fleet.owner != written_.owner) {
-      Database::Statement statement(*database_, "INSERT OR REPLACE INTO owner VALUES (1, ?)");
-      statement.bind(fleet.owner);
-      TIDELINE_TRY([[maybe_unused]] const bool row, statement.step());
-    }
-    if (fleet.streams != written_.streams) {
-      TIDELINE_CHECK_OK(database_->run("DELETE FROM streams"));
-      for (const auto& [id, node] : fleet.streams) {
-        Database::Statement statement(*database_, "INSERT INTO streams VALUES (?, ?)");
-        statement.bind(id);
-        statement.bind(node);
-        TIDELINE_TRY([[maybe_unused]] const bool row, statement.step());
-      }
-    }
-    for (const auto& [name, amount] : fleet.used) {
-      Database::Statement statement(*database_, "INSERT OR REPLACE INTO used VALUES (?, ?)");
-      statement.bind(name);
-      statement.bind(amount);
-      TIDELINE_TRY([[maybe_unused]] const bool row, statement.step());
-    }
-    std::map<std::string_view, const StoredTask*> before;
-    for (const StoredTask& task : written_.tasks) before[task.name] = &task;
-    std::int64_t place = 0;
-    for (const StoredTask& task : fleet.tasks) {
-      const auto known = before.find(task.name);
-      const bool is_same = known != before.end() && *known->second == task &&
-                           static_cast<std::size_t>(known->second - written_.tasks.data()) == static_cast<std::size_t>(place);
-      if (known != before.end()) before.erase(known);
-      ++place;
-      if (is_same) continue;
-      Database::Statement statement(*database_, "INSERT OR REPLACE INTO tasks VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
-      statement.bind(task.name);
-      statement.bind(place - 1);
-      statement.bind(task.spec);
-      if (task.blocks)
-        statement.bind(std::int64_t{*task.blocks});
-      else
-        statement.bind_null();
-      statement.bind(std::int64_t{task.removed});
-      for (const std::uint64_t count : {task.counters.requests, task.counters.late, task.counters.dropped, task.counters.failed})
-        statement.bind(static_cast<std::int64_t>(count));
-      statement.bind(task.counters.latencies.text());
-      TIDELINE_TRY([[maybe_unused]] const bool row, statement.step());
-    }
-    for (const auto& [name, task] : before) {
-      Database::Statement statement(*database_, "DELETE FROM tasks WHERE name = ?");
-      statement.bind(std::string(name));
-      TIDELINE_TRY([[maybe_unused]] const bool row, statement.step());
-    }
-    return database_->run("COMMIT");
-  };
-  if (Status written = write(); !written) {
-    (void)database_->run("ROLLBACK");
-    return written;
+  if (!database_ || !database_->is_in_place()) {
+    std::error_code unknown;
+    if (database_ && std::filesystem::exists(std::filesystem::symlink_status(path_, unknown)))
+      return Error{
+          ErrorCode::kInvalidArgument,
+          fmt::format("[fleet] another file is at {} than the one that this coordinator keeps its state in: put that back, or "
+                      "delete the new one",
+                      path_)};
+    if (const Status connected = connect(); !connected) return state_error(path_, connected.error());
   }
-  written_ = fleet;
-  return {};
+  if (fleet == written_) return {};
+  const Status saved = database_->transaction([&](SQLite::Database& db) { write_state(db, fleet, written_); });
+  if (saved) {
+    written_ = fleet;
+    return {};
+  }
+  if (saved.error().code != ErrorCode::kCorrupt) return state_error(path_, saved.error());
+  // The next save writes everything to a new file.
+  TIDELINE_CHECK_OK(set_aside(saved.error()));
+  return Error{ErrorCode::kNotFound, saved.error().message};
 }
 
 }  // namespace tideline::fleet

@@ -17,6 +17,10 @@
 #include "base/result.h"
 #include "fleet/up/latencies.h"
 
+namespace tideline::sqlite {
+class Database;
+}
+
 namespace tideline::fleet {
 
 struct TaskCounters {
@@ -34,40 +38,53 @@ struct StoredTask {
   std::optional<std::uint32_t> blocks;  // where it was cut when it last ran
   bool removed = false;                 // of the file, and not wanted any more
   TaskCounters counters;
+  std::string model_sha256 = {};  // model_key() of the model that the latencies were measured with; empty: unknown
   bool operator==(const StoredTask&) const = default;
 };
 
+struct SinkCounters {
+  std::uint64_t delivered = 0;
+  std::uint64_t lost = 0;
+  std::string last_error = {};
+  bool operator==(const SinkCounters&) const = default;
+};
+
 struct StoredFleet {
-  std::string owner;                           // tells the coordinators of this file from others: at random, and always the same
-  std::map<std::string, std::string> streams;  // that nodes may keep up for them: SiteStreams::known()
-  std::string file_sha256;                     // of the fleet's file when these were written
-  double seconds = 0;                          // that the coordinator has been up, all times together
-  std::map<std::string, double> used;          // by name of link or node: bytes, or milliseconds
-  std::vector<StoredTask> tasks;               // in the order in which they came
+  std::string owner;                               // tells the coordinators of this file from others; it never changes
+  std::map<std::string, std::string> streams;      // that nodes may keep up for them: SiteStreams::known()
+  std::string file_sha256;                         // of the fleet's file when these were written
+  double seconds = 0;                              // that the coordinator has been up, all times together
+  std::map<std::string, double> used;              // by name of link or node: bytes, or milliseconds
+  std::vector<StoredTask> tasks;                   // in the order in which they came
+  std::string plan_inputs_sha256 = {};             // plan_inputs_key() of the tasks' cuts; empty: unknown
+  std::map<std::string, SinkCounters> sinks = {};  // by destination
   bool operator==(const StoredFleet&) const = default;
 };
 
 class FleetStore {
  public:
-  // Makes the file when it is not there. kInvalidArgument for one that is no state of a fleet, which stays as it is, and for a
-  // later version.
+  // Creates the file if it is missing; on a full disk, save() does so later. A damaged state is logged and set aside.
+  // kInvalidArgument for a file of another kind, which stays unchanged, and for a later version.
   static Result<std::unique_ptr<FleetStore>> open(const std::string& path);
   ~FleetStore();
   FleetStore(const FleetStore&) = delete;
   FleetStore& operator=(const FleetStore&) = delete;
 
+  // Of a damaged file, what can still be read.
   Result<StoredFleet> load();
+  // Whether save() would change more than request statistics, which may wait. Counts of lost events may not.
+  bool differs_beyond_statistics(const StoredFleet& fleet) const;
   // Writes what differs from what it wrote last; tasks that are not there any more go. Writes all of it to a new file when
   // somebody has deleted the old one; kInvalidArgument when another file is in its place.
   Status save(const StoredFleet& fleet);
 
  private:
-  struct Database;
-  static Result<std::unique_ptr<Database>> open_database(const std::string& path);
-  // The file of a running coordinator may be deleted by who tidies up: then it is made anew.
-  Status keep_in_place();
-  explicit FleetStore(std::unique_ptr<Database> database);
-  std::unique_ptr<Database> database_;
+  explicit FleetStore(std::string path);
+  Status connect();
+  Status set_aside(const Error& damage);
+
+  std::string path_;
+  std::unique_ptr<sqlite::Database> database_;  // null: the file could not be created yet
   StoredFleet written_;
 };
 

@@ -29,6 +29,9 @@ class StoreTest : public testing::Test {
     StoredFleet fleet{.file_sha256 = "abc", .seconds = 1.5, .used = {{"gw1", 12.5}, {"gw1 -> cloud", 1e6}}, .tasks = {}};
     fleet.tasks.push_back({.name = "door", .spec = "", .blocks = 3, .removed = false, .counters = {}});
     fleet.tasks.push_back({.name = "late", .spec = R"({"name":"late"})", .blocks = {}, .removed = true, .counters = {}});
+    fleet.tasks[0].model_sha256 = "def";
+    fleet.plan_inputs_sha256 = "123";
+    fleet.sinks["mqtt://broker"] = {.delivered = requests, .lost = 3, .last_error = "not authorized"};
     fleet.tasks[0].counters = {.requests = requests, .late = 2, .dropped = 1, .failed = 1, .latencies = {}};
     for (int n = 0; n < 5; ++n) fleet.tasks[0].counters.latencies.add(n + 0.5);
     return fleet;
@@ -91,6 +94,46 @@ TEST_F(StoreTest, AKilledWriterLosesNothingThatItHasSaved) {
   EXPECT_GE(found->tasks[0].counters.requests, told);
   EXPECT_LE(found->tasks[0].counters.requests, told + 1);
   EXPECT_EQ(*found, some(found->tasks[0].counters.requests));
+}
+
+TEST_F(StoreTest, OnlyStatisticsMayWait) {
+  const auto store = FleetStore::open(path_).value();
+  ASSERT_TRUE(store->save(some(10)));
+  StoredFleet later = some(500);
+  later.seconds = 60;
+  EXPECT_FALSE(store->differs_beyond_statistics(later));
+  ++later.sinks.begin()->second.lost;
+  EXPECT_TRUE(store->differs_beyond_statistics(later));
+  later = some(10);
+  later.tasks[0].blocks = 4;
+  EXPECT_TRUE(store->differs_beyond_statistics(later));
+}
+
+TEST_F(StoreTest, ADamagedStateIsSetAsideAndItsOtherTablesAreKept) {
+  StoredFleet fleet = some(10);
+  fleet.owner = "owner";
+  ASSERT_TRUE(FleetStore::open(path_).value()->save(fleet));
+  const std::string whole = read_file(path_, 1 << 20).value();
+  constexpr std::size_t kPage = 4096;
+  std::vector<std::string> damaged{whole.substr(0, 9), whole.substr(0, kPage + 100)};
+  for (std::size_t at = 0; at < whole.size(); at += kPage) damaged.push_back(std::string(whole).replace(at, kPage, kPage, '\0'));
+  std::size_t with_tasks = 0;
+  for (const std::string& bytes : damaged) {
+    ASSERT_TRUE(write_file_atomic(path_, bytes));
+    {
+      const auto store = FleetStore::open(path_);
+      ASSERT_TRUE(store) << store.error().message;
+      const auto found = (*store)->load();
+      ASSERT_TRUE(found) << found.error().message;
+      with_tasks += found->tasks.size() == 2 ? 1 : 0;
+      // Damage to an index shows only when it is written.
+      EXPECT_TRUE((*store)->save(some(11)) || (*store)->save(some(11)));
+    }
+    EXPECT_EQ(FleetStore::open(path_).value()->load().value(), some(11));
+  }
+  // All but the two short files, the schema's page and the tasks' own.
+  EXPECT_EQ(with_tasks, damaged.size() - 4);
+  EXPECT_TRUE(std::filesystem::exists(path_ + ".damaged"));
 }
 
 TEST_F(StoreTest, OtherFilesAreLeftAlone) {
