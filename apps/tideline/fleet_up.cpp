@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "fleet/run/run_fleet.h"
 #include "fleet/up/coordinator.h"
+#include "fleet_delivery.h"
 #include "fleet_devices.h"
 #include "fleet_page.h"
 #include "fleet_print.h"
@@ -251,6 +252,7 @@ void print_status(const UpJson& status) {
   if (const std::string silent = silent_nodes(status); !silent.empty()) fmt::print("silent      {}\n", silent);
   if (status.contains("state_error") && status["state_error"].is_string())
     fmt::print("not stored  {}\n", printable(status["state_error"].get_ref<const std::string&>(), 400));
+  print_delivery_summary(status);
   fmt::print("\n{:<28} {:<8} {:<14} {:<16} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9}\n", "tasks", "state", "model", "cut after",
              "on", "deadline", "requests", "late", "dropped", "median", "p99");
   const std::vector<Group> groups = groups_of(status["tasks"]);
@@ -268,6 +270,7 @@ void print_status(const UpJson& status) {
     fmt::print("and {} more groups of {} tasks (-o json has all tasks)\n", groups.size() - kGroupsShown, left);
   }
   print_reasons(status["tasks"]);
+  print_sinks(status);
   print_uses(status);
 }
 

@@ -42,6 +42,12 @@ class SiteWriter {
     if (site_.time_scale != 1) json["time_scale"] = site_.time_scale;
     set_text(json, "state_error", view_.state_error);
     for (const fleet::TaskView& task : view_.tasks) json["tasks"][task.task.name] = task_json(task);
+    if (view_.internal_errors > 0) json["internal_errors"] = view_.internal_errors;
+    for (const answers::SinkStatus& sink : view_.sinks) {
+      Json& entry = json["sinks"][sink.name] = {{"delivered", sink.delivered}, {"queued", sink.queued}, {"lost", sink.lost}};
+      set_text(entry, "error", sink.error);
+      set_text(entry, "last_error", sink.last_error);
+    }
     for (const PageEvent& event : events)
       json["events"][std::to_string(event.number)] = {{"time_ms", event.time_ms}, {"text", event.text}};
     return json;

@@ -23,6 +23,9 @@ const kNasty = '<img src=x onerror="document.title=1">';
 
 const folder = mkdtempSync(join(tmpdir(), 'tideline-page-'));
 const children = [];
+const refusing = createServer((_, response) => response.writeHead(503).end());
+await new Promise((resolve) => refusing.listen(0, '127.0.0.1', resolve));
+refusing.unref();
 
 /** Starts the program; `says(pattern)` is what it has written, as soon as it matches. */
 function start(...words) {
@@ -98,6 +101,9 @@ function writeFleet() {
     join(folder, 'home.yaml'),
     `version: 1\ncluster: site.yaml\nmodels:
   - {name: digits, file: lenet5.onnx, config: digits.yaml, input: page.png, profiles: digits.profile.json}
+answers:
+  - {file: seen.jsonl}
+  - {post: "http://127.0.0.1:${refusing.address().port}/hook"}
 tasks:
   - {name: door, model: digits, source: cam1, rate: 10/s, deadline: 2s}
   - {name: yard, model: digits, source: gw2, rate: 2/s, deadline: 2s, count: 4}\n`,
@@ -155,8 +161,9 @@ async function test() {
   const up = start('fleet', 'up', 'home.yaml', '--page', '127.0.0.1:0');
   const url = (await up.says(/page at (\S+)/))[1];
   // The same address again is an error, and `off` is no page.
-  const taken = start('local', 'fleet', 'home.yaml', '--page', new URL(url).host, '--duration', '1s', '--links', 'none');
-  const without = start('local', 'fleet', 'home.yaml', '--page', 'off', '--duration', '1s', '--links', 'none', '-o', 'json');
+  writeFileSync(join(folder, 'trial.yaml'), readFileSync(join(folder, 'home.yaml'), 'utf8').replace(/answers:[^]*tasks:/, 'tasks:'));
+  const taken = start('local', 'fleet', 'trial.yaml', '--page', new URL(url).host, '--duration', '1s', '--links', 'none');
+  const without = start('local', 'fleet', 'trial.yaml', '--page', 'off', '--duration', '1s', '--links', 'none', '-o', 'json');
 
   const flags = [
     '--disable-gpu',
@@ -182,6 +189,12 @@ async function test() {
     await shows('#answers figcaption', kNasty);
     await page.waitForFunction(() => document.querySelector('#answers img')?.naturalWidth > 0);
     assert.match(await page.title(), /^home/);
+
+    // A sink that delivers, and one that queues and says why.
+    const counts = (name) => page.locator('#sinks tr', { hasText: name }).locator('td');
+    await counts('seen.jsonl').nth(0).filter({ hasText: /^[1-9]/ }).waitFor();
+    await counts('/hook').nth(1).filter({ hasText: /^[1-9]/ }).waitFor();
+    await shows('#notes li', '503');
 
     // With the keyboard: a group opens, a node names its tasks, a rate is changed.
     await page.locator('.group').focus();
@@ -228,5 +241,6 @@ try {
   await Promise.all(
     children.map((child) => child.exitCode ?? child.signalCode ?? new Promise((resolve) => child.on('close', resolve))),
   );
+  refusing.closeAllConnections();
   rmSync(folder, { recursive: true, force: true });
 }

@@ -40,6 +40,14 @@ export function showNotes(site) {
     }
   if (site.state_error)
     notes.push(['state', { text: `The site's state is not stored: ${plain(site.state_error)}`, kind: 'bad' }]);
+  const sinks = Object.entries(site.sinks ?? {});
+  for (const [name, { error }] of sinks.filter(([, sink]) => sink.error).slice(0, 5))
+    notes.push([`sink ${name}`, { text: `${name}: ${plain(error ?? '')}`, kind: 'bad' }]);
+  const losses = [...sinks, ...Object.entries(site.tasks)].filter(([, { lost }]) => lost);
+  if (losses.length > 0)
+    notes.push(['lost', { text: `Lost events: ${some(losses.map(([name, { lost }]) => `${lost} of ${name}`))}.`, kind: 'late' }]);
+  if (site.internal_errors)
+    notes.push(['errors', { text: `${many(site.internal_errors, 'internal error')}; see the log.`, kind: 'late' }]);
   /** @type {Map<string, string[]>} */
   const reasons = new Map();
   const late = [];

@@ -3,6 +3,7 @@ import { byId, many, say } from './dom.js';
 import { showAnswers } from './answers.js';
 import { showEvents, showNotes } from './events.js';
 import { showMap, showNumbers } from './map.js';
+import { showSinks } from './sinks.js';
 import { follow, isInTime, runs } from './state.js';
 import { filterBy, showTasks } from './tasks.js';
 import { showWhatIf } from './what_if.js';
@@ -34,6 +35,7 @@ const show = () => {
   });
   showNumbers(site);
   showTasks(site);
+  showSinks(site);
   showAnswers(site);
   showWhatIf(site);
   showEvents(site);

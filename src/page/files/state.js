@@ -13,6 +13,7 @@
  * @property {boolean} [starting]
  * @property {boolean} [camera]
  * @property {number} [priority]
+ * @property {number} [lost] results that nodes had stored
  * @property {string[]} sources
  * @property {string[]} [gateways]
  * @property {string[]} [nodes] that compute
@@ -40,6 +41,7 @@
  * @property {number} [more] boxes that are not named
  * @typedef {{task: string, source: string, time_ms: number, latency_ms: number, nodes: string[], answer: Seen, picture?: number,
  *   turned?: boolean}} Answer
+ * @typedef {{delivered: number, queued: number, lost: number, error?: string, last_error?: string}} SiteSink
  * @typedef {object} Site
  * @property {1} version
  * @property {string} site
@@ -47,6 +49,8 @@
  * @property {number} part_s
  * @property {number} [time_scale]
  * @property {string} [state_error]
+ * @property {number} [internal_errors]
+ * @property {Record<string, SiteSink>} [sinks] by destination
  * @property {Record<string, SiteNode>} nodes
  * @property {Record<string, SiteLink>} links
  * @property {Record<string, SiteTask>} tasks
