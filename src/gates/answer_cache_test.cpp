@@ -12,6 +12,9 @@
 namespace tideline {
 namespace {
 
+constexpr std::chrono::seconds kMaxAge{10};
+SteadyTime at(int seconds) { return SteadyTime(std::chrono::seconds(seconds)); }
+
 std::uint32_t bits_apart(std::uint64_t a, std::uint64_t b) {
   std::uint32_t count = 0;
   for (std::uint64_t value = a ^ b; value != 0; value >>= 1) count += value & 1;
@@ -65,18 +68,46 @@ TEST(AnswerCache, DoesWhatAListDoes) {
     const std::size_t size = 1 + random() % 12;
     const auto farthest = static_cast<std::uint32_t>(random() % 4);
     const Eviction eviction = seed % 2 == 0 ? Eviction::kLru : Eviction::kLfu;
-    AnswerCache<std::uint64_t, int> cache(size, farthest, eviction);
+    AnswerCache<std::uint64_t, int> cache(size, farthest, eviction, kMaxAge);
     Slow slow(size, farthest, eviction);
     for (int i = 0; i < 2000; ++i) {
       const std::uint64_t hash = random() % 64;
-      const int* found = cache.find(hash);
-      ASSERT_EQ(found != nullptr ? *found : -1, slow.find(hash)) << "seed " << seed << ", step " << i;
-      if (found != nullptr && random() % 8 != 0) continue;
-      cache.put(hash, i);
+      const auto found = cache.find(hash, 0, {});
+      ASSERT_EQ(found ? *found->answer : -1, slow.find(hash)) << "seed " << seed << ", step " << i;
+      if (found && random() % 8 != 0) continue;
+      cache.put(hash, 0, {}, i);
       slow.put(hash, i);
       ASSERT_LE(cache.entries(), size);
     }
   }
+}
+
+TEST(AnswerCache, HitsDoNotProlongAnEntry) {
+  AnswerCache<std::uint64_t, int> cache(4, 1, Eviction::kLru, kMaxAge);
+  cache.put(0, 0, at(0), 1);
+  cache.put(1, 0, at(5), 2);
+  for (int second = 5; second < 10; ++second) EXPECT_EQ(cache.find(0, 0, at(second)).value().age, std::chrono::seconds(second));
+  EXPECT_EQ(*cache.find(0, 0, at(10)).value().answer, 2) << "the nearest entry that has not expired";
+  EXPECT_FALSE(cache.find(0, 0, at(15)));
+}
+
+TEST(AnswerCache, ScopesAreSeparate) {
+  AnswerCache<std::uint64_t, int> cache(4, 64, Eviction::kLru, kMaxAge);
+  cache.put(7, 1, {}, 1);
+  cache.put(7, 2, {}, 2);
+  EXPECT_EQ(*cache.find(7, 1, {}).value().answer, 1);
+  EXPECT_EQ(*cache.find(7, 2, {}).value().answer, 2);
+  EXPECT_FALSE(cache.find(7, 3, {}));
+}
+
+TEST(AnswerCache, AnExpiredEntryIsEvictedHoweverPopularItWas) {
+  AnswerCache<std::uint64_t, int> cache(2, 0, Eviction::kLfu, kMaxAge);
+  cache.put(1, 0, at(0), 1);
+  for (int i = 0; i < 5; ++i) ASSERT_TRUE(cache.find(1, 0, at(1)));
+  cache.put(2, 0, at(9), 2);
+  cache.put(3, 0, at(11), 3);
+  EXPECT_TRUE(cache.find(2, 0, at(12)));
+  EXPECT_TRUE(cache.find(3, 0, at(12)));
 }
 
 // Pictures by Zipf's law: the i-th is 1 / i times as popular as the first.
@@ -91,15 +122,15 @@ std::vector<double> popularity(std::size_t count) {
 double hit_rate(std::size_t size, const std::vector<double>& shares, std::uint32_t seed, Eviction eviction = Eviction::kLru) {
   std::mt19937_64 random(seed);
   std::discrete_distribution<std::uint64_t> draw(shares.begin(), shares.end());
-  AnswerCache<std::uint64_t, int> cache(size, 0, eviction);
+  AnswerCache<std::uint64_t, int> cache(size, 0, eviction, kMaxAge);
   constexpr int kWarm = 10'000;
   constexpr int kMeasured = 50'000;
   int hits = 0;
   for (int i = 0; i < kWarm + kMeasured; ++i) {
     const std::uint64_t picture = draw(random);
-    const bool is_known = cache.find(picture) != nullptr;
+    const bool is_known = cache.find(picture, 0, {}).has_value();
     hits += is_known && i >= kWarm ? 1 : 0;
-    if (!is_known) cache.put(picture, 0);
+    if (!is_known) cache.put(picture, 0, {}, 0);
   }
   return static_cast<double>(hits) / kMeasured;
 }
@@ -139,15 +170,15 @@ TEST(AnswerCache, HitsAsOftenAsTheFormulaSaysAndMoreOftenWithMoreRoom) {
 // Of one stream, the larger of two caches that keep what was used last never lacks what the smaller one has.
 TEST(AnswerCache, MoreRoomNeverLosesAHit) {
   std::mt19937_64 random(3);
-  AnswerCache<std::uint64_t, int> small(7, 0, Eviction::kLru);
-  AnswerCache<std::uint64_t, int> large(9, 0, Eviction::kLru);
+  AnswerCache<std::uint64_t, int> small(7, 0, Eviction::kLru, kMaxAge);
+  AnswerCache<std::uint64_t, int> large(9, 0, Eviction::kLru, kMaxAge);
   for (int i = 0; i < 20'000; ++i) {
     const std::uint64_t key = random() % (1 + random() % 30);
-    const bool is_in_small = small.find(key) != nullptr;
-    const bool is_in_large = large.find(key) != nullptr;
+    const bool is_in_small = small.find(key, 0, {}).has_value();
+    const bool is_in_large = large.find(key, 0, {}).has_value();
     ASSERT_LE(is_in_small, is_in_large) << i;
-    if (!is_in_small) small.put(key, i);
-    if (!is_in_large) large.put(key, i);
+    if (!is_in_small) small.put(key, 0, {}, i);
+    if (!is_in_large) large.put(key, 0, {}, i);
   }
 }
 

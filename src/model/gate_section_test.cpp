@@ -57,6 +57,17 @@ TEST(GateSection, ACacheNeedsNoMoreThanItsKey) {
   EXPECT_EQ(config->gates.at(0), GateSection(CacheGate{.distance = 0, .size = 1000, .check = 0}));
 }
 
+TEST(GateSection, AMotionFilterExaminesRegionsUnlessItHasOnlyLeast) {
+  const auto gate = [](const std::string& text) {
+    return parse_model_config("gates: [" + text + "]\n", "model.yaml").value().gates.at(0);
+  };
+  EXPECT_EQ(gate("{filter: motion}"), GateSection(MotionGate{.cells = 3, .threshold = 6, .max_age_ms = 10'000}));
+  EXPECT_EQ(gate("{filter: motion, least: 0.5}"), GateSection(MotionGate{.least = 0.5, .cells = 0, .max_age_ms = 10'000}));
+  EXPECT_EQ(gate("{filter: motion, least: 0.5, threshold: 9, max_age: 1.5s}"),
+            GateSection(MotionGate{.least = 0.5, .cells = 3, .threshold = 9, .max_age_ms = 1500}));
+  EXPECT_EQ(gate("{cache: picture, max_age: 1h}"), GateSection(CacheGate{.size = 1000, .max_age_ms = 3'600'000}));
+}
+
 TEST(GateSection, OneSentenceSaysWhatIsWrong) {
   refused("{exit: exit1, entropy: 1.5}", "a threshold is 0 to 1, found 1.5");
   refused("{exit: exit1, margin: -0.1}", "a threshold is 0 to 1");
@@ -79,7 +90,12 @@ TEST(GateSection, OneSentenceSaysWhatIsWrong) {
   refused("{cache: picture, size: 0}", "1 to 1000000 answers");
   refused("{cache: picture, check: 2}", "a share of the hits is 0 to 1");
   refused("{filter: sound, least: 0.1}", "not 'sound'");
-  refused("{filter: motion}", "least");
+  refused("{filter: motion, cells: 0}", "a region has 1 to 4096 cells");
+  refused("{filter: motion, threshold: 256}", "the threshold is 1 to 255 levels");
+  refused("{filter: motion, max_age: 0}", "max_age is 1ms to 720h");
+  refused("{cache: picture, max_age: 721h}", "max_age is 1ms to 720h");
+  refused("{cache: features, at: x, max_age: 10}", "us, ms, s, min, h");
+  refused("{exit: exit1, entropy: 0.5, max_age: 1s}", "max_age");
   refused("{filter: seen.onnx}", "it never answers");
   refused("{filter: seen.onnx, no: 0.5, yes: 0.5}", "`no` is below `yes`");
   refused("{filter: seen.onnx, no: 5}", "a probability is 0 to 1");

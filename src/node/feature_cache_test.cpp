@@ -4,6 +4,7 @@
 #include "node/feature_cache.h"
 
 #include <random>
+#include <thread>
 
 #include <fmt/format.h>
 #include <gmock/gmock.h>
@@ -18,7 +19,10 @@ using What = wire::CacheWord::What;
 
 class FeatureCacheTest : public NodesTest {
  protected:
-  Status deploy_cached(ClusterClient& client, const Plan& plan, const std::vector<GatedCache>& caches) {
+  Status deploy_cached(ClusterClient& client, const Plan& plan, std::vector<GatedCache> caches) {
+    // On a busy machine the default could pass between two requests.
+    for (GatedCache& cache : caches)
+      if (cache.max_age_ms == kMaxAgeDefaultMs) cache.max_age_ms = kMaxAgeLimitMs;
     const auto report = client.deploy(*model_, chain_, plan, CancelToken(), {}, {}, {}, caches);
     return report ? Status() : report.error();
   }
@@ -37,12 +41,16 @@ class FeatureCacheTest : public NodesTest {
     }
     return made;
   }
-  RunAnswer ask(ClusterClient& client, const std::vector<Tensor>& input) {
+  RunAnswer ask(ClusterClient& client, const std::vector<Tensor>& input, std::uint64_t geometry = 0) {
     std::vector<TensorView> all;
     for (const Tensor& tensor : input) all.push_back(view(tensor));
-    auto answer = client.run(all, {});
+    auto answer = client.run(all, {.cancel = CancelToken(), .geometry = geometry});
     EXPECT_TRUE(answer) << answer.error().message;
     return answer ? std::move(*answer) : RunAnswer();
+  }
+  static bool is_hit_of_first_cache(const RunAnswer& answer) {
+    return answer.caches.size() == 1 && answer.caches[0].cache == 0 && answer.caches[0].what == What::kAnswered &&
+           answer.caches[0].age_ms.has_value();
   }
   static bool is_same(const RunAnswer& a, const RunAnswer& b) {
     return a.outputs.size() == 1 && b.outputs.size() == 1 &&
@@ -78,8 +86,7 @@ TEST_F(FeatureCacheTest, TheSameFeaturesHaveTheSameAnswerWhereverTheyAreMade) {
         const RunAnswer two = ask(client, input(2));
         EXPECT_TRUE(is_same(one, first) && is_same(two, second));
         EXPECT_EQ(one.caches.size(), is_known ? 1u : 0u);
-        const std::vector<wire::CacheWord> repeated{{0, What::kAnswered}};
-        EXPECT_EQ(two.caches, is_known ? repeated : std::vector<wire::CacheWord>());
+        EXPECT_EQ(is_hit_of_first_cache(two), is_known);
       }
     }
 }
@@ -107,8 +114,46 @@ TEST_F(FeatureCacheTest, AHitIsAnsweredWhileTheServerIsGone) {
   nodes_[2].reset();
   const RunAnswer after = ask(client, input(1));
   EXPECT_TRUE(is_same(before, after));
-  EXPECT_EQ(after.caches, (std::vector<wire::CacheWord>{{0, What::kAnswered}}));
+  EXPECT_TRUE(is_hit_of_first_cache(after));
   EXPECT_EQ(after.stages.size(), 2u);
+}
+
+TEST_F(FeatureCacheTest, ResultsExpireThoughTheyAreHit) {
+  ClusterClient client(*transport_, cluster_);
+  ASSERT_TRUE(deploy_cached(client, all_on("server"), {{.after = 1, .size = 10, .max_age_ms = 50}}));
+  ask(client, input(1));
+  const SteadyTime give_up = deadline_in(std::chrono::seconds(60));
+  for (RunAnswer answer = ask(client, input(1)); !answer.caches.empty(); answer = ask(client, input(1))) {
+    ASSERT_LT(answer.caches[0].age_ms.value(), 50U);
+    ASSERT_LT(std::chrono::steady_clock::now(), give_up);
+    std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  }
+}
+
+// The gateway's cache keeps features that the camera goes on with, which hold positions. The geometry passes through the camera.
+TEST_F(FeatureCacheTest, SimilarFeaturesOfAnotherGeometryAreNoHit) {
+  Plan back = plan();
+  back.route = {"camera", "gateway", "camera"};
+  back.segments = {{.at = 1, .node = "gateway", .first_block = 0, .last_block = 2},
+                   {.at = 2, .node = "camera", .first_block = 3, .last_block = chain_.block_count() - 1}};
+  ClusterClient client(*transport_, cluster_);
+  const Status deployed = deploy_cached(client, back, {{.after = 1, .distance = 256, .size = 10}});
+  ASSERT_TRUE(deployed) << deployed.error().message;
+  for (const bool is_known : {false, true})
+    for (const std::uint64_t geometry : {1U, 2U}) EXPECT_EQ(is_hit_of_first_cache(ask(client, input(1), geometry)), is_known);
+}
+
+TEST(FeatureCache, AResultFromALaterCacheKeepsItsAge) {
+  using std::chrono::seconds;
+  // Without a maximum age, as a caller of an earlier release installs it: the default applies.
+  const auto cache = std::make_shared<FeatureCache>(wire::StageCache{.size = 1, .answer_bytes = 1000}, nullptr);
+  const TensorSet none;
+  FeatureCache::learn(FeatureCache::find(cache, none, 0, SteadyTime(seconds(100))), none, 0, seconds(8));
+  const FeatureCache::Visit hit = FeatureCache::find(cache, none, 0, SteadyTime(seconds(101)));
+  ASSERT_NE(hit.known, nullptr);
+  EXPECT_EQ(hit.age, seconds(9));
+  EXPECT_FALSE(cache->hit_word(hit).age_ms) << "that caller could not read it";
+  EXPECT_EQ(FeatureCache::find(cache, none, 0, SteadyTime(seconds(102))).known, nullptr);
 }
 
 TEST_F(FeatureCacheTest, NoCallerSeesTheAnswersOfAnother) {

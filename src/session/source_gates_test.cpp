@@ -56,7 +56,8 @@ class SourceGatesTest : public ::testing::Test {
 
 TEST_F(SourceGatesTest, PicturesAreJudgedInTheirOrder) {
   constexpr double kLeast = 1e-6;
-  loaded_->gates = {MotionGate{.least = kLeast}, CacheGate{.distance = 0, .size = 2}};
+  loaded_->gates = {MotionGate{.least = kLeast, .max_age_ms = kMaxAgeLimitMs},
+                    CacheGate{.size = 2, .max_age_ms = kMaxAgeLimitMs}};
   for (std::uint32_t seed = 0; seed < 8; ++seed) {
     std::mt19937 random(seed);
     std::vector<std::size_t> frames(120);
@@ -141,6 +142,37 @@ TEST_F(SourceGatesTest, WhoWaitsForAnAnswerThatFailsIsSent) {
       1, take, [] { return Result<RunAnswer>(answer_of(1)); }, CancelToken(), gate);
   ASSERT_TRUE(answer);
   EXPECT_EQ(number_of(*answer), 1);
+  EXPECT_FALSE(gate);
+}
+
+TEST_F(SourceGatesTest, ARepeatedResultKeepsItsExitAndItsAge) {
+  loaded_->gates = {MotionGate{.cells = 3, .max_age_ms = kMaxAgeLimitMs}};
+  const auto gates = SourceGates::make(*loaded_).value();
+  const auto take = [&]() -> Result<std::span<const std::byte>> { return std::span<const std::byte>(pictures_[0]); };
+  const auto send = []() -> Result<RunAnswer> {
+    RunAnswer answer = answer_of(1);
+    answer.ending = 2;
+    answer.caches = {{.age_ms = 3'600'000}};
+    return answer;
+  };
+  std::optional<std::size_t> gate;
+  ASSERT_TRUE(gates->pass(0, take, send, CancelToken(), gate));
+  const auto repeated = gates->pass(1, take, send, CancelToken(), gate);
+  ASSERT_TRUE(repeated && gate);
+  EXPECT_EQ(repeated->ending, 2);
+  EXPECT_GE(repeated->origin.age.value(), std::chrono::hours(1));
+}
+
+TEST_F(SourceGatesTest, ARequestThatThrowsLeavesNobodyWaiting) {
+  loaded_->gates = {MotionGate{.cells = 3}};
+  const auto gates = SourceGates::make(*loaded_).value();
+  const auto take = [&]() -> Result<std::span<const std::byte>> { return std::span<const std::byte>(pictures_[0]); };
+  const auto throws = []() -> Result<RunAnswer> { throw std::bad_alloc(); };
+  std::optional<std::size_t> gate;
+  EXPECT_THROW((void)gates->pass(0, take, throws, CancelToken(), gate), std::bad_alloc);
+  const auto answer = gates->pass(
+      1, take, [] { return Result<RunAnswer>(answer_of(1)); }, CancelToken(), gate);
+  ASSERT_TRUE(answer);
   EXPECT_FALSE(gate);
 }
 

@@ -229,7 +229,7 @@ TEST_F(StreamsTest, EachAnswerIsThereOnceAlsoWhenThePlanChangesAndTheNodeEnds) {
 // The camera's pictures are all the same: the first is sent, and its answer is that of the others.
 TEST_F(StreamsTest, GatesAnswerPicturesThatLookLikeEarlierOnes) {
   using What = wire::CacheWord::What;
-  gates_ = {{.least = 0.001, .cache = std::nullopt}};
+  gates_ = {{.least = std::nullopt, .cells = 3, .threshold = 6, .max_age_ms = kMaxAgeLimitMs}};
   ASSERT_TRUE(begin(plan()));
   expect_answers(20);
   EXPECT_EQ((said_[{0, What::kAnswered}]), 19U);

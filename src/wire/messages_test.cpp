@@ -342,6 +342,32 @@ TEST(InstallProgram, KeptInputsTravelOnlyWhereThereAreAny) {
   }));
 }
 
+template <class Message>
+void expect_round_trip(const Message& message) {
+  const auto back = decode<Message>(encoded(message), 0);
+  ASSERT_TRUE(back) << back.error().message;
+  EXPECT_EQ(*back, message);
+}
+
+TEST(Expiry, AgesAndGeometryTravelOnlyWhereThereAreAny) {
+  ProgramStage stage = gated_stage();
+  stage.gates.insert(stage.gates.begin(), StageGate{.ending = 0, .tensors = {"y"}, .cache = StageCache{.eviction = 1}});
+  stage.hears_caches = true;
+  const std::size_t plain = encoded(InstallProgram{.epoch = 1, .stages = {stage}}).size();
+  stage.gates[0].cache->max_age_ms = kMaxAgeLimitMs;
+  stage.relays_ages = true;
+  expect_round_trip(InstallProgram{.epoch = 1, .stages = {stage}});
+  EXPECT_EQ(encoded(InstallProgram{.epoch = 1, .stages = {stage}}).size(), plain + 4 + 1);
+  std::vector<std::byte> meta;
+  ++stage.gates[0].cache->max_age_ms;
+  EXPECT_FALSE(encode(InstallProgram{.epoch = 1, .stages = {stage}}, meta));
+
+  expect_round_trip(wire::Run{.geometry = 77});
+  EXPECT_EQ(encoded(wire::Run{.geometry = 77}).size(), encoded(wire::Run{}).size() + 8);
+  expect_round_trip(RunResult{.caches = {{.cache = 1, .age_ms = 0}, {.cache = 2, .what = CacheWord::What::kRight}}});
+  EXPECT_FALSE(encode(RunResult{.caches = {{.what = CacheWord::What::kWrong, .age_ms = 5}}}, meta));
+}
+
 // A cache is a gate without an ending; what it may ask of a node is bounded before anybody makes room for it.
 TEST(InstallProgram, CachesHaveLimits) {
   ProgramStage cached = gated_stage();

@@ -292,11 +292,16 @@ inline StartStream Samples::make() {
     sample.moment_age_ms = 1 + number32() / 2;
     return sample;
   }
-  if (number(1) == 0) sample.gates.push_back({.least = 0.25, .cache = std::nullopt});
+  if (number(1) == 0) {
+    const std::array<PictureGate, 3> filters{PictureGate{.least = 0.25}, PictureGate{.least = 0.5, .max_age_ms = 1},
+                                             PictureGate{.least = std::nullopt, .cells = 3, .threshold = 6, .max_age_ms = 9000}};
+    sample.gates.push_back(filters[number(2)]);
+  }
   if (number(1) == 0) {
     StageCache cache{.size = 1 + static_cast<std::uint32_t>(number(kCacheEntriesMax - 1))};
     cache.answer_bytes = 1 + number(limits::kFramePayloadBytesMax - 1);
     cache.distance = static_cast<std::uint16_t>(number(64));
+    cache.max_age_ms = static_cast<std::uint32_t>(number(1) * kMaxAgeLimitMs);
     sample.gates.push_back({.least = 0, .cache = cache});
   }
   return sample;
@@ -340,7 +345,7 @@ inline StreamNews Samples::make() {
         answer.picture_bytes = static_cast<std::uint32_t>(number(1000));
         if (stream.exists) answer.ending = static_cast<std::uint8_t>(number(2));
         if (stream.exists && number(2) == 0) answer.caches.push_back({1, CacheWord::What::kRight});
-        if (stream.exists && number(2) == 0) answer.gates.push_back({0, CacheWord::What::kAnswered});
+        if (stream.exists && number(2) == 0) answer.gates.push_back({0, CacheWord::What::kAnswered, number32()});
         if (stream.exists && number(2) == 0) answer.absent.push_back({0, name(), ErrorCode::kDisconnected, message(100)});
       }
       stream.answers.push_back(std::move(answer));

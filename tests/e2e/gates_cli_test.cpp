@@ -5,6 +5,7 @@
 #include <map>
 #include <numeric>
 #include <set>
+#include <sstream>
 
 #include <gmock/gmock.h>
 
@@ -175,10 +176,11 @@ TEST_F(GatesCli, EachPictureLeavesByTheExitThatItsNumbersSay) {
 // A fleet's tasks keep to the gates of their model: each camera's picture that has not changed is answered by its last answer,
 // and what the exit is sure of goes no further than the gateway.
 TEST_F(GatesCli, TasksOfAFleetLeaveEarlyToo) {
-  const std::string model = std::string(kInput) + "gates:\n  - {filter: motion, least: 0.001}\n  - {exit: exit1, entropy: 1}\n";
+  const std::string model =
+      std::string(kInput) + "gates:\n  - {filter: motion, least: 0.001, max_age: 1h}\n  - {exit: exit1, entropy: 1}\n";
   write("model.yaml", model);
   std::filesystem::create_directory(path("still"));
-  write("again.yaml", std::string(kInput) + "gates: [{cache: features, at: 8}]\n");
+  write("again.yaml", std::string(kInput) + "gates: [{cache: features, at: 8, max_age: 1h}]\n");
   write_picture("still/a.jpg", 1);
   write_picture("still/b.jpg", 1);
   write("fleet.yaml",
@@ -265,10 +267,12 @@ class LosingTheServer : public GatesCli {
 TEST_F(LosingTheServer, TheGatewaysExitGoesOnAnswering) { goes_on("{exit: exit2, entropy: 1}", name_of(5), 60); }
 
 // The warm-up has brought the first picture's answer, the first round the other nine.
-TEST_F(LosingTheServer, WhatTheGatewayHasAnsweredItGoesOnAnswering) { goes_on("{cache: features, at: 8}", name_of(9), 51); }
+TEST_F(LosingTheServer, WhatTheGatewayHasAnsweredItGoesOnAnswering) {
+  goes_on("{cache: features, at: 8, max_age: 1h}", name_of(9), 51);
+}
 
 TEST_F(LosingTheServer, ADeploymentSaysByWhichGateAnAnswerCame) {
-  write("model.yaml", std::string(kInput) + "gates: [{filter: motion, least: 0.001}, {exit: exit2, entropy: 1}]\n");
+  write("model.yaml", std::string(kInput) + "gates: [{filter: motion, least: 0.001, max_age: 1h}, {exit: exit2, entropy: 1}]\n");
   nodes_ = start({"local", "up", path("cluster.yaml"), "--links", "none", "--quiet", "--out", path("local.yaml")});
   ASSERT_TRUE(eventually([&] { return std::filesystem::exists(path("local.yaml")); }));
   const auto deployment = Deployment::open({.model = path("model.onnx"),
@@ -282,6 +286,9 @@ TEST_F(LosingTheServer, ADeploymentSaysByWhichGateAnAnswerCame) {
     const auto answer = deployment->run(deployment->sample(), {});
     ASSERT_TRUE(answer) << answer.error().message;
     EXPECT_EQ(answer->left_by, gate);
+    EXPECT_EQ(answer->exit, "exit2");
+    EXPECT_EQ(answer->is_repeated, answer->left_by != "exit2");
+    EXPECT_EQ(answer->age.has_value(), answer->is_repeated);
   }
   const auto frame = [&](std::uint64_t number) {
     return deployment->read(path("pictures/" + name_of(static_cast<int>(number))));
@@ -308,7 +315,7 @@ TEST_F(GatesCli, NothingIsSentWhereNothingMoves) {
   };
   for (const char* rest : {"", "--in-flight 4"}) {
     SCOPED_TRACE(rest);
-    const auto moved = frames("gates: [{filter: motion, least: 0.0001}]\n", rest)["gates"][0];
+    const auto moved = frames("gates: [{filter: motion, least: 0.0001, max_age: 1h}]\n", rest)["gates"][0];
     EXPECT_EQ(moved["gate"], "filter motion");
     EXPECT_EQ(moved["seen"], 24);
     EXPECT_EQ(moved["answered"], 16);
@@ -321,9 +328,10 @@ TEST_F(GatesCli, NothingIsSentWhereNothingMoves) {
                   slurp(path("seen/f" + std::to_string(10 + i + repeat) + ".jpg/output0.npy")));
     EXPECT_EQ(nlohmann::json::parse(slurp(path("seen/f11.jpg/answer.json")))["gate"], "filter motion");
     // The cache knows all four pictures the second time; a filter in front of it sees what it would not send.
-    const auto cached = frames("gates: [{cache: picture}]\n", rest)["gates"][0];
+    const auto cached = frames("gates: [{cache: picture, max_age: 1h}]\n", rest)["gates"][0];
     EXPECT_EQ(cached["answered"], 20);
-    const auto both = frames("gates: [{filter: motion, least: 0.0001}, {cache: picture, size: 2}]\n", rest)["gates"];
+    const auto both =
+        frames("gates: [{filter: motion, least: 0.0001, max_age: 1h}, {cache: picture, size: 2, max_age: 1h}]\n", rest)["gates"];
     EXPECT_EQ(both[0]["answered"], 16);
     EXPECT_EQ(both[1]["seen"], 8);
     EXPECT_EQ(both[1]["answered"], 0) << "two of four pictures fit, and come in turn";
@@ -331,8 +339,8 @@ TEST_F(GatesCli, NothingIsSentWhereNothingMoves) {
     EXPECT_EQ(frames("gates: [{filter: motion, least: 0}]\n", rest)["gates"][0]["answered"], 0);
   }
   // Half of the hits are computed all the same; without --verify nothing else is.
-  const Outcome outcome =
-      run(local(std::string(kInput) + "gates: [{cache: picture, check: 0.5}]\n", "--cuts 0,0 -n 24 --input " + path("camera")));
+  const Outcome outcome = run(local(std::string(kInput) + "gates: [{cache: picture, check: 0.5, max_age: 1h}]\n",
+                                    "--cuts 0,0 -n 24 --input " + path("camera")));
   const auto half = outcome.json()["gates"][0];
   EXPECT_EQ(half["answered"].get<int>() + half["checked"].get<int>(), 20);
   EXPECT_NEAR(half["checked"].get<int>(), 10, 2);
@@ -349,7 +357,7 @@ TEST_F(GatesCli, TheSameFeaturesAreComputedNoFurther) {
       EXPECT_EQ(outcome.exit_code, 0) << outcome.err << outcome.out;
       return outcome.json()["gates"];
     };
-    const auto cached = counted("{cache: features, at: 8}", "--verify --save-output " + path("cached"))[0];
+    const auto cached = counted("{cache: features, at: 8, max_age: 1h}", "--verify --save-output " + path("cached"))[0];
     EXPECT_EQ(cached["gate"], "cache features at 8");
     EXPECT_EQ(cached["seen"], 20);
     EXPECT_EQ(cached["answered"], 11);
@@ -362,9 +370,43 @@ TEST_F(GatesCli, TheSameFeaturesAreComputedNoFurther) {
     const auto both = counted("{cache: features, at: 14, check: 1}, {exit: exit1, entropy: 1}", "");
     EXPECT_EQ(both[0]["seen"], 0);
     EXPECT_EQ(both[1]["answered"], 20);
-    const auto checked = counted("{cache: features, at: 8, distance: 3, check: 1, evict: lfu}", "")[0];
+    const auto checked = counted("{cache: features, at: 8, distance: 3, check: 1, evict: lfu, max_age: 1h}", "")[0];
     EXPECT_EQ(checked["answered"], 0);
     EXPECT_GE(checked["checked"], 11);
+  }
+}
+
+TEST_F(GatesCli, EventsMarkRepeatedResults) {
+  const auto events_with = [&](const std::string& gate, const std::string& rest) {
+    std::filesystem::remove(path("events.jsonl"));
+    const Outcome outcome = run(local(kInput + ("gates: [" + gate + ", {exit: exit2, entropy: 1}]\n"),
+                                      "--cuts 0,0 -n 3 --input " + path("pictures/p1.jpg") + " --answers " +
+                                          path("events.jsonl") + " --save-output " + path("marked") + rest));
+    EXPECT_EQ(outcome.exit_code, 0) << outcome.err;
+    std::vector<nlohmann::json> events;
+    std::istringstream lines(slurp(path("events.jsonl")));
+    for (std::string line; std::getline(lines, line);) events.push_back(nlohmann::json::parse(line));
+    return events;
+  };
+  const std::map<std::string, std::string> gates{{"{filter: motion", "filter motion"},
+                                                 {"{cache: picture", "cache picture"},
+                                                 {"{cache: features, at: 2, distance: 8", "cache features at 2"}};
+  for (const auto& [gate, name] : gates) {
+    SCOPED_TRACE(name);
+    const auto events = events_with(gate + ", max_age: 1h}", "");
+    ASSERT_EQ(events.size(), 3U);
+    for (const nlohmann::json& last : {events[2], nlohmann::json::parse(slurp(path("marked/again2/answer.json")))}) {
+      EXPECT_EQ(last.value("exit", ""), "exit2");
+      EXPECT_EQ(last.value("gate", ""), name);
+      EXPECT_TRUE(last.value("repeated", false));
+      EXPECT_GE(last.value("age_ms", -1), 0);
+    }
+    // Only a result younger than the maximum age is repeated; these frames are due 100 ms apart.
+    for (const nlohmann::json& event : events_with(gate + ", max_age: 1ms}", " --rate 10")) {
+      EXPECT_EQ(event.value("exit", ""), "exit2");
+      EXPECT_EQ(event.value("age_ms", 0), 0);
+      EXPECT_EQ(event.contains("gate"), event.contains("age_ms"));
+    }
   }
 }
 

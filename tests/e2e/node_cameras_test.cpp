@@ -216,7 +216,7 @@ TEST_F(NodeCameras, VideoTravelsToWhereItIsDecoded) {
 TEST_F(NodeCameras, GatesAnswerWhereTheCameraIs) {
   write_model("branchy-lenet",
               "input: {size: [28, 28], channels: grey}\ngates:\n  - {exit: exit1, entropy: 1}\n"
-              "  - {filter: motion, least: 0.0001}\n");
+              "  - {filter: motion, max_age: 1h}\n");
   write_fleet("door");
   start_coordinator();
   ASSERT_TRUE(grows_by(10)) << slurp(path("up.err")) << slurp(path("gw1.err"));
@@ -239,6 +239,17 @@ TEST_F(NodeCameras, GatesAnswerWhereTheCameraIs) {
   ASSERT_TRUE(grows_by(15)) << slurp(path("up.err"));
   const std::vector<std::uint64_t> all = numbers();
   for (std::size_t i = 0; i < all.size(); ++i) ASSERT_EQ(all[i], i + 1) << "of " << all.size();
+  std::size_t repeated = 0;
+  std::istringstream lines(slurp(path("seen.jsonl")));
+  std::string line;
+  for (std::size_t i = 0; i < all.size() && std::getline(lines, line); ++i) {
+    const json event = json::parse(line);
+    EXPECT_EQ(event.value("exit", ""), "exit1") << line;
+    // A result that no node has computed is marked.
+    EXPECT_EQ(event.value("gate", "") == "filter motion" && event.contains("age_ms"), event["nodes"].empty()) << line;
+    repeated += event.value("repeated", false) ? 1 : 0;
+  }
+  EXPECT_GE(repeated, 10U);
 }
 
 TEST_F(NodeCameras, ACameraThatIsGoneIsNamedAndComesBack) {

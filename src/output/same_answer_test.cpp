@@ -1,0 +1,57 @@
+// Goal: two lists of boxes are the same result only when each box has a partner at its position. Method: lists written here.
+#include "output/same_answer.h"
+
+#include <vector>
+
+#include <gtest/gtest.h>
+
+namespace tideline {
+namespace {
+
+using Rows = std::vector<std::vector<float>>;
+
+bool same_boxes(const Rows& a, const Rows& b, std::int64_t pictures = 0) {
+  struct Flat {
+    TensorSpec spec;
+    std::vector<float> numbers;
+  };
+  const auto flatten = [pictures](const Rows& rows) {
+    const std::int64_t width = rows.empty() ? 6 : std::ssize(rows[0]);
+    Flat flat{{"boxes", DType::kFloat32, {std::ssize(rows), width}}, {}};
+    if (pictures > 0) flat.spec.shape = {pictures, std::ssize(rows) / pictures, width};
+    for (const auto& row : rows) flat.numbers.insert(flat.numbers.end(), row.begin(), row.end());
+    return flat;
+  };
+  const Flat left = flatten(a);
+  const Flat right = flatten(b);
+  const TensorView one{&left.spec, std::as_bytes(std::span(left.numbers))};
+  const TensorView other{&right.spec, std::as_bytes(std::span(right.numbers))};
+  return says_the_same({SameBy::kBoxes}, {&one, 1}, {&other, 1});
+}
+
+TEST(SameBoxes, PositionsAndClassesCountButOrderAndScoresDoNot) {
+  const std::vector<float> near{10, 10, 50, 110, 0.9F, 0};
+  const std::vector<float> far{200, 10, 220, 60, 0.6F, 0};
+  EXPECT_TRUE(same_boxes({}, {}));
+  EXPECT_TRUE(same_boxes({near, far}, {far, {12, 9, 51, 112, 0.5F, 0}}));
+  EXPECT_FALSE(same_boxes({near}, {{20, 10, 60, 110, 0.9F, 0}}));
+  EXPECT_FALSE(same_boxes({near}, {{10, 10, 50, 110, 0.9F, 1}}));
+  EXPECT_FALSE(same_boxes({near, near}, {near, far}));
+  EXPECT_FALSE(same_boxes({near}, {}));
+  EXPECT_TRUE(same_boxes({{5, 5, 5, 5, 1, 0}}, {{5, 5, 5, 5, 1, 0}})) << "a box without an area equals itself";
+  const std::vector<float> padding(6, -1);
+  EXPECT_TRUE(same_boxes({near, padding}, {near, padding}, 2));
+  EXPECT_FALSE(same_boxes({near, padding}, {padding, near}, 2)) << "the box is in another picture of the batch";
+}
+
+TEST(SameBoxes, TextBoxesAreComparedByTheirCorners) {
+  const OutputStep step{.kind = OutputKind::kTextBoxes};
+  const TensorSpec spec{"text_boxes", DType::kFloat32, {1, 9}};
+  EXPECT_EQ(same_rule({&step, 1}, {&spec, 1}).by, SameBy::kBoxes);
+  const std::vector<float> line{0, 0, 100, 0, 100, 20, 0, 20, 0.9F};
+  EXPECT_TRUE(same_boxes({line}, {{1, 0, 101, 1, 100, 21, 0, 20, 0.8F}}));
+  EXPECT_FALSE(same_boxes({line}, {{0, 15, 100, 15, 100, 35, 0, 35, 0.9F}}));
+}
+
+}  // namespace
+}  // namespace tideline
