@@ -41,6 +41,6 @@ tideline_fuzz(train_worker SOURCES train_worker_fuzz.cpp DEPENDS tideline_train_
 add_executable(write_train_seeds EXCLUDE_FROM_ALL write_train_seeds.cpp)
 target_link_libraries(write_train_seeds PRIVATE tideline_flags tideline_train_server fmt::fmt)
 tideline_fuzz(control SOURCES control_fuzz.cpp DEPENDS tideline_fleet_up)
-tideline_fuzz(frames SOURCES frames_fuzz.cpp DEPENDS tideline_fleet_run)
+tideline_fuzz(frames SOURCES frames_fuzz.cpp DEPENDS tideline_camera)
 tideline_fuzz(form SOURCES form_fuzz.cpp DEPENDS tideline_http)
 tideline_fuzz(camera SOURCES camera_fuzz.cpp DEPENDS tideline_camera)

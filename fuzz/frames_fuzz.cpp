@@ -5,16 +5,16 @@
 #include <string>
 #include <vector>
 
-#include "fleet/run/frame_cutter.h"
+#include "camera/frame_cutter.h"
 
 using namespace tideline;
 
 namespace {
 
-using Cut = fleet::FrameCutter::Cut;
+using Cut = camera::FrameCutter::Cut;
 
 std::vector<Cut> cut(std::string_view stream, std::size_t piece) {
-  fleet::FrameCutter cutter(1 << 16);
+  camera::FrameCutter cutter(1 << 16);
   std::vector<Cut> cuts;
   const auto take_all = [&] {
     while (auto next = cutter.next()) cuts.push_back(std::move(*next));

@@ -55,9 +55,8 @@ class PieceDecoder {
       return no_picture("a frame of the video is damaged");
     if (newest_->width != static_cast<int>(piece.width) || newest_->height != static_cast<int>(piece.height))
       return no_picture("the pictures of the video have another size than was said");
-    auto jpeg = writer_.write(*newest_);
-    if (!jpeg) return no_picture("a picture of the video cannot be written");
-    return std::move(*jpeg);
+    // The sender maps results onto the size that it has named.
+    return writer_.write(*newest_, Display{});
   }
 
  private:

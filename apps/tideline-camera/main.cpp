@@ -1,19 +1,22 @@
 // The tideline-camera binary: reads one camera for `tideline`, which starts it (src/camera/camera.h), and dies with it. Settings
 // come on standard input, so that nobody else sees the camera's password; pictures go to standard output (camera/camera_link.h).
+#include <algorithm>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <string>
 
+#include <curl/curl.h>
 #include <fmt/format.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/backoff.h"
 #include "camera/limits.h"
-#include "camera/pause.h"
+#include "camera/timeouts.h"
 #include "decode.h"
+#include "http_camera.h"
 #include "session.h"
-#include "snapshots.h"
 #include "stream.h"
 
 namespace tideline::camera {
@@ -23,6 +26,8 @@ namespace {
 constexpr rlim_t kMemoryMost = rlim_t{4} << 30;
 // A camera that was read for so long is asked again at once when it stops.
 constexpr std::chrono::seconds kGoodTime{10};
+// A camera may grant RTSP over TCP and send nothing. After so many such attempts in a row, UDP is asked for first.
+constexpr int kMuteBeforeUdp = 2;
 
 void guard() {
   std::signal(SIGPIPE, SIG_IGN);
@@ -47,23 +52,30 @@ std::string read_input() {
 
 int run(const CameraSettings& settings) {
   Teller teller;
-  Stillness stillness(settings.patience);
-  GrowingPause pause;
+  Stillness stillness(settings.timeout);
+  StartTimeout start_timeout(settings.timeout);
+  Backoff backoff(limits::kReconnectDelayMin, limits::kReconnectDelayMax);
   AddressKind kind = address_kind(settings.address);
   if (kind == AddressKind::kNone) kind = AddressKind::kFile;
-  while (true) {
-    const SteadyTime start = std::chrono::steady_clock::now();
-    stillness.start(start);
-    Session session{settings, kind, teller, stillness};
-    const End end = kind == AddressKind::kHttp ? read_http(session) : read_stream(session, nullptr);
-    if (!end.why.empty()) teller.trouble(end.why);
-    if (end.is_over) {
+  for (int mute = 0;;) {
+    Session session(settings, kind, teller, stillness, start_timeout.get());
+    stillness.start(session.started());
+    const RtspTransport transport = mute == kMuteBeforeUdp ? RtspTransport::kUdp : RtspTransport::kTcp;
+    const End end = kind == AddressKind::kHttp ? read_http(session) : read_stream(session, transport);
+    if (!end.why.empty()) teller.trouble(end.why, end.kind == End::Kind::kTimedOut);
+    if (end.kind == End::Kind::kOver) {
       teller.end();
       return EXIT_SUCCESS;
     }
-    const SteadyTime now = std::chrono::steady_clock::now();
-    if (session.heard > start + kGoodTime) pause.reset();
-    session.sleep_until(now + pause.next());
+    if (const auto& first = session.first_frame())
+      start_timeout.started_after(*first - session.started());
+    else if (end.kind == End::Kind::kTimedOut)
+      start_timeout.expired();
+    mute = end.is_mute ? (mute + 1) % (kMuteBeforeUdp + 1) : 0;
+    if (session.last_frame() > session.started() + kGoodTime) backoff.reset();
+    if (end.kind != End::Kind::kStill)
+      session.sleep_until(std::chrono::steady_clock::now() +
+                          std::max<std::chrono::milliseconds>(backoff.next(), end.retry_after));
   }
 }
 
@@ -90,6 +102,7 @@ int main(int argc, char** argv) {
     fmt::print(stderr, "tideline-camera: {}\n", settings.error().message);
     return 2;
   }
+  curl_global_init(CURL_GLOBAL_DEFAULT);
   try {
     return run(*settings);
   } catch (const std::exception& error) {

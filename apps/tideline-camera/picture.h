@@ -1,10 +1,12 @@
-// Pictures as JPEG files: out of a decoder's frames, and out of packets that are nearly JPEGs already.
+// Pictures as JPEG files: from a decoder's frames, and from the files that cameras send.
 #pragma once
 
-#include <optional>
 #include <string>
+#include <string_view>
 
 #include "base/buffer.h"
+#include "base/result.h"
+#include "display.h"
 #include "ffmpeg.h"
 
 namespace tideline::camera {
@@ -12,16 +14,19 @@ namespace tideline::camera {
 // Not thread-safe.
 class PictureWriter {
  public:
-  // A frame of any pixel format, in the colours that it was meant to have; nothing when it cannot be written.
-  std::optional<std::string> write(const AVFrame& frame);
+  // A frame of any pixel format, in the colours that it was meant to have.
+  Result<std::string> write(const AVFrame& frame, const Display& display);
 
  private:
   Owned<SwsContext> converter_;
   Buffer pixels_;
 };
 
-// A packet of Motion JPEG as a file of its own: without what some cameras send behind the picture, and with the tables that some
-// leave out. Nothing when the picture is not whole.
-std::optional<std::string> whole_jpeg(const AVPacket& packet);
+// A frame that FrameCutter has found, as a complete JPEG. A camera's own JPEG is not encoded again unless `display` changes it;
+// it only gets the Huffman tables and the end marker that some cameras leave out. A PNG is converted.
+Result<std::string> complete_jpeg(std::string frame, const Display& display);
+
+// The same of the first frame in a packet of Motion JPEG.
+Result<std::string> jpeg_in_packet(const AVPacket& packet, const Display& display);
 
 }  // namespace tideline::camera

@@ -1,10 +1,11 @@
-// Session: what one go at reading a camera shares with its parts. Not thread-safe.
+// Session: the state of one attempt to read a camera. Not thread-safe.
 #pragma once
 
-#include <algorithm>
 #include <chrono>
+#include <cstdint>
+#include <optional>
 #include <string>
-#include <thread>
+#include <string_view>
 
 #include "camera/frame_rules.h"
 #include "ffmpeg.h"
@@ -12,34 +13,62 @@
 
 namespace tideline::camera {
 
-// How a go has ended.
+// How an attempt has ended.
 struct End {
-  std::string why;       // one sentence without the address
-  bool is_over = false;  // nothing will come however often it is asked: a file
+  enum class Kind : std::uint8_t {
+    kFailed,
+    kTimedOut,
+    kStill,  // the pictures repeat: reconnect at once; no outage
+    kOver,   // a file: another attempt would give nothing new
+  };
+  std::string why;  // one sentence without the address; empty: nothing is wrong
+  Kind kind = Kind::kFailed;
+  std::chrono::seconds retry_after{0};  // as the camera asks
+  bool is_mute = false;                 // the stream was open, and no packet came until the timeout
 };
 
-struct Session {
-  const CameraSettings& settings;
-  AddressKind kind;
-  Teller& teller;
-  Stillness& stillness;
-  SteadyTime heard = std::chrono::steady_clock::now();  // when the camera last sent something of use
-  bool was_silent = false;                              // for longer than it may be
+class Session {
+ public:
+  // `start_timeout` replaces the timeout of the settings until the first frame.
+  Session(const CameraSettings& settings, AddressKind kind, Teller& teller, Stillness& stillness,
+          std::chrono::milliseconds start_timeout);
 
-  void hear() { heard = std::chrono::steady_clock::now(); }
-  // FFmpeg asks again and again, while it waits, whether it should give up.
-  AVIOInterruptCB interrupt() {
-    return {[](void* session) { return static_cast<Session*>(session)->is_too_late() ? 1 : 0; }, this};
-  }
-  bool is_too_late() {
-    teller.waiting();
-    was_silent = kind != AddressKind::kFile && std::chrono::steady_clock::now() - heard > settings.patience;
-    return was_silent;
-  }
-  void sleep_until(SteadyTime then) {
-    for (SteadyTime now; (now = std::chrono::steady_clock::now()) < then; teller.waiting())
-      std::this_thread::sleep_for(std::min<SteadyTime::duration>(then - now, std::chrono::seconds(1)));
-  }
+  const CameraSettings& settings() const { return settings_; }
+  AddressKind kind() const { return kind_; }
+  Teller& teller() { return teller_; }
+  Stillness& stillness() { return stillness_; }
+
+  // The camera has sent something that may lead to a frame: the timeout starts again.
+  void progress();
+  // A frame has gone to the teller.
+  void delivered();
+  // Reports input that is no usable frame. `frames`: how many were lost.
+  void reject(std::string_view why, int frames = 1);
+
+  // Whether the attempt is to be given up, for lack of progress or of frames. Once true it stays true. To be called often.
+  bool has_timed_out();
+  // The same for FFmpeg, which polls it while it waits.
+  AVIOInterruptCB interrupt();
+  // Nothing unless has_timed_out() has returned true.
+  const std::optional<End>& timeout() const { return timeout_; }
+  void sleep_until(SteadyTime then);
+
+  SteadyTime started() const { return started_; }
+  const std::optional<SteadyTime>& first_frame() const { return first_frame_; }
+  SteadyTime last_frame() const { return last_frame_; }  // the start, if there was none
+
+ private:
+  const CameraSettings& settings_;
+  const AddressKind kind_;
+  Teller& teller_;
+  Stillness& stillness_;
+  const std::chrono::milliseconds start_timeout_;
+  const SteadyTime started_ = std::chrono::steady_clock::now();
+  std::optional<SteadyTime> progress_;
+  std::optional<SteadyTime> first_frame_;
+  SteadyTime last_frame_ = started_;
+  std::string rejected_;  // the latest reason since the last frame
+  std::optional<End> timeout_;
 };
 
 }  // namespace tideline::camera

@@ -1,11 +1,12 @@
-// Video as a stream: RTSP, MJPEG or another format over HTTP, a V4L2 device, a file.
+// Video that FFmpeg reads: RTSP, a container over HTTP, a V4L2 device, a file.
 #pragma once
 
+#include "demuxer.h"
 #include "session.h"
 
 namespace tideline::camera {
 
-// Until the stream ends. `answer`: of an MJPEG camera that has been asked already; null: asks itself.
-End read_stream(Session& session, Owned<AVIOContext> answer);
+// Until the attempt ends. `first`: what an RTSP camera is asked for first.
+End read_stream(Session& session, RtspTransport first);
 
 }  // namespace tideline::camera

@@ -16,8 +16,12 @@ constexpr std::chrono::seconds kSilenceMost{5};
 
 }  // namespace
 
-void Teller::trouble(std::string_view sentence) {
-  say(Message::Kind::kTrouble, 0, sentence.substr(0, limits::kCameraSentenceBytesMax));
+void Teller::damage(std::string_view why, int frames) {
+  say(Message::Kind::kDamage, frames, why.substr(0, limits::kCameraSentenceBytesMax));
+}
+
+void Teller::trouble(std::string_view sentence, bool is_timeout) {
+  say(Message::Kind::kTrouble, is_timeout ? 1 : 0, sentence.substr(0, limits::kCameraSentenceBytesMax));
 }
 
 void Teller::waiting() {

@@ -17,8 +17,8 @@ class Teller {
   void video(std::string_view piece, bool is_due, std::int64_t taken_ms) {
     say(is_due ? Message::Kind::kVideo : Message::Kind::kBetween, taken_ms, piece);
   }
-  void damage() { say(Message::Kind::kDamage, 1, {}); }
-  void trouble(std::string_view sentence);
+  void damage(std::string_view why, int frames);
+  void trouble(std::string_view sentence, bool is_timeout = false);
   void end() { say(Message::Kind::kEnd, 0, {}); }
   // To be called often; says something only after some seconds of silence.
   void waiting();

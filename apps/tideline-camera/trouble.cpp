@@ -1,15 +1,21 @@
 #include "trouble.h"
 
+#include <algorithm>
 #include <array>
-#include <cstring>
+#include <cerrno>
 
 #include <fmt/format.h>
 #include <netdb.h>
 
-#include "camera/address_parts.h"
+#include "base/address_parts.h"
 
 namespace tideline::camera {
 namespace {
+
+// A longer Retry-After would hide a camera that is back.
+constexpr std::chrono::seconds kRetryAfterMax{600};
+constexpr const char* kNoSuchHost = "there is no host of this name";
+constexpr const char* kStreamEnded = "the camera has ended the stream";
 
 // FFmpeg has one number for "no such host" and for what breaks later.
 bool is_known_host(std::string_view address) {
@@ -22,14 +28,37 @@ bool is_known_host(std::string_view address) {
   return failed == 0;
 }
 
-std::string sentence(const Session& session, int error, bool had_pictures) {
-  const bool has_user = !address_parts(session.settings.address).credentials.empty();
+bool has_user(const Session& session) { return !address_parts(session.settings().address).credentials.empty(); }
+
+// Of HTTP and RTSP, which share their status codes.
+std::string status_sentence(const Session& session, int status) {
+  switch (status) {
+    case 401:
+      return has_user(session) ? "the camera refuses this user and password"
+                               : "the camera wants a user and a password, before its name: USER:PASSWORD@HOST";
+    case 403: return "the camera does not allow this user to see it";
+    case 404: return "the camera has nothing at this path; its manual or its pages say which it has";
+    case 429: return "the camera gets too many requests (status 429): lower the rate";
+    case 453:
+    case 503: return fmt::format("the camera is busy or has too many clients (status {})", status);
+    case 461: return "the camera sends its video neither over TCP nor over UDP (status 461)";
+    default:
+      return fmt::format("the camera {} (status {})", status >= 500 ? "reports an error of its own" : "refuses the request",
+                         status);
+  }
+}
+
+std::string ffmpeg_sentence(const Session& session, int error) {
   switch (error) {
     case AVERROR_HTTP_UNAUTHORIZED:
-      return has_user ? "the camera refuses this user and password"
-                      : "the camera wants a user and a password, before its name: USER:PASSWORD@HOST";
-    case AVERROR_HTTP_FORBIDDEN: return "the camera does not allow this user to see it";
-    case AVERROR_HTTP_NOT_FOUND: return "the camera has nothing at this path; its manual or its pages say which it has";
+      // FFmpeg only opens an http address after libcurl has logged in there.
+      if (session.kind() != AddressKind::kHttp) return status_sentence(session, 401);
+      return "video over HTTP supports digest authentication with MD5 only: set the camera's digest algorithm to MD5";
+    case AVERROR_HTTP_FORBIDDEN: return status_sentence(session, 403);
+    case AVERROR_HTTP_NOT_FOUND: return status_sentence(session, 404);
+    case AVERROR_HTTP_BAD_REQUEST: return status_sentence(session, 400);
+    case AVERROR_HTTP_OTHER_4XX: return "the camera refuses the request (status 4xx)";
+    case AVERROR_HTTP_SERVER_ERROR: return "the camera is busy or reports an error of its own (status 5xx)";
     case AVERROR(ECONNREFUSED): return "nothing listens there: is the camera on, and the port right?";
     case AVERROR(EHOSTUNREACH):
     case AVERROR(ENETUNREACH): return "no way leads there: is the camera on, and in this network?";
@@ -41,22 +70,64 @@ std::string sentence(const Session& session, int error, bool had_pictures) {
     case AVERROR_STREAM_NOT_FOUND: return "there is no video in what it sends";
     default: break;
   }
-  if (had_pictures) return "the camera has ended the stream";
-  if (error == AVERROR(EIO) && !is_known_host(session.settings.address)) return "there is no host of this name";
+  if (session.first_frame()) return kStreamEnded;
+  const bool is_remote = session.kind() == AddressKind::kRtsp || session.kind() == AddressKind::kHttp;
+  if (error == AVERROR(EIO) && is_remote && !is_known_host(session.settings().address)) return kNoSuchHost;
   std::array<char, AV_ERROR_MAX_STRING_SIZE> said{};
   av_strerror(error, said.data(), said.size());
   return fmt::format("expected a camera's video or pictures, found something else ({})", said.data());
 }
 
+// libcurl's longer messages may repeat the address.
+std::string curl_sentence(const Session& session, const HttpRequest& request) {
+  switch (request.result()) {
+    case CURLE_COULDNT_RESOLVE_HOST: return kNoSuchHost;
+    case CURLE_COULDNT_CONNECT:
+      if (const int error = request.system_error(); error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT)
+        return ffmpeg_sentence(session, AVERROR(error));
+      return ffmpeg_sentence(session, AVERROR(ECONNREFUSED));
+    case CURLE_TOO_MANY_REDIRECTS: return "the camera redirects in a loop";
+    case CURLE_UNSUPPORTED_PROTOCOL:
+      return request.status() / 100 == 3 ? "the camera redirects to an address that is neither http nor https"
+                                         : "the camera does not answer in HTTP: are the scheme and the port right?";
+    case CURLE_SSL_CONNECT_ERROR: return "the TLS handshake failed: does the camera serve https on this port?";
+    case CURLE_GOT_NOTHING: return "the camera closes the connection without an answer";
+    default: return fmt::format("the request failed ({})", curl_easy_strerror(request.result()));
+  }
+}
+
 }  // namespace
 
-End end_of(const Session& session, int error, bool had_pictures) {
-  if (session.was_silent)
-    return {fmt::format("the camera {} for {} s", had_pictures ? "has sent nothing of use" : "has not answered",
-                        std::chrono::duration<double>(session.settings.patience).count())};
-  const bool is_file = session.kind == AddressKind::kFile;
-  if (is_file && (had_pictures || error == AVERROR_EOF)) return {had_pictures ? "" : "there are no pictures in this file", true};
-  return {sentence(session, error, had_pictures), is_file};
+End end_of(const Session& session, int error, const RtspReply& reply) {
+  if (const auto& timeout = session.timeout()) return *timeout;
+  if (session.kind() == AddressKind::kFile) {
+    if (session.first_frame()) return {"", End::Kind::kOver};
+    return {error == AVERROR_EOF ? "there are no pictures in this file" : ffmpeg_sentence(session, error), End::Kind::kOver};
+  }
+  if (reply.status == 401 && !reply.digest.empty() && has_user(session))
+    return {
+        fmt::format("the camera asks for digest authentication with {}, which is not supported for RTSP: set the camera's RTSP "
+                    "digest algorithm to MD5 only",
+                    reply.digest)};
+  return {reply.status >= 400 ? status_sentence(session, reply.status) : ffmpeg_sentence(session, error)};
+}
+
+End end_of(const Session& session, const HttpRequest& request) {
+  const int status = request.status();
+  if (request.is_done() && request.result() != CURLE_OK && status < 400) return {curl_sentence(session, request)};
+  if (status == 401 && request.wants_other_login())
+    return {"the camera offers no supported login method: set its authentication to digest or basic"};
+  std::string why = status_sentence(session, status);
+  if (status == 401 && request.was_redirected())
+    why += "; it redirects, and the password is not sent to another host, port or scheme: use the address that it redirects to";
+  return {why, End::Kind::kFailed, std::clamp(request.retry_after(), std::chrono::seconds(0), kRetryAfterMax)};
+}
+
+std::string unusable_picture(const Error& error) {
+  std::string_view why = error.message;
+  // Without the tag of the component.
+  if (const std::size_t tag = why.find("] "); why.starts_with('[') && tag != std::string_view::npos) why.remove_prefix(tag + 2);
+  return fmt::format("the camera's pictures are unusable: {}", why);
 }
 
 }  // namespace tideline::camera

@@ -1,13 +1,20 @@
-// What FFmpeg's error numbers mean to somebody with a camera: one sentence each, without the address.
+// Errors of FFmpeg, libcurl and cameras as sentences for the operator, without the address.
 #pragma once
 
 #include <string>
 
+#include "base/result.h"
+#include "http_request.h"
+#include "rtsp_replies.h"
 #include "session.h"
 
 namespace tideline::camera {
 
-// `had_pictures`: the camera was read and has stopped.
-End end_of(const Session& session, int error, bool had_pictures);
+// Of an FFmpeg error. `reply`: the camera's last, if the error came while an RTSP stream was opened.
+End end_of(const Session& session, int error, const RtspReply& reply = {});
+// Of a request that failed, or whose status is not 2xx.
+End end_of(const Session& session, const HttpRequest& request);
+
+std::string unusable_picture(const Error& error);
 
 }  // namespace tideline::camera

@@ -118,9 +118,13 @@ Json to_json(const fleet::FrameOrigin& frames) {
       if (frames.key_frame_bytes > 0) json["key_frame_bytes"] = frames.key_frame_bytes;
       return json;
     }
-    case fleet::FrameOrigin::Kind::kCommand: return {{"command", frames.text}};
+    case fleet::FrameOrigin::Kind::kCommand:
+      if (frames.timeout == camera::kDefaultTimeout) return {{"command", frames.text}};
+      return {{"command", frames.text}, {"timeout_ms", frames.timeout.count()}};
     case fleet::FrameOrigin::Kind::kListen: return {{"listen", frames.text}};
-    default: return camera::without_credentials(frames.text);
+    default:
+      if (frames.timeout == camera::kDefaultTimeout) return camera::without_credentials(frames.text);
+      return {{"address", camera::without_credentials(frames.text)}, {"timeout_ms", frames.timeout.count()}};
   }
 }
 

@@ -94,7 +94,7 @@ Status run(LocalArguments arguments, Context& context) {
                RunAnswers::open(context, arguments.run.answers, arguments.run.inputs.model.model, settings));
   TIDELINE_TRY(const AnswerFolder answers, AnswerFolder::make(arguments.run, settings));
   PlanInputArguments& inputs = arguments.run.inputs;
-  TIDELINE_TRY(const auto live, open_live_input(inputs.model, settings, StepBar(context).control()));
+  TIDELINE_TRY(const auto live, open_live_input(arguments.run, settings, StepBar(context).control()));
   TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, inputs.model));
   inputs.find_profiles = profiles_of_this_machine(context, arguments.cluster);
   TIDELINE_TRY(Cluster file, read_cluster(arguments.cluster));

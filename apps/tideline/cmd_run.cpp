@@ -18,7 +18,7 @@ Status run(RunArguments arguments, Context& context) {
   TIDELINE_TRY(RunSettings settings, settings_of(arguments));
   TIDELINE_TRY(const RunAnswers told, RunAnswers::open(context, arguments.answers, arguments.inputs.model.model, settings));
   TIDELINE_TRY(const AnswerFolder answers, AnswerFolder::make(arguments, settings));
-  TIDELINE_TRY(const auto live, open_live_input(arguments.inputs.model, settings, StepBar(context).control()));
+  TIDELINE_TRY(const auto live, open_live_input(arguments, settings, StepBar(context).control()));
   TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, arguments.inputs.model));
   keep_known_cuts(cluster, arguments);
   TIDELINE_TRY(LoadedModel loaded, load_model(arguments.inputs.model, StepBar(context).control()));

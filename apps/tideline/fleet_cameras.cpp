@@ -22,7 +22,7 @@ Status read_cameras_here(fleet::Fleet& fleet, const std::string& file) {
                    fmt::format("task '{}': {} names no camera '{}'{}", task.name, printable(file, 400), task.frames.text,
                                instead_of(task.frames.text, names))};
     }
-    task.frames = {.kind = fleet::FrameOrigin::Kind::kAddress, .text = found->second.address};
+    task.frames = {.kind = fleet::FrameOrigin::Kind::kAddress, .text = found->second.address, .timeout = found->second.timeout};
   }
   return {};
 }

@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "base/units.h"
+#include "camera/timeouts.h"
 #include "codec/codec.h"
 #include "page_file.h"
 #include "plan_question.h"
@@ -177,6 +178,8 @@ void add_run_options(CLI::App& command, RunArguments& arguments) {
       .add_option("--rate", arguments.settings.rate_per_s, "Frames a second of the source (default: as fast as they are taken)")
       ->check(CLI::Range(1e-3, 1e6))
       ->type_name("PER_S");
+  command.add_option("--camera-timeout", arguments.camera_timeout, "How long a camera may send no usable frame (default: 10s)")
+      ->type_name("DURATION");
   command.add_option("--duration", arguments.duration, "End after this time")->type_name("DURATION");
   command
       .add_option("--drop", arguments.drop,
@@ -243,11 +246,17 @@ void settle_in_flight(const PlanAnswer& chosen, RunSettings& settings) {
       at_once <= 1 ? 1 : static_cast<std::uint32_t>(std::min(std::ceil(at_once) + 1, 1.0 * limits::kStreamInFlightMax));
 }
 
-Result<std::unique_ptr<LiveInput>> open_live_input(ModelArguments& arguments, const RunSettings& settings,
-                                                   const Control& control) {
-  if (!is_live_input(arguments.input)) return std::unique_ptr<LiveInput>();
-  TIDELINE_TRY(auto live, LiveInput::open(arguments.input, settings.rate_per_s, control));
-  arguments.input = live->first();
+Result<std::unique_ptr<LiveInput>> open_live_input(RunArguments& arguments, const RunSettings& settings, const Control& control) {
+  std::string& input = arguments.inputs.model.input;
+  if (!is_live_input(input)) {
+    if (arguments.camera_timeout.empty()) return std::unique_ptr<LiveInput>();
+    return Error{ErrorCode::kInvalidArgument, "--camera-timeout needs a camera or a video as --input"};
+  }
+  const auto timeout =
+      arguments.camera_timeout.empty() ? camera::kDefaultTimeout : camera::parse_timeout(arguments.camera_timeout);
+  if (!timeout) return with_context(timeout.error(), "--camera-timeout");
+  TIDELINE_TRY(auto live, LiveInput::open(input, settings.rate_per_s, *timeout, control));
+  input = live->first();
   return live;
 }
 

@@ -45,6 +45,7 @@ struct RunArguments {
   PlanChoice choice;
   RunSettings settings{.requests = 0, .in_flight = 0};  // 0: not given
   std::string timeout = "30s";
+  std::string camera_timeout;  // empty: not given
   std::string duration;
   std::string deadline;
   std::string drop = "none";
@@ -63,8 +64,7 @@ void keep_known_cuts(const Cluster& cluster, RunArguments& arguments);
 void settle_in_flight(const PlanAnswer& chosen, RunSettings& settings);
 // Where the input is a camera or a video: opens it, and puts the file of its first picture in the place of its name. Null: it is
 // something else.
-Result<std::unique_ptr<LiveInput>> open_live_input(ModelArguments& arguments, const RunSettings& settings,
-                                                   const Control& control);
+Result<std::unique_ptr<LiveInput>> open_live_input(RunArguments& arguments, const RunSettings& settings, const Control& control);
 // What `choice` asks for: with a deadline the most accurate exit that keeps it.
 PlanChoice choice_by(const RunArguments& arguments, const RunSettings& settings);
 // The settings with what is text on the command line.

@@ -1,11 +1,14 @@
 # Pictures of cameras; what links FFmpeg's libraries is a program of its own (apps/tideline-camera).
 tideline_library(camera ONCE
-  SOURCES camera.cpp camera_address.cpp camera_link.cpp camera_moment.cpp frame_rules.cpp program.cpp video_decoder.cpp video_group.cpp video_piece.cpp
+  SOURCES camera.cpp camera_address.cpp camera_link.cpp camera_moment.cpp frame_cutter.cpp frame_rules.cpp program.cpp
+          source_health.cpp timeouts.cpp video_decoder.cpp video_group.cpp video_piece.cpp
   DEPENDS tideline_base tideline_platform
-  PRIVATE fmt::fmt)
-tideline_test(camera_test SOURCES camera_moment_test.cpp rules_test.cpp DEPENDS tideline_camera fmt::fmt)
+  PRIVATE tideline_tensor fmt::fmt)
+tideline_test(camera_test SOURCES camera_moment_test.cpp frame_cutter_test.cpp health_test.cpp rules_test.cpp
+              DEPENDS tideline_camera tideline_tensor turbojpeg fmt::fmt)
 if(TIDELINE_CAMERAS)
-  tideline_test(camera_reading_test LABEL e2e SOURCES reading_test.cpp DEPENDS tideline_camera tideline_platform turbojpeg)
+  tideline_test(camera_reading_test LABEL e2e SOURCES http_reading_test.cpp reading_test.cpp rtsp_reading_test.cpp video_reading_test.cpp
+                DEPENDS tideline_camera tideline_image tideline_platform turbojpeg)
   if(TIDELINE_TESTS)
     target_compile_definitions(camera_reading_test PRIVATE "TIDELINE_TEST_DEVICE=\"$<TARGET_FILE:v4l2_device>\"")
     add_dependencies(camera_reading_test tideline-camera v4l2_device)

@@ -14,10 +14,12 @@
 #include <unistd.h>
 
 #include "base/address_parts.h"
+#include "base/backoff.h"
+#include "base/guard.h"
+#include "base/log.h"
 #include "base/text.h"
 #include "camera/camera_link.h"
 #include "camera/limits.h"
-#include "camera/pause.h"
 #include "camera/program.h"
 #include "camera/video_group.h"
 #include "platform/environment.h"
@@ -27,7 +29,8 @@ namespace tideline::camera {
 namespace {
 
 // The program says something every few seconds. Longer than a resolver looks for a name.
-constexpr int kSilentMsMax = 60'000;
+constexpr std::chrono::seconds kProgramSilenceMax{60};
+constexpr int kHealthCheckMs = 1000;
 
 // `settings` has the expanded address, `shown` is of the written one.
 Status check(const CameraSettings& settings, const std::string& shown) {
@@ -41,6 +44,9 @@ Status check(const CameraSettings& settings, const std::string& shown) {
   if (std::any_of(settings.address.begin(), settings.address.end(), is_control)) return wrong("expected one line");
   if (!(settings.rate_hz >= 0 && settings.rate_hz <= limits::kCameraRateMax))
     return wrong(fmt::format("expected a rate of at most {} frames a second", limits::kCameraRateMax));
+  if (settings.timeout < limits::kSourceTimeoutMin || settings.timeout > limits::kSourceTimeoutMax)
+    return wrong(
+        fmt::format("expected a timeout from {}ms to {}h", limits::kSourceTimeoutMin.count(), limits::kSourceTimeoutMax.count()));
   const AddressKind kind = address_kind(settings.address);
   if (kind != AddressKind::kNone && kind != AddressKind::kFile) return {};
   if (settings.address.find("://") != std::string::npos || settings.address.empty())
@@ -53,6 +59,12 @@ Status check(const CameraSettings& settings, const std::string& shown) {
 }
 
 }  // namespace
+
+Nanos frame_gap_max(const CameraSettings& settings) {
+  // Cameras with adaptive codecs send a key frame only about once a minute.
+  constexpr std::chrono::seconds kKeyFrameGapMax{60};
+  return frame_gap_max(settings.timeout, settings.rate_hz) + (settings.key_frames ? kKeyFrameGapMax : std::chrono::seconds(0));
+}
 
 // One thread reads what the program says; callers take the newest.
 class Camera::Reader {
@@ -94,7 +106,14 @@ class Camera::Reader {
 
   CameraState state() const {
     const std::lock_guard lock(mutex_);
-    return state_;
+    CameraState state = state_;
+    // A file that has ended is not late.
+    const auto outage = health_.outage(state.has_ended ? SteadyTime{} : std::chrono::steady_clock::now());
+    state.is_up = state.frames > 0 && !state.has_ended && !outage;
+    if (!outage) return state;
+    state.trouble = fmt::format("{}: {}", shown_, outage->why);
+    state.away_since = outage->since_ms;
+    return state;
   }
 
   void begin_anew() {
@@ -104,47 +123,69 @@ class Camera::Reader {
 
  private:
   Reader(CameraSettings settings, std::string shown, std::string program, Descriptor stop)
-      : settings_(std::move(settings)), shown_(std::move(shown)), program_(std::move(program)), stop_(std::move(stop)) {}
+      : settings_(std::move(settings)),
+        shown_(std::move(shown)),
+        program_(std::move(program)),
+        stop_(std::move(stop)),
+        health_(frame_gap_max(settings_), "the camera sends nothing", std::chrono::steady_clock::now()) {}
 
   // With the mutex. A camera sends one or the other.
   std::optional<Frame> take_newest() { return newest_ ? std::exchange(newest_, std::nullopt) : video_.take(); }
 
   void run() {
-    GrowingPause pause;
-    while (!has_stopped_ && !state().has_ended) {
-      const std::uint64_t before = state().frames;
-      try {
+    Backoff backoff(limits::kReconnectDelayMin, limits::kReconnectDelayMax);
+    while (!has_stopped_ && !has_ended()) {
+      guarded("reading a camera", [&] {
+        const std::uint64_t before = state().frames;
         read();
-      } catch (const std::bad_alloc&) {
-        tell("out of memory");
-      }
-      if (state().frames > before) pause.reset();
-      if (!has_stopped_ && !state().has_ended) (void)is_readable(-1, static_cast<int>(pause.next().count()));
+        log_change();
+        if (state().frames > before) backoff.reset();
+      });
+      if (!has_stopped_ && !has_ended()) (void)is_readable(-1, static_cast<int>(backoff.next().count()));
     }
+  }
+
+  bool has_ended() const {
+    const std::lock_guard lock(mutex_);
+    return state_.has_ended;
+  }
+
+  void log_change() {
+    if (!settings_.logs) return;
+    const std::string trouble = state().trouble;
+    if (std::exchange(was_away_, !trouble.empty()) == !trouble.empty()) return;
+    if (was_away_)
+      log(LogLevel::kWarning, fmt::format("[camera] no frames from {}", trouble));
+    else
+      log(LogLevel::kInfo, fmt::format("[camera] {} delivers frames again", shown_));
   }
 
   // One life of the program.
   void read() {
     auto child = Process::start({.words = {program_}, .pipe_output = true, .input = settings_text(settings_)});
-    if (!child) return tell(child.error().message);
+    if (!child) return fail(child.error().message);
     MessageReader reader;
-    while (is_readable(child->output(), kSilentMsMax)) {
+    for (SteadyTime heard = std::chrono::steady_clock::now(); !has_stopped_; log_change()) {
+      if (!is_readable(child->output(), kHealthCheckMs)) {
+        if (std::chrono::steady_clock::now() - heard > kProgramSilenceMax) return fail("the program that reads it hangs");
+        continue;
+      }
+      heard = std::chrono::steady_clock::now();
       const std::span<char> room = reader.room();
       const ssize_t got = ::read(child->output(), room.data(), room.size());
       if (got < 0 && errno == EINTR) continue;
       if (got <= 0) {
         const ProcessEnd end = child->end(std::chrono::seconds(1));
         if (end.exit_code == kNoLibraries)
-          tell(kNeedsLibraries);
-        else if (!state().has_ended)
-          tell(fmt::format("the program that reads it has ended with {}", to_string(end)));
+          fail(kNeedsLibraries);
+        else if (!has_ended())
+          fail(fmt::format("the program that reads it has ended with {}", to_string(end)));
         return;
       }
       auto message = reader.filled(static_cast<std::size_t>(got));
-      if (!message) return tell(message.error().message);
+      if (!message) return fail(message.error().message);
       if (*message) take_in(std::move(**message));
     }
-    if (!has_stopped_) tell("the program that reads it hangs");
   }
 
   void take_in(Message message) {
@@ -158,27 +199,27 @@ class Camera::Reader {
         else if (!video_.add(std::move(message.bytes), true, message.number))
           return;
         ++state_.frames;
-        state_.is_up = true;
-        state_.trouble.clear();
+        state_.is_refused = false;
+        health_.delivered(std::chrono::steady_clock::now());
         break;
-      case Message::Kind::kDamage: state_.bad += static_cast<std::uint64_t>(message.number); break;
+      case Message::Kind::kDamage:
+        state_.bad += static_cast<std::uint64_t>(message.number);
+        health_.rejected(terminal_safe(message.bytes));
+        break;
       case Message::Kind::kTrouble:
-        state_.is_up = false;
-        state_.trouble = fmt::format("{}: {}", shown_, terminal_safe(message.bytes));
+        state_.is_refused = message.number == 0;
+        health_.failed(terminal_safe(message.bytes));
         break;
       case Message::Kind::kWaiting: return;
-      case Message::Kind::kEnd:
-        state_.is_up = false;
-        state_.has_ended = true;
-        break;
+      case Message::Kind::kEnd: state_.has_ended = true; break;
     }
     changed_.notify_all();
   }
 
-  void tell(std::string_view why) {
+  void fail(std::string_view why) {
     const std::lock_guard lock(mutex_);
-    state_.is_up = false;
-    state_.trouble = fmt::format("{}: {}", shown_, why);
+    state_.is_refused = true;
+    health_.failed(std::string(why));
   }
 
   // Waits for something to read, at most so long; false also when the camera is to end.
@@ -195,13 +236,15 @@ class Camera::Reader {
   const std::string shown_;
   const std::string program_;
   const Descriptor stop_;
-  bool has_stopped_ = false;  // of the thread alone
+  bool has_stopped_ = false;  // of the thread alone, as the next
+  bool was_away_ = false;
   mutable std::mutex mutex_;
   std::condition_variable_any changed_;
   // Guarded by mutex_:
   std::optional<Frame> newest_;
   VideoGroup video_;
-  CameraState state_;
+  CameraState state_;  // but for what health_ knows
+  SourceHealth health_;
   std::thread thread_;
 };
 

@@ -16,6 +16,7 @@
 #include "base/cancel.h"
 #include "base/result.h"
 #include "base/units.h"
+#include "camera/source_health.h"
 
 namespace tideline::camera {
 
@@ -29,17 +30,23 @@ struct CameraSettings {
   double rate_hz = 0;       // frames that are wanted per second; 0: all of them, of snapshots one
   bool key_frames = false;  // only those: cheap to decode
   bool video = false;       // frames as the camera sends them, where somebody else can decode them
-  // A stream that sends nothing, or pictures that it has sent before, for so long is opened again.
-  std::chrono::milliseconds patience = std::chrono::seconds(10);
+  // Without a usable frame for this long the camera is away; without any progress it is reconnected.
+  std::chrono::milliseconds timeout = kDefaultTimeout;
+  bool logs = true;  // one line when an outage begins and one when it ends; off where the caller reports outages itself
 };
 
 struct CameraState {
-  std::uint64_t frames = 0;  // that came, taken or not
-  std::uint64_t bad = 0;     // that were damaged
-  bool is_up = false;        // frames come
-  bool has_ended = false;    // a file is over; cameras never end
-  std::string trouble;       // why no frames come, one sentence without credentials; empty: they do, or nothing is known yet
+  std::uint64_t frames = 0;     // that came, taken or not
+  std::uint64_t bad = 0;        // that were damaged
+  bool is_up = false;           // frames come
+  bool has_ended = false;       // a file is over; cameras never end
+  std::string trouble;          // why no frames come, one sentence without credentials; empty: they do, or nothing is known yet
+  std::int64_t away_since = 0;  // with trouble: the time of the last frame, or of the start, in ms since 1970
+  bool is_refused = false;      // the last attempt failed with an error, and not by a timeout
 };
+
+// The longest time that a healthy camera with these settings takes for a frame.
+Nanos frame_gap_max(const CameraSettings& settings);
 
 // Thread-safe. Has one thread and one child process, which end with it.
 class Camera {

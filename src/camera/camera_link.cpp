@@ -20,8 +20,8 @@ std::uint64_t bytes_max(Message::Kind kind) {
     case Message::Kind::kFrame:
     case Message::Kind::kVideo:
     case Message::Kind::kBetween: return limits::kImageFileBytesMax;
-    case Message::Kind::kTrouble: return limits::kCameraSentenceBytesMax;
     case Message::Kind::kDamage:
+    case Message::Kind::kTrouble: return limits::kCameraSentenceBytesMax;
     case Message::Kind::kWaiting:
     case Message::Kind::kEnd: break;
   }
@@ -43,7 +43,7 @@ bool take_number(std::string_view& line, T& value) {
 
 std::string settings_text(const CameraSettings& settings) {
   return fmt::format("{} {} {} {}\n{}", settings.rate_hz, settings.key_frames ? 1 : 0, settings.video ? 1 : 0,
-                     settings.patience.count(), settings.address);
+                     settings.timeout.count(), settings.address);
 }
 
 Result<CameraSettings> parse_settings(std::string_view text) {
@@ -51,14 +51,15 @@ Result<CameraSettings> parse_settings(std::string_view text) {
   const std::size_t end = text.find('\n');
   std::string_view line = text.substr(0, end);
   int key_frames = 0, video = 0;
-  std::int64_t patience_ms = 0;
+  std::int64_t timeout_ms = 0;
   const bool is_good = end != std::string_view::npos && take_number(line, settings.rate_hz) && take_number(line, key_frames) &&
-                       take_number(line, video) && take_number(line, patience_ms) && line.empty() && settings.rate_hz >= 0 &&
-                       settings.rate_hz <= limits::kCameraRateMax && patience_ms > 0 && patience_ms <= 86'400'000;
+                       take_number(line, video) && take_number(line, timeout_ms) && line.empty() && settings.rate_hz >= 0 &&
+                       settings.rate_hz <= limits::kCameraRateMax && timeout_ms > 0 &&
+                       std::chrono::milliseconds(timeout_ms) <= limits::kSourceTimeoutMax;
   if (!is_good) return Error{ErrorCode::kInvalidArgument, "[camera] expected settings as `tideline` writes them"};
   settings.key_frames = key_frames != 0;
   settings.video = video != 0;
-  settings.patience = std::chrono::milliseconds(patience_ms);
+  settings.timeout = std::chrono::milliseconds(timeout_ms);
   settings.address = text.substr(end + 1);
   return settings;
 }

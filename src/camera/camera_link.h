@@ -23,8 +23,8 @@ Result<CameraSettings> parse_settings(std::string_view text);
 struct Message {
   enum class Kind : std::uint8_t {
     kFrame = 1,    // number: when it was taken, in ms since 1970; bytes: a JPEG
-    kDamage = 2,   // number: so many frames since the last such message were damaged
-    kTrouble = 3,  // bytes: why no frames come
+    kDamage = 2,   // number: so many frames since the last such message were damaged; bytes: why input was unusable
+    kTrouble = 3,  // an attempt has failed; number: 1 by a timeout, else 0; bytes: why, without the address
     kWaiting = 4,  // nothing new; said so often that silence means that the program hangs
     kEnd = 5,      // the file is over
     kVideo = 6,    // as kFrame; bytes: a frame as it is (camera/video_piece.h)

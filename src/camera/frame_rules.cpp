@@ -35,16 +35,32 @@ void Stillness::start(SteadyTime now) {
 
 bool Stillness::is_alive(std::string_view picture, SteadyTime now) {
   const std::size_t hash = std::hash<std::string_view>()(picture);
-  if (std::find(seen_.begin(), seen_.end(), hash) == seen_.end()) {
-    seen_[next_++ % seen_.size()] = hash;
+  // The previous picture stays, however low the rate.
+  while (seen_.size() > kSeenMax || (seen_.size() > 1 && now - seen_.front().when > timeout_)) seen_.pop_front();
+  const bool is_new = std::erase_if(seen_, [&](const Seen& seen) { return seen.hash == hash; }) == 0;
+  seen_.push_back({hash, now});
+  if (is_new) {
     last_new_ = now;
     same_ = 0;
-    limit_ = patience_;
+    limit_ = timeout_;
     return true;
   }
   if (++same_ < kPicturesMin || now - last_new_ < limit_) return true;
-  limit_ = std::min<std::chrono::milliseconds>(2 * limit_, kLimitMax);
+  limit_ = std::max(timeout_, std::min<std::chrono::milliseconds>(2 * limit_, kLimitMax));
   return false;
+}
+
+void CaptureClock::report(double seconds, std::int64_t camera_ms) { origin_ms_ = static_cast<double>(camera_ms) - 1e3 * seconds; }
+
+std::int64_t CaptureClock::taken_ms(double seconds, std::int64_t now_ms) {
+  constexpr double kErrorMsMax = 2000;
+  std::int64_t taken = now_ms;
+  if (origin_ms_) {
+    const double camera_ms = *origin_ms_ + 1e3 * seconds;
+    if (std::abs(camera_ms - static_cast<double>(now_ms)) < kErrorMsMax) taken = std::llround(camera_ms);
+  }
+  last_ms_ = std::min(now_ms, std::max(taken, last_ms_ + 1));
+  return last_ms_;
 }
 
 }  // namespace tideline::camera

@@ -1,10 +1,10 @@
 // Which frames of a stream go on: judged by their times and bytes alone. None is thread-safe.
 #pragma once
 
-#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string_view>
 
@@ -22,6 +22,8 @@ class Pace {
   bool is_early(double seconds) const;
   // Whether it is wanted; the next one is then due an interval after this one was.
   bool wants(double seconds);
+  // The next frame is wanted, whatever its time.
+  void reset() { due_.reset(); }
 
  private:
   const double interval_;
@@ -40,25 +42,43 @@ class Backlog {
   std::optional<double> least_;                   // delay, with an unknown constant
 };
 
-// Whether a camera still sees: the noise of a real sensor makes every picture a new one. One that hangs sends the same picture,
-// or the same few again and again.
+// Detects a stream that may hang: sensor noise makes every real picture unique, while a hung encoder repeats one picture or the
+// last few. A dark scene looks the same, so this is a reason to reconnect, not an outage.
 class Stillness {
  public:
-  explicit Stillness(std::chrono::milliseconds patience) : patience_(patience), limit_(patience) {}
-  // A stream begins. When it shows what the last one has shown, it may do so twice as long: perhaps there is nothing to see.
+  explicit Stillness(std::chrono::milliseconds timeout) : timeout_(timeout), limit_(timeout) {}
+  // A connection begins. If it repeats the pictures of the last one, it may do so for twice as long.
   void start(SteadyTime now);
-  // False when none was new for too long.
+  // False when no picture was new for too long. A picture last seen more than a timeout ago is new, as in a looped recording.
   bool is_alive(std::string_view picture, SteadyTime now);
 
  private:
+  struct Seen {
+    std::size_t hash = 0;
+    SteadyTime when;
+  };
   static constexpr std::chrono::minutes kLimitMax{10};
   static constexpr int kPicturesMin = 5;
-  const std::chrono::milliseconds patience_;
+  static constexpr std::size_t kSeenMax = 256;
+  const std::chrono::milliseconds timeout_;
   std::chrono::milliseconds limit_;
-  std::array<std::size_t, 256> seen_{};  // hashes of the last new ones
-  std::size_t next_ = 0;
-  int same_ = 0;  // pictures since the last new one
+  std::deque<Seen> seen_;  // oldest first
+  int same_ = 0;           // pictures since the last new one
   SteadyTime last_new_{};
+};
+
+// Capture times of frames, in ms since 1970. The camera's clock is used for a frame only while it is within 2 seconds of ours.
+// Times never go back, unless our own clock does.
+class CaptureClock {
+ public:
+  // A sender report: the camera's clock showed `camera_ms` at this time of the stream.
+  void report(double seconds, std::int64_t camera_ms);
+  // Of the frame at this time of the stream, which arrived at `now_ms`.
+  std::int64_t taken_ms(double seconds, std::int64_t now_ms);
+
+ private:
+  std::optional<double> origin_ms_;  // the camera's clock at the stream's time 0
+  std::int64_t last_ms_ = 0;
 };
 
 }  // namespace tideline::camera

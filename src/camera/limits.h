@@ -25,4 +25,11 @@ inline constexpr double kCameraRateMax = 1000;
 // The age that a question to a camera may allow a picture; an older one does not show the present.
 inline constexpr std::chrono::minutes kPictureAgeMax{10};
 
+// The `timeout` of a camera or a command: below this, scheduling delays alone exceed it; above, an outage goes unnoticed.
+inline constexpr std::chrono::milliseconds kSourceTimeoutMin{100};
+inline constexpr std::chrono::hours kSourceTimeoutMax{24};
+// Delays between attempts to reconnect to a camera or to restart a command.
+inline constexpr std::chrono::seconds kReconnectDelayMin{1};
+inline constexpr std::chrono::seconds kReconnectDelayMax{30};
+
 }  // namespace tideline::limits

@@ -4,14 +4,8 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <thread>
 
-#include <fmt/format.h>
-#include <gmock/gmock.h>
-#include <gtest/gtest.h>
-#include <turbojpeg.h>
-
-#include "camera/camera.h"
+#include "camera/reading_fixture.h"
 #include "camera/video_decoder.h"
 #include "camera/video_piece.h"
 #include "platform/process.h"
@@ -20,78 +14,7 @@
 namespace tideline::camera {
 namespace {
 
-using namespace std::chrono_literals;
-using testing::HasSubstr;
-using testing::Not;
-
-SteadyTime soon() { return std::chrono::steady_clock::now() + 60s; }
-
-std::string source(const std::string& path) {
-  const char* root = std::getenv("TIDELINE_SOURCE_DIR");
-  return (root != nullptr ? root : ".") + ("/" + path);
-}
-
-// A server of tests/cameras; ends with it.
-class Server {
- public:
-  Server(const std::string& program, std::vector<std::string> options) {
-    options.insert(options.begin(), source("tests/cameras/" + program));
-    options.insert(options.end(), {"--seconds", "120"});
-    auto started = Process::start({.words = std::move(options), .pipe_output = true});
-    if (!started) throw std::runtime_error(started.error().message);
-    process_ = std::make_unique<Process>(std::move(*started));
-    const auto line = process_->read_line(soon(), {});
-    if (!line) throw std::runtime_error("no address: " + line.error().message);
-    address = *line;
-  }
-  std::string port() const { return address.substr(address.rfind(':') + 1, address.substr(address.rfind(':')).find('/') - 1); }
-  std::string with(const std::string& credentials) const {
-    return address.substr(0, address.find("//") + 2) + credentials + "@" + address.substr(address.find("//") + 2);
-  }
-  void kill() { process_->end(0ms); }
-
-  std::string address;
-
- private:
-  std::unique_ptr<Process> process_;
-};
-
-std::string photo() { return std::string(std::getenv("TIDELINE_THIRD_PARTY")) + "/photos/flower.jpg"; }
-
-std::unique_ptr<Camera> open(CameraSettings settings) {
-  auto camera = Camera::open(std::move(settings));
-  if (!camera) throw std::runtime_error(camera.error().message);
-  return std::move(*camera);
-}
-
-// Width x height of a picture that can be decoded to its end.
-std::string size_of(const Frame& frame) {
-  const std::unique_ptr<void, int (*)(tjhandle)> decoder(tjInitDecompress(), tjDestroy);
-  const auto* bytes = reinterpret_cast<const unsigned char*>(frame.bytes.data());
-  int width = 0, height = 0, sampling = 0, colours = 0;
-  if (tjDecompressHeader3(decoder.get(), bytes, frame.bytes.size(), &width, &height, &sampling, &colours) != 0) return "no JPEG";
-  std::vector<unsigned char> pixels(static_cast<std::size_t>(width * height * 3));
-  if (tjDecompress2(decoder.get(), bytes, frame.bytes.size(), pixels.data(), width, 0, height, TJPF_RGB, TJFLAG_STOPONWARNING) !=
-      0)
-    return tjGetErrorStr2(decoder.get());
-  return fmt::format("{}x{}", width, height);
-}
-
-std::string next_size(Camera& camera) {
-  const auto frame = camera.wait(soon(), {});
-  return frame ? size_of(*frame) : "no frame: " + camera.state().trouble;
-}
-
-// What is told while nothing comes.
-std::string trouble_of(const Camera& camera) {
-  for (const SteadyTime end = soon(); std::chrono::steady_clock::now() < end; std::this_thread::sleep_for(20ms))
-    if (const CameraState state = camera.state(); !state.trouble.empty()) return state.trouble;
-  return "none";
-}
-
-std::string trouble_at(const std::string& address, std::chrono::milliseconds patience = 10s) {
-  return trouble_of(*open({.address = address, .patience = patience}));
-}
+using namespace reading;
 
 TEST(CameraReading, RtspComesBackAfterItsCameraWasGone) {
   auto server = std::make_unique<Server>("rtsp_camera.py", std::vector<std::string>{"--image", photo()});
@@ -200,16 +123,6 @@ TEST(CameraReading, ADamagedFrameCostsThatFrameOnly) {
   const auto camera = open({.address = server.address + "/damaged"});
   while (camera->state().bad < 3) ASSERT_EQ(next_size(*camera), "640x427");
   EXPECT_TRUE(camera->state().is_up);
-}
-
-TEST(CameraReading, WhatIsSilentOrFrozenCountsAsGone) {
-  const Server server("http_camera.py", {photo(), "--fps", "20"});
-  EXPECT_THAT(trouble_at(server.address + "/silent", 500ms), HasSubstr("has not answered for 0.5 s"));
-  const auto frozen = open({.address = server.address + "/still", .patience = 500ms});
-  EXPECT_EQ(next_size(*frozen), "640x427");
-  EXPECT_THAT(trouble_of(*frozen), HasSubstr("the same picture again and again"));
-  (void)frozen->take();
-  EXPECT_EQ(next_size(*frozen), "640x427") << "opened again";
 }
 
 // The device is played by tests/cameras/v4l2_device.cpp within the program that reads it.

@@ -10,7 +10,6 @@
 #include "camera/camera_link.h"
 #include "camera/frame_rules.h"
 #include "camera/limits.h"
-#include "camera/pause.h"
 #include "camera/video_group.h"
 #include "camera/video_piece.h"
 
@@ -67,14 +66,14 @@ TEST(CameraAddress, SaysByItsFormWhatItNames) {
 
 TEST(CameraLink, SettingsArriveAsTheyLeft) {
   const CameraSettings settings{
-      .address = "rtsp://me:a b\xff@host/", .rate_hz = 0.1, .key_frames = true, .video = true, .patience = 1500ms};
+      .address = "rtsp://me:a b\xff@host/", .rate_hz = 0.1, .key_frames = true, .video = true, .timeout = 1500ms};
   const auto read = parse_settings(settings_text(settings));
   ASSERT_TRUE(read) << read.error().message;
   EXPECT_EQ(read->address, settings.address);
   EXPECT_EQ(read->rate_hz, settings.rate_hz);
   EXPECT_TRUE(read->key_frames);
   EXPECT_TRUE(read->video);
-  EXPECT_EQ(read->patience, settings.patience);
+  EXPECT_EQ(read->timeout, settings.timeout);
   for (const char* text : {"", "1", "1 0 0 5", "-1 0 0 5\na", "nan 0 0 5\na", "1 0 0 0\na", "1 0 0 5 7\na", "x 0 0 5\na"})
     EXPECT_FALSE(parse_settings(text)) << text;
 }
@@ -261,12 +260,11 @@ TEST(Stillness, NeedsSomePictures) {
   EXPECT_FALSE(stillness.is_alive("one a minute", now));
 }
 
-TEST(GrowingPause, GrowsFromOneSecondToThirty) {
-  GrowingPause pause;
-  for (const int seconds : {1, 2, 4, 8, 16, 30, 30})
-    EXPECT_NEAR(std::chrono::duration<double>(pause.next()).count(), seconds, 0.2 * seconds + 0.001);
-  pause.reset();
-  EXPECT_LE(pause.next(), 1200ms);
+TEST(Stillness, ALoopedRecordingIsAlive) {
+  Stillness stillness(10s);
+  SteadyTime now(100h);
+  stillness.start(now);
+  for (int i = 0; i < 1000; ++i, now += 500ms) ASSERT_TRUE(stillness.is_alive(std::to_string(i % 160), now)) << i;
 }
 
 }  // namespace

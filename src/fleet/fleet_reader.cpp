@@ -426,6 +426,8 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
       return root.error(
           "the frames of a submitted task come from a camera of its node, {camera: NAME}, or from what a task of the fleet reads "
           "already, which is written without user and password");
+    if (task.frames.timeout != camera::kDefaultTimeout && task.frames.timeout != known->frames.timeout)
+      return root.error("a submitted task has the timeout that the fleet's file gives its frames: leave `timeout` out");
     task.frames = known->frames;
   }
   return tasks;

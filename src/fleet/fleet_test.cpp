@@ -101,6 +101,8 @@ TEST(FleetFile, FramesComeFromManyPlaces) {
   }
   EXPECT_EQ(*frames("{camera: door}"), (FrameOrigin{Kind::kCamera, "door"}));
   EXPECT_EQ(*frames("{command: \"./grab | cat\"}"), (FrameOrigin{Kind::kCommand, "./grab | cat"}));
+  EXPECT_EQ(*frames("{address: clip.mp4, timeout: 1min}"),
+            (FrameOrigin{.kind = Kind::kAddress, .text = "clip.mp4", .timeout = std::chrono::seconds(60)}));
   EXPECT_EQ(*frames("{listen: \"127.0.0.1:5000\"}"), (FrameOrigin{Kind::kListen, "127.0.0.1:5000"}));
   const auto refusal = [&](const std::string& value) {
     const auto origin = frames(value);
@@ -111,8 +113,10 @@ TEST(FleetFile, FramesComeFromManyPlaces) {
   EXPECT_THAT(refusal("\"ftp://a:secret@host/x\""), AllOf(HasSubstr("no camera is read by 'ftp'"), Not(HasSubstr("secret"))));
   EXPECT_THAT(refusal("stdin"), HasSubstr("write `frames: stdin` in `models`"));
   EXPECT_THAT(refusal("\"\""), HasSubstr("expected rtsp://.."));
-  EXPECT_THAT(refusal("{}"), HasSubstr("found 0 of the three"));
-  EXPECT_THAT(refusal("{camera: a, listen: \":1\"}"), HasSubstr("found 2 of the three"));
+  EXPECT_THAT(refusal("{camera: a, timeout: 30s}"), HasSubstr("the node's cameras file"));
+  EXPECT_THAT(refusal("{command: a, timeout: 0s}"), HasSubstr("expected a timeout from"));
+  EXPECT_THAT(refusal("{}"), HasSubstr("found 0 of the keys"));
+  EXPECT_THAT(refusal("{camera: a, listen: \":1\"}"), HasSubstr("found 2 of the keys"));
   EXPECT_THAT(refusal("{camra: a}"), HasSubstr("did you mean 'camera'?"));
   EXPECT_THAT(refusal("{camera: a/b}"), HasSubstr("the name of a camera of the node is"));
   EXPECT_THAT(refusal("{command: \"\"}"), HasSubstr("that writes pictures on its standard output"));

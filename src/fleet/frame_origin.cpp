@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "base/name.h"
 #include "base/text.h"
+#include "camera/timeouts.h"
 #include "platform/environment.h"
 
 namespace tideline::fleet {
@@ -42,40 +43,7 @@ Status read_video(YamlMap& map, FrameOrigin& origin) {
   return {};
 }
 
-Result<FrameOrigin> read_named_origin(const YamlNode& node, YamlMap& map) {
-  const YamlNode camera = map.optional("camera"), command = map.optional("command"), listen = map.optional("listen");
-  FrameOrigin origin{.kind = FrameOrigin::Kind::kCamera, .text = {}};
-  if (camera.present()) TIDELINE_CHECK_OK(read_video(map, origin));
-  TIDELINE_CHECK_OK(map.finish());
-  const int given = int{camera.present()} + int{command.present()} + int{listen.present()};
-  if (given != 1) return node.error(fmt::format("{}; found {} of the three", kExpectedOrigin, given));
-  if (camera.present()) {
-    TIDELINE_TRY(origin.text, camera.text());
-    if (!is_name(origin.text))
-      return camera.error(fmt::format("the name of a camera of the node is {}, found '{}'", kNameRule, shown_value(origin.text)));
-    return origin;
-  }
-  if (command.present()) {
-    TIDELINE_TRY(std::string text, command.text());
-    if (text.empty() || text.size() > kOriginBytesMax || text.find('\0') != std::string::npos)
-      return command.error(
-          fmt::format("expected a command of up to {} bytes that writes pictures on its standard output", kOriginBytesMax));
-    return FrameOrigin{.kind = FrameOrigin::Kind::kCommand, .text = std::move(text)};
-  }
-  TIDELINE_TRY(std::string text, listen.text());
-  if (const auto address = parse_address(text); !address) return listen.error(address.error().message);
-  return FrameOrigin{.kind = FrameOrigin::Kind::kListen, .text = std::move(text)};
-}
-
-}  // namespace
-
-bool is_camera_address(std::string_view text) {
-  return text.starts_with("/dev/") || text.starts_with("${") ||
-         std::find(kSchemes.begin(), kSchemes.end(), scheme_of(text)) != kSchemes.end();
-}
-
-Result<FrameOrigin> read_frame_origin(const YamlNode& node) {
-  if (auto map = node.map()) return read_named_origin(node, *map);
+Result<FrameOrigin> read_address(const YamlNode& node) {
   TIDELINE_TRY(std::string text, node.text());
   // What is found is not repeated where it may have a password in it.
   if (text.empty() || text.size() > kOriginBytesMax || text.find('\0') != std::string::npos) return node.error(kExpectedOrigin);
@@ -91,6 +59,54 @@ Result<FrameOrigin> read_frame_origin(const YamlNode& node) {
     return node.error(fmt::format("{}; a camera '{}' of the node is written {{camera: {}}}", kExpectedOrigin, printable(text),
                                   printable(text)));
   return FrameOrigin{.kind = FrameOrigin::Kind::kAddress, .text = std::move(text)};
+}
+
+Result<FrameOrigin> read_named_origin(const YamlNode& node, YamlMap& map) {
+  const YamlNode address = map.optional("address"), timeout = map.optional("timeout");
+  const YamlNode camera = map.optional("camera"), command = map.optional("command"), listen = map.optional("listen");
+  FrameOrigin origin{.kind = FrameOrigin::Kind::kCamera, .text = {}};
+  if (camera.present()) TIDELINE_CHECK_OK(read_video(map, origin));
+  TIDELINE_CHECK_OK(map.finish());
+  const int given = int{camera.present()} + int{command.present()} + int{listen.present()} + int{address.present()};
+  if (given != 1)
+    return node.error(fmt::format("{}; found {} of the keys address, camera, command and listen", kExpectedOrigin, given));
+  if (timeout.present() && !address.present() && !command.present())
+    return timeout.error(
+        "only `address` and `command` have a timeout here; that of a node's camera is in the node's cameras file");
+  TIDELINE_TRY(const std::chrono::milliseconds limit, camera::read_timeout(timeout));
+  if (address.present()) {
+    TIDELINE_TRY(origin, read_address(address));
+    origin.timeout = limit;
+    return origin;
+  }
+  if (camera.present()) {
+    TIDELINE_TRY(origin.text, camera.text());
+    if (!is_name(origin.text))
+      return camera.error(fmt::format("the name of a camera of the node is {}, found '{}'", kNameRule, shown_value(origin.text)));
+    return origin;
+  }
+  if (command.present()) {
+    TIDELINE_TRY(std::string text, command.text());
+    if (text.empty() || text.size() > kOriginBytesMax || text.find('\0') != std::string::npos)
+      return command.error(
+          fmt::format("expected a command of up to {} bytes that writes pictures on its standard output", kOriginBytesMax));
+    return FrameOrigin{.kind = FrameOrigin::Kind::kCommand, .text = std::move(text), .timeout = limit};
+  }
+  TIDELINE_TRY(std::string text, listen.text());
+  if (const auto parsed = parse_address(text); !parsed) return listen.error(parsed.error().message);
+  return FrameOrigin{.kind = FrameOrigin::Kind::kListen, .text = std::move(text)};
+}
+
+}  // namespace
+
+bool is_camera_address(std::string_view text) {
+  return text.starts_with("/dev/") || text.starts_with("${") ||
+         std::find(kSchemes.begin(), kSchemes.end(), scheme_of(text)) != kSchemes.end();
+}
+
+Result<FrameOrigin> read_frame_origin(const YamlNode& node) {
+  if (auto map = node.map()) return read_named_origin(node, *map);
+  return read_address(node);
 }
 
 }  // namespace tideline::fleet

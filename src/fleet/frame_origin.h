@@ -1,6 +1,7 @@
 // Where the frames of a task come from: `frames:` of a task in fleet.yaml, and what `run --input` names beside files. A value.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -8,6 +9,7 @@
 #include "base/result.h"
 #include "base/units.h"
 #include "base/yaml.h"
+#include "camera/source_health.h"
 
 namespace tideline::fleet {
 
@@ -27,10 +29,13 @@ struct FrameOrigin {
   // frames do, of about so many bytes each. 0: not so.
   double video_bytes_per_s = 0;
   Bytes key_frame_bytes = 0;
+  // Of kAddress and kCommand: without a usable frame for this long the task is away.
+  std::chrono::milliseconds timeout = camera::kDefaultTimeout;
   bool operator==(const FrameOrigin&) const = default;
 };
 
-// rtsp://.., http://.., /dev/video0, clip.mp4, {camera: door, video: 2Mbit/s}, {command: ..}, {listen: "127.0.0.1:5000"}.
+// rtsp://.., http://.., /dev/video0, clip.mp4, {camera: door, video: 2Mbit/s}, {command: ..}, {listen: "127.0.0.1:5000"},
+// {address: rtsp://.., timeout: 30s}.
 Result<FrameOrigin> read_frame_origin(const YamlNode& node);
 // An address with a scheme, or a device, or one that the environment has; otherwise it may be a file.
 bool is_camera_address(std::string_view text);

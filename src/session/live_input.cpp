@@ -11,8 +11,8 @@
 namespace tideline {
 namespace {
 
-// Cameras wait for a key frame, and some take their time to begin.
-constexpr std::chrono::seconds kFirstPicture{20};
+// Long enough for a second attempt, which has twice the timeout.
+constexpr int kFirstPictureTimeouts = 4;
 constexpr std::chrono::milliseconds kLook{200};
 // Why a camera refuses is known at once; it may still come a moment later.
 constexpr std::chrono::seconds kRefusedPatience{5};
@@ -35,9 +35,11 @@ Result<std::vector<Tensor>> read_frame(const LoadedModel& loaded, std::string_vi
 LiveInput::LiveInput(camera::CameraSettings settings, TempFolder folder)
     : settings_(std::move(settings)), folder_(std::move(folder)), first_(folder_.path() + "/first.jpg") {}
 
-Result<std::unique_ptr<LiveInput>> LiveInput::open(const std::string& input, double rate_hz, const Control& control) {
+Result<std::unique_ptr<LiveInput>> LiveInput::open(const std::string& input, double rate_hz, std::chrono::milliseconds timeout,
+                                                   const Control& control) {
   TIDELINE_TRY(TempFolder folder, TempFolder::make("tideline-live"));
-  std::unique_ptr<LiveInput> live(new LiveInput({.address = input, .rate_hz = rate_hz}, std::move(folder)));
+  std::unique_ptr<LiveInput> live(
+      new LiveInput({.address = input, .rate_hz = rate_hz, .timeout = timeout, .logs = false}, std::move(folder)));
   TIDELINE_TRY(const auto camera, camera::Camera::open(live->settings_));
   const SteadyTime begin = std::chrono::steady_clock::now();
   std::optional<camera::Frame> frame;
@@ -45,10 +47,11 @@ Result<std::unique_ptr<LiveInput>> LiveInput::open(const std::string& input, dou
     TIDELINE_CHECK_OK(control.check());
     control.report({"Waiting for the first picture", 0, 1, camera::without_credentials(live->settings_.address)});
     frame = camera->wait(std::chrono::steady_clock::now() + kLook, control.cancel);
-    if (frame) break;
     const camera::CameraState state = camera->state();
+    if (!frame) frame = camera->take();
+    if (frame) break;
     const auto waited = std::chrono::steady_clock::now() - begin;
-    if (state.has_ended || waited > kFirstPicture || (!state.trouble.empty() && waited > kRefusedPatience))
+    if (state.has_ended || waited > kFirstPictureTimeouts * timeout || (state.is_refused && waited > kRefusedPatience))
       return Error{ErrorCode::kDisconnected,
                    fmt::format("no picture has come: {}",
                                !state.trouble.empty() ? state.trouble
@@ -60,7 +63,9 @@ Result<std::unique_ptr<LiveInput>> LiveInput::open(const std::string& input, dou
 }
 
 Status LiveInput::start() {
-  TIDELINE_TRY(camera_, camera::Camera::open(settings_));
+  camera::CameraSettings settings = settings_;
+  settings.logs = true;
+  TIDELINE_TRY(camera_, camera::Camera::open(std::move(settings)));
   return {};
 }
 

@@ -1,6 +1,6 @@
 // LiveInput: what `run --input` names when it is a camera or a video: each request has the newest picture. Thread-safe.
 //
-//   TIDELINE_TRY(const auto live, LiveInput::open("rtsp://192.0.2.30/stream1", 0, control));
+//   TIDELINE_TRY(const auto live, LiveInput::open("rtsp://192.0.2.30/stream1", 0, 10s, control));
 //   load_model({.input = live->first()}, control);  // ... and plan
 //   TIDELINE_CHECK_OK(live->start());
 //   while (const auto picture = live->next(cancel)) send(picture->bytes);
@@ -29,19 +29,18 @@ Result<std::vector<Tensor>> read_frame(const LoadedModel& loaded, std::string_vi
 
 class LiveInput {
  public:
-  // Waits for the first picture, some seconds at most: kDisconnected says why none has come. `input` may have ${NAME} in it
+  // Waits for the first picture, four timeouts at most: kDisconnected says why none has come. `input` may have ${NAME} in it
   // (platform/environment.h). `rate_hz`: pictures that are wanted per second; 0: all of them.
-  static Result<std::unique_ptr<LiveInput>> open(const std::string& input, double rate_hz, const Control& control);
+  static Result<std::unique_ptr<LiveInput>> open(const std::string& input, double rate_hz, std::chrono::milliseconds timeout,
+                                                 const Control& control);
 
   // The file of the first picture, for as long as this is: what a model is loaded, measured and planned with.
   const std::string& first() const { return first_; }
   // A video begins here, however long that took.
   Status start();
-  // The next picture; waits for it as long as the camera is away. Nothing: the video is over, it is `until`, or `cancel`.
-  // REQUIRES: start().
+  // The next picture; waits for it as long as the camera is away, which is logged. Nothing: the video is over, it is `until`, or
+  // `cancel`. REQUIRES: start().
   std::optional<camera::Frame> next(const CancelToken& cancel, std::optional<SteadyTime> until = std::nullopt);
-  // Why no pictures come; empty: they do.
-  std::string trouble() const { return camera_ ? camera_->state().trouble : ""; }
 
  private:
   LiveInput(camera::CameraSettings settings, TempFolder folder);

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "base/guard.h"
 #include "base/suggest.h"
 #include "camera/limits.h"
 
@@ -99,7 +100,7 @@ class CameraPictures::Watch {
         }
         if (is_done) (void)stop_.wait_for(kWatchLook);
       } catch (const std::exception&) {
-        // The next picture may find the memory that this one lacked.
+        report_exception("watching a camera");
         (void)stop_.wait_for(kWatchLook);
       }
     }

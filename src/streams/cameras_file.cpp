@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "base/name.h"
 #include "base/yaml.h"
+#include "camera/timeouts.h"
 #include "platform/environment.h"
 #include "platform/files.h"
 
@@ -28,6 +29,7 @@ Result<camera::CameraSettings> read_camera(const YamlNode& node) {
     if (!map) return node.error("expected rtsp://.., http://.., /dev/videoN or a video file, or {address: .., key_frames: true}");
     TIDELINE_TRY(settings.address, map->required("address").text());
     TIDELINE_TRY(settings.key_frames, map->optional("key_frames").boolean_or(false));
+    TIDELINE_TRY(settings.timeout, camera::read_timeout(map->optional("timeout")));
     TIDELINE_CHECK_OK(map->finish());
   }
   if (const auto variables = variables_in(settings.address); !variables) return node.error(variables.error().message);

@@ -23,6 +23,14 @@ TEST(CamerasFile, NamesAddressesAndOptions) {
   EXPECT_TRUE(cameras->at("yard").key_frames);
 }
 
+TEST(CamerasFile, ACameraHasItsOwnTimeout) {
+  const auto cameras = parse_cameras("door: {address: /dev/video0, timeout: 30s}\nyard: /dev/video1\n", "c");
+  ASSERT_TRUE(cameras) << cameras.error().message;
+  EXPECT_EQ(cameras->at("door").timeout, std::chrono::seconds(30));
+  EXPECT_EQ(cameras->at("yard").timeout, std::chrono::seconds(10));
+  EXPECT_FALSE(parse_cameras("door: {address: /dev/video0, timeout: 30}", "c"));
+}
+
 TEST(CamerasFile, MistakesAreNamedWithoutPasswords) {
   const auto refusal = [](const std::string& yaml) {
     const auto cameras = parse_cameras(yaml, "cameras.yaml");

@@ -9,11 +9,16 @@ Its first line on standard output is http://127.0.0.1:PORT, without user and pas
     /damaged        a stream; every third one is cut   /still    a stream that shows one picture for ever
     /page           HTML, as cameras answer who is not logged in
     /silent         nothing, and the connection stays open (so does every connection with --silent)
+    /raw/NAME       the file NAME of --folder as the whole response, status line and headers included; then it closes
+With --log it prints the path of each request that it has accepted.
 """
 import argparse
 import base64
+import hashlib
 import http.server
 import itertools
+import os
+import re
 import threading
 import time
 
@@ -32,9 +37,16 @@ class Camera(http.server.BaseHTTPRequestHandler):
         if options.silent or path == "/silent":
             time.sleep(options.seconds)
             return
-        wanted = "Basic " + base64.b64encode(f"{options.user}:{options.password}".encode()).decode()
-        if options.user and self.headers.get("Authorization") != wanted:
-            self.answer(401, "text/plain", b"", ("WWW-Authenticate", 'Basic realm="camera"'))
+        if options.user and not self.is_logged_in():
+            offers = [f'Digest realm="camera", nonce="5f1c", qop="auth", algorithm={name}' for name in options.digest]
+            self.answer(401, "text/plain", b"log in", *(("WWW-Authenticate", o) for o in offers or ['Basic realm="camera"']))
+            return
+        if options.log:
+            print(path, flush=True)
+        if path.startswith("/raw/"):
+            self.close_connection = True
+            with open(os.path.join(options.folder, os.path.basename(path)), "rb") as file:
+                self.wfile.write(file.read())
         elif path == "/snapshot.jpg":
             self.answer(200, "image/jpeg", self.server.next_picture())
         elif path == "/page":
@@ -43,6 +55,21 @@ class Camera(http.server.BaseHTTPRequestHandler):
             self.stream(path)
         else:
             self.answer(404, "text/plain", b"")
+
+    def is_logged_in(self):
+        options, said = self.server.options, self.headers.get("Authorization", "")
+        if not options.digest:
+            return said == "Basic " + base64.b64encode(f"{options.user}:{options.password}".encode()).decode()
+        given = {key: quoted or plain for key, quoted, plain in re.findall(r'(\w+)=(?:"([^"]*)"|([^,\s]*))', said)}
+        algorithm = given.get("algorithm", "MD5")
+        if "cnonce" not in given or algorithm not in options.digest:
+            return False
+
+        def digest(*parts):
+            return hashlib.new(algorithm.replace("-", "").lower(), ":".join(parts).encode()).hexdigest()
+
+        secret = digest(options.user, "camera", options.password)
+        return given["response"] == digest(secret, "5f1c", given["nc"], given["cnonce"], "auth", digest("GET", given["uri"]))
 
     def answer(self, status, kind, body, *headers):
         self.send_response(status)
@@ -94,6 +121,9 @@ def main():
     parser.add_argument("--fps", type=float, default=10)
     parser.add_argument("--user")
     parser.add_argument("--password", default="")
+    parser.add_argument("--digest", action="append", default=[], choices=["MD5", "SHA-256"], help="instead of basic; repeatable")
+    parser.add_argument("--folder", default=".", help="of /raw")
+    parser.add_argument("--log", action="store_true")
     parser.add_argument("--silent", action="store_true", help="accepts connections and says nothing")
     parser.add_argument("--seconds", type=int, default=600, help="it ends then, whoever has forgotten it")
     options = parser.parse_args()

@@ -292,6 +292,36 @@ TEST_F(Cameras, ACommandWritesFrames) {
   EXPECT_EQ(events_of("door"), door["requests"].get<std::size_t>());
 }
 
+TEST_F(Cameras, ASourceWithoutUsableFramesIsAwayAndSaysWhy) {
+  start_site();
+  start_process("mute", {source_ + "/tests/cameras/http_camera.py", path("photo.jpg"), "--silent"});
+  // An array is a frame, but none for a model that takes pictures.
+  std::string header = "{'descr': '<f4', 'fortran_order': False, 'shape': (1,), }";
+  header.resize(117, ' ');
+  write("array.npy", std::string("\x93NUMPY\x01\x00\x76\x00", 10) + header + "\n1234");
+  const std::map<std::string, std::pair<std::string, std::string>> sources{
+      {"mute", {"address: \"" + first_line("mute") + "/\"", "has not answered"}},
+      {"text", {"command: \"while echo 1,2,3; do sleep 0.2; done\"", "the command writes no frame"}},
+      {"arrays", {"command: \"while cat " + path("array.npy") + "; do sleep 0.1; done\"", "the model cannot use its frames"}}};
+  std::string tasks;
+  for (const auto& [name, source] : sources)
+    tasks += "  - {name: " + name + ", model: digits, source: gw1, rate: 5/s, deadline: 5s, frames: {" + source.first +
+             ", timeout: 500ms}}\n";
+  const std::string fleet = fleet_of(tasks);
+  start_process("up", {binary_, "fleet", "up", fleet});
+  EXPECT_THAT(first_line("up"), HasSubstr("of 3 tasks run")) << slurp(path("up.err"));
+  for (const auto& source : sources) {
+    const std::string& name = source.first;
+    EXPECT_TRUE(eventually([&] {
+      const json seen = task(name);
+      return seen["state"] == "away" && seen["why"].get<std::string>().find(source.second.second) != std::string::npos;
+    })) << task(name).dump(1);
+    EXPECT_TRUE(eventually([&] { return slurp(path("up.err")).find(name + ": away") != std::string::npos; }))
+        << slurp(path("up.err"));
+  }
+  EXPECT_EQ(run("fleet down " + fleet).exit_code, 0);
+}
+
 TEST_F(Cameras, WhatCannotBeReadIsSaidAtOnce) {
   start_site();
   const auto refusal = [&](const std::string& frames) {

@@ -31,7 +31,7 @@ struct FrameCounts {
   bool ended = false;
   std::string why;              // the last bad one is bad, or no more come; empty: neither
   bool is_away = false;         // no frames come, and `why` says why; they are asked for again
-  std::int64_t away_since = 0;  // ... since then, in ms since 1970
+  std::int64_t away_since = 0;  // ... the time of the last usable one, in ms since 1970
 };
 
 // Sends a frame now, and waits for its answer.

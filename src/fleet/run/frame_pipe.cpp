@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "base/limits.h"
 #include "platform/wall_time.h"
 
@@ -22,11 +23,7 @@ Result<std::unique_ptr<FramePipe>> FramePipe::open(int descriptor, Decode decode
   std::unique_ptr<FramePipe> pipe(new FramePipe(descriptor, std::move(decode)));
   try {
     pipe->thread_ = std::thread([raw = pipe.get()] {
-      try {
-        raw->read();
-      } catch (const std::exception&) {
-        raw->end("[frames] out of memory");
-      }
+      if (!guarded("reading standard input", [raw] { raw->read(); })) raw->end("[frames] out of memory");
     });
   } catch (const std::system_error&) {
     return Error{ErrorCode::kOverloaded, "[frames] the system gives no thread to read frames with"};
@@ -43,6 +40,11 @@ FramePipe::~FramePipe() {
   if (thread_.joinable()) thread_.join();
 }
 
+void FramePipe::set_gap_max(Nanos gap_max) {
+  const std::lock_guard lock(mutex_);
+  health_.set_gap_max(gap_max);
+}
+
 void FramePipe::set_rule(DropRule rule) {
   const std::lock_guard lock(mutex_);
   rule_ = rule;
@@ -53,13 +55,22 @@ std::optional<FedFrame> FramePipe::take() {
   const std::lock_guard lock(mutex_);
   std::optional<FedFrame> taken;
   taken.swap(waiting_);
+  // Under this rule the writer was blocked until now.
+  if (taken && rule_ == DropRule::kNone) health_.delivered(std::chrono::steady_clock::now());
   changed_.notify_all();
   return taken;
 }
 
 FrameCounts FramePipe::counts() const {
   const std::lock_guard lock(mutex_);
-  return counts_;
+  FrameCounts counts = counts_;
+  if (counts.ended || waiting_) return counts;
+  if (auto outage = health_.outage(std::chrono::steady_clock::now())) {
+    counts.is_away = true;
+    counts.why = std::move(outage->why);
+    counts.away_since = outage->since_ms;
+  }
+  return counts;
 }
 
 void FramePipe::end(std::string why) {
@@ -72,6 +83,7 @@ void FramePipe::bad(std::string why) {
   const std::lock_guard lock(mutex_);
   ++counts_.read;
   ++counts_.bad;
+  health_.rejected(why);
   counts_.why = std::move(why);
 }
 
@@ -81,13 +93,14 @@ void FramePipe::put(const std::string& frame) {
   if (!values) return bad(std::move(values).error().message);
   std::unique_lock lock(mutex_);
   ++counts_.read;
+  health_.delivered(std::chrono::steady_clock::now());
   changed_.wait(lock, [&] { return stop_ || !waiting_ || rule_ != DropRule::kNone; });
   if (stop_) return;
   if (waiting_) ++counts_.dropped;
   if (!waiting_ || rule_ == DropRule::kOldest) waiting_ = FedFrame{std::move(*values), taken_ms};
 }
 
-void FramePipe::take_all(FrameCutter& cutter) {
+void FramePipe::take_all(camera::FrameCutter& cutter) {
   while (auto cut = cutter.next()) {
     if (cut->damage.empty())
       put(cut->frame);
@@ -97,7 +110,7 @@ void FramePipe::take_all(FrameCutter& cutter) {
 }
 
 void FramePipe::read() {
-  std::optional<FrameCutter> cutter(std::in_place, limits::kImageFileBytesMax);
+  std::optional<camera::FrameCutter> cutter(std::in_place, limits::kImageFileBytesMax);
   std::string piece(65'536, '\0');
   bool has_ended = false, has_come = false;
   while (!has_ended) {
@@ -118,7 +131,7 @@ void FramePipe::read() {
       if (has_ended) cutter->end();
       take_all(*cutter);
     } catch (const std::exception&) {
-      // There may be memory for the next one.
+      report_exception("reading a frame from standard input");
       cutter.emplace(limits::kImageFileBytesMax);
       bad("[frames] out of memory");
     }

@@ -1,7 +1,7 @@
 // FramePipe: a source's frames, read from a descriptor by a thread of its own: what a camera's program writes into our standard
 // input. One frame waits at a time; the task's rule says what becomes of the next one meanwhile: with `none` the writer waits,
 // with `oldest` the newer one takes its place, with `newest` it goes. What is damaged is counted, and ends nothing: frames end
-// when their writer does. Thread-safe.
+// when their writer does. A writer that sends no usable frame for too long is away. Thread-safe.
 //
 //   TIDELINE_TRY(auto pipe, FramePipe::open(STDIN_FILENO, [&](std::string frame) { return read_frame(loaded, frame); }));
 //   if (auto frame = pipe->take()) send(frame->values);
@@ -19,7 +19,8 @@
 
 #include "base/cancel.h"
 #include "base/result.h"
-#include "fleet/run/frame_cutter.h"
+#include "camera/frame_cutter.h"
+#include "camera/source_health.h"
 #include "fleet/run/frame_feed.h"
 #include "session/stream.h"
 #include "tensor/tensor.h"
@@ -37,6 +38,8 @@ class FramePipe : public FrameFeed {
   FramePipe(const FramePipe&) = delete;
   FramePipe& operator=(const FramePipe&) = delete;
 
+  // The longest time that a healthy writer takes for a frame; camera::kDefaultTimeout at first.
+  void set_gap_max(Nanos gap_max);
   void set_rule(DropRule rule) override;
   std::optional<FedFrame> take() override;
   FrameCounts counts() const override;
@@ -44,7 +47,7 @@ class FramePipe : public FrameFeed {
  private:
   FramePipe(int descriptor, Decode decode) : descriptor_(descriptor), decode_(std::move(decode)) {}
   void read();
-  void take_all(FrameCutter& cutter);
+  void take_all(camera::FrameCutter& cutter);
   void put(const std::string& frame);
   void bad(std::string why);
   void end(std::string why);
@@ -58,6 +61,8 @@ class FramePipe : public FrameFeed {
   DropRule rule_ = DropRule::kNone;
   std::optional<FedFrame> waiting_;
   FrameCounts counts_;
+  camera::SourceHealth health_{camera::kDefaultTimeout, "no frame arrives on standard input: expected JPEGs, PNGs or .npy arrays",
+                               std::chrono::steady_clock::now()};
   std::thread thread_;
 };
 

@@ -1,14 +1,12 @@
-// Goal: frames come out of a stream as they were put in, whatever pieces it comes in, and nothing that it holds breaks the
-// reader. Method: real JPEGs, PNGs by their grammar, arrays; pipes, with a writer that is faster or slower than who takes frames.
+// Goal: a pipe's frames reach whoever takes them, by the task's rule, and a writer without usable frames is away. Method: pipes,
+// with a writer that is faster or slower than who takes frames.
 #include <cstring>
-#include <random>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
-#include <turbojpeg.h>
 #include <unistd.h>
 
-#include "fleet/run/frame_cutter.h"
+#include "camera/sample_frames.h"
 #include "fleet/run/frame_pipe.h"
 #include "platform/descriptor.h"
 #include "platform/no_threads.h"
@@ -18,200 +16,8 @@ namespace tideline::fleet {
 namespace {
 
 using namespace std::chrono_literals;
+using namespace camera::samples;
 using testing::HasSubstr;
-
-// Noise, so that its coded pixels hold every byte; `progressive` ones have several scans.
-std::string jpeg(int side, unsigned seed, bool progressive = false) {
-  std::mt19937 random(seed);
-  std::vector<unsigned char> pixels(static_cast<std::size_t>(3 * side * side));
-  for (unsigned char& pixel : pixels) pixel = static_cast<unsigned char>(random());
-  tjhandle compressor = tjInitCompress();
-  unsigned char* bytes = nullptr;
-  unsigned long size = 0;
-  EXPECT_EQ(tjCompress2(compressor, pixels.data(), side, 0, side, TJPF_RGB, &bytes, &size, TJSAMP_420, 90,
-                        progressive ? TJFLAG_PROGRESSIVE : 0),
-            0);
-  std::string file(reinterpret_cast<char*>(bytes), size);
-  tjFree(bytes);
-  tjDestroy(compressor);
-  return file;
-}
-
-// Behind its start a segment that looks like a whole picture: cameras put thumbnails there.
-std::string with_thumbnail(const std::string& file) {
-  const std::string thumbnail = jpeg(8, 1);
-  const std::size_t length = thumbnail.size() + 2;
-  return file.substr(0, 2) + "\xff\xe1" + static_cast<char>(length >> 8) + static_cast<char>(length & 0xff) + thumbnail +
-         file.substr(2);
-}
-
-std::string chunk(const std::string& type, const std::string& data) {
-  std::string bytes;
-  for (int shift = 24; shift >= 0; shift -= 8) bytes += static_cast<char>(data.size() >> shift & 0xff);
-  return bytes + type + data + "crc!";
-}
-std::string png() {
-  return "\x89PNG\r\n\x1a\n" + chunk("IHDR", std::string(13, '\1')) + chunk("IDAT", "IEND") + chunk("IEND", "");
-}
-
-std::string npy(float value) {
-  const TensorSpec spec{"x", DType::kFloat32, {2, 3}};
-  const std::vector<float> numbers(6, value);
-  return *write_npy({&spec, std::as_bytes(std::span(numbers))});
-}
-
-// Everything that is cut, and what is said of the rest.
-std::vector<std::string> cut(const std::string& stream, std::size_t piece, std::size_t most = 1 << 20) {
-  FrameCutter cutter(most);
-  std::vector<std::string> cuts;
-  const auto take_all = [&] {
-    while (const auto next = cutter.next()) cuts.push_back(next->damage.empty() ? next->frame : "damage: " + next->damage);
-  };
-  for (std::size_t at = 0; at < stream.size(); at += piece) {
-    cutter.add(std::string_view(stream).substr(at, piece));
-    take_all();
-  }
-  cutter.end();
-  take_all();
-  return cuts;
-}
-
-TEST(FrameCutter, EveryFrameWhateverThePieces) {
-  const std::vector<std::string> frames{jpeg(40, 1), png(), npy(1), jpeg(64, 2, true), with_thumbnail(jpeg(16, 3)),
-                                        npy(2),      png()};
-  std::string stream;
-  for (const std::string& frame : frames) stream += frame;
-  for (const std::size_t piece : {std::size_t{1}, std::size_t{7}, std::size_t{4096}, stream.size()})
-    EXPECT_EQ(cut(stream, piece), frames) << piece;
-}
-
-TEST(FrameCutter, ZerosAndTextBetweenFramesArePadding) {
-  const std::string part = "\r\n--frame\r\nContent-Type: image/jpeg\r\nContent-Length: 1234\r\n\r\n";
-  for (const std::string& gap : {std::string(100'000, '\0'), part, std::string("\0\0\n", 3)}) {
-    const std::vector<std::string> frames{jpeg(40, 1), with_thumbnail(jpeg(16, 3)), png(), npy(1), jpeg(8, 2)};
-    std::string stream = gap;
-    for (const std::string& frame : frames) stream += frame + gap;
-    for (const std::size_t piece : {7, 4096}) EXPECT_EQ(cut(stream, piece), frames) << piece;
-  }
-}
-
-// Cameras forget the end marker, or the last bytes; whether there are enough of them the decoder says.
-TEST(FrameCutter, AJpegEndsWhereTheNextOneBegins) {
-  const std::string whole = jpeg(32, 4);
-  for (const std::size_t lost : {std::size_t{1}, std::size_t{2}, std::size_t{50}}) {
-    const std::string cut_off = whole.substr(0, whole.size() - lost);
-    for (const std::size_t piece : {1, 64, 100'000})
-      EXPECT_EQ(cut(cut_off + whole + cut_off + cut_off, piece), (std::vector<std::string>{cut_off, whole, cut_off, cut_off}))
-          << lost;
-  }
-}
-
-TEST(FrameCutter, AStreamThatBreaksOff) {
-  for (const std::string& frame : {png(), npy(1)})
-    for (const std::size_t left : {std::size_t{9}, frame.size() / 2, frame.size() - 1}) {
-      const auto cuts = cut(frame + frame.substr(0, left), 64);
-      ASSERT_EQ(cuts.size(), 2u) << left;
-      EXPECT_EQ(cuts[0], frame);
-      EXPECT_THAT(cuts[1], HasSubstr("cut off after " + std::to_string(left) + " bytes"));
-    }
-}
-
-TEST(FrameCutter, AStreamThatIsJoinedInItsMiddle) {
-  for (const bool has_thumbnail : {false, true}) {
-    const std::string first = has_thumbnail ? with_thumbnail(jpeg(32, 4)) : jpeg(32, 4);
-    for (const std::size_t lost : {std::size_t{1}, std::size_t{3}, std::size_t{20}, first.size() - 3}) {
-      const auto cuts = cut(first.substr(lost) + first + jpeg(8, 5), 64);
-      ASSERT_EQ(cuts.size(), 3u) << lost;
-      EXPECT_THAT(cuts[0], HasSubstr("something else begins here"));
-      EXPECT_EQ(cuts[1], first);
-      EXPECT_EQ(cuts[2], jpeg(8, 5));
-    }
-  }
-}
-
-TEST(FrameCutter, ItSaysWhatIsWrongAndGoesOn) {
-  const auto said = [](const std::string& bytes) {
-    const auto cuts = cut(bytes + png() + png(), 100);
-    EXPECT_EQ(cuts.size(), 3u);
-    EXPECT_EQ(cuts.back(), png());
-    return cuts.front();
-  };
-  EXPECT_THAT(said("GIF89a\x80\x02\xe0"), HasSubstr("expected a JPEG, a PNG or an .npy array"));
-  EXPECT_THAT(said(std::string(5000, 'x')), HasSubstr("something else"));
-  EXPECT_THAT(said("\x89PNX"), HasSubstr("something else"));
-  EXPECT_THAT(said("\xff\xd8\xff\x12\x34"), HasSubstr("marker that cannot be there"));
-  EXPECT_THAT(said(std::string("\xff\xd8\xff\xe0\x00\x01", 6)), HasSubstr("cannot be"));
-  EXPECT_THAT(said(std::string("\xff\xd8\xff\xe0\x00\x04zz1", 9)), HasSubstr("no marker"));
-  EXPECT_THAT(said("\x89PNG\r\n\x1a\n" + chunk("ID1T", "")), HasSubstr("cannot be there"));
-  EXPECT_THAT(said("\x89PNG\r\n\x1a\n" + chunk("IEND", "ab")), HasSubstr("last chunk"));
-  EXPECT_THAT(said("\x93NUMPY\x09..........."), HasSubstr("version 9"));
-}
-
-TEST(FrameCutter, ALargeFrameIsPassedOverBeforeItIsThere) {
-  const auto next = jpeg(8, 1);
-  const auto found = cut(jpeg(200, 5) + next + next, 100, 2000);
-  ASSERT_EQ(found.size(), 3u);
-  EXPECT_THAT(found[0], HasSubstr("larger than"));
-  EXPECT_EQ(found[1], next);
-  EXPECT_EQ(found[2], next);
-  // A chunk, and an array, that promise more than there may be.
-  const std::string promises(
-      "\x89PNG\r\n\x1a\n\x7f\xff\xff\xff"
-      "IDAT",
-      16);
-  EXPECT_THAT(cut(promises, 100).front(), HasSubstr("larger than"));
-  std::string array = npy(1);
-  array.replace(array.find("(2,3,)"), 6, "(2000,3000)");
-  EXPECT_THAT(cut(array, 100, 1 << 20).front(), HasSubstr("larger than"));
-}
-
-// Any damage in one place costs the frames that it touches and the next one, and no thumbnail takes their place.
-TEST(FrameCutter, DamageCostsOneFrameAndItsNeighbour) {
-  const std::string thumbnail = jpeg(8, 1);
-  std::mt19937 random(1);
-  const auto below = [&](std::size_t end) { return std::uniform_int_distribution<std::size_t>(0, end - 1)(random); };
-  for (int seed = 0; seed < 4000; ++seed) {
-    random.seed(static_cast<unsigned>(seed));
-    std::vector<std::string> frames;
-    std::vector<std::size_t> starts;
-    std::string stream;
-    const std::size_t kind = below(4);
-    for (unsigned n = 0; n < 8; ++n) {
-      const std::size_t own = kind == 3 ? below(3) : kind;
-      const int side = 8 + static_cast<int>(below(24));
-      frames.push_back(own == 0   ? with_thumbnail(jpeg(side, 100 + n, below(4) == 0))
-                       : own == 1 ? png() + std::string()
-                                  : npy(static_cast<float>(n)));
-      if (own == 1) frames.back().replace(frames.back().find("\1\1\1\1"), 1, 1, static_cast<char>('a' + n));
-      starts.push_back(stream.size());
-      stream += frames.back();
-    }
-    const std::size_t at = below(stream.size()), length = 1 + below(below(2) == 0 ? 4 : 60);
-    std::size_t end = at;
-    std::string noise;
-    for (std::size_t n = 0; n < length; ++n) noise += static_cast<char>(below(256));
-    const std::size_t how = below(3);
-    if (how == 0) stream.insert(at, noise);
-    if (how == 1) stream.erase(at, length);
-    if (how == 2) stream.replace(at, length, noise);
-    if (how > 0) end = at + length - 1;
-    const auto cuts = cut(stream, 1 + below(5000));
-    std::size_t next = 0;
-    for (std::size_t n = 0; n < frames.size(); ++n) {
-      const auto found = std::find(cuts.begin() + static_cast<std::ptrdiff_t>(next), cuts.end(), frames[n]);
-      if (found != cuts.end()) {
-        next = static_cast<std::size_t>(found - cuts.begin()) + 1;
-        continue;
-      }
-      const auto last = std::upper_bound(starts.begin(), starts.end(), end) - starts.begin();  // behind the last one touched
-      const bool is_near = starts[n] + frames[n].size() >= at && static_cast<std::ptrdiff_t>(n) <= last;
-      ASSERT_TRUE(is_near) << "seed " << seed << ": frame " << n << " was lost to damage of kind " << how << " at " << at
-                           << " to " << end;
-    }
-    ASSERT_EQ(std::count(cuts.begin(), cuts.end(), thumbnail), 0) << "seed " << seed;
-    ASSERT_LE(cuts.size(), frames.size() + 3) << "seed " << seed;
-  }
-}
 
 class FramePipeTest : public testing::Test {
  protected:
@@ -313,6 +119,21 @@ TEST_F(FramePipeTest, AStreamWithoutFramesSaysWhatWasExpected) {
   ASSERT_TRUE(soon([](const FrameCounts& counts) { return counts.ended; }));
   EXPECT_EQ(pipe_->counts().read, 0u);
   EXPECT_THAT(pipe_->counts().why, HasSubstr("expected a JPEG, a PNG or an .npy array"));
+}
+
+TEST_F(FramePipeTest, AWriterWithoutUsableFramesIsAway) {
+  open(DropRule::kNone);
+  pipe_->set_gap_max(20ms);
+  ASSERT_TRUE(soon([](const FrameCounts& counts) { return counts.is_away; }));
+  EXPECT_THAT(pipe_->counts().why, HasSubstr("no frame arrives on standard input"));
+  write(png());
+  ASSERT_TRUE(soon([](const FrameCounts& counts) { return counts.bad == 1; }));
+  EXPECT_TRUE(pipe_->counts().is_away);
+  EXPECT_THAT(pipe_->counts().why, HasSubstr("npy"));
+  write(npy(1));
+  EXPECT_TRUE(soon([](const FrameCounts& counts) { return !counts.is_away; })) << "a frame waits, however long";
+  EXPECT_EQ(take(), 1);
+  EXPECT_TRUE(soon([](const FrameCounts& counts) { return counts.is_away; }));
 }
 
 TEST_F(FramePipeTest, ItEndsWhileAFrameWaits) {

@@ -8,9 +8,11 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "base/backoff.h"
+#include "base/guard.h"
 #include "base/limits.h"
-#include "camera/pause.h"
-#include "fleet/run/frame_cutter.h"
+#include "camera/frame_cutter.h"
+#include "camera/limits.h"
 #include "fleet/run/frame_feed.h"
 #include "platform/process.h"
 #include "platform/wall_time.h"
@@ -27,10 +29,12 @@ constexpr std::chrono::milliseconds kCommandPatience{300};
 Result<std::shared_ptr<SharedFrames>> SharedFrames::open(const FrameOrigin& origin, double rate_hz) {
   std::unique_ptr<camera::Camera> camera;
   if (origin.kind == FrameOrigin::Kind::kAddress) {
-    TIDELINE_TRY(camera, camera::Camera::open({.address = origin.text, .rate_hz = rate_hz}));
+    TIDELINE_TRY(camera,
+                 camera::Camera::open({.address = origin.text, .rate_hz = rate_hz, .timeout = origin.timeout, .logs = false}));
   }
   const bool is_camera = camera != nullptr;
-  std::shared_ptr<SharedFrames> frames(new SharedFrames(is_camera ? "" : origin.text, std::move(camera), rate_hz));
+  std::shared_ptr<SharedFrames> frames(
+      new SharedFrames(is_camera ? "" : origin.text, std::move(camera), rate_hz, origin.timeout));
   try {
     frames->thread_ = std::thread([raw = frames.get(), is_camera] { is_camera ? raw->watch_camera() : raw->watch_command(); });
   } catch (const std::system_error&) {
@@ -65,60 +69,65 @@ void SharedFrames::publish(std::string bytes, std::int64_t taken_ms) {
   changed_.notify_all();
 }
 
-void SharedFrames::tell(std::string trouble) {
+void SharedFrames::set_outage(std::optional<camera::Outage> outage) {
+  if (!outage) return;
   const std::lock_guard lock(mutex_);
-  state_.trouble = std::move(trouble);
-  if (state_.away_since == 0) state_.away_since = wall_ms();
+  state_.trouble = std::move(outage->why);
+  state_.away_since = outage->since_ms;
   changed_.notify_all();
 }
 
 void SharedFrames::watch_camera() {
-  while (!stop_.cancelled()) {
-    try {
-      if (auto frame = camera_->wait(std::chrono::steady_clock::now() + kWatchPeriod, stop_))
-        publish(std::move(frame->bytes), frame->taken_ms);
+  bool has_ended = false;
+  while (!stop_.cancelled() && !has_ended) {
+    const bool is_done = guarded("taking a camera's frame", [&] {
+      auto frame = camera_->wait(std::chrono::steady_clock::now() + kWatchPeriod, stop_);
       camera::CameraState seen = camera_->state();
-      if (!seen.is_up && !seen.trouble.empty()) tell(std::move(seen.trouble));
+      // The last frame of a file may have arrived between the two calls.
+      if (seen.has_ended)
+        if (auto last = camera_->take()) frame = std::move(last);
+      if (frame) publish(std::move(frame->bytes), frame->taken_ms);
+      if (!seen.trouble.empty()) set_outage(camera::Outage{std::move(seen.trouble), seen.away_since});
       const std::lock_guard lock(mutex_);
       state_.bad = seen.bad;
-      state_.has_ended = seen.has_ended;
-      if (!seen.has_ended) continue;
-      changed_.notify_all();
-      return;
-    } catch (const std::bad_alloc&) {
-      // There may be memory for the next one.
-    }
+      state_.has_ended = has_ended = seen.has_ended;
+      if (has_ended) changed_.notify_all();
+    });
+    if (!is_done) (void)stop_.wait_for(kWatchPeriod);
   }
 }
 
 void SharedFrames::watch_command() {
-  camera::GrowingPause pause;
+  Backoff backoff(limits::kReconnectDelayMin, limits::kReconnectDelayMax);
+  camera::SourceHealth health(camera::frame_gap_max(timeout_, rate_hz_),
+                              "the command writes no frame: expected JPEGs, PNGs or .npy arrays on its standard output",
+                              std::chrono::steady_clock::now());
   while (!stop_.cancelled()) {
-    const std::uint64_t before = state().frames;
-    std::string why;
-    try {
-      why = run_command();
-    } catch (const std::bad_alloc&) {
-      why = "out of memory";
-    }
-    if (stop_.cancelled()) return;
-    if (state().frames > before) pause.reset();
-    tell(fmt::format("{}; it is started again", why));
-    (void)stop_.wait_for(pause.next());
+    guarded("reading a command's frames", [&] {
+      const std::uint64_t before = state().frames;
+      const std::string why = run_command(health);
+      if (stop_.cancelled()) return;
+      if (state().frames > before) backoff.reset();
+      health.failed(fmt::format("{}; it is started again", why));
+    });
+    guarded("reporting an outage", [&] { set_outage(health.outage(std::chrono::steady_clock::now())); });
+    (void)stop_.wait_for(backoff.next());
   }
 }
 
-std::string SharedFrames::run_command() {
+std::string SharedFrames::run_command(camera::SourceHealth& health) {
   auto process = Process::start({.words = {"/bin/sh", "-c", command_}, .pipe_output = true});
   if (!process) return process.error().message;
-  FrameCutter cutter(limits::kImageFileBytesMax);
+  camera::FrameCutter cutter(limits::kImageFileBytesMax);
   std::string piece(65'536, '\0');
   const auto take_all = [&] {
     while (auto cut = cutter.next()) {
       if (cut->damage.empty()) {
         publish(std::move(cut->frame), wall_ms());
+        health.delivered(std::chrono::steady_clock::now());
         continue;
       }
+      health.rejected(std::move(cut->damage));
       const std::lock_guard lock(mutex_);
       ++state_.bad;
     }
@@ -134,6 +143,7 @@ std::string SharedFrames::run_command() {
     if (is_over) cutter.end();
     take_all();
     if (is_over) break;
+    set_outage(health.outage(std::chrono::steady_clock::now()));
   }
   // What the shell has started too.
   (void)::kill(-process->id(), SIGTERM);

@@ -1,8 +1,9 @@
 // SharedFrames: one camera, or one command that writes pictures, for all tasks that look at it. Each of them sees every frame
 // that is the newest when it asks.
 //
-// A camera that is away is asked again for ever, and a command that ends is started again, with growing pauses. Thread-safe. It
-// has a thread of its own, and ends within a second.
+// A camera that is away is asked again for ever, and a command that ends is started again, with a growing delay. A command
+// that writes no frame for its timeout is away, but keeps running. Thread-safe. It has a thread of its own, and ends within a
+// second.
 //
 //   TIDELINE_TRY(const auto frames, SharedFrames::open(task.frames, task.rate_hz));
 //   if (const auto frame = frames->newer_than(0, deadline)) use(*frame->bytes);
@@ -36,7 +37,7 @@ struct SharedFramesState {
   std::uint64_t bad = 0;        // that were damaged
   bool has_ended = false;       // a file is over
   std::string trouble;          // why no frames come, without credentials; empty: they do, or nothing is known yet
-  std::int64_t away_since = 0;  // ... since then, in ms since 1970; 0: they do come
+  std::int64_t away_since = 0;  // with trouble: the time of the last frame, in ms since 1970; otherwise 0
 };
 
 class SharedFrames {
@@ -49,23 +50,25 @@ class SharedFrames {
   SharedFrames& operator=(const SharedFrames&) = delete;
 
   double rate_hz() const { return rate_hz_; }
+  std::chrono::milliseconds timeout() const { return timeout_; }
   // The newest frame, if its number is above that one; waits for it until the deadline, unless the camera is away.
   std::optional<SharedFrame> newer_than(std::uint64_t number, SteadyTime deadline);
   SharedFramesState state() const;
 
  private:
-  SharedFrames(std::string command, std::unique_ptr<camera::Camera> camera, double rate_hz)
-      : command_(std::move(command)), camera_(std::move(camera)), rate_hz_(rate_hz) {}
+  SharedFrames(std::string command, std::unique_ptr<camera::Camera> camera, double rate_hz, std::chrono::milliseconds timeout)
+      : command_(std::move(command)), camera_(std::move(camera)), rate_hz_(rate_hz), timeout_(timeout) {}
   void watch_camera();
   void watch_command();
   // One life of the command; why it has ended.
-  std::string run_command();
+  std::string run_command(camera::SourceHealth& health);
   void publish(std::string bytes, std::int64_t taken_ms);
-  void tell(std::string trouble);
+  void set_outage(std::optional<camera::Outage> outage);
 
   const std::string command_;  // empty: a camera
   const std::unique_ptr<camera::Camera> camera_;
   const double rate_hz_;
+  const std::chrono::milliseconds timeout_;
   CancelToken stop_;
   mutable std::mutex mutex_;
   std::condition_variable changed_;

@@ -62,6 +62,16 @@ TEST_F(SharedFramesTest, ACommandThatEndsIsStartedAgain) {
   EXPECT_TRUE(soon([&] { return frames->state().frames >= 2; }));
 }
 
+TEST_F(SharedFramesTest, ACommandWithoutFramesIsAwayUntilOneComes) {
+  const std::string command =
+      "until [ -e " + file("go") + " ]; do echo 1,2,3; sleep 0.05; done; while cat " + file("frame") + "; do sleep 0.05; done";
+  const auto frames = *SharedFrames::open({.kind = FrameOrigin::Kind::kCommand, .text = command, .timeout = 200ms}, 10);
+  ASSERT_TRUE(soon([&] { return frames->state().away_since > 0; }));
+  EXPECT_THAT(frames->state().trouble, testing::HasSubstr("expected"));
+  ASSERT_TRUE(write_file_atomic(file("go"), ""));
+  EXPECT_TRUE(soon([&] { return frames->state().trouble.empty(); }));
+}
+
 TEST_F(SharedFramesTest, ACommandLeavesNothingBehind) {
   auto frames = open("sleep 60 & echo $! > " + file("child") + "; cat " + file("frame") + "; wait");
   ASSERT_TRUE(soon([&] { return frames->state().frames == 1; }));

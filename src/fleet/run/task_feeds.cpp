@@ -21,6 +21,7 @@ class SharedFeed : public FrameFeed {
   SharedFeed(std::shared_ptr<SharedFrames> frames, const LoadedModel& loaded, double rate_hz)
       : frames_(std::move(frames)),
         loaded_(loaded),
+        gap_max_(camera::frame_gap_max(frames_->timeout(), rate_hz)),
         patience_(std::min<Nanos>(kPatienceMost, std::chrono::duration_cast<Nanos>(Millis(1e3 * kPatiencePeriods / rate_hz)))) {}
 
   // The newest one counts, whatever the rule.
@@ -33,17 +34,27 @@ class SharedFeed : public FrameFeed {
     while (const auto frame = frames_->newer_than(seen_, deadline)) {
       seen_ = frame->number;
       auto values = read_frame(loaded_, *frame->bytes);
-      if (values) return FedFrame{.values = std::move(*values), .taken_ms = frame->taken_ms, .came = frame->came};
       const std::lock_guard counting(counting_);
+      if (values) {
+        rejecting_.reset();
+        return FedFrame{.values = std::move(*values), .taken_ms = frame->taken_ms, .came = frame->came};
+      }
       ++bad_;
       why_ = std::move(values).error().message;
+      if (!rejecting_) rejecting_.emplace(gap_max_, why_, std::chrono::steady_clock::now());
+      rejecting_->rejected(why_);
     }
     return std::nullopt;
   }
 
   FrameCounts counts() const override {
-    const SharedFramesState state = frames_->state();
+    SharedFramesState state = frames_->state();
     const std::lock_guard lock(counting_);
+    if (rejecting_ && state.trouble.empty() && !state.has_ended)
+      if (const auto outage = rejecting_->outage(std::chrono::steady_clock::now())) {
+        state.trouble = fmt::format("the model cannot use its frames: {}", outage->why);
+        state.away_since = outage->since_ms;
+      }
     return {.read = state.frames + state.bad,
             .bad = state.bad + bad_,
             .dropped = 0,
@@ -56,12 +67,14 @@ class SharedFeed : public FrameFeed {
  private:
   const std::shared_ptr<SharedFrames> frames_;
   const LoadedModel& loaded_;
+  const Nanos gap_max_;
   const Nanos patience_;
   std::mutex taking_;
   std::uint64_t seen_ = 0;  // guarded by taking_
   mutable std::mutex counting_;
-  std::uint64_t bad_ = 0;  // guarded by counting_, as the next
+  std::uint64_t bad_ = 0;  // guarded by counting_, as the next two
   std::string why_;
+  std::optional<camera::SourceHealth> rejecting_;  // from the first of an unbroken series of frames that the model cannot use
 };
 
 bool is_shared(const FrameOrigin& origin) {
@@ -72,12 +85,21 @@ bool is_shared(const FrameOrigin& origin) {
 
 TaskFeeds::TaskFeeds(const std::vector<FleetTask>& tasks) {
   for (const FleetTask& task : tasks)
-    if (double& rate = rates_[{task.frames.kind, task.frames.text}]; is_shared(task.frames)) rate = std::max(rate, task.rate_hz);
+    if (is_shared(task.frames)) add_demand(task);
+}
+
+const TaskFeeds::Demand& TaskFeeds::add_demand(const FleetTask& task) {
+  Demand& demand = demands_[{task.frames.kind, task.frames.text}];
+  demand = {std::max(demand.rate_hz, task.rate_hz), std::max(demand.timeout, task.frames.timeout)};
+  return demand;
 }
 
 Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, const ModelInputs& inputs) {
   const auto context = [&] { return fmt::format("[fleet] task '{}'", task.name); };
-  if (task.frames.kind == FrameOrigin::Kind::kModel) return std::shared_ptr<FrameFeed>(inputs.frames);
+  if (task.frames.kind == FrameOrigin::Kind::kModel) {
+    if (inputs.frames) inputs.frames->set_gap_max(camera::frame_gap_max(camera::kDefaultTimeout, task.rate_hz));
+    return std::shared_ptr<FrameFeed>(inputs.frames);
+  }
   if (task.frames.kind == FrameOrigin::Kind::kListen) return posted_.feed_of(task, inputs);
   if (!is_shared(task.frames))
     return Error{
@@ -92,12 +114,13 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
                              "section (docs/formats/model.md)",
                              context())};
   const Key key{task.frames.kind, task.frames.text};
-  double& rate_hz = rates_[key];
-  rate_hz = std::max(rate_hz, task.rate_hz);
+  const Demand& demand = add_demand(task);
   std::shared_ptr<SharedFrames> frames = open_[key].lock();
   // Those that look at it already keep the one that they have.
-  if (!frames || frames->rate_hz() < rate_hz) {
-    auto opened = SharedFrames::open(task.frames, rate_hz);
+  if (!frames || frames->rate_hz() < demand.rate_hz || frames->timeout() < demand.timeout) {
+    FrameOrigin origin = task.frames;
+    origin.timeout = demand.timeout;
+    auto opened = SharedFrames::open(origin, demand.rate_hz);
     if (!opened) return with_context(std::move(opened).error(), context());
     frames = std::move(*opened);
     open_[key] = frames;

@@ -5,6 +5,7 @@
 //   TIDELINE_TRY(const auto feed, feeds.feed_of(task, inputs));
 #pragma once
 
+#include <chrono>
 #include <map>
 #include <memory>
 #include <string>
@@ -32,7 +33,14 @@ class TaskFeeds {
 
  private:
   using Key = std::pair<FrameOrigin::Kind, std::string>;
-  std::map<Key, double> rates_;  // frames per second that are wanted of each
+  // The most that any task asks of a source.
+  struct Demand {
+    double rate_hz = 0;
+    std::chrono::milliseconds timeout{};
+  };
+  const Demand& add_demand(const FleetTask& task);
+
+  std::map<Key, Demand> demands_;
   std::map<Key, std::weak_ptr<SharedFrames>> open_;
   PostedFeeds posted_;
 };

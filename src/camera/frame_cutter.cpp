@@ -1,4 +1,4 @@
-#include "fleet/run/frame_cutter.h"
+#include "camera/frame_cutter.h"
 
 #include <algorithm>
 #include <cctype>
@@ -9,7 +9,7 @@
 #include "base/units.h"
 #include "tensor/npy.h"
 
-namespace tideline::fleet {
+namespace tideline::camera {
 namespace {
 
 constexpr std::string_view kJpegStart("\xff\xd8\xff", 3);
@@ -20,6 +20,11 @@ constexpr std::uint8_t kJpegBegin = 0xd8, kJpegEnd = 0xd9, kJpegScan = 0xda, kJp
                        kJpegHuffman = 0xc4, kJpegReserved = 0xc8, kJpegArithmetic = 0xcc, kJpegComment = 0xfe;
 // A multipart stream has a few lines between its frames: more is something else.
 constexpr std::size_t kTextMax = 4096;
+// Cameras append vendor data or the rest of a buffer to a JPEG. Less than the tables of a JPEG take, so that a frame which has
+// lost its start still counts as damage.
+constexpr std::size_t kTrailerMax = 128;
+// Some encoders pad their segments. Decoders skip such bytes with a warning.
+constexpr std::size_t kStrayMax = 32;
 // So many starts in the same bytes may turn out to be none before all of these are passed over: whatever a stream holds, a byte
 // of it is read a few times and no more.
 constexpr int kTriesMax = 16;
@@ -147,6 +152,7 @@ std::optional<FrameCutter::Cut> FrameCutter::next() {
     is_doubted_ = kind_ == Kind::kJpeg && number_at(cut.frame, cut.frame.size() - 1) != kJpegEnd;
     is_said_ = false;
     text_ = 0;
+    trailer_ = kind_ == Kind::kJpeg && !is_doubted_ ? kTrailerMax : 0;
     drop(**end);
     return cut;
   }
@@ -168,7 +174,12 @@ Status FrameCutter::find_start() {
   for (; has(at + 1); ++at) {
     const auto kind = kind_at(at);
     if (kind == Kind::kUnknown) {
-      if (byte(at) != 0 && (!is_text(byte(at)) || ++text_ > kTextMax)) is_clean = false;
+      if (byte(at) == 0 || (is_text(byte(at)) && ++text_ <= kTextMax)) continue;
+      is_doubted_ = true;
+      if (trailer_ > 0)
+        --trailer_;
+      else
+        is_clean = false;
       continue;
     }
     drop(at);
@@ -178,7 +189,6 @@ Status FrameCutter::find_start() {
   }
   if (kind_ == Kind::kUnknown) drop(at);
   if (is_clean) return {};
-  is_doubted_ = true;
   return broken("expected a JPEG, a PNG or an .npy array, and something else begins here");
 }
 
@@ -196,7 +206,8 @@ Result<std::optional<std::size_t>> FrameCutter::end_of_jpeg() {
   if (at_ == 0) at_ = 2;
   while (!in_scan_) {
     if (!has(at_ + 2)) return std::optional<std::size_t>();
-    if (byte(at_) != 0xff) return broken("a JPEG has no marker where one belongs");
+    TIDELINE_TRY(const bool is_at_marker, skip_stray_bytes());
+    if (!is_at_marker) return std::optional<std::size_t>();
     const std::uint8_t code = byte(at_ + 1);
     if (code == kJpegEnd) return std::optional(at_ + 2);
     if (code == 0xff) {
@@ -235,6 +246,16 @@ Result<std::optional<std::size_t>> FrameCutter::end_of_jpeg() {
   }
   if (has_other_head) return broken("a JPEG has another one's head among its pixels");
   return end;
+}
+
+Result<bool> FrameCutter::skip_stray_bytes() {
+  const std::size_t stray = left().substr(at_, kStrayMax + 1).find('\xff');
+  if (stray == 0) return true;
+  const bool has_marker = stray != std::string_view::npos;
+  if (!has(at_ + (has_marker ? stray + 2 : kStrayMax + 1))) return false;
+  if (!has_marker || !is_segment(byte(at_ + stray + 1))) return broken("a JPEG has no marker where one belongs");
+  at_ += stray;
+  return true;
 }
 
 std::optional<std::size_t> FrameCutter::next_start(std::size_t end) {
@@ -299,4 +320,4 @@ std::optional<bool> FrameCutter::is_thumbnail(std::size_t end) const {
   return end < gap_end ? std::nullopt : std::optional(false);
 }
 
-}  // namespace tideline::fleet
+}  // namespace tideline::camera

@@ -1,6 +1,7 @@
 // FrameCutter: frames out of a stream of bytes: JPEG after JPEG and PNG after PNG, as `ffmpeg -f image2pipe` writes them, and
 // .npy after .npy, in any order. Each says itself where it ends; between them there may be zeros and text, as cameras that fill
-// their buffers and multipart streams have them.
+// their buffers and multipart streams have them, and behind a JPEG a short trailer of any bytes. It is the one scanner for Motion
+// JPEG, snapshots, commands and standard input.
 //
 // A frame is cut by its structure and not looked into: whether it is a picture its reader finds out, also of a JPEG that lacks
 // its end marker. Damage ends nothing: the cutter says so and goes on at the next start of a frame, so that what is wrong in one
@@ -18,7 +19,7 @@
 
 #include "base/result.h"
 
-namespace tideline::fleet {
+namespace tideline::camera {
 
 class FrameCutter {
  public:
@@ -48,6 +49,8 @@ class FrameCutter {
   // Where the frame ends, once that is known, and at_ as far as it has been read by then.
   Result<std::optional<std::size_t>> find_end();
   Result<std::optional<std::size_t>> end_of_jpeg();
+  // Moves at_ over stray bytes between two segments of a JPEG. False: more bytes are needed.
+  Result<bool> skip_stray_bytes();
   Result<std::optional<std::size_t>> end_of_png();
   Result<std::optional<std::size_t>> end_of_npy();
   // Where before `end` another frame begins, if one does: this one has lost bytes.
@@ -78,8 +81,9 @@ class FrameCutter {
   bool is_said_ = false;      // ... and that has been said
   std::size_t head_end_ = 0;  // so far the head of the last damaged JPEG was right
   std::size_t text_ = 0;      // bytes since the last frame that are padding
+  std::size_t trailer_ = 0;   // so many other bytes may still follow the last frame
   std::size_t tried_ = 0;     // so far frames that were none have been read
   int tries_ = 0;             // how many of them
 };
 
-}  // namespace tideline::fleet
+}  // namespace tideline::camera

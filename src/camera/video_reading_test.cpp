@@ -1,0 +1,126 @@
+// Goal: the model sees what a player shows, at the rate that was asked for. Method: short clips, whose pictures are compared with
+// those of the ffmpeg program.
+#include <array>
+#include <cmath>
+#include <span>
+
+#include "camera/reading_fixture.h"
+#include "camera/video_decoder.h"
+#include "camera/video_piece.h"
+#include "image/image.h"
+#include "platform/files.h"
+#include "platform/temp_folder.h"
+
+namespace tideline::camera {
+namespace {
+
+using namespace reading;
+
+class VideoReading : public testing::Test {
+ protected:
+  std::string file(const std::string& name) const { return folder_.path() + "/" + name; }
+
+  // One frame in which no two corners look alike, and nothing is black.
+  std::string clip(const std::string& name, const std::string& size, std::vector<std::string> options = {}) const {
+    options.insert(options.begin(), {"-f", "lavfi", "-i", "color=s=" + size + ",format=gbrp,geq=r=90+140*X/W:g=90+140*Y/H:b=150",
+                                     "-frames:v", "1", "-pix_fmt", "yuv420p", "-threads", "1"});
+    options.push_back(file(name));
+    ffmpeg(options);
+    return file(name);
+  }
+
+  // Writes a, b, c and d of the display matrix in the track header of an MP4 or MOV file.
+  static void set_matrix(const std::string& path, const std::array<int, 4>& matrix) {
+    std::string bytes = *read_file(path, 1 << 24);
+    const std::size_t at = bytes.rfind("tkhd") + 44;
+    constexpr std::array<std::size_t, 4> kPlaces{0, 4, 12, 16};
+    for (std::size_t i = 0; i < matrix.size(); ++i)
+      bytes.replace(at + kPlaces[i], 4, {static_cast<char>(matrix[i] >> 8), static_cast<char>(matrix[i]), 0, 0});
+    ASSERT_TRUE(write_file_atomic(path, bytes));
+  }
+
+  void expect_as_ffmpeg_shows(const std::string& path, bool video = false) const {
+    const auto camera = open({.address = path, .video = video});
+    ffmpeg({"-i", path, "-frames:v", "1", "-vf", "scale='if(gt(sar,1),iw*sar,iw)':'if(gt(sar,1),ih,ih/if(sar,sar,1))'",
+            "-pix_fmt", "rgb24", file("shown.png")});
+    const auto frame = camera->wait(soon(), {});
+    ASSERT_TRUE(frame) << camera->state().trouble;
+    const auto seen = decode_image(std::as_bytes(std::span(frame->bytes)), PixelOrder::kRgb);
+    ASSERT_TRUE(seen) << seen.error().message;
+    const std::string png = *read_file(file("shown.png"), 1 << 24);
+    const Image shown = std::move(*decode_image(std::as_bytes(std::span(png)), PixelOrder::kRgb));
+    ASSERT_EQ(std::pair(seen->width, seen->height), std::pair(shown.width, shown.height));
+    int worst = 0;
+    for (std::size_t i = 0; i < shown.pixels.size(); ++i)
+      worst = std::max(worst, std::abs(seen->view().pixels[i] - shown.view().pixels[i]));
+    EXPECT_LE(worst, 16);
+  }
+
+  static std::uint64_t frames_of(Camera& camera) {
+    while (camera.wait(soon(), {})) {
+    }
+    EXPECT_EQ(camera.state().trouble, "");
+    return camera.state().frames;
+  }
+
+  const TempFolder folder_ = *TempFolder::make("tideline-camera");
+};
+
+TEST_F(VideoReading, EveryColumnOfEveryWidth) {
+  for (const int width : {66, 68, 70, 854, 1366}) {
+    SCOPED_TRACE(width);
+    expect_as_ffmpeg_shows(clip("wide.mp4", fmt::format("{}x48", width)));
+  }
+  expect_as_ffmpeg_shows(clip("odd.avi", "85x47", {"-c:v", "ffv1"}));
+}
+
+TEST_F(VideoReading, EveryRotationAndMirror) {
+  const std::string path = clip("phone.mp4", "96x48");
+  for (const std::array<int, 4> matrix :
+       {std::array{-1, 0, 0, 1}, {-1, 0, 0, -1}, {1, 0, 0, -1}, {0, 1, 1, 0}, {0, 1, -1, 0}, {0, -1, -1, 0}, {0, -1, 1, 0}}) {
+    SCOPED_TRACE(testing::PrintToString(matrix));
+    set_matrix(path, matrix);
+    expect_as_ffmpeg_shows(path);
+  }
+  const std::string jpegs = clip("jpegs.mov", "96x48", {"-c:v", "mjpeg", "-pix_fmt", "yuvj420p", "-q:v", "2"});
+  set_matrix(jpegs, {0, 1, -1, 0});
+  expect_as_ffmpeg_shows(jpegs);
+}
+
+TEST_F(VideoReading, PixelsThatAreNotSquare) {
+  const std::string path = clip("narrow.mp4", "48x64", {"-vf", "setsar=2", "-bf", "0"});
+  expect_as_ffmpeg_shows(path);
+  set_matrix(path, {0, 1, -1, 0});
+  expect_as_ffmpeg_shows(path);
+  // Only the bitstream says it. Such video does not travel undecoded.
+  expect_as_ffmpeg_shows(clip("narrow.h264", "48x64", {"-vf", "setsar=2", "-bf", "0"}), true);
+}
+
+TEST_F(VideoReading, FilesWithoutTimestampsGoByTheirFrameRate) {
+  std::vector<std::unique_ptr<Camera>> cameras;
+  for (const auto& [name, rate] : {std::pair{"a.h264", "50"}, {"a.h265", "10"}, {"a.mjpeg", "25"}}) {
+    ffmpeg({"-f", "lavfi", "-i", fmt::format("testsrc=s=64x48:r={}:d=2", rate), "-pix_fmt", "yuvj420p", file(name)});
+    cameras.push_back(open({.address = file(name), .rate_hz = 4}));
+  }
+  for (const auto& camera : cameras) EXPECT_NEAR(static_cast<double>(frames_of(*camera)), 8, 1);
+}
+
+TEST_F(VideoReading, TheRateHoldsWhenAKeyFrameIsOverdue) {
+  ffmpeg({"-f", "lavfi", "-i", "testsrc=s=64x48:r=50:d=2", "-pix_fmt", "yuv420p", "-bf", "0", "-g", "1000", "-sc_threshold", "0",
+          "-forced-idr", "1", "-force_key_frames", "0,0.2,0.3", file("uneven.mp4")});
+  const auto here = open({.address = file("uneven.mp4"), .rate_hz = 5});
+  const auto there = open({.address = file("uneven.mp4"), .rate_hz = 5, .video = true});
+  VideoDecoder decoder;
+  while (const auto piece = there->wait(soon(), {})) {
+    ASSERT_TRUE(is_video_piece(piece->bytes));
+    const auto jpeg = decoder.picture(piece->bytes, soon(), {});
+    ASSERT_TRUE(jpeg) << jpeg.error().message;
+  }
+  for (Camera* camera : {here.get(), there.get()}) {
+    EXPECT_NEAR(static_cast<double>(frames_of(*camera)), 10, 1);
+    EXPECT_EQ(camera->state().bad, 0U);
+  }
+}
+
+}  // namespace
+}  // namespace tideline::camera
