@@ -216,6 +216,15 @@ Status read_external_data(onnx::ModelProto& model, const DataFolders& folders, S
   return {};
 }
 
+// skl2onnx imports an operator set twice. Equal entries become one; check_versions() refuses those that differ.
+void merge_equal_opsets(onnx::ModelProto& model) {
+  std::set<std::pair<std::string, std::int64_t>> seen;
+  google::protobuf::RepeatedPtrField<onnx::OperatorSetIdProto> merged;
+  for (const onnx::OperatorSetIdProto& opset : model.opset_import())
+    if (seen.emplace(opset.domain() == "ai.onnx" ? "" : opset.domain(), opset.version()).second) *merged.Add() = opset;
+  model.mutable_opset_import()->Swap(&merged);
+}
+
 Status check_versions(const onnx::ModelProto& model) {
   if (model.ir_version() < 1 || model.ir_version() > limits::kIrVersionMax)
     return model_error(fmt::format("its IR version {} does not exist", model.ir_version()), ErrorCode::kUnsupported);
@@ -224,7 +233,8 @@ Status check_versions(const onnx::ModelProto& model) {
     const bool own = opset.domain().empty() || opset.domain() == "ai.onnx";
     TIDELINE_CHECK_OK(check_name(opset.domain(), "the domain of an operator set"));
     if (!domains.insert(own ? "" : opset.domain()).second)
-      return model_error(fmt::format("it imports the operator set '{}' twice", printable(opset.domain())));
+      return model_error(
+          fmt::format("it imports the operator set '{}' twice, with different versions", printable(opset.domain())));
     if (!own) continue;
     if (opset.version() < limits::kOpsetMin)
       return model_error(fmt::format("its operator set {} is older than {}; convert it with onnx.version_converter",
@@ -314,6 +324,7 @@ Result<onnx::ModelProto> read_onnx(std::string_view bytes, const DataFolders& fo
     return model_error("it is not an ONNX file, or is cut short or nested too deep" + mistaken_for(bytes), ErrorCode::kCorrupt);
   if (!model.has_graph() || !model.has_ir_version())
     return model_error("it is not an ONNX file: it has no graph or no IR version" + mistaken_for(bytes), ErrorCode::kCorrupt);
+  merge_equal_opsets(model);
   TIDELINE_CHECK_OK(check_versions(model));
   // Training graphs are no part of inference.
   model.clear_training_info();
