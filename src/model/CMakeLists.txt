@@ -1,5 +1,5 @@
 tideline_library(model ONCE
-  SOURCES chain.cpp exit_rule.cpp exits.cpp file_facts.cpp fix_inputs.cpp flops.cpp fold_shapes.cpp gate_section.cpp graph_build.cpp graph_check.cpp inner_cuts.cpp layout_anchor.cpp logits.cpp onnx_nodes.cpp model.cpp model_config.cpp onnx_file.cpp
+  SOURCES chain.cpp exit_rule.cpp exits.cpp explicit_size.cpp file_facts.cpp fix_inputs.cpp flops.cpp fold_shapes.cpp gate_section.cpp graph_build.cpp graph_check.cpp inner_cuts.cpp layout_anchor.cpp logits.cpp onnx_nodes.cpp model.cpp model_config.cpp onnx_file.cpp
           onnx_write.cpp order.cpp random_ops.cpp segment.cpp segment_header.cpp weights.cpp wire_scan.cpp
   DEPENDS tideline_base tideline_tensor tideline_gates tideline_input tideline_output
   PRIVATE tideline_platform onnx_proto nlohmann_json::nlohmann_json)
@@ -7,7 +7,7 @@ if(TIDELINE_TESTS)
   # ONNX's own checker and shape inference: an oracle for the tests, not needed by the product.
   find_library(ONNX_LIBRARY onnx REQUIRED)
   tideline_test(model_test
-    SOURCES model_test.cpp model_config_test.cpp external_data_test.cpp chain_test.cpp exit_rule_test.cpp exits_test.cpp flops_test.cpp fold_shapes_test.cpp gate_section_test.cpp layout_anchor_test.cpp logits_test.cpp random_ops_test.cpp
+    SOURCES model_test.cpp model_config_test.cpp external_data_test.cpp chain_test.cpp exit_rule_test.cpp exits_test.cpp explicit_size_test.cpp flops_test.cpp fold_shapes_test.cpp gate_section_test.cpp layout_anchor_test.cpp logits_test.cpp random_ops_test.cpp
             segment_test.cpp
     DEPENDS tideline_model tideline_platform onnx_proto "${ONNX_LIBRARY}")
 endif()

@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "base/yaml.h"
+#include "output/step_size.h"
 
 namespace tideline {
 namespace {
@@ -23,6 +24,12 @@ Result<std::vector<std::int64_t>> read_shape(const YamlNode& node) {
     shape.push_back(dim);
   }
   return shape;
+}
+
+StepSize step_size_of(const std::optional<InputSection>& input) {
+  if (!input) return {};
+  if (input->follow) return {.size = {input->follow->shortest, input->follow->shortest}, .follows_picture = true};
+  return {.size = {input->width, input->height}};
 }
 
 Result<double> read_accuracy(const YamlNode& node) {
@@ -74,7 +81,7 @@ Result<ModelConfig> parse_model_config(std::string_view yaml, std::string_view n
     TIDELINE_TRY(config.input, read_input_section(input));
   }
   if (output.present()) {
-    TIDELINE_TRY(config.output, read_output_section(output));
+    TIDELINE_TRY(config.output, read_output_section(output, step_size_of(config.input)));
   }
   if (accuracy.present()) {
     TIDELINE_TRY(config.accuracy, read_accuracy(accuracy));

@@ -11,6 +11,7 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "output/labels.h"
+#include "output/step_size.h"
 
 namespace tideline {
 namespace {
@@ -84,6 +85,20 @@ Result<std::array<std::uint32_t, 2>> read_size(const YamlNode& node, std::size_t
     TIDELINE_TRY(size[i], read_count(sides[i], max));
   }
   return size;
+}
+
+Status read_step_size(YamlMap& map, const StepSize& input, OutputStep& step) {
+  // Grids and priors cannot follow the picture.
+  const bool has_default = input.size[0] > 0 && (step.is_relative || !input.follows_picture);
+  const YamlNode node = has_default ? map.optional("size") : map.required("size");
+  if (has_default && !node.present()) {
+    step.size = input.size;
+    return {};
+  }
+  TIDELINE_TRY(step.size, read_size(node, limits::kImageSideMax));
+  if (!has_default || input.follows_picture || step.size == input.size) return {};
+  return node.error(fmt::format("[{}] differs from input.size [{}], which would scale every box wrongly: leave this size out",
+                                fmt::join(step.size, ", "), fmt::join(input.size, ", ")));
 }
 
 // A list of [width, height].
@@ -205,9 +220,9 @@ Status read_priors(const YamlNode& node, OutputStep& step) {
   return {};
 }
 
-Status read_ssd(YamlMap& map, OutputStep& step) {
+Status read_ssd(YamlMap& map, const StepSize& input, OutputStep& step) {
   step.scores = ScoreRule::kSoftmax;
-  TIDELINE_TRY(step.size, read_size(map.required("size"), limits::kImageSideMax));
+  TIDELINE_CHECK_OK(read_step_size(map, input, step));
   TIDELINE_CHECK_OK(read_priors(map.required("priors"), step));
   if (const YamlNode node = map.optional("variances"); node.present()) {
     TIDELINE_TRY(const std::vector<double> variances, read_numbers(node, 1e-6, 1e3, 2));
@@ -237,14 +252,13 @@ Status check_columns(const YamlNode& node, const std::vector<BoxColumn>& columns
 }
 
 // What finished places and scores may be: the formats without anchors or priors.
-Status read_rows(YamlMap& map, OutputStep& step) {
+Status read_rows(YamlMap& map, const StepSize& input, OutputStep& step) {
   const bool is_finished = step.format == BoxFormat::kDetections;
   TIDELINE_TRY(step.is_relative, map.optional("relative").boolean_or(false));
-  const YamlNode size = step.is_relative ? map.required("size") : map.optional("size");
-  if (!step.is_relative && size.present())
-    return size.error("the size is needed where places are from 0 to 1 only: say `relative: true`, or leave it out");
   if (step.is_relative) {
-    TIDELINE_TRY(step.size, read_size(size, limits::kImageSideMax));
+    TIDELINE_CHECK_OK(read_step_size(map, input, step));
+  } else if (const YamlNode size = map.optional("size"); size.present()) {
+    return size.error("the size is needed where places are from 0 to 1 only: say `relative: true`, or leave it out");
   }
   const YamlNode background = map.optional("background");
   TIDELINE_CHECK_OK(read_optional_word(background, kBackgrounds, step.background));
@@ -264,7 +278,7 @@ Status read_rows(YamlMap& map, OutputStep& step) {
   return {};
 }
 
-Status read_boxes(YamlMap& map, OutputStep& step) {
+Status read_boxes(YamlMap& map, const StepSize& input, OutputStep& step) {
   TIDELINE_TRY(const std::size_t format, read_word(map.required("format"), kFormats));
   step.format = static_cast<BoxFormat>(format);
   TIDELINE_TRY(step.score, read_number(map.required("score"), 0, 1));
@@ -273,14 +287,13 @@ Status read_boxes(YamlMap& map, OutputStep& step) {
     TIDELINE_TRY(step.every_class, map.optional("every_class").boolean_or(step.format == BoxFormat::kSsd));
   }
   switch (step.format) {
-    case BoxFormat::kSsd: return read_ssd(map, step);
+    case BoxFormat::kSsd: return read_ssd(map, input, step);
     case BoxFormat::kYolov8:
     case BoxFormat::kRows:
-    case BoxFormat::kDetections: return read_rows(map, step);
+    case BoxFormat::kDetections: return read_rows(map, input, step);
     case BoxFormat::kYolox: {
       TIDELINE_CHECK_OK(read_strides(map.required("strides"), step));
-      TIDELINE_TRY(step.size, read_size(map.required("size"), limits::kImageSideMax));
-      return {};
+      return read_step_size(map, input, step);
     }
     case BoxFormat::kYolov2:
     case BoxFormat::kYolov3:
@@ -304,7 +317,7 @@ Status read_text_boxes(YamlMap& map, OutputStep& step) {
   return read_optional_count(map.optional("boxes"), limits::kBoxesMax, step.boxes);
 }
 
-Status read_fields(YamlMap& map, OutputStep& step) {
+Status read_fields(YamlMap& map, const StepSize& input, OutputStep& step) {
   switch (step.kind) {
     case OutputKind::kSigmoid: break;
     case OutputKind::kSoftmax:
@@ -318,7 +331,7 @@ Status read_fields(YamlMap& map, OutputStep& step) {
       TIDELINE_TRY(step.value, map.required("value").number());
       break;
     }
-    case OutputKind::kBoxes: TIDELINE_CHECK_OK(read_boxes(map, step)); break;
+    case OutputKind::kBoxes: TIDELINE_CHECK_OK(read_boxes(map, input, step)); break;
     case OutputKind::kNms: {
       TIDELINE_TRY(step.iou, read_number(map.required("iou"), 0, 1));
       TIDELINE_CHECK_OK(read_optional_count(map.optional("boxes"), limits::kBoxesMax, step.boxes));
@@ -330,7 +343,7 @@ Status read_fields(YamlMap& map, OutputStep& step) {
 }
 
 // `softmax`, or `softmax: {axis: 1}`.
-Result<OutputStep> read_step(const YamlNode& node) {
+Result<OutputStep> read_step(const YamlNode& node, const StepSize& input) {
   const auto map = node.map();
   if (!map) {
     TIDELINE_TRY(const std::size_t kind, read_word(node, kKinds));
@@ -341,7 +354,7 @@ Result<OutputStep> read_step(const YamlNode& node) {
       return node.error(fmt::format("'{0}' needs its settings: write `- {0}: {{...}}`", kKinds[kind]));
     TIDELINE_TRY(const YamlNode empty, parse_yaml("{}", "text_boxes"));
     TIDELINE_TRY(YamlMap fields, empty.map());
-    TIDELINE_CHECK_OK(read_fields(fields, step));
+    TIDELINE_CHECK_OK(read_fields(fields, input, step));
     return step;
   }
   const auto entries = map->entries();
@@ -353,7 +366,7 @@ Result<OutputStep> read_step(const YamlNode& node) {
     return value.error(fmt::format("a step is one of {}, found '{}'", fmt::join(kKinds, ", "), printable(word)));
   OutputStep step{.kind = static_cast<OutputKind>(kind - kKinds.begin())};
   TIDELINE_TRY(YamlMap fields, value.map());
-  TIDELINE_CHECK_OK(read_fields(fields, step));
+  TIDELINE_CHECK_OK(read_fields(fields, input, step));
   return step;
 }
 
@@ -369,13 +382,13 @@ std::string find_misfit(const OutputStep& before, OutputKind kind) {
   return "";
 }
 
-Result<std::vector<OutputStep>> read_steps(const YamlNode& node) {
+Result<std::vector<OutputStep>> read_steps(const YamlNode& node, const StepSize& input) {
   TIDELINE_TRY(const std::vector<YamlNode> items, node.list());
   if (items.empty() || items.size() > limits::kOutputStepsMax)
     return node.error(fmt::format("expected 1 to {} steps", limits::kOutputStepsMax));
   std::vector<OutputStep> steps;
   for (const YamlNode& item : items) {
-    TIDELINE_TRY(OutputStep step, read_step(item));
+    TIDELINE_TRY(OutputStep step, read_step(item, input));
     if (!steps.empty()) {
       if (const std::string misfit = find_misfit(steps.back(), step.kind); !misfit.empty()) return item.error(misfit);
     }
@@ -402,7 +415,9 @@ std::string_view to_string(BoxFormat format) {
   return index < kFormats.size() ? kFormats[index] : "unknown";
 }
 
-Result<OutputSection> read_output_section(const YamlNode& node) {
+Result<OutputSection> read_output_section(const YamlNode& node) { return read_output_section(node, {}); }
+
+Result<OutputSection> read_output_section(const YamlNode& node, const StepSize& input) {
   TIDELINE_TRY(YamlMap map, node.map());
   OutputSection section;
   const YamlNode tensor = map.optional("tensor");
@@ -426,7 +441,7 @@ Result<OutputSection> read_output_section(const YamlNode& node) {
       section.tensors.push_back(std::move(name));
     }
   }
-  TIDELINE_TRY(section.steps, read_steps(steps));
+  TIDELINE_TRY(section.steps, read_steps(steps, input));
   if (const auto file = labels.text_or("")) {
     section.labels_file = *file;
     if (labels.present() && file->empty()) return labels.error("expected the name of a file or a list");
@@ -509,7 +524,7 @@ std::string write_output_steps(const std::vector<OutputStep>& steps) {
 
 Result<std::vector<OutputStep>> parse_output_steps(std::string_view json) {
   TIDELINE_TRY(const YamlNode root, parse_yaml(json, "output steps"));
-  return read_steps(root);
+  return read_steps(root, {});
 }
 
 }  // namespace tideline

@@ -84,8 +84,7 @@ std::vector<std::string> answer_notes(const LoadedModel& loaded, const std::vect
   if (std::all_of(boxes.begin(), boxes.end(),
                   [&](const Box& box) { return is_part(box.x1) && is_part(box.y1) && is_part(box.x2) && is_part(box.y2); }))
     notes.emplace_back(
-        "every box lies within one pixel: the model seems to write places from 0 to 1; say `relative: true` and `size: [width, "
-        "height]` in the step 'boxes'");
+        "every box lies within one pixel: the model seems to write places from 0 to 1; say `relative: true` in the step 'boxes'");
   if (const std::size_t outside = count_outside_picture(loaded.chain.input, boxes); outside * 4 > boxes.size())
     notes.push_back(
         fmt::format("{} of {} boxes lie outside the picture: the model seems to write places in another way; look at `format`, "

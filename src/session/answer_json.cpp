@@ -90,13 +90,28 @@ class Writer {
       json_.update(list[0]);
   }
 
+  // Where the input's size follows the picture, relative boxes are in the step's nominal size (output/step_size.h).
+  std::array<double, 2> nominal_scale(const SeenPicture* in) const {
+    const Chain& chain = loaded_.chain;
+    if (in == nullptr || !chain.input || !chain.input->follow) return {1, 1};
+    const InputSection::Size seen = chain.input->size_for(in->width, in->height);
+    for (const OutputStep& step : chain.output_steps)
+      if (step.is_relative) return {1.0 * seen.width / step.size[0], 1.0 * seen.height / step.size[1]};
+    return {1, 1};
+  }
+
   void boxes() {
     add_rows<Box>([&](const Box& box, const SeenPicture* in) {
       // A node may send anything.
       const bool is_class = box.label >= 0 && box.label <= static_cast<float>(limits::kBoxClassesMax);
       const std::int64_t label = is_class ? static_cast<std::int64_t>(box.label) : -1;
-      Json entry{{"x1", number(x_of(box.x1, in))}, {"y1", number(y_of(box.y1, in))}, {"x2", number(x_of(box.x2, in))},
-                 {"y2", number(y_of(box.y2, in))}, {"score", number(box.score)},     {"class", label}};
+      const auto [across, down] = nominal_scale(in);
+      Json entry{{"x1", number(x_of(box.x1 * across, in))},
+                 {"y1", number(y_of(box.y1 * down, in))},
+                 {"x2", number(x_of(box.x2 * across, in))},
+                 {"y2", number(y_of(box.y2 * down, in))},
+                 {"score", number(box.score)},
+                 {"class", label}};
       add_label(entry, label);
       return entry;
     });

@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "input/picture_batch.h"
 #include "model/data_files.h"
+#include "model/explicit_size.h"
 #include "model/model_config.h"
 #include "platform/files.h"
 #include "session/inputs.h"
@@ -38,7 +39,7 @@ class Collecting {
     if (!arguments_.config.empty()) {
       TIDELINE_TRY(std::string config, read_file(arguments_.config, limits::kYamlFileBytesMax));
       // Gates change no block, and nodes of an earlier version know none.
-      add(FileKind::kConfig, "", without_gates(config));
+      add(FileKind::kConfig, "", with_step_size(without_gates(config)));
     }
     TIDELINE_CHECK_OK(add_sample());
     TIDELINE_CHECK_OK(add_defaults());
