@@ -433,15 +433,29 @@ class Maker {
     hash.update(text);
   }
 
-  // Names and the values of weights leave the time of a run as it is; a tensor is the number of its first appearance.
+  // By tensor: whether its size may depend on what the sample shows, as the number of detected boxes does.
+  std::vector<bool> sized_by_values() const {
+    std::vector<bool> varies(graph_.tensors.size());
+    for (const Op& op : graph_.ops) {
+      const bool selects = op.type == "NonMaxSuppression" || op.type == "NonZero" || op.type == "Compress" || op.type == "Unique";
+      if ((selects && !op.is_constant) ||
+          std::any_of(op.inputs.begin(), op.inputs.end(), [&](TensorId id) { return varies[index(id)]; }))
+        for (const TensorId id : op.outputs) varies[index(id)] = true;
+    }
+    return varies;
+  }
+
+  // Names and the values of weights leave the time of a run as it is; a tensor is the number of its first appearance. Sizes that
+  // depend on the sample are left out, so that a profile holds for every frame.
   Sha256 structure() const {
+    const std::vector<bool> varies = sized_by_values();
     Sha256Stream hash;
     std::unordered_map<std::uint32_t, std::size_t> numbers;
     const auto add_tensor = [&](TensorId id) {
       const GraphTensor& tensor = graph_.tensor(id);
       const std::size_t number = numbers.emplace(static_cast<std::uint32_t>(id), numbers.size()).first->second;
       add_to(hash, fmt::format("{} {} {} {}", number, tensor.is_constant ? "constant" : "value", tensor.weight_bytes,
-                               describe(measured_spec(tensor))));
+                               varies[index(id)] ? std::string(to_string(tensor.spec.dtype)) : describe(measured_spec(tensor))));
     };
     add_to(hash, "tideline structure 1");
     add_to(hash, chain_.input ? write_input_section(*chain_.input) : "");
@@ -450,8 +464,9 @@ class Maker {
       add_to(hash, fmt::format("block {}", block.ops.size()));
       for (const OpId id : block.ops) {
         const Op& op = graph_.op(id);
-        add_to(hash, fmt::format("{} {} {} {} {} {}", op.domain, op.type, op.flops, op.parameter_bytes, op.inputs.size(),
-                                 op.outputs.size()));
+        const bool has_fixed_work = op.outputs.empty() || !varies[index(op.outputs.front())];
+        add_to(hash, fmt::format("{} {} {} {} {} {}", op.domain, op.type, has_fixed_work ? op.flops : 0, op.parameter_bytes,
+                                 op.inputs.size(), op.outputs.size()));
         for (const TensorId input : op.inputs) add_tensor(input);
         for (const TensorId output : op.outputs) add_tensor(output);
       }

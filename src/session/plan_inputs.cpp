@@ -159,8 +159,10 @@ Status check_chain(const PlanInputArguments& arguments, const LoadedModel& loade
                          chain.model_sha256 != profile->model_sha256
                              ? "are different models"
                              : "are cut differently (shapes, input section or cut width)");
-    inputs.notes.push_back(fmt::format("the profile ({}, {}) is of the same structure with other weights; its times are used",
-                                       printable(profile->model_name), printable(profile->date)));
+    // The same model differs only in how many boxes its sample had.
+    if (chain.model_sha256 != profile->model_sha256)
+      inputs.notes.push_back(fmt::format("the profile ({}, {}) is of the same structure with other weights; its times are used",
+                                         printable(profile->model_name), printable(profile->date)));
     // From here on it is this model's.
     profile->model_sha256 = chain.model_sha256;
     profile->chain_sha256 = chain.sha256;

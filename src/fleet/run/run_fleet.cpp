@@ -306,12 +306,19 @@ Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const 
   ModelArguments arguments = arguments_of(model);
   // Cut as it was when it was measured.
   for (const Profile* profile : profiles)
-    if (profile != nullptr) arguments.known_chains.push_back(profile->chain_sha256);
+    if (profile != nullptr)
+      arguments.known_chains.insert(arguments.known_chains.end(), {profile->chain_sha256, profile->structure_sha256});
   if (!arguments.known_chains.empty()) arguments.cut_width.reset();
   const bool has_cameras = std::any_of(fleet.tasks.begin(), fleet.tasks.end(), [&](const FleetTask& task) {
     return task.model == number && task.frames.kind != FrameOrigin::Kind::kModel && task.devices.empty();
   });
-  return has_cameras ? load_camera_model(arguments, control) : load_model(arguments, control);
+  TIDELINE_TRY(LoadedModel loaded, has_cameras ? load_camera_model(arguments, control) : load_model(arguments, control));
+  // The profile's sample may have had another number of boxes, which a chain's identity counts; plans carry the profile's.
+  for (const Profile* profile : profiles)
+    if (profile != nullptr && profile->model_sha256 == loaded.model.sha256() &&
+        profile->structure_sha256 == loaded.chain.structure_sha256)
+      loaded.chain.sha256 = profile->chain_sha256;
+  return loaded;
 }
 
 Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProfiles& profiles, const Control& control) {
