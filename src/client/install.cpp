@@ -112,7 +112,8 @@ Status ClusterClient::install_part(const Peer::Path& via, Peer& target, const De
     if (any(has_gates) && !via.empty() && error.code == ErrorCode::kCorrupt) return no_gates;
     if (any(keeps_part) && !via.empty() && error.code == ErrorCode::kCorrupt) return no_parts;
     const bool is_younger =
-        error.message.find("[segment]") != std::string::npos && error.message.find("unknown key") != std::string::npos;
+        error.message.find("[segment]") != std::string::npos &&
+        (error.message.find("unknown key") != std::string::npos || error.message.find("output steps:") != std::string::npos);
     return is_younger ? too_old(fmt::format("for this configuration; update it ({})", error.message)) : error;
   };
   if (via.empty()) {

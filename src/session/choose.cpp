@@ -34,9 +34,13 @@ Result<Plan> plan_by_hand(const std::vector<std::uint32_t>& cuts, const LoadedMo
   std::uint32_t next = 0;
   for (std::size_t i = 0; i <= cuts.size(); ++i) {
     const std::uint32_t end = i < cuts.size() ? cuts[i] : count;
-    if (end < next || end > count)
+    if (end < next || end > count) {
+      // Without --cuts a wider cut may have been chosen, whose block numbers `run` printed.
+      const auto hint = end > count ? width_hint(loaded) : std::nullopt;
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("--cuts: {} is out of order or above the {} blocks of the model", end, count)};
+                   fmt::format("--cuts: {} is out of order or above the {} blocks of the model{}", end, count,
+                               hint ? "; block numbers depend on --cut-width: " + *hint : "")};
+    }
     if (end > next) plan.segments.push_back({.node = cluster.nodes[i].name, .first_block = next, .last_block = end - 1});
     next = end;
   }
