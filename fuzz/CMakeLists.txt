@@ -11,6 +11,7 @@ endfunction()
 # Everything that reads bytes from outside, one line each.
 tideline_fuzz(image SOURCES image_fuzz.cpp DEPENDS tideline_image tideline_input tideline_streams)
 tideline_fuzz(output SOURCES output_fuzz.cpp DEPENDS tideline_output)
+tideline_fuzz(reading SOURCES reading_fuzz.cpp DEPENDS tideline_reading nlohmann_json::nlohmann_json)
 tideline_fuzz(npy SOURCES npy_fuzz.cpp DEPENDS tideline_tensor)
 tideline_fuzz(safetensors SOURCES safetensors_fuzz.cpp DEPENDS tideline_tensor)
 tideline_fuzz(idx SOURCES idx_fuzz.cpp DEPENDS tideline_train_data)

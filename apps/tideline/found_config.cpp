@@ -39,8 +39,9 @@ std::string picture_in(const std::string& input) {
 
 Status FoundConfig::add(const Context& context, const ModelArguments& arguments, const std::string& photo, std::string& config) {
   TIDELINE_TRY(const Configured given, configure(arguments));
-  auto reading =
-      read_a_model(arguments.model, {.photo = photo, .shapes = given.shapes, .threads = arguments.threads}, context.interrupted);
+  auto reading = read_a_model(
+      arguments.model, {.photo = photo, .shapes = given.shapes, .threads = arguments.threads, .needs_fixed_size = photo.empty()},
+      context.interrupted);
   if (!reading) return with_context(std::move(reading).error(), "pictures need a model.yaml (--config), and none could be made");
   if (!folder_) {
     TIDELINE_TRY(folder_, TempFolder::make("tideline-model"));

@@ -216,7 +216,7 @@ void settle_way(Reading& reading, const std::vector<WayTrial>& trials, const std
   const WayTrial* next = nullptr;
   for (const WayTrial& trial : trials)
     if (&trial != chosen && (next == nullptr || is_better(trial, *next))) next = &trial;
-  const bool is_clear = next == nullptr || is_better(*chosen, *next);
+  const bool is_clear = chosen->right > 0 && (next == nullptr || is_better(*chosen, *next));
   reading.config.input = chosen->input;
   for (Remark& remark : reading.remarks) {
     if (remark.setting != "mean" && remark.setting != "channels") continue;

@@ -344,8 +344,7 @@ double AnswerDifference::rms() const {
 }
 
 AnswerDifference answer_difference(const Tensor& reference, const Tensor& answer) {
-  if (reference.spec.dtype != answer.spec.dtype || reference.spec.shape != answer.spec.shape)
-    return kUnusable;
+  if (reference.spec.dtype != answer.spec.dtype || reference.spec.shape != answer.spec.shape) return kUnusable;
   const std::size_t element = element_bytes(reference.spec.dtype);
   const std::size_t count = element == 0 ? 0 : reference.data.size() / element;
   AnswerDifference difference;

@@ -49,7 +49,50 @@ float largest_place(const Table& table) {
   return most;
 }
 
+// Whether the first four columns are rather x1, y1, x2, y2 than centre and size: the size of a box is seldom above its centre.
+bool has_corners(const Table& table) {
+  std::int64_t beyond = 0, turned = 0;
+  for (std::int64_t row = 0; row < table.rows; ++row) {
+    beyond += table(row, 2) > table(row, 0) && table(row, 3) > table(row, 1) ? 1 : 0;
+    turned += table(row, 2) < table(row, 0) || table(row, 3) < table(row, 1) ? 1 : 0;
+  }
+  return beyond > 9 * turned;
+}
+
+// Whether the fifth column of a row for each cell is an objectness. Behind one the classes share a probability of about 1 even
+// where there is nothing, and an object has both high; without one every score of an empty cell is near 0.
+bool has_objectness(const Table& table) {
+  constexpr float kHigh = 0.25F, kEmptySum = 0.05F;
+  std::int64_t empty = 0;
+  for (std::int64_t row = 0; row < table.rows; ++row) {
+    float sum = 0, best = 0;
+    for (std::int64_t c = 5; c < table.columns; ++c) {
+      sum += table(row, c);
+      best = std::max(best, table(row, c));
+    }
+    if (table(row, 4) >= kHigh && best >= kHigh) return true;
+    empty += sum < kEmptySum ? 1 : 0;
+  }
+  return 2 * empty < table.rows;
+}
+
+bool is_named(const Numbers& output, std::initializer_list<std::string_view> words) {
+  return std::any_of(words.begin(), words.end(),
+                     [&](std::string_view word) { return output.spec.name.find(word) != std::string::npos; });
+}
+
+// Of the detectors of transformers: whether a softmax with "no object" last makes their scores, or a sigmoid.
+std::optional<ScoreRule> score_rule_of(std::string_view model_type) {
+  for (const std::string_view type : {"detr", "yolos", "table-transformer"})
+    if (model_type == type) return ScoreRule::kSoftmax;
+  for (const std::string_view type : {"conditional_detr", "deformable_detr", "dab-detr", "rt_detr", "rt_detr_v2", "d_fine"})
+    if (model_type == type) return ScoreRule::kSigmoid;
+  return std::nullopt;
+}
+
 class Guessing {
+  using enum BoxGuess::Basis;
+
  public:
   Guessing(const std::vector<Numbers>& outputs, const Clues& clues, std::uint32_t width, std::uint32_t height)
       : outputs_(outputs),
@@ -65,6 +108,7 @@ class Guessing {
         if (i != k) places_and_scores(i, k);
     for (std::size_t i = 0; i < outputs_.size(); ++i) one_tensor(i);
     scales();
+    std::stable_partition(guesses_.begin(), guesses_.end(), [](const BoxGuess& guess) { return guess.basis == kDeclared; });
     return std::move(guesses_);
   }
 
@@ -87,6 +131,9 @@ class Guessing {
     return count * anchors;
   }
 
+  bool is_row_per_cell(std::int64_t rows) const { return rows == cells(1) || rows == cells(3); }
+  BoxGuess::Basis basis_of_yolo() const { return clues_.is_ultralytics() ? kDeclared : kNumbers; }
+
   // [n, 4] with [n] scores and [n] classes.
   void finished_beside(std::size_t at) {
     using enum BoxColumn;
@@ -103,32 +150,38 @@ class Guessing {
     }
     OutputStep step = boxes(BoxFormat::kDetections, 0.5);
     if (places.dim(0) == 5) {
+      const std::string why = "finished boxes with their scores, and classes beside them";
       if (beside.size() == 1 && is_whole(outputs_[beside[0]].spec.dtype))
-        guesses_.push_back(
-            {{at, beside[0]}, step, false, Family::kOther, "finished boxes with their scores, and classes beside them", notes});
+        guesses_.push_back({{at, beside[0]}, step, false, Family::kOther, why, notes, kLayout});
       return;
     }
     if (beside.size() < 2) return;
     const auto is_class = [&](std::size_t i) {
       const Numbers& output = outputs_[i];
       if (is_whole(output.spec.dtype)) return true;
-      if (output.spec.name.find("score") != std::string::npos) return false;
-      return output.spec.name.find("class") != std::string::npos ||
-             (!output.values.empty() && are_whole(output) && largest(output) > 1);
+      if (is_named(output, {"score", "conf"})) return false;
+      return is_named(output, {"class", "label"}) || (!output.values.empty() && are_whole(output) && largest(output) > 1);
     };
     const auto classes = std::find_if(beside.begin(), beside.end(), is_class);
     const auto scores = std::find_if_not(beside.begin(), beside.end(), is_class);
     if (classes == beside.end() || scores == beside.end()) return;
     const bool is_tensorflow = places.spec.name.starts_with("detection_boxes");
-    const std::vector<float>& numbers = outputs_[*classes].values;
-    // With nothing found, those who count from 1 are known by their way to write.
-    const bool has_zero = std::find(numbers.begin(), numbers.end(), 0.0F) != numbers.end();
-    if (!has_zero) step.background = Background::kFirst;
+    const bool is_torchvision = places.rank() == 2 && is_whole(outputs_[*classes].spec.dtype);
+    const std::vector<float>& ids = outputs_[*classes].values;
+    const std::vector<float>& confidences = outputs_[*scores].values;
+    bool has_zero = false;
+    for (std::size_t i = 0; i < std::min(ids.size(), confidences.size()); ++i) has_zero |= ids[i] == 0 && confidences[i] > 0;
+    // These two count from 1. That a picture shows nothing of class 0 says nothing about the others.
+    if ((is_tensorflow || is_torchvision) && !has_zero) step.background = Background::kFirst;
     if (is_tensorflow) step.columns = {kY1, kX1, kY2, kX2, kScore, kClass};
-    if (is_tensorflow || (!places.values.empty() && largest(places) <= kPartsMax)) make_relative(step);
-    const Family family = is_tensorflow ? Family::kTensorflow : places.rank() == 2 ? Family::kTorchvision : Family::kOther;
-    guesses_.push_back(
-        {{at, *scores, *classes}, step, false, family, "finished boxes, with scores and classes beside them", notes});
+    if (is_tensorflow || (largest(places) > 0 && largest(places) <= kPartsMax)) make_relative(step);
+    const Family family = is_tensorflow ? Family::kTensorflow : is_torchvision ? Family::kTorchvision : Family::kOther;
+    const bool is_declared = !has_zero && (is_tensorflow || (is_torchvision && clues_.says("torchvision")));
+    const std::string why = fmt::format("finished boxes, with scores and classes beside them; classes count from {}",
+                                        step.background == Background::kFirst ? 1 : 0);
+    const bool overlap = !clues_.suppresses && is_row_per_cell(places.dim(1)) && places.dim(1) > kFinishedMax;
+    const BoxGuess::Basis basis = is_declared ? kDeclared : family != Family::kOther ? kLayout : kNumbers;
+    guesses_.push_back({{at, *scores, *classes}, step, overlap, family, why, notes, basis});
   }
 
   // [1, n, 4] and [1, n, classes].
@@ -137,16 +190,47 @@ class Guessing {
     const Numbers& scores = outputs_[beside];
     if (places.rank() != 3 || scores.rank() != 3 || places.dim(0) != 4 || places.dim(1) != scores.dim(1) || scores.dim(0) < 1)
       return;
-    if (scores.dim(0) == 4 && beside < at) return;
+    // With four scores the shapes are the same.
+    if (scores.dim(0) == 4 && (is_named(scores, {"box", "loc"}) || is_named(places, {"logit", "score", "conf"}))) return;
     const Table table{&scores.values, scores.dim(1), scores.dim(0)};
     const std::int64_t rows = table.rows;
     if (rows == 0 || scores.values.empty() || places.values.empty()) return;
-    OutputStep step = boxes(BoxFormat::kRows, rows <= kFinishedMax ? 0.5 : 0.25);
-    // Most places show nothing, and what stands for it wins there.
+    const bool is_dense = rows > kFinishedMax || is_row_per_cell(rows);
+    OutputStep step = boxes(BoxFormat::kRows, is_dense ? 0.25 : 0.5);
+    const std::vector<std::size_t> both{at, beside};
+    const std::string why = fmt::format("{} places, with {} numbers for each beside them", rows, table.columns);
+    if (const auto rule = score_rule_of(clues_.hub.type)) {
+      OutputStep declared = boxes(BoxFormat::kRows, 0.5);
+      declared.scores = *rule;
+      if (*rule == ScoreRule::kSoftmax) declared.background = Background::kLast;
+      make_relative(declared);
+      guesses_.push_back(
+          {both, declared, false, Family::kDetr, fmt::format("config.json says {}: {}", clues_.hub.type, why), {}, kDeclared});
+    }
+    guess_scores(table, step);
+    if (rows == kSsd300Priors && width_ == 300) ssd300(both, step.scores == ScoreRule::kAsTheyAre);
+    if (largest(places) <= kPartsMax) make_relative(step);
+    const bool corners_first = !is_detr() && has_corners({&places.values, rows, 4});
+    for (const bool corners : {corners_first, !corners_first}) {
+      step.has_corners = corners;
+      if (!corners || !is_detr()) guesses_.push_back({both, step, is_dense, is_dense ? Family::kOther : Family::kDetr, why});
+    }
+  }
+
+  // By its name, one of the first DETRs, whose last class is "no object".
+  bool is_detr() const {
+    for (const std::string_view later :
+         {"rt_detr", "rt-detr", "rtdetr", "deformable", "conditional", "rf-detr", "rf_detr", "rfdetr"})
+      if (clues_.says(later)) return false;
+    return clues_.says("detr") || clues_.says("yolos");
+  }
+
+  // Sets `scores` and `background`. Most places show nothing, and what stands for it wins there.
+  void guess_scores(const Table& table, OutputStep& step) const {
     std::int64_t first = 0, last = 0;
     bool are_scores = true;
     double sum = 0;
-    for (std::int64_t row = 0; row < rows; ++row) {
+    for (std::int64_t row = 0; row < table.rows; ++row) {
       std::int64_t best = 0;
       for (std::int64_t c = 0; c < table.columns; ++c) {
         if (table(row, c) > table(row, best)) best = c;
@@ -154,27 +238,14 @@ class Guessing {
         sum += table(row, c);
       }
       first += best == 0 ? 1 : 0;
-      last += best == table.columns - 1 ? 1 : 0;
+      // Before a sigmoid the numbers of an empty place are all below 0, whichever is the largest.
+      last += best == table.columns - 1 && table(row, best) > 0 ? 1 : 0;
     }
-    const bool adds_up = are_scores && std::abs(sum / static_cast<double>(rows) - 1) < 0.01;
-    const bool names_one_less = labels_ > 0 && table.columns == labels_ + 1;
-    const bool is_detr = (clues_.says("detr") || clues_.says("yolos")) && !clues_.says("rt_detr") && !clues_.says("rtdetr") &&
-                         !clues_.says("deformable") && !clues_.says("conditional") && !clues_.says("rf-detr") &&
-                         !clues_.says("rfdetr") && !clues_.says("d_fine");
-    const bool has_background =
-        table.columns > 1 && (adds_up || names_one_less || (is_detr && !are_scores) || (!are_scores && (last * 10 > rows * 6)));
-    if (has_background) step.background = first > last ? Background::kFirst : Background::kLast;
+    const bool adds_up = are_scores && std::abs(sum / static_cast<double>(table.rows) - 1) < 0.01;
+    const bool looks_so = adds_up || (!are_scores && (is_detr() || last * 10 > table.rows * 6));
+    const bool has_background = table.columns > 1 && (labels_ > 0 ? table.columns == labels_ + 1 : looks_so);
+    if (has_background) step.background = first > last && !is_detr() ? Background::kFirst : Background::kLast;
     if (!are_scores) step.scores = has_background ? ScoreRule::kSoftmax : ScoreRule::kSigmoid;
-    const std::vector<std::size_t> both{at, beside};
-    if (rows == kSsd300Priors && width_ == 300) ssd300(both, are_scores);
-    if (largest(places) <= kPartsMax) make_relative(step);
-    const Family family = rows <= kFinishedMax ? Family::kDetr : Family::kOther;
-    const std::string why = fmt::format("{} places, with {} numbers for each beside them", rows, table.columns);
-    for (const bool corners : {false, true}) {
-      step.has_corners = corners;
-      if (corners && rows <= kFinishedMax && family == Family::kDetr && is_detr) continue;
-      guesses_.push_back({both, step, rows > kFinishedMax, family, why});
-    }
   }
 
   // SSD300 as published: docs/formats/model.md has the table.
@@ -202,41 +273,53 @@ class Guessing {
     const Numbers& output = outputs_[at];
     if (output.rank() < 2 || !has_pictures(output, 2)) return;
     const std::int64_t rows = output.dim(1), columns = output.dim(0);
-    if (columns >= 6 && rows <= kFinishedMax) finished(at, rows, columns);
-    if (output.values.empty()) return;
+    if (columns >= 6 && (rows <= kFinishedMax || columns <= 7)) finished(at, rows, columns);
+    if (output.values.empty() || clues_.suppresses) return;
     if (rows >= 5 && rows < columns) turned(at, {&output.values, columns, rows, true});
     if (columns >= 5 && rows > columns / 4) upright(at, {&output.values, rows, columns, false});
-    if (columns == 6 && rows > kFinishedMax) finished(at, rows, columns);
   }
 
-  // [n, 6] and wider: the network has chosen.
+  // [n, 6] and wider: a class and its score for each box.
   void finished(std::size_t at, std::int64_t rows, std::int64_t columns) {
     using enum BoxColumn;
     const Numbers& output = outputs_[at];
-    const std::string why = fmt::format("{} finished boxes", rows);
-    const auto add = [&](std::vector<BoxColumn> order, Family family) {
-      OutputStep step = boxes(BoxFormat::kDetections, family == Family::kUltralytics ? 0.25 : 0.5);
+    const Table table{&output.values, output.values.empty() ? 0 : rows, columns, false};
+    // DeepStream's exports choose the class of each cell, and leave the suppression to their caller.
+    const bool is_dense = !clues_.suppresses && !clues_.has_open_rows(output.spec.name) &&
+                          (rows > kFinishedMax || (is_row_per_cell(rows) && rows % 100 != 0));
+    const std::string why = is_dense ? fmt::format("{} boxes with score and class, before their suppression", rows)
+                                     : std::string("finished boxes with score and class");
+    const auto add = [&](std::vector<BoxColumn> order, Family family, BoxGuess::Basis basis) {
+      OutputStep step = boxes(BoxFormat::kDetections, family == Family::kUltralytics || is_dense ? 0.25 : 0.5);
       step.columns = std::move(order);
-      const Table table{&output.values, rows, columns, false};
-      const std::size_t first =
-          static_cast<std::size_t>(std::find(step.columns.begin(), step.columns.end(), kX1) - step.columns.begin());
+      const auto first =
+          std::find_if(step.columns.begin(), step.columns.end(), [](BoxColumn c) { return c == kX1 || c == kCx; }) -
+          step.columns.begin();
       float most = 0;
-      for (std::int64_t row = 0; row < rows && !output.values.empty(); ++row)
-        for (std::size_t i = 0; i < 4; ++i)
-          most = std::max(most, std::abs(table(row, static_cast<std::int64_t>((step.columns.empty() ? 0 : first) + i))));
+      for (std::int64_t row = 0; row < table.rows; ++row)
+        for (std::int64_t i = 0; i < 4; ++i) most = std::max(most, std::abs(table(row, first + i)));
       if (most > 0 && most <= kPartsMax) make_relative(step);
-      guesses_.push_back({{at}, step, false, family, why});
+      guesses_.push_back({{at}, step, is_dense, family, why, {}, basis});
     };
     const std::string_view task = clues_.metadata("task");
     const Family family = clues_.is_ultralytics() ? Family::kUltralytics : Family::kOther;
     if (columns == 6) {
-      add({}, family);
-      add({kClass, kScore, kX1, kY1, kX2, kY2}, Family::kPaddle);
-    } else if (columns == 7) {
-      add({kUnread, kX1, kY1, kX2, kY2, kClass, kScore}, Family::kOther);
-      add({kUnread, kClass, kScore, kX1, kY1, kX2, kY2}, Family::kSsd);
+      // One class behind an objectness has this shape too, and its score may be 1 throughout.
+      bool has_other_class = false;
+      for (std::int64_t row = 0; row < table.rows; ++row) has_other_class |= table(row, 5) != 1;
+      if (!is_dense || has_corners(table))
+        add({}, family, basis_of_yolo());
+      else if (has_other_class)
+        add({kCx, kCy, kWidth, kHeight, kScore, kClass}, family, kNumbers);
+      if (!is_dense) add({kClass, kScore, kX1, kY1, kX2, kY2}, Family::kPaddle, kNumbers);
+    } else if (columns == 7 && !is_dense) {
+      // YOLO-NAS (super-gradients names its output so), YOLOv7 with its suppression, and Caffe's SSD.
+      add({kUnread, kX1, kY1, kX2, kY2, kScore, kClass}, Family::kOther,
+          is_named(output, {"flat_predictions"}) ? kDeclared : kNumbers);
+      add({kUnread, kX1, kY1, kX2, kY2, kClass, kScore}, Family::kOther, kNumbers);
+      add({kUnread, kClass, kScore, kX1, kY1, kX2, kY2}, Family::kSsd, kNumbers);
     } else if (family == Family::kUltralytics && (task == "segment" || task == "pose")) {
-      add({kX1, kY1, kX2, kY2, kScore, kClass}, family);
+      add({kX1, kY1, kX2, kY2, kScore, kClass}, family, kDeclared);
       guesses_.back().notes.push_back(not_read(task));
     }
   }
@@ -254,7 +337,9 @@ class Guessing {
                    true,
                    Family::kUltralytics,
                    fmt::format("{} places, each with 4 + {} numbers", table.rows, table.columns - 4)};
-    if (labels_ > 0 && table.columns > 4 + labels_) {
+    guess.basis = basis_of_yolo();
+    guess.step.has_corners = !clues_.is_ultralytics() && has_corners(table);
+    if (clues_.has_own_labels && table.columns > 4 + labels_) {
       guess.step.classes = static_cast<std::uint32_t>(labels_);
       guess.notes.push_back(
           not_read(clues_.metadata("task") == "pose" || table.columns - 4 - labels_ != 32 ? "pose" : "segment"));
@@ -266,27 +351,32 @@ class Guessing {
   // [1, n, 5 + classes] and [1, n, 4 + classes].
   void upright(std::size_t at, const Table& table) {
     // A grid of cells has a fixed number of places. A network that chooses its boxes has another one, and few.
-    const bool few = table.rows <= kFinishedMax && table.rows != cells(1) && table.rows != cells(3);
+    const bool few = table.rows <= kFinishedMax && !is_row_per_cell(table.rows);
     const bool is_relative = largest_place(table) <= kPartsMax;
     std::int64_t negative = 0;
     for (std::int64_t row = 0; row < table.rows; ++row) negative += table(row, 2) < 0 || table(row, 3) < 0 ? 1 : 0;
     const std::string why = fmt::format("{} places, each with {} numbers", table.rows, table.columns);
-    if (table.rows == cells(1) && (clues_.says("yolox") || negative > table.rows / 4)) {
+    // Its step refuses places in pixels. Places from 0 to 1 fit it too, but no width of theirs is below 0.
+    if (table.rows == cells(1) && (!is_relative || negative > 0 || clues_.says("yolox"))) {
       OutputStep step = boxes(BoxFormat::kYolox, 0.25);
       step.size = {width_, height_};
       step.strides = {8, 16, 32};
-      guesses_.push_back({{at}, step, true, Family::kYolox, why + " before their decoding"});
+      if (largest_place(table) < static_cast<float>(std::min(width_, height_)) / 2)
+        guesses_.push_back({{at}, step, true, Family::kYolox, why + " before their decoding"});
     }
     const auto add = [&](bool objectness) {
       OutputStep step = boxes(BoxFormat::kRows, few ? 0.5 : 0.25);
       step.has_objectness = objectness;
+      step.has_corners = !clues_.is_ultralytics() && !few && has_corners(table);
       if (is_relative) make_relative(step);
       const Family family = clues_.says("yolox")              ? Family::kYolox
                             : few && !clues_.is_ultralytics() ? Family::kDetr
                                                               : Family::kUltralytics;
-      guesses_.push_back({{at}, step, !few, family, why});
+      guesses_.push_back({{at}, step, !few, family, why, {}, basis_of_yolo()});
     };
-    const bool says_without = labels_ > 0 ? table.columns == 4 + labels_ : table.columns == 84 || (few && table.columns != 85);
+    const bool is_known_with = table.columns == 85 || table.rows == cells(3);
+    const bool says_without =
+        labels_ > 0 ? table.columns == 4 + labels_ : table.columns == 84 || (!is_known_with && (few || !has_objectness(table)));
     add(!says_without);
     if (labels_ == 0) add(says_without);
   }

@@ -27,6 +27,13 @@ struct BoxGuess {
   Family family = Family::kOther;
   std::string why;
   std::vector<std::string> notes = {};
+  // What the reading rests on beside the numbers of the trial run.
+  enum class Basis : std::uint8_t {
+    kNumbers,   // nothing: without a box to judge by it is not taken
+    kLayout,    // the types and shapes of the outputs, which one family of exporters writes
+    kDeclared,  // the exporter's metadata, the names of the outputs, or config.json
+  };
+  Basis basis = Basis::kNumbers;
 };
 // The likeliest first.
 std::vector<BoxGuess> likely_boxes(const std::vector<Numbers>& outputs, const Clues& clues, std::uint32_t width,

@@ -7,7 +7,9 @@
 
 #include "base/limits.h"
 #include "base/text.h"
+#include "base/yaml.h"
 #include "output/labels.h"
+#include "reading/python_text.h"
 
 namespace tideline {
 namespace {
@@ -60,16 +62,87 @@ void find_labels(Clues& clues) {
   };
   for (const std::string_view key : {"names", "classes", "labels", "class_names"}) {
     const std::string_view text = clues.metadata(key);
-    if (text.empty()) continue;
-    if (auto labels = parse_labels(text, key)) take(std::move(*labels), fmt::format("`{}` in the file", key));
+    if (text.empty() || !clues.labels.empty()) continue;
+    auto labels = parse_labels(text.starts_with('{') || text.starts_with('[') ? python_as_yaml(text) : std::string(text), key);
+    // YAML itself, whose single quotes differ from Python's.
+    if (auto plain = labels ? labels : parse_labels(text, key))
+      take(std::move(*plain), fmt::format("`{}` in the file", key));
+    else
+      clues.notes.push_back(fmt::format("`{}` in the file is not used: {}", key, labels.error().message));
   }
-  take(clues.hub.labels, "config.json beside the model");
   take(clues.facts.classes, "the classifier in the file");
+  clues.has_own_labels = !clues.labels.empty();
+  if (clues.has_own_labels && !clues.hub.labels.empty() && clues.hub.labels != clues.labels)
+    clues.hub_doubt = fmt::format("config.json has other labels than {}", clues.labels_from);
+  take(clues.hub.labels, "config.json beside the model");
   // Numbers in the place of names say nothing that the number of a class does not.
   if (clues.is_ultralytics() && are_numbers(clues.labels)) clues.labels_from += ", which are numbers alone";
 }
 
+void find_outputs(const Graph& graph, Clues& clues) {
+  for (const TensorId id : graph.outputs) {
+    const GraphTensor* made = &graph.tensor(id);
+    // These change no number. Ops are in topological order, so the walk ends.
+    const auto only_moves = [](const Op& op) {
+      constexpr std::array<std::string_view, 6> kTypes{"Identity", "Reshape", "Flatten", "Squeeze", "Unsqueeze", "Cast"};
+      return !op.inputs.empty() && std::find(kTypes.begin(), kTypes.end(), op.type) != kTypes.end();
+    };
+    while (made->producer != kNoOp && only_moves(graph.op(made->producer)))
+      made = &graph.tensor(graph.op(made->producer).inputs.front());
+    clues.outputs.push_back({graph.tensor(id).spec, made->producer == kNoOp ? "" : graph.op(made->producer).type});
+  }
+  for (const Op& op : graph.ops) {
+    if (op.is_dead || op.is_constant) continue;
+    clues.suppresses = clues.suppresses || op.type == "NonMaxSuppression";
+    clues.selects_rows = clues.selects_rows || clues.suppresses || op.type == "NonZero" || op.type == "Compress";
+  }
+}
+
+void compare_sizes(const Graph& graph, Clues& clues) {
+  const auto& hub = clues.hub.preparation;
+  if (!hub || !clues.picture) return;
+  const bool is_fixed = clues.width != 0 && clues.height != 0;
+  if (is_fixed && hub->size && *hub->size != std::array{clues.width, clues.height})
+    clues.hub_doubt = fmt::format("{} is for {} x {} pixels and the model takes {} x {}", hub->file, (*hub->size)[0],
+                                  (*hub->size)[1], clues.width, clues.height);
+  // A second input, such as a mask, has one size.
+  if (clues.width == 0 && clues.height == 0 && graph.inputs.size() == 1 && clues.picture->shape.front() <= 1)
+    clues.follow = hub->follow;
+}
+
 }  // namespace
+
+const DeclaredOutput* Clues::output(std::string_view name) const {
+  const auto found = std::find_if(outputs.begin(), outputs.end(), [&](const auto& each) { return each.spec.name == name; });
+  return found == outputs.end() ? nullptr : &*found;
+}
+
+bool Clues::has_open_rows(std::string_view name) const {
+  const DeclaredOutput* const declared = output(name);
+  if (!picture || declared == nullptr) return false;
+  const std::vector<std::int64_t>& shape = declared->spec.shape;
+  if (!has_rank(shape)) return selects_rows;
+  return shape.size() == 2 && shape[0] == kUnknownDim && (selects_rows || picture->shape.front() != kUnknownDim);
+}
+
+std::optional<std::array<std::uint32_t, 2>> declared_size(const Clues& clues) {
+  // "[640, 640]" or "640": height, width.
+  const auto node = parse_yaml(clues.metadata("imgsz"), "imgsz");
+  if (clues.metadata("imgsz").empty() || !node) return std::nullopt;
+  std::vector<std::int64_t> sides;
+  if (const auto one = node->integer())
+    sides = {*one, *one};
+  else if (const auto list = node->list(); list && list->size() == 2)
+    for (const YamlNode& item : *list) sides.push_back(item.integer() ? *item.integer() : 0);
+  if (sides.size() != 2 || *std::min_element(sides.begin(), sides.end()) < 1 ||
+      *std::max_element(sides.begin(), sides.end()) > limits::kImageSideMax)
+    return std::nullopt;
+  return std::array{static_cast<std::uint32_t>(sides[1]), static_cast<std::uint32_t>(sides[0])};
+}
+
+std::string foreign_files_note(const HubFiles& hub, std::string_view why) {
+  return fmt::format("{} beside the model: not used, because {}", hub.names(), why);
+}
 
 std::string_view Clues::metadata(std::string_view key) const {
   const auto found = facts.metadata.find(key);
@@ -80,11 +153,17 @@ bool Clues::is_ultralytics() const {
   return metadata("author") == "Ultralytics" || (!metadata("names").empty() && !metadata("stride").empty());
 }
 
-Clues gather_clues(const Model& model, const std::string& path) {
+Clues gather_clues(const Model& model, const std::string& path, HubFiles hub) {
   const Graph& graph = model.graph();
   Clues clues{.file = path == "-" ? "model.onnx" : std::filesystem::path(path).filename().string(),
               .facts = file_facts(model),
-              .hub = read_hub_files(path)};
+              .hub = std::move(hub)};
+  clues.notes = clues.hub.notes;
+  if (clues.is_ultralytics() && !clues.hub.names().empty()) {
+    clues.notes.push_back(foreign_files_note(clues.hub, "the model's own metadata is that of Ultralytics"));
+    clues.hub = {};
+  }
+  find_outputs(graph, clues);
   for (const TensorId id : graph.inputs)
     if (take_picture(graph.tensor(id).spec, clues.facts.producer, clues)) break;
   if (clues.picture) clues.arithmetic = input_arithmetic(model, clues.picture->name);
@@ -93,6 +172,7 @@ Clues gather_clues(const Model& model, const std::string& path) {
     for (std::size_t i = 0; i < std::min(kOpsRead, graph.ops.size()); ++i) clues.words += " " + graph.ops[i].name;
   clues.words = small_letters(std::move(clues.words));
   find_labels(clues);
+  compare_sizes(graph, clues);
   return clues;
 }
 

@@ -1,6 +1,8 @@
 // Everything about a model that is known before it has run. Thread-safe.
 #pragma once
 
+#include <array>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -13,12 +15,19 @@
 
 namespace tideline {
 
+// What the file says of one of its outputs.
+struct DeclaredOutput {
+  TensorSpec spec;    // with kUnknownDim where the file leaves a dimension open
+  std::string maker;  // the type of the op that makes it
+};
+
 struct Clues {
   std::string file;  // without its folder
   std::string
       words;  // in small letters, where families of models are looked for: the file's name, and what others call the model
   FileFacts facts;
-  HubFiles hub;
+  HubFiles hub;           // empty where the files are another model's
+  std::string hub_doubt;  // in what they contradict the model, where they are used nevertheless
   // The input that takes a picture; none: the model takes other numbers.
   std::optional<TensorSpec> picture;
   ImageLayout layout = ImageLayout::kNchw;
@@ -26,16 +35,35 @@ struct Clues {
   std::uint32_t channels = 3;
   std::uint32_t width = 0;  // 0: open
   std::uint32_t height = 0;
+  std::optional<FollowSize> follow;           // the makers' sizes follow the picture, and the model's can
   std::optional<InputArithmetic> arithmetic;  // that the model does with the picture first
   std::vector<std::string> labels;
-  std::string labels_from;  // "`names` in the file"
+  std::string labels_from;      // "`names` in the file"
+  bool has_own_labels = false;  // they are in the model's file
+  std::vector<DeclaredOutput> outputs;
+  bool suppresses = false;    // the graph has a NonMaxSuppression
+  bool selects_rows = false;  // ... or another op whose output's size depends on the values
+  std::vector<std::string> notes;
 
   bool says(std::string_view word) const { return words.find(word) != std::string::npos; }
   bool is_ultralytics() const;
+  // YOLOv5's own exporter, which writes `names` and `stride` alone.
+  bool is_yolov5() const { return is_ultralytics() && metadata("author").empty() && metadata("task").empty(); }
+  // Null where the model has no output of this name.
+  const DeclaredOutput* output(std::string_view name) const;
+  // The first of the two dimensions of this output counts what was found, and is no batch.
+  bool has_open_rows(std::string_view name) const;
   // Of the metadata; empty where it has none.
   std::string_view metadata(std::string_view key) const;
 };
 
-Clues gather_clues(const Model& model, const std::string& path);
+// `hub`: the files beside the model; they are left out, with a note, where the model's own metadata says how it is used.
+Clues gather_clues(const Model& model, const std::string& path, HubFiles hub);
+
+// Width and height by `imgsz` of the metadata.
+std::optional<std::array<std::uint32_t, 2>> declared_size(const Clues& clues);
+
+// The note for files beside a model that are not used.
+std::string foreign_files_note(const HubFiles& hub, std::string_view why);
 
 }  // namespace tideline

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <filesystem>
 
+#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
 #include "base/limits.h"
 #include "output/labels.h"
 #include "platform/files.h"
@@ -12,110 +14,80 @@
 namespace tideline {
 namespace {
 
-using Json = nlohmann::json;
+constexpr const char* kConfigFile = "config.json";
+constexpr const char* kProcessorFile = "preprocessor_config.json";
 
-std::optional<Json> read_json(const std::filesystem::path& path) {
-  const auto text = read_file(path.string(), limits::kYamlFileBytesMax);
-  if (!text) return std::nullopt;
-  Json json = Json::parse(*text, nullptr, false);
-  return json.is_object() ? std::optional(std::move(json)) : std::nullopt;
+// An empty object where the file is missing or unreadable.
+nlohmann::json object_of(std::string_view text, std::string_view name, HubFiles& found) {
+  if (text.empty()) return nlohmann::json::object();
+  auto json = parse_json(text, name);
+  if (json && json->is_object()) return std::move(*json);
+  found.notes.push_back(fmt::format("{} is not used: {}", name, json ? "it holds no JSON object" : json.error().message));
+  return nlohmann::json::object();
 }
 
-std::string text_of(const Json& json, const char* key) {
+std::string text_of(const nlohmann::json& json, const char* key) {
   return json.contains(key) && json[key].is_string() ? json[key].get<std::string>() : std::string();
 }
 
-bool is_true(const Json& json, const char* key, bool fallback) {
-  return json.contains(key) && json[key].is_boolean() ? json[key].get<bool>() : fallback;
-}
-
-std::optional<std::array<float, 3>> three(const Json& json, const char* key) {
-  if (!json.contains(key) || !json[key].is_array() || json[key].size() != 3) return std::nullopt;
-  std::array<float, 3> values{};
-  for (std::size_t i = 0; i < 3; ++i) {
-    if (!json[key][i].is_number()) return std::nullopt;
-    values[i] = json[key][i].get<float>();
+void take_labels(const nlohmann::json& config, HubFiles& found) {
+  const char* const key = config.contains("id2label") ? "id2label" : "label_names";
+  if (!config.contains(key) || config[key].is_null()) return;
+  auto labels = parse_labels(config[key].dump(), key);
+  if (!labels) {
+    found.notes.push_back(fmt::format("the labels in {} are not used: {}", kConfigFile, labels.error().message));
+    return;
   }
-  return values;
-}
-
-std::uint32_t side(const Json& json) {
-  const bool is_side = json.is_number_unsigned() && json.get<std::uint64_t>() <= limits::kImageSideMax;
-  return is_side ? json.get<std::uint32_t>() : 0;
-}
-
-// 224, {"height": 224, "width": 224} or {"shortest_edge": 224}.
-std::optional<std::array<std::uint32_t, 2>> size_in(const Json& json, const char* key) {
-  if (!json.contains(key)) return std::nullopt;
-  const Json& size = json[key];
-  std::array<std::uint32_t, 2> found{side(size), side(size)};
-  if (size.is_object() && size.contains("width") && size.contains("height")) found = {side(size["width"]), side(size["height"])};
-  if (size.is_object() && size.contains("shortest_edge")) found = {side(size["shortest_edge"]), side(size["shortest_edge"])};
-  return found[0] > 0 && found[1] > 0 ? std::optional(found) : std::nullopt;
-}
-
-void take_normalisation(const Json& json, const char* mean, const char* std, HubFiles::Preparation& made) {
-  made.mean = three(json, mean).value_or(made.mean);
-  made.std = three(json, std).value_or(made.std);
-}
-
-// preprocessor_config.json of Hugging Face's transformers.
-HubFiles::Preparation processor(const Json& json) {
-  HubFiles::Preparation made;
-  made.size = size_in(json, "size");
-  if (is_true(json, "do_center_crop", false)) {
-    if (const auto crop = size_in(json, "crop_size")) made.size = crop;
-    made.crops = true;
-  }
-  made.crops = made.crops || (json.contains("crop_pct") && json["crop_pct"].is_number());
-  made.keeps_proportions = json.contains("size") && json["size"].is_object() && json["size"].contains("longest_edge");
-  made.takes_bytes = !is_true(json, "do_rescale", true);
-  if (is_true(json, "do_normalize", true)) take_normalisation(json, "image_mean", "image_std", made);
-  return made;
-}
-
-// `pretrained_cfg` in the config.json of timm.
-HubFiles::Preparation of_timm(const Json& json) {
-  HubFiles::Preparation made{.crops = true};
-  if (json.contains("input_size") && json["input_size"].is_array() && json["input_size"].size() == 3)
-    made.size = {side(json["input_size"][2]), side(json["input_size"][1])};
-  if (made.size && ((*made.size)[0] == 0 || (*made.size)[1] == 0)) made.size.reset();
-  take_normalisation(json, "mean", "std", made);
-  return made;
-}
-
-std::vector<std::string> labels_in(const Json& json) {
-  const char* const key = json.contains("id2label") ? "id2label" : "label_names";
-  if (!json.contains(key)) return {};
-  auto labels = parse_labels(json[key].dump(), key);
   // "LABEL_0": nobody gave any.
-  const bool says_nothing = !labels || std::all_of(labels->begin(), labels->end(),
-                                                   [](const std::string& label) { return label.starts_with("LABEL_"); });
-  return says_nothing ? std::vector<std::string>() : std::move(*labels);
+  if (!std::all_of(labels->begin(), labels->end(), [](const std::string& label) { return label.starts_with("LABEL_"); }))
+    found.labels = std::move(*labels);
 }
 
 }  // namespace
 
-HubFiles read_hub_files(const std::string& model) {
+std::string HubFiles::names() const {
+  const bool has_processor = preparation && preparation->file == kProcessorFile;
+  if (type.empty()) return has_processor ? kProcessorFile : "";
+  return has_processor ? fmt::format("{} and {}", kConfigFile, kProcessorFile) : kConfigFile;
+}
+
+HubFiles parse_hub_files(std::string_view config_text, std::string_view processor_text) {
   HubFiles found;
-  if (model == "-") return found;
-  std::filesystem::path folder = std::filesystem::path(model).parent_path();
-  if (folder.filename() == "onnx") folder = folder.parent_path();
-  if (const auto config = read_json(folder / "config.json")) {
-    found.type = text_of(*config, "model_type");
-    if (found.type.empty()) found.type = text_of(*config, "architecture");
-    if (found.type.empty()) return {};
-    found.labels = labels_in(*config);
-    if (config->contains("pretrained_cfg") && (*config)["pretrained_cfg"].is_object()) {
-      found.preparation = of_timm((*config)["pretrained_cfg"]);
-      found.preparation->file = "config.json";
+  const nlohmann::json config = object_of(config_text, kConfigFile, found);
+  found.type = text_of(config, "model_type");
+  if (found.type.empty()) found.type = text_of(config, "architecture");
+  if (!found.type.empty()) {
+    take_labels(config, found);
+    found.is_multi_label = text_of(config, "problem_type") == "multi_label_classification";
+    if (config.contains("pretrained_cfg") && config["pretrained_cfg"].is_object()) {
+      found.preparation = timm_preparation(config["pretrained_cfg"]);
+      found.preparation->file = kConfigFile;
     }
   }
-  if (const auto json = read_json(folder / "preprocessor_config.json");
-      json && (json->contains("image_mean") || json->contains("size"))) {
-    found.preparation = processor(*json);
-    found.preparation->file = "preprocessor_config.json";
+  const nlohmann::json processor = object_of(processor_text, kProcessorFile, found);
+  if (processor.contains("image_mean") || processor.contains("size") || processor.contains("image_processor_type")) {
+    found.preparation = transformers_preparation(processor, found.type);
+    found.preparation->file = kProcessorFile;
   }
+  return found;
+}
+
+HubFiles read_hub_files(const std::string& model) {
+  if (model == "-") return {};
+  std::filesystem::path folder = std::filesystem::path(model).parent_path();
+  if (folder.filename() == "onnx") folder = folder.parent_path();
+  std::vector<std::string> notes;
+  const auto text = [&](const char* name) {
+    std::error_code ignored;
+    if (!std::filesystem::exists(folder / name, ignored)) return std::string();
+    auto read = read_file((folder / name).string(), limits::kYamlFileBytesMax);
+    if (read) return std::move(*read);
+    notes.push_back(fmt::format("{} is not used: {}", name, read.error().message));
+    return std::string();
+  };
+  const std::string config = text(kConfigFile);
+  HubFiles found = parse_hub_files(config, text(kProcessorFile));
+  found.notes.insert(found.notes.end(), notes.begin(), notes.end());
   return found;
 }
 

@@ -2,33 +2,29 @@
 // Thread-safe.
 #pragma once
 
-#include <array>
-#include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
-#include "base/result.h"
+#include "reading/hub_preparation.h"
 
 namespace tideline {
 
 struct HubFiles {
-  std::string type;                 // "detr", "resnet"; empty: there are no such files
+  std::string type;                 // "detr", "resnet"; empty: there is no such config.json
   std::vector<std::string> labels;  // empty: none that say anything
-  // How pictures were prepared; nothing where no file says it.
-  struct Preparation {
-    std::string file;                                  // that says so
-    std::optional<std::array<std::uint32_t, 2>> size;  // width, height
-    bool crops = false;                                // the middle of the picture is taken
-    bool keeps_proportions = false;                    // the whole picture in its own proportions
-    bool takes_bytes = false;                          // values stay between 0 and 255
-    std::array<float, 3> mean{0, 0, 0};
-    std::array<float, 3> std{1, 1, 1};
-  };
-  std::optional<Preparation> preparation;
+  bool is_multi_label = false;      // each class has a score of its own
+  std::optional<HubPreparation> preparation;
+  std::vector<std::string> notes;  // of what is there and cannot be read
+
+  // "config.json and preprocessor_config.json": those that say something; empty where none does.
+  std::string names() const;
 };
 
-// Of the folder of the model, or the one above where that is called `onnx`. Files that are no such ones count as missing.
+// Of the texts of the two files, each empty where it is missing. Files of other tools count as missing.
+HubFiles parse_hub_files(std::string_view config, std::string_view processor);
+// Of the folder of the model, or the one above where that is called `onnx`.
 HubFiles read_hub_files(const std::string& model);
 
 }  // namespace tideline

@@ -89,7 +89,6 @@ void add_boxes(const OutputStep& step, Settings& all) {
     all.add("anchors", numbers(lists));
   }
   if (step.is_relative) all.add("relative", "true");
-  if (step.size[0] > 0) all.add("size", numbers(step.size));
   if (!step.priors.empty()) {
     std::vector<std::string> maps;
     for (const PriorMap& map : step.priors) maps.push_back(prior_text(map));

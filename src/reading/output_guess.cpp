@@ -8,7 +8,9 @@
 
 #include "base/text.h"
 #include "output/output_steps.h"
+#include "reading/box_fit.h"
 #include "reading/box_guess.h"
+#include "reading/known_labels.h"
 
 namespace tideline {
 namespace {
@@ -49,40 +51,74 @@ OutputStep step_of(OutputKind kind) {
 
 std::string counted(std::int64_t classes) { return fmt::format("{} class{}", classes, classes == 1 ? "" : "es"); }
 
-// The one whose decoding accepts the numbers.
-std::optional<OutputGuess> find_boxes(const std::vector<Tensor>& outputs, const std::vector<Numbers>& numbers, const Clues& clues,
-                                      std::uint32_t width, std::uint32_t height) {
-  const auto labels = static_cast<std::int64_t>(clues.labels.size());
-  for (const BoxGuess& guess : likely_boxes(numbers, clues, width, height)) {
+struct Judged {
+  BoxGuess guess;
+  BoxFit fit = BoxFit::kRefused;
+  std::int64_t classes = 0;  // 0: the numbers do not say
+};
+
+// The readings that the output steps and the labels accept, the likeliest first.
+std::vector<Judged> judge_boxes(const std::vector<Tensor>& outputs, const std::vector<Numbers>& numbers, const Clues& clues,
+                                std::uint32_t width, std::uint32_t height) {
+  std::vector<Judged> accepted;
+  for (BoxGuess& guess : likely_boxes(numbers, clues, width, height)) {
     std::vector<TensorView> views;
     std::vector<TensorSpec> specs;
     for (const std::size_t i : guess.outputs) {
       views.push_back(view(outputs[i]));
       specs.push_back(outputs[i].spec);
     }
-    OutputStep every = guess.step;
-    // Every number has to fit; of finished boxes only those that somebody is to see are more than a remainder.
-    if (every.format != BoxFormat::kDetections) every.score = 0.001;
-    if (!output_step_specs(every, specs, OpenSizes::kLargest) || !run_output_step(every, views)) continue;
+    if (!output_step_specs(guess.step, specs, OpenSizes::kLargest)) continue;
     const auto found = class_count(guess.step, specs);
     const std::int64_t classes = found && *found != kUnknownDim ? *found : 0;
-    if (labels > 0 && classes > 0 && classes != labels) continue;
-    OutputGuess made{.classes = classes, .family = guess.family, .why = guess.why, .notes = guess.notes, .finds_boxes = true};
-    made.what = classes + labels > 0 ? fmt::format("a detector of {}", counted(classes > 0 ? classes : labels)) : "a detector";
-    if (outputs.size() > guess.outputs.size())
-      for (const std::size_t i : guess.outputs) made.section.tensors.push_back(outputs[i].spec.name);
-    else if (!std::is_sorted(guess.outputs.begin(), guess.outputs.end()))
-      for (const std::size_t i : guess.outputs) made.section.tensors.push_back(outputs[i].spec.name);
-    made.section.steps.push_back(guess.step);
-    if (guess.overlap) {
-      OutputStep nms = step_of(OutputKind::kNms);
-      nms.iou = 0.45;
-      made.section.steps.push_back(nms);
-    }
-    made.is_sure = clues.is_ultralytics() || guess.family == Family::kTorchvision || guess.family == Family::kTensorflow;
-    return made;
+    if (!clues.labels.empty() && classes > 0 && std::cmp_not_equal(classes, clues.labels.size())) continue;
+    const BoxFit fit = fit_of_boxes(guess.step, views, width, height);
+    if (fit != BoxFit::kRefused) accepted.push_back({std::move(guess), fit, classes});
   }
-  return std::nullopt;
+  return accepted;
+}
+
+// What is declared, unless the numbers contradict it; else what explains them; else what the layout or the declaration alone
+// says.
+const Judged* best_of(const std::vector<Judged>& accepted) {
+  const auto rank = [](const Judged& each) {
+    const bool is_declared = each.guess.basis == BoxGuess::Basis::kDeclared;
+    if (each.fit == BoxFit::kImplausible) return is_declared ? 1 : 0;
+    if (is_declared) return each.fit == BoxFit::kExplains ? 5 : 4;
+    if (each.fit == BoxFit::kExplains) return 3;
+    return each.guess.basis == BoxGuess::Basis::kLayout ? 2 : 0;
+  };
+  const auto best =
+      std::max_element(accepted.begin(), accepted.end(), [&](const auto& a, const auto& b) { return rank(a) < rank(b); });
+  return best == accepted.end() || rank(*best) == 0 ? nullptr : &*best;
+}
+
+OutputGuess boxes_of(const Judged& judged, const std::vector<Tensor>& outputs, const Clues& clues) {
+  const BoxGuess& guess = judged.guess;
+  const std::int64_t classes = judged.classes > 0 ? judged.classes : static_cast<std::int64_t>(clues.labels.size());
+  OutputGuess made{
+      .classes = judged.classes, .family = guess.family, .why = guess.why, .notes = guess.notes, .finds_boxes = true};
+  made.what = classes > 0 ? fmt::format("a detector of {}", counted(classes)) : "a detector";
+  if (outputs.size() > guess.outputs.size() || !std::is_sorted(guess.outputs.begin(), guess.outputs.end()))
+    for (const std::size_t i : guess.outputs) made.section.tensors.push_back(outputs[i].spec.name);
+  made.section.steps.push_back(guess.step);
+  if (guess.overlap) {
+    OutputStep nms = step_of(OutputKind::kNms);
+    nms.iou = 0.45;
+    made.section.steps.push_back(nms);
+  }
+  const bool is_declared = guess.basis == BoxGuess::Basis::kDeclared;
+  made.is_sure = is_declared && judged.fit != BoxFit::kImplausible;
+  if (judged.fit == BoxFit::kImplausible) made.why += "; but the boxes of the trial run lie outside the picture or in its corner";
+  if (judged.fit == BoxFit::kNoEvidence && !is_declared) made.why += "; by the shapes alone, since the trial run found nothing";
+  return made;
+}
+
+Error needs_a_photo(const Clues& clues, const std::vector<Numbers>& outputs) {
+  return Error{ErrorCode::kUnsupported,
+               fmt::format("{} found nothing in the trial run ({}), and its file does not say how it writes boxes: run `tideline "
+                           "init` with --input and a photo of something that it detects",
+                           printable(clues.file), shapes_of(outputs))};
 }
 
 // [1, classes], [1, classes, 1, 1] and [1, 1, 1, classes].
@@ -111,13 +147,24 @@ Result<OutputGuess> classes_of(const std::vector<Numbers>& outputs, std::size_t 
     are_scores = are_scores && value >= -1e-4F && value <= 1.0001F;
   }
   const bool adds_up = are_scores && std::abs(sum - 1) < 0.01;
-  const bool is_vector = clues.labels.empty() && !are_scores &&
-                         std::find(kVectorWidths.begin(), kVectorWidths.end(), classes) != kVectorWidths.end();
-  if (is_vector || clues.says("embed") || clues.says("arcface") || clues.says("facenet"))
+  const DeclaredOutput* const declared = clues.output(output.spec.name);
+  const std::string maker = declared != nullptr ? declared->maker : "";
+  const bool is_activated = maker == "Softmax" || maker == "Sigmoid";
+  // A few logits may all lie between 0 and 1 for one picture.
+  if (!is_activated && !adds_up && (output.spec.name == "logits" || maker == "Gemm" || maker == "MatMul")) are_scores = false;
+  const bool has_labels = std::cmp_equal(classes, clues.labels.size());
+  const bool is_wide =
+      clues.labels.empty() && std::find(kVectorWidths.begin(), kVectorWidths.end(), classes) != kVectorWidths.end();
+  if (!has_labels && !are_scores && (is_wide || clues.says("embed") || clues.says("arcface") || clues.says("facenet")))
     return not_read(clues, fmt::format("a vector of {} features, which has no classes", classes));
-  OutputGuess made{.what = fmt::format("a classifier of {}", counted(classes)), .classes = classes, .is_sure = true};
+  const bool is_declared = clues.is_ultralytics() || (!clues.hub.type.empty() && clues.hub_doubt.empty());
+  OutputGuess made{.what = fmt::format("a classifier of {}", counted(classes)), .classes = classes};
+  // Logits do not show whether one class excludes the others; those of ImageNet do.
+  made.is_sure = are_scores ? adds_up || is_activated : is_declared || !classifier_labels(classes).labels.empty();
   if (outputs.size() > 1) made.section.tensors = {output.spec.name};
-  if (!are_scores) {
+  if (!are_scores && clues.hub.is_multi_label) {
+    made.section.steps.push_back(step_of(OutputKind::kSigmoid));
+  } else if (!are_scores) {
     OutputStep softmax = step_of(OutputKind::kSoftmax);
     softmax.axis = axis_of(output);
     made.section.steps.push_back(softmax);
@@ -126,9 +173,13 @@ Result<OutputGuess> classes_of(const std::vector<Numbers>& outputs, std::size_t 
   best.axis = axis_of(output);
   best.k = static_cast<std::uint32_t>(std::min<std::int64_t>(kClassesShown, classes));
   made.section.steps.push_back(best);
-  made.why = !are_scores ? "the answer is numbers before a softmax"
-             : adds_up   ? "the answer is probabilities that add up to 1"
-                         : "the answer is a score for each class by itself";
+  if (are_scores)
+    made.why = adds_up ? "the answer is probabilities that add up to 1" : "the answer is a score for each class by itself";
+  else if (clues.hub.is_multi_label)
+    made.why = "the answer is logits, and config.json says that several classes may apply";
+  else
+    made.why = made.is_sure ? "the answer is numbers before a softmax"
+                            : "the answer is logits; where several classes may apply at once, write `sigmoid` for `softmax`";
   return made;
 }
 
@@ -173,12 +224,24 @@ Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues
   for (std::size_t i = 0; i < numbers.size(); ++i) {
     const std::int64_t classes = classes_in(numbers[i]);
     if (classes == 0) continue;
-    if (numbers[i].rank() <= 2 && numbers[i].spec.shape.front() == 1) has_boxes = has_boxes && numbers.size() > 1;
+    // One row of a list of boxes looks like classes, and so do the scores beside the boxes.
+    const bool has_open_rows = clues.has_open_rows(numbers[i].spec.name);
+    if (clues.suppresses || (has_open_rows && clues.selects_rows)) continue;
+    if (numbers[i].rank() <= 2 && !has_open_rows) has_boxes = has_boxes && numbers.size() > 1;
     const bool fits = std::cmp_equal(classes, clues.labels.size());
     if (!best || fits) best = i;
   }
-  if (has_boxes)
-    if (auto boxes = find_boxes(outputs, numbers, clues, width, height)) return std::move(*boxes);
+  const std::vector<Judged> accepted = has_boxes ? judge_boxes(outputs, numbers, clues, width, height) : std::vector<Judged>();
+  if (const Judged* const boxes = best_of(accepted)) return boxes_of(*boxes, outputs, clues);
+  // Beside other outputs a row of numbers may be the scores of boxes.
+  const bool may_be_boxes = !best || numbers.size() > 1;
+  if (may_be_boxes && !accepted.empty()) {
+    if (std::any_of(accepted.begin(), accepted.end(), [](const Judged& each) { return each.fit == BoxFit::kNoEvidence; }))
+      return needs_a_photo(clues, numbers);
+    if (!best)
+      return not_read(clues, fmt::format("{}, of which every known format makes boxes outside the picture or in its corner",
+                                         shapes_of(numbers)));
+  }
   if (best) return classes_of(numbers, *best, classes_in(numbers[*best]), clues);
   if (std::count_if(numbers.begin(), numbers.end(), is_map) == 1)
     for (const Numbers& output : numbers)

@@ -1,5 +1,6 @@
 // What a model answers with, found in the numbers that it gave for one picture: every likely way to read them is tried with the
-// steps that will read them later (output/output_steps.h), and one that refuses them is none. Pure; thread-safe.
+// steps that will read them later (output/output_steps.h). What the files declare comes first, then what explains the numbers
+// (reading/box_fit.h); an empty result decides nothing. Pure; thread-safe.
 #pragma once
 
 #include <string>

@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/limits.h"
 #include "base/text.h"
@@ -28,6 +29,28 @@ struct Values {
 
 bool says_any(const Clues& clues, std::initializer_list<std::string_view> words) {
   return std::any_of(words.begin(), words.end(), [&](std::string_view word) { return clues.says(word); });
+}
+
+// Why the files beside the model are not to be relied on; empty where they are.
+std::string doubt_of_hub(const Clues& clues) {
+  constexpr std::size_t kKeysNamed = 6;
+  const auto& hub = clues.hub.preparation;
+  if (!clues.hub_doubt.empty() || !hub || hub->unread.empty()) return clues.hub_doubt;
+  std::vector<std::string> keys;
+  for (std::size_t i = 0; i < std::min(kKeysNamed, hub->unread.size()); ++i) keys.push_back(printable(hub->unread[i], 40));
+  return fmt::format("keys of {} are not understood: {}{}", hub->file, fmt::join(keys, ", "),
+                     hub->unread.size() > kKeysNamed ? ", and more" : "");
+}
+
+// A value from those files is sure unless there is a doubt, which is then named.
+struct Finding {
+  Certainty certainty = Certainty::kGuessed;
+  std::string why;
+};
+Finding found_in_hub(const Clues& clues, std::string doubt = "") {
+  if (const std::string general = doubt_of_hub(clues); !general.empty()) doubt = general;
+  const std::string said = clues.hub.preparation->file + " says so";
+  return doubt.empty() ? Finding{Certainty::kSure, said} : Finding{Certainty::kGuessed, said + ", but " + doubt};
 }
 
 // The model's own first ops tell what it expects: bytes are divided by some hundred, or their mean is taken from them.
@@ -56,17 +79,16 @@ Values of_keras(const Clues& clues) {
   return {.mean = kHalf, .std = kHalf, .why = "most of Keras' networks take values from -1 to 1"};
 }
 
-Values values_of(const Clues& clues, const OutputGuess* output) {
+// From the model alone.
+Values own_values(const Clues& clues, const OutputGuess* output) {
   const Family family = output != nullptr ? output->family : Family::kOther;
   const bool finds_boxes = output != nullptr && output->finds_boxes;
   if (clues.picture->dtype == DType::kUint8) return {.certainty = Certainty::kSure, .why = "the model takes bytes as they are"};
-  if (const auto& hub = clues.hub.preparation)
-    return {.mean = hub->mean,
-            .std = hub->takes_bytes ? kOfBytes : hub->std,
-            .certainty = Certainty::kSure,
-            .why = hub->file + " says so"};
   if (clues.arithmetic) return behind_arithmetic(*clues.arithmetic);
-  if (clues.is_ultralytics()) return {.certainty = Certainty::kSure, .why = "Ultralytics' models take values from 0 to 1"};
+  if (clues.is_yolov5() && output != nullptr && !finds_boxes)
+    return {.mean = kImagenetMean, .std = kImagenetStd, .why = "YOLOv5's classifiers take ImageNet's mean and deviation"};
+  if (clues.is_ultralytics() && family != Family::kYolox)
+    return {.certainty = Certainty::kSure, .why = "Ultralytics' models take values from 0 to 1"};
   if (family == Family::kYolox)
     return {.std = kOfBytes, .order = ChannelOrder::kBgr, .why = "YOLOX takes bytes from 0 to 255 in the order bgr"};
   if (family == Family::kPaddle || says_any(clues, {"ppocr", "pp-ocr", "paddle"})) {
@@ -93,6 +115,29 @@ Values values_of(const Clues& clues, const OutputGuess* output) {
       .mean = kImagenetMean, .std = kImagenetStd, .why = "ImageNet's mean and deviation, as most networks of PyTorch take them"};
 }
 
+Values values_of(const Clues& clues, const OutputGuess* output) {
+  Values own = own_values(clues, output);
+  const auto& hub = clues.hub.preparation;
+  if (!hub) return own;
+  if (own.certainty == Certainty::kSure || !hub->has_values) {
+    if (own.order != hub->order) {
+      std::swap(own.mean[0], own.mean[2]);
+      std::swap(own.std[0], own.std[2]);
+    }
+    own.order = hub->order;
+    const std::string doubt = doubt_of_hub(clues);
+    if (own.certainty != Certainty::kSure) {
+      own.why += "; " + (doubt.empty() ? hub->file + " names no mean and deviation" : doubt);
+    } else if (hub->has_values && (hub->mean != own.mean || hub->std != own.std)) {
+      own.certainty = Certainty::kGuessed;
+      own.why += fmt::format(", but {} has another mean and deviation", hub->file);
+    }
+    return own;
+  }
+  auto [certainty, why] = found_in_hub(clues);
+  return {.mean = hub->mean, .std = hub->std, .order = hub->order, .certainty = certainty, .why = std::move(why)};
+}
+
 struct Fit {
   ResizeMode mode = ResizeMode::kLetterbox;
   Align align = Align::kCentre;
@@ -104,21 +149,23 @@ struct Fit {
 Fit fit_of(const Clues& clues, const OutputGuess* output) {
   const bool finds_boxes = output != nullptr && output->finds_boxes;
   if (const auto& hub = clues.hub.preparation) {
-    if (hub->keeps_proportions)
-      return {.align = Align::kStart,
-              .pads_with_mean = true,
-              .certainty = Certainty::kSure,
-              .why = hub->file + " keeps the picture's proportions"};
-    return {.mode = hub->crops ? ResizeMode::kCrop : ResizeMode::kStretch,
-            .certainty = Certainty::kSure,
-            .why = hub->file + " says so"};
+    std::vector<std::string> differences = hub->resize_differences;
+    // Padding needs a mask, without which the model takes it for a part of the picture and its boxes move.
+    if (hub->follow && !clues.follow) differences.emplace_back("keeps the picture's proportions, which one fixed size cannot");
+    auto [certainty, why] = found_in_hub(clues, differences.empty() ? "" : fmt::format("it {}", fmt::join(differences, "; it ")));
+    const bool pads = hub->resize == ResizeMode::kLetterbox;
+    return {.mode = hub->resize,
+            .align = pads ? Align::kStart : Align::kCentre,
+            .pads_with_mean = pads,
+            .certainty = certainty,
+            .why = std::move(why)};
   }
-  if (clues.is_ultralytics() && finds_boxes) {
+  if (clues.is_ultralytics() && finds_boxes && output->family != Family::kYolox) {
     if (clues.says("rtdetr") || clues.says("rt-detr"))
       return {.mode = ResizeMode::kStretch, .certainty = Certainty::kSure, .why = "Ultralytics stretches pictures for RT-DETR"};
     return {.certainty = Certainty::kSure, .why = "Ultralytics' detectors see the whole picture in its own proportions"};
   }
-  if (clues.is_ultralytics())
+  if (clues.is_ultralytics() && !finds_boxes)
     return {.mode = ResizeMode::kCrop,
             .certainty = Certainty::kSure,
             .why = "Ultralytics' classifiers see the middle of the picture"};
@@ -131,6 +178,22 @@ Fit fit_of(const Clues& clues, const OutputGuess* output) {
       output->family == Family::kPaddle)
     return {.mode = ResizeMode::kStretch, .why = "detectors of this kind are trained on stretched pictures"};
   return {.why = "a picture in its own proportions is what most detectors expect"};
+}
+
+Finding size_finding(const Clues& clues, const std::array<std::uint32_t, 2>& size) {
+  if (clues.width != 0 && clues.height != 0) return {Certainty::kSure, "the file has no other size"};
+  if (declared_size(clues) == size) return {Certainty::kSure, "`imgsz` in the file"};
+  const auto& hub = clues.hub.preparation;
+  if (clues.follow || (hub && hub->size == size)) return found_in_hub(clues);
+  if (hub && hub->follow) return {Certainty::kGuessed, hub->file + " keeps the proportions: give it those of your pictures"};
+  return {Certainty::kGuessed, "the file leaves it open, and this is usual"};
+}
+
+Finding channels_finding(const Clues& clues, const Values& values) {
+  if (clues.hub.preparation) return found_in_hub(clues);
+  if (values.order == ChannelOrder::kBgr) return {Certainty::kGuessed, values.why};
+  if (clues.is_ultralytics()) return {Certainty::kSure, "as its makers prepare pictures"};
+  return {Certainty::kGuessed, "most models are trained so"};
 }
 
 std::string_view name_of(ChannelOrder order) {
@@ -181,14 +244,8 @@ Preparation guess_preparation(const Clues& clues, std::uint32_t width, std::uint
   input.orientation = Orientation::kExif;
   input.width = width;
   input.height = height;
-  const bool is_fixed = clues.width != 0 && clues.height != 0;
-  const bool is_said = clues.hub.preparation && clues.hub.preparation->size && !clues.hub.preparation->keeps_proportions;
-  remark("size", is_fixed || is_said || !clues.metadata("imgsz").empty() ? Certainty::kSure : Certainty::kGuessed,
-         is_fixed                           ? "the file has no other size"
-         : !clues.metadata("imgsz").empty() ? "`imgsz` in the file"
-         : is_said                          ? clues.hub.preparation->file + " says so"
-                                            : "the file leaves it open, and this is usual",
-         "larger finds smaller things and takes longer");
+  const Finding size = size_finding(clues, {width, height});
+  remark("size", size.certainty, size.why, "larger finds smaller things and takes longer");
   const Fit fit = fit_of(clues, output);
   input.resize = fit.mode;
   input.align = fit.align;
@@ -200,17 +257,15 @@ Preparation guess_preparation(const Clues& clues, std::uint32_t width, std::uint
     values.std = {values.std[1], 1, 1};
     remark("channels", Certainty::kSure, "the model has one channel", "");
   } else {
-    const bool is_sure = clues.is_ultralytics() || clues.hub.preparation.has_value();
-    remark("channels", is_sure ? Certainty::kSure : Certainty::kGuessed,
-           is_sure                              ? "as its makers prepare pictures"
-           : values.order == ChannelOrder::kBgr ? values.why
-                                                : "most models are trained so",
+    const Finding channels = channels_finding(clues, values);
+    remark("channels", channels.certainty, channels.why,
            fmt::format("try {}: the right order gives higher scores", name_of(swapped(input.channels))));
   }
   input.mean = values.mean;
   input.std = values.std;
   if (fit.pads_with_mean)
-    for (std::size_t i = 0; i < 3; ++i) input.pad[i] = static_cast<std::uint8_t>(std::lround(255 * values.mean[i]));
+    for (std::size_t i = 0; i < input.channel_count(); ++i)
+      input.pad[i] = static_cast<std::uint8_t>(std::lround(255 * std::clamp(values.mean[i], 0.0F, 1.0F)));
   if (input.dtype != DType::kUint8)
     remark("mean", values.certainty, values.why,
            "low scores on clear pictures speak for another mean; a labelled folder shows the right one (--data)");

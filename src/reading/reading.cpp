@@ -6,9 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
 #include "base/text.h"
-#include "base/yaml.h"
 #include "reading/clues.h"
 #include "reading/first_run.h"
 #include "reading/known_labels.h"
@@ -32,19 +30,10 @@ std::string outputs_without_text(const Model& model, ModelOptions& options) {
   return numbers.empty() ? "its outputs are texts" : "";
 }
 
-// "[640, 640]" or "640": height, width.
-std::optional<Size> size_in_text(std::string_view text) {
-  const auto node = parse_yaml(text, "imgsz");
-  if (!node) return std::nullopt;
-  std::vector<std::int64_t> sides;
-  if (const auto one = node->integer())
-    sides = {*one, *one};
-  else if (const auto list = node->list(); list && list->size() == 2)
-    for (const YamlNode& item : *list) sides.push_back(item.integer() ? *item.integer() : 0);
-  if (sides.size() != 2 || *std::min_element(sides.begin(), sides.end()) < 1 ||
-      *std::max_element(sides.begin(), sides.end()) > limits::kImageSideMax)
-    return std::nullopt;
-  return Size{static_cast<std::uint32_t>(sides[1]), static_cast<std::uint32_t>(sides[0])};
+// Of a camera's usual frame, where sizes follow the picture.
+Size usual_size(const FollowSize& follow) {
+  const auto [width, height] = InputSection{.follow = follow}.size_for(4, 3);
+  return {width, height};
 }
 
 // The likeliest first; a model whose file leaves its sizes open may still work with one alone.
@@ -56,7 +45,8 @@ std::vector<Size> sizes_to_try(const Clues& clues, bool is_classifier) {
     if (std::find(sizes.begin(), sizes.end(), size) == sizes.end()) sizes.push_back(size);
   };
   if (clues.width != 0 && clues.height != 0) return {{clues.width, clues.height}};
-  if (const auto said = size_in_text(clues.metadata("imgsz")); said && !clues.metadata("imgsz").empty()) add(*said);
+  if (const auto said = declared_size(clues)) add(*said);
+  if (clues.hub.preparation && clues.hub.preparation->follow) add(usual_size(*clues.hub.preparation->follow));
   if (clues.hub.preparation && clues.hub.preparation->size) add(*clues.hub.preparation->size);
   if (clues.says("ppocr") && clues.says("cls")) add({192, 48});
   for (const std::uint32_t side :
@@ -65,10 +55,10 @@ std::vector<Size> sizes_to_try(const Clues& clues, bool is_classifier) {
   return sizes;
 }
 
-bool answers_one_row(const Model& model) {
-  const std::vector<TensorId>& outputs = model.graph().outputs;
-  return !outputs.empty() && has_rank(model.graph().tensor(outputs.front()).spec.shape) &&
-         model.graph().tensor(outputs.front()).spec.shape.size() == 2 && outputs.size() == 1;
+bool answers_one_row(const Clues& clues) {
+  if (clues.outputs.size() != 1) return false;
+  const TensorSpec& spec = clues.outputs.front().spec;
+  return has_rank(spec.shape) && spec.shape.size() == 2 && !(clues.selects_rows && clues.has_open_rows(spec.name));
 }
 
 class Reader {
@@ -82,23 +72,39 @@ class Reader {
     if (const std::string why = outputs_without_text(model, options); !why.empty())
       return Error{ErrorCode::kUnsupported, fmt::format("{}: {}", printable(path_, 400), why)};
     left_outputs_ = options.outputs;
-    clues_ = gather_clues(model, path_);
-    reading_.model = clues_.file;
-    if (clues_.picture && !clues_.metadata("character").empty()) return reads_text(clues_);
     TIDELINE_TRY(engine_, make_engine({.threads = given_.threads}));
-    return clues_.picture ? read_picture_model(model, options) : read_array_model(model, options);
+    const HubFiles hub = read_hub_files(path_);
+    auto reading = read_with(model, options, hub);
+    if (reading || reading.error().code != ErrorCode::kUnsupported || clues_.hub.names().empty()) return reading;
+    // A folder may hold several models and the files of one.
+    auto alone = read_with(model, options, {});
+    if (!alone) return alone;
+    alone->notes.push_back(foreign_files_note(hub, "the model's outputs do not fit"));
+    return alone;
   }
 
  private:
+  Result<Reading> read_with(const Model& model, const ModelOptions& options, HubFiles hub) {
+    clues_ = gather_clues(model, path_, std::move(hub));
+    if (given_.needs_fixed_size) clues_.follow.reset();
+    reading_ = {.model = clues_.file, .notes = clues_.notes};
+    if (clues_.picture && !clues_.metadata("character").empty()) return reads_text(clues_);
+    return clues_.picture ? read_picture_model(model, options) : read_array_model(model, options);
+  }
+
   Result<Reading> read_picture_model(const Model& first, ModelOptions options) {
     for (const TensorId id : first.graph().inputs)
       if (const std::string& name = first.graph().tensor(id).spec.name; name != clues_.picture->name)
         reading_.notes.push_back(
             fmt::format("beside the picture the model takes '{}': give it as --input {}=FILE.npy, or it gets made-up numbers",
                         printable(name), printable(name)));
+    const bool is_classifier = answers_one_row(clues_);
+    // A detector has to see the whole photo to find what is on it.
+    const OutputGuess detector{.finds_boxes = true};
     std::optional<Error> why;
-    for (const Size& size : sizes_to_try(clues_, answers_one_row(first))) {
-      options.input = guess_preparation(clues_, size[0], size[1], nullptr).input;
+    for (const Size& size : sizes_to_try(clues_, is_classifier)) {
+      if (clues_.follow && size != usual_size(*clues_.follow)) clues_.follow.reset();
+      options.input = guess_preparation(clues_, size[0], size[1], is_classifier ? nullptr : &detector).input;
       auto outputs = run(options);
       if (outputs) return settle(*outputs, size);
       if (outputs.error().code == ErrorCode::kCancelled) return std::move(outputs).error();
@@ -120,11 +126,30 @@ class Reader {
 
   Result<Reading> settle(const std::vector<Tensor>& outputs, const Size& size) {
     TIDELINE_TRY(OutputGuess guess, guess_output(outputs, clues_, size[0], size[1]));
+    const HubFiles& hub = clues_.hub;
+    if (guess.finds_boxes && hub.preparation && hub.preparation->resize == ResizeMode::kCrop)
+      return Error{ErrorCode::kUnsupported, fmt::format("{} is a detector, and {} crops pictures as for a classifier",
+                                                        printable(clues_.file), hub.preparation->file)};
+    if (!hub.labels.empty() && guess.classes > 0 && std::cmp_not_equal(guess.classes, hub.labels.size())) {
+      clues_.hub_doubt = fmt::format("config.json has {} labels and the model {} classes", hub.labels.size(), guess.classes);
+      TIDELINE_TRY(guess, guess_output(outputs, clues_, size[0], size[1]));
+    }
     Preparation prepared = guess_preparation(clues_, size[0], size[1], &guess);
-    if (guess.family == Family::kPaddle && guess.section.steps.front().kind == OutputKind::kTextBoxes && clues_.width == 0 &&
-        clues_.height == 0) {
-      prepared.input.width = prepared.input.height = 0;
-      prepared.input.follow = kTextPicture;
+    OutputStep& step = guess.section.steps.front();
+    std::optional<FollowSize> follow = clues_.follow;
+    if (step.kind == OutputKind::kTextBoxes && clues_.width == 0 && clues_.height == 0) follow = kTextPicture;
+    // Grids and priors are of one size.
+    if (follow && (step.is_relative || step.size[0] == 0)) {
+      const auto let_follow = [&](InputSection& input) {
+        input.width = input.height = 0;
+        input.follow = follow;
+      };
+      let_follow(prepared.input);
+      for (OtherWay& way : prepared.others) let_follow(way.input);
+      if (step.is_relative) step.size = {follow->shortest, follow->shortest};
+    } else if (follow) {
+      clues_.follow.reset();
+      prepared = guess_preparation(clues_, size[0], size[1], &guess);
     }
     reading_.config.input = std::move(prepared.input);
     reading_.remarks = std::move(prepared.remarks);
@@ -189,7 +214,12 @@ class Reader {
     const auto known = static_cast<std::int64_t>(clues_.labels.size());
     if (known > 0 && (guess.classes == 0 || guess.classes == known)) {
       guess.section.labels = clues_.labels;
-      reading_.remarks.push_back({"labels", Certainty::kSure, clues_.labels_from, ""});
+      // Finished boxes do not show how many classes there are.
+      if (clues_.has_own_labels || clues_.hub_doubt.empty())
+        reading_.remarks.push_back({"labels", Certainty::kSure, clues_.labels_from, ""});
+      else
+        reading_.remarks.push_back({"labels", Certainty::kGuessed, clues_.labels_from + ", but " + clues_.hub_doubt,
+                                    "look whether the files beside the model are its own"});
       return;
     }
     if (known > 0)

@@ -47,6 +47,7 @@ struct ReadingOptions {
   std::string photo;                                        // the picture that the model is run on; empty: made-up colours
   std::map<std::string, std::vector<std::int64_t>> shapes;  // of inputs that the file leaves open
   int threads = 1;
+  bool needs_fixed_size = false;  // no sample will say how large pictures are, so a hub's sizes cannot follow them
 };
 
 // Loads the model and runs it once, or a few times where its sizes have to be found. kUnsupported names what the model is when

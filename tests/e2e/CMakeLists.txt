@@ -12,6 +12,10 @@ if(TIDELINE_CAMERAS)
   add_dependencies(e2e_command_test tideline-camera)
 endif()
 set_target_properties(e2e_command_test PROPERTIES UNITY_BUILD_BATCH_SIZE 4)
+# Every output format from `init` to a fleet.
+tideline_test(e2e_formats_test LABEL e2e TIMEOUT 300 SOURCES formats_test.cpp
+              DEPENDS tideline_model tideline_tensor onnx_proto nlohmann_json::nlohmann_json turbojpeg)
+add_dependencies(e2e_formats_test tideline)
 # Clusters of real nodes, used through the library.
 tideline_test(e2e_cluster_test LABEL e2e SOURCES cluster_test.cpp local_test.cpp telemetry_test.cpp
               DEPENDS tideline_engine tideline_local tideline_node tideline_session tideline_transport tideline_zoo onnxruntime)

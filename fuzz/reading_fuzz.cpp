@@ -1,0 +1,19 @@
+// Any text as the files of a model hub and as Python's notation of labels.
+#include <cstdint>
+#include <cstdlib>
+#include <string_view>
+
+#include "input/normalisation.h"
+#include "output/labels.h"
+#include "reading/hub_files.h"
+#include "reading/python_text.h"
+
+using namespace tideline;
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  const std::string_view text(reinterpret_cast<const char*>(data), size);
+  for (const HubFiles& hub : {parse_hub_files(text, ""), parse_hub_files("", text)})
+    if (hub.preparation && !normalisation_problem(hub.preparation->mean, hub.preparation->std).empty()) std::abort();
+  (void)parse_labels(python_as_yaml(text), "names");
+  return 0;
+}

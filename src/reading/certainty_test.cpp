@@ -1,0 +1,177 @@
+// Goal: a value is "sure" only when the model's files state it and nothing contradicts them, and no reading rests on an empty
+// result. Method: models with fixed outputs beside hub files; the expected means follow from the makers' formulas.
+#include <fstream>
+#include <random>
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "output/labels.h"
+#include "platform/temp_folder.h"
+#include "reading/python_text.h"
+#include "reading/reading.h"
+#include "reading/test_answers.h"
+
+namespace tideline {
+namespace {
+
+using testing::Contains;
+using testing::Each;
+using testing::ElementsAre;
+using testing::FloatNear;
+using testing::HasSubstr;
+
+class CertaintyTest : public testing::Test {
+ protected:
+  void write(const std::string& name, const std::string& text) const {
+    std::ofstream(folder_.path() + "/" + name, std::ios::binary) << text;
+  }
+  Result<Reading> read(const onnx::ModelProto& proto, const std::string& name = "net.onnx") const {
+    write(name, proto.SerializeAsString());
+    return read_a_model(folder_.path() + "/" + name, {}, {});
+  }
+  // A classifier of 64 x 64 pixels beside a preprocessor_config.json with these keys.
+  Reading with_processor(const std::string& keys) const {
+    write("preprocessor_config.json", "{" + keys + "}");
+    return read(classifier()).value();
+  }
+  static onnx::ModelProto classifier() { return test::answering({{"logits", {1, 3}, {3, 1, -1}}}); }
+  static onnx::ModelProto detector() { return test::answering({{"output0", {1, 6, 84}, test::turned(test::rows(84, 2), 6)}}); }
+  // "sure", or why the setting is guessed.
+  static std::string doubt(const Reading& reading, std::string_view setting) {
+    for (const Remark& each : reading.remarks)
+      if (each.setting == setting) return each.certainty == Certainty::kSure ? "sure" : each.why;
+    return "missing";
+  }
+
+  TempFolder folder_ = TempFolder::make("tideline-certainty-test").value();
+};
+
+TEST_F(CertaintyTest, KeysThatChangePixelsAreRead) {
+  const Reading flipped =
+      with_processor(R"("size": 64, "do_flip_channel_order": true, "image_mean": [0.1, 0.2, 0.3], "image_std": 0.5)");
+  EXPECT_EQ(flipped.config.input->channels, ChannelOrder::kBgr);
+  EXPECT_THAT(flipped.config.input->mean, ElementsAre(0.3F, 0.2F, 0.1F));
+  EXPECT_THAT(flipped.config.input->std, Each(0.5F));
+  for (const char* setting : {"channels", "mean", "resize"}) EXPECT_EQ(doubt(flipped, setting), "sure");
+  EXPECT_EQ(with_processor(R"("size": 64, "image_processor_type": "MobileViTImageProcessor")").config.input->channels,
+            ChannelOrder::kBgr);
+  // byte / 127.5 - 1
+  const Reading offset =
+      with_processor(R"("size": 64, "rescale_factor": 0.00784313725, "rescale_offset": true, "do_normalize": false)");
+  EXPECT_THAT(offset.config.input->mean, Each(FloatNear(0.5F, 1e-6F)));
+  EXPECT_THAT(offset.config.input->std, Each(FloatNear(0.5F, 1e-6F)));
+  // (byte - 102) / 51
+  const Reading bytes = with_processor(R"("size": 64, "do_rescale": false, "image_mean": 102, "image_std": 51)");
+  EXPECT_THAT(bytes.config.input->mean, Each(FloatNear(0.4F, 1e-6F)));
+  EXPECT_THAT(bytes.config.input->std, Each(FloatNear(0.2F, 1e-6F)));
+}
+
+TEST_F(CertaintyTest, WhatIsNotUnderstoodIsNamed) {
+  const std::string known = R"("size": 64, "image_mean": 0.5, "image_std": 0.5, )";
+  const Reading unknown = with_processor(known + R"("do_color_quantize": true, "do_other": false, "clusters": null)");
+  for (const char* setting : {"channels", "mean", "resize"})
+    EXPECT_THAT(doubt(unknown, setting), testing::EndsWith("not understood: do_color_quantize"));
+  EXPECT_THAT(doubt(with_processor(known + R"("do_rescale": "no")"), "mean"), HasSubstr("do_rescale"));
+  EXPECT_THAT(doubt(with_processor(known + R"("rescale_factor": 0)"), "mean"), HasSubstr("rescale_factor"));
+  EXPECT_THAT(doubt(with_processor(known + R"("crop_pct": 0.875)"), "resize"), HasSubstr("87.5 %"));
+  EXPECT_THAT(doubt(with_processor(known + R"("resample": 3)"), "resize"), HasSubstr("resample"));
+  EXPECT_THAT(doubt(with_processor(R"("size": 64)"), "mean"), HasSubstr("names no mean"));
+  EXPECT_THAT(with_processor(R"("size": )").notes, Contains(HasSubstr("preprocessor_config.json is not used")));
+}
+
+TEST_F(CertaintyTest, FilesThatContradictTheModelAreNamed) {
+  const std::string cropping = R"("size": 224, "do_center_crop": true, "image_mean": 0.5, "image_std": 0.5)";
+  EXPECT_THAT(doubt(with_processor(cropping), "mean"), HasSubstr("is for 224 x 224 pixels and the model takes 64 x 64"));
+  write("config.json", R"({"model_type": "vit", "id2label": {"0": "a", "1": "b", "2": "c", "3": "d"}})");
+  onnx::ModelProto declared = detector();
+  test::say_ultralytics(declared, "detect", "{0: 'cat', 1: 'dog'}");
+  for (const onnx::ModelProto& proto : {declared, detector()}) {
+    const Reading reading = read(proto).value();
+    EXPECT_EQ(reading.config.input->resize, ResizeMode::kLetterbox);
+    EXPECT_THAT(reading.config.input->mean, Each(0.0F));
+    EXPECT_THAT(reading.what, HasSubstr("2 classes"));
+    EXPECT_THAT(reading.notes, Contains(HasSubstr("preprocessor_config.json beside the model: not used")));
+  }
+  EXPECT_THAT(doubt(with_processor(R"("size": 64, "image_mean": 0.5, "image_std": 0.5)"), "mean"),
+              HasSubstr("4 labels and the model 3 classes"));
+}
+
+TEST_F(CertaintyTest, ProportionsAreNeverKeptByPadding) {
+  const Reading fixed = with_processor(R"("size": 800, "max_size": 1333, "do_pad": true, "image_mean": 0.5, "image_std": 0.5)");
+  EXPECT_EQ(fixed.config.input->resize, ResizeMode::kStretch);
+  EXPECT_THAT(doubt(fixed, "resize"), HasSubstr("proportions"));
+}
+
+TEST_F(CertaintyTest, ClassifiersFollowTheirFiles) {
+  EXPECT_THAT(doubt(read(classifier()).value(), "steps"), HasSubstr("sigmoid"));
+  onnx::ModelProto yolov5 = test::answering({{"logits", {1, 3}, {0.9F, 0.5F, 0.1F}}});
+  test::say(yolov5, "stride", "32");
+  test::say(yolov5, "names", R"({0: 'a\xa0b', 1: 'it\'s "x"', 2: "o'clock"})");
+  const Reading reading = read(yolov5, "birds_embedded.onnx").value();
+  EXPECT_FLOAT_EQ(reading.config.input->mean[0], 0.485F);
+  EXPECT_EQ(reading.config.output->steps.front().kind, OutputKind::kSoftmax);
+  EXPECT_THAT(reading.config.output->labels, ElementsAre("a\u00a0b", "it's \"x\"", "o'clock"));
+  onnx::ModelProto broken = classifier();
+  test::say(broken, "names", "{0: 'a', 5: 'b'}");
+  EXPECT_THAT(read(broken).value().notes, Contains(HasSubstr("`names` in the file is not used")));
+  write("config.json", R"({"model_type": "vit", "problem_type": "multi_label_classification"})");
+  EXPECT_EQ(read(classifier()).value().config.output->steps.front().kind, OutputKind::kSigmoid);
+}
+
+TEST_F(CertaintyTest, AnEmptyResultDecidesNothing) {
+  const std::vector<float> zeros(700);
+  EXPECT_THAT(read(test::answering({{"output", {100, 7}, zeros}})).error().message, HasSubstr("a photo"));
+  EXPECT_THAT(read(test::answering({{"boxes", {1, 100, 4}, std::vector<float>(400)},
+                                    {"scores", {1, 100}, std::vector<float>(100)},
+                                    {"classes", {1, 100}, std::vector<float>(100)}}))
+                  .error()
+                  .message,
+              HasSubstr("a photo"));
+  onnx::ModelProto declared = test::answering({{"output0", {1, 100, 6}, std::vector<float>(600)}});
+  test::say_ultralytics(declared, "detect", "{0: 'cat', 1: 'dog'}");
+  const OutputStep step = read(declared).value().config.output->steps.front();
+  EXPECT_EQ(step.format, BoxFormat::kDetections);
+  EXPECT_FALSE(step.is_relative);
+}
+
+TEST_F(CertaintyTest, BoxesOutsideThePictureExplainNothing) {
+  EXPECT_THAT(read(test::answering({{"output", {1, 6, 84}, test::turned(test::rows(84, 2, 50), 6)}})).error().message,
+              HasSubstr("outside the picture"));
+}
+
+TEST_F(CertaintyTest, AnOperatorSetMayBeImportedTwiceWithOneVersion) {
+  onnx::ModelProto proto = classifier();
+  proto.add_opset_import()->set_version(proto.opset_import(0).version());
+  EXPECT_EQ(read(proto).value().what, "a classifier of 3 classes");
+  proto.mutable_opset_import(1)->set_version(11);
+  EXPECT_THAT(read(proto).error().message, HasSubstr("twice, with different versions"));
+}
+
+TEST(PythonText, EveryNameComesBack) {
+  // A character, and how repr() writes it between single quotes.
+  const std::vector<std::pair<std::string, std::string>> kCharacters{
+      {"a", "a"}, {"'", "\\'"}, {"\"", "\""},        {"\\", "\\\\"},        {",", ","},          {":", ":"}, {"{", "{"},
+      {"]", "]"}, {"#", "#"},   {"\u00a0", "\\xa0"}, {"\u200b", "\\u200b"}, {"\u00e9", "\u00e9"}};
+  std::mt19937 random(7);
+  for (int round = 0; round < 200; ++round) {
+    std::vector<std::string> names(3, "n");
+    std::string text = "{";
+    for (std::size_t i = 0; i < names.size(); ++i) {
+      text += fmt::format("{}{}: 'n", i == 0 ? "" : ", ", i);
+      for (auto length = random() % 6; length > 0; --length) {
+        const auto& [character, written] = kCharacters[random() % kCharacters.size()];
+        names[i] += character;
+        text += written;
+      }
+      text += "'";
+    }
+    const auto labels = parse_labels(python_as_yaml(text + "}"), "names");
+    ASSERT_TRUE(labels) << text << ": " << labels.error().message;
+    EXPECT_EQ(*labels, names) << text;
+  }
+}
+
+}  // namespace
+}  // namespace tideline
