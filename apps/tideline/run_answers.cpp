@@ -62,10 +62,9 @@ Result<RunAnswers> RunAnswers::open(const Context& context, const std::vector<st
 
 void RunAnswers::finish(const Context& context) const {
   if (!teller_) return;
-  const std::vector<std::string> news = teller_->take_news();
   const std::vector<std::string> lines = teller_->finish();
-  if (context.quiet) return;
-  for (const std::string& line : news) fmt::print(stderr, "note: {}\n", printable(line, kMessageBytesMax));
+  if (context.quiet) return;  // errors and losses still go to the log
+  for (const std::string& line : teller_->take_news()) fmt::print(stderr, "note: {}\n", printable(line, kMessageBytesMax));
   for (const std::string& line : lines) fmt::print(stderr, "answers to {}\n", printable(line, kMessageBytesMax));
 }
 

@@ -19,7 +19,7 @@ class RunAnswers {
   // what the run needs to know in `settings`, which must not outlive this.
   static Result<RunAnswers> open(const Context& context, const std::vector<std::string>& answers, const std::string& model,
                                  RunSettings& settings);
-  // Waits for what is under way, a second at most, and says what became of it on standard error.
+  // Delivers what is queued while the sinks make progress, and prints their counters on standard error.
   void finish(const Context& context) const;
 
  private:

@@ -14,8 +14,7 @@ struct Event {
   std::string line;           // JSON (docs/formats/event.schema.json), without a line's end
   // The picture's file as the model was given it; null where the answer is of none.
   std::shared_ptr<const std::string> picture = nullptr;
-  int orientation = 1;         // in which the picture is to be seen, as orient_image() has it
-  std::int64_t period_ms = 0;  // until the next one of this source is to be expected; 0: nobody knows
+  int orientation = 1;  // in which the picture is to be seen, as orient_image() has it
 };
 
 }  // namespace tideline::answers

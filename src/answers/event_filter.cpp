@@ -48,9 +48,21 @@ bool is_wanted(const AnswerFilter& filter, const Json& entry) {
 
 }  // namespace
 
-bool Changes::has_changed(const Counts& seen, std::int64_t taken_ms) {
-  // Answers may come in another order than their pictures.
-  const std::int64_t now = std::max(taken_ms, before_ms_.value_or(taken_ms));
+std::int64_t FrameClock::advance(std::int64_t taken_ms, SteadyTime arrived) {
+  if (taken_ms_) {
+    const std::int64_t step = taken_ms - *taken_ms_;
+    const std::int64_t waited = std::chrono::duration_cast<std::chrono::milliseconds>(arrived - arrived_).count();
+    // Results may overtake each other by a little.
+    if (step < 0 && step > -kGoneAfterMs && waited < kGoneAfterMs) return now_ms_;
+    now_ms_ += step > 0 ? step : std::max<std::int64_t>(waited, 0);
+  }
+  taken_ms_ = taken_ms;
+  arrived_ = arrived;
+  return now_ms_;
+}
+
+bool Changes::has_changed(const Counts& seen, std::int64_t taken_ms, SteadyTime arrived) {
+  const std::int64_t now = clock_.advance(taken_ms, arrived);
   const std::int64_t gone = now - kGoneAfterMs;
   const std::int64_t since = std::min(gone, before_ms_.value_or(now));
   before_ms_ = now;
@@ -69,12 +81,21 @@ bool Changes::has_changed(const Counts& seen, std::int64_t taken_ms) {
     if (!last.empty()) lately[entry->first] = last.size();
     entry = last.empty() ? last_ms_.erase(entry) : std::next(entry);
   }
-  if (!is_more && (seen == told_ || seen != lately)) return false;
-  told_ = seen;
+  if (!is_more && (seen == reported_ || seen != lately)) return false;
+  reported_ = seen;
   return true;
 }
 
-std::optional<Event> EventFilter::pass(Event event) {
+bool EventFilter::has_changed(const Event& event, const Counts& seen, SteadyTime arrived) {
+  const std::string stream = event.task + '/' + event.source;
+  auto changes = changes_.find(stream);
+  if (changes == changes_.end()) changes = changes_.emplace(stream, memory_ ? memory_->load(stream) : Counts()).first;
+  if (!changes->second.has_changed(seen, event.taken_ms, arrived)) return false;
+  if (memory_) memory_->store(stream, seen);
+  return true;
+}
+
+std::optional<Event> EventFilter::pass(Event event, SteadyTime arrived) {
   if (filter_ == AnswerFilter{}) return event;
   Json json = Json::parse(event.line, nullptr, false);
   if (!json.is_object() || !json.contains("answer") || !has_things(json["answer"])) return event;
@@ -94,7 +115,7 @@ std::optional<Event> EventFilter::pass(Event event) {
   }
   const Counts counts = count(answer);
   if (filter_.changes) {
-    if (!changes_[{event.task, event.source}].has_changed(counts, event.taken_ms)) return std::nullopt;
+    if (!has_changed(event, counts, arrived)) return std::nullopt;
   } else if (counts.empty()) {
     return std::nullopt;
   }

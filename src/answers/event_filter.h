@@ -1,9 +1,10 @@
-// Which events a place is told of: by classes, by their scores, and only when what is seen has changed.
+// Which events a sink gets: by class, by score, and only when what is detected has changed.
 //
-// Not thread-safe: each place has its own, since changes are those against what that place was told.
+// Not thread-safe. Each entry of the configuration has its own filter, because a change is one against what that entry reported.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -12,39 +13,66 @@
 
 #include "answers/answer_sink.h"
 #include "answers/event.h"
+#include "base/units.h"
 
 namespace tideline::answers {
 
 // How many of each class one picture shows; of a classifier its best class.
 using Counts = std::map<std::string, std::size_t>;
 
-// What one source of one task shows, over time. A class that a model misses in single pictures has not gone.
-class Changes {
+// A monotonic time for the frames of one source. It advances with their capture times, so a backlog that arrives in a burst keeps
+// its durations. Where the source's clock stands still or is set back, it advances with the time between arrivals.
+class FrameClock {
  public:
-  // Whether somebody who was told of the last change is to be told of this picture:
-  // - when it shows more of a class than the pictures of the last 3 seconds (of rarer pictures: than the one before);
-  // - when less is seen than was told, and that has lasted as long.
-  // At the start nothing is what was seen.
-  bool has_changed(const Counts& seen, std::int64_t taken_ms);
+  // In milliseconds since the first frame.
+  std::int64_t advance(std::int64_t taken_ms, SteadyTime arrived);
 
  private:
-  // Of each class when at least one, two .. were last seen.
+  std::int64_t now_ms_ = 0;
+  std::optional<std::int64_t> taken_ms_;  // of the frame that set now_ms_
+  SteadyTime arrived_;
+};
+
+// What one source of one task shows over time. A class that the model misses in single frames has not gone.
+class Changes {
+ public:
+  // `reported`: the last change that was reported before a restart.
+  explicit Changes(Counts reported = {}) : reported_(std::move(reported)) {}
+
+  // Whether this frame is to be reported:
+  // - it shows more of a class than the frames of the last 3 seconds (if frames are rarer, than the previous one);
+  // - or it shows less than was reported, and that has lasted as long.
+  bool has_changed(const Counts& seen, std::int64_t taken_ms, SteadyTime arrived);
+
+ private:
+  FrameClock clock_;
+  // For each class, when at least one, two .. were last seen.
   std::map<std::string, std::vector<std::int64_t>> last_ms_;
-  Counts told_;
-  std::optional<std::int64_t> before_ms_;  // the picture before
+  Counts reported_;
+  std::optional<std::int64_t> before_ms_;  // the previous frame
 };
 
 class EventFilter {
  public:
-  explicit EventFilter(AnswerFilter filter) : filter_(std::move(filter)) {}
+  // Keeps the last reported change of each "TASK/SOURCE" across restarts.
+  struct Memory {
+    std::function<Counts(const std::string&)> load;
+    std::function<void(const std::string&, const Counts&)> store;
+  };
 
-  // The event with what this place wants of it; nothing when it wants none of it. Answers that are arrays have no classes and all
-  // pass.
-  std::optional<Event> pass(Event event);
+  explicit EventFilter(AnswerFilter filter) : filter_(std::move(filter)) {}
+  void remember_in(Memory memory) { memory_ = std::move(memory); }
+
+  // The event without the detections that are not wanted; nothing if the event is dropped. Results that are plain arrays have no
+  // classes and always pass.
+  std::optional<Event> pass(Event event, SteadyTime arrived = std::chrono::steady_clock::now());
 
  private:
+  bool has_changed(const Event& event, const Counts& seen, SteadyTime arrived);
+
   const AnswerFilter filter_;
-  std::map<std::pair<std::string, std::string>, Changes> changes_;  // by task and source
+  std::optional<Memory> memory_;
+  std::map<std::string, Changes> changes_;  // by "TASK/SOURCE"
 };
 
 // Of an event's line; nothing for an answer of arrays, or a line that is no event.

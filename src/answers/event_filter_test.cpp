@@ -106,5 +106,28 @@ TEST(Changes, TheLastWordIsWhatIsThere) {
 
 TEST(Changes, RarePicturesAreHeldAgainstTheOneBefore) { EXPECT_EQ(told_at({"", "p", "p", "", "", "p"}, 60'000), ".!.!.!"); }
 
+// Three visits of 3 s with 7 s between them, at five frames a second: the number of persons in each reported event.
+std::string visits_reported(const std::function<std::int64_t(std::int64_t)>& capture_time, std::int64_t arrival_gap_ms) {
+  EventFilter filter({.changes = true});
+  std::string reported;
+  for (std::int64_t frame = 0; frame < 160; ++frame) {
+    const bool has_person = frame >= 10 && (frame - 10) % 50 < 15 && frame != 64;  // the model misses one
+    const Event event = event_of(std::vector(has_person ? 1 : 0, std::pair<std::string, double>("p", 0.9)),
+                                 10'000'000 + capture_time(200 * frame));
+    if (filter.pass(event, SteadyTime() + std::chrono::milliseconds(frame * arrival_gap_ms))) reported += has_person ? '1' : '0';
+  }
+  return reported;
+}
+
+TEST(Changes, DoNotDependOnTheWallClock) {
+  for (const std::int64_t arrival_gap_ms : {200, 0}) {  // live, and as a backlog in one burst
+    for (const std::int64_t step_ms : {0, -3'600'000, -3'100, -1'000, 3'600'000})
+      for (const std::int64_t at_ms : {1'000, 3'000, 9'000})
+        EXPECT_EQ(visits_reported([&](std::int64_t ms) { return ms + (ms >= at_ms ? step_ms : 0); }, arrival_gap_ms), "101010")
+            << step_ms << " ms at " << at_ms << " ms, arrivals every " << arrival_gap_ms << " ms";
+  }
+  EXPECT_EQ(visits_reported([](std::int64_t) { return 0; }, 200), "101010") << "a clock that stands still";
+}
+
 }  // namespace
 }  // namespace tideline::answers

@@ -1,275 +1,339 @@
-// Events to an MQTT broker, by libmosquitto. Each waits in a store on disk until the broker has acknowledged it (QoS 1), so that
-// neither a broker nor this program loses any by starting anew. Few are under way at once, because the library's own queue has no
-// bound. "online" and, by the broker's hand when this program dies, "offline" stand retained on PREFIX/status.
+// Retained messages (status, states, pictures) are not queued: the newest of each topic is kept, and all are published again on
+// each connection, because a restarted broker may have forgotten them.
 //
-// Retained messages (states, pictures) are kept in memory, the newest of each topic alone, and all of them go out again on each
-// new connection: a broker that was started anew may have forgotten them.
+// A broker of MQTT 3.1.1 refuses a message, usually for its size, by closing the connection. So after a close messages are sent
+// singly, which shows the one that causes it.
+#include "answers/mqtt_sink.h"
+
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <mutex>
 #include <optional>
-#include <thread>
+#include <random>
 
 #include <fmt/format.h>
-#include <mosquitto.h>
-#include <mqtt_protocol.h>
-#include <unistd.h>
 
 #include "answers/marked_picture.h"
-#include "answers/outlet.h"
-#include "answers/spool.h"
-#include "answers/task_states.h"
-#include "base/address.h"
+#include "answers/mqtt_connection.h"
 #include "base/text.h"
 
 namespace tideline::answers {
 namespace {
 
-constexpr std::size_t kUnderWayMax = 32;
-constexpr int kKeepAliveSeconds = 30;
-constexpr int kPauseMostSeconds = 30;
-constexpr std::chrono::seconds kTryAgain{1};
-constexpr std::chrono::milliseconds kFinish{1'000};
-// A broker that has not answered by then is said to be away.
-constexpr std::chrono::seconds kPatience{2};
+// Closes in a row, each over the same message alone, after which that message is taken to be the cause.
+constexpr int kClosesToBlame = 3;
+// A size limit that was inferred from closes holds this long; the broker may have been reconfigured.
+constexpr std::chrono::hours kInferredLimitTime{1};
+// For the last retained messages at shutdown.
+constexpr std::chrono::seconds kFarewellTime{2};
 
-struct Library {
-  Library() { mosquitto_lib_init(); }
-  ~Library() { mosquitto_lib_cleanup(); }
-  Library(const Library&) = delete;
-  Library& operator=(const Library&) = delete;
-};
+// Every broker must accept 23 letters and digits (MQTT 3.1.1, 3.1.3.1). The id is kept across reconnections, so that the broker
+// drops a stale connection, and publishes its will, before the new one says "online".
+std::string random_client_id() {
+  std::random_device random;
+  return fmt::format("tideline{:08x}{:07x}", random(), random() >> 4U);
+}
 
-struct Destroy {
-  void operator()(mosquitto* client) const { mosquitto_destroy(client); }
-};
+Error status_topic_clash(const std::string& task, const std::string& topic) {
+  return {ErrorCode::kInvalidArgument,
+          fmt::format("[answers] events of the task '{}' would go to '{}', which carries the site's status: rename the task or "
+                      "change `topic`",
+                      task, printable(topic))};
+}
 
-class MqttWriter : public SinkWriter {
+// A payload size from which the broker was seen to close the connection.
+class InferredLimit {
  public:
-  MqttWriter(AnswerSink sink, Spool spool) : sink_(std::move(sink)), spool_(std::move(spool)) {
-    const std::string prefix = sink_.topic.substr(0, sink_.topic.find('{'));
-    status_topic_ = (prefix.empty() || prefix == "/" ? "tideline/" : prefix) +
-                    (prefix.ends_with('/') || prefix.empty() ? "" : "/") + "status";
-    retained_[status_topic_] = {.payload = "online"};
-    if (sink_.home_assistant) states_.emplace(sink_, status_topic_);
+  void set(std::size_t bytes_max) {
+    bytes_max_ = bytes_max;
+    expires_ = std::chrono::steady_clock::now() + kInferredLimitTime;
   }
-  ~MqttWriter() override {
-    if (!client_) return;
-    mosquitto_disconnect(client_.get());
-    mosquitto_loop_stop(client_.get(), true);
-    spool_.close();
-  }
-  MqttWriter(const MqttWriter&) = delete;
-  MqttWriter& operator=(const MqttWriter&) = delete;
-
-  Status connect() {
-    TIDELINE_TRY(const std::string broker, connection_address(sink_));
-    TIDELINE_TRY(const Address address, parse_address(broker));
-    client_.reset(mosquitto_new(nullptr, true, this));
-    if (!client_) return Error{ErrorCode::kOverloaded, "[answers] out of memory"};
-    if (!sink_.user.empty() || !sink_.password_file.empty()) {
-      TIDELINE_TRY(const std::string password, read_secret(sink_.password_file));
-      mosquitto_username_pw_set(client_.get(), sink_.user.c_str(), password.empty() ? nullptr : password.c_str());
-    }
-    if (!sink_.ca_file.empty() &&
-        mosquitto_tls_set(client_.get(), sink_.ca_file.c_str(), nullptr, nullptr, nullptr, nullptr) != MOSQ_ERR_SUCCESS)
-      return Error{ErrorCode::kInvalidArgument,
-                   "[answers] the certificates in " + printable(sink_.ca_file, 400) + " cannot be used"};
-    if (sink_.is_mqtt5) mosquitto_int_option(client_.get(), MOSQ_OPT_PROTOCOL_VERSION, MQTT_PROTOCOL_V5);
-    mosquitto_will_set(client_.get(), status_topic_.c_str(), 7, "offline", 1, true);
-    mosquitto_reconnect_delay_set(client_.get(), 1, kPauseMostSeconds, true);
-    mosquitto_connect_callback_set(client_.get(),
-                                   [](mosquitto*, void* self, int code) { static_cast<MqttWriter*>(self)->connected(code); });
-    mosquitto_disconnect_callback_set(client_.get(),
-                                      [](mosquitto*, void* self, int) { static_cast<MqttWriter*>(self)->disconnected(); });
-    mosquitto_publish_callback_set(client_.get(),
-                                   [](mosquitto*, void* self, int message) { static_cast<MqttWriter*>(self)->taken(message); });
-    address_ = address;
-    begin();
-    if (mosquitto_loop_start(client_.get()) != MOSQ_ERR_SUCCESS)
-      return Error{ErrorCode::kOverloaded, "[answers] no thread for the broker"};
-    return {};
-  }
-
-  void see(const std::vector<Event>& events) override {
-    if (!states_) return;
-    const auto now = std::chrono::steady_clock::now();
-    for (const Event& event : events) states_->see(event, now);
-    states_->look(now);
-    retain(states_->take_new());
-  }
-
-  void take(std::vector<Event> events) override {
-    if (!has_begun_ && std::chrono::steady_clock::now() - tried_ > kTryAgain) begin();
-    if (sink_.picture) retain_pictures(events);
-    std::vector<SpooledEvent> spooled;
-    for (Event& event : events) spooled.push_back({0, with_names(sink_.topic, event.task, event.source), std::move(event.line)});
-    if (const Status added = spool_.add(spooled); !added) {
-      const std::lock_guard lock(mutex_);
-      state_.lost += spooled.size();
-      state_.trouble = added.error().message;
-    }
-    std::vector<std::int64_t> done;
-    std::size_t room = 0;
-    {
-      const std::lock_guard lock(mutex_);
-      done.swap(done_);
-      room = is_connected_ ? kUnderWayMax - std::min(kUnderWayMax, under_way_.size()) : 0;
-    }
-    (void)spool_.remove(done);
-    if (room > 0) send(room);
-    const std::lock_guard lock(mutex_);
-    send_retained();
-    if (!is_connected_ && std::chrono::steady_clock::now() - began_ > kPatience) tell_away();
-    state_.waiting = spool_.size();
-    lost_ = spool_.lost();
-  }
-
-  SinkState state() const override {
-    const std::lock_guard lock(mutex_);
-    SinkState state = state_;
-    state.lost += lost_;
-    return state;
-  }
-
-  void finish() override {
-    const auto until = std::chrono::steady_clock::now() + kFinish;
-    while (std::chrono::steady_clock::now() < until && spool_.size() > 0 && state().trouble.empty()) {
-      take({});
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
-    if (states_) states_->end();
-    if (states_) retain(states_->take_new());
-    retain({{status_topic_, "offline"}});
-    // The broker says "offline" by itself only for a program that dies.
-    const auto is_said = [this] {
-      const std::lock_guard lock(mutex_);
-      send_retained();
-      return !is_connected_ || std::all_of(retained_.begin(), retained_.end(),
-                                           [](const auto& entry) { return entry.second.is_sent && entry.second.message == 0; });
-    };
-    for (const auto last = std::chrono::steady_clock::now() + kFinish; !is_said() && std::chrono::steady_clock::now() < last;)
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  std::size_t bytes_max() const {
+    return std::chrono::steady_clock::now() < expires_ ? bytes_max_ : std::numeric_limits<std::size_t>::max();
   }
 
  private:
-  // The library's thread asks again after a connection has begun once, and never when the first try is refused at once.
-  void begin() {
-    tried_ = std::chrono::steady_clock::now();
-    has_begun_ =
-        mosquitto_connect_async(client_.get(), address_.host.c_str(), address_.port, kKeepAliveSeconds) == MOSQ_ERR_SUCCESS;
+  std::size_t bytes_max_ = 0;
+  SteadyTime expires_ = SteadyTime::min();
+};
+
+class MqttSink : public Sink {
+ public:
+  MqttSink(MqttSinkSettings settings, SinkHealth& health)
+      : entries_(std::move(settings.entries)),
+        topic_(entries_.front().topic),
+        status_topic_(settings.publishes_status ? status_topic_of(topic_) : ""),
+        settings_{.config = entries_.front(), .client_id = random_client_id(), .will_topic = status_topic_},
+        health_(health) {
+    if (!status_topic_.empty()) retain(status_topic_, "online");
+    for (const AnswerSink& entry : entries_) {
+      states_.emplace_back();
+      if (entry.home_assistant) states_.back().emplace(entry, status_topic_, settings.discovery_ids);
+    }
+    for (const Route& route : settings.routes)
+      if (auto& states = states_[route.sink]) states->expect(route.task, route.source, route.period_ms);
+    collect_states();
   }
 
-  // The newest message of a topic that is to stand there.
+  Status check() const { return MqttConnection::check(settings_); }
+
+  void observe(const AnswerSink& entry, const Event& event, const Event* passed) override {
+    const std::lock_guard lock(mutex_);
+    const auto index = static_cast<std::size_t>(std::find(entries_.begin(), entries_.end(), entry) - entries_.begin());
+    if (auto& states = states_.at(index)) {
+      states->see(event, std::chrono::steady_clock::now());
+      collect_states();
+    }
+    if (!entry.picture || passed == nullptr || !passed->picture) return;
+    const std::string topic = with_names(topic_, event.task, event.source) + "/picture";
+    retained_[topic].picture = std::make_shared<const Event>(*passed);
+    mark_pending(topic);
+  }
+
+  bool has_pending_work() const override {
+    const std::lock_guard lock(mutex_);
+    return !pending_.empty();
+  }
+
+  Status maintain(const CancelToken& cancel) override {
+    if (connection_) connection_->poll();
+    if (!connection_ || !connection_->is_open()) TIDELINE_CHECK_OK(connect(cancel));
+    {
+      const std::lock_guard lock(mutex_);
+      // Another site with the same prefix has ended.
+      if (connection_->take_received() == "offline" && retained_[status_topic_].payload == "online") mark_pending(status_topic_);
+      for (auto& states : states_)
+        if (states) states->look(std::chrono::steady_clock::now());
+      collect_states();
+    }
+    publish_retained(cancel, SteadyTime::max());
+    if (connection_->is_open()) watch_status(cancel);
+    if (!connection_->is_open()) return Error{ErrorCode::kDisconnected, connection_->failure()};
+    return {};
+  }
+
+  std::vector<Reply> send(EventBatch events, const CancelToken& cancel) override {
+    connection_->poll();
+    if (!connection_->is_open()) return {Reply::retry(connection_->failure())};
+    std::vector<MqttMessage> messages;
+    for (const Event* event : events.first(send_singly_ > 0 ? 1 : events.size())) {
+      MqttMessage message{.topic = with_names(topic_, event->task, event->source), .payload = event->line};
+      const bool is_clash = message.topic == status_topic_;
+      if (is_clash || message.payload.size() > topics_[message.topic].limit.bytes_max()) {
+        if (!messages.empty()) break;
+        return {is_clash ? Reply::rejected(status_topic_clash(event->task, message.topic).message) : too_large()};
+      }
+      messages.push_back(std::move(message));
+    }
+    std::vector<Reply> replies = connection_->publish(messages, cancel);
+    for (std::size_t i = 0; i < replies.size(); ++i) {
+      if (replies[i].needs_retry()) {
+        send_singly_ = std::max<std::size_t>(send_singly_, 1);
+        continue;
+      }
+      send_singly_ -= messages.size() == 1 && send_singly_ > 0 ? 1U : 0U;
+      if (replies[i].kind != Reply::Kind::kAccepted) continue;
+      TopicHistory& history = topics_[messages[i].topic];
+      history.largest_accepted = std::max(history.largest_accepted, messages[i].payload.size());
+      history.closes = 0;
+    }
+    if (!connection_->is_open() && replies.size() < messages.size())
+      replies.push_back(classify_close(messages[replies.size()], messages.size() - replies.size()));
+    return replies;
+  }
+
+  void close(std::chrono::milliseconds /*grace*/) override {
+    if (!connection_) return;
+    {
+      const std::lock_guard lock(mutex_);
+      for (auto& states : states_)
+        if (states) states->end();
+      collect_states();
+      // The broker publishes the will only for a connection that breaks.
+      if (!status_topic_.empty()) retain(status_topic_, "offline");
+    }
+    const SteadyTime deadline = std::chrono::steady_clock::now() + kFarewellTime;
+    while (has_pending_work() && connection_->is_open() && std::chrono::steady_clock::now() < deadline)
+      publish_retained(CancelToken::none(), deadline);
+    if (!has_pending_work()) connection_->disconnect();
+    connection_.reset();
+  }
+
+ private:
   struct Retained {
     std::string payload;
-    bool is_sent = false;
-    int message = 0;  // the library's number while the broker has not acknowledged it
+    std::shared_ptr<const Event> picture;  // instead of a payload; it is drawn when it is published
+    bool is_pending = false;
+    int closes = 0;  // in a row, while this message was unacknowledged
+  };
+  using RetainedCopies = std::vector<std::pair<std::string, Retained>>;
+  // Of a topic of events.
+  struct TopicHistory {
+    std::size_t largest_accepted = 0;
+    std::size_t closed_over = 0;  // the size of the message at the last close
+    int closes = 0;
+    InferredLimit limit;
   };
 
-  void retain(const std::map<std::string, std::string>& messages) {
+  Status connect(const CancelToken& cancel) {
+    connection_.reset();
+    TIDELINE_TRY(connection_, MqttConnection::open(settings_, cancel));
+    is_watching_status_ = false;
+    if (!connection_->features().retain)
+      health_.warn(
+          fmt::format("[answers] the MQTT broker {} has no retained messages: late subscribers miss the status", health_.name()));
+    if (connection_->features().qos == 0)
+      health_.warn(fmt::format("[answers] the MQTT broker {} has only QoS 0: events can be lost unnoticed", health_.name()));
     const std::lock_guard lock(mutex_);
-    for (const auto& [topic, payload] : messages) {
-      Retained& retained = retained_[topic];
-      retained.payload = payload;
-      retained.is_sent = false;
+    for (const auto& [topic, message] : retained_) mark_pending(topic);
+    return {};
+  }
+
+  // Some brokers close the connection over a subscription that they do not allow; delivery matters more.
+  void watch_status(const CancelToken& cancel) {
+    if (status_topic_.empty() || is_watching_status_ || subscribe_closes_ >= kClosesToBlame) return;
+    connection_->subscribe(status_topic_, cancel);
+    is_watching_status_ = true;
+    subscribe_closes_ = connection_->was_closed_by_broker() ? subscribe_closes_ + 1 : 0;
+  }
+
+  Reply too_large() const {
+    return Reply::rejected(fmt::format(
+        "[answers] the MQTT broker {} closes the connection over events of this size: raise its packet limit", health_.name()));
+  }
+
+  // The connection ended while `message` was the first of `unacknowledged`.
+  Reply classify_close(const MqttMessage& message, std::size_t unacknowledged) {
+    if (!connection_->was_closed_by_broker()) return Reply::retry(connection_->failure());
+    send_singly_ = std::max(send_singly_, std::min(unacknowledged, kSentSinglyMax));
+    if (unacknowledged > 1) return Reply::retry(connection_->failure());
+    TopicHistory& history = topics_[message.topic];
+    const std::size_t size = message.payload.size();
+    history.closes = std::exchange(history.closed_over, size) == size ? history.closes + 1 : 1;
+    if (history.closes < kClosesToBlame || history.largest_accepted == 0 || size <= history.largest_accepted)
+      return Reply::suspect(connection_->failure() + " over an event: check its packet limit, its ACL and its maximum QoS");
+    history.limit.set(size - 1);
+    return too_large();
+  }
+
+  // REQUIRES of these three: mutex_ is held.
+  void mark_pending(const std::string& topic) {
+    if (!std::exchange(retained_[topic].is_pending, true)) pending_.push_back(topic);
+  }
+  void retain(const std::string& topic, std::string payload) {
+    retained_[topic].payload = std::move(payload);
+    mark_pending(topic);
+  }
+  void collect_states() {
+    for (auto& states : states_)
+      if (states)
+        for (auto& [topic, payload] : states->take_new()) retain(topic, std::move(payload));
+  }
+
+  // All small messages together; else one picture, or one message that may have caused a close. Events go out in between.
+  RetainedCopies take_pending() {
+    const std::lock_guard lock(mutex_);
+    auto end = std::stable_partition(pending_.begin(), pending_.end(), [this](const std::string& topic) {
+      return !retained_[topic].picture && retained_[topic].closes == 0;
+    });
+    if (end == pending_.begin() && !pending_.empty()) ++end;
+    RetainedCopies taken;
+    for (auto topic = pending_.begin(); topic != end; ++topic) {
+      retained_[*topic].is_pending = false;
+      taken.emplace_back(*topic, retained_[*topic]);
+    }
+    pending_.erase(pending_.begin(), end);
+    return taken;
+  }
+
+  void warn_unpublished(const std::string& topic, const std::string& reason) {
+    health_.warn(fmt::format("the retained message on '{}' was not published: {}", printable(topic), reason));
+  }
+
+  void publish_retained(const CancelToken& cancel, SteadyTime deadline) {
+    RetainedCopies taken = take_pending();
+    std::vector<MqttMessage> messages;
+    for (auto& [topic, message] : taken) {
+      if (message.picture) {
+        auto jpeg = marked_picture(*message.picture, std::min(picture_limit_.bytes_max(), connection_->payload_bytes_max(topic)));
+        if (!jpeg) return warn_unpublished(topic, jpeg.error().message);  // a picture is taken alone
+        message.payload = std::move(*jpeg);
+      }
+      messages.push_back({.topic = topic, .payload = message.payload, .retain = true});
+    }
+    const std::vector<Reply> replies = connection_->publish(messages, cancel, deadline);
+    const std::lock_guard lock(mutex_);
+    for (std::size_t i = 0; i < taken.size(); ++i) {
+      const std::string& topic = taken[i].first;
+      Retained& message = retained_[topic];
+      if (i < replies.size()) {
+        message.closes = 0;
+        if (replies[i].kind != Reply::Kind::kAccepted) warn_unpublished(topic, replies[i].reason);
+        continue;
+      }
+      mark_pending(topic);
+      if (connection_->was_closed_by_broker() && ++message.closes >= kClosesToBlame && taken.size() == 1)
+        blame(topic, messages[i].payload.size());
     }
   }
 
-  // One of each topic under way, so that pictures do not pile up on a slow link. REQUIRES: mutex_ is held.
-  void send_retained() {
-    if (!is_connected_) return;
-    for (auto& [topic, retained] : retained_) {
-      if (retained.is_sent || retained.message != 0) continue;
-      retained.is_sent =
-          mosquitto_publish(client_.get(), &retained.message, topic.c_str(), static_cast<int>(retained.payload.size()),
-                            retained.payload.data(), 1, true) == MOSQ_ERR_SUCCESS;
+  // The broker closes the connection over this retained message. REQUIRES: mutex_ is held.
+  void blame(const std::string& topic, std::size_t bytes) {
+    if (retained_[topic].picture) {
+      picture_limit_.set(bytes / 2);
+      health_.warn(
+          fmt::format("[answers] the MQTT broker {} closes the connection over large pictures, so they are scaled down: "
+                      "raise its packet limit",
+                      health_.name()));
+      return;
     }
+    // It is tried again when it changes.
+    retained_.erase(topic);
+    std::erase(pending_, topic);
+    warn_unpublished(topic, "the broker closes the connection over it");
   }
 
-  // Of each topic the last one: the others would be gone at once.
-  void retain_pictures(const std::vector<Event>& events) {
-    std::map<std::string, const Event*> last;
-    for (const Event& event : events)
-      if (event.picture) last[with_names(sink_.topic, event.task, event.source) + "/picture"] = &event;
-    std::map<std::string, std::string> pictures;
-    for (const auto& [topic, event] : last)
-      if (auto picture = marked_picture(*event)) pictures[topic] = std::move(*picture);
-    retain(pictures);
-  }
+  // At most this many messages are in flight when the broker closes the connection.
+  static constexpr std::size_t kSentSinglyMax = 20;
 
-  void send(std::size_t room) {
-    const auto events = spool_.after(sent_, room);
-    if (!events) return;
-    for (const SpooledEvent& event : *events) {
-      // The acknowledgement may come before this call returns.
-      const std::lock_guard lock(mutex_);
-      int message = 0;
-      if (mosquitto_publish(client_.get(), &message, event.topic.c_str(), static_cast<int>(event.line.size()), event.line.data(),
-                            1, false) != MOSQ_ERR_SUCCESS)
-        return;
-      under_way_[message] = event.id;
-      sent_ = event.id;
-    }
-  }
+  const std::vector<AnswerSink> entries_;
+  const std::string topic_;
+  const std::string status_topic_;  // empty: none
+  const MqttConnection::Settings settings_;
+  SinkHealth& health_;
 
-  void connected(int code) {
-    const std::lock_guard lock(mutex_);
-    is_connected_ = code == 0;
-    state_.trouble = code == 0 ? ""
-                               : fmt::format("[answers] the broker at {} refuses: {}", sink_.target,
-                                             sink_.is_mqtt5 ? mosquitto_reason_string(code) : mosquitto_connack_string(code));
-    for (auto& [topic, retained] : retained_) retained = {.payload = std::move(retained.payload)};
-    send_retained();
-  }
-  void disconnected() {
-    const std::lock_guard lock(mutex_);
-    is_connected_ = false;
-    tell_away();
-  }
-  // Unless the broker has said why it refuses. REQUIRES: mutex_ is held.
-  void tell_away() {
-    if (state_.trouble.empty()) state_.trouble = fmt::format("[answers] the broker at {} is away", sink_.target);
-  }
-  void taken(int message) {
-    const std::lock_guard lock(mutex_);
-    for (auto& [topic, retained] : retained_)
-      if (retained.message == message) retained.message = 0;
-    const auto event = under_way_.find(message);
-    if (event == under_way_.end()) return;
-    done_.push_back(event->second);
-    under_way_.erase(event);
-    ++state_.delivered;
-  }
+  // Of the delivery thread alone:
+  std::unique_ptr<MqttConnection> connection_;
+  std::size_t send_singly_ = 0;  // events still to be sent one at a time
+  std::map<std::string, TopicHistory> topics_;
+  InferredLimit picture_limit_;
+  bool is_watching_status_ = false;
+  int subscribe_closes_ = 0;
 
-  const Library library_;
-  const AnswerSink sink_;
-  Address address_;
-  bool has_begun_ = false;
-  std::chrono::steady_clock::time_point tried_;
-  std::string status_topic_;
-  Spool spool_;
-  const std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now();
-  std::int64_t sent_ = 0;
-  std::optional<TaskStates> states_;
-  std::unique_ptr<mosquitto, Destroy> client_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
-  bool is_connected_ = false;
-  std::map<int, std::int64_t> under_way_;     // by the library's number
-  std::map<std::string, Retained> retained_;  // by topic
-  std::vector<std::int64_t> done_;
-  SinkState state_;
-  std::uint64_t lost_ = 0;
+  std::vector<std::optional<TaskStates>> states_;  // by entry
+  std::map<std::string, Retained> retained_;       // by topic
+  std::deque<std::string> pending_;                // topics, the longest waiting first
 };
 
 }  // namespace
 
-Result<std::unique_ptr<SinkWriter>> open_mqtt(const AnswerSink& sink, const std::string& store) {
-  TIDELINE_TRY(Spool spool, Spool::open(store, kSpoolEventsMax));
-  auto writer = std::make_unique<MqttWriter>(sink, std::move(spool));
-  TIDELINE_CHECK_OK(writer->connect());
-  return std::unique_ptr<SinkWriter>(std::move(writer));
+std::string status_topic_of(const std::string& topic) {
+  const std::string prefix = topic.substr(0, topic.find('{'));
+  if (prefix.empty() || prefix == "/") return "tideline/status";
+  return prefix + (prefix.ends_with('/') ? "status" : "/status");
+}
+
+Result<std::unique_ptr<Sink>> open_mqtt_sink(MqttSinkSettings settings, SinkHealth& health) {
+  const std::string topic = settings.entries.front().topic;
+  for (const Route& route : settings.routes)
+    if (settings.publishes_status && with_names(topic, route.task, route.source) == status_topic_of(topic))
+      return status_topic_clash(route.task, status_topic_of(topic));
+  auto sink = std::make_unique<MqttSink>(std::move(settings), health);
+  TIDELINE_CHECK_OK(sink->check());
+  return std::unique_ptr<Sink>(std::move(sink));
 }
 
 }  // namespace tideline::answers

@@ -1,5 +1,5 @@
-// Goal: Home Assistant finds the tasks of a site and shows what they see, also after the broker was started anew. Method: a real
-// mosquitto on loopback that keeps nothing on disk, asked for what stands retained.
+// Goal: events and retained messages reach a broker through restarts, refusals and limits, and Home Assistant finds the tasks.
+// Method: a real mosquitto on loopback that keeps nothing on disk.
 #include <arpa/inet.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -8,15 +8,15 @@
 #include <csignal>
 #include <cstdio>
 #include <fstream>
+#include <random>
 #include <thread>
 
 #include <gmock/gmock.h>
 #include <nlohmann/json.hpp>
 
-#include "answers/outlet.h"
+#include "answers/delivery_fixture.h"
 #include "answers/task_states.h"
 #include "image/encode.h"
-#include "platform/temp_folder.h"
 
 namespace tideline::answers {
 namespace {
@@ -36,14 +36,14 @@ int unused_port() {
 }
 
 // With the version of MQTT.
-class MqttTest : public testing::TestWithParam<bool> {
+class MqttTest : public DeliveryFixture, public testing::WithParamInterface<bool> {
  protected:
-  MqttTest() : folder_(*TempFolder::make("tideline-mqtt-test")), port_(unused_port()) {
-    std::ofstream(folder_.path() + "/broker.conf") << "listener " << port_ << " 127.0.0.1\nallow_anonymous true\nuser root\n";
-  }
   ~MqttTest() override { stop_broker(); }
 
-  void start_broker() {
+  void start_broker(const std::string& settings = "") {
+    stop_broker();
+    std::ofstream(path("broker.conf")) << "user root\nallow_anonymous true\nlistener " << port_ << " 127.0.0.1\n"
+                                       << settings << "\n";
     broker_ = ::fork();
     if (broker_ == 0) {
       if (std::freopen((folder_.path() + "/broker.log").c_str(), "a", stderr) == nullptr) ::_exit(126);
@@ -83,16 +83,21 @@ class MqttTest : public testing::TestWithParam<bool> {
             .is_mqtt5 = GetParam()};
   }
 
-  const TempFolder folder_;
-  const int port_;
+  AnswerSink plain_sink() const {
+    AnswerSink plain = sink();
+    plain.picture = plain.home_assistant = false;
+    return plain;
+  }
+
+  const OutletOptions site_{.is_site = true, .routes = {{.task = "door", .source = "cam1", .period_ms = 200}}};
+  const int port_ = unused_port();
   pid_t broker_ = -1;
 };
 
 TEST_P(MqttTest, HomeAssistantFindsTasksAndKeepsThemWhenTheBrokerIsStartedAnew) {
   start_broker();
-  auto outlet = Outlet::open({sink()}, folder_.path() + "/store");
+  auto outlet = Outlet::open({sink()}, path("store"), site_);
   ASSERT_TRUE(outlet) << outlet.error().message;
-  (*outlet)->expect(0, "door", "cam1", 200);
   EXPECT_TRUE(stands("home/door/status", "offline"));
   const std::vector<std::uint8_t> pixels(std::size_t{3} * 320 * 240, 128);
   const auto jpeg = encode_jpeg({320, 240, 3, pixels.data()}, 90);
@@ -130,6 +135,102 @@ TEST_P(MqttTest, HomeAssistantFindsTasksAndKeepsThemWhenTheBrokerIsStartedAnew) 
   outlet->reset();
   EXPECT_TRUE(stands("home/status", "offline"));
   EXPECT_TRUE(stands("home/door/status", "offline"));
+}
+
+TEST_P(MqttTest, ReconnectsAfterRefusalsAndTlsErrors) {
+  const std::string make_certificates =
+      "cd '" + folder_.path() +
+      "' && for name in right wrong; do openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=$name "
+      "-addext subjectAltName=IP:127.0.0.1 -keyout $name.key -out $name.pem 2>/dev/null || exit; done";
+  ASSERT_EQ(std::system(make_certificates.c_str()), 0);
+  const auto tls = [&](const std::string& name) {
+    return "certfile " + path(name + ".pem") + "\nkeyfile " + path(name + ".key");
+  };
+  AnswerSink secure = plain_sink();
+  secure.ca_file = path("right.pem");
+  start_broker(tls("wrong"));
+  const auto outlet = open({secure}, site_);
+  publish(*outlet, 0, 1);
+  EXPECT_TRUE(reports(*outlet, "certificate verify failed")) << status(*outlet).error;
+  start_broker(tls("right"));
+  EXPECT_TRUE(delivers(*outlet, 1)) << status(*outlet).error;
+  start_broker(tls("right") + "\nallow_anonymous false");
+  publish(*outlet, 1, 1'000);
+  EXPECT_TRUE(reports(*outlet, "refused the connection")) << status(*outlet).error;
+  start_broker(tls("right"));
+  EXPECT_TRUE(delivers(*outlet, 1'000)) << status(*outlet).error;
+}
+
+TEST_P(MqttTest, AdaptsToABrokerWithFewFeatures) {
+  start_broker("allow_zero_length_clientid false\nretain_available false\nmax_qos 0");
+  const auto outlet = open({plain_sink()}, site_);
+  publish(*outlet, 0, 3);
+  EXPECT_TRUE(delivers(*outlet, 3)) << status(*outlet).error;
+  EXPECT_THAT(outlet->take_news(), testing::Contains(testing::HasSubstr("only QoS 0")));
+}
+
+TEST_P(MqttTest, APacketLimitCostsOnlyTheEventsAboveIt) {
+  start_broker("max_packet_size 20000");
+  const auto outlet = open({sink()}, site_);
+  publish(*outlet, 0, 1);
+  ASSERT_TRUE(delivers(*outlet, 1));
+  for (int i = 0; i < 5; ++i) outlet->publish(0, {.task = "door", .source = "cam1", .line = std::string(30'000, 'x')});
+  std::vector<std::uint8_t> noise(std::size_t{3} * 240 * 180);
+  std::generate(noise.begin(), noise.end(),
+                [random = std::minstd_rand(1)]() mutable { return static_cast<std::uint8_t>(random()); });
+  const auto jpeg = encode_jpeg({240, 180, 3, noise.data()}, 90);
+  ASSERT_GT(jpeg->size(), 30'000U);
+  outlet->publish(0, {.task = "door",
+                      .source = "cam1",
+                      .line = "{}",
+                      .picture = std::make_shared<const std::string>(reinterpret_cast<const char*>(jpeg->data()), jpeg->size())});
+  EXPECT_TRUE(delivers(*outlet, 2)) << status(*outlet).error;
+  EXPECT_EQ(status(*outlet).lost, 5U);
+  EXPECT_TRUE(eventually([&] { return retained("home/door/picture").starts_with("\xff\xd8"); }));
+}
+
+// A broker of MQTT 3.1.1 acknowledges what it denies.
+class Mqtt5Test : public MqttTest {};
+INSTANTIATE_TEST_SUITE_P(Version, Mqtt5Test, testing::Values(true), [](const auto&) { return "Mqtt5"; });
+
+TEST_P(Mqtt5Test, ADeniedEventIsKept) {
+  std::ofstream(path("acl")) << "topic readwrite home/status\n";
+  start_broker("acl_file " + path("acl"));
+  const auto outlet = open({plain_sink()}, site_);
+  publish(*outlet, 0, 3);
+  EXPECT_TRUE(reports(*outlet, "Not authorized")) << status(*outlet).error;
+  EXPECT_EQ(status(*outlet).delivered, 0U);
+  start_broker();
+  EXPECT_TRUE(delivers(*outlet, 3));
+}
+
+TEST_P(MqttTest, OtherProgramsDoNotLeaveASiteOffline) {
+  start_broker();
+  {
+    const auto run = open({plain_sink()});
+    publish(*run, 0, 1);
+    ASSERT_TRUE(delivers(*run, 1));
+  }
+  EXPECT_EQ(retained("home/status"), "");
+  const auto site = open({plain_sink()}, site_);
+  ASSERT_TRUE(stands("home/status", "online"));
+  {
+    const auto other = Outlet::open({plain_sink()}, path("other"), site_);
+    publish(**other, 0, 1);
+    ASSERT_TRUE(delivers(**other, 1));
+  }
+  EXPECT_TRUE(stands("home/status", "online"));
+  const auto clash = Outlet::open({plain_sink()}, path("other"), {.is_site = true, .routes = {{.task = "status"}}});
+  ASSERT_FALSE(clash);
+  EXPECT_THAT(clash.error().message, testing::HasSubstr("rename the task"));
+}
+
+TEST(DiscoveryIds, AreDistinctAndKeptWhereTheyAre) {
+  DiscoveryIds ids({"home/yard.1", "home/yard_1", "home/door.2"});
+  EXPECT_EQ(ids.id_of("home/yard_1"), "tideline_home_yard_1");
+  EXPECT_EQ(ids.id_of("home/door.2"), "tideline_home_door_2");
+  EXPECT_NE(ids.id_of("home/yard.1"), ids.id_of("home/yard_1"));
+  EXPECT_EQ(ids.id_of("home/yard.1"), DiscoveryIds({"home/yard_1", "home/yard.1"}).id_of("home/yard.1"));
 }
 
 INSTANTIATE_TEST_SUITE_P(Version, MqttTest, testing::Values(false, true),

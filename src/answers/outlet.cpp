@@ -1,201 +1,226 @@
 #include "answers/outlet.h"
 
 #include <algorithm>
-#include <array>
-#include <condition_variable>
-#include <deque>
+#include <atomic>
 #include <mutex>
-#include <thread>
+#include <system_error>
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include "answers/delivery.h"
+#include "answers/destination.h"
 #include "answers/event_filter.h"
+#include "answers/filter_state.h"
+#include "answers/mqtt_sink.h"
+#include "answers/spool_migration.h"
+#include "base/guard.h"
+#include "base/log.h"
 
 namespace tideline::answers {
 namespace {
 
-// Events that wait for a sink's thread: seconds of a large site.
-constexpr std::size_t kQueueMax = 4096;
-// Pictures that wait for it.
-constexpr std::size_t kPictureBytesMax = 64'000'000;
-// Brokers are asked about what is under way so often.
-constexpr std::chrono::milliseconds kTick{200};
-// A command that takes nothing must not hold up the others for ever.
-constexpr std::chrono::seconds kSettleTime{5};
+// A run has no successor that would deliver what is left, so it is more patient than a site.
+DeliverySettings delivery_settings(bool is_site, bool has_spool) {
+  using std::chrono::seconds;
+  if (is_site) return {};
+  return {.drain = seconds(60), .drain_idle = seconds(has_spool ? 5 : 60), .grace = seconds(30)};
+}
 
-class Lane {
+// Pictures are too large, and the standard output of one run is not that of the next.
+bool needs_spool(const AnswerSink& sink, bool is_site) {
+  return sink.kind != AnswerSink::Kind::kPictures && (is_site || sink.kind != AnswerSink::Kind::kFile || sink.target != "-");
+}
+
+class DeliveryOutlet final : public Outlet {
  public:
-  Lane(const AnswerSink& sink, std::unique_ptr<SinkWriter> writer)
-      : writer_(std::move(writer)), wants_pictures_(sink.wants_pictures()), filter_(sink.filter), thread_([this] { work(); }) {}
-  ~Lane() {
-    {
-      const std::lock_guard lock(mutex_);
-      ends_ = true;
+  DeliveryOutlet() = default;
+  ~DeliveryOutlet() override {
+    guarded("closing the sinks", [this] {
+      close();
+      for (const std::string& line : take_news()) log(LogLevel::kWarning, line);
+    });
+  }
+  DeliveryOutlet(const DeliveryOutlet&) = delete;
+  DeliveryOutlet& operator=(const DeliveryOutlet&) = delete;
+
+  Status open(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options) {
+    for (const AnswerSink& sink : sinks) add_entry(sink, store);
+    const auto discovery_ids = reserve_discovery_ids(options.routes);
+    // All are checked before any of them touches a spool or a broker.
+    std::vector<std::unique_ptr<Sink>> opened;
+    for (const auto& lane : lanes_) {
+      auto sink = open_sink(*lane, options, discovery_ids);
+      if (!sink) return with_context(sink.error(), "answers to " + lane->health.name());
+      opened.push_back(std::move(*sink));
     }
-    wakes_.notify_one();
-    thread_.join();
-  }
-  Lane(const Lane&) = delete;
-  Lane& operator=(const Lane&) = delete;
-
-  void push(Event event, std::uint64_t sequence) {
-    if (!wants_pictures_) event.picture = nullptr;
-    {
-      const std::lock_guard lock(mutex_);
-      if (queue_.size() == kQueueMax) {
-        picture_bytes_ -= picture_bytes(queue_.front());
-        queue_.pop_front();
-        ++lost_;
-        ++done_;
+    SpoolMigration migration = migrate_spools(store, sinks, options.routes, options.is_same_config);
+    orphans_ = std::move(migration.orphans);
+    news_ = std::move(migration.news);
+    try {
+      if (options.is_site && std::any_of(sinks.begin(), sinks.end(), [](const AnswerSink& sink) { return sink.filter.changes; }))
+        remember_changes(store + ".changes");
+      for (std::size_t i = 0; i < lanes_.size(); ++i) {
+        Lane& lane = *lanes_[i];
+        const bool has_spool = needs_spool(lane.config, options.is_site);
+        lane.delivery = std::make_unique<Delivery>(std::move(opened[i]), has_spool ? spool_path(store, lane.destination) : "",
+                                                   delivery_settings(options.is_site, has_spool), lane.health);
       }
-      queue_.push_back(std::move(event));
-      picture_bytes_ += picture_bytes(queue_.back());
-      // The events stay.
-      for (auto old = queue_.begin(); picture_bytes_ > kPictureBytesMax; ++old) {
-        picture_bytes_ -= picture_bytes(*old);
-        old->picture = nullptr;
-      }
-      ++pushed_;
-      sequences_.push_back(sequence);
-      while (sequences_.size() > pushed_ - done_) sequences_.pop_front();
+    } catch (const std::system_error& failure) {
+      return Error{ErrorCode::kOverloaded, fmt::format("[answers] cannot start a delivery thread: {}", failure.what())};
     }
-    wakes_.notify_one();
-  }
-
-  void settle(SteadyTime deadline) {
-    std::unique_lock lock(mutex_);
-    settled_.wait_until(lock, deadline, [this, until = pushed_] { return done_ >= until; });
-  }
-
-  std::uint64_t secured(std::uint64_t published) const {
-    const std::lock_guard lock(mutex_);
-    return pushed_ == done_ ? published : sequences_[sequences_.size() - (pushed_ - done_)] - 1;
-  }
-
-  SinkState state() const {
-    SinkState state = writer_->state();
-    const std::lock_guard lock(mutex_);
-    state.lost += lost_;
-    state.waiting += queue_.size();
-    return state;
-  }
-
- private:
-  static std::size_t picture_bytes(const Event& event) { return event.picture ? event.picture->size() : 0; }
-
-  void work() {
-    std::unique_lock lock(mutex_);
-    while (true) {
-      wakes_.wait_for(lock, kTick, [this] { return ends_ || !queue_.empty(); });
-      std::vector<Event> events(std::make_move_iterator(queue_.begin()), std::make_move_iterator(queue_.end()));
-      queue_.clear();
-      picture_bytes_ = 0;
-      const bool ends = ends_;
-      const std::size_t count = events.size();
-      lock.unlock();
-      writer_->see(events);
-      std::vector<Event> wanted;
-      for (Event& event : events) {
-        if (event.line.empty()) continue;
-        if (auto passed = filter_.pass(std::move(event))) wanted.push_back(std::move(*passed));
-      }
-      writer_->take(std::move(wanted));
-      if (ends) return writer_->finish();
-      lock.lock();
-      done_ += count;
-      settled_.notify_all();
-    }
-  }
-
-  const std::unique_ptr<SinkWriter> writer_;
-  const bool wants_pictures_;
-  EventFilter filter_;  // of the thread alone
-  mutable std::mutex mutex_;
-  std::condition_variable wakes_;
-  std::condition_variable settled_;
-  std::deque<Event> queue_;  // guarded by mutex_, as what follows
-  std::deque<std::uint64_t> sequences_;
-  std::size_t picture_bytes_ = 0;
-  std::uint64_t lost_ = 0;
-  std::uint64_t pushed_ = 0;
-  std::uint64_t done_ = 0;  // of those: the writer has had them
-  bool ends_ = false;
-  std::thread thread_;
-};
-
-class Lanes : public Outlet {
- public:
-  void add(const AnswerSink& sink, std::unique_ptr<SinkWriter> writer) {
-    lanes_.push_back(std::make_unique<Lane>(sink, std::move(writer)));
-    constexpr std::array kKinds{"file", "command", "mqtt", "post", "pictures"};
-    names_.push_back({.name = shown(sink), .kind = kKinds.at(static_cast<std::size_t>(sink.kind))});
+    return {};
   }
 
   void publish(std::size_t sink, Event event) override {
-    const std::lock_guard lock(mutex_);
-    lanes_.at(sink)->push(std::move(event), ++published_);
+    Entry& entry = *entries_.at(sink);
+    Lane& lane = *entry.lane;
+    const std::lock_guard lock(lane.mutex);
+    const bool is_queued = guarded("queuing an event", [&] {
+      std::optional<Event> passed = entry.filter.pass(event, std::chrono::steady_clock::now());
+      lane.delivery->sink().observe(entry.config, event, passed ? &*passed : nullptr);
+      if (!passed) {
+        if (entry.config.home_assistant) lane.delivery->queue().wake();
+        return;
+      }
+      if (entry.config.kind != AnswerSink::Kind::kPictures) passed->picture = nullptr;
+      lane.delivery->queue().push(std::move(*passed), ++published_);
+    });
+    if (!is_queued) lane.health.count_lost(1, "an internal error; see the log");
   }
-  std::uint64_t published() const override {
-    const std::lock_guard lock(mutex_);
-    return published_;
-  }
+
+  std::uint64_t published() const override { return published_; }
+
   std::uint64_t secured() const override {
-    std::uint64_t mark = published();
-    for (const auto& lane : lanes_) mark = std::min(mark, lane->secured(mark));
+    std::uint64_t mark = published_;
+    for (const auto& lane : lanes_) {
+      // Under this lock an event has either no sequence number yet, or is in the queue.
+      const std::lock_guard lock(lane->mutex);
+      if (const auto first = lane->delivery->queue().first_unsecured()) mark = std::min(mark, *first - 1);
+    }
     return mark;
   }
+
   std::vector<SinkStatus> sink_statuses() const override {
-    std::vector<SinkStatus> statuses = names_;
-    for (std::size_t i = 0; i < lanes_.size(); ++i) {
-      const SinkState state = lanes_[i]->state();
-      statuses[i].delivered = state.delivered;
-      statuses[i].queued = state.waiting;
-      statuses[i].lost = state.lost;
-      statuses[i].error = statuses[i].last_error = state.trouble;
+    std::vector<SinkStatus> statuses;
+    for (const auto& lane : lanes_) {
+      // In this order, an event that has left the queue is already counted.
+      const std::uint64_t queued = lane->delivery->queue().size();
+      statuses.push_back(lane->health.status());
+      statuses.back().queued = queued;
     }
+    statuses.insert(statuses.end(), orphans_.begin(), orphans_.end());
     return statuses;
   }
-  void expect(std::size_t sink, const std::string& task, const std::string& source, std::int64_t period_ms) override {
-    publish(sink, {.task = task, .source = source, .line = "", .period_ms = period_ms});
+
+  std::vector<std::string> take_news() override {
+    const std::lock_guard lock(news_mutex_);
+    for (const auto& lane : lanes_)
+      for (std::string& line : lane->health.take_news(is_closed_)) news_.push_back(std::move(line));
+    return std::exchange(news_, {});
   }
-  void settle() override {
-    const SteadyTime deadline = std::chrono::steady_clock::now() + kSettleTime;
-    for (const auto& lane : lanes_) lane->settle(deadline);
-  }
-  std::vector<SinkState> states() const override {
-    std::vector<SinkState> states;
-    for (const auto& lane : lanes_) states.push_back(lane->state());
-    return states;
+
+  void close() override {
+    for (const auto step : {&Delivery::begin_drain, &Delivery::end_drain, &Delivery::close})
+      for (const auto& lane : lanes_)
+        if (lane->delivery) (*lane->delivery.*step)();
+    is_closed_ = true;
   }
 
  private:
-  std::vector<std::unique_ptr<Lane>> lanes_;
-  std::vector<SinkStatus> names_;
-  mutable std::mutex mutex_;
-  std::uint64_t published_ = 0;  // guarded by mutex_
-};
+  // One destination.
+  struct Lane {
+    Lane(AnswerSink first, Destination where, std::string name)
+        : config(std::move(first)), destination(std::move(where)), health(std::move(name), kind_name(config.kind)) {}
+    const AnswerSink config;  // of its first entry
+    const Destination destination;
+    SinkHealth health;
+    std::unique_ptr<Delivery> delivery;
+    std::mutex mutex;  // orders publishers, and guards the filters of its entries
+  };
+  // One entry of the configuration.
+  struct Entry {
+    AnswerSink config;
+    Lane* lane = nullptr;
+    EventFilter filter;
+  };
 
-Result<std::unique_ptr<SinkWriter>> open_writer(const AnswerSink& sink, const std::string& store) {
-  switch (sink.kind) {
-    case AnswerSink::Kind::kCommand: return open_command(sink.target);
-    case AnswerSink::Kind::kMqtt: return open_mqtt(sink, store);
-    case AnswerSink::Kind::kPictures: return open_pictures(sink.target, sink.bytes_max);
-    case AnswerSink::Kind::kPost: return open_post(sink, store);
-    default: return open_file(sink.target);
+  void add_entry(const AnswerSink& sink, const std::string& store) {
+    Destination destination = destination_of(sink, store);
+    auto lane = std::find_if(lanes_.begin(), lanes_.end(), [&](const auto& each) { return each->destination == destination; });
+    if (lane == lanes_.end()) {
+      std::string name = sink_name(sink);
+      // Names leave out paths and arguments, so several may be alike.
+      const auto alike =
+          std::count_if(lanes_.begin(), lanes_.end(), [&](const auto& each) { return sink_name(each->config) == name; });
+      if (alike > 0) name += fmt::format(" #{}", alike + 1);
+      lane = lanes_.insert(lane, std::make_unique<Lane>(sink, std::move(destination), std::move(name)));
+    }
+    entries_.push_back(std::make_unique<Entry>(Entry{.config = sink, .lane = lane->get(), .filter = EventFilter(sink.filter)}));
   }
-}
+
+  std::shared_ptr<DiscoveryIds> reserve_discovery_ids(const std::vector<Route>& routes) const {
+    std::vector<std::string> topics;
+    for (const Route& route : routes)
+      if (const AnswerSink& sink = entries_.at(route.sink)->config; sink.home_assistant && !route.task.empty())
+        topics.push_back(with_names(sink.topic, route.task, route.source));
+    return std::make_shared<DiscoveryIds>(std::move(topics));
+  }
+
+  Result<std::unique_ptr<Sink>> open_sink(Lane& lane, const OutletOptions& options,
+                                          const std::shared_ptr<DiscoveryIds>& ids) const {
+    const AnswerSink& config = lane.config;
+    switch (config.kind) {
+      case AnswerSink::Kind::kFile: return open_file_sink(config.target);
+      case AnswerSink::Kind::kCommand: return open_command_sink(config, options.folder, lane.health);
+      case AnswerSink::Kind::kPictures: return open_picture_sink(config.target, config.bytes_max);
+      case AnswerSink::Kind::kPost: return open_post_sink(config);
+      case AnswerSink::Kind::kMqtt: break;
+    }
+    MqttSinkSettings settings{.publishes_status = options.is_site, .discovery_ids = ids};
+    for (std::size_t i = 0; i < entries_.size(); ++i) {
+      if (entries_[i]->lane != &lane) continue;
+      for (Route route : options.routes) {
+        if (route.sink != i || route.task.empty()) continue;
+        route.sink = settings.entries.size();
+        settings.routes.push_back(std::move(route));
+      }
+      settings.entries.push_back(entries_[i]->config);
+    }
+    return open_mqtt_sink(std::move(settings), lane.health);
+  }
+
+  void remember_changes(const std::string& path) {
+    filter_state_ = std::make_unique<FilterState>(path);
+    for (const auto& entry : entries_) {
+      const AnswerFilter& filter = entry->config.filter;
+      // Entries that share a destination may watch different classes of one task.
+      const std::string prefix = fmt::format("{} {} ", entry->lane->destination.key, fmt::join(filter.classes, ","));
+      FilterState& state = *filter_state_;
+      entry->filter.remember_in(
+          {.load = [&state, prefix](const std::string& stream) { return state.get(prefix + stream); },
+           .store = [&state, prefix](const std::string& stream, const Counts& counts) { state.set(prefix + stream, counts); }});
+    }
+  }
+
+  std::unique_ptr<FilterState> filter_state_;  // null: nothing to remember
+  std::vector<std::unique_ptr<Lane>> lanes_;
+  std::vector<std::unique_ptr<Entry>> entries_;
+  std::vector<SinkStatus> orphans_;
+  std::atomic<std::uint64_t> published_ = 0;
+  std::atomic<bool> is_closed_ = false;
+  std::mutex news_mutex_;
+  std::vector<std::string> news_;  // guarded by news_mutex_
+};
 
 }  // namespace
 
-Result<std::unique_ptr<Outlet>> Outlet::open(const std::vector<AnswerSink>& sinks, const std::string& store) {
-  auto lanes = std::make_unique<Lanes>();
-  for (std::size_t i = 0; i < sinks.size(); ++i) {
-    auto writer = open_writer(sinks[i], fmt::format("{}-{}", store, i + 1));
-    if (!writer) return with_context(writer.error(), "answers to " + shown(sinks[i]));
-    lanes->add(sinks[i], std::move(*writer));
-  }
-  return std::unique_ptr<Outlet>(std::move(lanes));
+Result<std::unique_ptr<Outlet>> Outlet::open(const std::vector<AnswerSink>& sinks, const std::string& store,
+                                             const OutletOptions& options) {
+  auto outlet = std::make_unique<DeliveryOutlet>();
+  TIDELINE_CHECK_OK(outlet->open(sinks, store, options));
+  return std::unique_ptr<Outlet>(std::move(outlet));
 }
 
 }  // namespace tideline::answers

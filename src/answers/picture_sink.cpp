@@ -3,7 +3,6 @@
 #include <cstdio>
 #include <deque>
 #include <filesystem>
-#include <mutex>
 #include <regex>
 
 #include <fmt/chrono.h>
@@ -11,7 +10,7 @@
 
 #include "answers/event_json.h"
 #include "answers/marked_picture.h"
-#include "answers/outlet.h"
+#include "answers/sink.h"
 #include "base/name.h"
 #include "base/text.h"
 #include "platform/files.h"
@@ -33,37 +32,40 @@ std::string picture_name(const Event& event) {
                      file_name_of_node(event.source), is_name(id) ? "-" + id : "");
 }
 
-class PictureWriter : public SinkWriter {
+class PictureSink : public Sink {
  public:
-  PictureWriter(std::string folder, Bytes bytes_max) : folder_(std::move(folder)), bytes_max_(bytes_max) {}
+  PictureSink(std::string folder, Bytes bytes_max) : folder_(std::move(folder)), bytes_max_(bytes_max) {}
 
-  // Pictures of earlier runs count; what else is in the folder is not touched.
-  Status open() {
-    TIDELINE_CHECK_OK(make_folders(folder_));
-    TIDELINE_TRY(const std::vector<std::string> names, list_files(folder_));
+  // Creates the folder if it is missing. Pictures of earlier runs count against the limit; other files are not touched.
+  std::error_code open() {
+    std::error_code failure;
+    fs::create_directories(folder_, failure);
+    if (failure) return failure;
+    const auto names = list_files(folder_);
+    if (!names) return std::make_error_code(std::errc::permission_denied);
+    written_.clear();
+    bytes_ = 0;
     const std::regex ours("[0-9]{8}T[0-9]{6}\\.[0-9]{3}-.+\\.jpg");
-    for (const std::string& name : names)
+    for (const std::string& name : *names)
       if (std::regex_match(name, ours)) add(name);
     return {};
   }
 
-  void take(std::vector<Event> events) override {
-    for (const Event& event : events) {
-      if (!event.picture) {
-        tell(false,
-             fmt::format("[answers] no picture for {}: the model's input is none, or pictures come faster than they are drawn",
-                         printable(folder_, 200)));
-        continue;
-      }
-      const auto picture = marked_picture(event);
-      const Status written = picture ? write(picture_name(event), *picture) : Status(picture.error());
-      tell(written.has_value(), written ? "" : written.error().message);
-    }
+  Error describe(const std::error_code& failure) const {
+    return {ErrorCode::kInvalidArgument,
+            fmt::format("[answers] cannot write pictures into {}: {}", printable(folder_, 400), failure.message())};
   }
 
-  SinkState state() const override {
-    const std::lock_guard lock(mutex_);
-    return state_;
+  // Pictures are too large to spool, so one that cannot be written is not retried.
+  std::vector<Reply> send(EventBatch events, const CancelToken& /*cancel*/) override {
+    const Event& event = *events.front();
+    if (!event.picture) return {Reply::rejected("[answers] the event has no picture: the model's input is not a single image")};
+    const auto picture = marked_picture(event);
+    if (!picture) return {Reply::rejected(picture.error().message)};
+    std::error_code failure;
+    if (!fs::is_directory(folder_, failure)) failure = open();
+    if (!failure) failure = write(picture_name(event), *picture);
+    return {failure ? Reply::rejected(describe(failure).message) : Reply::accepted()};
   }
 
  private:
@@ -80,20 +82,19 @@ class PictureWriter : public SinkWriter {
   }
 
   // Appears whole. A picture that is lost with the power is no loss that is worth waiting for the disk.
-  Status write(const std::string& name, const std::string& jpeg) {
+  std::error_code write(const std::string& name, const std::string& jpeg) {
     const std::string path = folder_ + "/" + name;
     const std::string part = path + ".part";
-    std::FILE* const file = std::fopen(part.c_str(), "we");
-    const bool is_written = file != nullptr && std::fwrite(jpeg.data(), 1, jpeg.size(), file) == jpeg.size();
-    const int why = errno;
-    const bool is_closed = file != nullptr && std::fclose(file) == 0;
     std::error_code error;
-    if (is_written && is_closed) fs::rename(part, path, error);
-    if (!is_written || !is_closed || error) {
+    std::FILE* const file = std::fopen(part.c_str(), "we");
+    if (file == nullptr || std::fwrite(jpeg.data(), 1, jpeg.size(), file) != jpeg.size())
+      error = {errno, std::generic_category()};
+    if (file != nullptr && std::fclose(file) != 0 && !error) error = {errno, std::generic_category()};
+    if (!error) fs::rename(part, path, error);
+    if (error) {
       std::error_code ignored;
       fs::remove(part, ignored);
-      return Error{ErrorCode::kOverloaded, fmt::format("[answers] cannot write pictures into {}: {}", printable(folder_, 400),
-                                                       error ? error.message() : std::generic_category().message(why))};
+      return error;
     }
     add(name);
     while (written_.size() > 1 && (bytes_ > bytes_max_ || written_.size() > kPicturesMax)) {
@@ -104,26 +105,19 @@ class PictureWriter : public SinkWriter {
     return {};
   }
 
-  void tell(bool is_delivered, std::string trouble) {
-    const std::lock_guard lock(mutex_);
-    ++(is_delivered ? state_.delivered : state_.lost);
-    state_.trouble = std::move(trouble);
-  }
-
   const std::string folder_;
   const Bytes bytes_max_;
   std::deque<Written> written_;  // the oldest first
   Bytes bytes_ = 0;
-  mutable std::mutex mutex_;
-  SinkState state_;  // guarded by mutex_
 };
 
 }  // namespace
 
-Result<std::unique_ptr<SinkWriter>> open_pictures(const std::string& folder, Bytes bytes_max) {
-  auto writer = std::make_unique<PictureWriter>(folder, bytes_max);
-  TIDELINE_CHECK_OK(writer->open());
-  return std::unique_ptr<SinkWriter>(std::move(writer));
+Result<std::unique_ptr<Sink>> open_picture_sink(const std::string& folder, Bytes bytes_max) {
+  auto sink = std::make_unique<PictureSink>(folder, bytes_max);
+  if (const std::error_code failure = sink->open(); failure && !is_transient_disk_error(failure.value()))
+    return sink->describe(failure);
+  return std::unique_ptr<Sink>(std::move(sink));
 }
 
 }  // namespace tideline::answers

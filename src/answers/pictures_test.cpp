@@ -4,11 +4,9 @@
 
 #include <gmock/gmock.h>
 
+#include "answers/delivery_fixture.h"
 #include "answers/marked_picture.h"
-#include "answers/outlet.h"
 #include "image/encode.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
 
 namespace tideline::answers {
 namespace {
@@ -30,11 +28,12 @@ Event seen(int number) {
           .picture = grey_jpeg(640, 360)};
 }
 
-class PicturesTest : public testing::Test {
+class PicturesTest : public DeliveryFixture {
  protected:
-  PicturesTest() : folder_(*TempFolder::make("tideline-pictures-test")) {}
-  std::vector<std::string> there() const { return *list_files(folder_.path() + "/seen"); }
-  TempFolder folder_;
+  std::vector<std::string> there() const { return *list_files(path("seen")); }
+  std::unique_ptr<Outlet> open_folder(Bytes bytes_max) const {
+    return open({{.kind = AnswerSink::Kind::kPictures, .target = path("seen"), .bytes_max = bytes_max}});
+  }
 };
 
 TEST_F(PicturesTest, ShowWhatWasFoundInTheirOwnSize) {
@@ -64,27 +63,33 @@ TEST_F(PicturesTest, TheOldestGoAndNothingElse) {
   const std::string folder = folder_.path() + "/seen";
   const auto bytes = marked_picture(seen(0))->size();
   for (const int from : {0, 5}) {
-    const auto writer = open_pictures(folder, 3 * bytes + bytes / 2);
-    ASSERT_TRUE(writer) << writer.error().message;
+    const auto outlet = open_folder(3 * bytes + bytes / 2);
     std::ofstream(folder + "/notes.txt") << "mine";
-    for (int i = from; i < from + 5; ++i) (*writer)->take({seen(i)});
-    EXPECT_EQ((*writer)->state().delivered, 5U);
+    for (int i = from; i < from + 5; ++i) outlet->publish(0, seen(i));
+    EXPECT_TRUE(delivers(*outlet, 5));
   }
   EXPECT_EQ(there(),
             (std::vector<std::string>{"20241224T081509.120-door-cam1-19b-7.jpg", "20241224T081510.120-door-cam1-19b-8.jpg",
                                       "20241224T081511.120-door-cam1-19b-9.jpg", "notes.txt"}));
 }
 
-TEST_F(PicturesTest, ADamagedPictureIsCountedAndToldOf) {
-  const auto writer = open_pictures(folder_.path() + "/seen", 1'000'000);
-  ASSERT_TRUE(writer);
+TEST_F(PicturesTest, ADeletedFolderIsCreatedAgain) {
+  const auto outlet = open_folder(1'000'000);
+  std::filesystem::remove_all(path("seen"));
+  outlet->publish(0, seen(0));
+  ASSERT_TRUE(delivers(*outlet, 1));
+  EXPECT_EQ(there().size(), 1U);
+}
+
+TEST_F(PicturesTest, ADamagedOrMissingPictureIsCountedAsLost) {
+  const auto outlet = open_folder(1'000'000);
   Event damaged = seen(0);
-  damaged.picture = std::make_shared<const std::string>("no picture");
-  (*writer)->take({damaged});
-  EXPECT_EQ((*writer)->state().lost, 1U);
-  EXPECT_FALSE((*writer)->state().trouble.empty());
-  (*writer)->take({{.task = "door", .source = "cam1", .line = "{}"}});
-  EXPECT_THAT((*writer)->state().trouble, HasSubstr("no picture"));
+  damaged.picture = std::make_shared<const std::string>("not a JPEG");
+  outlet->publish(0, damaged);
+  outlet->publish(0, {.task = "door", .source = "cam1", .line = "{}"});
+  outlet->close();
+  EXPECT_EQ(status(*outlet).lost, 2U);
+  EXPECT_THAT(status(*outlet).error, HasSubstr("no picture"));
   EXPECT_EQ(there().size(), 0U);
 }
 

@@ -1,39 +1,26 @@
-// Events to an HTTP server, by libcurl: each a POST of its own, in their order, one after the other on one connection. Each waits
-// in a store on disk until the server has taken it. A server that is away or overloaded is asked again with growing pauses; an
-// event that it refuses is given up after a while, so that it does not block the others for ever.
+// Events to an HTTP server, by libcurl: one POST each, on one connection.
 #include <algorithm>
-#include <atomic>
-#include <condition_variable>
-#include <mutex>
+#include <cstdlib>
 #include <optional>
-#include <thread>
 
 #include <curl/curl.h>
 #include <fmt/format.h>
 
-#include "answers/http_address.h"
-#include "answers/outlet.h"
-#include "answers/spool.h"
+#include "answers/destination.h"
+#include "answers/sink.h"
+#include "base/address.h"
 
 namespace tideline::answers {
 namespace {
 
-using Clock = std::chrono::steady_clock;
-
-constexpr std::size_t kReadAtOnce = 32;
-constexpr std::chrono::milliseconds kPauseLeast{250};
-constexpr std::chrono::milliseconds kPauseMost{30'000};
-constexpr std::chrono::milliseconds kPostFinish{1'000};
-constexpr long kConnectTimeoutMs = 5'000;
-constexpr long kTimeoutMs = 10'000;
-
-// What a server made of an event.
-struct Reply {
-  enum class Kind { kTaken, kAway, kRefused, kUseless };
-  Kind kind = Kind::kAway;
-  std::string why;
-  std::chrono::milliseconds retry_after{0};
-};
+constexpr std::chrono::milliseconds kConnectTimeout{5'000};
+// Doubles after each timeout: a server that is merely slow would otherwise get the same event for ever.
+constexpr std::chrono::milliseconds kFirstTimeout{30'000};
+constexpr std::chrono::milliseconds kLongestTimeout{300'000};
+// The status is all that counts. The body is read this long, so that the connection can be reused.
+constexpr std::chrono::seconds kBodyTime{1};
+// A longer Retry-After is more likely a wrong clock than a plan.
+constexpr curl_off_t kRetryAfterSecondsMax = 3'600;
 
 struct CurlLibrary {
   CurlLibrary() { curl_global_init(CURL_GLOBAL_DEFAULT); }
@@ -42,75 +29,69 @@ struct CurlLibrary {
   CurlLibrary& operator=(const CurlLibrary&) = delete;
 };
 
-struct FreeHandle {
-  void operator()(CURL* handle) const { curl_easy_cleanup(handle); }
-};
-struct FreeHeaders {
-  void operator()(curl_slist* headers) const { curl_slist_free_all(headers); }
-};
+Reply::Kind classify_status(long status) {
+  if (status >= 200 && status < 300) return Reply::Kind::kAccepted;
+  if (status == 400 || status == 413 || status == 415 || status == 422) return Reply::Kind::kRejected;
+  if (status > 500 || status == 407 || status == 408 || status == 425 || status == 429) return Reply::Kind::kRetry;
+  // A 500 may come from one event, and a 403 or 404 from one task's address; more often the server or its set-up is at fault.
+  return Reply::Kind::kSuspect;
+}
 
-// 400 and its like are about this event, and the same event will not get better.
-bool is_about_the_event(long status) { return status == 400 || status == 413 || status == 415 || status == 422; }
-bool is_for_later(long status) { return status >= 500 || status == 408 || status == 425 || status == 429; }
+std::string_view status_hint(long status) {
+  if (status == 401 || status == 403) return ": check user, password_file and token_file";
+  if (status == 404 || status == 405) return ": check the path of the address";
+  if (status >= 300 && status < 400) return ": redirects are not followed, so configure the new address";
+  return "";
+}
 
-// One connection to a server. Its calls come from one thread; `stops` ends one that is under way.
-class HttpCall {
+// The environment variable from which libcurl takes a proxy for this scheme; empty if none is set.
+std::string proxy_variable(const std::string& scheme) {
+  const bool is_tls = scheme == "https";
+  for (const char* name :
+       {is_tls ? "https_proxy" : "http_proxy", is_tls ? "HTTPS_PROXY" : "http_proxy", "all_proxy", "ALL_PROXY"})
+    if (const char* value = std::getenv(name); value != nullptr && *value != '\0') return name;
+  return "";
+}
+
+class PostSink : public Sink {
  public:
-  HttpCall(const AnswerSink& sink, const std::atomic<bool>& stops) : sink_(sink), stops_(stops), shown_(shown(sink)) {}
+  explicit PostSink(AnswerSink config) : config_(std::move(config)), name_(shown(config_)) {}
 
   Status open() {
-    TIDELINE_TRY(password_, read_secret(sink_.password_file));
-    TIDELINE_TRY(const std::string token, read_secret(sink_.token_file));
-    handle_.reset(curl_easy_init());
-    const auto add = [this](const std::string& line) {
-      curl_slist* longer = curl_slist_append(headers_.get(), line.c_str());
-      if (longer == nullptr) return;
-      (void)headers_.release();
-      headers_.reset(longer);
-    };
-    add("Content-Type: application/json");
-    add("Expect:");  // without a word from the server in between
-    if (!token.empty()) add("Authorization: Bearer " + token);
-    if (!handle_ || !headers_) return Error{ErrorCode::kOverloaded, "[answers] out of memory"};
-    set(CURLOPT_HTTPHEADER, headers_.get());
+    if (!handle_) return Error{ErrorCode::kOverloaded, "[answers] out of memory"};
+    TIDELINE_TRY(url_, connection_address(config_));
     set(CURLOPT_USERAGENT, "tideline");
     set(CURLOPT_PROTOCOLS_STR, "http,https");
     set(CURLOPT_NOSIGNAL, 1L);
-    set(CURLOPT_CONNECTTIMEOUT_MS, kConnectTimeoutMs);
-    set(CURLOPT_TIMEOUT_MS, kTimeoutMs);
+    set(CURLOPT_CONNECTTIMEOUT_MS, static_cast<long>(kConnectTimeout.count()));
     set(CURLOPT_NOPROGRESS, 0L);
-    set(CURLOPT_XFERINFODATA, static_cast<const void*>(&stops_));
+    set(CURLOPT_XFERINFODATA, static_cast<void*>(this));
     set(
-        CURLOPT_XFERINFOFUNCTION, +[](void* stops, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
-          return static_cast<const std::atomic<bool>*>(stops)->load() ? 1 : 0;
+        CURLOPT_XFERINFOFUNCTION, +[](void* self, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
+          return static_cast<PostSink*>(self)->should_abort() ? 1 : 0;
         });
-    // What the server says beside its status is for nobody.
     set(
         CURLOPT_WRITEFUNCTION, +[](char*, std::size_t size, std::size_t count, void*) { return size * count; });
-    if (!sink_.ca_file.empty()) set(CURLOPT_CAINFO, sink_.ca_file.c_str());
-    if (!sink_.user.empty()) set(CURLOPT_USERNAME, sink_.user.c_str());
-    if (!password_.empty()) set(CURLOPT_PASSWORD, password_.c_str());
-    return {};
+    if (!config_.ca_file.empty()) {
+      set(CURLOPT_CAINFO, config_.ca_file.c_str());
+      set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));  // or the system's certificates would be trusted as well
+    }
+    // A proxy cannot reach this machine's loopback, and must not see its token.
+    const UrlParts url = url_parts(config_);
+    if (is_loopback(Address{.host = url.host})) {
+      set(CURLOPT_PROXY, "");
+    } else if (const std::string variable = proxy_variable(url.scheme); !variable.empty()) {
+      name_ += fmt::format(" (through the proxy in {}, unless no_proxy lists it)", variable);
+    }
+    return read_credentials();
   }
 
-  Reply post(const std::string& url, const std::string& body) {
-    set(CURLOPT_URL, url.c_str());
-    set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(body.size()));
-    set(CURLOPT_POSTFIELDS, body.c_str());
-    const CURLcode code = curl_easy_perform(handle_.get());
-    // The library's longer sentences may repeat the address.
-    if (code != CURLE_OK) return {.why = fmt::format("[answers] {} does not take answers: {}", shown_, curl_easy_strerror(code))};
-    long status = 0;
-    curl_off_t retry_after_s = 0;
-    curl_easy_getinfo(handle_.get(), CURLINFO_RESPONSE_CODE, &status);
-    curl_easy_getinfo(handle_.get(), CURLINFO_RETRY_AFTER, &retry_after_s);
-    if (status >= 200 && status < 300) return {.kind = Reply::Kind::kTaken};
-    Reply reply{.kind = is_for_later(status)         ? Reply::Kind::kAway
-                        : is_about_the_event(status) ? Reply::Kind::kUseless
-                                                     : Reply::Kind::kRefused,
-                .why = fmt::format("[answers] {} refuses answers with HTTP status {}{}", shown_, status, hint(status))};
-    reply.retry_after = std::min(kPauseMost, std::chrono::milliseconds(1'000 * std::clamp<curl_off_t>(retry_after_s, 0, 60)));
-    return reply;
+  std::vector<Reply> send(EventBatch events, const CancelToken& cancel) override {
+    // The failure may have come from a secret that has been replaced since.
+    if (const Status read = has_failed_ ? read_credentials() : Status(); !read) return {Reply::retry(read.error().message)};
+    Reply reply = post(*events.front(), cancel);
+    has_failed_ = reply.needs_retry();
+    return {std::move(reply)};
   }
 
  private:
@@ -118,143 +99,86 @@ class HttpCall {
   void set(CURLoption option, T value) {
     curl_easy_setopt(handle_.get(), option, value);
   }
-  static std::string_view hint(long status) {
-    if (status == 401 || status == 403) return ": check user, password_file and token_file";
-    if (status == 404 || status == 405) return ": check the address behind the host";
-    if (status >= 300 && status < 400) return ": it has moved; write its new address";
-    return "";
+
+  long status() const {
+    long code = 0;
+    curl_easy_getinfo(handle_.get(), CURLINFO_RESPONSE_CODE, &code);
+    return code;
   }
 
-  const AnswerSink& sink_;
-  const std::atomic<bool>& stops_;
-  const std::string shown_;
-  std::string password_;
-  std::unique_ptr<CURL, FreeHandle> handle_;
-  std::unique_ptr<curl_slist, FreeHeaders> headers_;
-};
-
-class PostWriter : public SinkWriter {
- public:
-  PostWriter(AnswerSink sink, Spool spool, std::chrono::milliseconds patience)
-      : sink_(std::move(sink)), patience_(patience), spool_(std::move(spool)), call_(sink_, stops_) {
-    state_.waiting = spool_.size();
-  }
-  ~PostWriter() override {
-    stops_ = true;
-    changed_.notify_all();
-    if (thread_.joinable()) thread_.join();
-    spool_.close();
-  }
-  PostWriter(const PostWriter&) = delete;
-  PostWriter& operator=(const PostWriter&) = delete;
-
-  Status start() {
-    TIDELINE_TRY(url_, connection_address(sink_));
-    TIDELINE_CHECK_OK(call_.open());
-    try {
-      thread_ = std::thread([this] { work(); });
-    } catch (const std::system_error&) {
-      return Error{ErrorCode::kOverloaded, "[answers] the system gives no thread to send with"};
+  Status read_credentials() {
+    TIDELINE_TRY(const std::string password, read_secret(config_.password_file));
+    TIDELINE_TRY(const std::string token, read_secret(config_.token_file));
+    std::vector<std::string> lines{"Content-Type: application/json", "Expect:"};  // no wait for "100 Continue"
+    if (!token.empty()) lines.push_back("Authorization: Bearer " + token);
+    Headers headers(nullptr, curl_slist_free_all);
+    for (const std::string& line : lines) {
+      curl_slist* const longer = curl_slist_append(headers.get(), line.c_str());
+      if (longer == nullptr) return Error{ErrorCode::kOverloaded, "[answers] out of memory"};
+      if (!headers) headers.reset(longer);
     }
+    set(CURLOPT_HTTPHEADER, headers.get());
+    headers_ = std::move(headers);
+    if (!config_.user.empty()) set(CURLOPT_USERNAME, config_.user.c_str());
+    if (!password.empty()) set(CURLOPT_PASSWORD, password.c_str());
     return {};
   }
 
-  void take(std::vector<Event> events) override {
-    if (events.empty()) return;
-    std::vector<SpooledEvent> spooled;
-    // The address may have a password: it stays out of the store.
-    for (Event& event : events) spooled.push_back({0, event.task + '/' + event.source, std::move(event.line)});
-    const std::lock_guard lock(mutex_);
-    if (const Status added = spool_.add(spooled); !added) {
-      lost_ += spooled.size();
-      state_.trouble = added.error().message;
+  bool should_abort() {
+    if (cancel_.cancelled()) return true;
+    if (status() < 200) return false;
+    const SteadyTime now = std::chrono::steady_clock::now();
+    if (!status_at_) status_at_ = now;
+    return now - *status_at_ > kBodyTime;
+  }
+
+  Reply post(const Event& event, const CancelToken& cancel) {
+    cancel_ = cancel;
+    status_at_.reset();
+    set(CURLOPT_URL, with_names(url_, event.task, event.source).c_str());
+    set(CURLOPT_TIMEOUT_MS, static_cast<long>(timeout_.count()));
+    set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(event.line.size()));
+    set(CURLOPT_POSTFIELDS, event.line.c_str());
+    const CURLcode code = curl_easy_perform(handle_.get());
+    // A status counts even if the transfer failed after it.
+    if (const long http = status(); http >= 200) {
+      const Reply::Kind kind = classify_status(http);
+      if (kind == Reply::Kind::kAccepted) return Reply::accepted();
+      curl_off_t seconds = 0;
+      curl_easy_getinfo(handle_.get(), CURLINFO_RETRY_AFTER, &seconds);
+      return {.kind = kind,
+              .reason = fmt::format("[answers] {} replied with HTTP status {}{}", name_, http, status_hint(http)),
+              .retry_after = std::chrono::seconds(std::clamp<curl_off_t>(seconds, 0, kRetryAfterSecondsMax))};
     }
-    changed_.notify_all();
+    long request_bytes = 0;
+    curl_easy_getinfo(handle_.get(), CURLINFO_REQUEST_SIZE, &request_bytes);
+    if (code == CURLE_OPERATION_TIMEDOUT && request_bytes > 0) timeout_ = std::min(2 * timeout_, kLongestTimeout);
+    // The library's detailed messages may repeat the address. A handler that crashes on one event closes the connection.
+    return {.kind = code == CURLE_GOT_NOTHING ? Reply::Kind::kSuspect : Reply::Kind::kRetry,
+            .reason = fmt::format("[answers] cannot post to {}: {}", name_, curl_easy_strerror(code))};
   }
 
-  SinkState state() const override {
-    const std::lock_guard lock(mutex_);
-    SinkState state = state_;
-    state.waiting = spool_.size();
-    state.lost = lost_ + spool_.lost();
-    return state;
-  }
-
-  void finish() override {
-    std::unique_lock lock(mutex_);
-    changed_.wait_for(lock, kPostFinish, [this] { return spool_.size() == 0 || !state_.trouble.empty(); });
-  }
-
- private:
-  void work() {
-    std::unique_lock lock(mutex_);
-    while (!stops_) {
-      const auto events = spool_.after(0, kReadAtOnce);
-      if (!events || events->empty()) {
-        if (!events) state_.trouble = events.error().message;
-        changed_.wait_for(lock, kPauseMost);
-        continue;
-      }
-      for (const SpooledEvent& event : *events) {
-        lock.unlock();
-        const std::size_t slash = event.topic.find('/');
-        const Reply reply = call_.post(with_names(url_, event.topic.substr(0, slash), event.topic.substr(slash + 1)), event.line);
-        lock.lock();
-        if (stops_) return;
-        if (!settle(event, reply)) {
-          const auto pause = std::max(pause_, reply.retry_after);
-          pause_ = std::min(2 * pause_, kPauseMost);
-          // New events do not shorten it.
-          const auto until = Clock::now() + pause;
-          while (!stops_ && Clock::now() < until) changed_.wait_until(lock, until);
-          break;
-        }
-      }
-    }
-  }
-
-  // Whether the next one may go. REQUIRES: mutex_ is held.
-  bool settle(const SpooledEvent& event, const Reply& reply) {
-    state_.trouble = reply.why;
-    const bool is_taken = reply.kind == Reply::Kind::kTaken;
-    if (is_taken) refused_since_.reset();
-    if (reply.kind == Reply::Kind::kRefused && !refused_since_) refused_since_ = Clock::now();
-    const bool is_given_up = reply.kind == Reply::Kind::kUseless ||
-                             (reply.kind == Reply::Kind::kRefused && Clock::now() - *refused_since_ >= patience_);
-    if (!is_taken && !is_given_up) return false;
-    pause_ = kPauseLeast;
-    (void)spool_.remove({event.id});
-    ++(is_taken ? state_.delivered : lost_);
-    changed_.notify_all();
-    return true;
-  }
+  using Headers = std::unique_ptr<curl_slist, void (*)(curl_slist*)>;
 
   const CurlLibrary library_;
-  const AnswerSink sink_;
-  const std::chrono::milliseconds patience_;
-  std::atomic<bool> stops_ = false;
-  mutable std::mutex mutex_;
-  std::condition_variable changed_;
-  // Guarded by mutex_:
-  Spool spool_;
-  SinkState state_;
-  std::uint64_t lost_ = 0;
-  std::chrono::milliseconds pause_ = kPauseLeast;
-  std::optional<Clock::time_point> refused_since_;
-  // Of the thread alone:
-  std::string url_;
-  HttpCall call_;
-  std::thread thread_;
+  const AnswerSink config_;
+  std::string name_;
+  std::string url_;  // may hold secrets
+  Headers headers_{nullptr, curl_slist_free_all};
+  const std::unique_ptr<CURL, void (*)(CURL*)> handle_{curl_easy_init(), curl_easy_cleanup};
+  std::chrono::milliseconds timeout_ = kFirstTimeout;
+  bool has_failed_ = false;
+  // Of the request in progress:
+  CancelToken cancel_ = CancelToken::none();
+  std::optional<SteadyTime> status_at_;
 };
 
 }  // namespace
 
-Result<std::unique_ptr<SinkWriter>> open_post(const AnswerSink& sink, const std::string& store,
-                                              std::chrono::milliseconds patience) {
-  TIDELINE_TRY(Spool spool, Spool::open(store, kSpoolEventsMax));
-  auto writer = std::make_unique<PostWriter>(sink, std::move(spool), patience);
-  TIDELINE_CHECK_OK(writer->start());
-  return std::unique_ptr<SinkWriter>(std::move(writer));
+Result<std::unique_ptr<Sink>> open_post_sink(const AnswerSink& config) {
+  auto sink = std::make_unique<PostSink>(config);
+  TIDELINE_CHECK_OK(sink->open());
+  return std::unique_ptr<Sink>(std::move(sink));
 }
 
 }  // namespace tideline::answers

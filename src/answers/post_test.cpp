@@ -10,9 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "answers/outlet.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
+#include "answers/delivery_fixture.h"
+#include "answers/sink.h"
 
 namespace tideline::answers {
 namespace {
@@ -34,7 +33,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
             with open(folder + "/got", "a") as got: got.write(body + "\n")
         with open(folder + "/heads", "a") as heads: heads.write(self.path + "\n" + str(self.headers))
         self.send_response(int(refused.get(body, 200)))
-        self.send_header("Content-Length", "0")
+        if self.path == "/later": self.send_header("Retry-After", "120")
+        self.close_connection = self.path == "/short"
+        self.send_header("Content-Length", "5" if self.close_connection else "0")
         self.end_headers()
     def log_message(self, *_): pass
 server = http.server.ThreadingHTTPServer(("127.0.0.1", port), Handler)
@@ -43,24 +44,11 @@ os.rename(folder + "/port.part", folder + "/port")
 server.serve_forever()
 )";
 
-class PostTest : public testing::Test {
+class PostTest : public DeliveryFixture {
  protected:
-  PostTest() : folder_(*TempFolder::make("tideline-post-test")) { std::ofstream(path("server.py")) << kServer; }
+  PostTest() { std::ofstream(path("server.py")) << kServer; }
   ~PostTest() override { stop_server(); }
 
-  std::string path(const std::string& name) const { return folder_.path() + "/" + name; }
-  std::string slurp(const std::string& name) const {
-    const auto text = read_file(path(name), 10'000'000);
-    return text ? *text : "";
-  }
-  // False when it does not come true in half a minute.
-  static bool eventually(const std::function<bool()>& condition) {
-    for (int tries = 0; tries < 3000; ++tries) {
-      if (condition()) return true;
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
-    return false;
-  }
   void start_server() {
     std::filesystem::remove(path("port"));
     server_ = ::fork();
@@ -80,9 +68,6 @@ class PostTest : public testing::Test {
   AnswerSink sink(const std::string& rest) const {
     return {.kind = AnswerSink::Kind::kPost, .target = "http://127.0.0.1:" + port_ + rest};
   }
-  static void publish(Outlet& outlet, int from, int to) {
-    for (int i = from; i < to; ++i) outlet.publish(0, {.task = "door", .source = "cam1", .line = std::to_string(i)});
-  }
   // What the server got, a repeat once.
   std::vector<int> got() const {
     std::vector<int> numbers;
@@ -97,7 +82,6 @@ class PostTest : public testing::Test {
     return numbers;
   }
 
-  TempFolder folder_;
   std::string port_ = "0";
   pid_t server_ = -1;
 };
@@ -105,46 +89,49 @@ class PostTest : public testing::Test {
 TEST_F(PostTest, NothingIsLostWhileTheServerIsAway) {
   start_server();
   {
-    const auto outlet = Outlet::open({sink("/{task}/{source}")}, path("store"));
-    ASSERT_TRUE(outlet) << outlet.error().message;
-    publish(**outlet, 0, 100);
-    ASSERT_TRUE(eventually([&] { return got().size() > 10; }));
+    const auto outlet = open({sink("/{task}/{source}")});
+    publish(*outlet, 0, 50);
+    ASSERT_TRUE(delivers(*outlet, 10));
     stop_server();
-    publish(**outlet, 100, 200);
-    EXPECT_TRUE(eventually([&] { return !(*outlet)->states()[0].trouble.empty(); }));
-    EXPECT_GT((*outlet)->states()[0].waiting, 0U);
+    publish(*outlet, 50, 100);
+    EXPECT_TRUE(reports(*outlet, "cannot post"));
+    EXPECT_GT(status(*outlet).queued, 0U);
     start_server();
-    EXPECT_TRUE(eventually([&] { return got().size() == 200; })) << got().size();
-    EXPECT_TRUE(eventually([&] { return (*outlet)->states()[0].delivered == 200; }));
-    EXPECT_EQ((*outlet)->states()[0].trouble, "");
+    EXPECT_TRUE(delivers(*outlet, 100));
+    EXPECT_TRUE(eventually([&] { return status(*outlet).error.empty(); }));
     stop_server();
-    publish(**outlet, 200, 220);
+    publish(*outlet, 100, 120);
   }
-  // What waits outlives its program.
+  // The spool outlives the program, and belongs to its sink wherever that is listed.
   start_server();
-  const auto outlet = Outlet::open({sink("/{task}/{source}")}, path("store"));
-  ASSERT_TRUE(outlet) << outlet.error().message;
-  EXPECT_TRUE(eventually([&] { return got().size() == 220; })) << got().size();
-  EXPECT_EQ(got(), all(220));
+  const auto outlet = open({sink("/other"), sink("/{task}/{source}")});
+  EXPECT_TRUE(delivers(*outlet, 20, 1));
+  EXPECT_EQ(got(), all(120));
   EXPECT_THAT(slurp("heads"), HasSubstr("/door/cam1"));
+  EXPECT_THAT(slurp("heads"), Not(HasSubstr("/other")));
   EXPECT_THAT(slurp("heads"), HasSubstr("Content-Type: application/json"));
 }
 
-TEST_F(PostTest, AnEventThatIsRefusedIsToldOfAndDoesNotBlockTheOthers) {
+TEST_F(PostTest, RepliesAreClassified) {
   start_server();
-  std::ofstream(path("refuse")) << "1 400\n2 404\n4 503\n";
-  const auto writer = open_post(sink("/hook"), path("store"), std::chrono::milliseconds(300));
-  ASSERT_TRUE(writer) << writer.error().message;
-  const auto publish_one = [&](int i) { (*writer)->take({{.task = "door", .source = "cam1", .line = std::to_string(i)}}); };
-  for (int i = 0; i < 4; ++i) publish_one(i);
-  EXPECT_TRUE(eventually([&] { return (*writer)->state().trouble.find("HTTP status 404") != std::string::npos; }));
-  EXPECT_TRUE(eventually([&] { return got() == std::vector<int>{0, 3}; }));
-  EXPECT_EQ((*writer)->state().lost, 2U);
-  // A server that is overloaded gets it later.
-  publish_one(4);
-  EXPECT_TRUE(eventually([&] { return (*writer)->state().trouble.find("HTTP status 503") != std::string::npos; }));
-  std::ofstream(path("refuse")) << "";
-  EXPECT_TRUE(eventually([&] { return got() == std::vector<int>{0, 3, 4}; }));
+  std::ofstream(path("refuse")) << "204 204\n308 308\n400 400\n401 401\n404 404\n413 413\n429 429\n500 500\n503 503\n";
+  const auto post = [&](const std::string& resource, const std::string& body) {
+    const Event event{.line = body};
+    return (*open_post_sink(sink(resource)))->send(std::vector{&event}, CancelToken()).at(0);
+  };
+  using enum Reply::Kind;
+  for (const auto& [code, kind] : std::map<std::string, Reply::Kind>{{"204", kAccepted},
+                                                                     {"308", kSuspect},
+                                                                     {"400", kRejected},
+                                                                     {"401", kSuspect},
+                                                                     {"404", kSuspect},
+                                                                     {"413", kRejected},
+                                                                     {"429", kRetry},
+                                                                     {"500", kSuspect},
+                                                                     {"503", kRetry}})
+    EXPECT_EQ(post("/", code).kind, kind) << code;
+  EXPECT_EQ(post("/short", "taken").kind, kAccepted);
+  EXPECT_EQ(post("/later", "429").retry_after, std::chrono::seconds(120));
 }
 
 TEST_F(PostTest, CredentialsGoToTheServerAlone) {
@@ -156,20 +143,26 @@ TEST_F(PostTest, CredentialsGoToTheServerAlone) {
   by_name.password_file = path("password");
   AnswerSink by_token = sink("/");
   by_token.token_file = path("token");
-  auto outlet = Outlet::open({by_name, by_token}, path("store"));
-  ASSERT_TRUE(outlet) << outlet.error().message;
-  for (const std::size_t place : {0U, 1U}) (*outlet)->publish(place, {.task = "door", .source = "cam1", .line = "7"});
-  EXPECT_TRUE(eventually([&] { return (*outlet)->states()[0].delivered + (*outlet)->states()[1].delivered == 2; }));
+  // The server doubles as the proxy: a request through it would have a whole URL as its path.
+  ASSERT_EQ(::setenv("http_proxy", sink("").target.c_str(), 1), 0);
+  ::unsetenv("no_proxy");
+  ::unsetenv("NO_PROXY");
+  auto outlet = open({by_name, by_token});
+  for (const std::size_t index : {0U, 1U}) {
+    publish(*outlet, 7, 8, index);
+    EXPECT_TRUE(delivers(*outlet, 1, index));
+  }
   EXPECT_THAT(slurp("heads"), HasSubstr("Authorization: Basic bWU6aGlkZGVuMQ=="));
   EXPECT_THAT(slurp("heads"), HasSubstr("Authorization: Bearer hidden2"));
+  EXPECT_THAT(slurp("heads"), Not(HasSubstr("http://")));
   stop_server();
-  (*outlet)->publish(0, {.task = "door", .source = "cam1", .line = "8"});
-  EXPECT_TRUE(eventually([&] { return !(*outlet)->states()[0].trouble.empty(); }));
-  EXPECT_THAT((*outlet)->states()[0].trouble, Not(HasSubstr("hidden")));
-  for (const char* file : {"store-1", "store-1-wal"}) EXPECT_THAT(slurp(file), Not(HasSubstr("hidden")));
-  outlet->reset();
-  EXPECT_TRUE(std::filesystem::exists(path("store-1"))) << "an event waits in it";
-  EXPECT_FALSE(std::filesystem::exists(path("store-2")));
+  publish(*outlet, 8, 9);
+  EXPECT_TRUE(reports(*outlet, "cannot post"));
+  EXPECT_THAT(status(*outlet).error + status(*outlet).name, Not(HasSubstr("hidden")));
+  outlet.reset();
+  ::unsetenv("http_proxy");
+  ASSERT_EQ(files_named("store").size(), 1U) << "one event is queued";
+  EXPECT_THAT(slurp(files_named("store")[0]), Not(HasSubstr("hidden")));
 }
 
 }  // namespace

@@ -1,126 +1,159 @@
 #include "answers/spool.h"
 
+#include <algorithm>
 #include <filesystem>
 
 #include <fmt/format.h>
-#include <sqlite3.h>
 
-#include "base/text.h"
+#include "sqlite/database.h"
 
 namespace tideline::answers {
 namespace {
 
-// "TdAn": a file of somebody else is told by it, and left as it is.
-constexpr int kApplication = 0x5464416e;
+// A node discards its copy of an event once that is committed here, so commits are synced.
+constexpr sqlite::Format kSpoolFormat{
+    .name = "event spool",
+    .application_id = 0x5464416e,  // "TdAn"
+    .version = 2,
+    .schema = "CREATE TABLE IF NOT EXISTS events (id INTEGER PRIMARY KEY, topic TEXT, line TEXT, task TEXT, source TEXT)",
+    .sync_commits = true};
 
-struct Finalize {
-  void operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
-};
-using Statement = std::unique_ptr<sqlite3_stmt, Finalize>;
-
-Error failed(sqlite3* database) {
-  return {ErrorCode::kOverloaded, fmt::format("[answers] the store of waiting events: {}", sqlite3_errmsg(database))};
+// Rows of version 1 have task and source only in their line.
+std::string field_of_line(const char* key) {
+  return fmt::format("CASE WHEN json_valid(line) THEN json_extract(line, '$.{}') END", key);
 }
 
-Result<Statement> prepare(sqlite3* database, const char* sql) {
-  sqlite3_stmt* made = nullptr;
-  if (sqlite3_prepare_v2(database, sql, -1, &made, nullptr) != SQLITE_OK) return failed(database);
-  return Statement(made);
-}
-
-Result<std::int64_t> number(sqlite3* database, const char* sql) {
-  TIDELINE_TRY(const Statement statement, prepare(database, sql));
-  if (sqlite3_step(statement.get()) != SQLITE_ROW) return failed(database);
-  return sqlite3_column_int64(statement.get(), 0);
-}
-
-std::string text(sqlite3_stmt* statement, int column) {
-  const auto* bytes = reinterpret_cast<const char*>(sqlite3_column_text(statement, column));
-  return {bytes, static_cast<std::size_t>(sqlite3_column_bytes(statement, column))};
+// The count says how many events a damaged file has cost.
+void write_info(SQLite::Database& db, const std::string& destination, std::uint64_t size) {
+  db.exec("CREATE TABLE IF NOT EXISTS info (id INTEGER PRIMARY KEY, destination TEXT, events INTEGER)");
+  SQLite::Statement replace(db, "REPLACE INTO info VALUES (1, ?, ?)");
+  replace.bind(1, destination);
+  replace.bind(2, static_cast<std::int64_t>(size));
+  replace.exec();
 }
 
 }  // namespace
 
-void Spool::Close::operator()(sqlite3* database) const { sqlite3_close(database); }
+Spool::Spool(sqlite::Database database, std::string destination)
+    : database_(std::make_unique<sqlite::Database>(std::move(database))),
+      destination_(std::move(destination)),
+      version_(database_->version()) {}
+Spool::Spool(Spool&&) noexcept = default;
+Spool& Spool::operator=(Spool&&) noexcept = default;
+Spool::~Spool() = default;
 
-Status Spool::run(const char* sql) const {
-  if (sqlite3_exec(database_.get(), sql, nullptr, nullptr, nullptr) != SQLITE_OK) return failed(database_.get());
-  return {};
-}
-
-Result<Spool> Spool::open(const std::string& path, std::uint64_t events_max) {
-  sqlite3* made = nullptr;
-  const int status = sqlite3_open_v2(path.c_str(), &made, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, nullptr);
-  Spool spool(std::unique_ptr<sqlite3, Close>(made), path, events_max);
-  if (status != SQLITE_OK)
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[answers] cannot open {}: {}", printable(path, 400), sqlite3_errstr(status))};
-  sqlite3_busy_timeout(made, 2'000);
-  const auto application = number(made, "PRAGMA application_id");
-  const auto tables = number(made, "SELECT count(*) FROM sqlite_master");
-  if (!application || !tables || (*application != kApplication && *tables > 0))
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[answers] {} is no store of waiting events; move it away", printable(path, 400))};
-  TIDELINE_CHECK_OK(
-      spool.run(fmt::format("PRAGMA application_id = {}; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
-                            "CREATE TABLE IF NOT EXISTS events (id INTEGER PRIMARY KEY AUTOINCREMENT, topic TEXT, line TEXT)",
-                            kApplication)
-                    .c_str()));
-  TIDELINE_TRY(const std::int64_t size, number(made, "SELECT count(*) FROM events"));
-  spool.size_ = static_cast<std::uint64_t>(size);
+Result<Spool> Spool::open(const std::string& path, const std::string& destination) {
+  TIDELINE_TRY(sqlite::Database database, sqlite::Database::open(path, kSpoolFormat));
+  Spool spool(std::move(database), destination);
+  // A damaged page must not cost the other pages: if the rows cannot be counted, a recorded or estimated size will do, and the
+  // damage is reported by the read that meets it.
+  (void)spool.database_->run([&](SQLite::Database& db) {
+    spool.last_row_ = db.execAndGet("SELECT max(id) FROM events").getInt64();
+    const std::int64_t first_row = db.execAndGet("SELECT min(id) FROM events").getInt64();
+    if (first_row > 0) spool.size_ = static_cast<std::uint64_t>(spool.last_row_ - first_row + 1);
+  });
+  (void)spool.database_->run([&](SQLite::Database& db) {
+    if (!db.tableExists("info")) return;
+    SQLite::Statement info(db, "SELECT destination, events FROM info");
+    if (!info.executeStep()) return;
+    if (destination.empty()) spool.destination_ = info.getColumn(0).getString();
+    spool.size_ = static_cast<std::uint64_t>(std::max<std::int64_t>(0, info.getColumn(1).getInt64()));
+  });
+  const Status counted = spool.database_->run([&](SQLite::Database& db) {
+    spool.size_ = static_cast<std::uint64_t>(db.execAndGet("SELECT count(*) FROM events").getInt64());
+  });
+  if (!counted) spool.size_ = std::max<std::uint64_t>(spool.size_, 1);
   return spool;
 }
 
-void Spool::close() {
-  database_.reset();
-  std::error_code ignored;
-  if (size_ == 0) std::filesystem::remove(path_, ignored);
+bool Spool::is_in_place() const { return database_->is_in_place(); }
+
+Result<std::int64_t> Spool::commit(std::span<const std::int64_t> remove, std::span<const Event* const> add) {
+  const bool upgrades = version_ < kSpoolFormat.version && !add.empty();
+  std::uint64_t size = size_ + add.size();
+  TIDELINE_CHECK_OK(database_->transaction([&](SQLite::Database& db) {
+    SQLite::Statement erase(db, "DELETE FROM events WHERE id = ?");
+    for (const std::int64_t row : remove) {
+      erase.bind(1, row);
+      if (erase.exec() > 0 && size > 0) --size;
+      erase.reset();
+    }
+    if (upgrades)
+      db.exec(
+          fmt::format("ALTER TABLE events ADD COLUMN task TEXT; ALTER TABLE events ADD COLUMN source TEXT;"
+                      "UPDATE events SET task = {}, source = {}; PRAGMA user_version = {}",
+                      field_of_line("task"), field_of_line("source"), kSpoolFormat.version));
+    write_info(db, destination_, size);
+    if (add.empty()) return;
+    SQLite::Statement insert(db, "INSERT INTO events (id, task, source, line) VALUES (?, ?, ?, ?)");
+    std::int64_t row = last_row_;
+    for (const Event* event : add) {
+      insert.bind(1, ++row);
+      insert.bindNoCopy(2, event->task);
+      insert.bindNoCopy(3, event->source);
+      insert.bindNoCopy(4, event->line);
+      insert.exec();
+      insert.reset();
+    }
+  }));
+  if (upgrades) version_ = kSpoolFormat.version;
+  size_ = size;
+  return std::exchange(last_row_, last_row_ + static_cast<std::int64_t>(add.size())) + 1;
 }
 
-Status Spool::add(const std::vector<SpooledEvent>& events) {
-  if (events.empty()) return {};
-  TIDELINE_CHECK_OK(run("BEGIN"));
-  const auto insert = prepare(database_.get(), "INSERT INTO events (topic, line) VALUES (?, ?)");
-  bool is_whole = insert.has_value();
-  for (std::size_t i = 0; i < events.size() && is_whole; ++i) {
-    sqlite3_reset(insert->get());
-    sqlite3_bind_text64(insert->get(), 1, events[i].topic.data(), events[i].topic.size(), SQLITE_STATIC, SQLITE_UTF8);
-    sqlite3_bind_text64(insert->get(), 2, events[i].line.data(), events[i].line.size(), SQLITE_STATIC, SQLITE_UTF8);
-    is_whole = sqlite3_step(insert->get()) == SQLITE_DONE;
-  }
-  const std::uint64_t size = size_ + events.size();
-  const std::uint64_t over = size > events_max_ ? size - events_max_ : 0;
-  if (is_whole && over > 0)
-    is_whole =
-        run(fmt::format("DELETE FROM events WHERE id IN (SELECT id FROM events ORDER BY id LIMIT {})", over).c_str()).has_value();
-  if (!is_whole) {
-    const Error why = failed(database_.get());
-    (void)run("ROLLBACK");
-    return why;
-  }
-  TIDELINE_CHECK_OK(run("COMMIT"));
-  size_ = size - over;
-  lost_ += over;
+Status Spool::drop(std::int64_t row, std::uint64_t count) {
+  std::uint64_t size = size_;
+  TIDELINE_CHECK_OK(database_->transaction([&](SQLite::Database& db) {
+    SQLite::Statement erase(db, "DELETE FROM events WHERE id IN (SELECT id FROM events WHERE id > ? ORDER BY id LIMIT ?)");
+    erase.bind(1, row);
+    erase.bind(2, static_cast<std::int64_t>(count));
+    size -= std::min(size, static_cast<std::uint64_t>(erase.exec()));
+    write_info(db, destination_, size);
+  }));
+  size_ = size;
   return {};
 }
 
-Result<std::vector<SpooledEvent>> Spool::after(std::int64_t id, std::size_t count) const {
-  TIDELINE_TRY(const Statement select,
-               prepare(database_.get(), "SELECT id, topic, line FROM events WHERE id > ? ORDER BY id LIMIT ?"));
-  sqlite3_bind_int64(select.get(), 1, id);
-  sqlite3_bind_int64(select.get(), 2, static_cast<std::int64_t>(count));
+// What was read before an error stays in `events`.
+Status Spool::select(std::int64_t row, const char* order, std::int64_t count, std::vector<SpooledEvent>& events) {
+  const std::string names = version_ == 1 ? field_of_line("task") + ", " + field_of_line("source") : "task, source";
+  return database_->run([&](SQLite::Database& db) {
+    SQLite::Statement rows(
+        db, fmt::format("SELECT id, {}, line, topic FROM events WHERE id > ? ORDER BY id {} LIMIT ?", names, order));
+    rows.bind(1, row);
+    rows.bind(2, count);
+    while (rows.executeStep())
+      events.push_back({.row = rows.getColumn(0).getInt64(),
+                        .event = {.task = rows.getColumn(1).getString(),
+                                  .source = rows.getColumn(2).getString(),
+                                  .line = rows.getColumn(3).getString()},
+                        .topic = rows.getColumn(4).getString()});
+  });
+}
+
+Result<std::vector<SpooledEvent>> Spool::read(std::int64_t row, std::size_t count) {
   std::vector<SpooledEvent> events;
-  while (sqlite3_step(select.get()) == SQLITE_ROW)
-    events.push_back({sqlite3_column_int64(select.get(), 0), text(select.get(), 1), text(select.get(), 2)});
+  TIDELINE_CHECK_OK(select(row, "ASC", static_cast<std::int64_t>(count), events));
   return events;
 }
 
-Status Spool::remove(const std::vector<std::int64_t>& ids) {
-  for (const std::int64_t id : ids) {
-    TIDELINE_CHECK_OK(run(fmt::format("DELETE FROM events WHERE id = {}", id).c_str()));
-    size_ -= static_cast<std::uint64_t>(sqlite3_changes(database_.get()));
-  }
-  return {};
+std::vector<SpooledEvent> Spool::salvage(std::int64_t row) {
+  constexpr std::int64_t kNoLimit = -1;
+  std::vector<SpooledEvent> events;
+  if (select(row, "ASC", kNoLimit, events)) return events;
+  std::vector<SpooledEvent> tail;
+  (void)select(events.empty() ? row : events.back().row, "DESC", kNoLimit, tail);  // ends at the damage, too
+  std::move(tail.rbegin(), tail.rend(), std::back_inserter(events));
+  return events;
+}
+
+void Spool::discard() {
+  const std::string path = database_->path();
+  const bool is_ours = database_->is_in_place();
+  database_.reset();
+  if (!is_ours) return;
+  std::error_code ignored;
+  for (const char* suffix : {"", "-wal", "-shm"}) std::filesystem::remove(path + suffix, ignored);
 }
 
 }  // namespace tideline::answers

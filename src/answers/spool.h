@@ -1,55 +1,65 @@
-// Spool: events that wait on disk until somebody has taken them, in their order. One SQLite file; survives its program.
+// Spool: undelivered events of one destination, in order, in one SQLite file. Not thread-safe. The file is locked while it is
+// open. Errors are those of sqlite/database.h.
 //
-// Not thread-safe. At most `events_max` wait: a new one then takes the place of the oldest, which is counted.
+// Version 1 stored an MQTT topic or "TASK/SOURCE" with each line, and nothing about the destination. It is read as it is and
+// upgraded by the first commit that adds events.
 #pragma once
 
 #include <cstdint>
 #include <memory>
-#include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
+#include "answers/event.h"
 #include "base/result.h"
 
-struct sqlite3;
+namespace tideline::sqlite {
+class Database;
+}
 
 namespace tideline::answers {
 
-// Of each broker and server: some hours of a site, and some 100 MB.
-inline constexpr std::uint64_t kSpoolEventsMax = 100'000;
-
 struct SpooledEvent {
-  std::int64_t id = 0;  // rising
-  std::string topic;
-  std::string line;
+  std::int64_t row = 0;  // rising, above 0
+  Event event;           // task, source and line
+  std::string topic;     // of version 1 only
 };
 
 class Spool {
  public:
-  // Makes the file when it is not there. kInvalidArgument for a file that is something else.
-  static Result<Spool> open(const std::string& path, std::uint64_t events_max);
+  // Creates the file if it is missing. `destination` is recorded for messages about orphans; empty keeps the recorded one.
+  static Result<Spool> open(const std::string& path, const std::string& destination);
+  Spool(Spool&& other) noexcept;
+  Spool& operator=(Spool&& other) noexcept;
+  ~Spool();
 
-  Status add(const std::vector<SpooledEvent>& events);  // without ids
-  Result<std::vector<SpooledEvent>> after(std::int64_t id, std::size_t count) const;
-  Status remove(const std::vector<std::int64_t>& ids);
   std::uint64_t size() const { return size_; }
-  std::uint64_t lost() const { return lost_; }  // to make room, since it was opened
-  // Closes it, and removes its file when nothing waits. The last call.
-  void close();
+  const std::string& destination() const { return destination_; }
+  // False when the file has been deleted or replaced.
+  bool is_in_place() const;
+
+  // One transaction. Returns the row of the first added event; the others follow without gaps.
+  Result<std::int64_t> commit(std::span<const std::int64_t> remove, std::span<const Event* const> add);
+  // Removes the first `count` events after `row`.
+  Status drop(std::int64_t row, std::uint64_t count);
+  // The first `count` events after `row`.
+  Result<std::vector<SpooledEvent>> read(std::int64_t row, std::size_t count);
+  // All events after `row` that can be read. Of a damaged file, those before the first and after the last damaged page.
+  std::vector<SpooledEvent> salvage(std::int64_t row);
+
+  // Closes and deletes the file. The last call.
+  void discard();
 
  private:
-  struct Close {
-    void operator()(sqlite3* database) const;
-  };
-  Spool(std::unique_ptr<sqlite3, Close> database, std::string path, std::uint64_t events_max)
-      : database_(std::move(database)), path_(std::move(path)), events_max_(events_max) {}
-  Status run(const char* sql) const;
+  Spool(sqlite::Database database, std::string destination);
+  Status select(std::int64_t row, const char* order, std::int64_t count, std::vector<SpooledEvent>& events);
 
-  std::unique_ptr<sqlite3, Close> database_;
-  std::string path_;
-  std::uint64_t events_max_;
+  std::unique_ptr<sqlite::Database> database_;
+  std::string destination_;
+  int version_ = 1;
   std::uint64_t size_ = 0;
-  std::uint64_t lost_ = 0;
+  std::int64_t last_row_ = 0;
 };
 
 }  // namespace tideline::answers

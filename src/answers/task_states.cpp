@@ -1,10 +1,12 @@
 #include "answers/task_states.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include <fmt/format.h>
 
 #include "answers/event_json.h"
+#include "base/hash.h"
 
 namespace tideline::answers {
 namespace {
@@ -16,7 +18,7 @@ constexpr int kPeriodsMissed = 3;
 constexpr std::size_t kStateBytesMax = 250;
 
 // Of a topic, as Home Assistant has its ids.
-std::string id_of(const std::string& topic) {
+std::string plain_id(const std::string& topic) {
   std::string id = "tideline_" + topic;
   for (char& each : id)
     if (std::isalnum(static_cast<unsigned char>(each)) == 0 && each != '_' && each != '-') each = '_';
@@ -36,24 +38,50 @@ std::string in_words(const Counts& counts) {
 
 }  // namespace
 
-TaskStates::TaskStates(AnswerSink sink, std::string status_topic)
+DiscoveryIds::DiscoveryIds(std::vector<std::string> topics) {
+  const auto rank = [](const std::string& topic) { return std::tuple(std::count(topic.begin(), topic.end(), '.'), topic); };
+  std::sort(topics.begin(), topics.end(), [&](const std::string& a, const std::string& b) { return rank(a) < rank(b); });
+  for (const std::string& topic : topics) (void)id_of(topic);
+}
+
+std::string DiscoveryIds::id_of(const std::string& topic) {
+  const std::lock_guard lock(mutex_);
+  if (const auto known = ids_.find(topic); known != ids_.end()) return known->second;
+  std::string id = plain_id(topic);
+  while (!taken_.insert(id).second) id += "_" + sha256(topic).hex().substr(0, 8);
+  return ids_[topic] = id;
+}
+
+TaskStates::TaskStates(AnswerSink sink, std::string status_topic, std::shared_ptr<DiscoveryIds> ids)
     : sink_(std::move(sink)),
       status_topic_(std::move(status_topic)),
+      ids_(std::move(ids)),
       filter_({.classes = sink_.filter.classes, .score = sink_.filter.score, .changes = true}) {}
+
+TaskStates::Task& TaskStates::task_at(const std::string& topic, const std::string& name) {
+  const auto [found, is_new] = tasks_.try_emplace(topic);
+  if (is_new) announce(topic, name);
+  return found->second;
+}
+
+void TaskStates::expect(const std::string& task, const std::string& source, std::int64_t period_ms) {
+  const std::string topic = with_names(sink_.topic, task, source);
+  Task& expected = task_at(topic, task);
+  std::chrono::milliseconds& patience = expected.sources[source].patience;
+  patience = std::max(patience, kPeriodsMissed * std::chrono::milliseconds(period_ms));
+  if (expected.status.empty()) set_status(topic, expected, "offline");
+}
 
 void TaskStates::see(const Event& event, Time now) {
   const std::string topic = with_names(sink_.topic, event.task, event.source);
-  const auto [found, is_new] = tasks_.try_emplace(topic);
-  Task& task = found->second;
-  if (is_new) announce(topic, event.task);
+  Task& task = task_at(topic, event.task);
   Source& source = task.sources[event.source];
-  source.patience = std::max({source.patience, kPatienceLeast, kPeriodsMissed * std::chrono::milliseconds(event.period_ms)});
-  if (event.line.empty()) return set_status(topic, task, task.status.empty() ? "offline" : task.status);
+  source.patience = std::max(source.patience, kPatienceLeast);
   const bool is_first = !source.is_heard;
   source.heard = now;
   source.is_heard = true;
   set_status(topic, task, "online");
-  const auto changed = filter_.pass(event);
+  const auto changed = filter_.pass(event, now);
   const auto seen = changed ? counts_of(changed->line) : std::optional<Counts>();
   if (seen) source.seen = *seen;
   // Nothing at the start is a state too.
@@ -95,10 +123,11 @@ void TaskStates::set_state(const std::string& topic, const Task& task) {
 }
 
 void TaskStates::announce(const std::string& topic, const std::string& task) {
-  const std::string id = id_of(topic);
+  const std::string id = ids_->id_of(topic);
   const auto add = [&](const std::string& kind, const std::string& what, Json about) {
     about["unique_id"] = id + "_" + what;
-    about["availability"] = Json::array({{{"topic", status_topic_}}, {{"topic", topic + "/status"}}});
+    if (!status_topic_.empty()) about["availability"].push_back(Json{{"topic", status_topic_}});
+    about["availability"].push_back(Json{{"topic", topic + "/status"}});
     about["availability_mode"] = "all";
     about["device"] = {{"identifiers", Json::array({id})}, {"name", task}, {"manufacturer", "Tideline"}};
     about["origin"] = {{"name", "Tideline"}};

@@ -6,7 +6,11 @@
 
 #include <chrono>
 #include <map>
+#include <memory>
+#include <mutex>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "answers/answer_sink.h"
 #include "answers/event.h"
@@ -14,13 +18,29 @@
 
 namespace tideline::answers {
 
+// The ids by which Home Assistant knows topics. An id has only letters, digits, '_' and '-', so "yard.1" and "yard_1" would share
+// one: the plainer topic keeps it, and the other gets a suffix. Thread-safe.
+class DiscoveryIds {
+ public:
+  // The ids of these topics do not depend on their order.
+  explicit DiscoveryIds(std::vector<std::string> topics = {});
+  std::string id_of(const std::string& topic);
+
+ private:
+  std::mutex mutex_;
+  // Guarded by mutex_:
+  std::map<std::string, std::string> ids_;  // by topic
+  std::set<std::string> taken_;
+};
+
 class TaskStates {
  public:
   using Time = std::chrono::steady_clock::time_point;
-  // `status_topic`: where "online" says that this program runs.
-  TaskStates(AnswerSink sink, std::string status_topic);
+  // `status_topic`: where "online" says that the site runs; empty: nowhere.
+  TaskStates(AnswerSink sink, std::string status_topic, std::shared_ptr<DiscoveryIds> ids = std::make_shared<DiscoveryIds>());
 
-  // An event, or one without a line for a task that is going to have some.
+  // Announces a task before its first event. It is offline until then.
+  void expect(const std::string& task, const std::string& source, std::int64_t period_ms);
   void see(const Event& event, Time now);
   // A task is offline when none of its sources has been heard of for long.
   void look(Time now);
@@ -39,12 +59,14 @@ class TaskStates {
     std::map<std::string, Source> sources;
     std::string status;
   };
+  Task& task_at(const std::string& topic, const std::string& name);
   void announce(const std::string& topic, const std::string& task);
   void set_state(const std::string& topic, const Task& task);
   void set_status(const std::string& topic, Task& task, const std::string& status);
 
   const AnswerSink sink_;
   const std::string status_topic_;
+  const std::shared_ptr<DiscoveryIds> ids_;
   EventFilter filter_;
   std::map<std::string, Task> tasks_;  // by their topic
   std::map<std::string, std::string> new_;

@@ -68,6 +68,8 @@ class Process {
   int output() const { return output_.get(); }
   // Its standard input. REQUIRES: pipe_input.
   int input() const { return input_.get(); }
+  // It reads the end of its input.
+  void close_input() { input_.reset(); }
   // How it ended, if it has.
   std::optional<ProcessEnd> ended();
   // Waits for that until the deadline.

@@ -1,14 +1,13 @@
 #include "session/event_teller.h"
 
 #include <algorithm>
-#include <chrono>
 #include <cmath>
 #include <cstring>
-#include <thread>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "answers/destination.h"
 #include "base/text.h"
 #include "platform/wall_time.h"
 #include "session/answer_json.h"
@@ -22,8 +21,6 @@ using EventJson = nlohmann::ordered_json;
 // Arrays beyond this are named and not written out: no broker should carry them.
 constexpr std::size_t kValuesMax = 1'000;
 constexpr std::size_t kWhyBytesMax = 300;
-constexpr int kFinishLooks = 100;
-constexpr std::chrono::milliseconds kFinishLook{10};
 
 // A hundredth of a percent of a score, and of a pixel, is enough for everybody.
 void round_numbers(EventJson& json) {
@@ -92,20 +89,13 @@ answers::Event event_of(const AnswerSeen& seen, const LoadedModel& loaded, const
   return event;
 }
 
-Result<std::unique_ptr<EventTeller>> EventTeller::open(std::vector<answers::AnswerSink> places, const std::string& store) {
+Result<std::unique_ptr<EventTeller>> EventTeller::open(std::vector<answers::AnswerSink> places, const std::string& store,
+                                                       const answers::OutletOptions& options) {
   std::unique_ptr<EventTeller> teller(new EventTeller);
-  TIDELINE_TRY(teller->outlet_, answers::Outlet::open(places, store));
+  TIDELINE_TRY(teller->outlet_, answers::Outlet::open(places, store, options));
   teller->places_ = std::move(places);
   teller->run_ = fmt::format("{:x}", wall_ms());
-  teller->told_.resize(teller->places_.size());
   return teller;
-}
-
-void EventTeller::expect(const std::string& task, const std::string& source, Millis period,
-                         const std::vector<answers::AnswerSink>& wanted) {
-  for (std::size_t i = 0; i < places_.size(); ++i)
-    if (std::find(wanted.begin(), wanted.end(), places_[i]) != wanted.end())
-      outlet_->expect(i, task, source, static_cast<std::int64_t>(period.count()));
 }
 
 void EventTeller::tell(AnswerSeen seen, const LoadedModel& loaded, const std::vector<Tensor>& inputs, const RunAnswer& answer,
@@ -134,7 +124,7 @@ void EventTeller::check_classes(std::size_t place, const LoadedModel& loaded) {
     if (is_number || std::find(known.begin(), known.end(), name) != known.end()) continue;
     const std::string_view near = nearest(name, known);
     notes_.push_back(fmt::format("answers to {} wait for the class '{}', which is no label of the model{}",
-                                 answers::shown(places_[place]), printable(name),
+                                 answers::sink_name(places_[place]), printable(name),
                                  near.empty() ? "" : fmt::format(": did you mean '{}'?", printable(near))));
   }
 }
@@ -145,28 +135,20 @@ std::vector<std::string> EventTeller::take_news() {
     const std::lock_guard lock(mutex_);
     news.swap(notes_);
   }
-  const std::vector<answers::SinkState> states = outlet_->states();
-  for (std::size_t i = 0; i < states.size(); ++i) {
-    if (states[i].trouble.empty() == told_[i].empty()) continue;
-    told_[i] = states[i].trouble;
-    news.push_back(told_[i].empty() ? fmt::format("answers go to {} again", answers::shown(places_[i])) : told_[i]);
-  }
+  for (std::string& line : outlet_->take_news()) news.push_back(std::move(line));
   return news;
 }
 
 std::vector<std::string> EventTeller::finish() const {
+  outlet_->close();
   std::vector<std::string> lines;
-  std::vector<answers::SinkState> states = outlet_->states();
-  const auto waits = [](const answers::SinkState& state) { return state.waiting > 0; };
-  for (int i = 0; i < kFinishLooks && std::any_of(states.begin(), states.end(), waits); ++i) {
-    std::this_thread::sleep_for(kFinishLook);
-    states = outlet_->states();
-  }
-  for (std::size_t i = 0; i < states.size(); ++i) {
-    std::string line = fmt::format("{}: {} delivered", answers::shown(places_[i]), states[i].delivered);
-    if (states[i].waiting > 0) line += fmt::format(", {} wait", states[i].waiting);
-    if (states[i].lost > 0) line += fmt::format(", {} lost", states[i].lost);
-    if (!states[i].trouble.empty()) line += " (" + states[i].trouble + ")";
+  for (const answers::SinkStatus& sink : outlet_->sink_statuses()) {
+    if (sink.kind == "orphan") continue;  // the news name them
+    std::string line = fmt::format("{}: {} delivered", sink.name, sink.delivered);
+    if (sink.queued > 0) line += fmt::format(", {} queued", sink.queued);
+    if (sink.lost > 0) line += fmt::format(", {} lost", sink.lost);
+    if (const std::string& error = sink.error.empty() && sink.lost > 0 ? sink.last_error : sink.error; !error.empty())
+      line += " (" + error + ")";
     lines.push_back(std::move(line));
   }
   return lines;

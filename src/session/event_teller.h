@@ -47,13 +47,12 @@ answers::Event event_of(const AnswerSeen& seen, const LoadedModel& loaded, const
 
 class EventTeller {
  public:
-  // `store`: as Outlet::open() has it.
-  static Result<std::unique_ptr<EventTeller>> open(std::vector<answers::AnswerSink> places, const std::string& store);
+  // `store`, `options`: see Outlet::open().
+  static Result<std::unique_ptr<EventTeller>> open(std::vector<answers::AnswerSink> places, const std::string& store,
+                                                   const answers::OutletOptions& options = {});
 
   const std::vector<answers::AnswerSink>& places() const { return places_; }
 
-  // Answers of this source of this task are going to come, one in `period`, for the places that are in `wanted`.
-  void expect(const std::string& task, const std::string& source, Millis period, const std::vector<answers::AnswerSink>& wanted);
   // To those of its places that are in `wanted`. Gives the event an id unless it has one, and where `taken_ms` is 0 the time of
   // `latency` ago.
   void tell(AnswerSeen seen, const LoadedModel& loaded, const std::vector<Tensor>& inputs, const RunAnswer& answer,
@@ -64,13 +63,9 @@ class EventTeller {
   std::uint64_t published() const { return outlet_->published(); }
   std::uint64_t secured() const { return outlet_->secured(); }
 
-  // Waits until everything that was told is in its file or on the disk, or on its way: a few seconds at most.
-  void settle() const { outlet_->settle(); }
-
-  // A line for people for each place that has begun or ceased to take nothing since this was asked last, and for each class that
-  // a place waits for and the model does not know. From one thread.
+  // Lines for the log since the last call: those of the Outlet, and classes in filters that the model does not know.
   std::vector<std::string> take_news();
-  // Waits until everything is delivered, a second at most, and says of each place what was: "answers.jsonl: 240 delivered".
+  // Closes the Outlet and returns a line for each sink: "answers.jsonl: 240 delivered".
   std::vector<std::string> finish() const;
 
  private:
@@ -81,7 +76,6 @@ class EventTeller {
   std::unique_ptr<answers::Outlet> outlet_;
   std::string run_;  // tells the events of this start from those of others
   std::atomic<std::uint64_t> events_ = 0;
-  std::vector<std::string> told_;  // the trouble of each place that news have told of
   std::mutex mutex_;
   // Guarded by mutex_:
   std::set<std::pair<std::size_t, const LoadedModel*>> checked_;

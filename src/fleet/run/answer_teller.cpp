@@ -1,6 +1,7 @@
 #include "fleet/run/answer_teller.h"
 
 #include <algorithm>
+#include <thread>
 #include <utility>
 
 #include "platform/wall_time.h"
@@ -15,10 +16,26 @@ bool has_whole_pictures(const FleetTask& task) {
   return task.frames.kind != FrameOrigin::Kind::kCamera || std::any_of(task.answers.begin(), task.answers.end(), wants_pictures);
 }
 
+std::vector<answers::Route> routes_of(const Fleet& fleet, const std::vector<answers::AnswerSink>& sinks) {
+  const auto index_of = [&](const answers::AnswerSink& sink) {
+    return static_cast<std::size_t>(std::find(sinks.begin(), sinks.end(), sink) - sinks.begin());
+  };
+  std::vector<answers::Route> routes;
+  for (const answers::AnswerSink& sink : fleet.answers) routes.push_back({.sink = index_of(sink)});
+  for (const FleetTask& task : fleet.tasks)
+    for (const FleetSource& source : task.sources)
+      for (const answers::AnswerSink& sink : task.answers)
+        routes.push_back({.sink = index_of(sink),
+                          .task = task.name,
+                          .source = fleet.cluster.nodes[source.node].name,
+                          .period_ms = static_cast<std::int64_t>(1e3 / (task.rate_hz * source.share))});
+  return routes;
+}
+
 }  // namespace
 
 Result<std::shared_ptr<AnswerTeller>> AnswerTeller::open(const Fleet& fleet, const std::string& store,
-                                                         std::shared_ptr<AnswerWatcher> watcher) {
+                                                         std::shared_ptr<AnswerWatcher> watcher, bool is_same_file) {
   std::vector<answers::AnswerSink> places;
   const auto add = [&](const std::vector<answers::AnswerSink>& sinks) {
     for (const answers::AnswerSink& sink : sinks)
@@ -35,11 +52,15 @@ Result<std::shared_ptr<AnswerTeller>> AnswerTeller::open(const Fleet& fleet, con
   for (const Node& node : fleet.cluster.nodes) teller->nodes_.push_back(node.name);
   teller->watcher_ = std::move(watcher);
   if (places.empty()) return teller;
-  TIDELINE_TRY(teller->teller_, EventTeller::open(std::move(places), store));
-  for (const FleetTask& task : fleet.tasks)
-    for (const FleetSource& source : task.sources)
-      teller->teller_->expect(task.name, teller->nodes_[source.node], Millis(1e3 / (task.rate_hz * source.share)), task.answers);
+  const answers::OutletOptions options{
+      .is_site = true, .folder = fleet.folder, .routes = routes_of(fleet, places), .is_same_config = is_same_file};
+  TIDELINE_TRY(teller->teller_, EventTeller::open(std::move(places), store, options));
   return teller;
+}
+
+void AnswerTeller::settle() const {
+  const std::uint64_t mark = published();
+  for (int tries = 0; tries < 500 && secured() < mark; ++tries) std::this_thread::sleep_for(std::chrono::milliseconds(10));
 }
 
 void AnswerTeller::tell(const FleetTask& task, std::size_t source, const LoadedModel& loaded, const std::vector<Tensor>& inputs,

@@ -28,9 +28,10 @@ class AnswerWatcher {
 
 class AnswerTeller {
  public:
-  // Null when no task of the fleet says where its answers go, and nobody looks on. `store`: as Outlet::open() has it.
+  // Null when no task of the fleet says where its answers go, and nobody looks on. `store`: see Outlet::open().
+  // `is_same_file`: the fleet file is known to be unchanged since the last start.
   static Result<std::shared_ptr<AnswerTeller>> open(const Fleet& fleet, const std::string& store,
-                                                    std::shared_ptr<AnswerWatcher> watcher = nullptr);
+                                                    std::shared_ptr<AnswerWatcher> watcher = nullptr, bool is_same_file = false);
 
   // `taken_ms`: when the camera took the picture, since 1970; 0: `latency` ago. `id`: the event's, when it has one already.
   void tell(const FleetTask& task, std::size_t source, const LoadedModel& loaded, const std::vector<Tensor>& inputs,
@@ -45,10 +46,8 @@ class AnswerTeller {
   // An upstream copy may be released once secured() reaches the published() that was read after its tell(). Never blocks.
   std::uint64_t secured() const { return teller_ ? teller_->secured() : 0; }
 
-  // Waits until everything that was told is in its file or on the disk, or on its way: a few seconds at most.
-  void settle() const {
-    if (teller_) teller_->settle();
-  }
+  // Waits until secured() has reached published(), a few seconds at most.
+  void settle() const;
 
   // As those of EventTeller.
   std::vector<std::string> take_news() { return teller_ ? teller_->take_news() : std::vector<std::string>(); }

@@ -99,7 +99,8 @@ Status Coordinator::open() {
     if (!inputs.left_out.empty()) news_.push_back(inputs.left_out);
     inputs_.push_back(std::move(inputs));
   }
-  TIDELINE_TRY(teller_, AnswerTeller::open(setup_.fleet, setup_.state_file + ".answers", setup_.watcher));
+  TIDELINE_TRY(teller_, AnswerTeller::open(setup_.fleet, setup_.state_file + ".answers", setup_.watcher,
+                                           stored.file_sha256 == setup_.file_sha256));
   for (ModelInputs& inputs : inputs_) inputs.teller = teller_;
   seconds_before_ = stored.seconds;
   sinks_before_ = stored.sinks;
@@ -475,10 +476,7 @@ void Coordinator::take_snapshot() {
                             .model_sha256 = model_keys_[task->task.model]});
   for (const UnfitTask& task : unfit_) stored.tasks.push_back(task.stored);
   sinks_ = teller_ ? teller_->sink_statuses() : std::vector<answers::SinkStatus>();
-  std::map<std::string, int> namesakes;
   for (answers::SinkStatus& sink : sinks_) {
-    // One destination may be listed several times, with different filters.
-    if (const int count = ++namesakes[sink.name]; count > 1) sink.name += fmt::format(" ({})", count);
     if (const auto before = sinks_before_.find(sink.name); before != sinks_before_.end()) {
       sink.delivered += before->second.delivered;
       sink.lost += before->second.lost;

@@ -1,0 +1,190 @@
+#include "answers/delivery.h"
+
+#include <algorithm>
+#include <csignal>
+
+#include <pthread.h>
+
+#include "base/guard.h"
+
+namespace tideline::answers {
+namespace {
+
+// How often an idle sink is maintained.
+constexpr std::chrono::milliseconds kIdleTick{200};
+// Suspect failures in a row before probes are sent, and again after a probe was accepted. A server that fails every other request
+// at random then loses one event in 256.
+constexpr int kFailuresBeforeProbing = 5;
+constexpr int kFailuresAfterOvertaking = 3;
+// Probes after each failure: enough to get past a run of bad events, few enough for a server in trouble.
+constexpr std::size_t kProbesPerRetry = 4;
+
+// Writes to a closed pipe and past the file size limit then fail with an error.
+void block_write_signals() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGPIPE);
+  sigaddset(&signals, SIGXFSZ);
+  ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+}
+
+void mark_overtaken(std::span<const std::shared_ptr<EventQueue::Entry>> entries, const Event& accepted) {
+  for (const auto& entry : entries) {
+    if (entry->suspect_failures == 0 || entry->overtaken_by) continue;
+    entry->overtaken_by = accepted.task;
+    entry->suspect_failures = 0;
+  }
+}
+
+}  // namespace
+
+Delivery::Delivery(std::unique_ptr<Sink> sink, std::string spool_path, const DeliverySettings& settings, SinkHealth& health)
+    : settings_(settings),
+      health_(health),
+      sink_(std::move(sink)),
+      queue_(std::move(spool_path), settings.limits, health),
+      backoff_(settings.first_retry, settings.longest_retry),
+      thread_([this] { run(); }) {}
+
+Delivery::~Delivery() {
+  guarded("closing a sink", [this] { close(); });
+}
+
+void Delivery::begin_drain() {
+  if (draining_.cancelled()) return;
+  {
+    const std::lock_guard lock(mutex_);
+    drain_began_ = last_progress_ = std::chrono::steady_clock::now();
+  }
+  draining_.cancel();
+  queue_.wake();
+}
+
+void Delivery::end_drain() {
+  begin_drain();
+  {
+    std::unique_lock lock(mutex_);
+    const auto deadline = [this] { return std::min(drain_began_ + settings_.drain, last_progress_ + settings_.drain_idle); };
+    while (!has_ended_ && std::chrono::steady_clock::now() < deadline()) ended_.wait_until(lock, deadline());
+  }
+  stopped_.cancel();
+}
+
+void Delivery::close() {
+  end_drain();
+  if (thread_.joinable()) thread_.join();
+  queue_.close();
+}
+
+void Delivery::run() {
+  block_write_signals();
+  while (!stopped_.cancelled()) {
+    const bool is_draining = draining_.cancelled();
+    if (is_draining && queue_.size() == 0 && !sink_->has_pending_work()) break;
+    Reply outcome{.kind = Reply::Kind::kRetry};
+    const bool has_returned = guarded("delivering events", [&] {
+      outcome = step();
+      if (!stopped_.cancelled()) health_.set_send_error(outcome.needs_retry() ? outcome.reason : "");
+    });
+    if (!has_returned)
+      guarded("delivering events", [&] { health_.set_send_error("an internal error interrupted delivery; see the log"); });
+    if (!outcome.needs_retry()) continue;
+    if (is_draining) break;
+    wait_before_retry(outcome);
+    // Shutdown cuts our own back-off short for one last attempt, but not a delay that the destination asked for.
+    if (draining_.cancelled() && outcome.retry_after.count() > 0) break;
+  }
+  {
+    const std::lock_guard lock(mutex_);
+    has_ended_ = true;
+  }
+  ended_.notify_all();
+  guarded("closing a sink", [this] { sink_->close(settings_.grace); });
+}
+
+void Delivery::wait_before_retry(const Reply& failure) { draining_.wait_for(std::max(backoff_.next(), failure.retry_after)); }
+
+Reply Delivery::step() {
+  if (const Status ready = sink_->maintain(stopped_); !ready) return Reply::retry(ready.error().message);
+  const EventQueue::Entries entries = queue_.peek(sink_->has_pending_work() ? std::chrono::milliseconds(0) : kIdleTick);
+  if (entries.empty()) {
+    backoff_.reset();
+    return Reply::accepted();
+  }
+  Reply outcome = attempt(entries);
+  const EventQueue::Entry& first = *entries.front();
+  const bool needs_probe =
+      outcome.kind == Reply::Kind::kSuspect && first.suspect_failures >= kFailuresBeforeProbing && !first.overtaken_by;
+  return needs_probe && outcome.retry_after.count() == 0 && probe(entries) ? Reply::accepted() : outcome;
+}
+
+// Sends the first of `entries`, and returns the first failure that needs a retry, if any.
+Reply Delivery::attempt(const EventQueue::Entries& entries) {
+  std::vector<const Event*> events;
+  for (const auto& entry : entries) events.push_back(&entry->event);
+  health_.set_busy_since(std::chrono::steady_clock::now());
+  const std::vector<Reply> replies = sink_->send(events, stopped_);
+  health_.set_busy_since(std::nullopt);
+
+  Reply failure;
+  EventQueue::Entries finished;
+  for (std::size_t i = 0; i < replies.size(); ++i) {
+    EventQueue::Entry& entry = *entries[i];
+    const Reply& reply = replies[i];
+    if (reply.needs_retry() && !is_hopeless(entry, reply)) {
+      if (!failure.needs_retry()) failure = reply;
+      continue;
+    }
+    if (reply.kind == Reply::Kind::kAccepted) {
+      health_.count_delivered(1);
+      refused_tasks_.erase(entry.event.task);
+      if (failure.needs_retry()) mark_overtaken(std::span(entries).first(i), entry.event);
+    } else {
+      health_.count_rejected(reply.reason);
+    }
+    entry.suspect_failures = 0;
+    finished.push_back(entries[i]);
+  }
+  if (finished.empty()) return failure;
+  if (finished.front() == entries.front() && entries.size() > 1) probes_ = 0;
+  queue_.remove(finished);
+  backoff_.reset();
+  const std::lock_guard lock(mutex_);
+  last_progress_ = std::chrono::steady_clock::now();
+  return failure;
+}
+
+// Records a failure, and says whether the event is to be given up.
+bool Delivery::is_hopeless(EventQueue::Entry& entry, const Reply& reply) {
+  if (reply.kind != Reply::Kind::kSuspect) {
+    // An outage says nothing about the event, and what was concluded before it no longer holds.
+    entry.suspect_failures = 0;
+    entry.overtaken_by.reset();
+    refused_tasks_.clear();
+    return false;
+  }
+  const std::string& task = entry.event.task;
+  // Without this, a task whose address or topic is refused would hold up the other tasks for seconds with each of its events.
+  if (const auto refused = refused_tasks_.find(task); refused != refused_tasks_.end() && refused->second == reply.reason)
+    return true;
+  if (++entry.suspect_failures < kFailuresAfterOvertaking || !entry.overtaken_by) return false;
+  if (*entry.overtaken_by != task) refused_tasks_[task] = reply.reason;
+  return true;
+}
+
+// Sends events from behind the first one, singly; each retry goes on where the last one stopped. True if one was accepted.
+bool Delivery::probe(const EventQueue::Entries& entries) {
+  for (std::size_t i = 0; i < std::min(kProbesPerRetry, entries.size() - 1) && !stopped_.cancelled(); ++i) {
+    const std::size_t index = 1 + probes_++ % (entries.size() - 1);
+    if (!sink_->maintain(stopped_)) return false;
+    const std::uint64_t delivered = health_.status().delivered;
+    if (attempt({entries[index]}).kind == Reply::Kind::kRetry) return false;
+    if (health_.status().delivered == delivered) continue;
+    mark_overtaken(std::span(entries).first(index), entries[index]->event);
+    probes_ = 0;
+    return true;
+  }
+  return false;
+}
+
+}  // namespace tideline::answers

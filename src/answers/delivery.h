@@ -1,0 +1,84 @@
+// Delivery: takes events to one sink, at least once and in order. It owns the queue with its spool, the retries and the counters;
+// the sink only sends and classifies replies (sink.h). Thread-safe.
+//
+// A failure that may lie with the event itself (Reply::Kind::kSuspect) must neither block the queue for ever nor empty it while
+// the destination is at fault. So after several such failures later events are sent as probes. Only if the destination accepts
+// one of those, and goes on refusing the first, is the first counted as lost.
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "answers/event_queue.h"
+#include "answers/sink.h"
+#include "answers/sink_health.h"
+#include "base/backoff.h"
+#include "base/cancel.h"
+
+namespace tideline::answers {
+
+struct DeliverySettings {
+  QueueLimits limits;
+  std::chrono::milliseconds first_retry{250};
+  std::chrono::milliseconds longest_retry{10'000};
+  // At shutdown, queued events are sent for `drain` at most, and only while one is accepted every `drain_idle`. The receiver
+  // then has `grace` to finish.
+  std::chrono::milliseconds drain{3'000};
+  std::chrono::milliseconds drain_idle{3'000};
+  std::chrono::milliseconds grace{3'000};
+};
+
+class Delivery {
+ public:
+  // `spool_path`: empty for a sink whose events are queued in memory only. `health` must outlive this. Throws std::system_error
+  // when the system has no thread.
+  Delivery(std::unique_ptr<Sink> sink, std::string spool_path, const DeliverySettings& settings, SinkHealth& health);
+  ~Delivery();
+  Delivery(const Delivery&) = delete;
+  Delivery& operator=(const Delivery&) = delete;
+
+  EventQueue& queue() { return queue_; }
+  Sink& sink() { return *sink_; }
+
+  // Shutdown has three steps, so that many deliveries share the waiting time. Each implies those before it. From one thread.
+  void begin_drain();
+  void end_drain();
+  void close();
+
+ private:
+  void run();
+  Reply step();
+  Reply attempt(const EventQueue::Entries& entries);
+  bool is_hopeless(EventQueue::Entry& entry, const Reply& reply);
+  bool probe(const EventQueue::Entries& entries);
+  void wait_before_retry(const Reply& failure);
+
+  const DeliverySettings settings_;
+  SinkHealth& health_;
+  const std::unique_ptr<Sink> sink_;
+  EventQueue queue_;
+  const CancelToken draining_;
+  const CancelToken stopped_;
+
+  // Of the delivery thread alone:
+  Backoff backoff_;
+  std::size_t probes_ = 0;
+  std::map<std::string, std::string> refused_tasks_;  // the reason for which the destination refuses a task and accepts others
+
+  std::mutex mutex_;
+  std::condition_variable ended_;
+  // Guarded by mutex_:
+  SteadyTime drain_began_;
+  SteadyTime last_progress_;
+  bool has_ended_ = false;
+
+  std::thread thread_;
+};
+
+}  // namespace tideline::answers

@@ -1,0 +1,294 @@
+// Goal: every event is delivered in order or counted as lost, whatever the destination and the disk do. Method: Delivery with a
+// real spool, and a sink whose replies the test decides.
+#include "answers/delivery.h"
+
+#include <atomic>
+#include <fstream>
+#include <numeric>
+#include <random>
+
+#include "answers/delivery_fixture.h"
+
+namespace tideline::answers {
+namespace {
+
+using testing::Contains;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+// The far end of a ScriptedSink.
+class Receiver {
+ public:
+  using Script = std::function<Reply(int number, const std::string& task)>;
+  void reply_with(Script script) {
+    const std::lock_guard lock(mutex_);
+    script_ = std::move(script);
+  }
+  void go_down() {
+    reply_with([](int, const std::string&) { return Reply::retry("down"); });
+  }
+  void come_up() { reply_with(nullptr); }
+  Reply receive(const Event& event) {
+    const std::lock_guard lock(mutex_);
+    const int number = std::stoi(event.line);
+    ++attempts_;
+    Reply reply = script_ ? script_(number, event.task) : Reply::accepted();
+    if (reply.kind == Reply::Kind::kAccepted) accepted_.push_back(number);
+    return reply;
+  }
+  std::vector<int> accepted() const {
+    const std::lock_guard lock(mutex_);
+    return accepted_;
+  }
+  int attempts() const { return attempts_; }
+
+ private:
+  mutable std::mutex mutex_;
+  Script script_;
+  std::vector<int> accepted_;
+  std::atomic<int> attempts_ = 0;
+};
+
+class ScriptedSink : public Sink {
+ public:
+  explicit ScriptedSink(Receiver& receiver) : receiver_(receiver) {}
+  std::vector<Reply> send(EventBatch events, const CancelToken& /*cancel*/) override {
+    std::vector<Reply> replies;
+    for (const Event* event : events) {
+      replies.push_back(receiver_.receive(*event));
+      if (replies.back().needs_retry()) break;
+    }
+    return replies;
+  }
+
+ private:
+  Receiver& receiver_;
+};
+
+std::vector<int> numbers(int from, int to) {
+  std::vector<int> all(static_cast<std::size_t>(to - from));
+  std::iota(all.begin(), all.end(), from);
+  return all;
+}
+
+class DeliveryTest : public DeliveryFixture {
+ protected:
+  void start(QueueLimits limits = {}) {
+    delivery_.reset();
+    const DeliverySettings settings{
+        .limits = limits, .first_retry = std::chrono::milliseconds(1), .longest_retry = std::chrono::milliseconds(5)};
+    delivery_ = std::make_unique<Delivery>(std::make_unique<ScriptedSink>(receiver_), path("spool"), settings, health_);
+  }
+  void push(int from, int to, const std::string& task = "door") {
+    for (int i = from; i < to; ++i)
+      delivery_->queue().push({.task = task, .source = "cam1", .line = std::to_string(i) + std::string(100, ' ')}, ++sequence_);
+  }
+  bool secures() {
+    return eventually([&] { return !delivery_->queue().first_unsecured(); });
+  }
+  bool drains() {
+    return eventually([&] { return delivery_->queue().size() == 0; });
+  }
+  bool shows(const std::string& error) {
+    return eventually([&] { return health_.status().error.find(error) != std::string::npos; });
+  }
+  void spool_and_stop(int count) {
+    receiver_.go_down();
+    start();
+    push(0, count);
+    delivery_.reset();
+  }
+
+  Receiver receiver_;
+  SinkHealth health_{"receiver", "post"};
+  std::unique_ptr<Delivery> delivery_;
+  std::uint64_t sequence_ = 0;
+};
+
+TEST_F(DeliveryTest, ABacklogIsSecuredAndSurvivesARestart) {
+  receiver_.go_down();
+  start();
+  push(0, 3'000);
+  ASSERT_TRUE(secures());
+  EXPECT_EQ(delivery_->queue().size(), 3'000U);
+  EXPECT_EQ(std::filesystem::status(path("spool")).permissions(),
+            std::filesystem::perms::owner_read | std::filesystem::perms::owner_write);
+  ASSERT_TRUE(shows("down"));
+  EXPECT_THAT(health_.take_news(false), ElementsAre("down; queuing events and retrying"));
+  push(3'000, 3'010);
+  start();
+  push(3'010, 3'020);
+  receiver_.come_up();
+  ASSERT_TRUE(drains());
+  delivery_.reset();
+  EXPECT_EQ(receiver_.accepted(), numbers(0, 3'020));
+  EXPECT_EQ(health_.status(), (SinkStatus{.name = "receiver", .kind = "post", .delivered = 3'020, .last_error = "down"}));
+  EXPECT_THAT(health_.take_news(false), ElementsAre(HasSubstr("has resumed")));
+  EXPECT_THAT(files_named("spool"), IsEmpty());
+}
+
+TEST_F(DeliveryTest, RandomOutagesAndRestartsKeepEveryEventAndItsOrder) {
+  std::mt19937 random(2018);
+  int count = 0;
+  start();
+  for (int round = 0; round < 30; ++round) {
+    const int burst = static_cast<int>(random() % 700);
+    push(count, count + burst);
+    count += burst;
+    // Accepts up to some event, which may be anywhere in the backlog.
+    const int limit = static_cast<int>(random() % static_cast<unsigned>(count + 300));
+    receiver_.reply_with(
+        [limit](int number, const std::string&) { return number < limit ? Reply::accepted() : Reply::retry("down"); });
+    const auto choice = random() % 6;
+    if (choice == 0) start();
+    if (choice == 1) {
+      ASSERT_TRUE(secures());
+    }
+  }
+  receiver_.come_up();
+  ASSERT_TRUE(drains());
+  EXPECT_EQ(receiver_.accepted(), numbers(0, count));
+}
+
+TEST_F(DeliveryTest, AFullSpoolDropsTheOldestThatAreNotBeingSent) {
+  receiver_.go_down();
+  start({.spool_events = 2'000});
+  push(0, 5'000);
+  ASSERT_TRUE(eventually([&] { return health_.status().lost == 3'000; }));
+  EXPECT_THAT(health_.take_news(true), Contains("3000 events for receiver lost: the spool is full (2000 events)"));
+  receiver_.come_up();
+  ASSERT_TRUE(drains());
+  const std::vector<int> accepted = receiver_.accepted();
+  ASSERT_EQ(accepted.size(), 2'000U);
+  EXPECT_TRUE(std::is_sorted(accepted.begin(), accepted.end()));
+  EXPECT_EQ(std::vector(accepted.end() - 900, accepted.end()), numbers(4'100, 5'000));
+}
+
+TEST_F(DeliveryTest, AFullDiskStopsNothingAndRepeatsNothing) {
+  spool_and_stop(1'500);
+  const FullDisk full(1);
+  start();
+  push(1'500, 1'600);
+  ASSERT_TRUE(shows("cannot be read or written"));
+  EXPECT_EQ(delivery_->queue().first_unsecured(), 1'501U) << "what is only in memory must not be acknowledged";
+  receiver_.come_up();
+  ASSERT_TRUE(drains());
+  EXPECT_TRUE(eventually([&] { return health_.status().error.empty(); }));
+  EXPECT_EQ(receiver_.accepted(), numbers(0, 1'600));
+  EXPECT_EQ(health_.status().lost, 0U);
+}
+
+TEST_F(DeliveryTest, WithoutSinkAndDiskEveryLossIsCounted) {
+  receiver_.go_down();
+  const FullDisk full(1);
+  start({.memory_bytes = 100'000});
+  push(0, 1'000);
+  EXPECT_GT(health_.status().lost, 0U);
+  EXPECT_EQ(health_.status().lost + delivery_->queue().size(), 1'000U);
+  delivery_->close();
+  EXPECT_EQ(health_.status().lost, 1'000U);
+  EXPECT_THAT(health_.status().last_error, HasSubstr("the spool could not be written"));
+  EXPECT_TRUE(delivery_->queue().first_unsecured());
+}
+
+TEST_F(DeliveryTest, ALockedSpoolIsDeliveredOnceItIsFree) {
+  spool_and_stop(10);
+  receiver_.come_up();
+  {
+    const auto holder = Spool::open(path("spool"), "");
+    ASSERT_TRUE(holder);
+    start();
+    EXPECT_TRUE(shows("in use by another process"));
+    push(10, 20);
+    ASSERT_TRUE(drains());
+    EXPECT_EQ(receiver_.accepted(), numbers(10, 20));
+  }
+  ASSERT_TRUE(eventually([&] { return receiver_.accepted().size() == 20; }));
+  EXPECT_EQ(receiver_.accepted().back(), 9);
+}
+
+TEST_F(DeliveryTest, ADamagedPageCostsOnlyItsEvents) {
+  spool_and_stop(2'000);
+  std::fstream(path("spool"), std::ios::in | std::ios::out).seekp(std::streamoff{30} * 4'096) << std::string(4'096, '\0');
+  start();
+  receiver_.come_up();
+  ASSERT_TRUE(drains());
+  const std::vector<int> accepted = receiver_.accepted();
+  EXPECT_TRUE(std::is_sorted(accepted.begin(), accepted.end()));
+  EXPECT_GT(accepted.size(), 1'950U);
+  EXPECT_LT(accepted.size(), 2'000U);
+  EXPECT_EQ(accepted.size() + health_.status().lost, 2'000U);
+  EXPECT_THAT(health_.take_news(true), Contains(HasSubstr(path("spool.damaged"))));
+}
+
+TEST_F(DeliveryTest, AnUnreadableSpoolIsSetAside) {
+  spool_and_stop(100);
+  std::filesystem::resize_file(path("spool"), 50);
+  receiver_.come_up();
+  start();
+  push(100, 101);
+  ASSERT_TRUE(drains());
+  EXPECT_THAT(receiver_.accepted(), ElementsAre(100));
+  EXPECT_GT(health_.status().lost, 0U);
+  EXPECT_EQ(slurp("spool.damaged").size(), 50U);
+}
+
+TEST_F(DeliveryTest, ADeletedSpoolIsWrittenAgain) {
+  spool_and_stop(2'000);
+  start();
+  std::filesystem::remove(path("spool"));
+  ASSERT_TRUE(eventually([&] { return std::filesystem::exists(path("spool")); }));
+  start();
+  receiver_.come_up();
+  ASSERT_TRUE(drains());
+  EXPECT_EQ(receiver_.accepted(), numbers(0, 2'000));
+}
+
+TEST_F(DeliveryTest, EventsThatAlwaysFailAreSkipped) {
+  receiver_.reply_with([](int number, const std::string&) {
+    if (number == 1) return Reply::rejected("malformed");
+    return number >= 3 && number < 13 ? Reply::suspect("status 500") : Reply::accepted();
+  });
+  start();
+  push(0, 15);
+  ASSERT_TRUE(drains());
+  EXPECT_THAT(receiver_.accepted(), testing::UnorderedElementsAre(0, 2, 13, 14));
+  EXPECT_EQ(health_.status().lost, 11U);
+  EXPECT_THAT(health_.take_news(true), Contains("10 events for receiver lost: status 500"));
+}
+
+TEST_F(DeliveryTest, ADestinationThatRefusesEverythingLosesNothing) {
+  receiver_.reply_with([](int, const std::string&) { return Reply::suspect("status 404"); });
+  start();
+  push(0, 20);
+  ASSERT_TRUE(eventually([&] { return receiver_.attempts() > 200; }));
+  receiver_.come_up();
+  ASSERT_TRUE(drains());
+  EXPECT_THAT(receiver_.accepted(), testing::UnorderedElementsAreArray(numbers(0, 20)));
+}
+
+TEST_F(DeliveryTest, ARefusedTaskDoesNotHoldUpTheOthers) {
+  receiver_.reply_with(
+      [](int, const std::string& task) { return task == "yard" ? Reply::suspect("status 403") : Reply::accepted(); });
+  start();
+  for (int i = 0; i < 100; ++i) push(i, i + 1, i % 2 == 0 ? "yard" : "door");
+  ASSERT_TRUE(drains());
+  EXPECT_EQ(receiver_.accepted().size(), 50U);
+  EXPECT_EQ(health_.status().lost, 50U);
+}
+
+TEST_F(DeliveryTest, AnExceptionInASinkEndsNothing) {
+  receiver_.reply_with([thrown = false](int, const std::string&) mutable {
+    if (!std::exchange(thrown, true)) throw std::bad_alloc();
+    return Reply::accepted();
+  });
+  start();
+  push(0, 3);
+  ASSERT_TRUE(drains());
+  EXPECT_EQ(receiver_.accepted(), numbers(0, 3));
+  EXPECT_THAT(health_.status().last_error, HasSubstr("internal error"));
+}
+
+}  // namespace
+}  // namespace tideline::answers

@@ -1,0 +1,123 @@
+#include "answers/destination.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <memory>
+#include <sstream>
+
+#include <curl/curl.h>
+#include <fmt/format.h>
+
+#include "base/address.h"
+#include "base/hash.h"
+#include "base/text.h"
+
+namespace tideline::answers {
+namespace {
+
+// Spool files are named by these hashes: neither their input nor their length may change.
+constexpr std::size_t kKeyDigits = 12;
+constexpr std::size_t kAccessDigits = 8;
+
+std::string short_hash(std::initializer_list<std::string> parts, std::size_t digits) {
+  std::string text;
+  for (const std::string& part : parts) text += fmt::format("{}:{}", part.size(), part);
+  return sha256(text).hex().substr(0, digits);
+}
+
+std::string lower_case(std::string text) {
+  std::transform(text.begin(), text.end(), text.begin(),
+                 [](unsigned char each) { return static_cast<char>(std::tolower(each)); });
+  return text;
+}
+
+// An address that cannot be expanded is refused when its sink is opened.
+std::string expanded_target(const AnswerSink& sink) {
+  const Result<std::string> address = connection_address(sink);
+  return address ? *address : sink.target;
+}
+
+// The same for every spelling and working directory. The last part is not resolved: it may be a link that is rotated.
+std::string stable_path(const std::string& path, const std::string& store) {
+  if (path.empty() || path == "-") return path;
+  const auto folder_of = [](const std::string& file) {
+    std::error_code unknown;
+    const std::filesystem::path folder = std::filesystem::absolute(file, unknown).parent_path();
+    const std::filesystem::path resolved = std::filesystem::weakly_canonical(folder, unknown);
+    return unknown ? folder : resolved;
+  };
+  const std::filesystem::path whole = folder_of(path) / std::filesystem::path(path).filename();
+  const std::filesystem::path relative = whole.lexically_relative(folder_of(store));
+  return relative.empty() || *relative.begin() == ".." ? whole.string() : relative.string();
+}
+
+}  // namespace
+
+UrlParts url_parts(const AnswerSink& sink) {
+  const std::unique_ptr<CURLU, void (*)(CURLU*)> url(curl_url(), curl_url_cleanup);
+  // Placeholders may stand in the host, where braces are not allowed.
+  if (!url ||
+      curl_url_set(url.get(), CURLUPART_URL, with_names(expanded_target(sink), "--task--", "--source--").c_str(), 0) != CURLUE_OK)
+    return {};
+  const auto part = [&](CURLUPart which) {
+    char* text = nullptr;
+    if (curl_url_get(url.get(), which, &text, CURLU_DEFAULT_PORT) != CURLUE_OK) return std::string();
+    const std::unique_ptr<char, void (*)(void*)> owner(text, curl_free);
+    return std::string(text);
+  };
+  std::string host = lower_case(part(CURLUPART_HOST));
+  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
+  return {.scheme = part(CURLUPART_SCHEME),
+          .user = part(CURLUPART_USER),
+          .host = std::move(host),
+          .port = part(CURLUPART_PORT),
+          .resource = part(CURLUPART_PATH) + "?" + part(CURLUPART_QUERY)};
+}
+
+Destination destination_of(const AnswerSink& sink, const std::string& store) {
+  std::string where = sink.target;
+  std::string what;
+  std::string user = sink.user;
+  if (sink.kind == AnswerSink::Kind::kFile || sink.kind == AnswerSink::Kind::kPictures) where = stable_path(sink.target, store);
+  if (sink.kind == AnswerSink::Kind::kPictures) user = std::to_string(sink.bytes_max);
+  if (sink.kind == AnswerSink::Kind::kMqtt) {
+    if (const auto address = parse_address(expanded_target(sink))) where = lower_case(to_string(*address));
+    what = sink.topic;
+  }
+  if (sink.kind == AnswerSink::Kind::kPost) {
+    if (const UrlParts url = url_parts(sink); !url.host.empty()) {
+      where = fmt::format("{} {} {}", url.scheme, url.host, url.port);
+      what = url.resource;
+      if (user.empty()) user = url.user;
+    }
+  }
+  return {.key = short_hash({kind_name(sink.kind), where, what}, kKeyDigits),
+          .access = short_hash({user, stable_path(sink.password_file, store), stable_path(sink.token_file, store),
+                                stable_path(sink.ca_file, store), sink.is_mqtt5 ? "5" : ""},
+                               kAccessDigits)};
+}
+
+std::string spool_path(const std::string& store, const Destination& destination) {
+  return fmt::format("{}-{}-{}", store, destination.key, destination.access);
+}
+
+std::string sink_name(const AnswerSink& sink) {
+  if (sink.kind != AnswerSink::Kind::kCommand) return shown(sink);
+  std::string program;
+  std::istringstream(sink.target) >> program;
+  // "TOKEN=value program" begins with the secret.
+  return program.find('=') == std::string::npos ? printable(program, 200) : "command";
+}
+
+std::string kind_name(AnswerSink::Kind kind) {
+  switch (kind) {
+    case AnswerSink::Kind::kFile: return "file";
+    case AnswerSink::Kind::kCommand: return "command";
+    case AnswerSink::Kind::kMqtt: return "mqtt";
+    case AnswerSink::Kind::kPost: return "post";
+    case AnswerSink::Kind::kPictures: return "pictures";
+  }
+  return "";
+}
+
+}  // namespace tideline::answers

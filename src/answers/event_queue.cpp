@@ -1,0 +1,297 @@
+#include "answers/event_queue.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/guard.h"
+#include "base/text.h"
+#include "sqlite/database.h"
+
+namespace tideline::answers {
+namespace {
+
+// The spool thread looks this often, and commits once an event has waited this long: a crash loses at most twice this time.
+constexpr std::chrono::milliseconds kSpoolDelay{250};
+// An empty spool is deleted after this time. Creating it costs more than a commit, so a slow sink keeps its file.
+constexpr std::chrono::seconds kEmptySpoolKept{10};
+// What an entry costs beside its line and its picture.
+constexpr std::uint64_t kEntryOverheadBytes = 300;
+
+}  // namespace
+
+EventQueue::EventQueue(std::string spool_path, QueueLimits limits, SinkHealth& health)
+    : spool_path_(std::move(spool_path)), limits_(limits), health_(health) {
+  if (spool_path_.empty()) return;
+  std::error_code unknown;
+  may_have_backlog_ = std::filesystem::exists(spool_path_, unknown);
+  tend(false);  // so that the backlog is ahead of the first new event
+  thread_ = std::thread([this] { run(); });
+}
+
+EventQueue::~EventQueue() {
+  guarded("closing an event queue", [this] { close(); });
+}
+
+void EventQueue::push(Event event, std::uint64_t sequence) {
+  auto entry = std::make_shared<Entry>(std::move(event));
+  entry->sequence_ = sequence;
+  entry->bytes_ = kEntryOverheadBytes + entry->event.line.size() + (entry->event.picture ? entry->event.picture->size() : 0);
+  entry->queued_at_ = std::chrono::steady_clock::now();
+  std::unique_lock lock(mutex_);
+  if (is_closed_) {
+    first_abandoned_ = first_abandoned_.value_or(sequence);
+    return health_.count_lost(1, "it came after delivery had shut down");
+  }
+  memory_.push_back(entry);
+  memory_bytes_ += entry->bytes_;
+  while (memory_bytes_ > limits_.memory_bytes) {
+    const auto oldest = std::find_if(memory_.begin(), memory_.end(), [](const auto& each) {
+      return each->bytes_ > 0 && !each->is_peeked_ && !each->is_committing_;
+    });
+    if (oldest == memory_.end()) break;
+    memory_bytes_ -= (*oldest)->bytes_;
+    memory_.erase(oldest);
+    health_.count_lost(1, fmt::format("the queue in memory is full ({} MB)", limits_.memory_bytes / 1'000'000));
+  }
+  lock.unlock();
+  consumer_wakes_.notify_one();
+}
+
+EventQueue::Entries EventQueue::peek(std::chrono::milliseconds timeout) {
+  std::unique_lock lock(mutex_);
+  consumer_wakes_.wait_for(lock, timeout,
+                           [this] { return is_woken_ || !loaded_.empty() || (unloaded_ == 0 && !memory_.empty()); });
+  is_woken_ = false;
+  Entries entries;
+  const auto take_from = [&](const std::deque<std::shared_ptr<Entry>>& part) {
+    for (auto entry = part.begin(); entry != part.end() && entries.size() < kBatchMax; ++entry) {
+      (*entry)->is_peeked_ = true;
+      entries.push_back(*entry);
+      // Pictures are large, and what has been peeked cannot be dropped.
+      if ((*entry)->event.picture) break;
+    }
+  };
+  take_from(loaded_);
+  if (unloaded_ == 0) take_from(memory_);
+  return entries;
+}
+
+void EventQueue::wake() {
+  const std::lock_guard lock(mutex_);
+  is_woken_ = true;
+  consumer_wakes_.notify_one();
+}
+
+void EventQueue::remove(const Entries& entries) {
+  const std::lock_guard lock(mutex_);
+  for (const auto& entry : entries) {
+    auto& part = entry->row_ > 0 ? loaded_ : memory_;
+    const auto found = std::find(part.begin(), part.end(), entry);
+    // It was spooled behind a backlog that could be opened only late, and is sent again in its turn.
+    if (found == part.end()) continue;
+    if (entry->row_ > 0) removed_rows_.push_back(entry->row_);
+    part.erase(found);
+    entry->is_removed_ = true;
+    memory_bytes_ -= std::exchange(entry->bytes_, 0);
+  }
+  if (needs_read_ahead()) spooler_wakes_.notify_one();
+}
+
+std::uint64_t EventQueue::size() const {
+  const std::lock_guard lock(mutex_);
+  return loaded_.size() + unloaded_ + memory_.size();
+}
+
+std::optional<std::uint64_t> EventQueue::first_unsecured() const {
+  const std::lock_guard lock(mutex_);
+  const auto first = std::find_if(memory_.begin(), memory_.end(), [](const auto& entry) { return entry->sequence_ > 0; });
+  return first == memory_.end() ? first_abandoned_ : (*first)->sequence_;
+}
+
+void EventQueue::close() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(is_closed_, true)) return;
+  }
+  spooler_wakes_.notify_one();
+  if (thread_.joinable()) thread_.join();
+  // These never become secured: a node that still has them sends them again to the next coordinator.
+  const std::optional<std::uint64_t> first = first_unsecured();
+  const std::lock_guard lock(mutex_);
+  first_abandoned_ = first;
+  health_.count_lost(memory_.size(), spool_path_.empty() ? "still queued at shutdown"
+                                                         : "still queued at shutdown, and the spool could not be written");
+  memory_.clear();
+}
+
+void EventQueue::run() {
+  for (bool is_last = false, is_well = true; !is_last;) {
+    {
+      std::unique_lock lock(mutex_);
+      spooler_wakes_.wait_for(lock, kSpoolDelay, [&] { return is_closed_ || (is_well && needs_read_ahead()); });
+      is_last = is_closed_;
+    }
+    is_well = guarded("spooling events", [&] { tend(is_last); });
+  }
+  spool_.reset();
+}
+
+// One round of the spool thread.
+void EventQueue::tend(bool is_last) {
+  if (spool_ && !spool_->is_in_place()) replace_spool(std::nullopt);
+  if (const SteadyTime now = std::chrono::steady_clock::now(); !is_spool_blocked_ && (is_last || now >= retry_at_)) {
+    Status written = write(is_last);
+    if (!written && written.error().code == ErrorCode::kCorrupt) {
+      replace_spool(written.error());
+      if (!is_spool_blocked_) written = write(is_last);
+    }
+    if (!is_spool_blocked_) health_.set_spool_error(written ? "" : written.error().message);
+    if (written) {
+      backoff_.reset();
+    } else {
+      retry_at_ = now + backoff_.next();
+    }
+  }
+  if (!is_last) read_ahead();
+}
+
+Status EventQueue::open_spool() {
+  TIDELINE_TRY(spool_, Spool::open(spool_path_, health_.name()));
+  may_have_backlog_ = false;
+  cursor_ = 0;
+  const std::lock_guard lock(mutex_);
+  unloaded_ = spool_->size();
+  return {};
+}
+
+// Deletes delivered events from the spool and adds those in memory, when either is due.
+Status EventQueue::write(bool is_last) {
+  if (!spool_ && may_have_backlog_) TIDELINE_CHECK_OK(open_spool());
+  const SteadyTime now = std::chrono::steady_clock::now();
+  Entries added;
+  std::vector<std::int64_t> removed;
+  bool is_drained = false;
+  {
+    const std::lock_guard lock(mutex_);
+    if (!memory_.empty() && (is_last || now - memory_.front()->queued_at_ >= kSpoolDelay))
+      added.assign(memory_.begin(), memory_.end());
+    if (is_last || !added.empty() || now - last_write_ >= kSpoolDelay) removed = removed_rows_;
+    for (const auto& entry : added) entry->is_committing_ = true;
+    is_drained = loaded_.empty() && unloaded_ == 0 && added.empty();
+  }
+  if (spool_ && is_drained && (is_last || (removed.empty() && now - last_write_ >= kEmptySpoolKept))) discard_spool();
+  if (added.empty() && (removed.empty() || !spool_)) return {};
+
+  std::vector<const Event*> events;
+  for (const auto& entry : added) events.push_back(&entry->event);
+  const Result<std::int64_t> first_row = [&]() -> Result<std::int64_t> {
+    if (!spool_) TIDELINE_CHECK_OK(open_spool());
+    return spool_->commit(removed, events);
+  }();
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& entry : added) entry->is_committing_ = false;
+    if (first_row) {
+      removed_rows_.erase(removed_rows_.begin(), removed_rows_.begin() + static_cast<std::ptrdiff_t>(removed.size()));
+      file_committed(added, *first_row);
+    }
+  }
+  // Deleting rows needs room on the disk; deleting the file does not.
+  if (!first_row && is_drained) {
+    discard_spool();
+    return {};
+  }
+  if (!first_row) return first_row.error();
+  last_write_ = now;
+  return enforce_spool_limit();
+}
+
+// Moves entries from the front of memory_ to where they belong now. REQUIRES: mutex_ is held.
+void EventQueue::file_committed(const Entries& entries, std::int64_t first_row) {
+  for (const auto& entry : entries) {
+    entry->row_ = first_row++;
+    entry->sequence_ = 0;
+    memory_bytes_ -= std::exchange(entry->bytes_, 0);
+    if (!entry->is_removed_) memory_.pop_front();
+    if (unloaded_ > 0 || (!entry->is_peeked_ && loaded_.size() >= kBatchMax)) {
+      ++unloaded_;
+      continue;
+    }
+    cursor_ = entry->row_;
+    if (entry->is_removed_) {
+      removed_rows_.push_back(entry->row_);
+    } else {
+      loaded_.push_back(entry);
+    }
+  }
+}
+
+Status EventQueue::enforce_spool_limit() {
+  std::unique_lock lock(mutex_);
+  const std::uint64_t size = loaded_.size() + unloaded_;
+  const std::uint64_t excess = std::min(unloaded_, size - std::min(size, limits_.spool_events));
+  if (excess == 0) return {};
+  lock.unlock();
+  TIDELINE_CHECK_OK(spool_->drop(cursor_, excess));
+  health_.count_lost(excess, fmt::format("the spool is full ({} events)", limits_.spool_events));
+  lock.lock();
+  unloaded_ -= excess;
+  return {};
+}
+
+void EventQueue::read_ahead() {
+  if (const std::lock_guard lock(mutex_); !needs_read_ahead()) return;
+  Result<std::vector<SpooledEvent>> events = spool_->read(cursor_, kBatchMax);
+  if (!events) return replace_spool(events.error());
+  const std::lock_guard lock(mutex_);
+  for (SpooledEvent& spooled : *events) {
+    loaded_.push_back(std::make_shared<Entry>(std::move(spooled.event)));
+    cursor_ = loaded_.back()->row_ = spooled.row;
+    unloaded_ -= std::min<std::uint64_t>(unloaded_, 1);
+  }
+  if (events->size() < kBatchMax) health_.count_lost(std::exchange(unloaded_, 0), "missing from the spool");
+  consumer_wakes_.notify_one();
+}
+
+// The file is damaged, or without `damage` has been deleted. What can be read returns to memory, and from there to a new file.
+void EventQueue::replace_spool(const std::optional<Error>& damage) {
+  const bool was_open = spool_.has_value();
+  std::vector<SpooledEvent> salvaged = was_open ? spool_->salvage(cursor_) : std::vector<SpooledEvent>();
+  spool_.reset();
+  may_have_backlog_ = false;
+  std::string reason = fmt::format("the event spool {} was deleted, and is written again", printable(spool_path_, 400));
+  if (damage) {
+    const Result<std::string> aside = sqlite::set_aside(spool_path_);
+    reason = damage->message + "; " + (aside ? "it was renamed to " + printable(*aside, 400) : aside.error().message);
+    is_spool_blocked_ = !aside;
+    if (!aside) health_.set_spool_error(reason);
+  }
+  health_.warn(reason);
+  if (!was_open) return health_.count_lost(1, "a damaged spool held an unknown number of events, counted as one");
+
+  std::deque<std::shared_ptr<Entry>> all;
+  for (SpooledEvent& spooled : salvaged) all.push_back(std::make_shared<Entry>(std::move(spooled.event)));
+  const std::lock_guard lock(mutex_);
+  all.insert(all.begin(), loaded_.begin(), loaded_.end());
+  all.insert(all.end(), memory_.begin(), memory_.end());
+  for (const auto& entry : loaded_) entry->row_ = 0;
+  memory_ = std::move(all);
+  health_.count_lost(unloaded_ - std::min<std::uint64_t>(unloaded_, salvaged.size()), reason);
+  loaded_.clear();
+  unloaded_ = 0;
+  removed_rows_.clear();
+  consumer_wakes_.notify_one();
+}
+
+// REQUIRES: every event in it has been removed from the queue.
+void EventQueue::discard_spool() {
+  spool_->discard();
+  spool_.reset();
+  const std::lock_guard lock(mutex_);
+  removed_rows_.clear();
+}
+
+}  // namespace tideline::answers

@@ -1,0 +1,124 @@
+// EventQueue: the undelivered events of one sink, in order. Thread-safe for many publishers and one consumer; none of them ever
+// waits for the disk.
+//
+// An event starts in memory. If it is still there after a moment, a thread of the queue commits it to the spool, so a healthy
+// sink causes no disk writes. While the spool cannot be written, events stay in memory and are delivered from there.
+//
+//   oldest  [ loaded: spooled, and read ahead ] [ unloaded: only in the spool ] [ memory: not spooled ]  newest
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "answers/event.h"
+#include "answers/sink_health.h"
+#include "answers/spool.h"
+#include "base/backoff.h"
+#include "base/units.h"
+
+namespace tideline::answers {
+
+// Past a limit the oldest events are dropped and counted as lost, except for those that are being sent.
+struct QueueLimits {
+  std::uint64_t spool_events = 100'000;     // some hours of a site, and some 100 MB
+  std::uint64_t memory_bytes = 64'000'000;  // about as many events, or some hundred pictures
+};
+
+class EventQueue {
+ public:
+  // The most that peek() returns.
+  static constexpr std::size_t kBatchMax = 512;
+
+  class Entry {
+   public:
+    explicit Entry(Event queued) : event(std::move(queued)) {}
+    const Event event;
+    // For the consumer alone:
+    int suspect_failures = 0;
+    std::optional<std::string> overtaken_by;  // the task of a later event that was accepted while this one kept failing
+
+   private:
+    friend class EventQueue;
+    // Guarded by the queue's mutex:
+    std::uint64_t sequence_ = 0;  // 0 once it has been spooled
+    std::int64_t row_ = 0;        // 0 while it is in memory only
+    std::uint64_t bytes_ = 0;     // charged to the memory limit
+    SteadyTime queued_at_;
+    bool is_peeked_ = false;
+    bool is_committing_ = false;
+    bool is_removed_ = false;
+  };
+  using Entries = std::vector<std::shared_ptr<Entry>>;
+
+  // Takes over the events in the spool at `spool_path`; empty: there is no spool. Losses and spool errors go to `health`, which
+  // must outlive the queue. Throws std::system_error when the system has no thread.
+  EventQueue(std::string spool_path, QueueLimits limits, SinkHealth& health);
+  ~EventQueue();
+  EventQueue(const EventQueue&) = delete;
+  EventQueue& operator=(const EventQueue&) = delete;
+
+  // `sequence` rises from call to call, and is above 0.
+  void push(Event event, std::uint64_t sequence);
+  // The oldest events; they stay queued. Waits up to `timeout` for the first, or until wake().
+  Entries peek(std::chrono::milliseconds timeout);
+  void wake();
+  // Of events that peek() has returned.
+  void remove(const Entries& entries);
+
+  std::uint64_t size() const;
+  // The lowest sequence number that a crash would lose; nothing if there is none.
+  std::optional<std::uint64_t> first_unsecured() const;
+
+  // Spools what is left, or counts it as lost. Later events are lost as well. REQUIRES: the consumer has ended.
+  void close();
+
+ private:
+  void run();
+  void tend(bool is_last);
+  Status open_spool();
+  Status write(bool is_last);
+  void file_committed(const Entries& entries, std::int64_t first_row);
+  Status enforce_spool_limit();
+  void read_ahead();
+  void replace_spool(const std::optional<Error>& damage);
+  void discard_spool();
+  bool needs_read_ahead() const { return unloaded_ > 0 && loaded_.size() <= kBatchMax; }
+
+  const std::string spool_path_;
+  const QueueLimits limits_;
+  SinkHealth& health_;
+
+  // Of the spool thread alone:
+  std::optional<Spool> spool_;
+  bool may_have_backlog_ = false;  // the file exists and has not been opened yet
+  bool is_spool_blocked_ = false;  // by a damaged file that cannot be moved
+  std::int64_t cursor_ = 0;        // rows after this one are unloaded
+  Backoff backoff_{std::chrono::milliseconds(250), std::chrono::seconds(2)};
+  SteadyTime retry_at_;
+  SteadyTime last_write_;
+
+  mutable std::mutex mutex_;
+  std::condition_variable consumer_wakes_;
+  std::condition_variable spooler_wakes_;
+  // Guarded by mutex_:
+  std::deque<std::shared_ptr<Entry>> loaded_;
+  std::uint64_t unloaded_ = 0;
+  std::deque<std::shared_ptr<Entry>> memory_;
+  std::uint64_t memory_bytes_ = 0;
+  std::vector<std::int64_t> removed_rows_;  // still to be deleted from the spool
+  std::optional<std::uint64_t> first_abandoned_;
+  bool is_woken_ = false;
+  bool is_closed_ = false;
+
+  std::thread thread_;
+};
+
+}  // namespace tideline::answers

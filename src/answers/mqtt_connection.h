@@ -1,0 +1,108 @@
+// MqttConnection: one connection to a broker, by libmosquitto, driven by the caller's thread. It never reconnects: once it has
+// ended, open another. (The library's own thread gives up after TLS errors and refusals, and cannot use descriptors above 1023.)
+// Not thread-safe.
+#pragma once
+
+#include <cstdint>
+#include <limits>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "answers/answer_sink.h"
+#include "answers/sink.h"
+#include "base/cancel.h"
+#include "base/result.h"
+#include "base/units.h"
+
+struct mosquitto;
+
+namespace tideline::answers {
+
+struct MqttMessage {
+  std::string topic;
+  std::string_view payload;
+  bool retain = false;
+};
+
+class MqttConnection {
+ public:
+  // What the broker supports.
+  struct Features {
+    bool retain = true;
+    int qos = 1;
+    bool operator==(const Features&) const = default;
+  };
+  struct Settings {
+    AnswerSink config;
+    std::string client_id;
+    std::string will_topic;  // gets "offline" when the connection breaks; empty: no will
+  };
+
+  // Checks the address, the password file and the certificates without connecting.
+  static Status check(const Settings& settings);
+  // Waits for the broker's CONNACK. Falls back to no retained messages and to QoS 0 if the broker refuses those.
+  static Result<std::unique_ptr<MqttConnection>> open(const Settings& settings, const CancelToken& cancel);
+  // Drops the connection; unless disconnect() came first, the broker publishes the will.
+  ~MqttConnection();
+  MqttConnection(const MqttConnection&) = delete;
+  MqttConnection& operator=(const MqttConnection&) = delete;
+
+  // Publishes in order, several at a time, and returns the replies to the first messages. It stops early after a refusal, and
+  // when the connection ends. A wait past `deadline` or `cancel` ends the connection.
+  std::vector<Reply> publish(std::span<const MqttMessage> messages, const CancelToken& cancel,
+                             SteadyTime deadline = SteadyTime::max());
+  // Waits for the broker's reply.
+  void subscribe(const std::string& topic, const CancelToken& cancel);
+  // The payload that last came on a subscription, once.
+  std::optional<std::string> take_received() { return std::exchange(received_, std::nullopt); }
+  // Reads what has come and keeps the connection alive. Does not wait.
+  void poll() { pump(0); }
+  void disconnect();
+
+  bool is_open() const { return failure_.empty(); }
+  // Why it has ended.
+  const std::string& failure() const { return failure_; }
+  // It did not time out. Under MQTT 3.1.1, closing is a broker's only way to refuse a message.
+  bool was_closed_by_broker() const { return was_closed_by_broker_; }
+  const Features& features() const { return features_; }
+  // The largest payload on this topic that the broker has declared it takes.
+  std::size_t payload_bytes_max(const std::string& topic) const;
+
+ private:
+  MqttConnection(const Settings& settings, Features features);
+  static std::unique_ptr<MqttConnection> attempt(const Settings& settings, const std::string& host, Features features,
+                                                 const CancelToken& cancel);
+  Status configure(const Settings& settings);
+  void set_callbacks();
+  void on_connack(int code, const void* properties);
+  void pump(int timeout_ms);
+  void fail_with(int code, int error_number);
+  void fail(const std::string& problem, bool by_broker);
+  template <typename Done>
+  void wait_until(const Done& done, SteadyTime deadline, const CancelToken& cancel);
+  std::optional<Reply> start_publish(const MqttMessage& message, int& id);
+  Reply classify(int code, const std::string& topic) const;
+
+  const std::string broker_;
+  const bool is_mqtt5_;
+  Features features_;
+  mosquitto* client_ = nullptr;
+  std::size_t packet_bytes_max_ = std::numeric_limits<std::size_t>::max();
+  bool is_accepted_ = false;
+  bool may_lack_features_ = false;  // the way in which the broker refused the connection
+  bool was_closed_by_broker_ = false;
+  std::string failure_;
+  // Set by the library's callbacks:
+  std::uint64_t packets_ = 0;
+  std::vector<std::pair<int, int>> acks_;  // message id and reason code
+  bool is_subscribed_ = false;
+  std::optional<std::string> received_;
+  std::string tls_error_;
+};
+
+}  // namespace tideline::answers

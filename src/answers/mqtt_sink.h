@@ -1,0 +1,28 @@
+// The sink for an MQTT broker: events with QoS 1, and beside them the retained messages of docs/formats/answers.md.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "answers/route.h"
+#include "answers/sink.h"
+#include "answers/task_states.h"
+
+namespace tideline::answers {
+
+struct MqttSinkSettings {
+  // They share broker, credentials and topic; filters, `picture` and `home_assistant` may differ. Not empty.
+  std::vector<AnswerSink> entries;
+  std::vector<Route> routes;  // `sink` is an index into `entries`
+  bool publishes_status = false;
+  std::shared_ptr<DiscoveryIds> discovery_ids;
+};
+
+// "PREFIX/status", where PREFIX is the topic template before its first placeholder.
+std::string status_topic_of(const std::string& topic);
+
+// As the other sinks in sink.h. kInvalidArgument also for a task whose events would go to the status topic.
+Result<std::unique_ptr<Sink>> open_mqtt_sink(MqttSinkSettings settings, SinkHealth& health);
+
+}  // namespace tideline::answers
