@@ -11,6 +11,7 @@
 #include "node/coding.h"
 #include "platform/host.h"
 #include "transport/silence.h"
+#include "wire/stream_cursor.h"
 
 namespace tideline {
 namespace {
@@ -97,6 +98,7 @@ Status NodeConnection::greet() {
   TIDELINE_TRY(hello_, channel_.await_hello(deadline));
   heard(std::chrono::steady_clock::now());
   wire::Hello ours;
+  if (core_.options.streams != nullptr) ours.capabilities |= wire::kCapStreamCursor;
   ours.role = wire::Role::kNode;
   ours.kind = hello_.kind;
   ours.session = hello_.session;

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/guard.h"
 #include "base/limits.h"
 #include "base/suggest.h"
 #include "base/text.h"
@@ -22,11 +23,9 @@ using Clock = std::chrono::steady_clock;
 
 // So often a thread looks whether something else is wanted of it.
 constexpr std::chrono::milliseconds kLook{500};
-constexpr std::chrono::seconds kInstallPause{1};
-constexpr std::chrono::seconds kInstallPauseMax{30};
 // The shares of a plan that has just gone may be free a little later.
-constexpr int kRoomTries = 30;
-constexpr std::chrono::milliseconds kRoomPause{100};
+constexpr int kRoomTries = 8;
+constexpr std::chrono::milliseconds kRoomDelay{100}, kRoomDelayMax{500};
 // One missing stage is installed again by the client. When that helps nothing, a node lacks the segment itself.
 constexpr int kPlansMissingMax = 3;
 
@@ -130,8 +129,8 @@ Status CameraStream::begin_threads() {
   try {
     if (!keeping_.joinable()) keeping_ = std::thread([this] { keep_answers(); });
     if (!sending_.joinable()) sending_ = std::thread([this] { send_pictures(); });
-  } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, "[streams] the node's system gives no thread for a camera"};
+  } catch (const std::system_error& error) {
+    return Error{ErrorCode::kOverloaded, fmt::format("[streams] cannot start a thread for a camera: {}", error.what())};
   }
   return {};
 }
@@ -144,7 +143,9 @@ Status CameraStream::start(const StreamStore::Stream& next) {
 
 void CameraStream::resume() {
   const std::lock_guard changing(change_mutex_);
-  (void)begin_threads();
+  const Status begun = begin_threads();
+  const std::lock_guard lock(mutex_);
+  if (!begun) trouble_ = begun.error();
 }
 
 Status CameraStream::change(const Begun& next) {
@@ -242,6 +243,7 @@ Result<std::shared_ptr<ClusterClient>> CameraStream::install(const StreamStore::
   }
   client = std::make_shared<ClusterClient>(place_.transport, cluster);
   Status installed = client->deploy(plan, stop_);
+  Backoff backoff(kRoomDelay, kRoomDelayMax);
   for (int tries = 0; !installed && installed.error().code == ErrorCode::kOverloaded && tries < kRoomTries; ++tries) {
     {
       // What the plan before has of the nodes may be what is lacking. It ends with its last request.
@@ -249,7 +251,7 @@ Result<std::shared_ptr<ClusterClient>> CameraStream::install(const StreamStore::
       if (!client_ && tries == 0) break;
       client_.reset();
     }
-    if (stop_.wait_for(kRoomPause)) break;
+    if (stop_.wait_for(backoff.next())) break;
     installed = client->deploy(plan, stop_);
   }
   TIDELINE_CHECK_OK(installed);
@@ -273,13 +275,12 @@ bool CameraStream::is_ready() {
       return false;
     }
     if (change(again)) {
-      pause_ = kInstallPause;
+      install_backoff_.reset();
       return true;
     }
   }
   place_.has_news();
-  (void)stop_.wait_for(pause_);
-  pause_ = std::min(2 * pause_, kInstallPauseMax);
+  (void)stop_.wait_for(install_backoff_.next());
   return false;
 }
 
@@ -318,7 +319,7 @@ void CameraStream::send_pictures() {
         continue;
       }
       due = std::max(due, request.arrived - interval) + interval;
-      request.answer.number = place_.store.next_number(id_);
+      request.sequence = ++requests_;
       request.answer.taken_ms = frame->taken_ms;
       const std::uint64_t all_dropped = std::max(dropped, seen.frames - std::min(seen.frames, taken));
       request.answer.dropped = static_cast<std::uint32_t>(all_dropped - std::exchange(dropped, all_dropped));
@@ -331,12 +332,12 @@ void CameraStream::send_pictures() {
       if (request.gates && !video) request.way = request.gates->look_at(frame->bytes);
       if (!request.way.is_hit()) send(*now, frame->bytes, request);
       const std::lock_guard lock(mutex_);
-      if (video && video->begins_anew) key_number_ = request.answer.number;
-      ++in_flight_;
+      if (video && video->begins_anew) key_sequence_ = request.sequence;
       under_way_.push_back(std::move(request));
+      ++in_flight_;
       changed_.notify_all();
     } catch (const std::exception&) {
-      // The next picture may find what this one lacked.
+      report_exception("sending a camera's frame");
       (void)stop_.wait_for(kLook);
     }
   }
@@ -375,11 +376,7 @@ void CameraStream::keep_answers() {
       request.emplace(std::move(under_way_.front()));
       under_way_.pop_front();
     }
-    try {
-      finish(*request);
-    } catch (const std::exception&) {
-      // An answer that finds no memory is one that nobody gets.
-    }
+    if (!guarded("storing a camera's result", [&] { finish(*request); })) place_.store.count_lost(id_);
     // Destroyed and not assigned to: the ticket goes before the client, which it may be the last to have.
     request.reset();
     {
@@ -413,7 +410,7 @@ void CameraStream::finish(UnderWay& request) {
   {
     const std::lock_guard lock(mutex_);
     // What came behind it builds on its frames, unless a key frame has come since.
-    if (!result && request.is_video && kept.answer.number >= key_number_ && camera_) camera_->begin_anew();
+    if (!result && request.is_video && request.sequence >= key_sequence_ && camera_) camera_->begin_anew();
     const auto has_lost = [](const wire::Absent& one) { return one.code == ErrorCode::kNotFound; };
     const bool is_missing = result ? std::any_of(result->absent.begin(), result->absent.end(), has_lost)
                                    : result.error().code == ErrorCode::kNotFound;

@@ -15,6 +15,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/backoff.h"
 #include "camera/camera.h"
 #include "client/client.h"
 #include "streams/cameras_file.h"
@@ -71,6 +72,7 @@ class CameraStream {
     std::shared_ptr<ClusterClient> client;
     std::unique_ptr<ClusterClient::Ticket> ticket;
     std::optional<Error> failed;  // it was not sent
+    std::uint64_t sequence = 0;   // of this object's requests; the store numbers the results
     wire::StreamAnswer answer;
     SteadyTime arrived;
     std::string picture;
@@ -104,12 +106,13 @@ class CameraStream {
   std::shared_ptr<PictureSource> camera_;
   std::shared_ptr<StreamGates> gates_;  // null: there are none
   std::deque<UnderWay> under_way_;
-  std::size_t in_flight_ = 0;     // those, and the one whose answer is waited for
-  std::optional<Error> trouble_;  // why there is no plan
-  std::uint64_t key_number_ = 0;  // the last request whose video began with a key frame
-  int plans_missing_ = 0;         // requests in a row whose stages were not there
+  std::size_t in_flight_ = 0;       // those, and the one whose answer is waited for
+  std::optional<Error> trouble_;    // why there is no plan
+  std::uint64_t key_sequence_ = 0;  // the last request whose video began with a key frame
+  int plans_missing_ = 0;           // requests in a row whose stages were not there
   // Of the thread that sends:
-  std::chrono::seconds pause_{1};
+  Backoff install_backoff_{std::chrono::seconds(1), std::chrono::seconds(30)};
+  std::uint64_t requests_ = 0;
 
   std::thread sending_, keeping_;
 };

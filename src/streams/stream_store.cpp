@@ -1,240 +1,251 @@
 #include "streams/stream_store.h"
 
 #include <algorithm>
+#include <deque>
 #include <filesystem>
-#include <numeric>
 #include <random>
 
 #include <fmt/format.h>
-#include <sqlite3.h>
-#include <sys/stat.h>
 
-#include "base/limits.h"
-#include "base/log.h"
+#include "base/guard.h"
 #include "base/text.h"
 #include "platform/files.h"
+#include "sqlite/database.h"
 
 namespace tideline::streams {
 namespace {
 
-// "TdlS": so that no other program's file is taken for ours.
-constexpr std::int64_t kStreamsApplication = 0x54646c53;
-// An answer's key is its stream's place and its number: more numbers than a camera has pictures in a thousand years.
-constexpr int kNumberBits = 40;
-// How many numbers are set aside on the disk at a time. A crash leaves out as many at most.
+// Numbers are reserved on the disk in blocks. A crash leaves out at most one block.
 constexpr std::uint64_t kNumbersAtOnce = 64;
-// What is fetched sooner is never written.
+// What is acknowledged sooner is never written.
 constexpr std::chrono::seconds kWriteAfter{1};
-// Whoever is there asks again by then.
+// A coordinator that is there asks again by then.
 constexpr std::chrono::seconds kNobodyAsks{5};
-// In memory while the disk takes nothing.
+// Of all streams, while the disk takes nothing.
 constexpr Bytes kFreshBytesMax = Bytes{64} << 20;
-// The part of a stream's answers that gives way at once.
-constexpr std::uint64_t kGivesWay = 16;
+// The fraction of a backlog that is dropped at once.
+constexpr std::uint64_t kDropFraction = 16;
 constexpr std::chrono::hours kSilenceNoted{1};
-// An answer's own fields.
-constexpr Bytes kAnswerOwnBytes = 200;
+// A file that cannot be read so often in a row counts as damaged: a bad sector must not block the results behind it.
+constexpr int kReadErrorsMax = 3;
 
-constexpr const char* kStreamsSchema =
-    "CREATE TABLE streams (place INTEGER PRIMARY KEY, id BLOB NOT NULL UNIQUE, request BLOB NOT NULL, inputs BLOB NOT NULL,"
-    " run INTEGER NOT NULL, paused INTEGER NOT NULL DEFAULT 0, reserved INTEGER NOT NULL DEFAULT 1, lost INTEGER NOT NULL "
-    "DEFAULT 0, silent_s INTEGER NOT NULL DEFAULT 0);"
-    "CREATE TABLE answers (key INTEGER PRIMARY KEY, head BLOB NOT NULL, payload BLOB NOT NULL);";
-
-// One statement; the first error stays, and step() says it.
-class Query {
- public:
-  Query(sqlite3* database, const char* sql) : code_(sqlite3_prepare_v2(database, sql, -1, &statement_, nullptr)) {}
-  ~Query() { sqlite3_finalize(statement_); }
-  Query(const Query&) = delete;
-  Query& operator=(const Query&) = delete;
-
-  Query& with(std::int64_t number) {
-    note(sqlite3_bind_int64(statement_, ++bound_, number));
-    return *this;
-  }
-  // The bytes outlive this.
-  Query& with(std::span<const std::byte> bytes) {
-    note(sqlite3_bind_blob64(statement_, ++bound_, bytes.empty() ? "" : static_cast<const void*>(bytes.data()), bytes.size(),
-                             SQLITE_STATIC));
-    return *this;
-  }
-  // Whether there is a row.
-  bool step() {
-    if (code_ == SQLITE_OK || code_ == SQLITE_ROW) code_ = sqlite3_step(statement_);
-    return code_ == SQLITE_ROW;
-  }
-  // It is over, and has done what it should.
-  bool is_done() const { return code_ == SQLITE_DONE; }
-  std::int64_t number(int column) const { return sqlite3_column_int64(statement_, column); }
-  std::string bytes(int column) const {
-    const auto* found = static_cast<const char*>(sqlite3_column_blob(statement_, column));
-    return found == nullptr ? "" : std::string(found, static_cast<std::size_t>(sqlite3_column_bytes(statement_, column)));
-  }
-
- private:
-  void note(int code) {
-    if (code_ == SQLITE_OK) code_ = code;
-  }
-  sqlite3_stmt* statement_ = nullptr;
-  int code_;
-  int bound_ = 0;
-};
-
-std::span<const std::byte> bytes_in(std::string_view text) { return std::as_bytes(std::span(text)); }
-
-// One answer is kept as a message with nothing else.
-std::vector<std::byte> head_of(const wire::StreamAnswer& answer) {
-  std::vector<std::byte> head;
-  const wire::StreamNews alone{.streams = {{.answers = {answer}}}};
-  return wire::encode(alone, head) ? head : std::vector<std::byte>();
+// Positive where it is stored, and never 0.
+std::uint64_t random_run() {
+  std::random_device random;
+  return ((std::uint64_t{random()} << 31U | random()) & ((std::uint64_t{1} << 62U) - 1)) | 1U;
 }
 
-std::shared_ptr<const KeptAnswer> read_kept(const Query& row) {
-  const std::string head = row.bytes(0);
-  auto kept = std::make_shared<KeptAnswer>();
-  kept->payload = row.bytes(1);
-  auto alone = wire::decode<wire::StreamNews>(bytes_in(head), kept->payload.size());
-  if (!alone || alone->streams.size() != 1 || alone->streams[0].answers.size() != 1) return nullptr;
-  kept->answer = std::move(alone->streams[0].answers[0]);
-  return kept;
+Result<wire::StartStream> request_of(const StreamRecord& record) {
+  return wire::decode<wire::StartStream>(std::as_bytes(std::span(record.request)), record.inputs.size());
 }
 
-Bytes bytes_of(const KeptAnswer& kept) { return kAnswerOwnBytes + kept.payload.size(); }
+std::string task_of(const StreamRecord& record) {
+  const auto request = request_of(record);
+  return request ? printable(request->task) : "?";
+}
 
 }  // namespace
 
 struct StreamStore::Shelf {
-  std::int64_t place = 0;
-  std::uint64_t run = 0;
+  StreamRecord record;  // `stored` counts the results after `released`
+  bool is_changed = false;
+  bool is_redefined = false;
+  bool needs_sync = false;
+  std::uint64_t run = random_run();
   std::uint64_t next = 1;
-  std::uint64_t reserved = 1;  // on the disk: smaller ones may have been given away
-  std::uint64_t newest = 0;
-  std::uint64_t done = 0;
-  // On the disk:
-  std::uint64_t stored = 0;
-  std::uint64_t stored_newest = 0;
-  Bytes stored_bytes = 0;
-  // And not yet there:
+  std::uint64_t released = 0;
+  bool has_released_rows = false;  // that are still in the file
+  // Results that are not in the file yet:
   struct Fresh {
     std::shared_ptr<const KeptAnswer> kept;
     SteadyTime since;
     bool is_read = false;
   };
   std::deque<Fresh> fresh;
-  Bytes fresh_bytes = 0;
-  std::uint64_t lost = 0;
-  std::uint64_t lost_stored = 0;
+  Extent in_memory;
   Nanos silent{0};
-  std::chrono::seconds silent_stored{0};
+  LogLimit drops;
 
-  std::int64_t key(std::uint64_t number) const { return place << kNumberBits | static_cast<std::int64_t>(number); }
-  Bytes bytes() const { return stored_bytes + fresh_bytes; }
-  void drop_first() {
-    fresh_bytes -= bytes_of(*fresh.front().kept);
+  Bytes bytes() const { return record.stored.bytes + in_memory.bytes; }
+  void push(KeptAnswer kept, SteadyTime now) {
+    kept.run = run;
+    kept.answer.number = next;
+    fresh.push_back({std::make_shared<const KeptAnswer>(std::move(kept)), now});
+    in_memory.add(fresh.back().kept->payload.size());
+    ++next;
+  }
+  void uncount(const Fresh& one) {
+    Extent extent;
+    extent.add(one.kept->payload.size());
+    in_memory.remove(extent);
+  }
+  void pop_oldest() {
+    uncount(fresh.front());
     fresh.pop_front();
   }
+  // The position comes from the network, and may be of a run that this store has lost in part or in whole.
+  std::uint64_t number_at(const Position& position) const {
+    if (position.run == run) return std::min(position.done, next - 1);
+    for (const StreamRecord::Run& earlier : record.runs)
+      if (earlier.id == position.run) return std::min(position.done, earlier.last);
+    return 0;
+  }
+  void redefine() { is_changed = is_redefined = needs_sync = true; }
 };
 
-StreamStore::StreamStore(std::unique_ptr<sqlite3, Close> database, Bytes bytes_max, const MonotonicClock& clock)
-    : database_(std::move(database)), bytes_max_(bytes_max), clock_(clock) {}
-
-void StreamStore::Close::operator()(sqlite3* database) const { sqlite3_close(database); }
-
-Status StreamStore::run(const std::string& sql) const {
-  if (sqlite3_exec(database_.get(), sql.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK) return {};
-  const int kind = sqlite3_errcode(database_.get()) & 0xff;
-  if (kind == SQLITE_BUSY || kind == SQLITE_LOCKED)
-    return Error{ErrorCode::kOverloaded, "[streams] another node of that name keeps its streams in the same --store folder"};
-  const bool is_damaged = kind == SQLITE_NOTADB || kind == SQLITE_CORRUPT;
-  return Error{is_damaged ? ErrorCode::kCorrupt : ErrorCode::kInternal,
-               fmt::format("[streams] the store of answers: {}", printable(sqlite3_errmsg(database_.get())))};
-}
+StreamStore::StreamStore(std::string path, Bytes bytes_max, const MonotonicClock& clock)
+    : path_(std::move(path)), bytes_max_(bytes_max), clock_(clock), ticked_(clock.now()) {}
 
 Result<std::unique_ptr<StreamStore>> StreamStore::open(const std::string& path, Bytes bytes_max, const MonotonicClock& clock) {
-  TIDELINE_CHECK_OK(make_folders(std::filesystem::path(path).parent_path().string()));
-  for (const bool is_second : {false, true}) {
-    sqlite3* made = nullptr;
-    // Answers say who was seen where.
-    const mode_t mask = ::umask(0077);
-    const int opened = sqlite3_open_v2(path.c_str(), &made, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, nullptr);
-    ::umask(mask);
-    std::unique_ptr<StreamStore> store(new StreamStore(std::unique_ptr<sqlite3, Close>(made), bytes_max, clock));
-    if (opened != SQLITE_OK)
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[streams] cannot open {}: {}", printable(path, 400), sqlite3_errstr(opened))};
-    const Status loaded = store->load();
-    if (loaded) return store;
-    if (loaded.error().code != ErrorCode::kCorrupt || is_second) return loaded.error();
-    // Cameras go on; what is left in the file may still be of use to somebody.
-    log(LogLevel::kWarning, fmt::format("{}; it is put aside as {}.damaged", loaded.error().message, printable(path, 400)));
-    store.reset();
-    std::error_code unknown;
-    std::filesystem::rename(path, path + ".damaged", unknown);
-    for (const char* end : {"-wal", "-shm"}) std::filesystem::remove(path + end, unknown);
-  }
-  return Error{ErrorCode::kInternal, "[streams] the store of answers cannot be made anew"};
-}
-
-Status StreamStore::load() {
-  TIDELINE_CHECK_OK(
-      run("PRAGMA auto_vacuum=INCREMENTAL; PRAGMA trusted_schema=OFF; PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=WAL; "
-          "PRAGMA synchronous=NORMAL;"
-          "BEGIN EXCLUSIVE; COMMIT"));
-  const auto pragma = [&](const char* sql) {
-    Query query(database_.get(), sql);
-    return query.step() ? query.number(0) : -1;
-  };
-  if (pragma("SELECT count(*) FROM sqlite_master") == 0)
-    TIDELINE_CHECK_OK(run(fmt::format("{} PRAGMA application_id = {}", kStreamsSchema, kStreamsApplication)));
-  if (pragma("PRAGMA application_id") != kStreamsApplication)
-    return Error{ErrorCode::kCorrupt, "[streams] the store of answers is another program's file"};
-  ticked_ = clock_.now();
-  Query rows(database_.get(), "SELECT place, id, reserved, lost, silent_s, run FROM streams");
-  while (rows.step()) {
-    Sha256 id;
-    const std::string bytes = rows.bytes(1);
-    if (bytes.size() != id.bytes.size()) continue;
-    std::copy(bytes.begin(), bytes.end(), id.bytes.begin());
-    auto shelf = std::make_unique<Shelf>();
-    shelf->place = rows.number(0);
-    shelf->run = static_cast<std::uint64_t>(rows.number(5));
-    next_place_ = std::max(next_place_, shelf->place + 1);
-    shelf->lost = shelf->lost_stored = static_cast<std::uint64_t>(rows.number(3));
-    shelf->silent = shelf->silent_stored = std::chrono::seconds(rows.number(4));
-    Query answers(database_.get(), "SELECT count(*), sum(length(payload)), max(key) FROM answers WHERE key BETWEEN ? AND ?");
-    answers.with(shelf->key(0)).with(shelf->key(0) + (std::int64_t{1} << kNumberBits) - 1);
-    if (answers.step() && answers.number(0) > 0) {
-      shelf->stored = static_cast<std::uint64_t>(answers.number(0));
-      shelf->stored_bytes = static_cast<Bytes>(answers.number(1)) + kAnswerOwnBytes * shelf->stored;
-      shelf->stored_newest = shelf->newest = static_cast<std::uint64_t>(answers.number(2) - shelf->key(0));
-    }
-    shelf->next = shelf->reserved = std::max(static_cast<std::uint64_t>(rows.number(2)), shelf->newest + 1);
-    bytes_ += shelf->bytes();
-    shelves_[id] = std::move(shelf);
-  }
-  return rows.is_done() ? Status() : run("SELECT count(*) FROM streams");
+  std::error_code is_missing;
+  const std::filesystem::path target = std::filesystem::canonical(path, is_missing);
+  std::unique_ptr<StreamStore> store(new StreamStore(is_missing ? path : target.string(), bytes_max, clock));
+  const std::lock_guard lock(store->mutex_);
+  const Status attached = store->attach();
+  if (attached) return store;
+  if (attached.error().code == ErrorCode::kOverloaded)
+    return Error{ErrorCode::kOverloaded, "[streams] another node of that name keeps its streams in the same --store folder"};
+  if (attached.error().code != ErrorCode::kNotFound) return attached.error();
+  store->on_write_error(attached.error());
+  return store;
 }
 
 StreamStore::~StreamStore() {
-  if (!database_) return;
-  const std::lock_guard lock(mutex_);
-  write(SteadyTime::max());
-  for (const auto& [id, shelf] : shelves_)
-    (void)run(fmt::format("UPDATE streams SET reserved = {}, silent_s = {} WHERE place = {}", shelf->next,
-                          std::chrono::duration_cast<std::chrono::seconds>(shelf->silent).count(), shelf->place));
+  guarded("closing the result store", [&] {
+    const std::lock_guard lock(mutex_);
+    if (!file_ && !shelves_.empty()) (void)attach();
+    for (const auto& [id, shelf] : shelves_) {
+      shelf->record.reserved = shelf->next;
+      shelf->record.silent = std::chrono::duration_cast<std::chrono::seconds>(shelf->silent);
+      shelf->is_changed = true;
+    }
+    write(SteadyTime::max());
+    for (const auto& [id, shelf] : shelves_) {
+      if (shelf->fresh.empty()) continue;
+      log(LogLevel::kWarning, fmt::format("task '{}': {} results are lost: the node stops and cannot store them",
+                                          task_of(shelf->record), shelf->fresh.size()));
+      shelf->record.lost += shelf->fresh.size();
+      shelf->is_changed = true;
+    }
+    write(SteadyTime::min());
+  });
+}
+
+StreamStore::Shelf* StreamStore::find(const Sha256& id) const {
+  const auto found = shelves_.find(id);
+  return found == shelves_.end() ? nullptr : found->second.get();
+}
+
+Status StreamStore::attach() {
+  if (const Status made = make_folders(std::filesystem::path(path_).parent_path().string()); !made)
+    return Error{ErrorCode::kNotFound, made.error().message};
+  auto opened = StreamFile::open(path_);
+  auto records = opened ? (*opened)->load() : Result<std::vector<StreamRecord>>(opened.error());
+  if (records) {
+    file_ = std::move(*opened);
+    merge(std::move(*records));
+    return {};
+  }
+  const Error& error = records.error();
+  std::error_code unknown;
+  // Damage to the header can make it look like another program's database.
+  const bool is_foreign = error.code == ErrorCode::kInvalidArgument && std::filesystem::is_regular_file(path_, unknown);
+  if (error.code != ErrorCode::kCorrupt && !is_foreign) return error;
+  if (opened) opened->reset();
+  recover(error);
+  return {};
+}
+
+void StreamStore::merge(std::vector<StreamRecord> records) {
+  for (const StreamRecord& record : records) next_place_ = std::max(next_place_, record.place + 1);
+  std::erase_if(records, [&](const StreamRecord& record) {
+    return std::find(forgotten_.begin(), forgotten_.end(), record.id) != forgotten_.end();
+  });
+  for (const auto& [id, shelf] : shelves_) {
+    const auto is_same = [&id = id](const StreamRecord& record) { return record.id == id; };
+    if (std::any_of(records.begin(), records.end(), is_same)) continue;
+    shelf->record.place = next_place_++;
+    shelf->redefine();
+  }
+  for (StreamRecord& record : records) adopt(std::move(record));
+}
+
+void StreamStore::adopt(StreamRecord record) {
+  auto shelf = std::make_unique<Shelf>();
+  shelf->next = std::max(record.reserved, record.newest() + 1);
+  shelf->silent = record.silent;
+  shelf->record = std::move(record);
+  // An earlier release does not update the stored count of results.
+  shelf->is_changed = true;
+  if (const Shelf* const slot = find(shelf->record.id)) {
+    // The stream was started while the file could not be opened: its results follow those of the file, in a new run.
+    shelf->record.request = slot->record.request;
+    shelf->record.inputs = slot->record.inputs;
+    shelf->record.is_paused = slot->record.is_paused;
+    shelf->record.lost = std::max(shelf->record.lost, slot->record.lost);
+    shelf->silent = slot->silent;
+    shelf->next = std::max(shelf->next, slot->next);
+    for (const Shelf::Fresh& fresh : slot->fresh) shelf->push(*fresh.kept, fresh.since);
+    shelf->record.reserved = shelf->next;
+    shelf->redefine();
+  }
+  const Sha256 id = shelf->record.id;
+  shelves_[id] = std::move(shelf);
+}
+
+void StreamStore::recover(const Error& damage) {
+  // Only then are the places in memory those of the file.
+  const bool is_known = file_ != nullptr && !shelves_.empty();
+  file_.reset();
+  read_errors_ = 0;
+  std::vector<StreamFile::Salvaged> streams;
+  if (is_known)
+    for (const auto& [id, shelf] : shelves_) streams.push_back({.record = shelf->record, .released = shelf->released});
+  const auto aside = sqlite::set_aside(path_);
+  log(LogLevel::kWarning,
+      fmt::format("{}; {}", damage.message, aside ? "it is set aside as " + printable(*aside, 400) : aside.error().message));
+  auto salvaged = aside ? StreamFile::salvage(path_, *aside, streams) : Result<std::unique_ptr<StreamFile>>(aside.error());
+  std::vector<StreamRecord> records;
+  for (StreamFile::Salvaged& stream : streams) {
+    if (!aside) {
+      stream.missing = std::exchange(stream.record.stored, {}).count;
+      stream.record.lost += stream.missing;
+      stream.record.runs.clear();
+    }
+    log(LogLevel::kWarning, fmt::format("task '{}': {} results were recovered from the damaged store, {} are lost",
+                                        task_of(stream.record), stream.record.stored.count, stream.missing));
+    if (is_known)
+      find(stream.record.id)->record = std::move(stream.record);
+    else
+      records.push_back(std::move(stream.record));
+  }
+  if (!is_known) merge(std::move(records));
+  if (salvaged)
+    file_ = std::move(*salvaged);
+  else
+    on_write_error(salvaged.error());
+}
+
+void StreamStore::on_read_error(const Error& error) {
+  if (error.code == ErrorCode::kCorrupt || ++read_errors_ >= kReadErrorsMax) recover(error);
+}
+
+void StreamStore::on_write_error(const Error& error) {
+  if (!retry_at_) log(LogLevel::kWarning, fmt::format("{}; results are kept in memory until the disk takes them", error.message));
+  retry_at_ = clock_.now() + backoff_.next();
 }
 
 Result<std::vector<StreamStore::Stream>> StreamStore::streams() {
   const std::lock_guard lock(mutex_);
   std::vector<Stream> found;
-  Query rows(database_.get(), "SELECT request, inputs FROM streams WHERE paused = 0 ORDER BY place");
-  while (rows.step()) {
-    const std::string request = rows.bytes(0);
-    std::string inputs = rows.bytes(1);
-    auto message = wire::decode<wire::StartStream>(bytes_in(request), inputs.size());
-    // One that cannot be read any more is begun anew by its coordinator.
-    if (message) found.push_back({std::move(*message), std::move(inputs)});
+  for (const auto& [id, shelf] : shelves_) {
+    if (shelf->record.is_paused) continue;
+    auto request = request_of(shelf->record);
+    if (request)
+      found.push_back({std::move(*request), shelf->record.inputs});
+    else
+      log(LogLevel::kWarning,
+          fmt::format("a stored stream waits for its coordinator, because it cannot be read: {}", request.error().message));
   }
   return found;
 }
@@ -243,157 +254,130 @@ Status StreamStore::keep(const wire::StartStream& request, std::string_view inpu
   std::vector<std::byte> message;
   TIDELINE_CHECK_OK(wire::encode(request, message));
   const std::lock_guard lock(mutex_);
-  const auto found = shelves_.find(request.id);
-  auto shelf = std::make_unique<Shelf>();
-  if (found == shelves_.end()) {
-    shelf->place = next_place_;
-    std::random_device random;
-    // Positive where it is stored, and never 0.
-    shelf->run = ((std::uint64_t{random()} << 31U | random()) & ((std::uint64_t{1} << 62U) - 1)) | 1U;
+  Shelf* shelf = find(request.id);
+  if (shelf == nullptr) {
+    shelf = shelves_.emplace(request.id, std::make_unique<Shelf>()).first->second.get();
+    shelf->record.place = next_place_++;
+    shelf->record.id = request.id;
+    shelf->record.first_run = random_run();
   }
-  const std::int64_t place = found == shelves_.end() ? shelf->place : found->second->place;
-  const auto id = std::as_bytes(std::span(request.id.bytes));
-  Query write(database_.get(),
-              "INSERT INTO streams (place, id, request, inputs, run) VALUES (?, ?, ?, ?, ?)"
-              " ON CONFLICT (id) DO UPDATE SET request = excluded.request, inputs = excluded.inputs, paused = 0");
-  write.with(place).with(id).with(message).with(bytes_in(inputs)).with(static_cast<std::int64_t>(shelf->run));
-  (void)write.step();
-  if (!write.is_done())
-    return Error{ErrorCode::kOverloaded,
-                 fmt::format("[streams] the node's disk takes no new stream: {}", printable(sqlite3_errmsg(database_.get())))};
-  if (found != shelves_.end()) return {};
-  ++next_place_;
-  shelves_[request.id] = std::move(shelf);
+  shelf->record.request.assign(reinterpret_cast<const char*>(message.data()), message.size());
+  shelf->record.inputs = inputs;
+  shelf->record.is_paused = false;
+  shelf->redefine();
+  write(SteadyTime::min());
   return {};
 }
 
 void StreamStore::pause(const Sha256& id) {
   const std::lock_guard lock(mutex_);
-  const auto found = shelves_.find(id);
-  if (found != shelves_.end()) (void)run(fmt::format("UPDATE streams SET paused = 1 WHERE place = {}", found->second->place));
+  Shelf* const shelf = find(id);
+  if (shelf == nullptr) return;
+  shelf->record.is_paused = shelf->is_changed = shelf->needs_sync = true;
+  write(SteadyTime::min());
 }
 
 void StreamStore::forget(const Sha256& id) {
   const std::lock_guard lock(mutex_);
-  const auto found = shelves_.find(id);
-  if (found == shelves_.end()) return;
-  const Shelf& shelf = *found->second;
-  (void)run(
-      fmt::format("BEGIN; DELETE FROM streams WHERE place = {}; DELETE FROM answers WHERE key BETWEEN {} AND {}; COMMIT;"
-                  "PRAGMA incremental_vacuum",
-                  shelf.place, shelf.key(0), shelf.key(0) + (std::int64_t{1} << kNumberBits) - 1));
-  bytes_ -= shelf.bytes();
-  shelves_.erase(found);
-}
-
-std::uint64_t StreamStore::next_number(const Sha256& id) {
-  const std::lock_guard lock(mutex_);
-  const auto found = shelves_.find(id);
-  if (found == shelves_.end()) return 1;
-  Shelf& shelf = *found->second;
-  if (shelf.next >= shelf.reserved) {
-    shelf.reserved = shelf.next + kNumbersAtOnce;
-    (void)run(fmt::format("UPDATE streams SET reserved = {} WHERE place = {}", shelf.reserved, shelf.place));
-  }
-  return shelf.next++;
+  if (shelves_.erase(id) == 0) return;
+  forgotten_.push_back(id);
+  write(SteadyTime::min());
 }
 
 void StreamStore::add(const Sha256& id, wire::StreamAnswer answer, std::string payload) {
   const std::lock_guard lock(mutex_);
-  const auto found = shelves_.find(id);
-  if (found == shelves_.end()) return;
-  Shelf& shelf = *found->second;
-  bytes_ -= shelf.fresh_bytes;
-  const bool joins =
-      answer.failed > 0 && !shelf.fresh.empty() && !shelf.fresh.back().is_read && shelf.fresh.back().kept->answer.failed > 0;
-  if (joins) {
-    const wire::StreamAnswer& before = shelf.fresh.back().kept->answer;
+  Shelf* const shelf = find(id);
+  if (shelf == nullptr) return;
+  if (answer.failed > 0 && !shelf->fresh.empty() && !shelf->fresh.back().is_read && shelf->fresh.back().kept->answer.failed > 0) {
+    const wire::StreamAnswer& before = shelf->fresh.back().kept->answer;
     answer.failed += before.failed;
     answer.dropped += before.dropped;
-    shelf.fresh_bytes -= bytes_of(*shelf.fresh.back().kept);
-    shelf.fresh.pop_back();
+    shelf->uncount(shelf->fresh.back());
+    shelf->fresh.pop_back();
   }
-  shelf.newest = answer.number;
-  auto kept = std::make_shared<const KeptAnswer>(KeptAnswer{std::move(answer), std::move(payload)});
-  shelf.fresh_bytes += bytes_of(*kept);
-  shelf.fresh.push_back({std::move(kept), clock_.now()});
-  while (shelf.fresh_bytes > kFreshBytesMax && shelf.fresh.size() > 1) {
-    shelf.drop_first();
-    ++shelf.lost;
+  if (shelf->next >= shelf->record.reserved) {
+    shelf->record.reserved = shelf->next + kNumbersAtOnce;
+    shelf->is_changed = shelf->needs_sync = true;
+    if (!retry_at_) write(SteadyTime::min());
   }
-  bytes_ += shelf.fresh_bytes;
+  shelf->push({std::move(answer), std::move(payload)}, clock_.now());
 }
 
-void StreamStore::read_stored(const Shelf& shelf, std::uint64_t done, std::size_t count, Bytes bytes,
-                              std::vector<std::shared_ptr<const KeptAnswer>>& answers) const {
-  Query rows(database_.get(), "SELECT head, payload FROM answers WHERE key > ? AND key <= ? ORDER BY key LIMIT ?");
-  rows.with(shelf.key(done)).with(shelf.key(shelf.stored_newest)).with(static_cast<std::int64_t>(count));
-  Bytes taken = 0;
-  while (rows.step()) {
-    auto kept = read_kept(rows);
-    if (!kept) continue;
-    taken += kept->payload.size();
-    if (taken > bytes && !answers.empty()) return;
-    answers.push_back(std::move(kept));
-  }
-}
-
-std::vector<std::shared_ptr<const KeptAnswer>> StreamStore::after(const wire::ReadStreams::Wanted& wanted, std::size_t count,
-                                                                  Bytes bytes) {
+void StreamStore::count_lost(const Sha256& id) {
   const std::lock_guard lock(mutex_);
-  std::vector<std::shared_ptr<const KeptAnswer>> answers;
-  const auto found = shelves_.find(wanted.id);
-  if (found == shelves_.end()) return answers;
-  Shelf& shelf = *found->second;
-  shelf.silent = Nanos(0);
-  // It comes from a stranger, or is of a store that has gone.
-  const std::uint64_t done = wanted.run == shelf.run ? std::min(wanted.done, shelf.newest) : 0;
-  bytes_ -= shelf.bytes();
-  if (done > shelf.done) {
-    shelf.done = done;
-    while (!shelf.fresh.empty() && shelf.fresh.front().kept->answer.number <= done) shelf.drop_first();
-    if (shelf.stored > 0) forget_stored(shelf, done);
+  if (Shelf* const shelf = find(id)) {
+    ++shelf->record.lost;
+    shelf->is_changed = true;
   }
-  bytes_ += shelf.bytes();
-  if (shelf.stored > 0 && shelf.stored_newest > done) read_stored(shelf, done, count, bytes, answers);
-  // The rest of what is on the disk comes first.
-  if (!answers.empty() && answers.back()->answer.number < shelf.stored_newest) return answers;
-  Bytes taken = std::accumulate(answers.begin(), answers.end(), Bytes{0},
-                                [](Bytes sum, const auto& kept) { return sum + kept->payload.size(); });
-  for (Shelf::Fresh& fresh : shelf.fresh) {
-    if (fresh.kept->answer.number <= done) continue;
-    taken += fresh.kept->payload.size();
-    if (answers.size() == count || (taken > bytes && !answers.empty())) break;
-    fresh.is_read = true;
-    answers.push_back(fresh.kept);
-  }
-  return answers;
 }
 
-std::uint64_t StreamStore::forget_stored(Shelf& shelf, std::uint64_t number) {
-  Query gone(database_.get(), "SELECT count(*), sum(length(payload)) FROM answers WHERE key BETWEEN ? AND ?");
-  gone.with(shelf.key(0)).with(shelf.key(number));
-  if (!gone.step() || gone.number(0) == 0) return 0;
-  const auto count = static_cast<std::uint64_t>(gone.number(0));
-  const Bytes bytes = static_cast<Bytes>(gone.number(1)) + kAnswerOwnBytes * count;
-  const Status removed = run(fmt::format("DELETE FROM answers WHERE key BETWEEN {} AND {}; PRAGMA incremental_vacuum(256)",
-                                         shelf.key(0), shelf.key(number)));
-  if (!removed) return 0;
-  shelf.stored -= std::min(count, shelf.stored);
-  shelf.stored_bytes -= std::min(bytes, shelf.stored_bytes);
+std::vector<std::shared_ptr<const KeptAnswer>> StreamStore::after(const Position& position, std::size_t count, Bytes bytes) {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::shared_ptr<const KeptAnswer>> results;
+  Shelf* const shelf = find(position.id);
+  if (shelf == nullptr) return results;
+  shelf->silent = Nanos(0);
+  // The store has gone back, for example to a backup. The coordinator knows how far the numbers had come.
+  if (position.run != shelf->run && position.done >= shelf->next && position.done < kResultNumberMax / 2)
+    shelf->next = position.done + 1;
+  const std::uint64_t from = std::max(shelf->number_at(position), shelf->released);
+  Bytes taken = 0;
+  bool is_full = false;
+  const auto take = [&](std::shared_ptr<const KeptAnswer> kept) {
+    taken += kept->payload.size();
+    is_full = !results.empty() && (results.size() >= count || taken > bytes || kept->run != results.front()->run);
+    if (!is_full) results.push_back(std::move(kept));
+    return !is_full;
+  };
+  if (shelf->record.stored.count > 0) {
+    const Status read =
+        file_->read(shelf->record, from, [&](KeptAnswer kept) { return take(std::make_shared<KeptAnswer>(std::move(kept))); });
+    if (!read) {
+      on_read_error(read.error());
+      return results;
+    }
+    read_errors_ = 0;
+  }
+  auto fresh = std::partition_point(shelf->fresh.begin(), shelf->fresh.end(),
+                                    [&](const Shelf::Fresh& one) { return one.kept->answer.number <= from; });
+  for (; !is_full && fresh != shelf->fresh.end() && take(fresh->kept); ++fresh) fresh->is_read = true;
+  return results;
+}
+
+void StreamStore::release(const Position& position) {
+  const std::lock_guard lock(mutex_);
+  if (Shelf* const shelf = find(position.id)) (void)release_up_to(*shelf, shelf->number_at(position));
+}
+
+std::uint64_t StreamStore::release_up_to(Shelf& shelf, std::uint64_t number) {
+  if (number <= shelf.released) return 0;
+  std::uint64_t count = 0;
+  if (shelf.record.stored.count > 0) {
+    const auto extent = number >= shelf.record.newest() ? Result<Extent>(shelf.record.stored)
+                                                        : file_->measure(shelf.record, shelf.released, number);
+    if (!extent) {
+      on_read_error(extent.error());
+      return 0;
+    }
+    count = extent->count;
+    shelf.record.stored.remove(*extent);
+    shelf.is_changed = shelf.has_released_rows = true;
+  }
+  for (; !shelf.fresh.empty() && shelf.fresh.front().kept->answer.number <= number; ++count) shelf.pop_oldest();
+  shelf.released = number;
   return count;
 }
 
 StreamStore::Figures StreamStore::figures(const Sha256& id) const {
   const std::lock_guard lock(mutex_);
-  const auto found = shelves_.find(id);
-  if (found == shelves_.end()) return {};
-  const Shelf& shelf = *found->second;
-  return {.run = shelf.run,
-          .newest = shelf.newest,
-          .waiting = shelf.stored + shelf.fresh.size(),
-          .lost = shelf.lost,
-          .silent = std::chrono::duration_cast<std::chrono::seconds>(shelf.silent)};
+  const Shelf* const shelf = find(id);
+  if (shelf == nullptr) return {};
+  return {.run = shelf->run,
+          .newest =
+              shelf->fresh.empty() ? std::max(shelf->released, shelf->record.newest()) : shelf->fresh.back().kept->answer.number,
+          .waiting = shelf->record.stored.count + shelf->fresh.size(),
+          .lost = shelf->record.lost,
+          .silent = std::chrono::duration_cast<std::chrono::seconds>(shelf->silent)};
 }
 
 bool StreamStore::is_empty() const {
@@ -409,81 +393,117 @@ std::vector<Sha256> StreamStore::silent_for(std::chrono::seconds time) const {
   return silent;
 }
 
-void StreamStore::tick() {
+bool StreamStore::tick() {
   const std::lock_guard lock(mutex_);
   const SteadyTime now = clock_.now();
-  for (const auto& [id, shelf] : shelves_) shelf->silent += now - ticked_;
+  bool has_stored = false;
+  for (const auto& [id, shelf] : shelves_) {
+    shelf->silent += now - ticked_;
+    const auto silent = std::chrono::duration_cast<std::chrono::seconds>(shelf->silent);
+    if (silent - shelf->record.silent >= kSilenceNoted || silent < shelf->record.silent) {
+      shelf->record.silent = silent;
+      shelf->is_changed = true;
+    }
+    has_stored = has_stored || shelf->record.stored.count > 0;
+  }
   ticked_ = now;
-  write(now - kWriteAfter);
+  // A deleted file can still be read, so it is replaced once its results have been fetched.
+  if (file_ && !has_stored && !file_->is_in_place()) file_.reset();
+  bool is_attached = false;
+  if (!retry_at_ || now >= *retry_at_) {
+    if (!file_) {
+      const Status attached = attach();
+      if (!attached) on_write_error(attached.error());
+      is_attached = attached.has_value();
+    }
+    write(now - kWriteAfter);
+  }
   make_room();
+  return is_attached;
 }
 
 void StreamStore::write(SteadyTime until) {
-  const bool is_end = until == SteadyTime::max();
-  struct Written {
-    Shelf* shelf;
-    std::size_t count;
-  };
-  std::vector<Written> written;
-  bool is_whole = true;
+  if (!file_) return;
+  Status written = write_changes(until);
+  if (!written && written.error().code == ErrorCode::kCorrupt) {
+    recover(written.error());
+    if (!file_) return;
+    written = write_changes(until);
+  }
+  if (!written) {
+    on_write_error(written.error());
+    // Deleting results and counting losses may still be possible.
+    if (until != SteadyTime::min()) (void)write_changes(SteadyTime::min());
+  }
+}
+
+Status StreamStore::write_changes(SteadyTime until) {
+  std::vector<StreamFile::Change> changes;
+  bool sync = !forgotten_.empty();
   for (const auto& [id, shelf] : shelves_) {
-    std::size_t count = 0;
-    // Nobody will fetch it soon, and it is one transaction either way.
-    const SteadyTime before = shelf->silent > kNobodyAsks ? SteadyTime::max() : until;
+    StreamFile::Change change{.stream = &shelf->record,
+                              .with_definition = shelf->is_redefined,
+                              .delete_up_to = shelf->has_released_rows ? shelf->released : 0,
+                              .added = {}};
+    // Nobody will fetch them soon, and it is one transaction either way.
+    const SteadyTime before = until != SteadyTime::min() && shelf->silent > kNobodyAsks ? SteadyTime::max() : until;
     for (const Shelf::Fresh& fresh : shelf->fresh) {
       // A failure waits for the next one.
-      const bool is_open = !is_end && &fresh == &shelf->fresh.back() && fresh.kept->answer.failed > 0;
+      const bool is_open = until != SteadyTime::max() && &fresh == &shelf->fresh.back() && fresh.kept->answer.failed > 0;
       if (fresh.since > before || is_open) break;
-      if (written.empty() && count == 0) is_whole = run("BEGIN").has_value();
-      const std::vector<std::byte> head = head_of(fresh.kept->answer);
-      Query insert(database_.get(), "INSERT OR REPLACE INTO answers VALUES (?, ?, ?)");
-      insert.with(shelf->key(fresh.kept->answer.number)).with(head).with(bytes_in(fresh.kept->payload));
-      (void)insert.step();
-      is_whole = is_whole && insert.is_done();
-      ++count;
+      change.added.push_back(fresh.kept);
     }
-    if (count > 0) written.push_back({shelf.get(), count});
-    const auto silent = std::chrono::duration_cast<std::chrono::seconds>(shelf->silent);
-    if (shelf->lost != shelf->lost_stored || silent - shelf->silent_stored >= kSilenceNoted || silent < shelf->silent_stored) {
-      (void)run(
-          fmt::format("UPDATE streams SET lost = {}, silent_s = {} WHERE place = {}", shelf->lost, silent.count(), shelf->place));
-      shelf->lost_stored = shelf->lost;
-      shelf->silent_stored = silent;
+    sync = sync || shelf->needs_sync;
+    if (shelf->is_changed || !change.added.empty()) changes.push_back(std::move(change));
+  }
+  if (changes.empty() && forgotten_.empty()) return {};
+  TIDELINE_CHECK_OK(file_->write(forgotten_, changes, sync));
+  forgotten_.clear();
+  for (const StreamFile::Change& change : changes) {
+    Shelf& shelf = *find(change.stream->id);
+    shelf.is_changed = shelf.is_redefined = shelf.needs_sync = shelf.has_released_rows = false;
+    for (const auto& kept : change.added) {
+      shelf.record.note_stored(kept->run, kept->answer.number, kept->payload.size());
+      shelf.pop_oldest();
     }
   }
-  if (written.empty()) return;
-  if (!is_whole || !run("COMMIT")) {
-    const std::string why = printable(sqlite3_errmsg(database_.get()));
-    (void)run("ROLLBACK");
-    complaints_.log(LogLevel::kWarning, fmt::format("answers of cameras wait in memory, since the disk takes none: {}", why));
-    return;
+  if (retry_at_ && until != SteadyTime::min()) {
+    log(LogLevel::kInfo, "the result store is written again");
+    retry_at_.reset();
+    backoff_.reset();
   }
-  for (const Written& each : written)
-    for (std::size_t i = 0; i < each.count; ++i) {
-      Shelf& shelf = *each.shelf;
-      const KeptAnswer& kept = *shelf.fresh.front().kept;
-      ++shelf.stored;
-      shelf.stored_bytes += bytes_of(kept);
-      shelf.stored_newest = kept.answer.number;
-      shelf.drop_first();
-    }
+  return {};
+}
+
+void StreamStore::note_dropped(Shelf& shelf, std::uint64_t count, std::string_view why) {
+  shelf.record.lost += count;
+  shelf.is_changed = true;
+  if (shelf.drops.allow(clock_.now()))
+    log(LogLevel::kWarning, fmt::format("task '{}': its oldest results are dropped ({} lost so far): {}", task_of(shelf.record),
+                                        shelf.record.lost, why));
 }
 
 void StreamStore::make_room() {
-  while (bytes_ > bytes_max_) {
-    const auto most = std::max_element(shelves_.begin(), shelves_.end(), [](const auto& a, const auto& b) {
-      return a.second->stored_bytes < b.second->stored_bytes;
-    });
-    if (most == shelves_.end() || most->second->stored == 0) return;
-    Shelf& shelf = *most->second;
-    Query last(database_.get(), "SELECT key FROM answers WHERE key >= ? ORDER BY key LIMIT 1 OFFSET ?");
-    last.with(shelf.key(0)).with(static_cast<std::int64_t>(shelf.stored / kGivesWay));
-    if (!last.step()) return;
-    const Bytes before = shelf.bytes();
-    const std::uint64_t gone = forget_stored(shelf, static_cast<std::uint64_t>(last.number(0) - shelf.key(0)));
-    if (gone == 0) return;
-    shelf.lost += gone;
-    bytes_ -= before - shelf.bytes();
+  // The shelf with the most bytes by that measure, if all together exceed the limit.
+  const auto over = [&](Bytes limit, const auto& bytes_of) -> Shelf* {
+    Shelf* largest = nullptr;
+    Bytes sum = 0;
+    for (const auto& [id, shelf] : shelves_) {
+      sum += bytes_of(*shelf);
+      if (largest == nullptr || bytes_of(*shelf) > bytes_of(*largest)) largest = shelf.get();
+    }
+    return sum > limit ? largest : nullptr;
+  };
+  while (Shelf* const shelf = over(bytes_max_, [](const Shelf& one) { return one.record.stored.bytes; })) {
+    const auto last = file_->number_after(shelf->record, shelf->released, shelf->record.stored.count / kDropFraction);
+    if (!last) return on_read_error(last.error());
+    const std::uint64_t dropped = release_up_to(*shelf, *last);
+    if (dropped == 0) return;
+    note_dropped(*shelf, dropped, "the stored results exceed --answers-bytes");
+  }
+  while (Shelf* const shelf = retry_at_ ? over(kFreshBytesMax, [](const Shelf& one) { return one.in_memory.bytes; }) : nullptr) {
+    shelf->pop_oldest();
+    note_dropped(*shelf, 1, "the disk takes none, and the memory for them is full");
   }
 }
 

@@ -1,38 +1,38 @@
-// StreamStore: what a node must not forget of its streams: how each goes on, and the answers that nobody has fetched yet. One
-// SQLite file.
+// StreamStore: a node's streams and the results that no coordinator has acknowledged, in memory and in a StreamFile.
 //
-// Answers that are fetched within a second never reach the disk, which spares the flash of a small board; so a node that is
-// killed loses that second, and one that ends in peace loses nothing. When all answers together take more than they may, the
-// stream that has most gives its oldest away, which is counted. Thread-safe. One process at a time has the file.
+//   - Results that are acknowledged within a second never reach the disk, which spares the flash of a small board. A node that is
+//     killed loses that second; one that shuts down loses nothing.
+//   - Over the size limit, the largest backlog drops its oldest results. They are counted as lost and logged.
+//   - While the disk takes nothing, streams and results stay in memory and the write is retried.
+//   - A damaged file is set aside. What is readable is copied to a new one, and the rest is counted as lost.
+//   - Each opening starts a new run of every stream, so that run and number identify a result whatever the file has lost.
+//
+// Thread-safe. One process at a time has the file.
 //
 //   TIDELINE_TRY(auto store, StreamStore::open("segments/streams/gw1.sqlite", 1'000'000'000));
 //   store->add(id, answer, payload);
-//   for (const auto& kept : store->after(id, done, 64, 1 << 20)) send(kept->answer, kept->payload);
+//   for (const auto& kept : store->after({id, run, done}, 64, 1 << 20)) send(kept->answer, kept->payload);
+//   store->release({id, run, done});
 #pragma once
 
 #include <chrono>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "base/backoff.h"
 #include "base/log.h"
 #include "base/result.h"
 #include "base/units.h"
 #include "platform/clock.h"
+#include "streams/stream_file.h"
 #include "wire/stream_messages.h"
 
-struct sqlite3;
-
 namespace tideline::streams {
-
-struct KeptAnswer {
-  wire::StreamAnswer answer;
-  std::string payload;
-};
 
 class StreamStore {
  public:
@@ -40,8 +40,9 @@ class StreamStore {
     wire::StartStream request;
     std::string inputs;
   };
+  using Position = wire::ReadStreams::Wanted;
 
-  // Makes the file when it is not there; one that is damaged is put aside. kOverloaded while another process has it.
+  // Creates the file if it is missing. kOverloaded while another process has it; kUnsupported if a later release wrote it.
   static Result<std::unique_ptr<StreamStore>> open(const std::string& path, Bytes bytes_max,
                                                    const MonotonicClock& clock = real_clock());
   // Writes what is not on the disk yet.
@@ -49,62 +50,75 @@ class StreamStore {
   StreamStore(const StreamStore&) = delete;
   StreamStore& operator=(const StreamStore&) = delete;
 
-  // Those that go on.
+  // Those that are not paused.
   Result<std::vector<Stream>> streams();
-  // A new one, or another way to go on for one that is there. On the disk when it returns.
+  // Adds a stream or replaces its definition. It is on the disk on return, if the disk takes it.
   Status keep(const wire::StartStream& request, std::string_view inputs);
-  // It does not go on; its answers stay.
+  // It is not resumed after a restart; its results stay.
   void pause(const Sha256& id);
   void forget(const Sha256& id);
 
-  // From 1 on, rising by one, also after a restart; after a crash some may be left out, and none comes twice.
-  std::uint64_t next_number(const Sha256& id);
-  // In the order of their numbers. A failure joins the one before while nobody has read that.
+  // Gives the result its number: from 1 on, rising by one, also after a restart; a crash may leave some out. A failure is merged
+  // with the failure before it until that one has been read.
   void add(const Sha256& id, wire::StreamAnswer answer, std::string payload);
-  // The answers behind what is done, the oldest first; those up to it go. One at least, if there is any.
-  std::vector<std::shared_ptr<const KeptAnswer>> after(const wire::ReadStreams::Wanted& wanted, std::size_t count, Bytes bytes);
+  // Counts a result that could not be added.
+  void count_lost(const Sha256& id);
+  // The results after that position, oldest first and all of one run; at least one, if there is any. A position in an unknown run
+  // is the beginning.
+  std::vector<std::shared_ptr<const KeptAnswer>> after(const Position& position, std::size_t count, Bytes bytes);
+  // Deletes the results up to that position.
+  void release(const Position& position);
 
-  // There is no stream, nor an answer of one.
+  // There is no stream.
   bool is_empty() const;
 
   struct Figures {
-    std::uint64_t run = 0;     // tells its numbers from those of another store; 0: there is no such stream
-    std::uint64_t newest = 0;  // number of the last answer
+    std::uint64_t run = 0;     // of new results; 0: there is no such stream
+    std::uint64_t newest = 0;  // number of the last result
     std::uint64_t waiting = 0;
     std::uint64_t lost = 0;
-    std::chrono::seconds silent{0};  // for how long its coordinator has asked for nothing
+    std::chrono::seconds silent{0};  // since its coordinator last asked
   };
   Figures figures(const Sha256& id) const;
   std::vector<Sha256> silent_for(std::chrono::seconds time) const;
-  // Writes what has waited for a second, or all while nobody asks, and counts how long nobody has asked. A few times a second.
-  void tick();
+  // Writes what has waited for a second, or everything while nobody asks. Call it a few times a second. True when the file could
+  // be opened only now, so that streams() may have more.
+  bool tick();
 
  private:
   struct Shelf;
-  struct Close {
-    void operator()(sqlite3* database) const;
-  };
-  StreamStore(std::unique_ptr<sqlite3, Close> database, Bytes bytes_max, const MonotonicClock& clock);
-  Status load();
-  Status run(const std::string& sql) const;
-  // With mutex_: writes what is older than that.
+  StreamStore(std::string path, Bytes bytes_max, const MonotonicClock& clock);
+  // All with mutex_:
+  Shelf* find(const Sha256& id) const;
+  // Opens the file and merges its streams with those in memory.
+  Status attach();
+  void merge(std::vector<StreamRecord> records);
+  void adopt(StreamRecord record);
+  // Replaces a damaged file.
+  void recover(const Error& damage);
+  void on_read_error(const Error& error);
+  void on_write_error(const Error& error);
+  // Writes all changes, and the results that were added before `until`.
   void write(SteadyTime until);
-  // Those up to that number, from the disk; says how many there were.
-  std::uint64_t forget_stored(Shelf& shelf, std::uint64_t number);
+  Status write_changes(SteadyTime until);
+  // Returns how many results that were.
+  std::uint64_t release_up_to(Shelf& shelf, std::uint64_t number);
   void make_room();
-  void read_stored(const Shelf& shelf, std::uint64_t done, std::size_t count, Bytes bytes,
-                   std::vector<std::shared_ptr<const KeptAnswer>>& answers) const;
+  void note_dropped(Shelf& shelf, std::uint64_t count, std::string_view why);
 
-  const std::unique_ptr<sqlite3, Close> database_;
+  const std::string path_;
   const Bytes bytes_max_;
   const MonotonicClock& clock_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
+  std::unique_ptr<StreamFile> file_;  // null while it cannot be opened
   std::map<Sha256, std::unique_ptr<Shelf>> shelves_;
-  Bytes bytes_ = 0;  // of all answers
-  SteadyTime ticked_{};
+  std::vector<Sha256> forgotten_;  // and still in the file
   std::int64_t next_place_ = 1;
-  LogLimit complaints_;
+  SteadyTime ticked_{};
+  std::optional<SteadyTime> retry_at_;  // set while the disk takes nothing
+  Backoff backoff_{std::chrono::seconds(1), std::chrono::seconds(30)};
+  int read_errors_ = 0;  // in a row
 };
 
 }  // namespace tideline::streams

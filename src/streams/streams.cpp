@@ -5,10 +5,12 @@
 
 #include <fmt/format.h>
 
+#include "base/guard.h"
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/name.h"
 #include "base/text.h"
+#include "wire/stream_cursor.h"
 
 namespace tideline::streams {
 namespace {
@@ -34,6 +36,8 @@ constexpr std::size_t kAwayToldMax = 64;
 // At most what the answer takes of a message's meta.
 std::size_t meta_bytes_of(const wire::StreamAnswer& answer) {
   std::size_t bytes = 64 + answer.why.message.size() + answer.why.node.size();
+  for (const auto& absent : answer.absent) bytes += 16 + absent.node.size() + absent.message.size();
+  bytes += 8 * (answer.caches.size() + answer.gates.size());
   for (const auto& stage : answer.stages) bytes += 25 + stage.node.size();
   for (const auto& tensor : answer.tensors) bytes += 16 + 8 * tensor.shape.size();
   return bytes;
@@ -53,7 +57,6 @@ void Streams::serve(Address node) {
   // What listens everywhere is called here.
   if (node.host == "0.0.0.0") node.host = "127.0.0.1";
   if (node.host == "::") node.host = "::1";
-  auto before = store_->streams();
   const std::lock_guard lock(mutex_);
   if (place_ || stop_) return;
   place_.emplace(StreamPlace{.node = options_.node,
@@ -67,13 +70,18 @@ void Streams::serve(Address node) {
                                ++news_;
                                changed_.notify_all();
                              }});
-  if (before)
-    for (StreamStore::Stream& stream : *before) {
-      const Sha256 id = stream.request.id;
-      streams_[id] = std::make_shared<CameraStream>(*place_, std::move(stream));
-      streams_[id]->resume();
-    }
+  resume_stored();
   thread_ = std::thread([this] { work(); });
+}
+
+void Streams::resume_stored() {
+  auto stored = store_->streams();
+  if (!stored || stop_) return;
+  for (StreamStore::Stream& stream : *stored) {
+    const Sha256 id = stream.request.id;
+    if (streams_.contains(id)) continue;
+    streams_.emplace(id, std::make_shared<CameraStream>(*place_, std::move(stream))).first->second->resume();
+  }
 }
 
 void Streams::stop() {
@@ -123,6 +131,8 @@ Status Streams::start(const wire::StartStream& stream, std::span<const std::byte
 }
 
 void Streams::end(const wire::EndStream& stream) {
+  // First, so that resume_stored() does not start it again.
+  store_->pause(stream.id);
   std::shared_ptr<CameraStream> ending;
   {
     const std::lock_guard lock(mutex_);
@@ -132,7 +142,6 @@ void Streams::end(const wire::EndStream& stream) {
       streams_.erase(found);
     }
   }
-  if (stream.keeps_answers) store_->pause(stream.id);
   if (ending) ending->stop(stream.keeps_answers ? kFarewell : Nanos(0));
   if (!stream.keeps_answers) store_->forget(stream.id);
 }
@@ -145,6 +154,8 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
   std::size_t meta_left = limits::kFrameMetaBytesMax - 1024 - count * (64 + kTroubleBytesMax);
   Bytes left = limits::kPingPayloadBytesMax;
   bool is_full = false;
+  for (std::size_t i = 0; i < count; ++i)
+    if (!wire::is_cursor(wanted, i)) store_->release(wanted.streams[i]);
   for (std::size_t k = 0; k < count; ++k) {
     const std::size_t i = (k + turn) % count;
     wire::StreamNews::Stream& told = reading.news.streams[i];
@@ -160,7 +171,7 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
     told.exists = figures.run != 0;
     if (!told.exists) continue;
     told.run = figures.run;
-    told.lost = figures.lost;
+    if (wire::is_cursor(wanted, i + 1)) continue;
     if (stream) {
       const CameraStream::State state = stream->state();
       told.is_up = state.camera.is_up;
@@ -172,6 +183,7 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
     }
     // Also when there is no room for more: it has been heard of.
     for (const auto& kept : store_->after(wanted.streams[i], kAnswersAtOnce, left)) {
+      told.run = kept->run;
       const std::size_t meta = meta_bytes_of(kept->answer);
       is_full = is_full || kept->payload.size() > left || meta > meta_left;
       if (is_full) break;
@@ -180,7 +192,10 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
       told.answers.push_back(kept->answer);
       payloads[i].push_back(kept->payload);
     }
-    told.waiting = store_->figures(id).waiting;
+    // Reading may have found damage.
+    const StreamStore::Figures now = store_->figures(id);
+    told.waiting = now.waiting;
+    told.lost = now.lost;
   }
   for (auto& payload : payloads) std::move(payload.begin(), payload.end(), std::back_inserter(reading.payload));
   return reading;
@@ -233,19 +248,23 @@ void Streams::work() {
     const bool was_idle = streams_.empty() && store_->is_empty();
     changed_.wait_for(lock, was_idle ? Nanos(kIdleTick) : Nanos(kTick), [&] { return stop_ || (was_idle && !streams_.empty()); });
     lock.unlock();
-    store_->tick();
-    if (std::chrono::steady_clock::now() >= look) {
+    guarded("maintaining the result store", [&] {
+      if (store_->tick()) {
+        const std::lock_guard resuming(mutex_);
+        resume_stored();
+      }
+      if (std::chrono::steady_clock::now() < look) return;
       end_forgotten();
       look = deadline_in(kLookForForgotten);
-    }
+    });
     lock.lock();
   }
 }
 
 void Streams::end_forgotten() {
   for (const Sha256& id : store_->silent_for(kForgotten)) {
-    log(LogLevel::kWarning, fmt::format("nobody has asked for the answers of a camera for {} days: it is not read any more",
-                                        kForgotten / std::chrono::hours(24)));
+    log(LogLevel::kWarning, fmt::format("no coordinator has read a stream for {} days: it ends, and its {} results are lost",
+                                        kForgotten / std::chrono::hours(24), store_->figures(id).waiting));
     end({.id = id});
   }
 }

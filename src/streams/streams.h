@@ -57,6 +57,8 @@ class Streams final : public NodeStreams {
       : options_(std::move(options)), store_(std::move(store)), transport_(transport) {}
   // What there is now; `turn` says whose answers come first.
   Reading read_now(const wire::ReadStreams& wanted, std::size_t turn);
+  // Starts the stored streams that are not running. With mutex_.
+  void resume_stored();
   void work();
   void end_forgotten();
 

@@ -163,7 +163,7 @@ class StreamsTest : public NodesTest {
       ASSERT_EQ(read->news.streams.size(), 1U);
       const auto& stream = read->news.streams[0];
       ASSERT_TRUE(stream.exists);
-      run_ = stream.run;
+      if (!stream.answers.empty()) run_ = stream.run;
       std::size_t at = 0;
       for (const wire::StreamAnswer& answer : stream.answers) {
         EXPECT_EQ(answer.number, done_ + std::max(answer.failed, 1U));

@@ -1,0 +1,19 @@
+// Reading a stream ahead of what is acknowledged: wire/protocol.md, READ_STREAMS.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "wire/stream_messages.h"
+
+namespace tideline::wire {
+
+// A capability like those of wire/messages.h. Only a node that keeps streams announces it.
+inline constexpr std::uint64_t kCapStreamCursor = 1U << 20U;
+
+// An entry that repeats the stream of the entry before it says where to read, and acknowledges nothing.
+inline bool is_cursor(const ReadStreams& request, std::size_t index) {
+  return index > 0 && index < request.streams.size() && request.streams[index].id == request.streams[index - 1].id;
+}
+
+}  // namespace tideline::wire
