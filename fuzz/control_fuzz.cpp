@@ -1,5 +1,5 @@
 // Any line as a request to a coordinator, and the task in it as one of a fleet on a site that never changes; any text as a stored
-// list of latencies and as an answer.
+// list of latencies, as a stored result format and as an answer.
 #include <cstdint>
 #include <cstdlib>
 #include <string_view>
@@ -7,6 +7,7 @@
 #include "fleet/fleet.h"
 #include "fleet/up/control.h"
 #include "fleet/up/latencies.h"
+#include "fleet/up/result_format.h"
 
 using namespace tideline;
 
@@ -34,6 +35,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   if (const auto latencies = fleet::Latencies::parse(text))
     if (fleet::Latencies::parse(latencies->text())->text() != latencies->text()) std::abort();
+  if (const auto format = fleet::parse_result_format(text))
+    if (!fleet::parse_result_format(fleet::write_result_format(*format)) || !fleet::stand_in_model(*format)) std::abort();
   (void)fleet::parse_answer(text);
   return 0;
 }

@@ -79,7 +79,7 @@ answers::Event event_of(const AnswerSeen& seen, const LoadedModel& loaded, const
                         const RunAnswer& answer, bool wants_picture) {
   answers::Event event{
       .task = seen.task, .source = seen.source, .taken_ms = seen.taken_ms, .line = event_json(seen, loaded, inputs, answer)};
-  if (!wants_picture) return event;
+  if (!wants_picture || !seen.has_picture) return event;
   const std::vector<SeenPicture> pictures = seen_pictures(loaded, inputs);
   if (pictures.size() == 1 && !pictures[0].bytes.empty()) {
     const auto* const bytes = reinterpret_cast<const char*>(pictures[0].bytes.data());

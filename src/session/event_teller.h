@@ -35,6 +35,7 @@ struct AnswerSeen {
     std::string why;
   };
   std::vector<Missing> missing = {};  // sources of the same question that the answer had to do without
+  bool has_picture = true;            // false: the inputs hold only the header of the frame
 };
 
 // One line of JSON (docs/formats/event.schema.json). `answer` has the keys of answer.json, or `outputs` for a model without

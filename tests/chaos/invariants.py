@@ -57,6 +57,10 @@ class History:
         later = [each.fleet for each in self.generations if each.drained <= frame <= each.started]
         return self.publishers(task, frame) + later
 
+    def swaps_between(self, frame, next_frame):
+        return any(before.fleet.swapped != after.fleet.swapped and before.stopped - SLACK <= frame and after.started <= next_frame
+                   and frame <= after.recovered for before, after in zip(self.generations, self.generations[1:]))
+
     def losses_of(self, reader):
         return [loss for loss in self.losses if loss.reader == reader]
 
@@ -150,6 +154,9 @@ def check_gaps(history, reader, name, events, reported):
     for before, after in zip(ordered, ordered[1:]):
         frame, next_frame = frame_of[before], frame_of[after]
         if after == (before[0], before[1] + 1) or next_frame > history.drained:
+            continue
+        # A gateway's numbers continue across its runs. Another model is another stream, which starts at 1.
+        if reader == "gateway" and (after[1] == before[1] + 1 or (after[1] == 1 and history.swaps_between(frame, next_frame))):
             continue
         causes = [loss for loss in history.losses_of(reader) if loss.first - SLACK <= frame <= loss.last and loss.first <= next_frame]
         if not causes:

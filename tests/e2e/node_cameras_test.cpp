@@ -7,6 +7,7 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
+#include "model/test_models.h"
 #include "platform/process.h"
 
 namespace tideline::e2e {
@@ -37,8 +38,32 @@ class NodeCameras : public CommandLine {
     write_fleet("door");
   }
   void write_model(const std::string& net, const std::string& config) {
-    write("model.yaml", config);
     ASSERT_EQ(run("zoo " + net + " -o " + path("digits.onnx")).exit_code, 0);
+    profile(config);
+  }
+  // Finds one box of that class in the upper left quarter of any frame: fewer than it could.
+  void write_detector(std::int64_t side, float of_class, const std::string& labels) {
+    onnx::ModelProto model = test::empty_model();
+    test::add_input(model, "x", {1, 1, side, side});
+    test::add_output(model, "y", {1, 2, 6});
+    test::add_weight(model, "zeros", {1, 2, 6}, 0);
+    onnx::TensorProto* boxes = test::add_weight(model, "boxes", {1, 2, 6});
+    boxes->clear_float_data();
+    boxes->clear_raw_data();
+    const float half = static_cast<float>(side) / 2;
+    for (const float value : {0.F, 0.F, half, half, 0.9F, of_class, 0.F, 0.F, 1.F, 1.F, 0.1F, 0.F}) boxes->add_float_data(value);
+    test::add_node(model, "GlobalAveragePool", {"x"}, {"a"});
+    test::add_node(model, "Flatten", {"a"}, {"f"});
+    test::add_node(model, "Mul", {"f", "zeros"}, {"m"});
+    test::add_node(model, "Add", {"m", "boxes"}, {"y"});
+    write("digits.onnx", model.SerializeAsString());
+    profile(
+        fmt::format("input: {{size: [{0}, {0}], channels: grey}}\n"
+                    "output: {{steps: [boxes: {{format: detections, score: 0.5}}], labels: {1}}}\n",
+                    side, labels));
+  }
+  void profile(const std::string& config) {
+    write("model.yaml", config);
     const Outcome profiled = run("profile " + path("digits.onnx") + " --config " + path("model.yaml") + " --input " + photo_ +
                                  " --time 0.2s --codecs none --out " + path("digits.profile.json"));
     ASSERT_EQ(profiled.exit_code, 0) << profiled.err;
@@ -138,6 +163,23 @@ class NodeCameras : public CommandLine {
     }
     return found;
   }
+  std::vector<json> events(const std::string& file = "seen.jsonl") const {
+    std::vector<json> all;
+    std::istringstream lines(slurp(path(file)));
+    for (std::string line; std::getline(lines, line) && !lines.eof();) all.push_back(json::parse(line));
+    return all;
+  }
+  // Stops the coordinator, and waits until the node holds at least so many results.
+  void build_backlog(std::uint64_t results) {
+    end(coordinator_, SIGTERM);
+    const std::uint64_t done = node_status("gw1")["requests_done"];
+    ASSERT_TRUE(eventually([&] { return node_status("gw1")["requests_done"] >= done + results + 2; }));
+  }
+  void edit_fleet(const std::string& from, const std::string& to) {
+    std::string text = slurp(file_);
+    ASSERT_THAT(text, HasSubstr(from));
+    write("fleet.yaml", text.replace(text.find(from), from.size(), to));
+  }
   bool grows_by(std::size_t count) const {
     const std::size_t before = numbers().size();
     return eventually([&] { return numbers().size() >= before + count; });
@@ -175,6 +217,46 @@ TEST_F(NodeCameras, EveryAnswerIsThereOnceAlsoWhenTheCoordinatorWasKilled) {
   EXPECT_TRUE(coordinator_->wait(std::chrono::steady_clock::now() + std::chrono::seconds(30)));
   EXPECT_TRUE(eventually([&] { return node_status("gw1")["streams"] == 0; }));
   for (const char* log : {"gw1.err", "up.err", "cloud.err"}) EXPECT_THAT(slurp(path(log)), Not(HasSubstr("secret"))) << log;
+}
+
+TEST_F(NodeCameras, StoredDetectionsKeepTheLabelsAndGeometryOfTheirModel) {
+  write_detector(32, 1, "[car, person]");
+  start_coordinator();
+  ASSERT_TRUE(grows_by(3)) << slurp(path("up.err")) << slurp(path("gw1.err"));
+  build_backlog(5);
+  edit_fleet("10/s", "9/s");
+  start_coordinator();
+  ASSERT_TRUE(grows_by(8)) << slurp(path("up.err"));
+  build_backlog(5);
+  const std::size_t before = events().size();
+  write_detector(64, 2, "[car, cat, person]");
+  start_coordinator();
+  const auto box = [](const json& event) { return event["answer"]["boxes"].at(0); };
+  ASSERT_TRUE(eventually([&] { return box(events().back())["class"] == 2; })) << slurp(path("up.err"));
+  const std::vector<json> all = events();
+  std::size_t of_first = 0;
+  while (box(all[of_first])["class"] == 1) ++of_first;
+  EXPECT_GE(of_first, before + 5);
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    SCOPED_TRACE(all[i].dump());
+    EXPECT_EQ(all[i]["number"], i < of_first ? i + 1 : i + 1 - of_first) << "each once, and in order";
+    EXPECT_EQ(box(all[i])["class"], i < of_first ? 1 : 2);
+    EXPECT_EQ(box(all[i])["label"], "person");
+    EXPECT_EQ(box(all[i])["x2"], all[i]["answer"]["picture"]["width"].get<double>() / 2);
+  }
+  EXPECT_EQ(gate()["lost"], 0);
+  EXPECT_EQ(node_status("gw1")["streams"], 1);
+}
+
+TEST_F(NodeCameras, ResultsOfARenamedTaskAreCountedAsLost) {
+  start_coordinator();
+  ASSERT_TRUE(grows_by(3)) << slurp(path("up.err")) << slurp(path("gw1.err"));
+  build_backlog(5);
+  edit_fleet("name: gate", "name: door");
+  start_coordinator();
+  ASSERT_TRUE(eventually([&] { return run("fleet status " + file_ + " -o json").json()["lost"] >= 5; })) << slurp(path("up.err"));
+  EXPECT_TRUE(eventually([&] { return slurp(path("up.err")).find("are lost: the task is no longer") != std::string::npos; }));
+  EXPECT_EQ(gate()["lost"], 0);
 }
 
 // The gateway hands an IP camera's H.264 to the cloud, whose decoder dies once. A node without decoders has JPEGs.

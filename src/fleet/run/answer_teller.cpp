@@ -65,14 +65,15 @@ void AnswerTeller::settle() const {
 
 void AnswerTeller::tell(const FleetTask& task, std::size_t source, const LoadedModel& loaded, const std::vector<Tensor>& inputs,
                         const RunAnswer& answer, std::uint64_t number, Millis latency, std::int64_t taken_ms,
-                        const std::string& id, std::vector<AnswerSeen::Missing> missing) {
+                        const std::string& id, std::vector<AnswerSeen::Missing> missing, bool has_picture) {
   const AnswerSeen seen{.task = task.name,
                         .source = nodes_[task.sources[source].node],
                         .number = number,
                         .latency = latency,
                         .taken_ms = taken_ms,
                         .id = id,
-                        .missing = std::move(missing)};
+                        .missing = std::move(missing),
+                        .has_picture = has_picture};
   // Answers that another node keeps, and nobody here has fetched, cannot be shown.
   if (watcher_ && !answer.outputs.empty() && watcher_->wants(seen.task, seen.source)) {
     AnswerSeen shown = seen;

@@ -34,9 +34,10 @@ class AnswerTeller {
                                                     std::shared_ptr<AnswerWatcher> watcher = nullptr, bool is_same_file = false);
 
   // `taken_ms`: when the camera took the picture, since 1970; 0: `latency` ago. `id`: the event's, when it has one already.
+  // `has_picture`: false when `inputs` hold only the header of the frame.
   void tell(const FleetTask& task, std::size_t source, const LoadedModel& loaded, const std::vector<Tensor>& inputs,
             const RunAnswer& answer, std::uint64_t number, Millis latency, std::int64_t taken_ms = 0, const std::string& id = "",
-            std::vector<AnswerSeen::Missing> missing = {});
+            std::vector<AnswerSeen::Missing> missing = {}, bool has_picture = true);
 
   // One entry for each sink, then one for each orphan spool.
   std::vector<SinkStatus> sink_statuses() const { return teller_ ? teller_->sink_statuses() : std::vector<SinkStatus>(); }

@@ -395,6 +395,8 @@ void add_use(const Cluster& cluster, const RunAnswer& answer,
   for (std::size_t i = 0; i < answer.stages.size(); ++i) {
     const StageReport& stage = answer.stages[i];
     const std::size_t node = node_index(cluster, stage.node);
+    // A result that a node had stored may be older than the cluster file.
+    if (node == cluster.nodes.size()) continue;
     add(false, node, (stage.compute + stage.decode + stage.encode).count());
     if (i + 1 == answer.stages.size()) continue;
     const std::size_t next = node_index(cluster, answer.stages[i + 1].node);

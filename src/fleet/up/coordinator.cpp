@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "fleet/up/group_cameras.h"
 #include "fleet/up/node_cameras.h"
+#include "fleet/up/retired_results.h"
 #include "fleet/up/state_keys.h"
 
 namespace tideline::fleet {
@@ -80,6 +81,7 @@ Coordinator::~Coordinator() {
   ending_runners_.reset();
   pool_.reset();
   if (streams_ && ending_) streams_->wait_until_heard(deadline_in(kLetGoTime));
+  if (streams_) streams_->stop();
   // So that the counters of the sinks are final.
   if (teller_) (void)teller_->finish();
   // What was not read in whole must not be written back, nor what has never run.
@@ -106,16 +108,33 @@ Status Coordinator::open() {
   sinks_before_ = stored.sinks;
   use_ = std::make_shared<UseTally>(stored.used);
   owner_ = stored.owner.empty() ? new_owner(setup_.state_file) : stored.owner;
-  streams_ = std::make_unique<SiteStreams>(transport_, setup_.fleet.cluster, stored.streams, [teller = teller_] {
-    if (teller) teller->settle();
-  });
+  streams_ = std::make_unique<SiteStreams>(
+      transport_, setup_.fleet.cluster, owner_, stored,
+      SiteStreams::Watermarks{.published = [teller = teller_] { return teller ? teller->published() : 0; },
+                              .secured = [teller = teller_] { return teller ? teller->secured() : 0; }});
+  for (const FleetModel& model : setup_.fleet.models)
+    is_model_unchanged_.push_back(stored.file_sha256 == setup_.file_sha256 && is_older_than_state(model, setup_.state_file));
   TIDELINE_CHECK_OK(adopt_stored(std::move(stored)));
-  streams_->end_others();
+  begin_streams();
   watch_ = std::make_unique<NodeWatch>(transport_, setup_.fleet.cluster);
   for (const auto& task : tasks_) TIDELINE_CHECK_OK(watch(task->task));
   take_snapshot();
   make_known();
   return {};
+}
+
+void Coordinator::begin_streams() {
+  std::vector<std::string> names;
+  std::map<std::string, const Task*> by_name;
+  for (const auto& task : tasks_) {
+    names.push_back(task->task.name);
+    by_name[task->task.name] = task.get();
+  }
+  const auto cluster = std::make_shared<const Cluster>(setup_.fleet.cluster);
+  streams_->begin(names, [&](const SiteStreams::Retired& stream) {
+    const Task& task = *by_name.at(stream.task);
+    return retired_results(stream, task.task, teller_, sink_of(task.task, task.tally, use_, cluster));
+  });
 }
 
 bool Coordinator::is_in_file(const std::string& name) const {
@@ -156,7 +175,7 @@ Status Coordinator::feed(Task& task) {
                    fmt::format("[fleet] no task of the fleet's file has model '{}' answer for {} devices",
                                setup_.fleet.models[task.task.model].name, task.task.devices.size())};
     TIDELINE_TRY(task.cameras, GroupCameras::make({.task = task.task,
-                                                   .owner = owner_,
+                                                   .is_model_unchanged = is_model_unchanged_[task.task.model],
                                                    .group = group->second,
                                                    .behind = setup_.models[task.task.model],
                                                    .inputs = inputs,
@@ -167,7 +186,7 @@ Status Coordinator::feed(Task& task) {
     return {};
   }
   TIDELINE_TRY(task.cameras, NodeCameras::make({.task = task.task,
-                                                .owner = owner_,
+                                                .is_model_unchanged = is_model_unchanged_[task.task.model],
                                                 .loaded = setup_.models[task.task.model],
                                                 .inputs = inputs,
                                                 .transport = transport_,
@@ -461,11 +480,12 @@ bool Coordinator::retry() {
 void Coordinator::take_snapshot() {
   snapshot_at_ = setup_.clock->now();
   StoredFleet stored{.owner = owner_,
-                     .streams = streams_->known(),
+                     .streams = {},
                      .file_sha256 = setup_.file_sha256,
                      .used = use_->used(),
                      .tasks = {},
                      .plan_inputs_sha256 = plan_inputs_};
+  streams_->save_to(stored);
   stored.seconds = seconds_before_ + std::chrono::duration<double>(setup_.clock->now() - started_).count();
   for (const auto& task : tasks_)
     stored.tasks.push_back({.name = task->task.name,

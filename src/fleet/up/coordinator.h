@@ -156,6 +156,8 @@ class Coordinator {
   Status open();
   Status adopt_stored(StoredFleet stored);
   Status adopt(const FleetTask& task, std::string spec, const StoredTask* before, bool is_same_file);
+  // Starts fetching the results of nodes, also those of streams that no task runs any more.
+  void begin_streams();
   bool is_in_file(const std::string& name) const;
   // Where the frames of a task come from.
   Status feed(Task& task);
@@ -227,8 +229,9 @@ class Coordinator {
   TaskFeeds feeds_;                       // of the thread that decides, once it runs
   std::shared_ptr<AnswerTeller> teller_;  // null: nobody hears of answers
   const SteadyTime started_;
-  std::string owner_;        // as in the store
-  std::string plan_inputs_;  // plan_inputs_key()
+  std::string owner_;                     // as in the store
+  std::string plan_inputs_;               // plan_inputs_key()
+  std::vector<bool> is_model_unchanged_;  // by model: as SiteStreams::Source has it
   // Of the thread that decides, once it runs:
   std::unique_ptr<FleetStore> store_;
   std::shared_ptr<UseTally> use_;

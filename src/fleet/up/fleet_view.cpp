@@ -25,9 +25,14 @@ Json frames_json(const std::optional<FrameCounts>& frames) {
           {"away_since", frames->is_away ? Json(time_text(frames->away_since)) : Json(nullptr)}};
 }
 
-Json task_json(const TaskView& task, const TaskCounters& counters) {
-  const RequestCounts all{
-      .requests = counters.requests, .late = counters.late, .dropped = counters.dropped, .failed = counters.failed};
+Json task_json(const TaskView& task, const StoredFleet& stored) {
+  const TaskCounters& counters = stored.tasks[task.stored].counters;
+  const auto lost = stored.lost.find(task.task.name);
+  const RequestCounts all{.requests = counters.requests,
+                          .late = counters.late,
+                          .dropped = counters.dropped,
+                          .failed = counters.failed,
+                          .lost = lost == stored.lost.end() ? 0 : lost->second};
   Json latency = nullptr;
   if (counters.latencies.count() > 0)
     latency = {{"median", counters.latencies.quantile(0.5)},
@@ -48,6 +53,7 @@ Json task_json(const TaskView& task, const TaskCounters& counters) {
           {"late", counters.late},
           {"dropped", counters.dropped},
           {"failed", counters.failed},
+          {"lost", all.lost},
           {"on_time", task.runs() && all.on_time()},
           {"recent",
            {{"requests", task.recent.requests},
@@ -99,7 +105,7 @@ std::string status_json(const FleetView& view) {
   const auto count = [&](auto is_one) { return std::count_if(view.tasks.begin(), view.tasks.end(), is_one); };
   const auto in_state = [&](TaskState state) { return count([=](const TaskView& task) { return task.state == state; }); };
   Json tasks = Json::array();
-  for (const TaskView& task : view.tasks) tasks.push_back(task_json(task, stored.tasks[task.stored].counters));
+  for (const TaskView& task : view.tasks) tasks.push_back(task_json(task, stored));
   const auto on_time = std::count_if(tasks.begin(), tasks.end(), [](const Json& task) { return task["on_time"] == true; });
   Json links = Json::array(), nodes = Json::array();
   for (std::size_t n = 0; n < view.resources.size(); ++n) {
@@ -134,6 +140,8 @@ std::string status_json(const FleetView& view) {
                      {"lost", sink.lost},
                      {"error", text_or_null(sink.error)},
                      {"last_error", text_or_null(sink.last_error)}});
+  std::uint64_t lost = 0;
+  for (const auto& [task, results] : stored.lost) lost += results;
   return Json{{"up_s", stored.seconds},
               {"policy", view.policy},
               {"model", to_string(FleetModelKind::kQueueing)},
@@ -144,6 +152,7 @@ std::string status_json(const FleetView& view) {
               {"away", in_state(TaskState::kAway)},
               {"ended", in_state(TaskState::kEnded)},
               {"on_time", on_time},
+              {"lost", lost},
               {"recent_s", std::chrono::seconds(TaskTally::kRecent).count()},
               {"recent_on_time", count([](const TaskView& task) { return task.runs() && task.recent.on_time(); })},
               {"silent_nodes", std::move(silent_nodes)},

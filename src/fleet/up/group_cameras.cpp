@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "base/backoff.h"
+#include "base/guard.h"
 #include "base/log.h"
 #include "platform/wall_time.h"
 #include "together/group_program.h"
@@ -13,8 +15,8 @@
 namespace tideline::fleet {
 namespace {
 
-// Between attempts to reach a group of which nobody answers.
-constexpr std::chrono::seconds kReachPause{2};
+// Between attempts to reach a group of which no device answers.
+constexpr std::chrono::milliseconds kReachDelay{500}, kReachDelayMax{4'000};
 // A device that is missing costs one answer so much of its deadline.
 constexpr double kPatiencePart = 0.5;
 
@@ -22,11 +24,8 @@ Nanos patience_for(const FleetTask& task) { return std::chrono::duration_cast<Na
 
 }  // namespace
 
-GroupCameras::GroupCameras(Setup setup, std::shared_ptr<GroupNews> news)
-    : setup_(std::move(setup)),
-      node_(setup_.task.sources.front().node),
-      id_(stream_id(setup_.owner, setup_.task, setup_.cluster.nodes[node_])),
-      news_(std::move(news)) {}
+GroupCameras::GroupCameras(Setup setup, std::shared_ptr<GroupNews> news, const Sha256& id)
+    : setup_(std::move(setup)), node_(setup_.task.sources.front().node), id_(id), news_(std::move(news)) {}
 
 Result<std::shared_ptr<GroupCameras>> GroupCameras::make(Setup setup) {
   TIDELINE_TRY(GroupAnswers answers, GroupAnswers::load(*setup.group.model, setup.group.config, {}));
@@ -37,9 +36,12 @@ Result<std::shared_ptr<GroupCameras>> GroupCameras::make(Setup setup) {
                                                            .cluster = setup.cluster,
                                                            .sink = setup.sink},
                                           std::move(answers));
-  std::shared_ptr<GroupCameras> cameras(new GroupCameras(std::move(setup), std::move(news)));
-  TIDELINE_CHECK_OK(cameras->setup_.streams.listen(cameras->node_, cameras->id_, cameras->news_));
-  return cameras;
+  TIDELINE_TRY(const Sha256 id, setup.streams.listen({.task = setup.task.name,
+                                                      .node = setup.task.sources.front().node,
+                                                      .format = write_result_format(news->format()),
+                                                      .is_model_unchanged = setup.is_model_unchanged},
+                                                     news));
+  return std::shared_ptr<GroupCameras>(new GroupCameras(std::move(setup), std::move(news), id));
 }
 
 GroupCameras::~GroupCameras() {
@@ -78,8 +80,8 @@ Status GroupCameras::deploy(std::size_t /*source*/, const Plan& plan, const Node
   }
   try {
     thread_ = std::thread([this, chosen = std::move(chosen), seen = std::move(seen), stop] { work(chosen, seen, stop); });
-  } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, "[fleet] the system gives no thread for a group of devices"};
+  } catch (const std::system_error& error) {
+    return Error{ErrorCode::kOverloaded, fmt::format("[fleet] cannot start a thread for a group of devices: {}", error.what())};
   }
   return {};
 }
@@ -104,13 +106,13 @@ Status GroupCameras::keep_up(const Plan& plan, const NodeShares& shares, const C
       static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(patience_for(task)).count());
   stream.moment_age_ms =
       static_cast<std::uint32_t>(std::chrono::duration_cast<std::chrono::milliseconds>(chosen.age_max).count());
-  news_->expect(PlanEnds{.outputs = parts.outputs, .endings = parts.endings});
+  news_->set_kept_by_node(true);
   stream.parts = std::move(parts.parts);
   stream.roots = std::move(parts.roots);
   stream.outputs = std::move(parts.outputs);
   stream.endings = std::move(parts.endings);
   Status started = setup_.streams.start(node_, stream, {}, cancel);
-  if (!started) news_->expect(std::nullopt);
+  if (!started) news_->set_kept_by_node(false);
   return started;
 }
 
@@ -127,26 +129,27 @@ void GroupCameras::rest() {
     const std::lock_guard lock(mutex_);
     stop_.cancel();
   }
-  news_->expect(std::nullopt);
+  news_->set_kept_by_node(false);
   setup_.streams.rest(node_, id_);
 }
 
 void GroupCameras::end() {
   rest();
-  setup_.streams.end(node_, id_);
+  setup_.streams.retire(node_, id_);
 }
 
 void GroupCameras::work(const GroupChoice& choice, const Cluster& cluster, const CancelToken& stop) {
   std::unique_ptr<DeviceGroup> group;
   const auto interval = std::chrono::duration_cast<SteadyTime::duration>(std::chrono::duration<double>(1 / setup_.task.rate_hz));
   SteadyTime due = std::chrono::steady_clock::now();
+  Backoff backoff(kReachDelay, kReachDelayMax);
   while (!stop.cancelled()) {
     try {
       if (!group) {
         auto opened = DeviceGroup::open(*setup_.group.model, cluster, setup_.transport, choice, {.cancel = stop});
         if (!opened) {
           if (!stop.cancelled()) news_->is_away(opened.error());
-          (void)stop.wait_for(kReachPause);
+          (void)stop.wait_for(backoff.next());
           continue;
         }
         group = std::move(*opened);
@@ -154,9 +157,10 @@ void GroupCameras::work(const GroupChoice& choice, const Cluster& cluster, const
       if (stop.wait_for(due - std::chrono::steady_clock::now())) return;
       due = std::max(due + interval, std::chrono::steady_clock::now());
       ask(*group, stop);
+      backoff.reset();
     } catch (const std::exception&) {
-      // The next question may find the memory that this one lacked.
-      (void)stop.wait_for(kReachPause);
+      report_exception("asking a group of devices");
+      (void)stop.wait_for(backoff.next());
     }
   }
 }
@@ -166,7 +170,8 @@ void GroupCameras::ask(DeviceGroup& group, const CancelToken& stop) {
   const Result<DeviceGroup::Answer> answer = group.ask_cameras(deadline_in(patience_for(setup_.task)), stop);
   if (stop.cancelled()) return;
   if (!answer) return news_->is_away(answer.error());
-  news_->answered(*answer, questions_++, taken_ms);
+  // A failure is counted by the task.
+  (void)news_->answered(*answer, questions_++, taken_ms);
   if (is_passing_) news_->has_lost();
 }
 

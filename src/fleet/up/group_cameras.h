@@ -21,7 +21,7 @@ class GroupCameras final : public TaskCameras {
  public:
   struct Setup {
     FleetTask task;
-    std::string owner;  // as of NodeCameras
+    bool is_model_unchanged = false;  // as SiteStreams::Source has it
     const FleetGroup& group;
     const LoadedModel& behind;  // as it was planned
     const ModelInputs& inputs;  // its teller
@@ -46,7 +46,7 @@ class GroupCameras final : public TaskCameras {
   std::vector<GateCount> gates() const override { return news_->gates(); }
 
  private:
-  GroupCameras(Setup setup, std::shared_ptr<GroupNews> news);
+  GroupCameras(Setup setup, std::shared_ptr<GroupNews> news, const Sha256& id);
   GroupChoice choice() const;
   Status keep_up(const Plan& plan, const NodeShares& shares, const Cluster& seen, const CancelToken& cancel);
   // This program asks no more. With deploying_.

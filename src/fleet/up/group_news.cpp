@@ -29,19 +29,35 @@ std::vector<std::string> names_of_devices(const FleetTask& task, const Cluster& 
   return names;
 }
 
+// Endings as read_group_answer() counts them: the whole model, the gates behind the devices, the first exit.
+ResultFormat format_of_group(const GroupModel& model, const LoadedModel& behind, const LoadedModel& output,
+                             const std::vector<std::string>& devices) {
+  ResultFormat format = result_format_of(behind);
+  format.endings.push_back({{model.parts.local_output, DType::kFloat32}});
+  format.exits.push_back(model.exits.front().output);
+  format.steps = output.chain.output_steps;
+  format.labels = output.labels;
+  format.devices = devices;
+  format.is_probability.push_back(model.exits.back().has_softmax);
+  for (const GatedExit& gate : gated_exits(behind))
+    format.is_probability.push_back(std::any_of(model.exits.begin(), model.exits.end(), [&](const GroupExit& exit) {
+      return exit.output == gate.chain->exit->output && exit.has_softmax;
+    }));
+  format.is_probability.push_back(model.exits.front().has_softmax);
+  return format;
+}
+
 }  // namespace
 
 GroupNews::GroupNews(Setup setup, GroupAnswers answers)
     : setup_(std::move(setup)),
       devices_(names_of_devices(setup_.task, setup_.cluster)),
       answers_(std::move(answers)),
-      left_by_(setup_.model.exits.size()),
-      ends_(ends_of(setup_.behind, gated_exits(setup_.behind))) {
-  // The first exit's.
-  ends_.endings.push_back({{setup_.model.parts.local_output, DType::kFloat32, {kUnknownRank}}});
-}
+      format_(format_of_group(setup_.model, setup_.behind, answers_.loaded(), devices_)),
+      left_by_(setup_.model.exits.size()) {}
 
-void GroupNews::answered(const DeviceGroup::Answer& answer, std::uint64_t number, std::int64_t taken_ms, const std::string& id) {
+Status GroupNews::answered(const DeviceGroup::Answer& answer, std::uint64_t number, std::int64_t taken_ms,
+                           const std::string& id) {
   note(false, who_is_missing(answer));
   {
     const std::lock_guard lock(mutex_);
@@ -49,13 +65,17 @@ void GroupNews::answered(const DeviceGroup::Answer& answer, std::uint64_t number
   }
   const std::lock_guard answering(answers_mutex_);
   const Result<RunAnswer> told = answers_.told(answer, {});
-  if (!told) return setup_.sink.failed(told.error());
+  if (!told) {
+    setup_.sink.failed(told.error());
+    return told.error();
+  }
   std::vector<AnswerSeen::Missing> missing;
   for (const DeviceGroup::Missing& one : answer.missing) missing.push_back({one.node, one.why});
   if (setup_.inputs.teller)
     setup_.inputs.teller->tell(setup_.task, 0, answers_.loaded(), {}, *told, number, answer.latency, taken_ms, id,
                                std::move(missing));
   setup_.sink.answered(answer.latency, *told, true);
+  return {};
 }
 
 void GroupNews::is_away(const Error& why) { note(true, reason_of(why)); }
@@ -69,23 +89,25 @@ void GroupNews::note(bool is_away, std::string why) {
   counts_.read += is_away ? 0 : 1;
 }
 
-void GroupNews::expect(std::optional<PlanEnds> ends) {
+void GroupNews::set_kept_by_node(bool is_kept) {
   const std::lock_guard lock(mutex_);
-  is_kept_ = ends.has_value();
+  is_kept_ = is_kept;
   is_lost_ = false;
-  if (ends) ends_ = std::move(*ends);
 }
 
-void GroupNews::take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) {
-  // Without any device there is no question that could fail.
-  if (answer.failed > 0) return is_away(wire::to_error(answer.why));
+Status GroupNews::take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) {
+  // Without any device there is no request that could fail.
+  if (answer.failed > 0) {
+    is_away(wire::to_error(answer.why));
+    return {};
+  }
   const Result<DeviceGroup::Answer> read = [&]() -> Result<DeviceGroup::Answer> {
-    const std::lock_guard lock(mutex_);
-    TIDELINE_TRY(const RunAnswer came, read_kept_answer(answer, payload, ends_, setup_.cluster));
+    TIDELINE_TRY(const RunAnswer came, read_stored_result(answer, payload, format_));
     return read_group_answer(setup_.model, setup_.behind, devices_, came);
   }();
-  if (!read) return setup_.sink.failed(read.error());
-  answered(*read, answer.number, answer.taken_ms, fmt::format("{:x}-{:x}", run, answer.number));
+  if (read) return answered(*read, answer.number, answer.taken_ms, event_id_of(run, answer));
+  setup_.sink.failed(read.error());
+  return read.error();
 }
 
 void GroupNews::hear(const Result<wire::StreamNews::Stream>& news) {

@@ -9,7 +9,7 @@
 #include "fleet/fleet.h"
 #include "fleet/run/frame_feed.h"
 #include "fleet/run/task_source.h"
-#include "fleet/up/kept_answer.h"
+#include "fleet/up/result_format.h"
 #include "fleet/up/site_streams.h"
 #include "session/source_gates.h"
 #include "together/device_group.h"
@@ -31,13 +31,14 @@ class GroupNews final : public SiteStreams::Listener {
   GroupNews(Setup setup, GroupAnswers answers);
 
   // `number`: of the question. `id`: of the event, when it has one already.
-  void answered(const DeviceGroup::Answer& answer, std::uint64_t number, std::int64_t taken_ms, const std::string& id = "");
+  Status answered(const DeviceGroup::Answer& answer, std::uint64_t number, std::int64_t taken_ms, const std::string& id = "");
   // Nobody answers.
   void is_away(const Error& why);
 
-  // From now on a node keeps answers that end so; nothing: none does.
-  void expect(std::optional<PlanEnds> ends);
-  void take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) override;
+  // Of the results that a node stores for this group.
+  const ResultFormat& format() const { return format_; }
+  void set_kept_by_node(bool is_kept);
+  Status take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) override;
   void hear(const Result<wire::StreamNews::Stream>& news) override;
   // The task is to be installed again.
   void has_lost();
@@ -56,12 +57,12 @@ class GroupNews final : public SiteStreams::Listener {
   const std::vector<std::string> devices_;
   std::mutex answers_mutex_;
   GroupAnswers answers_;  // guarded by answers_mutex_
+  const ResultFormat format_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   FrameCounts counts_;
   std::vector<std::uint64_t> left_by_;  // requests, by GroupModel::exits
-  PlanEnds ends_;
-  bool is_kept_ = false;  // by a node
+  bool is_kept_ = false;                // by a node
   bool is_lost_ = false;
 };
 

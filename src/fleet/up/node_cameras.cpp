@@ -8,18 +8,11 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "codec/video.h"
-#include "fleet/up/kept_answer.h"
-#include "output/output_steps.h"
+#include "fleet/up/result_format.h"
 #include "platform/wall_time.h"
 #include "session/gated_requests.h"
 
 namespace tideline::fleet {
-namespace {
-
-// Of those that a node has joined: a day's, at one a second.
-constexpr std::uint32_t kFailuresCounted = 100'000;
-
-}  // namespace
 
 // One of its sources: a camera of one node.
 class NodeCameras::Source final : public SiteStreams::Listener {
@@ -28,40 +21,31 @@ class NodeCameras::Source final : public SiteStreams::Listener {
       : gates_(std::move(gates)),
         task_(cameras.setup_.task),
         index_(index),
-        picture_(cameras.picture_),
         loaded_(cameras.setup_.loaded),
         inputs_(cameras.setup_.inputs),
         sink_(cameras.setup_.sink),
-        cluster_(cameras.setup_.cluster),
         node_(task_.sources[index].node),
-        id_(stream_id(cameras.setup_.owner, task_, cameras.setup_.cluster.nodes[node_])),
-        ends_(ends_of(loaded_, gates_ ? gates_->exits() : std::vector<GatedExit>())) {}
+        format_(cameras.format_) {}
 
   std::size_t node() const { return node_; }
-  const Sha256& id() const { return id_; }
+  Sha256 id;  // set by make()
 
   CameraGates* gates() const { return gates_.get(); }  // null: there are none
 
-  // What the plan ends with, and by its gates, where a segment knows more than the last cut.
-  void expect(const PlanParts& parts) {
-    const std::lock_guard lock(mutex_);
-    ends_ = {parts.outputs, parts.endings};
-  }
-
-  void take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) override {
-    if (answer.dropped > 0) sink_.dropped(answer.dropped);
-    if (answer.failed > 0) {
-      for (std::uint32_t i = 0; i < std::min(answer.failed, kFailuresCounted); ++i) sink_.failed(wire::to_error(answer.why));
-      return;
+  Status take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) override {
+    count_unanswered(answer, sink_);
+    if (answer.failed > 0) return {};
+    Result<RunAnswer> made = read_stored_result(answer, payload, *format_);
+    if (!made) {
+      sink_.failed(made.error());
+      return made.error();
     }
-    std::vector<Tensor> seen;
-    Result<RunAnswer> made = read_answer(answer, payload, seen);
-    if (!made) return sink_.failed(made.error());
     if (gates_) gates_->add(answer, *made);
     if (inputs_.teller)
-      inputs_.teller->tell(task_, index_, loaded_, seen, *made, answer.number, made->latency, answer.taken_ms,
-                           fmt::format("{:x}-{:x}", run, answer.number));
+      inputs_.teller->tell(task_, index_, loaded_, inputs_of_result(answer, payload, loaded_), *made, answer.number,
+                           made->latency, answer.taken_ms, event_id_of(run, answer));
     sink_.answered(made->latency, *made, true);
+    return {};
   }
 
   void hear(const Result<wire::StreamNews::Stream>& news) override {
@@ -95,39 +79,27 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   }
 
  private:
-  Result<RunAnswer> read_answer(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
-                                std::vector<Tensor>& seen) const {
-    const std::lock_guard lock(mutex_);
-    TIDELINE_TRY(RunAnswer made, read_kept_answer(answer, payload, ends_, cluster_));
-    std::vector<TensorView> views;
-    for (const Tensor& output : made.outputs) views.push_back(view(output));
-    if (!loaded_.chain.output_steps.empty()) TIDELINE_CHECK_OK(check_answer(loaded_.chain.output_steps.back().kind, views));
-    // Of the inputs events need the picture only, and of that often its size alone.
-    seen.resize(loaded_.chain.cuts.front().tensors.size());
-    Buffer picture = Buffer::copy_of(payload.last(answer.picture_bytes));
-    seen[picture_] = {{"", DType::kUint8, {static_cast<std::int64_t>(picture.size())}}, std::move(picture)};
-    return made;
-  }
-
   const std::unique_ptr<CameraGates> gates_;
   const FleetTask task_;
   const std::size_t index_;
-  const std::size_t picture_;
   const LoadedModel& loaded_;
   const ModelInputs& inputs_;
   const RequestSink sink_;
-  const Cluster& cluster_;
   const std::size_t node_;
-  const Sha256 id_;
+  const std::shared_ptr<const ResultFormat> format_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
-  PlanEnds ends_;
   FrameCounts counts_;
   bool is_begun_ = false;
   bool is_lost_ = false;
 };
 
-NodeCameras::NodeCameras(Setup setup) : setup_(std::move(setup)), picture_(*picture_tensor(setup_.loaded.chain)) {}
+NodeCameras::NodeCameras(Setup setup) : setup_(std::move(setup)), picture_(*picture_tensor(setup_.loaded.chain)) {
+  ResultFormat format = result_format_of(setup_.loaded);
+  format.with_pictures = std::any_of(setup_.task.answers.begin(), setup_.task.answers.end(),
+                                     [](const answers::AnswerSink& sink) { return sink.wants_pictures(); });
+  format_ = std::make_shared<const ResultFormat>(std::move(format));
+}
 
 Result<std::shared_ptr<NodeCameras>> NodeCameras::make(Setup setup) {
   const Chain& chain = setup.loaded.chain;
@@ -145,7 +117,11 @@ Result<std::shared_ptr<NodeCameras>> NodeCameras::make(Setup setup) {
       TIDELINE_TRY(gates, CameraGates::make(loaded));
     }
     auto source = std::make_shared<Source>(*cameras, i, std::move(gates));
-    TIDELINE_CHECK_OK(cameras->setup_.streams.listen(source->node(), source->id(), source));
+    TIDELINE_TRY(source->id, cameras->setup_.streams.listen({.task = cameras->setup_.task.name,
+                                                             .node = source->node(),
+                                                             .format = write_result_format(*cameras->format_),
+                                                             .is_model_unchanged = cameras->setup_.is_model_unchanged},
+                                                            source));
     cameras->sources_.push_back(std::move(source));
   }
   return cameras;
@@ -209,12 +185,11 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   TIDELINE_TRY(PlanParts parts, client.push(setup_.loaded.model, setup_.loaded.chain, plan, cancel, shares, exits, caches));
   const double rate_hz = task.rate_hz * task.sources[source].share;
   const Nanos patience = std::chrono::duration_cast<Nanos>(task.deadline) + kGrace;
-  wire::StartStream stream{.id = own.id(), .task = task.name, .camera = task.frames.text};
+  wire::StartStream stream{.id = own.id, .task = task.name, .camera = task.frames.text};
   stream.interval_us = static_cast<std::uint64_t>(std::max(1.0, 1e6 / rate_hz));
   stream.patience_us = static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(patience).count());
   stream.in_flight = pace_of(task, source, {}).in_flight;
-  stream.wants_pictures = std::any_of(task.answers.begin(), task.answers.end(),
-                                      [](const answers::AnswerSink& place) { return place.wants_pictures(); });
+  stream.wants_pictures = format_->with_pictures;
   stream.picture = static_cast<std::uint16_t>(picture_);
   std::vector<std::span<const std::byte>> inputs;
   for (std::size_t i = 0; i < setup_.loaded.sample.size(); ++i) {
@@ -224,7 +199,6 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
     stream.tensors.push_back(std::move(tensor));
     inputs.push_back(value.data.span());
   }
-  own.expect(parts);
   if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(plan, seen, use));
   if (use == CameraGates::Use::kAll) stream.gates = gates->of_pictures();
   stream.parts = std::move(parts.parts);
@@ -246,14 +220,14 @@ std::vector<GateCount> NodeCameras::gates() const {
 void NodeCameras::rest() {
   for (const auto& source : sources_) {
     source->has_begun(false);
-    setup_.streams.rest(source->node(), source->id());
+    setup_.streams.rest(source->node(), source->id);
   }
 }
 
 void NodeCameras::end() {
   for (const auto& source : sources_) {
     source->has_begun(false);
-    setup_.streams.end(source->node(), source->id());
+    setup_.streams.retire(source->node(), source->id);
   }
 }
 

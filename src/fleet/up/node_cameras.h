@@ -12,6 +12,7 @@
 #include "fleet/run/frame_feed.h"
 #include "fleet/run/task_source.h"
 #include "fleet/up/camera_gates.h"
+#include "fleet/up/result_format.h"
 #include "fleet/up/site_streams.h"
 #include "fleet/up/task_cameras.h"
 #include "session/load.h"
@@ -22,7 +23,7 @@ class NodeCameras final : public TaskCameras {
  public:
   struct Setup {
     FleetTask task;
-    std::string owner;  // tells this coordinator's streams from those of others, for ever
+    bool is_model_unchanged = false;  // as SiteStreams::Source has it
     const LoadedModel& loaded;
     const ModelInputs& inputs;  // its teller
     Transport& transport;
@@ -38,7 +39,7 @@ class NodeCameras final : public TaskCameras {
                 const CancelToken& cancel) override;
   // Nodes read its cameras no more; what they have answered is fetched still.
   void rest() override;
-  // ... and forget it.
+  // ... and the streams end when they are drained.
   void end() override;
   // A node has lost what was installed; once for each time.
   bool take_lost() override;
@@ -56,6 +57,7 @@ class NodeCameras final : public TaskCameras {
 
   const Setup setup_;
   const std::size_t picture_;  // among the model's inputs
+  std::shared_ptr<const ResultFormat> format_;
   std::vector<std::shared_ptr<Source>> sources_;
 };
 

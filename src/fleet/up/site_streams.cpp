@@ -2,38 +2,80 @@
 
 #include <algorithm>
 #include <system_error>
+#include <utility>
 
 #include <fmt/format.h>
 
+#include "base/backoff.h"
+#include "base/guard.h"
 #include "base/limits.h"
+#include "base/text.h"
+#include "wire/stream_cursor.h"
 
 namespace tideline::fleet {
 namespace {
 
-// News of cameras are at most so old; answers come at once.
+// The state of a camera is at most this old; results come at once.
 constexpr std::chrono::milliseconds kNewsPeriod{2'000};
+// While an acknowledgement is due. The node writes a result to its disk if that takes a second.
+constexpr std::chrono::milliseconds kAcknowledgePeriod{250};
 constexpr std::chrono::seconds kReadTimeout{30};
 constexpr std::chrono::seconds kSayTimeout{10};
-// Before a node that does not answer is asked again.
-constexpr std::chrono::seconds kSilentPause{1};
+constexpr std::chrono::milliseconds kSilentDelay{250}, kSilentDelayMax{2'000};
+// A backlog is fetched no further ahead of the sinks, so that it does not overflow their queues.
+constexpr std::uint64_t kUnsecuredMax = 256;
+// Of those that a node has merged: a day's, at one a second.
+constexpr std::uint32_t kFailuresCounted = 100'000;
+
+// Earlier releases know this id alone. A source uses it whenever no stream of another format has it.
+Sha256 first_stream_id(const std::string& owner, const std::string& task, const std::string& node) {
+  return sha256(fmt::format("{}\n{}\n{}", owner, task, node));
+}
+
+class UnpublishedResults final : public SiteStreams::Listener {
+ public:
+  explicit UnpublishedResults(Error why) : why_(std::move(why)) {}
+  Status take(std::uint64_t /*run*/, const wire::StreamAnswer& answer, std::span<const std::byte> /*payload*/) override {
+    return answer.failed > 0 ? Status() : Status(why_);
+  }
+  void hear(const Result<wire::StreamNews::Stream>& /*news*/) override {}
+
+ private:
+  const Error why_;
+};
 
 }  // namespace
 
-Sha256 stream_id(const std::string& owner, const FleetTask& task, const Node& node) {
-  return sha256(fmt::format("{}\n{}\n{}", owner, task.name, node.name));
+void count_unanswered(const wire::StreamAnswer& answer, const RequestSink& sink) {
+  if (answer.dropped > 0) sink.dropped(answer.dropped);
+  for (std::uint32_t i = 0; i < std::min(answer.failed, kFailuresCounted); ++i) sink.failed(wire::to_error(answer.why));
 }
 
-SiteStreams::SiteStreams(Transport& transport, Cluster cluster, const std::map<std::string, std::string>& before,
-                         std::function<void()> settle)
-    : transport_(transport), cluster_(std::move(cluster)), settle_(std::move(settle)) {
-  for (const auto& [id, name] : before) {
-    const std::size_t node = node_index(cluster_, name);
-    const auto known = parse_sha256(id);
-    if (known && node < cluster_.nodes.size()) site(node).streams[*known] = std::make_shared<Stream>();
+SiteStreams::SiteStreams(Transport& transport, Cluster cluster, std::string owner, const StoredFleet& before,
+                         Watermarks watermarks)
+    : transport_(transport),
+      cluster_(std::move(cluster)),
+      owner_(std::move(owner)),
+      watermarks_(std::move(watermarks)),
+      formats_(before.result_formats),
+      lost_(before.lost) {
+  for (const auto& [text, stored] : before.streams) {
+    const std::size_t node = node_index(cluster_, stored.node);
+    const auto id = parse_sha256(text);
+    if (!id || node == cluster_.nodes.size()) {
+      log(LogLevel::kWarning,
+          fmt::format("task '{}': node '{}' is no longer in the cluster file, so any results that it still holds are lost",
+                      printable(stored.task), printable(stored.node)));
+      continue;
+    }
+    const auto stream = site(node).streams[*id] = std::make_shared<Stream>();
+    stream->stored = stored;
+    stream->progress = StreamProgress(stored.acknowledged);
+    next_order_ = std::max(next_order_, stored.order + 1);
   }
 }
 
-SiteStreams::~SiteStreams() {
+void SiteStreams::stop() {
   {
     const std::lock_guard lock(mutex_);
     stop_ = true;
@@ -42,6 +84,9 @@ SiteStreams::~SiteStreams() {
   }
   for (const auto& [node, site] : sites_)
     if (site->thread.joinable()) site->thread.join();
+  const std::lock_guard lock(mutex_);
+  for (const auto& [node, site] : sites_)
+    for (const auto& [id, stream] : site->streams) log_lost(*stream);
 }
 
 SiteStreams::Site& SiteStreams::site(std::size_t node) {
@@ -50,26 +95,82 @@ SiteStreams::Site& SiteStreams::site(std::size_t node) {
   return *found;
 }
 
-Status SiteStreams::begin(std::size_t node) {
+Status SiteStreams::wake(std::size_t node) {
   Site& at = site(node);
-  if (at.thread.joinable()) return {};
+  at.news.cancel();
+  changed_.notify_all();
+  if (at.thread.joinable() || stop_) return {};
   try {
     at.thread = std::thread([this, node] { work(node); });
-  } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, "[fleet] the system gives no thread to hear a node's cameras with"};
+  } catch (const std::system_error& error) {
+    return Error{ErrorCode::kOverloaded,
+                 fmt::format("[fleet] cannot start a thread for node '{}': {}", cluster_.nodes[node].name, error.what())};
   }
   return {};
 }
 
-Status SiteStreams::listen(std::size_t node, const Sha256& id, std::shared_ptr<Listener> listener) {
+Result<Sha256> SiteStreams::listen(const Source& source, std::shared_ptr<Listener> listener) {
+  const std::string& node = cluster_.nodes[source.node].name;
+  const std::string format = sha256(source.format).hex();
+  const Sha256 first = first_stream_id(owner_, source.task, node);
+  const Sha256 other = sha256(first.hex() + format);
   const std::lock_guard lock(mutex_);
-  TIDELINE_CHECK_OK(begin(node));
-  std::shared_ptr<Stream>& stream = site(node).streams[id];
+  TIDELINE_CHECK_OK(wake(source.node));
+  auto& streams = site(source.node).streams;
+  const auto found = streams.find(first);
+  const bool is_free = found == streams.end() || found->second->stored.format == format ||
+                       (found->second->stored.format.empty() && source.is_model_unchanged);
+  const Sha256 id = is_free && !streams.contains(other) ? first : other;
+  std::shared_ptr<Stream>& stream = streams[id];
   if (!stream) stream = std::make_shared<Stream>();
+  stream->stored.node = node;
+  stream->stored.task = source.task;
+  stream->stored.format = format;
+  stream->stored.order = next_order_++;
   stream->listener = std::move(listener);
-  site(node).news.cancel();
+  stream->is_retired = stream->is_drained = stream->is_removed = false;
+  formats_[format] = source.format;
+  return id;
+}
+
+void SiteStreams::begin(const std::vector<std::string>& tasks, const ListenerFor& listener_for) {
+  const std::lock_guard lock(mutex_);
+  const auto exists = [&](const std::string& task) { return std::find(tasks.begin(), tasks.end(), task) != tasks.end(); };
+  std::map<std::string, std::string> present_formats;  // by task
+  for (const auto& [node, site] : sites_)
+    for (const auto& [id, stream] : site->streams)
+      if (stream->listener) present_formats[stream->stored.task] = stream->stored.format;
+  const auto listener_of = [&](std::size_t node, const StoredStream& stored) -> Result<std::shared_ptr<Listener>> {
+    if (!exists(stored.task)) return Error{ErrorCode::kNotFound, "the task is no longer in the fleet"};
+    const bool is_assumed = !formats_.contains(stored.format);
+    const auto format = formats_.find(is_assumed ? present_formats[stored.task] : stored.format);
+    if (format == formats_.end()) return Error{ErrorCode::kNotFound, "the model that computed them is unknown"};
+    return listener_for({.task = stored.task, .node = node, .format = format->second, .is_format_assumed = is_assumed});
+  };
+  for (const auto& [node, site] : sites_)
+    for (const auto& [id, stream] : site->streams) {
+      if (stream->listener) continue;
+      StoredStream& stored = stream->stored;
+      // Earlier releases did not store the task.
+      for (auto task = tasks.begin(); stored.task.empty() && task != tasks.end(); ++task)
+        if (first_stream_id(owner_, *task, stored.node) == id) stored.task = *task;
+      auto listener = listener_of(node, stored);
+      stream->listener = listener ? std::move(*listener) : std::make_shared<UnpublishedResults>(listener.error());
+      stream->is_retired = true;
+      stream->is_removed = !exists(stored.task);
+      stream->wish = Wish::kRest;
+      if (const Status woken = wake(node); !woken) log(LogLevel::kWarning, woken.error().message);
+    }
+  for (auto entry = lost_.begin(); entry != lost_.end();) {
+    if (entry->first.empty() || exists(entry->first)) {
+      ++entry;
+      continue;
+    }
+    lost_[""] += entry->second;
+    entry = lost_.erase(entry);
+  }
+  has_begun_ = true;
   changed_.notify_all();
-  return {};
 }
 
 std::unique_ptr<ClusterClient> SiteStreams::client_at(std::size_t node) const {
@@ -82,13 +183,15 @@ Status SiteStreams::start(std::size_t node, const wire::StartStream& stream, Con
   std::shared_ptr<Stream> own;
   {
     const std::lock_guard lock(mutex_);
-    std::shared_ptr<Stream>& found = site(node).streams[stream.id];
-    if (!found) found = std::make_shared<Stream>();
-    own = found;
+    const auto found = site(node).streams.find(stream.id);
+    if (found != site(node).streams.end()) own = found->second;
   }
+  const Error removed{ErrorCode::kCancelled, "[fleet] the task has been removed"};
+  if (!own) return removed;
   const std::lock_guard saying(own->saying);
   {
     const std::lock_guard lock(mutex_);
+    if (own->is_retired) return removed;
     own->wish = Wish::kAsItIs;
   }
   const auto client = client_at(node);
@@ -101,29 +204,23 @@ Status SiteStreams::start(std::size_t node, const wire::StartStream& stream, Con
   return {};
 }
 
-void SiteStreams::wish(std::size_t node, const Sha256& id, Wish what) {
+void SiteStreams::rest(std::size_t node, const Sha256& id) {
+  const std::lock_guard lock(mutex_);
+  const auto found = site(node).streams.find(id);
+  if (found == site(node).streams.end() || found->second->is_retired) return;
+  found->second->wish = Wish::kRest;
+  (void)wake(node);  // its thread runs since listen()
+}
+
+void SiteStreams::retire(std::size_t node, const Sha256& id) {
   const std::lock_guard lock(mutex_);
   const auto found = site(node).streams.find(id);
   if (found == site(node).streams.end()) return;
-  found->second->wish = what;
-  if (what == Wish::kEnd) found->second->listener = nullptr;
-  (void)begin(node);
-  site(node).news.cancel();
-  changed_.notify_all();
-}
-
-void SiteStreams::rest(std::size_t node, const Sha256& id) { wish(node, id, Wish::kRest); }
-void SiteStreams::end(std::size_t node, const Sha256& id) { wish(node, id, Wish::kEnd); }
-
-void SiteStreams::end_others() {
-  std::vector<std::pair<std::size_t, Sha256>> others;
-  {
-    const std::lock_guard lock(mutex_);
-    for (const auto& [node, site] : sites_)
-      for (const auto& [id, stream] : site->streams)
-        if (!stream->listener) others.emplace_back(node, id);
-  }
-  for (const auto& [node, id] : others) end(node, id);
+  Stream& stream = *found->second;
+  stream.wish = Wish::kRest;
+  stream.is_retired = stream.is_removed = true;
+  if (const auto lost = lost_.extract(stream.stored.task)) lost_[""] += lost.mapped();
+  (void)wake(node);
 }
 
 void SiteStreams::wait_until_heard(SteadyTime deadline) {
@@ -136,12 +233,22 @@ void SiteStreams::wait_until_heard(SteadyTime deadline) {
   });
 }
 
-std::map<std::string, std::string> SiteStreams::known() const {
+void SiteStreams::save_to(StoredFleet& fleet) {
   const std::lock_guard lock(mutex_);
-  std::map<std::string, std::string> known;
+  fleet.streams.clear();
+  fleet.result_formats.clear();
   for (const auto& [node, site] : sites_)
-    for (const auto& [id, stream] : site->streams) known[id.hex()] = cluster_.nodes[node].name;
-  return known;
+    for (const auto& [id, stream] : site->streams) {
+      // Not while it runs: each result would cost a write of the state.
+      if (stop_) {
+        stream->progress.secure(watermarks_.secured());
+        stream->stored.acknowledged = stream->progress.secured();
+      }
+      fleet.streams[id.hex()] = stream->stored;
+      if (const auto format = formats_.find(stream->stored.format); format != formats_.end())
+        fleet.result_formats.insert(*format);
+    }
+  fleet.lost = lost_;
 }
 
 bool SiteStreams::say_wishes(std::size_t node, ClusterClient& client) {
@@ -170,86 +277,180 @@ bool SiteStreams::say_wishes(std::size_t node, ClusterClient& client) {
     const std::lock_guard lock(mutex_);
     if (stream->wish != wish) continue;
     stream->wish = Wish::kAsItIs;
-    // Somebody may have begun to listen anew.
-    if (wish == Wish::kEnd && !stream->listener) site(node).streams.erase(id);
+    // A task may have taken it over meanwhile.
+    if (wish == Wish::kEnd && stream->is_retired) site(node).streams.erase(id);
     changed_.notify_all();
   }
   return true;
 }
 
-Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const CancelToken& news) {
-  wire::ReadStreams wanted{.patience_ms = static_cast<std::uint32_t>(kNewsPeriod.count()), .streams = {}};
-  std::vector<std::shared_ptr<Stream>> streams;
-  std::vector<std::shared_ptr<Listener>> listeners;
-  {
-    const std::lock_guard lock(mutex_);
-    for (const auto& [id, stream] : site(node).streams) {
-      if (!stream->listener || streams.size() == limits::kNodeConnectionsMax) continue;
-      wanted.streams.push_back({id, stream->run, stream->done});
-      streams.push_back(stream);
-      listeners.push_back(stream->listener);
-    }
+SiteStreams::Poll SiteStreams::next_poll(std::size_t node, bool has_cursor) {
+  const auto& streams = site(node).streams;
+  // Of each task, the oldest stream that has results left: later ones wait, so that its events stay in order.
+  std::map<std::string_view, std::uint64_t> draining;
+  for (const auto& [id, stream] : streams) {
+    if (!stream->is_retired || stream->is_drained) continue;
+    std::uint64_t& order = draining.try_emplace(stream->stored.task, stream->stored.order).first->second;
+    order = std::min(order, stream->stored.order);
   }
-  if (streams.empty()) return false;
+  const std::uint64_t secured = watermarks_.secured();
+  std::size_t spare = limits::kNodeConnectionsMax - std::min(limits::kNodeConnectionsMax, streams.size());
+  Poll poll{.request = {.patience_ms = static_cast<std::uint32_t>(kNewsPeriod.count()), .streams = {}}, .streams = {}};
+  for (const auto& [id, stream] : streams) {
+    const auto first = draining.find(stream->stored.task);
+    if (first != draining.end() && stream->stored.order > first->second) continue;
+    if (poll.streams.size() == limits::kNodeConnectionsMax) break;
+    StreamProgress& progress = stream->progress;
+    progress.secure(secured);
+    if (progress.unsecured() > 0 || stream->is_retired)
+      poll.request.patience_ms = static_cast<std::uint32_t>(kAcknowledgePeriod.count());
+    poll.request.streams.push_back({id, progress.secured().run, progress.secured().number});
+    if (progress.unsecured() > 0 && has_cursor && spare > 0) {
+      --spare;
+      poll.streams.emplace_back();
+      poll.request.streams.push_back({id, progress.fetched().run, progress.fetched().number});
+    }
+    poll.streams.push_back(stream);
+  }
+  return poll;
+}
+
+void SiteStreams::wait_for_sinks(std::size_t node, bool has_cursor, const CancelToken& news) {
+  const auto is_behind = [&] {
+    const std::uint64_t secured = watermarks_.secured();
+    const std::lock_guard lock(mutex_);
+    const Site& at = site(node);
+    std::uint64_t unsecured = 0;
+    for (const auto& [id, stream] : at.streams) {
+      stream->progress.secure(secured);
+      unsecured += stream->progress.unsecured();
+    }
+    // Without a cursor the node would send these results again at once.
+    if (!has_cursor || 2 * at.streams.size() > limits::kNodeConnectionsMax) return unsecured > 0;
+    return at.has_backlog && unsecured > kUnsecuredMax;
+  };
+  // Bounded, so that a stuck sink does not stop the others.
+  const SteadyTime until = deadline_in(kAcknowledgePeriod);
+  Backoff backoff(std::chrono::milliseconds(1), std::chrono::milliseconds(20));
+  while (is_behind() && std::chrono::steady_clock::now() < until && !news.wait_for(backoff.next())) {
+  }
+}
+
+void SiteStreams::note_lost(Stream& stream, std::uint64_t count, std::string why) {
+  lost_[stream.is_removed ? "" : stream.stored.task] += count;
+  stream.unlogged += count;
+  stream.why_lost = std::move(why);
+}
+
+void SiteStreams::log_lost(Stream& stream) {
+  if (stream.unlogged == 0) return;
+  log(LogLevel::kWarning, fmt::format("task '{}': {} results of node '{}' are lost: {}", printable(stream.stored.task),
+                                      std::exchange(stream.unlogged, 0), stream.stored.node, stream.why_lost));
+}
+
+void SiteStreams::take(Stream& stream, std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) {
+  std::unique_lock lock(mutex_);
+  if (stream.progress.fetched().covers(run, answer.number)) return;
+  const std::shared_ptr<Listener> listener = stream.listener;
+  lock.unlock();
+  Status taken;
+  if (!guarded("publishing a node's result", [&] { taken = listener->take(run, answer, payload); }))
+    taken = Error{ErrorCode::kInternal, "publishing them failed"};
+  const std::uint64_t published = watermarks_.published();
+  lock.lock();
+  stream.progress.fetch({run, answer.number}, published);
+  // An earlier coordinator may have counted it and not acknowledged it.
+  if (taken || stream.stored.last_unread.covers(run, answer.number)) return;
+  stream.stored.last_unread = {run, answer.number};
+  note_lost(stream, 1, taken.error().message);
+}
+
+void SiteStreams::note_state(Stream& stream, const wire::StreamNews::Stream& told, Site& at) {
+  // The node's count starts again, or goes back, with its store.
+  if (told.lost > stream.stored.node_lost)
+    note_lost(stream, told.lost - stream.stored.node_lost, "the node's store was full or damaged; see the node's log");
+  stream.stored.node_lost = told.lost;
+  if (std::exchange(stream.was_there, told.exists) && !told.exists && !stream.is_retired)
+    log(LogLevel::kWarning, fmt::format("task '{}': node '{}' no longer has its stream; any results that it held are lost",
+                                        stream.stored.task, stream.stored.node));
+  const bool has_more = told.waiting > stream.progress.unsecured();
+  at.has_backlog = at.has_backlog || has_more;
+  // One line for a whole backlog.
+  if (stream.unlogged > 0 &&
+      (stream.is_retired ? !has_more : stream.loss_log.allow(std::chrono::steady_clock::now()).has_value()))
+    log_lost(stream);
+  // Until the node has confirmed the pause it may add results.
+  if (!stream.is_retired || stream.wish != Wish::kAsItIs || has_more) return;
+  stream.is_drained = true;
+  if (told.waiting == 0) stream.wish = Wish::kEnd;
+}
+
+Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const CancelToken& news) {
   const Patience patience(deadline_in(kReadTimeout), news);
-  const auto reading = [&]() -> Result<Peer::StreamReading> {
-    TIDELINE_TRY(const auto peer, client.peer(node, patience));
-    return peer->read_streams(wanted, patience);
-  }();
+  const auto peer = client.peer(node, patience);
+  const bool has_cursor = peer && (*peer)->knows(wire::kCapStreamCursor);
+  if (peer) wait_for_sinks(node, has_cursor, news);
+  std::unique_lock lock(mutex_);
+  const Poll poll = next_poll(node, has_cursor);
+  lock.unlock();
+  if (poll.streams.empty()) return false;
+  const auto hear = [&](const Stream& stream, const Result<wire::StreamNews::Stream>& state) {
+    lock.lock();
+    const std::shared_ptr<Listener> listener = stream.listener;
+    lock.unlock();
+    listener->hear(state);
+  };
+  const auto reading = peer ? (*peer)->read_streams(poll.request, patience) : Result<Peer::StreamReading>(peer.error());
   if (!reading) {
-    if (!news.cancelled())
-      for (const auto& listener : listeners) listener->hear(reading.error());
+    for (const auto& stream : poll.streams)
+      if (stream && !news.cancelled()) hear(*stream, reading.error());
     return reading.error();
   }
   std::span<const std::byte> payload = reading->payload.span();
-  bool has_answers = false;
   bool is_any_there = false;
+  lock.lock();
+  Site& at = site(node);
+  at.has_backlog = false;
+  lock.unlock();
   for (const wire::StreamNews::Stream& told : reading->news.streams) {
-    if (told.index >= streams.size()) return Error{ErrorCode::kCorrupt, "[fleet] a node tells of a stream that nobody asked for"};
-    Stream& stream = *streams[told.index];
-    is_any_there = is_any_there || told.exists;
-    // Of this thread alone.
-    if (told.run != stream.run) stream.done = 0;
-    stream.run = told.run;
+    if (told.index >= poll.streams.size())
+      return Error{ErrorCode::kCorrupt, "[fleet] a node reports a stream that was not requested"};
+    Stream* const stream = poll.streams[told.index].get();
     for (const wire::StreamAnswer& answer : told.answers) {
       const std::uint64_t bytes = wire::payload_bytes_of(answer);
-      if (answer.number > stream.done) {
-        listeners[told.index]->take(told.run, answer, payload.first(bytes));
-        stream.done = answer.number;
-        has_answers = true;
-      }
+      if (stream != nullptr) take(*stream, told.run, answer, payload.first(bytes));
       payload = payload.subspan(bytes);
     }
-    listeners[told.index]->hear(told);
+    if (stream == nullptr) continue;
+    is_any_there = is_any_there || told.exists;
+    hear(*stream, told);
+    lock.lock();
+    note_state(*stream, told, at);
+    lock.unlock();
   }
-  if (has_answers) settle_();
   return is_any_there;
 }
 
 void SiteStreams::work(std::size_t node) {
   const auto client = client_at(node);
+  Backoff backoff(kSilentDelay, kSilentDelayMax);
   while (true) {
     CancelToken news;
     {
       std::unique_lock lock(mutex_);
-      // Somebody who rests speaks to nobody.
-      const auto has_work = [&] {
-        return stop_ || std::any_of(site(node).streams.begin(), site(node).streams.end(), [](const auto& entry) {
-                 return entry.second->listener || entry.second->wish != Wish::kAsItIs;
-               });
-      };
-      changed_.wait(lock, has_work);
+      changed_.wait(lock, [&] { return stop_ || (has_begun_ && !site(node).streams.empty()); });
       if (stop_) return;
       site(node).news = news;
     }
     bool is_there = false;
-    try {
+    guarded("fetching a node's results", [&] {
       const Result<bool> heard = say_wishes(node, *client) ? read(node, *client, news) : Result<bool>(false);
       is_there = heard && *heard;
-    } catch (const std::exception&) {
-      // Whatever lacked memory is fetched again.
-    }
-    if (!is_there && !news.cancelled()) (void)news.wait_for(kSilentPause);
+    });
+    if (is_there)
+      backoff.reset();
+    else if (!news.cancelled())
+      (void)news.wait_for(backoff.next());
   }
 }
 

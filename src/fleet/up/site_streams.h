@@ -1,8 +1,11 @@
-// SiteStreams: what a coordinator says to the nodes that read their own cameras for it, and what it hears from them: one thread
-// and one caller for each such node, however many cameras it has.
+// SiteStreams: the coordinator's side of the streams that nodes run for it. It starts, pauses and ends them, fetches their
+// results and counts those that are lost: one thread and one connection for each node, however many cameras it has.
 //
-// A node goes on without anybody, so what it was told last counts: a stream that is to rest or to end is told so until it has
-// heard. Answers are done with when they are where they belong; a coordinator that was killed hears the last ones again.
+//   - A node goes on alone, so a request to pause or end a stream is repeated until the node has confirmed it.
+//   - A result is acknowledged when the sinks have secured it. After a crash the last ones are fetched again, with the same ids.
+//   - All results of a stream have one format (result_format.h). When a task's format changes, it gets a new stream and the old
+//     one is retired: paused, drained before its successor is read, and then ended.
+//
 // Thread-safe. Its destructor ends nothing on the nodes.
 #pragma once
 
@@ -18,82 +21,137 @@
 #include <vector>
 
 #include "base/cancel.h"
+#include "base/log.h"
 #include "client/client.h"
 #include "cluster/cluster.h"
-#include "fleet/fleet.h"
+#include "fleet/run/task_source.h"
+#include "fleet/up/store.h"
+#include "fleet/up/stream_progress.h"
 #include "transport/transport.h"
 #include "wire/stream_messages.h"
 
 namespace tideline::fleet {
 
-// Of a stream that a node keeps up for this task of the coordinator `owner`; the same for ever.
-Sha256 stream_id(const std::string& owner, const FleetTask& task, const Node& node);
+// Counts the dropped frames and the failed requests that an entry of a stream reports.
+void count_unanswered(const wire::StreamAnswer& answer, const RequestSink& sink);
 
 class SiteStreams {
  public:
-  // Who hears of a stream; called by one thread at a time.
+  // Called by one thread at a time.
   class Listener {
    public:
     virtual ~Listener() = default;
-    // `run` with the number is the answer's name for ever. `payload`: its own.
-    virtual void take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) = 0;
-    // How the stream is, without its answers; or why nobody can say that.
+    // `run` and the number identify the result. `payload`: its own. After an error the result is counted as lost.
+    virtual Status take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) = 0;
+    // The state of the stream, or why it is unknown.
     virtual void hear(const Result<wire::StreamNews::Stream>& news) = 0;
   };
 
-  // `transport` must outlive it. `before`: known() of an earlier coordinator. `settle` is called before answers are done with.
-  SiteStreams(Transport& transport, Cluster cluster, const std::map<std::string, std::string>& before,
-              std::function<void()> settle);
-  ~SiteStreams();
+  // As AnswerTeller has them.
+  struct Watermarks {
+    std::function<std::uint64_t()> published;
+    std::function<std::uint64_t()> secured;
+  };
+
+  // `transport` must outlive it. `before`: what save_to() of an earlier coordinator left. `owner`: as StoredFleet has it.
+  SiteStreams(Transport& transport, Cluster cluster, std::string owner, const StoredFleet& before, Watermarks watermarks);
+  ~SiteStreams() { stop(); }
   SiteStreams(const SiteStreams&) = delete;
   SiteStreams& operator=(const SiteStreams&) = delete;
 
-  // From now on what the node has of this stream is fetched. kOverloaded when the system gives no thread.
-  Status listen(std::size_t node, const Sha256& id, std::shared_ptr<Listener> listener);
+  struct Source {
+    std::string task;
+    std::size_t node = 0;
+    std::string format;  // write_result_format()
+    // A stream of an earlier release, whose format was not stored, is known to have this one.
+    bool is_model_unchanged = false;
+  };
+  // The id of the source's stream, whose results go to `listener` from now on. kOverloaded when no thread can be started.
+  Result<Sha256> listen(const Source& source, std::shared_ptr<Listener> listener);
+
+  struct Retired {
+    std::string task;
+    std::size_t node = 0;
+    std::string format;
+    bool is_format_assumed = false;  // it was not stored; this is the task's present one
+  };
+  using ListenerFor = std::function<Result<std::shared_ptr<Listener>>(const Retired& stream)>;
+  // Call it once, when the tasks of the start are listened to. Retires all other streams and starts fetching. Results whose task
+  // is not among `tasks`, or that get no listener, are counted as lost.
+  void begin(const std::vector<std::string>& tasks, const ListenerFor& listener_for);
+
   // Returns when its plan is installed. kUnsupported names a node that is too old, or that reads no cameras.
   Status start(std::size_t node, const wire::StartStream& stream, ConstPieces inputs, const CancelToken& cancel);
-  // Its camera is read no more, as soon as the node hears of it. Answers that wait there are fetched still.
+  // The node stops reading the camera. Its stored results are still fetched.
   void rest(std::size_t node, const Sha256& id);
-  // And is forgotten.
-  void end(std::size_t node, const Sha256& id);
-  // Ends those of `before` that nobody listens to: of tasks that are gone.
-  void end_others();
-  // Waits until the nodes have heard of all that rest or end.
+  // The same for a task that is removed; the stream ends when it is drained.
+  void retire(std::size_t node, const Sha256& id);
+  // Waits until the nodes have confirmed all pauses and ends.
   void wait_until_heard(SteadyTime deadline);
-  // Streams that there may be, by their ids in hexadecimal digits: the names of their nodes.
-  std::map<std::string, std::string> known() const;
+  // Stops fetching.
+  void stop();
+  // Fills `streams`, `result_formats` and `lost`. After stop() it includes how far the results are secured, so that a restart
+  // repeats none.
+  void save_to(StoredFleet& fleet);
 
  private:
   enum class Wish : std::uint8_t { kAsItIs, kRest, kEnd };
   struct Stream {
+    // Guarded by mutex_:
+    StoredStream stored;
     std::shared_ptr<Listener> listener;
-    std::uint64_t run = 0;
-    std::uint64_t done = 0;
-    Wish wish = Wish::kAsItIs;  // that the node has not heard of
-    std::mutex saying;          // held while the node is told what becomes of it
+    Wish wish = Wish::kAsItIs;  // that the node has not confirmed
+    bool is_retired = false;
+    bool is_drained = false;  // it is retired, and all of its results are fetched
+    bool is_removed = false;  // its task is, so that its losses count for the site alone
+    bool was_there = false;   // on the node, in the last reply
+    StreamProgress progress;
+    std::uint64_t unlogged = 0;  // lost results
+    std::string why_lost;
+    LogLimit loss_log;
+
+    std::mutex saying;  // held while the node is asked to change it
   };
   struct Site {
     std::map<Sha256, std::shared_ptr<Stream>> streams;
     CancelToken news;  // cancelled when there is something to say
     std::thread thread;
+    bool has_backlog = false;  // the last reply left results behind
   };
-  Site& site(std::size_t node);  // with mutex_
-  Status begin(std::size_t node);
-  void wish(std::size_t node, const Sha256& id, Wish what);
+  // One READ_STREAMS, and the stream of each of its entries: null for one that only acknowledges.
+  struct Poll {
+    wire::ReadStreams request;
+    std::vector<std::shared_ptr<Stream>> streams;
+  };
+  // With mutex_:
+  Site& site(std::size_t node);
+  Status wake(std::size_t node);
+  Poll next_poll(std::size_t node, bool has_cursor);
+  void note_lost(Stream& stream, std::uint64_t count, std::string why);
+  static void log_lost(Stream& stream);
+  void note_state(Stream& stream, const wire::StreamNews::Stream& told, Site& at);
+
   void work(std::size_t node);
   // False: the node does not answer.
   bool say_wishes(std::size_t node, ClusterClient& client);
-  // False: the node has none of them, and does not wait for any either.
+  // False: the node has none of them, and so does not wait for results.
   Result<bool> read(std::size_t node, ClusterClient& client, const CancelToken& news);
+  void wait_for_sinks(std::size_t node, bool has_cursor, const CancelToken& news);
+  void take(Stream& stream, std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload);
   std::unique_ptr<ClusterClient> client_at(std::size_t node) const;
 
   Transport& transport_;
   const Cluster cluster_;
-  const std::function<void()> settle_;
+  const std::string owner_;
+  const Watermarks watermarks_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   std::condition_variable changed_;
   std::map<std::size_t, std::unique_ptr<Site>> sites_;
+  std::map<std::string, std::string> formats_;
+  std::map<std::string, std::uint64_t> lost_;
+  std::uint64_t next_order_ = 1;
+  bool has_begun_ = false;
   bool stop_ = false;
 };
 

@@ -32,6 +32,11 @@ constexpr sqlite::Format kStateFormat{
 constexpr const char* kLaterTables =
     "CREATE TABLE IF NOT EXISTS owner (id INTEGER PRIMARY KEY CHECK (id = 1), name TEXT NOT NULL);"
     "CREATE TABLE IF NOT EXISTS streams (id TEXT PRIMARY KEY, node TEXT NOT NULL);"
+    "CREATE TABLE IF NOT EXISTS stream_results (id TEXT PRIMARY KEY, task TEXT NOT NULL, format TEXT NOT NULL,"
+    " place INTEGER NOT NULL, acknowledged_run INTEGER NOT NULL, acknowledged INTEGER NOT NULL, unread_run INTEGER NOT NULL,"
+    " unread INTEGER NOT NULL, node_lost INTEGER NOT NULL) WITHOUT ROWID;"
+    "CREATE TABLE IF NOT EXISTS result_formats (sha256 TEXT PRIMARY KEY, format TEXT NOT NULL);"
+    "CREATE TABLE IF NOT EXISTS lost_results (task TEXT PRIMARY KEY, count INTEGER NOT NULL) WITHOUT ROWID;"
     "CREATE TABLE IF NOT EXISTS plan (id INTEGER PRIMARY KEY CHECK (id = 1), inputs_sha256 TEXT NOT NULL);"
     "CREATE TABLE IF NOT EXISTS task_models (name TEXT PRIMARY KEY, sha256 TEXT NOT NULL);"
     "CREATE TABLE IF NOT EXISTS sinks (name TEXT PRIMARY KEY, delivered INTEGER NOT NULL, lost INTEGER NOT NULL,"
@@ -101,7 +106,23 @@ Status read_state(sqlite::Database& database, StoredFleet& fleet) {
   read("plan", "SELECT inputs_sha256 FROM plan",
        [&](SQLite::Statement& row) { fleet.plan_inputs_sha256 = row.getColumn(0).getString(); });
   read("streams", "SELECT id, node FROM streams",
-       [&](SQLite::Statement& row) { fleet.streams[row.getColumn(0).getString()] = row.getColumn(1).getString(); });
+       [&](SQLite::Statement& row) { fleet.streams[row.getColumn(0).getString()].node = row.getColumn(1).getString(); });
+  read("stream_results", "SELECT * FROM stream_results", [&](SQLite::Statement& row) {
+    const auto stream = fleet.streams.find(row.getColumn(0).getString());
+    // An earlier release may have ended it.
+    if (stream == fleet.streams.end()) return;
+    stream->second = {.node = stream->second.node,
+                      .task = row.getColumn(1).getString(),
+                      .format = row.getColumn(2).getString(),
+                      .order = count_in(row.getColumn(3)),
+                      .acknowledged = {count_in(row.getColumn(4)), count_in(row.getColumn(5))},
+                      .last_unread = {count_in(row.getColumn(6)), count_in(row.getColumn(7))},
+                      .node_lost = count_in(row.getColumn(8))};
+  });
+  read("result_formats", "SELECT sha256, format FROM result_formats",
+       [&](SQLite::Statement& row) { fleet.result_formats[row.getColumn(0).getString()] = row.getColumn(1).getString(); });
+  read("lost_results", "SELECT task, count FROM lost_results",
+       [&](SQLite::Statement& row) { fleet.lost[row.getColumn(0).getString()] = count_in(row.getColumn(1)); });
   read("used", "SELECT name, amount FROM used",
        [&](SQLite::Statement& row) { fleet.used[row.getColumn(0).getString()] = row.getColumn(1).getDouble(); });
   read("sinks", "SELECT name, delivered, lost, last_error FROM sinks", [&](SQLite::Statement& row) {
@@ -163,16 +184,33 @@ void write_tasks(SQLite::Database& db, const std::vector<StoredTask>& tasks, con
   }
 }
 
+void write_streams(SQLite::Database& db, const StoredFleet& fleet, const StoredFleet& written) {
+  if (fleet.streams != written.streams) {
+    db.exec("DELETE FROM streams; DELETE FROM stream_results");
+    for (const auto& [id, stream] : fleet.streams) {
+      execute(db, "INSERT INTO streams VALUES (?, ?)", id, stream.node);
+      execute(db, "INSERT INTO stream_results VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", id, stream.task, stream.format,
+              as_column(stream.order), as_column(stream.acknowledged.run), as_column(stream.acknowledged.number),
+              as_column(stream.last_unread.run), as_column(stream.last_unread.number), as_column(stream.node_lost));
+    }
+  }
+  if (fleet.result_formats != written.result_formats) {
+    db.exec("DELETE FROM result_formats");
+    for (const auto& [key, format] : fleet.result_formats) execute(db, "INSERT INTO result_formats VALUES (?, ?)", key, format);
+  }
+  if (fleet.lost != written.lost) {
+    db.exec("DELETE FROM lost_results");
+    for (const auto& [task, count] : fleet.lost) execute(db, "INSERT INTO lost_results VALUES (?, ?)", task, as_column(count));
+  }
+}
+
 void write_state(SQLite::Database& db, const StoredFleet& fleet, const StoredFleet& written) {
   db.exec(kLaterTables);
   execute(db, "INSERT OR REPLACE INTO fleet VALUES (1, ?, ?)", fleet.file_sha256, fleet.seconds);
   if (fleet.owner != written.owner) execute(db, "INSERT OR REPLACE INTO owner VALUES (1, ?)", fleet.owner);
   if (fleet.plan_inputs_sha256 != written.plan_inputs_sha256)
     execute(db, "INSERT OR REPLACE INTO plan VALUES (1, ?)", fleet.plan_inputs_sha256);
-  if (fleet.streams != written.streams) {
-    db.exec("DELETE FROM streams");
-    for (const auto& [id, node] : fleet.streams) execute(db, "INSERT INTO streams VALUES (?, ?)", id, node);
-  }
+  write_streams(db, fleet, written);
   for (const auto& [name, amount] : fleet.used)
     execute(db, "INSERT INTO used VALUES (?1, ?2) ON CONFLICT (name) DO UPDATE SET amount = ?2", name, amount);
   if (fleet.sinks != written.sinks) {

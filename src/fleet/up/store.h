@@ -16,6 +16,7 @@
 
 #include "base/result.h"
 #include "fleet/up/latencies.h"
+#include "fleet/up/stream_progress.h"
 
 namespace tideline::sqlite {
 class Database;
@@ -49,15 +50,30 @@ struct SinkCounters {
   bool operator==(const SinkCounters&) const = default;
 };
 
+// A stream that a node may be running. Earlier releases stored its node alone.
+struct StoredStream {
+  std::string node;
+  std::string task = {};
+  std::string format = {};           // its key in StoredFleet::result_formats
+  std::uint64_t order = 0;           // of a task's streams, the lowest is the oldest
+  StreamPosition acknowledged = {};  // when a coordinator last stopped
+  // What has been counted as lost, so that nothing is counted twice:
+  StreamPosition last_unread = {};
+  std::uint64_t node_lost = 0;
+  bool operator==(const StoredStream&) const = default;
+};
+
 struct StoredFleet {
-  std::string owner;                               // tells the coordinators of this file from others; it never changes
-  std::map<std::string, std::string> streams;      // that nodes may keep up for them: SiteStreams::known()
-  std::string file_sha256;                         // of the fleet's file when these were written
-  double seconds = 0;                              // that the coordinator has been up, all times together
-  std::map<std::string, double> used;              // by name of link or node: bytes, or milliseconds
-  std::vector<StoredTask> tasks;                   // in the order in which they came
-  std::string plan_inputs_sha256 = {};             // plan_inputs_key() of the tasks' cuts; empty: unknown
-  std::map<std::string, SinkCounters> sinks = {};  // by destination
+  std::string owner;                                       // tells the coordinators of this file from others; it never changes
+  std::map<std::string, StoredStream> streams;             // by id, in hexadecimal digits
+  std::string file_sha256;                                 // of the fleet's file when these were written
+  double seconds = 0;                                      // that the coordinator has been up, all times together
+  std::map<std::string, double> used;                      // by name of link or node: bytes, or milliseconds
+  std::vector<StoredTask> tasks;                           // in the order in which they came
+  std::string plan_inputs_sha256 = {};                     // plan_inputs_key() of the tasks' cuts; empty: unknown
+  std::map<std::string, SinkCounters> sinks = {};          // by destination
+  std::map<std::string, std::string> result_formats = {};  // write_result_format(), by its SHA-256
+  std::map<std::string, std::uint64_t> lost = {};  // results of nodes' cameras, by task; "": of tasks that no longer exist
   bool operator==(const StoredFleet&) const = default;
 };
 

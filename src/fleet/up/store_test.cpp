@@ -31,6 +31,10 @@ class StoreTest : public testing::Test {
     fleet.tasks.push_back({.name = "late", .spec = R"({"name":"late"})", .blocks = {}, .removed = true, .counters = {}});
     fleet.tasks[0].model_sha256 = "def";
     fleet.plan_inputs_sha256 = "123";
+    fleet.streams["ab"] = {
+        .node = "gw1", .task = "door", .format = "cd", .order = 1, .acknowledged = {2, 3}, .last_unread = {4, 5}, .node_lost = 6};
+    fleet.result_formats["cd"] = "{}";
+    fleet.lost = {{"", 7}, {"door", 8}};
     fleet.sinks["mqtt://broker"] = {.delivered = requests, .lost = 3, .last_error = "not authorized"};
     fleet.tasks[0].counters = {.requests = requests, .late = 2, .dropped = 1, .failed = 1, .latencies = {}};
     for (int n = 0; n < 5; ++n) fleet.tasks[0].counters.latencies.add(n + 0.5);

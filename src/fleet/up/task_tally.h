@@ -37,8 +37,9 @@ struct RequestCounts {
   std::uint64_t late = 0;  // answered after the deadline, or not at all
   std::uint64_t dropped = 0;
   std::uint64_t failed = 0;
-  // At least one request, and at most one in a hundred late or dropped.
-  bool on_time() const { return requests > 0 && 100 * (late + dropped) <= requests; }
+  std::uint64_t lost = 0;  // results that a node computed and that were never published; not among `requests`
+  // At least one request, and at most one in a hundred late, dropped or lost.
+  bool on_time() const { return requests > 0 && 100 * (late + dropped + lost) <= requests + lost; }
 };
 
 class TaskTally {

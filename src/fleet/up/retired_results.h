@@ -1,0 +1,23 @@
+// The results of a retired stream: those that a node still holds after the task's model, source or sinks have changed. They are
+// published to the task's present sinks, with the labels and the geometry of the model that computed them.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "fleet/fleet.h"
+#include "fleet/run/answer_teller.h"
+#include "fleet/run/task_source.h"
+#include "fleet/up/site_streams.h"
+
+namespace tideline::fleet {
+
+// `teller` may be null. With stream.is_format_assumed, events have no labels and the coordinates of the model's input.
+Result<std::shared_ptr<SiteStreams::Listener>> retired_results(const SiteStreams::Retired& stream, FleetTask task,
+                                                               std::shared_ptr<AnswerTeller> teller, RequestSink sink);
+
+// Whether the model's files have not changed since the state file was created; false if the file system cannot tell. Earlier
+// releases stored no result formats, so this is the evidence that their streams ran this model.
+bool is_older_than_state(const FleetModel& model, const std::string& state_file);
+
+}  // namespace tideline::fleet

@@ -1,0 +1,271 @@
+// Goal: each result that a node holds is published or counted as lost, once, and is acknowledged only when it is secured.
+// Method: a real node over the loopback transport whose store the test fills, and watermarks that the test moves.
+#include "fleet/up/site_streams.h"
+
+#include <gmock/gmock.h>
+
+#include "fleet/up/result_format.h"
+#include "fleet/up/retired_results.h"
+#include "node/nodes_fixture.h"
+#include "streams/picture_head.h"
+#include "streams/streams.h"
+
+namespace tideline::fleet {
+namespace {
+
+class SiteStreamsTest : public NodesTest {
+ protected:
+  // Records "NAME NUMBER" for each result.
+  class Recorder final : public SiteStreams::Listener {
+   public:
+    Recorder(SiteStreamsTest& test, std::string name) : test_(test), name_(std::move(name)) {}
+    Status take(std::uint64_t /*run*/, const wire::StreamAnswer& answer, std::span<const std::byte> /*payload*/) override {
+      if (name_ == "unreadable" && answer.number % 2 == 0) return Error{ErrorCode::kCorrupt, "unreadable"};
+      const std::lock_guard lock(test_.mutex_);
+      test_.taken_.push_back(name_ + " " + std::to_string(answer.number));
+      return {};
+    }
+    void hear(const Result<wire::StreamNews::Stream>& /*news*/) override {}
+
+   private:
+    SiteStreamsTest& test_;
+    const std::string name_;
+  };
+
+  void TearDown() override {
+    site_.reset();
+    nodes_.clear();
+  }
+  // A coordinator that starts with `state_`.
+  void restart() {
+    site_.reset();
+    taken_.clear();
+    site_.emplace(*transport_, cluster_, "owner", state_,
+                  SiteStreams::Watermarks{.published = [this] { return taken().size(); },
+                                          .secured = [this] { return std::min<std::uint64_t>(secured_, taken().size()); }});
+  }
+  Sha256 listen(const std::string& format, bool is_model_unchanged = false) {
+    return *site_->listen({.task = "door", .node = 0, .format = format, .is_model_unchanged = is_model_unchanged},
+                          std::make_shared<Recorder>(*this, format));
+  }
+  void begin(const std::vector<std::string>& tasks = {"door"}) {
+    site_->begin(tasks, [&](const SiteStreams::Retired& stream) -> Result<std::shared_ptr<SiteStreams::Listener>> {
+      const std::string name = (stream.is_format_assumed ? "assumed " : "retired ") + stream.format;
+      return std::shared_ptr<SiteStreams::Listener>(std::make_shared<Recorder>(*this, name));
+    });
+  }
+  // Restarts the node with so many more results of a paused stream, and `lost` more that it has dropped.
+  void store_on_node(const Sha256& id, int results, int lost = 0) {
+    nodes_[0].reset();
+    streams_.reset();
+    {
+      const auto store = std::move(*streams::StreamStore::open(folder_ + "/streams/camera.sqlite", 1'000'000));
+      wire::StartStream request{.id = id, .task = "door", .camera = "door"};
+      request.parts.push_back({.way = {}, .program = {.stages = {{.inputs = {"x"}, .outputs = {"x"}}}}});
+      request.outputs = {{"x", DType::kUint8, {1}}};
+      ASSERT_TRUE(store->keep(request, ""));
+      store->pause(id);
+      for (int i = 0; i < results; ++i) store->add(id, {}, "");
+      for (int i = 0; i < lost; ++i) store->count_lost(id);
+    }
+    streams_ = std::move(*streams::Streams::open({.node = "camera", .cameras = {}, .folder = folder_ + "/streams"}, *transport_));
+    options_[0].streams = streams_.get();
+    start(0);
+    streams_->serve({"127.0.0.1", 1});
+  }
+  wire::StreamNews::Stream on_node(const Sha256& id) {
+    return streams_->read({.patience_ms = 0, .streams = {{id}}}, [] { return true; }).news.streams.at(0);
+  }
+  std::vector<std::string> taken() {
+    const std::lock_guard lock(mutex_);
+    return taken_;
+  }
+  const StoredFleet& save() {
+    site_->save_to(state_);
+    return state_;
+  }
+  using Lost = std::map<std::string, std::uint64_t>;
+
+  std::unique_ptr<streams::Streams> streams_;
+  StoredFleet state_;
+  std::atomic<std::uint64_t> secured_{1'000'000};
+  std::mutex mutex_;
+  std::vector<std::string> taken_;
+  std::optional<SiteStreams> site_;
+};
+
+TEST_F(SiteStreamsTest, AStuckSinkStopsAcknowledgementsAndNotFetching) {
+  secured_ = 0;
+  restart();
+  const Sha256 id = listen("a");
+  store_on_node(id, 150);
+  store_on_node(id, 150);
+  begin();
+  ASSERT_TRUE(soon([&] { return taken().size() == 300; })) << taken().size();
+  EXPECT_EQ(on_node(id).waiting, 300U);
+  secured_ = 200;
+  EXPECT_TRUE(soon([&] { return on_node(id).waiting == 100; })) << on_node(id).waiting;
+  // What is secured when the coordinator stops is not fetched again.
+  site_->stop();
+  secured_ = 298;
+  save();
+  restart();
+  listen("a");
+  begin();
+  ASSERT_TRUE(soon([&] { return on_node(id).waiting == 0; }));
+  EXPECT_THAT(taken(), testing::ElementsAre("a 299", "a 300"));
+}
+
+TEST_F(SiteStreamsTest, LossesAreCountedOnceAcrossRestarts) {
+  secured_ = 0;
+  restart();
+  const Sha256 id = listen("unreadable");
+  store_on_node(id, 9, 7);
+  begin();
+  ASSERT_TRUE(soon([&] { return save().lost == Lost{{"door", 7 + 4}}; }));
+  // As after a kill: nothing is acknowledged, and everything comes again.
+  restart();
+  secured_ = 1'000;
+  listen("unreadable");
+  store_on_node(id, 1, 2);
+  begin();
+  ASSERT_TRUE(soon([&] { return on_node(id).waiting == 0; }));
+  EXPECT_EQ(taken().size(), 5U);
+  EXPECT_EQ(save().lost, (Lost{{"door", 9 + 5}}));
+}
+
+TEST_F(SiteStreamsTest, ARetiredStreamIsDrainedFirstAndThenEnded) {
+  restart();
+  const Sha256 first = listen("a");
+  save();
+  restart();
+  const Sha256 second = listen("b");
+  ASSERT_NE(second, first);
+  store_on_node(second, 1);
+  store_on_node(first, 200);
+  begin();
+  ASSERT_TRUE(soon([&] { return taken().size() == 201 && save().streams.size() == 1; }));
+  EXPECT_EQ(taken()[199], "retired a 200");
+  EXPECT_EQ(taken()[200], "b 1");
+  EXPECT_FALSE(on_node(first).exists);
+  EXPECT_EQ(state_.result_formats.size(), 1U);
+  restart();
+  EXPECT_EQ(listen("b"), second);
+}
+
+TEST_F(SiteStreamsTest, AStreamWithoutAStoredFormatContinuesOnlyWithTheSameModel) {
+  restart();
+  const Sha256 id = listen("a");
+  state_.streams[id.hex()] = {.node = "camera"};
+  restart();
+  EXPECT_EQ(listen("a", true), id);
+  restart();
+  EXPECT_NE(listen("a"), id);
+  store_on_node(id, 1);
+  begin();
+  ASSERT_TRUE(soon([&] { return !on_node(id).exists; }));
+  EXPECT_THAT(taken(), testing::ElementsAre("assumed a 1"));
+}
+
+TEST_F(SiteStreamsTest, ResultsOfATaskThatLeftTheFileCountForTheSite) {
+  restart();
+  const Sha256 id = listen("a");
+  store_on_node(id, 100);
+  save();
+  state_.lost["door"] = 3;
+  restart();
+  begin({"yard"});
+  ASSERT_TRUE(soon([&] { return save().streams.empty(); }));
+  EXPECT_EQ(state_.lost, (Lost{{"", 103}}));
+}
+
+TEST_F(SiteStreamsTest, ARemovedTaskStillGetsItsResults) {
+  restart();
+  const Sha256 id = listen("a");
+  store_on_node(id, 100);
+  site_->retire(0, id);
+  begin();
+  ASSERT_TRUE(soon([&] { return save().streams.empty(); }));
+  EXPECT_EQ(taken().size(), 100U);
+}
+
+class RetiredResultsTest : public testing::Test, public AnswerWatcher {
+ protected:
+  bool wants(const std::string& /*task*/, const std::string& /*source*/) override { return true; }
+  void see(answers::Event event) override { events_.push_back(std::move(event)); }
+
+  // A result with one tensor and the header of a frame of 640 x 320.
+  Status publish(const ResultFormat& format, const std::vector<std::int64_t>& shape, const std::vector<float>& values,
+                 bool is_format_assumed = false) {
+    Fleet fleet;
+    fleet.cluster.nodes.push_back({.name = "gw1"});
+    const auto teller = AnswerTeller::open(fleet, "", std::shared_ptr<AnswerWatcher>(std::shared_ptr<void>(), this));
+    const RequestSink sink{.answered = [](Millis, const RunAnswer&, bool) {}, .failed = {}, .dropped = {}};
+    FleetTask task;
+    task.name = "door";
+    TIDELINE_TRY(const auto listener,
+                 retired_results({"door", 0, write_result_format(format), is_format_assumed}, task, *teller, sink));
+    const std::string head = streams::picture_head(640, 320);
+    wire::StreamAnswer answer{.taken_ms = 5};
+    answer.stages.push_back({.node = "no-longer-there", .compute_ns = 1});
+    answer.tensors.push_back(*wire::wire_tensor(0, DType::kFloat32, shape));
+    answer.picture_bytes = static_cast<std::uint32_t>(head.size());
+    const std::string payload = std::string(reinterpret_cast<const char*>(values.data()), values.size() * sizeof(float)) + head;
+    return listener->take(1, answer, std::as_bytes(std::span(payload)));
+  }
+  static ResultFormat detector() {
+    ResultFormat format;
+    format.endings = {{{"boxes", DType::kFloat32}}};
+    format.input = InputSection{.tensor = "x", .width = 64, .height = 64, .resize = ResizeMode::kLetterbox};
+    format.steps = *parse_output_steps(R"([{"boxes": {"format": "detections", "score": 0.5}}])");
+    format.labels = {"car", "person"};
+    return format;
+  }
+  std::vector<answers::Event> events_;
+};
+
+TEST_F(RetiredResultsTest, BoxesHaveTheStoredLabelsAndGeometry) {
+  ASSERT_TRUE(publish(detector(), {1, 6}, {8, 24, 32, 48, 0.75F, 1}));
+  EXPECT_THAT(events_.at(0).line,
+              testing::HasSubstr(R"({"x1":80.0,"y1":80.0,"x2":320.0,"y2":320.0,"score":0.75,"class":1,"label":"person"})"));
+  EXPECT_EQ(events_.at(0).picture, nullptr) << "a frame's header is no picture";
+  ASSERT_TRUE(publish(detector(), {0, 6}, {}));
+  EXPECT_THAT(events_.at(1).line, testing::HasSubstr(R"("boxes":[])"));
+  EXPECT_FALSE(publish(detector(), {1, 3}, {8, 24, 32}));
+}
+
+TEST_F(RetiredResultsTest, AnAssumedFormatGivesNeitherLabelsNorGeometry) {
+  ASSERT_TRUE(publish(detector(), {1, 6}, {8, 24, 32, 48, 0.75F, 1}, true));
+  EXPECT_THAT(events_.at(0).line, testing::HasSubstr(R"("coordinates":"model_input","boxes":[{"x1":8.0,"y1":24.0,"x2":32.0,)"
+                                                     R"("y2":48.0,"score":0.75,"class":1}])"));
+}
+
+TEST_F(RetiredResultsTest, TextBoxesAreScaledFromTheirMap) {
+  ResultFormat format = detector();
+  format.input->resize = ResizeMode::kStretch;
+  format.steps = {{.kind = OutputKind::kTextBoxes, .value = 0.3, .score = 0.5}};
+  format.input_shape = {1, 3, 64, 64};
+  format.map_shape = {1, 1, 16, 16};
+  ASSERT_TRUE(publish(format, {1, 9}, {0, 0, 8, 0, 8, 8, 0, 8, 0.75F}));
+  EXPECT_THAT(events_.at(0).line, testing::HasSubstr("[[0.0,0.0],[320.0,0.0],[320.0,160.0],[0.0,160.0]]"));
+}
+
+TEST_F(RetiredResultsTest, AGroupsScoresBecomeItsClasses) {
+  ResultFormat format = detector();
+  format.input.reset();
+  format.steps = {{.kind = OutputKind::kTopk, .k = 1}};
+  format.devices = {"cam1", "cam2"};
+  format.is_probability = {false};
+  ASSERT_TRUE(publish(format, {1, 2}, {0, std::log(3.0F)}));
+  EXPECT_THAT(events_.at(0).line, testing::HasSubstr(R"("classes":[{"class":1,"score":0.75,"label":"person"}])"));
+}
+
+TEST_F(RetiredResultsTest, AFormatThatIsCutShortIsRefused) {
+  const std::string text = write_result_format(detector());
+  EXPECT_EQ(*parse_result_format(text), detector());
+  for (std::size_t size = 0; size < text.size(); ++size) EXPECT_FALSE(parse_result_format(text.substr(0, size)));
+  for (const char* other : {"[]", "{}", R"({"model": 1})"}) EXPECT_FALSE(parse_result_format(other));
+}
+
+}  // namespace
+}  // namespace tideline::fleet
