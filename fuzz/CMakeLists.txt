@@ -10,6 +10,7 @@ endfunction()
 
 # Everything that reads bytes from outside, one line each.
 tideline_fuzz(image SOURCES image_fuzz.cpp DEPENDS tideline_image tideline_input tideline_streams)
+tideline_fuzz(labels SOURCES labels_fuzz.cpp DEPENDS tideline_output)
 tideline_fuzz(output SOURCES output_fuzz.cpp DEPENDS tideline_output)
 tideline_fuzz(reading SOURCES reading_fuzz.cpp DEPENDS tideline_reading nlohmann_json::nlohmann_json)
 tideline_fuzz(npy SOURCES npy_fuzz.cpp DEPENDS tideline_tensor)

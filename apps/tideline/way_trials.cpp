@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/file_text.h"
 #include "base/limits.h"
 #include "base/text.h"
 #include "input/picture_files.h"
@@ -41,7 +42,9 @@ double overlap(const TrueBox& a, const TrueBox& b) {
 
 // "class cx cy w h" in parts of the picture; more numbers are the corners of an outline.
 Result<std::vector<TrueBox>> read_boxes(const std::string& path) {
-  TIDELINE_TRY(const std::string text, read_file(path, limits::kYamlFileBytesMax));
+  TIDELINE_TRY(const std::string bytes, read_file(path, limits::kYamlFileBytesMax));
+  std::string storage;
+  TIDELINE_TRY(const std::string_view text, text_of(bytes, printable(path, 400), storage));
   std::vector<TrueBox> boxes;
   std::size_t line = 0;
   for (const std::string& row : split(text, '\n')) {

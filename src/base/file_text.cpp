@@ -121,9 +121,9 @@ Result<std::string_view> text_of(std::string_view bytes, std::string_view name, 
   std::string lines;
   lines.reserve(bytes.size());
   for (std::size_t i = 0; i < bytes.size(); ++i) {
-    if (bytes[i] != '\r')
-      lines += bytes[i];
-    else if (i + 1 == bytes.size() || bytes[i + 1] != '\n')
+    if (bytes[i] != '\r') lines += bytes[i];
+    // Python's csv module writes "\r\r\n" on Windows.
+    else if (!bytes.substr(i + 1).starts_with('\n') && !bytes.substr(i + 1).starts_with("\r\n"))
       lines += '\n';
   }
   storage = std::move(lines);

@@ -17,6 +17,7 @@
 #include "base/file_text.h"
 #include "base/first_release.h"
 #include "base/json.h"
+#include "base/large_yaml.h"
 #include "base/limits.h"
 #include "base/number.h"
 #include "base/suggest.h"
@@ -28,6 +29,9 @@ namespace tideline {
 struct YamlSource {
   std::string file;
   std::string text;
+  // odd_typing() of the lines that have any, by number. Readers ask a node for its kind by trying, so an error must not search
+  // the text.
+  std::unordered_map<int, std::string> odd_lines;
 };
 
 namespace {
@@ -270,6 +274,39 @@ std::string without_blank_tabs(std::string_view text) {
   return tidy;
 }
 
+// JSON escapes a character above U+FFFF as two halves, which YAML does not know.
+void join_surrogate_pairs(std::string& json) {
+  const auto half_at = [&](std::size_t at, unsigned first) -> std::optional<unsigned> {
+    unsigned code = 0;
+    if (at + 6 > json.size() || json.compare(at, 2, "\\u") != 0) return std::nullopt;
+    (void)std::from_chars(json.data() + at + 2, json.data() + at + 6, code, 16);
+    return code >= first && code < first + 0x400 ? std::optional(code - first) : std::nullopt;
+  };
+  std::string joined;
+  std::size_t done = 0;
+  for (std::size_t at = json.find('\\'); at != std::string::npos; at = json.find('\\', at + 2)) {
+    const auto high = half_at(at, 0xd800), low = half_at(at + 6, 0xdc00);
+    if (!high || !low) continue;
+    joined.append(json, done, at - done).append(fmt::format("\\U{:08x}", 0x10000 + (*high << 10) + *low));
+    done = at + 12;
+    at += 10;
+  }
+  if (done > 0) json = joined.append(json, done);
+}
+
+std::shared_ptr<const YamlSource> yaml_source(std::string file, std::string_view text) {
+  YamlSource source{.file = std::move(file), .text = without_blank_tabs(text), .odd_lines = {}};
+  if (is_json(source.text)) join_surrogate_pairs(source.text);
+  int number = 1;
+  for (std::string_view rest = source.text; !rest.empty(); ++number) {
+    const std::string_view line = rest.substr(0, rest.find('\n'));
+    if (std::any_of(line.begin(), line.end(), [](char c) { return static_cast<unsigned char>(c) > 0x7f; }))
+      if (std::string odd = odd_typing(line); !odd.empty()) source.odd_lines.emplace(number, std::move(odd));
+    rest.remove_prefix(std::min(rest.size(), line.size() + 1));
+  }
+  return std::make_shared<const YamlSource>(std::move(source));
+}
+
 // A placeholder for an absent required key, which knows where the surrounding map is, and what stands there that may be it.
 std::shared_ptr<const Data> missing_in(const Data& map, std::string slip) {
   auto node = std::make_shared<Data>();
@@ -285,7 +322,8 @@ std::shared_ptr<const Data> missing_in(const Data& map, std::string slip) {
 Error YamlNode::error(std::string_view message) const {
   if (!data_) return Error{ErrorCode::kInvalidArgument, fmt::format("{}: {}", path_, message)};
   // What is missing is not on the line of the map that it should be in.
-  std::string odd = data_->kind == Kind::kMissing ? "" : odd_typing(line_of(data_->source->text, data_->line));
+  const auto found = data_->source->odd_lines.find(data_->line);
+  std::string odd = data_->kind == Kind::kMissing || found == data_->source->odd_lines.end() ? "" : found->second;
   if (message.find(odd) != std::string_view::npos) odd.clear();
   return Error{ErrorCode::kInvalidArgument, fmt::format("{}:{}:{}: {}{}{}{}", data_->source->file, data_->line, data_->column,
                                                         path_, path_.empty() ? "" : ": ", message, odd)};
@@ -439,14 +477,22 @@ Status YamlMap::finish() const {
 
 namespace {
 
-Result<YamlNode> parse_documents(std::string_view bytes, std::string_view name, bool may_have_more) {
+Result<YamlNode> parse_documents(std::string_view bytes, std::string_view name, bool may_have_more,
+                                 std::uint64_t bytes_max = limits::kYamlFileBytesMax) {
   const std::string file(name);
-  if (bytes.size() > limits::kYamlFileBytesMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("{}: larger than {}", file, format_bytes(limits::kYamlFileBytesMax))};
+  if (bytes.size() > bytes_max)
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{}: larger than {}", file, format_bytes(bytes_max))};
   std::string storage;
   TIDELINE_TRY(const std::string_view text, text_of(bytes, name, storage));
-  // yaml-cpp's parser recurses for each open bracket; a cheap bound on nesting keeps it off the end of the stack.
-  if (std::count(text.begin(), text.end(), '[') + std::count(text.begin(), text.end(), '{') > 20'000)
+  // yaml-cpp may keep all tokens of a flow collection at once, so a long text may have no more of them than a short one can.
+  const auto is_indicator = [](char c) { return std::string_view("[]{},:?&*!").find(c) != std::string_view::npos; };
+  if (static_cast<std::uint64_t>(std::count_if(text.begin(), text.end(), is_indicator)) > limits::kYamlFileBytesMax)
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{}: more than {} values", file, limits::kYamlFileBytesMax)};
+  // Its parser recurses for each open bracket; a cheap bound on nesting keeps it off the end of the stack. Keras' class index has
+  // a list for each class.
+  const std::size_t brackets_max = 20'000 + (bytes_max > limits::kYamlFileBytesMax ? limits::kLabelsMax : 0);
+  if (static_cast<std::size_t>(std::count(text.begin(), text.end(), '[') + std::count(text.begin(), text.end(), '{')) >
+      brackets_max)
     return Error{ErrorCode::kInvalidArgument, fmt::format("{}: too many brackets", file)};
   int depth = 0;
   for (const char c : text) {
@@ -455,7 +501,7 @@ Result<YamlNode> parse_documents(std::string_view bytes, std::string_view name, 
     if (depth > 4 * limits::kConfigDepthMax)
       return Error{ErrorCode::kInvalidArgument, fmt::format("{}: nested too deeply", file)};
   }
-  const auto source = std::make_shared<const YamlSource>(YamlSource{file, without_blank_tabs(text)});
+  const auto source = yaml_source(file, text);
   const auto mistake = [&](std::string message) {
     if (is_json(source->text))
       if (auto json = parse_json(source->text, file); !json) return std::move(json).error();
@@ -484,6 +530,9 @@ Result<YamlNode> parse_documents(std::string_view bytes, std::string_view name, 
 }  // namespace
 
 Result<YamlNode> parse_yaml(std::string_view text, std::string_view name) { return parse_documents(text, name, false); }
+Result<YamlNode> parse_large_yaml(std::string_view text, std::string_view name) {
+  return parse_documents(text, name, false, kLargeYamlBytesMax);
+}
 Result<YamlNode> parse_first_yaml(std::string_view text, std::string_view name) { return parse_documents(text, name, true); }
 
 }  // namespace tideline

@@ -1,8 +1,8 @@
 // Names of classes, from the files and lists in which people have them. Pure; thread-safe.
 //
-// A file has one name on each line, with or without its number ("0 person", "0: person", "0,person", "person 0"), or it is the
-// YAML or JSON of another tool: a list, a map of numbers and names in either direction, or something that has one of these under
-// `names` (data.yaml of Ultralytics), `id2label` (config.json of Hugging Face) or `labels`.
+// A file has one name on each line, with or without its number ("0 person", "0: person", "0,person", "person 0"), or it is a
+// table (label_table.h), or the YAML or JSON of another tool: a list, a map of numbers and names in either direction, or
+// something that has one of these under `names` (data.yaml of Ultralytics), `id2label` (config.json of Hugging Face) or `labels`.
 #pragma once
 
 #include <string>
@@ -15,7 +15,7 @@
 namespace tideline {
 
 // The names in the order of the classes. kInvalidArgument names the line or the missing number; for too many or too long names
-// too, and for such as are no UTF-8.
+// too, for such as are no UTF-8, and for a file without any. Time is linear in the file's size.
 Result<std::vector<std::string>> parse_labels(std::string_view file, std::string_view name);
 // The same of a list or a map in a file that is read already.
 Result<std::vector<std::string>> read_labels(const YamlNode& node);

@@ -38,6 +38,9 @@ TEST(Labels, AreTheSameInEveryFile) {
            "nc: 3\nnames: ['person', 'traffic light', 'car']\n",
            "names:\n- person\n- traffic light\n- car\n",
            "\"person\",\n\"traffic light\",\n\"car\"\n",
+           "- person\n- traffic light\n- car\n",
+           "person\r\r\ntraffic light\r\r\ncar\r\r\n",
+           "COCO\nversion two\n# checked\n0 person\n1 traffic light\n2 car\n",
            "'person'\n'traffic light'\n'car'\n",
            "index,mid,display_name\n0,/m/09x0r,person\n1,/m/0ytgt,\"traffic light\"\n2,/m/01h8n0,car\n",
            "Class ID;Name;Colour\r\n2;car;red\r\n0;person;\r\n1;traffic light;green\r\n",
@@ -75,6 +78,75 @@ TEST(Labels, OfATableStandBelowItsTitle) {
   EXPECT_EQ(*parse_labels("item {\n", "labels.txt"), Names{"item {"});
 }
 
+TEST(Labels, OfATableAreFoundHoweverItWasSaved) {
+  for (const std::string_view file : {
+           "sep=,\nindex,name\n0,car\n1,person\n",
+           "sep=:\r\nindex:name\r\n0:car\r\n1:person\r\n",
+           "Classes of the yard,\n,\nindex,name\n0,car\n1,person\n,\n",
+           "Labels\nmade in 2024, by export\n\nindex;name\n0,0;car\n1,00;person\n",
+           "index,name\nNr.,Bezeichnung\n0.0,car\n1.0,person\n",
+           "index,name,note\n1,person,\"two\nlines\"\n# checked\nindex,name,note\n0,car,\n",
+           ",label,class,\n,0,car,\n,1,person,\n",
+           "| id | name |\n|---|---|\n| 0 | car |\n| 1 | person |\n",
+           "id,name\nn01,car\nn02,person\n",
+           "Classes\nNr;Klasse\n1;person\n0;car\n",
+           ",name\n1,person\n0,car\n",
+           "\"0\",\"car\"\n\"1\",\"person\"\n",
+           "0.0,car\n1.0,person\n",
+           "car,\nperson,\n",
+           "0,0;car\n1,0;person\n",
+           "car\r\r\nperson\r\r\n",
+       })
+    for (const std::string_view name : {"labels.csv", "labels.txt"}) {
+      const auto labels = parse_labels(file, name);
+      ASSERT_TRUE(labels) << file << labels.error().message;
+      EXPECT_EQ(*labels, (Names{"car", "person"})) << name << ": " << file;
+    }
+  EXPECT_EQ(*parse_labels("0,label\n1,name\n", "labels.csv"), (Names{"label", "name"}));
+  EXPECT_EQ(*parse_labels("name\ncar\nlabel\n", "labels.csv"), (Names{"car", "label"}));
+}
+
+TEST(Labels, WhatIsAmbiguousIsRefusedWithItsLine) {
+  struct Row {
+    std::string_view name, file, message;
+  };
+  for (const Row& row :
+       std::vector<Row>{{"l.csv", "id,name\n0,car\n1,person\nTotal,2\n", "l.csv:4: expected the number of a class in column 1"},
+                        {"l.csv", "id,name\n0,car\n1.5,person\n", "l.csv:3: expected the number of a class"},
+                        {"l.csv", "id,name\n0,car\n0,person\n", "l.csv:3: two labels have the number 0"},
+                        {"l.csv", "id,name\n0,car, red\n", "l.csv:2: this row has more cells"},
+                        {"l.csv", "id,name\n0,\"car\n1,person\n", "l.csv:2: a quote begins"},
+                        {"l.csv", "Nr,Klasse,Farbe\n0,car,red\n1,person,blue\n", "l.csv:1: it is not clear which column"},
+                        {"l.csv", "car\nlabel\nperson\n", "l.csv:2: 'label' may be the header or a class"},
+                        {"l.txt", "0 car\n1 person\nbus\n", "l.txt:3: expected a number and a name"},
+                        {"l.txt", "0 car\n1 person\n1 bus\n", "l.txt:3: two labels have the number 1"},
+                        {"l.txt", "# classes\ncar\nperson\n", "l.txt:1: each line is a class"},
+                        {"l.txt", "\ncar\nperson\n", "l.txt:1: an empty first line"},
+                        {"l.txt", "car, person, bus\n", "l.txt:1: all names stand on one line"}})
+    EXPECT_TRUE(refusal_of(row.file, row.name).starts_with(row.message)) << row.file << refusal_of(row.file, row.name);
+}
+
+TEST(Labels, MayBeEscapedAsPythonDoes) {
+  EXPECT_EQ(*parse_labels(R"(["car \ud83d\ude97", "\\ud83d\\ude97"])", "l.json"), (Names{"car \U0001F697", "\\ud83d\\ude97"}));
+  EXPECT_EQ(*parse_labels(R"({"7": 0, "car": 1})", "l.json"), (Names{"7", "car"}));
+}
+
+TEST(Labels, AreReadUpToTheLimitInEveryFormat) {
+  std::string config = R"({"id2label": {)", table = "id,name\n";
+  for (std::size_t i = 0; i < limits::kLabelsMax; ++i) {
+    const std::string number = std::to_string(i);
+    config += (i == 0 ? "\"" : ", \"") + number + "\": \"class " + number + '"';
+    table += number + ",class " + number + '\n';
+  }
+  for (const std::string& file : {config + "}}", table}) {
+    const auto labels = parse_labels(file, "labels");
+    ASSERT_TRUE(labels) << labels.error().message;
+    EXPECT_EQ(labels->size(), limits::kLabelsMax);
+    EXPECT_EQ(labels->back(), "class 99999");
+  }
+  EXPECT_NE(refusal_of(table + "100000,more\n").find(":100002: more than 100000 labels"), std::string::npos);
+}
+
 TEST(Labels, MayHaveNumbersOfTheirOwn) {
   for (const Names& names : std::vector<Names>{{"0", "1", "2"},
                                                {"boeing 747", "airbus 320"},
@@ -82,6 +154,9 @@ TEST(Labels, MayHaveNumbersOfTheirOwn) {
                                                {"3.5 inch", "5.25 inch"},
                                                {"tench, Tinca tinca", "goldfish, Carassius auratus"},
                                                {"n01440764 tench", "n01443537 goldfish"},
+                                               {"level 0", "level 1"},
+                                               {"1 euro", "2 euro", "1 cent"},
+                                               {"#", ",", "-"},
                                                {"background", "", "cat"}}) {
     std::string file;
     for (const std::string& name : names) file += name + "\n";
@@ -99,7 +174,8 @@ TEST(Labels, AMissingNumberIsNamed) {
 }
 
 TEST(Labels, HaveLimits) {
-  EXPECT_TRUE(parse_labels("", "l")->empty());
+  for (const char* empty : {"", " \n\n", "[]", "id,name\n"})
+    EXPECT_NE(refusal_of(empty).find("found none"), std::string::npos) << empty;
   EXPECT_NE(refusal_of("a\n\xff\n").find("labels.txt:2: a label is not UTF-8"), std::string::npos);
   EXPECT_FALSE(parse_labels(std::string(limits::kLabelBytesMax + 1, 'x'), "l"));
   EXPECT_FALSE(parse_labels(std::string(limits::kLabelsMax, '\n') + "x", "l"));

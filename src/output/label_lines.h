@@ -1,0 +1,16 @@
+// Files of labels with a class on each line, with or without its number. Pure; thread-safe.
+#pragma once
+
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "output/label_table.h"
+
+namespace tideline {
+
+// Without numbers a line's position is its class, so kInvalidArgument names a line that may or may not be meant as one: a
+// comment, or an empty first line.
+Result<std::vector<NamedClass>> classes_of_lines(std::string_view text, std::string_view name);
+
+}  // namespace tideline
