@@ -35,18 +35,25 @@ std::string slip_in_number(const nlohmann::json& value) {
   return is_number ? "; leave the quotes out" : instead_of_number(text);
 }
 
+// A document takes up to 30 times the bytes of its text, and the library cannot fail cleanly when memory ends: its destructor
+// allocates. So values are counted first, by what each takes: its place in an array that grows by doubling, and for a string, an
+// array, an object or a key one allocation. The limit admits 16 million numbers, and fits a machine with 1 GB.
+constexpr std::uint64_t kValueBytes = 32;
+constexpr std::uint64_t kAllocationBytes = 64;
+constexpr std::uint64_t kDocumentBytesMax = 512'000'000;
+
 // Walks a document without building it. The parser's own way of watching while it builds takes time with the square of an array's
 // length.
 class Watcher : public nlohmann::json_sax<nlohmann::json> {
  public:
   std::string problem;
 
-  bool null() override { return true; }
-  bool boolean(bool) override { return true; }
-  bool number_integer(number_integer_t) override { return true; }
-  bool number_unsigned(number_unsigned_t) override { return true; }
-  bool number_float(number_float_t, const string_t&) override { return true; }
-  bool string(string_t&) override { return true; }
+  bool null() override { return count(kValueBytes); }
+  bool boolean(bool) override { return count(kValueBytes); }
+  bool number_integer(number_integer_t) override { return count(kValueBytes); }
+  bool number_unsigned(number_unsigned_t) override { return count(kValueBytes); }
+  bool number_float(number_float_t, const string_t&) override { return count(kValueBytes); }
+  bool string(string_t&) override { return count(kValueBytes + kAllocationBytes); }
   bool binary(binary_t&) override { return true; }
   bool start_object(std::size_t) override {
     keys_.emplace_back();
@@ -54,7 +61,7 @@ class Watcher : public nlohmann::json_sax<nlohmann::json> {
   }
   bool key(string_t& name) override {
     if (!keys_.back().insert(name).second) problem = fmt::format("the key '{}' appears twice", printable(name));
-    return problem.empty();
+    return count(kAllocationBytes);
   }
   bool end_object() override {
     keys_.pop_back();
@@ -72,10 +79,17 @@ class Watcher : public nlohmann::json_sax<nlohmann::json> {
  private:
   bool enter() {
     if (++depth_ > limits::kConfigDepthMax) problem = fmt::format("nested deeper than {} levels", limits::kConfigDepthMax);
+    return count(kValueBytes + kAllocationBytes);
+  }
+  bool count(std::uint64_t bytes) {
+    bytes_ += bytes;
+    if (bytes_ > kDocumentBytesMax)
+      problem = fmt::format("too many values: they would take more than {} of memory", format_bytes(kDocumentBytesMax));
     return problem.empty();
   }
 
   int depth_ = 0;
+  std::uint64_t bytes_ = 0;
   std::vector<std::set<std::string>> keys_;
 };
 
