@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "platform/user_folder.h"
 #include "train/data/class_folders.h"
+#include "train/data/idx_files.h"
 
 namespace tideline::train {
 namespace {
@@ -55,8 +56,8 @@ Result<std::string> data_inside(const std::string& folder, const std::string& wo
     return leads_out(word);
   const fs::path top = root / name;
   if (kind == "idx:") {
-    for (const char* end : {"-images-idx3-ubyte", "-labels-idx1-ubyte"})
-      for (const char* packed : {"", ".gz"}) TIDELINE_CHECK_OK(check_file(root, fs::path(top).concat(end).concat(packed)));
+    for (const IdxPart part : {IdxPart::kImages, IdxPart::kLabels})
+      for (const std::string& path : idx_paths(top.string(), part)) TIDELINE_CHECK_OK(check_file(root, path));
   } else if (kind == "npy:") {
     for (const char* file : {"x.npy", "y.npy"}) TIDELINE_CHECK_OK(check_file(root, top / file));
   } else if (kind == "images:") {

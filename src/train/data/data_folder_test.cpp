@@ -56,6 +56,8 @@ TEST_F(DataFolder, WhatLeadsOutIsRefused) {
   expect_refused("npy:files");
   fs::create_symlink(at("other/l-labels-idx1-ubyte.gz"), at("own/t-labels-idx1-ubyte.gz"));
   expect_refused("idx:t");
+  fs::create_symlink(at("other/l-labels-idx1-ubyte.gz"), at("own/u-labels.idx1-ubyte"));
+  expect_refused("idx:u");
   fs::create_directory_symlink(at("other/photos/dog"), at("own/photos/dog"));
   expect_refused("images:photos");
   fs::remove(at("own/photos/dog"));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
+#include <filesystem>
 #include <numeric>
 #include <type_traits>
 #include <utility>
@@ -17,24 +18,39 @@
 #include "train/data/class_folders.h"
 #include "train/data/data_error.h"
 #include "train/data/idx.h"
+#include "train/data/idx_files.h"
 #include "train/data/numbers.h"
 
 namespace tideline::train {
 namespace {
 
-Result<Tensor> read_idx(const std::string& path) {
-  auto file = read_file(path, limits::kTensorBytesMax);
-  if (!file && file.error().code == ErrorCode::kNotFound) {
-    auto packed = read_file(path + ".gz", limits::kTensorBytesMax);
-    if (!packed && packed.error().code == ErrorCode::kNotFound)
-      return Error{ErrorCode::kNotFound,
-                   fmt::format("[data] there is neither '{}' nor '{}.gz'", printable(path), printable(path))};
-    file = std::move(packed);
+// QMNIST has a row of eight integers for each sample, of which the first is the class.
+Tensor first_column(const Tensor& table) {
+  const auto rows = static_cast<std::size_t>(table.spec.shape[0]);
+  const std::size_t row_bytes = static_cast<std::size_t>(table.spec.shape[1]) * sizeof(std::int32_t);
+  Tensor column{.spec = {.name = "", .dtype = DType::kInt32, .shape = {table.spec.shape[0]}},
+                .data = Buffer(rows * sizeof(std::int32_t))};
+  for (std::size_t row = 0; row < rows; ++row)
+    std::copy_n(table.data.data() + row * row_bytes, sizeof(std::int32_t), column.data.data() + row * sizeof(std::int32_t));
+  return column;
+}
+
+Result<Tensor> read_idx(const std::string& prefix, IdxPart part) {
+  const std::vector<std::string> paths = idx_paths(prefix, part);
+  for (const std::string& path : paths) {
+    std::error_code unknown;
+    const std::filesystem::file_type type = std::filesystem::status(path, unknown).type();
+    if (type == std::filesystem::file_type::not_found || type == std::filesystem::file_type::directory) continue;
+    TIDELINE_TRY(const std::string file, read_file(path, limits::kTensorBytesMax));
+    auto tensor = parse_idx(file);
+    if (!tensor) return with_context(std::move(tensor).error(), fmt::format("'{}'", printable(path)));
+    const TensorSpec& spec = tensor->spec;
+    if (part == IdxPart::kLabels && spec.dtype == DType::kInt32 && spec.shape.size() == 2 && spec.shape[1] > 0)
+      return first_column(*tensor);
+    return tensor;
   }
-  if (!file) return std::move(file).error();
-  auto tensor = parse_idx(*file);
-  if (!tensor) return with_context(std::move(tensor).error(), fmt::format("'{}'", printable(path)));
-  return tensor;
+  return Error{ErrorCode::kNotFound, fmt::format("[data] there is neither '{0}' nor '{0}.gz', nor another spelling such as '{1}'",
+                                                 printable(paths[0]), printable(paths[2]))};
 }
 
 Result<Tensor> read_npy(const std::string& path) {
@@ -230,8 +246,8 @@ Result<DataSet> read_data(const std::string& where, const InputSection* section,
   Tensor labels;
   if (where.starts_with("idx:") && where.size() > 4) {
     const std::string prefix = where.substr(4);
-    TIDELINE_TRY(data.samples, read_idx(prefix + "-images-idx3-ubyte"));
-    TIDELINE_TRY(labels, read_idx(prefix + "-labels-idx1-ubyte"));
+    TIDELINE_TRY(data.samples, read_idx(prefix, IdxPart::kImages));
+    TIDELINE_TRY(labels, read_idx(prefix, IdxPart::kLabels));
   } else if (where.starts_with("npy:") && where.size() > 4) {
     const std::string folder = where.substr(4);
     const auto read = [&](std::string_view name) {

@@ -93,6 +93,28 @@ class DataFiles : public ::testing::Test {
   std::optional<TempFolder> folder_;
 };
 
+TEST_F(DataFiles, IdxFilesAreFoundUnderTheirUsualNames) {
+  std::filesystem::create_directories(path("c-images-idx3-ubyte"));
+  std::filesystem::create_directories(path("c-labels-idx1-ubyte"));
+  const std::string images = idx({2, 1, 2}, "abcd"), labels = idx({2}, std::string("\x01\x00", 2));
+  write("a-images.idx3-ubyte", images);
+  write("a-labels.idx1-ubyte", labels);
+  write("X_b-idx3-ubyte.gz", gzip(images));
+  write("y_b-idx1-ubyte.gz", gzip(labels));
+  write("c-images-idx3-ubyte/c-images.idx3-ubyte", images);
+  write("c-labels-idx1-ubyte/c-labels-idx1-ubyte", labels);
+  std::string table = idx({2, 2}, std::string("\0\0\0\1\0\0\0\7\0\0\0\0\0\0\0\7", 16));
+  table[2] = 12;
+  write("d-images-idx3-ubyte", images);
+  write("d-labels-idx2-int.gz", gzip(table));
+  for (const char* prefix : {"a", "a-images.idx3-ubyte", "b", "c", "d"}) {
+    const auto data = read_data("idx:" + path(prefix));
+    ASSERT_TRUE(data) << data.error().message;
+    EXPECT_EQ(data->labels, (std::vector<std::int32_t>{1, 0})) << prefix;
+    EXPECT_EQ(data->samples.data.size(), 4U);
+  }
+}
+
 TEST_F(DataFiles, PicturesLieInTheMiddleOfBlack) {
   write("t-images-idx3-ubyte.gz", gzip(idx({2, 1, 2}, std::string("\x00\xff\x33\x66", 4))));
   write("t-labels-idx1-ubyte", idx({2}, std::string("\x01\x00", 2)));

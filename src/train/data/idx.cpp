@@ -78,13 +78,14 @@ Result<Tensor> parse_idx(std::string_view bytes) {
   std::byte head[4];
   if (source.read(head, sizeof head) != sizeof head) return idx_corrupt("it ends within its first four bytes");
   if (head[0] != std::byte{0} || head[1] != std::byte{0}) return idx_corrupt("it does not begin with two zero bytes");
-  constexpr std::byte kUnsignedBytes{8};
-  if (head[2] != kUnsignedBytes)
+  constexpr std::byte kUnsignedBytes{8}, kIntegers{12};
+  if (head[2] != kUnsignedBytes && head[2] != kIntegers)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[data] an IDX file of element type {}; unsigned bytes (8) are read", static_cast<int>(head[2]))};
+                 fmt::format("[data] an IDX file of element type {}; unsigned bytes (8) and 32-bit integers (12) are read",
+                             static_cast<int>(head[2]))};
   const auto rank = static_cast<std::size_t>(head[3]);
   if (rank < 1 || rank > limits::kTensorRankMax) return idx_corrupt(fmt::format("it says {} dimensions", rank));
-  Tensor tensor{.spec = {.name = "", .dtype = DType::kUint8, .shape = {}}, .data = {}};
+  Tensor tensor{.spec = {.name = "", .dtype = head[2] == kIntegers ? DType::kInt32 : DType::kUint8, .shape = {}}, .data = {}};
   for (std::size_t i = 0; i < rank; ++i) {
     std::byte size[4];
     if (source.read(size, sizeof size) != sizeof size) return idx_corrupt("it ends within its dimensions");
@@ -92,7 +93,7 @@ Result<Tensor> parse_idx(std::string_view bytes) {
     for (const std::byte byte : size) value = value << 8 | static_cast<std::int64_t>(byte);
     tensor.spec.shape.push_back(value);
   }
-  TIDELINE_TRY(const Bytes wanted, byte_size(DType::kUint8, tensor.spec.shape));
+  TIDELINE_TRY(const Bytes wanted, byte_size(tensor.spec.dtype, tensor.spec.shape));
   // Deflate packs at most 1032 to one: what the file cannot hold is not allocated.
   constexpr std::uint64_t kRatioMax = 1032;
   if (wanted > kRatioMax * bytes.size())
@@ -103,6 +104,8 @@ Result<Tensor> parse_idx(std::string_view bytes) {
   std::byte more;
   if (source.read(&more, 1) != 0 || !source.is_whole())
     return idx_corrupt("bytes follow what its dimensions say, or its gzip stream is damaged");
+  if (head[2] == kIntegers)
+    for (std::size_t at = 0; at < wanted; at += 4) std::reverse(tensor.data.data() + at, tensor.data.data() + at + 4);
   return tensor;
 }
 

@@ -11,7 +11,7 @@
 
 namespace tideline::train {
 
-// Unsigned bytes of 1 to limits::kTensorRankMax dimensions. What gzip has packed is unpacked up to what the head says and no
+// Bytes or int32, of 1 to limits::kTensorRankMax dimensions. What gzip has packed is unpacked up to what the head says and no
 // further, so that a small file cannot take more memory than it admits. kCorrupt for bytes that are no such file, too few or too
 // many; kUnsupported for other element types.
 Result<Tensor> parse_idx(std::string_view bytes);
