@@ -1,10 +1,14 @@
 // tideline config validate FILE: says what kind of file it is, whether it is right, and what it comes to.
+#include <algorithm>
+#include <cctype>
 #include <memory>
+#include <optional>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "base/address_parts.h"
 #include "base/file_text.h"
 #include "base/first_release.h"
 #include "base/json.h"
@@ -16,11 +20,14 @@
 #include "model/model_config.h"
 #include "plan/plan.h"
 #include "planner/table.h"
+#include "platform/environment.h"
 #include "platform/files.h"
+#include "profile/calibration.h"
 #include "profile/profile.h"
 #include "schedule/queueing/queueing.h"
 #include "schedule/result_file.h"
 #include "session/source.h"
+#include "streams/cameras_file.h"
 #include "train/job/job.h"
 
 namespace tideline::app {
@@ -128,6 +135,19 @@ Json to_json(const fleet::FrameOrigin& frames) {
   }
 }
 
+// The file may be meant for another process, so a variable that is missing here is no error.
+void note_variables(const std::string& address, Validated& result) {
+  const auto expanded = with_environment(address);
+  if (!expanded && std::find(result.notes.begin(), result.notes.end(), expanded.error().message) == result.notes.end())
+    result.notes.push_back(expanded.error().message);
+}
+
+void note_variables(const std::vector<answers::AnswerSink>& sinks, Validated& result) {
+  for (const answers::AnswerSink& sink : sinks)
+    if (sink.kind == answers::AnswerSink::Kind::kPost || sink.kind == answers::AnswerSink::Kind::kMqtt)
+      note_variables(sink.target, result);
+}
+
 // Groups as they are written, with what a task comes to.
 Validated validated(const fleet::Fleet& fleet) {
   Validated result{.kind = "fleet", .config = {}};
@@ -157,7 +177,10 @@ Validated validated(const fleet::Fleet& fleet) {
                      {"tolerance", task.tolerance},
                      {"drop", task.drop}});
     if (task.frames.kind != fleet::FrameOrigin::Kind::kModel) tasks.back()["frames"] = to_json(task.frames);
+    if (task.frames.kind == fleet::FrameOrigin::Kind::kAddress) note_variables(task.frames.text, result);
+    note_variables(task.answers, result);
   }
+  note_variables(fleet.answers, result);
   result.config = {{"cluster", fleet.cluster_file},
                    {"models", std::move(models)},
                    {"tasks", std::move(tasks)},
@@ -177,6 +200,21 @@ Json to_json(const Profile& profile) {
           {"date", profile.date},
           {"blocks", profile.blocks.size()},
           {"whole_ms", profile.whole.count()}};
+}
+
+Json to_json(const Calibration& calibration) {
+  return {{"host", calibration.host},    {"threads", calibration.threads},   {"engine", calibration.engine},
+          {"date", calibration.date},    {"complete", calibration.complete}, {"operators", calibration.operators.size()},
+          {"caches", calibration.caches}};
+}
+
+Validated validated(const streams::NamedCameras& cameras) {
+  Validated result{.kind = "cameras", .config = Json::object()};
+  for (const auto& [name, camera] : cameras) {
+    result.config[name] = {{"address", camera::without_credentials(camera.address)}, {"key_frames", camera.key_frames}};
+    note_variables(camera.address, result);
+  }
+  return result;
 }
 
 bool has_any(const nlohmann::json& document, std::initializer_list<const char*> keys) {
@@ -202,43 +240,98 @@ Result<Validated> validate_result(const std::string& text, const std::string& pa
   return summary("paper", result.policy, result.layers.size(), result.deployed());
 }
 
-Result<Validated> validate_json(const std::string& text, const std::string& path) {
-  TIDELINE_TRY(const nlohmann::json document, parse_json(text, path));
-  if (!document.is_object()) return Error{ErrorCode::kInvalidArgument, path + ": expected an object of keys"};
-  if (has_any(document, {"segments", "planner"})) {
-    TIDELINE_TRY(const Plan plan, parse_plan(text, path));
-    return Validated{.kind = "plan", .config = Json::parse(write_plan(plan))};
-  }
-  if (has_any(document, {"devices", "ops"})) {
-    TIDELINE_TRY(const Table table, parse_table(text, path));
-    return Validated{.kind = "table", .config = to_json(table)};
-  }
-  if (has_any(document, {"blocks", "cuts"})) {
-    TIDELINE_TRY(const Profile profile, parse_profile(text, path));
-    return Validated{.kind = "profile", .config = to_json(profile)};
-  }
-  if (has_any(document, {"nodes"})) {
-    TIDELINE_TRY(const Cluster cluster, parse_cluster(text, path));
-    return validated(cluster);
-  }
-  if (has_any(document, {"servers"})) {
-    TIDELINE_TRY(const schedule::Instance instance, schedule::parse_instance(text, path));
-    return Validated{.kind = "instance",
-                     .config = {{"servers", instance.servers.size()},
-                                {"models", instance.models.size()},
-                                {"tasks", instance.tasks.size()},
-                                {"bandwidth_share", instance.bandwidth_share}}};
-  }
-  if (has_any(document, {"policy"})) return validate_result(text, path);
-  return Error{ErrorCode::kInvalidArgument,
-               path +
-                   ": not a kind of file that is known here: a cluster has the key nodes, a plan segments, a profile blocks, a "
-                   "table ops, a scheduling instance servers, its result policy"};
-}
-
 // The kinds of files that may have more documents behind the one that counts.
 void note_rest(const std::string& text, const std::string& path, Validated& result) {
   if (const auto whole = parse_yaml(text, path); !whole) result.notes.push_back(whole.error().message + "; it is not read");
+}
+
+// Its keys are the operator's own names, so it is known by its values.
+bool names_a_camera(const YamlMap& map) {
+  const auto entries = map.entries();
+  return std::any_of(entries.begin(), entries.end(), [](const auto& entry) {
+    if (auto keys = entry.second.map()) return keys->optional("address").present() || keys->optional("key_frames").present();
+    const auto text = entry.second.text();
+    return text && (looks_like_url(*text) || has_variables(*text) || camera::address_kind(*text) != camera::AddressKind::kNone);
+  });
+}
+
+Error unknown_kind(const std::string& path) {
+  return Error{ErrorCode::kInvalidArgument,
+               path +
+                   ": not a kind of file that is known here: a cluster has the key nodes, a fleet tasks, a training job "
+                   "strategy, a model's configuration input, output or shapes, a node's cameras their addresses; in JSON a plan "
+                   "has segments, a profile blocks, a table ops, a scheduling instance servers, its result policy"};
+}
+
+// The files that people write: their readers take YAML, and so JSON too. Nothing if it is none of them.
+Result<std::optional<Validated>> validate_yaml(const std::string& text, const std::string& file) {
+  const std::string path = source_name(file);
+  TIDELINE_TRY(const YamlNode root, parse_first_yaml(text, path));
+  TIDELINE_TRY(YamlMap map, root.map());
+  const auto has = [&](std::initializer_list<std::string_view> keys) {
+    return std::any_of(keys.begin(), keys.end(), [&](std::string_view key) { return map.optional(key).present(); });
+  };
+  // First, since a camera may be called "input".
+  const auto cameras = streams::parse_cameras(text, path);
+  if (cameras) return std::optional(validated(*cameras));
+  if (has({"devices", "ops", "segments", "blocks", "servers"})) return std::optional<Validated>();
+  if (has({"nodes", "links"})) {
+    TIDELINE_TRY(const Cluster cluster, parse_cluster(text, path));
+    TIDELINE_TRY(Validated result, validated(cluster));
+    note_rest(text, path, result);
+    return std::optional(std::move(result));
+  }
+  if (has({"tasks", "models"})) {
+    TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(file));
+    return std::optional(validated(fleet));
+  }
+  if (has({"strategy", "optimiser"})) {
+    TIDELINE_TRY(const train::Job job, train::parse_job(text, path));
+    return std::optional(Validated{.kind = "job", .config = Json::parse(train::write_job(job))});
+  }
+  if (has({"input", "output", "shapes", "exits", "gates"})) {
+    TIDELINE_TRY(const ModelConfig config, parse_model_config(text, path));
+    Validated result{.kind = "model", .config = to_json(config)};
+    note_rest(text, path, result);
+    return std::optional(std::move(result));
+  }
+  if (names_a_camera(map)) return cameras.error();
+  return std::optional<Validated>();
+}
+
+// The files that programs write. Nothing if it is none of them.
+Result<std::optional<Validated>> validate_json(const nlohmann::json& document, const std::string& text, const std::string& path) {
+  if (!document.is_object()) return Error{ErrorCode::kInvalidArgument, path + ": expected an object of keys"};
+  if (has_any(document, {"tideline_calibration"})) {
+    TIDELINE_TRY(const Calibration calibration, parse_calibration(text, path));
+    return std::optional(Validated{.kind = "calibration", .config = to_json(calibration)});
+  }
+  if (has_any(document, {"segments", "planner"})) {
+    TIDELINE_TRY(const Plan plan, parse_plan(text, path));
+    return std::optional(Validated{.kind = "plan", .config = Json::parse(write_plan(plan))});
+  }
+  if (has_any(document, {"devices", "ops"})) {
+    TIDELINE_TRY(const Table table, parse_table(text, path));
+    return std::optional(Validated{.kind = "table", .config = to_json(table)});
+  }
+  if (has_any(document, {"blocks", "cuts"}) && !has_any(document, {"strategy"})) {
+    TIDELINE_TRY(const Profile profile, parse_profile(text, path));
+    return std::optional(Validated{.kind = "profile", .config = to_json(profile)});
+  }
+  if (has_any(document, {"servers"})) {
+    TIDELINE_TRY(const schedule::Instance instance, schedule::parse_instance(text, path));
+    return std::optional(Validated{.kind = "instance",
+                                   .config = {{"servers", instance.servers.size()},
+                                              {"models", instance.models.size()},
+                                              {"tasks", instance.tasks.size()},
+                                              {"bandwidth_share", instance.bandwidth_share}}});
+  }
+  // A fleet may have a policy too.
+  if (has_any(document, {"policy"}) && !has_any(document, {"cluster", "models", "nodes"})) {
+    TIDELINE_TRY(Validated result, validate_result(text, path));
+    return std::optional(std::move(result));
+  }
+  return std::optional<Validated>();
 }
 
 Result<Validated> validate_file(const std::string& file) {
@@ -248,33 +341,22 @@ Result<Validated> validate_file(const std::string& file) {
   TIDELINE_TRY(const std::string_view plain, text_of(bytes, path, storage));
   const std::string text(plain);
   const std::size_t start = text.find_first_not_of(" \t\n");
-  if (start != std::string::npos && (text[start] == '{' || text[start] == '[')) return validate_json(text, path);
-  TIDELINE_TRY(const YamlNode root, parse_first_yaml(text, path));
-  TIDELINE_TRY(YamlMap map, root.map());
-  if (map.optional("nodes").present() || map.optional("links").present()) {
-    TIDELINE_TRY(const Cluster cluster, parse_cluster(text, path));
-    TIDELINE_TRY(Validated result, validated(cluster));
-    note_rest(text, path, result);
-    return result;
+  if (start != std::string::npos && (text[start] == '{' || text[start] == '[')) {
+    const auto document = parse_json(text, path);
+    if (!document) {
+      // YAML in braces, or JSON with a mistake.
+      const auto yaml = validate_yaml(text, file);
+      if (yaml && *yaml) return **yaml;
+      const std::size_t key = text.find_first_not_of(" \t\n", start + 1);
+      const bool is_yaml = key != std::string::npos && std::isalpha(static_cast<unsigned char>(text[key])) != 0;
+      return is_yaml && !yaml ? yaml.error() : document.error();
+    }
+    TIDELINE_TRY(std::optional<Validated> result, validate_json(*document, text, path));
+    if (result) return std::move(*result);
   }
-  if (map.optional("tasks").present() || map.optional("models").present()) {
-    TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(file));
-    return validated(fleet);
-  }
-  if (map.optional("strategy").present() || map.optional("optimiser").present()) {
-    TIDELINE_TRY(const train::Job job, train::parse_job(text, path));
-    return Validated{.kind = "job", .config = Json::parse(train::write_job(job))};
-  }
-  if (map.optional("input").present() || map.optional("output").present() || map.optional("shapes").present()) {
-    TIDELINE_TRY(const ModelConfig config, parse_model_config(text, path));
-    Validated result{.kind = "model", .config = to_json(config)};
-    note_rest(text, path, result);
-    return result;
-  }
-  return Error{ErrorCode::kInvalidArgument,
-               path +
-                   ": not a kind of file that is known here: a cluster has the key nodes, a fleet tasks, a training "
-                   "job strategy, a model's configuration input, output or shapes"};
+  TIDELINE_TRY(std::optional<Validated> result, validate_yaml(text, file));
+  if (!result) return unknown_kind(path);
+  return std::move(*result);
 }
 
 Status validate(const Context& context, const std::string& path) {
@@ -302,7 +384,8 @@ void add_config_command(CLI::App& app, Context& context) {
   const auto path = std::make_shared<std::string>();
   command
       ->add_option("file", *path,
-                   "A cluster, fleet, training job, model, plan, profile or table file, a scheduling instance or result")
+                   "A cluster, fleet, cameras, training job, model, plan, profile, calibration or table file, a scheduling "
+                   "instance or result")
       ->required()
       ->type_name("FILE");
   add_output_option(*command, context);

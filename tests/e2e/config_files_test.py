@@ -1,0 +1,71 @@
+"""`config validate` knows each kind of file in each notation that its reader takes, and shows no secret of it."""
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+SOURCE = pathlib.Path(__file__).resolve().parents[2]
+BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+FLEET = {
+    "version": 1,
+    "cluster": "home-site.yaml",
+    "policy": "price",
+    "models": [{"name": "objects", "file": "objects.onnx"}],
+    "answers": [{"post": "https://hooks.example/${HOOK}"}],
+    "tasks": [{"name": "door", "model": "objects", "source": "gateway", "rate": "1/s", "deadline": "1s",
+               "frames": "RTSP://viewer:1234#s3cr3t@192.0.2.30/${TOKEN}"}],
+}
+
+
+class ConfigValidate(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.folder)
+        shutil.copy(SOURCE / "examples/fleets/home-site.yaml", self.folder)
+
+    def validate(self, text, exit_code=0):
+        (self.folder / "file").write_text(text, encoding="utf-8")
+        environment = {name: value for name, value in os.environ.items() if name != "HOOK"} | {"TOKEN": "s3cr3t"}
+        done = subprocess.run([BINARY, "config", "validate", "-o", "json", self.folder / "file"], env=environment,
+                              capture_output=True, text=True, timeout=120, check=False)
+        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
+        self.assertNotIn("s3cr3t", done.stdout + done.stderr)
+        return json.loads(done.stdout) if exit_code == 0 else done.stdout + done.stderr
+
+    def test_a_fleet_in_json_or_in_braces(self):
+        for text in (json.dumps(FLEET, indent="\t"), json.dumps(FLEET).replace('"version"', "version")):
+            result = self.validate(text)
+            self.assertEqual(result["kind"], "fleet")
+            self.assertEqual(result["config"]["tasks"][0]["frames"], "RTSP://192.0.2.30/${TOKEN}")
+            self.assertEqual(len(result["notes"]), 1)
+            self.assertIn("the environment has no HOOK", result["notes"][0])
+
+    def test_a_wrong_fleet_names_the_key_and_no_password(self):
+        wrong = FLEET | {"answers": ["mqtt://me:s3cr3t@192.0.2.7"]}
+        self.assertIn("answers[0]", self.validate(json.dumps(wrong), 3))
+
+    def test_the_cameras_of_a_node(self):
+        cameras = {"input": "rtsp://viewer:s3cr3t@192.0.2.30/live", "yard": {"address": "${HOOK}", "key_frames": True}}
+        for text in (json.dumps(cameras), "".join(f"{name}: {json.dumps(value)}\n" for name, value in cameras.items())):
+            result = self.validate(text)
+            self.assertEqual(result["kind"], "cameras")
+            self.assertEqual(result["config"], {"input": {"address": "rtsp://192.0.2.30/live", "key_frames": False},
+                                                "yard": {"address": "${HOOK}", "key_frames": True}})
+        self.assertIn("file:1:7: door: expected rtsp://", self.validate("door: rtsp:/viewer:s3cr3t@192.0.2.30/live\n", 3))
+
+    def test_a_calibration(self):
+        calibration = json.loads((SOURCE / "tests/stored/calibration-1.json").read_text())
+        result = self.validate(json.dumps(calibration))
+        self.assertEqual((result["kind"], result["config"]["operators"]), ("calibration", len(calibration["operators"])))
+        self.assertIn("operators", self.validate(json.dumps(calibration | {"operators": []}), 3))
+
+    def test_a_model_in_json_with_an_escaped_label(self):
+        result = self.validate(json.dumps({"output": {"steps": [{"argmax": {}}], "labels": ["car \U0001F697", "person"]}}))
+        self.assertEqual(result["config"]["output"]["labels"], ["car \U0001F697", "person"])
+
+
+if __name__ == "__main__":
+    unittest.main()
