@@ -7,7 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/json.h"
-#include "base/limits.h"
+#include "base/large_yaml.h"
 #include "output/labels.h"
 #include "platform/files.h"
 
@@ -80,7 +80,7 @@ HubFiles read_hub_files(const std::string& model) {
   const auto text = [&](const char* name) {
     std::error_code ignored;
     if (!std::filesystem::exists(folder / name, ignored)) return std::string();
-    auto read = read_file((folder / name).string(), limits::kYamlFileBytesMax);
+    auto read = read_file((folder / name).string(), kLargeYamlBytesMax);
     if (read) return std::move(*read);
     notes.push_back(fmt::format("{} is not used: {}", name, read.error().message));
     return std::string();
