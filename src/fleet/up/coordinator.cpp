@@ -107,7 +107,7 @@ Status Coordinator::open() {
   seconds_before_ = stored.seconds;
   sinks_before_ = stored.sinks;
   use_ = std::make_shared<UseTally>(stored.used);
-  owner_ = stored.owner.empty() ? new_owner(setup_.state_file) : stored.owner;
+  owner_ = stored.owner.empty() ? new_owner(setup_.state_file, setup_.file_sha256, setup_.models) : stored.owner;
   streams_ = std::make_unique<SiteStreams>(
       transport_, setup_.fleet.cluster, owner_, stored,
       SiteStreams::Watermarks{.published = [teller = teller_] { return teller ? teller->published() : 0; },
