@@ -22,10 +22,10 @@ std::uint64_t lost_of(const nlohmann::ordered_json& entry) { return entry.value(
 }  // namespace
 
 void print_delivery_summary(const nlohmann::ordered_json& status) {
-  std::uint64_t results = 0, events = 0, failing = 0;
+  std::uint64_t of_tasks = 0, events = 0, failing = 0;
   std::vector<std::string> tasks;
   for (const auto& task : status["tasks"]) {
-    results += lost_of(task);
+    of_tasks += lost_of(task);
     if (lost_of(task) > 0 && tasks.size() <= kLossesShown)
       tasks.push_back(tasks.size() == kLossesShown ? "others" : task["name"].get<std::string>());
   }
@@ -35,6 +35,8 @@ void print_delivery_summary(const nlohmann::ordered_json& status) {
     events += lost_of(sink);
     failing += sink["error"].is_string() ? 1 : 0;
   }
+  const std::uint64_t results = lost_of(status);
+  if (results > of_tasks) tasks.emplace_back("tasks that no longer exist");
   if (results > 0) fmt::print("lost        {} results that nodes had stored, of {}\n", results, fmt::join(tasks, ", "));
   if (events > 0) fmt::print("lost        {} events on the way to sinks\n", events);
   if (failing > 0) fmt::print("sinks       {} with an error\n", failing);

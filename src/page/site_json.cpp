@@ -115,6 +115,9 @@ class SiteWriter {
               {"recent", {task.recent.requests, task.recent.late, task.recent.dropped, task.recent.failed}},
               {"past", Json::object()}};
     set_text(json, "why", task.why);
+    if (view_.stored)
+      if (const auto lost = view_.stored->lost.find(task.task.name); lost != view_.stored->lost.end() && lost->second > 0)
+        json["lost"] = lost->second;
     if (task.is_starting) json["starting"] = true;
     const auto origin = task.task.frames.kind;
     if (origin == fleet::FrameOrigin::Kind::kAddress || origin == fleet::FrameOrigin::Kind::kCamera) json["camera"] = true;
