@@ -17,12 +17,13 @@ class GroupsOfReleases : public GroupTest {
       if (old_[release].contains(name)) return released.transport();
     return *transport_;
   }
-  std::map<int, std::set<std::string>> old_{{0, {"camera-1", "camera-2"}}, {1, {"camera-3"}}};
+  std::map<int, std::set<std::string>> old_{{0, {"camera-1", "camera-2"}}, {1, {"camera-3"}}, {2, {"camera-4"}}};
   std::map<int, Released> released_ = [this] {
-    std::map<int, Released> both;
-    both.try_emplace(0, *transport_, k443ff72);
-    both.try_emplace(1, *transport_, k107fa32);
-    return both;
+    std::map<int, Released> all;
+    all.try_emplace(0, *transport_, k443ff72);
+    all.try_emplace(1, *transport_, k107fa32);
+    all.try_emplace(2, *transport_, k9ef209c);
+    return all;
   }();
 };
 
@@ -43,6 +44,18 @@ class GatewayOfAnEarlierRelease : public GroupsOfReleases {
 
 TEST_F(GatewayOfAnEarlierRelease, PassesQuestionsOnAndJoinsNothing) {
   for (const DeviceGroup::Answer& answer : ask(load(0))) EXPECT_EQ(answer.exit, 2U);
+}
+
+class GatewayOf9ef209c : public GroupsOfReleases {
+ protected:
+  GatewayOf9ef209c() { old_ = {{2, {"gateway", "camera-1"}}}; }
+};
+
+TEST_F(GatewayOf9ef209c, JoinsTheDevicesWithFramesThatItKnows) {
+  const std::vector<DeviceGroup::Answer> answers = ask(load(0));
+  ASSERT_EQ(answers.size(), kQuestions);
+  for (const DeviceGroup::Answer& answer : answers) EXPECT_EQ(answer.exit, 2U);
+  EXPECT_EQ(released_.at(2).record(), std::vector<std::string>());
 }
 
 }  // namespace

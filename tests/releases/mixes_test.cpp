@@ -34,7 +34,9 @@ class Mixes : public NodesTest {
  protected:
   using Kind = const Release*;  // null: today's program
   static constexpr Kind kToday = nullptr;
-  static constexpr std::array<Kind, 3> kKinds = {kToday, &k443ff72, &k107fa32};
+  static constexpr std::array<Kind, 4> kKinds = {kToday, &k443ff72, &k107fa32, &k9ef209c};
+
+  static bool has(Kind kind, wire::Capability capability) { return kind == kToday || (kind->capabilities & capability) != 0; }
 
   ~Mixes() override { nodes_.clear(); }
 
@@ -198,7 +200,7 @@ TEST_F(Mixes, StripsStayOnNodesThatCanKeepThemAndOldNodesAreDoneWithout) {
   for_each_mix([&](const std::array<Kind, 3>& kinds) {
     const auto strips = StripModel::open(*loaded, cluster_, *transport_, {}, {});
     if (!strips) {
-      EXPECT_NE(kinds[0], kToday);
+      EXPECT_FALSE(has(kinds[0], wire::kCapRecalls));
       return expect_too_old(strips);
     }
     const auto answer = (*strips)->run(loaded->sample, deadline_in(20s), {});
@@ -206,12 +208,12 @@ TEST_F(Mixes, StripsStayOnNodesThatCanKeepThemAndOldNodesAreDoneWithout) {
     expect_whole_models(answer->outputs[0]);
     bool is_behind_old = false;
     for (std::size_t i = 0; i < kinds.size(); ++i) {
-      is_behind_old = is_behind_old || kinds[i] != kToday;
+      is_behind_old = is_behind_old || !has(kinds[i], wire::kCapRecalls);
       const StripModel::Share& share = answer->shares[i];
       if (!is_behind_old) {
         EXPECT_GT(share.lines, 0) << kNames[i];
       }
-      if (kinds[i] != kToday) {
+      if (!has(kinds[i], wire::kCapRecalls)) {
         EXPECT_EQ(share.lines, 0) << kNames[i];
       }
       if (share.lines == 0) {
@@ -289,7 +291,7 @@ TEST_F(Mixes, RequestsLeaveEarlyInFrontOfOldNodes) {
   for_each_mix([&](const std::array<Kind, 3>& kinds) {
     ClusterClient client(*transport_, cluster_);
     const auto deployed = client.deploy(loaded->model, loaded->chain, plan, CancelToken(), {}, {}, gated_exits(*loaded));
-    if (kinds[0] != kToday || kinds[1] != kToday) return expect_too_old(deployed);
+    if (!has(kinds[0], wire::kCapGates) || !has(kinds[1], wire::kCapGates)) return expect_too_old(deployed);
     ASSERT_TRUE(deployed) << deployed.error().message;
     const auto answer = client.run(loaded->sample_views(), {});
     ASSERT_TRUE(answer) << answer.error().message;
@@ -339,8 +341,10 @@ TEST_F(Mixes, LargeTensorsPass) {
   const std::vector<std::int64_t> shape = {10'000'000};
   std::vector<std::byte> sent(static_cast<std::size_t>(4 * shape[0]));
   for (std::size_t i = 0; i < sent.size(); ++i) sent[i] = static_cast<std::byte>(i * 2654435761u >> 24);
-  for (const std::array<Kind, 3>& kinds :
-       {std::array<Kind, 3>{&k443ff72, kToday, &k443ff72}, {kToday, &k443ff72, &k107fa32}, {&k107fa32, kToday, &k443ff72}}) {
+  for (const std::array<Kind, 3>& kinds : {std::array<Kind, 3>{&k443ff72, kToday, &k443ff72},
+                                           {kToday, &k443ff72, &k107fa32},
+                                           {&k107fa32, kToday, &k443ff72},
+                                           {&k9ef209c, kToday, &k9ef209c}}) {
     SCOPED_TRACE(describe(kinds));
     mix(kinds);
     const auto session = wire::random_session_id();
@@ -390,6 +394,8 @@ TEST_F(Mixes, AReleaseEndsTheConnectionAtWhatItDidNotKnow) {
   EXPECT_FALSE(ends_at(&k443ff72, wire::GetStatus{}));
   EXPECT_FALSE(ends_at(&k107fa32, forward));
   EXPECT_FALSE(ends_at(&k107fa32, wire::GetStatus{}));
+  EXPECT_TRUE(ends_at(&k107fa32, wire::GetProfile{1, 0}));
+  EXPECT_FALSE(ends_at(&k9ef209c, wire::GetProfile{1, 0}));
 }
 
 }  // namespace

@@ -1,9 +1,9 @@
 // Programs of earlier releases, as peers of the tests: the product's own node and client with their capabilities masked, behind a
 // transport that refuses whatever that release refused.
 //
-// What a release knew is written down once more in released_program.cpp and never changes: each type of frame with each field. A
-// connection of a released program ends at the first frame that the release would have ended it at, and of what the program sends
-// each frame must be one that the release could have sent; both are recorded.
+// What a release knew is written down once more (released_program.cpp, release_COMMIT.cpp) and never changes: each type of
+// frame with each field. A connection of a released program ends at the first frame that the release would have ended it at,
+// and of what the program sends each frame must be one that the release could have sent; both are recorded.
 //
 //   Released old(*loopback, k443ff72);
 //   auto node = NodeServer::start(options, old.transport(), old.transport(), engine);
@@ -39,6 +39,7 @@ struct Release {
 };
 extern const Release k443ff72;
 extern const Release k107fa32;
+extern const Release k9ef209c;
 
 class Released {
  public:

@@ -1,5 +1,6 @@
 // Goal: the commands a person types work over nodes of earlier releases.
 // Method: released nodes in this process on TCP ports of loopback, and the real binary.
+#include <algorithm>
 #include <fstream>
 
 #include <fmt/format.h>
@@ -7,8 +8,10 @@
 
 #include "e2e/command_line.h"
 #include "node/node.h"
+#include "platform/process.h"
 #include "released_program.h"
 #include "session/load.h"
+#include "streams/streams.h"
 #include "zoo/zoo.h"
 
 namespace tideline::releases {
@@ -54,7 +57,7 @@ class OldSite : public e2e::CommandLine {
 };
 
 TEST_F(OldSite, StatusAndRun) {
-  for (const Release* release : {&k443ff72, &k107fa32}) {
+  for (const Release* release : {&k443ff72, &k107fa32, &k9ef209c}) {
     SCOPED_TRACE(release->commit);
     const std::string cluster = site(*release);
     const e2e::Outcome status = run("status '" + cluster + "' -o json");
@@ -67,6 +70,53 @@ TEST_F(OldSite, StatusAndRun) {
     EXPECT_THAT(old_->record(), IsEmpty());
     nodes_.clear();
   }
+}
+
+// Results are fetched and acknowledged with the frames of that release, and the node measures the model.
+TEST_F(OldSite, AFleetPublishesWhatTheCameraOfA9ef209cNodeSees) {
+  if (!std::filesystem::exists(std::filesystem::path(binary_).parent_path() / "tideline-camera"))
+    GTEST_SKIP() << "this build reads no cameras: tideline-camera is missing";
+  const char* packages = std::getenv("TIDELINE_THIRD_PARTY");
+  ASSERT_NE(packages, nullptr) << "run by ctest";
+  const std::string photo = std::string(packages) + "/photos/china.jpg";
+  auto camera = Process::start({.words = {source_ + "/tests/cameras/http_camera.py", photo}, .pipe_output = true});
+  ASSERT_TRUE(camera) << camera.error().message;
+  const auto address = camera->read_line(deadline_in(std::chrono::seconds(60)), CancelToken());
+  ASSERT_TRUE(address) << address.error().message;
+
+  Released old(*tcp_, k9ef209c);
+  streams::StreamsOptions stream_options;
+  stream_options.node = "gateway";
+  stream_options.cameras = streams::parse_cameras("door: " + *address + "/mjpeg\n", "cameras.yaml").value();
+  stream_options.folder = path("streams");
+  const auto streams = streams::Streams::open(std::move(stream_options), *tcp_).value();
+  std::string site = "version: 2\nsource: gateway\nlinks: [{from: gateway, to: server, bandwidth: 1Gbit/s, rtt: 1ms}]\nnodes:\n";
+  std::vector<std::unique_ptr<NodeServer>> nodes;
+  for (const std::string name : {"gateway", "server"}) {
+    NodeOptions options;
+    options.name = name;
+    options.listen = {"127.0.0.1", 0};
+    options.store_folder = path(name);
+    options.profile_program = binary_;
+    options.streams = nodes.empty() ? streams.get() : nullptr;
+    const char* tier = nodes.empty() ? "edge" : "cloud";
+    nodes.push_back(NodeServer::start(options, old.transport(), old.transport(), *engine_).value());
+    site += fmt::format("  - {{name: {}, tier: {}, address: \"{}\"}}\n", name, tier, to_string(nodes.back()->address()));
+  }
+  streams->serve(nodes.front()->address());
+  write("site.yaml", site);
+  write("model.yaml", "input: {size: [32, 32], channels: grey}\n");
+  const std::string fleet =
+      write("fleet.yaml",
+            "version: 1\ncluster: site.yaml\nmodels: [{name: m, file: lenet5.onnx, config: model.yaml}]\n"
+            "answers: [{file: events.jsonl}]\n"
+            "tasks: [{name: door, model: m, source: gateway, rate: 10/s, deadline: 10s, frames: {camera: door}}]\n");
+  const pid_t coordinator = start({"fleet", "up", fleet, "--profile-time", "0.1", "--page", "off"});
+  EXPECT_TRUE(eventually([&] { return std::ranges::count(slurp(path("events.jsonl")), '\n') >= 10; })) << slurp(path("stderr"));
+  ::kill(coordinator, SIGINT);
+  wait_for(coordinator);
+  streams->stop();
+  EXPECT_THAT(old.record(), IsEmpty());
 }
 
 }  // namespace
