@@ -2,7 +2,12 @@
 tideline_test(stored_test SOURCES stored_test.cpp
               DEPENDS tideline_cluster tideline_fleet tideline_fleet_up tideline_model tideline_node tideline_plan tideline_planner
                       tideline_platform tideline_profile tideline_schedule tideline_schedule_extended tideline_schedule_online
-                      tideline_schedule_queueing tideline_train_job tideline_train_run nlohmann_json::nlohmann_json)
+                      tideline_schedule_queueing tideline_session tideline_streams tideline_train_job tideline_train_run
+                      nlohmann_json::nlohmann_json)
+tideline_python_test(stored_results_test exits_test.py ARGUMENTS Results)
+if(TIDELINE_TRAIN)
+  tideline_python_test(stored_checkpoint_test exits_test.py ARGUMENTS Checkpoint)
+endif()
 if(TIDELINE_CAMERAS)
   tideline_python_test(stored_site_test site_test.py)
 endif()

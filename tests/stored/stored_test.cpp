@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdlib>
 #include <filesystem>
+#include <tuple>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -28,6 +29,8 @@
 #include "schedule/online/run.h"
 #include "schedule/queueing/queueing.h"
 #include "schedule/result_file.h"
+#include "session/exit_curve.h"
+#include "streams/cameras_file.h"
 #include "train/job/job.h"
 #include "train/run/checkpoint.h"
 
@@ -127,6 +130,11 @@ void expect_profile(const std::string& name) {
     EXPECT_EQ(profile.blocks[k].name, file["blocks"][k]["name"].get<std::string>());
     EXPECT_EQ(profile.blocks[k].time.count(), file["blocks"][k]["time_ms"]);
     EXPECT_EQ(profile.blocks[k].parameter_bytes, file["blocks"][k]["parameter_bytes"]);
+    Json reach = Json::array();
+    for (const BlockReach& side : profile.blocks[k].reach)
+      reach.push_back({side.extent, side.stride, side.padding, side.read, side.made, side.wider});
+    const Json& block = file["blocks"][k];
+    EXPECT_EQ(reach, block.contains("reach_rows") ? Json::array({block["reach_rows"], block["reach_columns"]}) : Json::array());
   }
   for (std::size_t k = 0; k < profile.cuts.size(); ++k) EXPECT_EQ(profile.cuts[k].bytes, file["cuts"][k]["bytes"]);
   ASSERT_EQ(profile.codecs.size(), file.contains("codecs") ? file["codecs"].size() : 0);
@@ -139,6 +147,58 @@ void expect_profile(const std::string& name) {
 TEST(StoredProfile, Version1) {
   expect_profile("profile-1.json");
   expect_profile("profile-1-codecs.json");
+}
+
+TEST(StoredProfile, ThoseThatNodesMeasuredWithTheirReach) {
+  const std::string folder = "site-9ef209c/site.yaml.profiles/";
+  std::size_t with_reach = 0;
+  for (const std::string& name : good(list_files(stored(folder)))) {
+    if (!name.ends_with(".profile.json")) continue;
+    expect_profile(folder + name);
+    with_reach += text_of(folder + name).find("reach_rows") != std::string::npos ? 1 : 0;
+  }
+  EXPECT_EQ(with_reach, 6U);
+}
+
+// The files have no version, which means 1.
+TEST(StoredModel, EveryKeyOfRowsAndDetections) {
+  const auto steps = [](const std::string& name) {
+    const ModelConfig config = good(parse_model_config(text_of(name), name));
+    return config.output ? Json::parse(write_output_steps(config.output->steps)) : Json();
+  };
+  EXPECT_EQ(steps("model-1-rows.yaml"), Json::parse(R"([{"boxes": {"format": "rows", "score": 0.25, "candidates": 1000,
+      "every_class": false, "objectness": false, "corners": true, "relative": true, "size": [640, 480], "scores": "softmax",
+      "background": "last", "classes": 80}}])"));
+  EXPECT_EQ(steps("model-1-detections.yaml"), Json::parse(R"([{"boxes": {"format": "detections", "score": 0.5, "candidates": 1000,
+      "columns": ["y1", "x1", "y2", "x2", "score", "class"], "background": "first", "relative": true, "size": [512, 256]}}])"));
+}
+
+TEST(StoredModel, Gates) {
+  const ModelConfig config = good(parse_model_config(text_of("exits-9ef209c/gated.yaml"), "gated.yaml"));
+  EXPECT_EQ(config.exit_curve, "exits.json");
+  ASSERT_EQ(config.gates.size(), 4U);
+  EXPECT_EQ(std::get<MotionGate>(config.gates[0]).least, 0.001);
+  const auto& of_frames = std::get<CacheGate>(config.gates[1]);
+  EXPECT_EQ(std::tuple(of_frames.at, of_frames.distance, of_frames.size, of_frames.check), std::tuple("", 4U, 100U, 0.02));
+  const auto& of_features = std::get<CacheGate>(config.gates[2]);
+  EXPECT_EQ(std::tuple(of_features.at, of_features.distance, of_features.eviction), std::tuple("hidden", 8U, Eviction::kLfu));
+  const auto& early = std::get<ExitGate>(config.gates[3]);
+  EXPECT_EQ(early.output, "exit1");
+  EXPECT_EQ(early.rule.threshold, 1);
+  EXPECT_EQ(early.share, 0.5);
+}
+
+TEST(StoredExitCurve, EveryPoint) {
+  const Json file = Json::parse(text_of("exits-9ef209c/exits.json"));
+  const ExitCurve curve = good(parse_exit_curve(text_of("exits-9ef209c/exits.json"), "exits.json"));
+  EXPECT_EQ(curve.measure, ExitMeasure::kEntropy);
+  ASSERT_EQ(curve.points.size(), file["thresholds"].size());
+  for (std::size_t i = 0; i < curve.points.size(); ++i) {
+    const Json& point = file["thresholds"][i];
+    EXPECT_EQ(curve.points[i].threshold, point["threshold"]);
+    EXPECT_EQ(curve.points[i].accuracy, point["accuracy"]["value"]);
+    EXPECT_EQ(curve.points[i].share.at("exit1"), point["exits"][0]["left"]["value"]);
+  }
 }
 
 TEST(StoredPlan, Version1) {
@@ -204,6 +264,17 @@ void expect_store(const std::string& name, std::uint64_t uploaded) {
 TEST(StoredSegment, IsInItsStore) {
   expect_store("store-1", 0);
   expect_store("store-1-a3fde85", 5);
+}
+
+TEST(StoredSegment, WithDetections) {
+  const std::string package =
+      text_of("site-9ef209c/server/a56e31e98e5e5ee89c28ccfbd76591c955e8bac2f891a78fe45a2089471a72f8.segment");
+  const SegmentParts parts = good(parse_segment(package));
+  EXPECT_EQ(parts.last_block, 8U);
+  EXPECT_EQ(parts.steps.size(), 3U);
+  EXPECT_EQ(Json::parse(write_output_steps(parts.output_steps)),
+            Json::parse(R"([{"boxes": {"format": "detections", "score": 0.5, "candidates": 1000}}])"));
+  EXPECT_THAT(parts.outputs, ElementsAre(TensorSpec{"candidates", DType::kFloat32, {kUnknownDim, 6}}));
 }
 
 class StoredSchedule : public testing::Test {
@@ -293,6 +364,48 @@ TEST(StoredFleet, State) {
   EXPECT_EQ(state.tasks[2].spec, R"({"deadline":"1500ms","model":"digits","name":"gate","rate":"3/s","source":"cam"})");
 }
 
+TEST(StoredFleet, SinksCamerasAndDevices) {
+  using Sink = answers::AnswerSink::Kind;
+  const fleet::Fleet fleet = good(fleet::load_fleet(stored("site-9ef209c/fleet.yaml")));
+  ASSERT_EQ(fleet.answers.size(), 3U);
+  EXPECT_EQ(fleet.answers[0].target, stored("site-9ef209c/coordinator/events.jsonl"));
+  EXPECT_EQ(fleet.answers[1].topic, "mqtt-a/{task}");
+  EXPECT_TRUE(fleet.answers[1].home_assistant && fleet.answers[1].picture);
+  EXPECT_EQ(std::tuple(fleet.answers[2].kind, fleet.answers[2].bytes_max), std::tuple(Sink::kPictures, 1'000'000U));
+  ASSERT_EQ(fleet.tasks.size(), 5U);
+  EXPECT_EQ(fleet.tasks[0].answers, fleet.answers);
+  EXPECT_EQ(fleet.tasks[1].frames.kind, fleet::FrameOrigin::Kind::kCamera);
+  EXPECT_EQ(fleet.tasks[1].frames.text, "camera-1");
+  EXPECT_EQ(fleet.tasks[1].frames.video_bytes_per_s, 125);
+  EXPECT_EQ(fleet.tasks[1].answers.at(0).target, "http://127.77.0.1:27415/http-a/{task}");
+  EXPECT_EQ(fleet.tasks[2].frames.text, "http://127.77.0.1:27413/2");
+  EXPECT_THAT(fleet.tasks[4].devices, ElementsAre(2, 3, 4, 5, 6, 7));
+}
+
+TEST(StoredFleet, StateWithOwnerAndStreams) {
+  const auto folder = TempFolder::make("stored-test");
+  ASSERT_TRUE(folder);
+  std::filesystem::copy(stored("site-9ef209c/coordinator/fleet.state"), folder->path() + "/fleet.state");
+  const auto store = fleet::FleetStore::open(folder->path() + "/fleet.state");
+  ASSERT_TRUE(store) << store.error().message;
+  const fleet::StoredFleet state = good((*store)->load());
+  EXPECT_EQ(state.file_sha256, sha256(text_of("site-9ef209c/fleet.yaml")).hex());
+  EXPECT_EQ(state.tasks.size(), 5U);
+  // A stream's id is made of the owner, its task and its node.
+  EXPECT_EQ(state.streams.size(), 4U);
+  for (const char* task : {"door", "yard", "porch", "views"})
+    EXPECT_EQ(state.streams.count(sha256(state.owner + "\n" + task + "\ngateway").hex()), 1U) << task;
+}
+
+TEST(StoredCameras, AddressesAndKeyFrames) {
+  const streams::NamedCameras cameras = good(streams::load_cameras(stored("site-9ef209c/cameras.yaml")));
+  ASSERT_EQ(cameras.size(), 8U);
+  for (const auto& [name, settings] : cameras) {
+    EXPECT_EQ(settings.address, std::string("http://127.77.0.1:27413/") + name.back());
+    EXPECT_EQ(settings.key_frames, name == "camera-7");
+  }
+}
+
 TEST(StoredCalibration, Version1) {
   const Json file = Json::parse(text_of("calibration-1.json"));
   const Calibration calibration = good(parse_calibration(text_of("calibration-1.json"), "calibration-1.json"));
@@ -312,6 +425,21 @@ TEST(StoredJob, Version1) {
   EXPECT_EQ(job.strategy.number("fraction"), 0.5);
   EXPECT_EQ(job.rounds, 20U);
   EXPECT_EQ(job.optimiser.rate, 0.05);
+}
+
+// exits_test.py resumes the checkpoint.
+TEST(StoredJob, ClassesOutputAndExitsInTheFileAndInItsCheckpoint) {
+  const std::string bytes = text_of("exits-9ef209c/round-5.checkpoint");
+  const auto checkpoint = train::parse_checkpoint(std::as_bytes(std::span(bytes)));
+  ASSERT_TRUE(checkpoint) << checkpoint.error().message;
+  EXPECT_EQ(checkpoint->round, 5U);
+  EXPECT_EQ(checkpoint->model.size(), 130U);
+  for (const std::string& text : {text_of("exits-9ef209c/job.yaml"), checkpoint->job}) {
+    const train::Job job = good(train::parse_job(text, "job.yaml"));
+    EXPECT_EQ(job.output, "scores");
+    EXPECT_THAT(job.exits, ElementsAre(train::ExitLoss{"exit1", 0.5}));
+    EXPECT_THAT(job.classes, ElementsAre("right", "left"));
+  }
 }
 
 TEST(StoredCheckpoint, Version1) {
