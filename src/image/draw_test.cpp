@@ -54,7 +54,16 @@ TEST(DrawMarks, StaysInThePicture) {
   for (const std::uint32_t side : {1U, 2U, 15U, 300U}) {
     Image image = plain(side, 301 - side);
     draw_marks(image, marks);
+    // Far corners are moved to the picture's own: the triangle runs along the top and right edges.
+    EXPECT_FALSE(is_plain(image, 0, 0)) << side;
+    EXPECT_FALSE(is_plain(image, side - 1, 300 - side)) << side;
   }
+  Image square = plain(300, 300);
+  draw_marks(square, marks);
+  for (std::uint32_t y = 100; y < 300; ++y) EXPECT_TRUE(is_plain(square, 0, y)) << "the right edge wraps into row " << y;
+  Image untouched = plain(20, 20);
+  draw_marks(untouched, std::span(marks).subspan(1, 1));
+  for (std::uint32_t at = 0; at < 400; ++at) EXPECT_TRUE(is_plain(untouched, at % 20, at / 20)) << "a corner is no number";
 }
 
 TEST(Letters, ReadInEveryAlphabetThatTheFontHas) {

@@ -94,10 +94,18 @@ TEST(Flops, HostileAttributesAreHarmless) {
       set_ints(node, "strides", {value, value});
       set_ints(node, "kernel_shape", {value, value});
     };
-    for (const char* type : {"Conv", "ConvTranspose", "MaxPool", "Gemm", "MatMul", "LSTM", "Resize", "BatchNormalization"}) {
-      flops(type, {"x", "w"}, shapes, {"w"}, attributes);
-      flops(type, {"x", "w"}, shapes, {}, attributes);
-      flops(type, {"x"}, shapes, {}, attributes);
+    // Shapes decide where they can. A kernel without a size costs nothing, and a vast one saturates.
+    const std::uint64_t pool = value > 0 ? std::numeric_limits<std::uint64_t>::max() : 0;
+    const std::map<std::string, std::uint64_t> expected{{"Conv", 2 * 200 * 27},  {"ConvTranspose", 2 * 147 * 27},
+                                                        {"MaxPool", pool},       {"Gemm", 2 * 200 * 7},
+                                                        {"MatMul", 2 * 200 * 7}, {"LSTM", 0},
+                                                        {"Resize", 0},           {"BatchNormalization", 2 * 200}};
+    for (const auto& [type, count] : expected) {
+      SCOPED_TRACE(type + " with " + std::to_string(value));
+      EXPECT_EQ(flops(type, {"x", "w"}, shapes, {"w"}, attributes), count);
+      EXPECT_EQ(flops(type, {"x", "w"}, shapes, {}, attributes), count);
+      // Without weights a convolution has no kernel, or no channels in a group.
+      EXPECT_EQ(flops(type, {"x"}, shapes, {}, attributes), type.starts_with("Conv") ? 0 : count);
     }
   }
 }

@@ -103,13 +103,24 @@ TEST_F(LocalSocketTest, WhoWaitsForAnAnswerHoldsUpNobody) {
   };
   std::vector<int> callers;
   for (std::size_t n = 0; n < 3 * kLimits.callers_max; ++n) callers.push_back(say("later\n"));
-  while (later.size() < callers.size()) listener_->serve(10ms, answer);
+  const auto deadline = std::chrono::steady_clock::now() + 30s;
+  const auto serve_more = [&] {
+    listener_->serve(10ms, answer);
+    return std::chrono::steady_clock::now() < deadline;
+  };
+  const auto reply_to = [&](int caller) {
+    std::string heard;
+    char byte = 0;
+    do {
+      while (::recv(caller, &byte, 1, MSG_DONTWAIT) == 1) heard += byte;
+    } while (!heard.ends_with('\n') && serve_more());
+    return heard;
+  };
+  while (later.size() < callers.size()) ASSERT_TRUE(serve_more()) << "only " << later.size() << " callers were heard";
   callers.push_back(say("now\n"));
-  char heard[6] = {};
-  while (::recv(callers.back(), heard, sizeof heard, MSG_DONTWAIT) != 5) listener_->serve(10ms, answer);
+  EXPECT_EQ(reply_to(callers.back()), "here\n");
   for (std::promise<std::string>& each : later) each.set_value("done!");
-  for (std::size_t n = 0; n < later.size(); ++n)
-    while (::recv(callers[n], heard, sizeof heard, MSG_DONTWAIT) != 6) listener_->serve(10ms, answer);
+  for (std::size_t n = 0; n < later.size(); ++n) EXPECT_EQ(reply_to(callers[n]), "done!\n") << n;
   for (const int caller : callers) ::close(caller);
 }
 

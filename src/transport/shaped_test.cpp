@@ -9,6 +9,7 @@
 
 #include "transport/test_times.h"
 #include "transport/transport.h"
+#include "transport/wrapped_fixture.h"
 
 namespace tideline {
 namespace {
@@ -134,10 +135,20 @@ TEST(Shaped, ASenderIsAheadOfTheLinkByAMoment) {
 }
 
 TEST(Shaped, NoShapeIsTheTransportItself) {
-  World world({});
-  ShapedEnds ends = world.connect();
-  send(*ends.caller, 10);
-  receive(*ends.node, 10);
+  const auto inner = make_loopback_transport();
+  const Connection* made = nullptr;
+  WrappedTransport watched(*inner, [&](std::unique_ptr<Connection> connection) {
+    made = connection.get();
+    return connection;
+  });
+  const auto listener = inner->listen({"127.0.0.1", 0}).value();
+  const auto is_wrapped = [&](const LinkShape& shape) {
+    const auto transport = make_shaped_transport(watched, shape);
+    const auto connection = transport->connect(listener->address(), soon()).value();
+    return connection.get() != made;
+  };
+  EXPECT_FALSE(is_wrapped({}));
+  EXPECT_TRUE(is_wrapped({.round_trip = 1ms}));
 }
 
 }  // namespace
