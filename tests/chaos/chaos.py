@@ -40,9 +40,9 @@ class Run:
     def hold(self, part=1):
         self.clock.sleep_until(self.clock.frame() + part * self.seconds * FPS)
 
-    def allow_loss(self, cause, before=0, is_reported=False):
+    def allow_loss(self, cause, before=0, **details):
         """Of the gateway's cameras, from `before` frames ago until events flow again."""
-        self.history.losses.append(invariants.Loss(cause, "gateway", self.clock.frame() - before, is_reported=is_reported))
+        self.history.losses.append(invariants.Loss(cause, "gateway", self.clock.frame() - before, **details))
 
     def stop_coordinator(self, number):
         self.note(f"  {signal.Signals(number).name} to the coordinator")
@@ -59,6 +59,9 @@ class Run:
             self.note(f"  fleet.yaml: {', '.join(tasks)}{'; swapped labels' * fleet.swapped}")
         if not self.fleet or fleet.swapped != self.fleet.swapped:
             self.deployment.write_model(fleet.swapped)
+        if self.fleet and fleet.swapped != self.fleet.swapped:
+            # The serial numbers start again. The old model's results must be there up to now.
+            self.allow_loss("model replaced", slack=FPS // 2)
         self.deployment.write_fleet(fleet)
         self.fleet = fleet
         self.history.generations.append(invariants.Generation(fleet, self.clock.frame(), drained=self.history.drained))

@@ -12,7 +12,7 @@ import signal
 from deployment import DESTINATIONS, Task
 from frames import CAMERAS, FPS
 
-# What a killed process may lose: results of its last second (docs/formats/cameras.md, docs/formats/answers.md).
+# What a killed process may lose: results of its last second at most (docs/formats/cameras.md, docs/formats/answers.md).
 UNSAVED_FRAMES = 1 * FPS
 TASKS_MAX = 6
 
@@ -84,15 +84,14 @@ def fill_disks(run):
 
 
 def overflow_gateway(run):
-    """Past `--answers-bytes` the gateway drops its oldest results. `fleet status` must count them as lost."""
+    """Past `--answers-bytes` the gateway drops its oldest results. `fleet status` must count them as lost. The
+    restarts by SIGTERM that set the limit may lose nothing."""
     def restart_gateway(*options):
-        run.allow_loss("gateway restarted")
         run.services["gateway"].stop(signal.SIGTERM)
         run.services["gateway"].start(*options)
 
     restart_gateway("--answers-bytes", "5kB")
     run.recover()
-    run.hold(0.5)  # Separates this loss from what the restarts may lose.
     run.allow_loss("gateway's store overflowed", is_reported=True)
     run.stop_coordinator(signal.SIGTERM)
     run.hold()

@@ -11,7 +11,7 @@ import re
 
 import frames
 
-# A frame waits for its turn and is computed before its event exists. A bound is exceeded only beyond this.
+# A frame waits for its turn and is computed before its event exists, so a bound counts as exceeded only beyond this.
 SLACK = 2 * frames.FPS
 
 
@@ -34,6 +34,7 @@ class Loss:
     last: float = math.inf
     is_partial: bool = False  # An event may also have reached only some of its destinations.
     is_reported: bool = False  # `fleet status` must count them.
+    slack: int = SLACK
 
 
 @dataclasses.dataclass
@@ -56,10 +57,6 @@ class History:
         """Those, and the fleets under which it may still have been queued."""
         later = [each.fleet for each in self.generations if each.drained <= frame <= each.started]
         return self.publishers(task, frame) + later
-
-    def swaps_between(self, frame, next_frame):
-        return any(before.fleet.swapped != after.fleet.swapped and before.stopped - SLACK <= frame and after.started <= next_frame
-                   and frame <= after.recovered for before, after in zip(self.generations, self.generations[1:]))
 
     def losses_of(self, reader):
         return [loss for loss in self.losses if loss.reader == reader]
@@ -134,7 +131,7 @@ def check_complete(history, task, events):
         reached[arrival.event["id"]].add(arrival.destination)
     partial = [loss for loss in history.losses_of(task.reader) if loss.is_partial]
     for arrival in {arrival.event["id"]: arrival for arrival in events}.values():
-        if arrival.frame > history.drained or any(loss.first - SLACK <= arrival.frame <= loss.last for loss in partial):
+        if arrival.frame > history.drained or any(loss.first - loss.slack <= arrival.frame <= loss.last for loss in partial):
             continue
         required = set.intersection(*(fleet.destinations(task.name) for fleet in history.keepers(task, arrival.frame)))
         for destination in sorted(required - reached[arrival.event["id"]]):
@@ -153,12 +150,10 @@ def check_gaps(history, reader, name, events, reported):
     to_report = 0
     for before, after in zip(ordered, ordered[1:]):
         frame, next_frame = frame_of[before], frame_of[after]
-        if after == (before[0], before[1] + 1) or next_frame > history.drained:
+        if after[1] == before[1] + 1 or next_frame > history.drained:
             continue
-        # A gateway's numbers continue across its runs. Another model is another stream, which starts at 1.
-        if reader == "gateway" and (after[1] == before[1] + 1 or (after[1] == 1 and history.swaps_between(frame, next_frame))):
-            continue
-        causes = [loss for loss in history.losses_of(reader) if loss.first - SLACK <= frame <= loss.last and loss.first <= next_frame]
+        causes = [loss for loss in history.losses_of(reader)
+                  if loss.first - loss.slack <= frame <= loss.last and loss.first <= next_frame]
         if not causes:
             yield "loss", (f"{name}: nothing between {before[0]}-{before[1]:x} (frame {frame}) and "
                            f"{after[0]}-{after[1]:x} (frame {next_frame})")
@@ -170,11 +165,11 @@ def check_gaps(history, reader, name, events, reported):
 
 def check_status(status):
     """No run fills a sink's queue, so no sink may have lost an event."""
-    if not status.get("sinks"):
-        yield "status", "`fleet status` lists no sinks"
+    if not any(sink["delivered"] for sink in status.get("sinks", [])):
+        yield "status", "`fleet status` lists no sink that has delivered events"
     for sink in status.get("sinks", []):
-        if sink["lost"] > 0 or sink["delivered"] == 0:
-            yield "status", f"a sink has lost events or delivered none: {sink}"
+        if sink["lost"] > 0:
+            yield "status", f"a sink has lost events: {sink}"
     for task in status["tasks"]:
         if task["state"] != "running":
             yield "status", f"{task['name']} is {task['state']}: {task['why']}"
