@@ -63,7 +63,10 @@ Result<std::unique_ptr<DeadlineRun>> DeadlineRun::open(ClusterClient& client, co
   }
   if (installed.empty()) return std::move(*refused);
   run->map_.plans = std::move(installed);
-  run->lateness_.resize(run->map_.plans.size());
+  {
+    const MutexLock lock(run->mutex_);
+    run->lateness_.resize(run->map_.plans.size());
+  }
   run->links_.emplace(client, cluster, run->map_.links);
   return run;
 }

@@ -84,9 +84,9 @@ Result<std::unique_ptr<SourceGates>> SourceGates::make(const LoadedModel& loaded
 
 PictureGates::Decision SourceGates::decide(std::span<const std::byte> picture, const PictureLook& look, SteadyTime now,
                                            const CancelToken& cancel) {
-  const auto run_filter = [&, &models = models_](std::size_t rule) -> std::shared_ptr<SharedResult> {
+  const auto run_filter = [&](std::size_t rule) TIDELINE_REQUIRES(mutex_) -> std::shared_ptr<SharedResult> {
     // A picture that the small model cannot read is the large one's to judge.
-    auto outputs = models.at(rule).answer(picture, cancel);
+    auto outputs = models_.at(rule).answer(picture, cancel);
     if (!outputs || !*outputs) return nullptr;
     auto result = std::make_shared<SharedResult>();
     result->set({.outputs = std::move(**outputs)});

@@ -174,7 +174,7 @@ std::optional<SteadyTime> TileCrew::neighbours_done(std::size_t tile, SteadyTime
 
 std::optional<TileCrew::Turn> TileCrew::next_turn(std::size_t worker, SteadyTime now, SteadyTime& until) {
   if (!job_ || !job_->answer.shares[worker].failure.empty()) return std::nullopt;
-  const auto turn_for = [&](std::size_t tile) {
+  const auto turn_for = [&](std::size_t tile) TIDELINE_REQUIRES(mutex_) {
     Turn turn{tile, job_};
     if (!job_->can_share(tile)) return turn;
     const auto& neighbours = job_->overlapping->tiles[tile].neighbours;
