@@ -6,6 +6,7 @@
 
 #include "session/unsplit.h"
 #include "session/verdict.h"
+#include "transport/transport.h"
 
 namespace tideline::app {
 
