@@ -34,6 +34,10 @@ class NodeCameras::Source final : public SiteStreams::Listener {
 
   Status take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) override {
     count_unanswered(answer, sink_);
+    {
+      const std::lock_guard lock(mutex_);
+      last_frame_ms_ = answer.taken_ms;
+    }
     if (answer.failed > 0) return {};
     Result<RunAnswer> made = read_stored_result(answer, payload, *format_);
     if (!made) {
@@ -52,7 +56,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
     const std::lock_guard lock(mutex_);
     std::string why = news ? news->trouble : news.error().message;
     const bool is_away = news ? news->exists && !news->is_up && !news->has_ended && !why.empty() : true;
-    if (is_away && !counts_.is_away) counts_.away_since = wall_ms();
+    if (is_away && !counts_.is_away) counts_.away_since = last_frame_ms_ > 0 ? std::min(last_frame_ms_, wall_ms()) : wall_ms();
     if (!is_away) counts_.away_since = 0;
     counts_.is_away = is_away;
     counts_.why = std::move(why);
@@ -90,6 +94,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   FrameCounts counts_;
+  std::int64_t last_frame_ms_ = 0;  // capture time of the newest result; 0: none yet
   bool is_begun_ = false;
   bool is_lost_ = false;
 };
