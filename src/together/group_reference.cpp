@@ -87,9 +87,11 @@ Result<GroupReference::Verdict> GroupReference::judge(const Moment& pictures, co
   const bool must_answer = answer.exit + 1 == model_->exits.size() || !answer.behind_failure.empty();
   verdict.is_right =
       verdict.is_right && (must_answer || choice_of(model_->exits[answer.exit].rule, expected[answer.exit]).may_leave);
-  for (std::size_t k = 0; verdict.is_right && k < answer.probabilities.size(); ++k)
-    verdict.difference = std::max(verdict.difference, std::abs(expected[answer.exit][k] - answer.probabilities[k]));
-  // Not a number is no agreement.
+  for (std::size_t k = 0; verdict.is_right && k < answer.probabilities.size(); ++k) {
+    const double difference = std::abs(expected[answer.exit][k] - answer.probabilities[k]);
+    // std::max would drop a NaN.
+    verdict.difference = std::isnan(difference) ? HUGE_VAL : std::max(verdict.difference, difference);
+  }
   verdict.is_right = verdict.is_right && verdict.difference <= kRounding;
   return verdict;
 }

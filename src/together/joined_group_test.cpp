@@ -2,6 +2,7 @@
 // nodes in one process; every answer is held against the whole model with the same devices missing.
 #include "together/joined_group.h"
 
+#include <cmath>
 #include <cstring>
 
 #include <gmock/gmock.h>
@@ -58,6 +59,12 @@ TEST_F(JoinedGroupTest, AQuestionIsOneRequestToTheGateway) {
   for (std::size_t i = 0; i < 5; ++i) EXPECT_THAT(right(*group, i).missing, IsEmpty());
   EXPECT_EQ(requests_at(kGateway), 5U);
   EXPECT_EQ(requests_at(kThird), 5U);
+}
+
+TEST_F(JoinedGroupTest, AnAnswerWithANanFailsVerification) {
+  DeviceGroup::Answer answer = right(*group(0), 1);
+  answer.probabilities.at(3) = std::nan("");
+  EXPECT_FALSE(GroupReference::load(*model_)->judge(moment(1), answer, {}).value().is_right);
 }
 
 TEST_F(JoinedGroupTest, ADeadDeviceIsNamedAndComesBackWithoutItsSegments) {
