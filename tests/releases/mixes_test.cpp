@@ -20,6 +20,7 @@
 #include "session/strip_model.h"
 #include "session/tiled_model.h"
 #include "session/unsplit.h"
+#include "tensor/lists.h"
 
 namespace tideline::releases {
 namespace {
@@ -298,6 +299,35 @@ TEST_F(Mixes, RequestsLeaveEarlyInFrontOfOldNodes) {
     EXPECT_EQ(answer->ending, 2);
     EXPECT_EQ(answer->outputs.at(0).spec.name, "exit2");
   });
+}
+
+// Nodes of 9ef209c cannot expire a cache's results. With one on the way, only identical features are a hit.
+TEST_F(Mixes, ACacheBehindNodesWithoutExpiryIsExact) {
+  std::vector<Tensor> other = copies_of(inputs_);
+  const float changed = 3;
+  std::memcpy(other[0].data.data(), &changed, sizeof changed);
+  for (const std::array<Kind, 3>& kinds : {std::array<Kind, 3>{kToday, kToday, kToday},
+                                           {&k9ef209c, kToday, kToday},
+                                           {kToday, &k9ef209c, kToday},
+                                           {kToday, kToday, &k9ef209c}}) {
+    SCOPED_TRACE("nodes: " + describe(kinds));
+    mix(kinds);
+    const bool expires = std::ranges::count(kinds, kToday) == 3;
+    ClusterClient client(*transport_, cluster_);
+    const GatedCache cache{.after = 1, .distance = kFeatureKeyBits, .size = 4, .max_age_ms = kMaxAgeLimitMs};
+    const auto deployed = client.deploy(*model_, chain_, all_on("server"), CancelToken(), {}, {}, {}, {cache});
+    ASSERT_TRUE(deployed) << deployed.error().message;
+    // The refused first attempt is no part of the run.
+    for (const auto& released : released_)
+      if (released) released->forget();
+    expect_right(client.run(views(), {}));
+    const auto again = client.run(views(), {});
+    expect_right(again);
+    ASSERT_EQ(again->caches.size(), 1U);
+    EXPECT_EQ(again->caches[0].age_ms.has_value(), expires);
+    EXPECT_EQ(client.run(views_of(other), {}).value().caches.size(), expires ? 1U : 0U);
+    expect_known_frames_only();
+  }
 }
 
 // Blocks on the camera, then on the gateway, then on the camera again.

@@ -62,14 +62,11 @@ Status CameraGates::follow(const Plan& plan, const Cluster& cluster, Use use) {
   return {};
 }
 
-// Also of answers that a node stored before this program started, so nothing here depends on follow().
+// Adds the gate's name. Also of answers that a node stored before this program started, so nothing here depends on follow().
 void CameraGates::name_origin_of(const wire::StreamAnswer& told, RunAnswer& made) const {
   std::optional<std::size_t> at_source;
-  for (const wire::CacheWord& word : told.gates) {
-    if (word.what != wire::CacheWord::What::kAnswered) continue;
-    made.origin = {.is_repeated = true, .age = repeated_age(told.gates)};
-    if (word.cache < positions_.size()) at_source = positions_[word.cache];
-  }
+  for (const wire::CacheWord& word : told.gates)
+    if (word.what == wire::CacheWord::What::kAnswered && word.cache < positions_.size()) at_source = positions_[word.cache];
   name_origin(loaded_, exits_, at_source, made);
 }
 
