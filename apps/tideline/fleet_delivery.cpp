@@ -29,8 +29,6 @@ void print_delivery_summary(const nlohmann::ordered_json& status) {
     if (lost_of(task) > 0 && tasks.size() <= kLossesShown)
       tasks.push_back(tasks.size() == kLossesShown ? "others" : task["name"].get<std::string>());
   }
-  if (lost_of(status) > results) tasks.emplace_back("removed tasks");
-  results = std::max(results, lost_of(status));
   for (const auto& sink : status.value("sinks", nlohmann::ordered_json::array())) {
     events += lost_of(sink);
     failing += sink["error"].is_string() ? 1 : 0;
