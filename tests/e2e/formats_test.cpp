@@ -178,15 +178,13 @@ TEST_F(Formats, EachGivesTheRightResultsInInitProfileRunAndFleet) {
     finds[format.name] = format.finds;
   }
   ASSERT_FALSE(HasFailure());
-  // `all-edge` admits every task, however slow this machine was while it measured.
-  const std::string fleet = write("fleet.yaml",
-                                  "version: 1\ncluster: site.yaml\npolicy: all-edge\nanswers: [{file: seen.jsonl}]\n"
-                                  "models:\n" +
-                                      models + "tasks:\n" + tasks);
-  spawn("fleet up " + fleet + " --profile-time 0.3", "up.log");
+  const std::string head = "version: 1\ncluster: site.yaml\nanswers: [{file: seen.jsonl}]\n";
+  const std::string fleet = write("fleet.yaml", head + "models:\n" + models + "tasks:\n" + tasks);
+  spawn("fleet up " + fleet + " --profile-time 0.3 --page off", "up.log");
   std::map<std::string, std::set<std::size_t>> seen;
   std::size_t checked = 0;
   const auto is_complete = [&] {
+    // Polls at a fifth of the usual rate, which makes the limit five times as long: the fleet loads every model first.
     std::this_thread::sleep_for(std::chrono::milliseconds(40));
     const std::vector<json> events = events_in("seen.jsonl");
     for (; checked < events.size(); ++checked) {
@@ -197,7 +195,7 @@ TEST_F(Formats, EachGivesTheRightResultsInInitProfileRunAndFleet) {
     return HasFailure() ||
            std::all_of(all.begin(), all.end(), [&](const Format& format) { return seen[format.name].size() >= 3; });
   };
-  EXPECT_TRUE(eventually(is_complete)) << slurp(path("up.log"));
+  ASSERT_TRUE(eventually(is_complete)) << slurp(path("up.log"));
   for (const Format& format : all) EXPECT_THAT(seen[format.name], ElementsAre(0, 1, 2)) << format.name;
 }
 
