@@ -59,7 +59,10 @@ class PictureSink : public Sink {
   // Pictures are too large to spool, so one that cannot be written is not retried.
   std::vector<Reply> send(EventBatch events, const CancelToken& /*cancel*/) override {
     const Event& event = *events.front();
-    if (!event.picture) return {Reply::rejected("[answers] the event has no picture: the model's input is not a single image")};
+    if (!event.picture)
+      return {
+          Reply::rejected("[answers] the event has no picture: the model's input is not a single image, or a node "
+                          "stored the result before a sink asked for pictures")};
     const auto picture = marked_picture(event);
     if (!picture) return {Reply::rejected(picture.error().message)};
     std::error_code failure;

@@ -139,17 +139,22 @@ class NodeCameras : public CommandLine {
     const Outcome said = run("fleet status " + file_ + " -o json");
     return said.exit_code == 0 ? said.json()["tasks"][0] : json();
   }
-  // Of the events in the file. A repeat has the id of the first one, and counts once.
-  std::vector<std::uint64_t> numbers() const {
-    std::vector<std::uint64_t> numbers;
+  // In the file. A repeat has the id of the first one, and counts once.
+  std::vector<json> events() const {
+    std::vector<json> all;
     std::set<std::string> ids;
     std::istringstream lines(slurp(path("seen.jsonl")));
     for (std::string line; std::getline(lines, line);) {
-      const json event = json::parse(line, nullptr, false);
+      json event = json::parse(line, nullptr, false);
       // The last one is being written.
       if (event.is_discarded()) break;
-      if (ids.insert(event.at("id")).second) numbers.push_back(event.at("number"));
+      if (ids.insert(event.at("id")).second) all.push_back(std::move(event));
     }
+    return all;
+  }
+  std::vector<std::uint64_t> numbers() const {
+    std::vector<std::uint64_t> numbers;
+    for (const json& event : events()) numbers.push_back(event.at("number"));
     return numbers;
   }
   // Programs that a node has started to decode video.
@@ -162,12 +167,6 @@ class NodeCameras : public CommandLine {
         if (slurp(fmt::format("/proc/{}/cmdline", child)).find("--decode") != std::string::npos) found.push_back(child);
     }
     return found;
-  }
-  std::vector<json> events(const std::string& file = "seen.jsonl") const {
-    std::vector<json> all;
-    std::istringstream lines(slurp(path(file)));
-    for (std::string line; std::getline(lines, line) && !lines.eof();) all.push_back(json::parse(line));
-    return all;
   }
   // Stops the coordinator, and waits until the node holds at least so many results.
   void build_backlog(std::uint64_t results) {
