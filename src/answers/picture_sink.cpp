@@ -61,7 +61,7 @@ class PictureSink : public Sink {
     const Event& event = *events.front();
     if (!event.picture)
       return {
-          Reply::rejected("[answers] the event has no picture: the model's input is not a single image, or a node "
+          Reply::rejected("[answers] the event has no picture: no frame was kept, or the input is not a single image, or a node "
                           "stored the result before a sink asked for pictures")};
     const auto picture = marked_picture(event);
     if (!picture) return {Reply::rejected(picture.error().message)};

@@ -8,6 +8,7 @@
 
 #include "answers/delivery_fixture.h"
 #include "answers/destination.h"
+#include "answers/filter_state.h"
 #include "answers/spool.h"
 #include "sqlite/database.h"
 
@@ -137,6 +138,22 @@ TEST_F(SpoolMigrationTest, AnOrphanIsNamedInLogAndStatus) {
   EXPECT_EQ(status(*outlet, 0).queued, 0U);
   EXPECT_EQ(status(*outlet, 1).kind, "orphan");
   EXPECT_EQ(status(*outlet, 1).queued, 1U);
+}
+
+TEST_F(SpoolMigrationTest, TheStoredSampleOfVersion2Opens) {
+  const char* const source = std::getenv("TIDELINE_SOURCE_DIR");
+  ASSERT_NE(source, nullptr) << "run by ctest";
+  std::filesystem::copy(std::string(source) + "/tests/stored/spool-2", folder_.path());
+  const std::string store = path("fleet.yaml.answers");
+  const Destination hook = destination_of(entry("http://127.0.0.1:7503/hook"), store);
+  auto spool = Spool::open(spool_path(store, hook), "");
+  ASSERT_TRUE(spool) << spool.error().message;
+  EXPECT_EQ(spool->destination(), "http://127.0.0.1:7503");
+  const std::vector<SpooledEvent> events = *spool->read(0, 9);
+  ASSERT_EQ(events.size(), 1U);
+  EXPECT_EQ(events[0].event.task + "/" + events[0].event.source, "door/gateway");
+  EXPECT_THAT(events[0].event.line, HasSubstr(R"("id":"1a2aeae4cf4-0")"));
+  EXPECT_EQ(FilterState(store + ".changes").get(hook.key + "  door/gateway"), (Counts{{"2", 1}}));
 }
 
 TEST_F(SpoolMigrationTest, DamageAndAFullDiskStopNothing) {
