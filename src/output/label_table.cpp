@@ -217,7 +217,8 @@ Result<TableColumns> columns_by_content(std::span<const TableRow> rows, std::str
       (holds_numbers(rows, column) ? numbers : texts).push_back(column);
   if (texts.size() + numbers.size() == 1) return TableColumns{.name = texts.empty() ? numbers[0] : texts[0], .number = {}};
   if (texts.size() == 1 && numbers.size() == 1) return TableColumns{.name = texts[0], .number = numbers[0]};
-  if (texts.empty() && numbers.size() == 2) return TableColumns{.name = numbers[1], .number = numbers[0]};
+  if (texts.empty() && numbers.size() == 2 && rows.front().has_number())
+    return TableColumns{.name = numbers[1], .number = numbers[0]};
   const auto wide = std::find_if(rows.begin(), rows.end(), [](const TableRow& row) { return row.filled() > 1; });
   return refusal(file, (wide == rows.end() ? rows.front() : *wide).line,
                  "it is not clear which column has the names: write a header row such as 'id,name', with a row for each class "

@@ -119,11 +119,22 @@ bool is_document(std::string_view text, std::string_view name) {
   return text.starts_with("names:") || text.find("\nnames:") != std::string_view::npos;
 }
 
+// A filter on classes is typed with plain spaces, and would not match a name with a no-break space.
+std::string with_plain_spaces(std::string label) {
+  constexpr std::string_view kNoBreakSpace = "\u00a0";
+  for (std::size_t at = label.find(kNoBreakSpace); at != std::string::npos; at = label.find(kNoBreakSpace, at))
+    label.replace(at, kNoBreakSpace.size(), " ");
+  return label;
+}
+
 Result<std::vector<std::string>> read_text(std::string_view text, std::string_view name) {
   if (is_document(text, name)) {
     TIDELINE_TRY(const YamlNode root, parse_large_yaml(text, name));
     return read_document(root);
   }
+  if (const std::size_t fence = text.starts_with("```") ? 0 : text.find("\n```"); fence != std::string_view::npos)
+    return refusal(name, 1 + static_cast<std::size_t>(std::count(text.begin(), text.begin() + fence + 1, '\n')),
+                   "a mark of Markdown (```) stands here: take that line out");
   if (auto items = classes_of_items(text)) return read_classes(std::move(*items), name);
   TIDELINE_TRY(std::vector<NamedClass> classes,
                is_label_table(text, name) ? classes_of_table(text, name) : classes_of_lines(text, name));
@@ -150,7 +161,9 @@ Result<std::vector<std::string>> parse_labels(std::string_view file, std::string
   std::string storage;
   TIDELINE_TRY(std::string_view text, text_of(file, name, storage));
   TIDELINE_TRY(std::vector<std::string> labels, read_text(text, name));
-  if (labels.empty()) return refusal(name, 1, "expected the names of the classes, found none");
+  if (std::all_of(labels.begin(), labels.end(), [](const std::string& label) { return label.empty(); }))
+    return refusal(name, 1, "expected the names of the classes, found none");
+  for (std::string& label : labels) label = with_plain_spaces(label);
   return labels;
 }
 

@@ -38,6 +38,7 @@ TEST(Labels, AreTheSameInEveryFile) {
            "nc: 3\nnames: ['person', 'traffic light', 'car']\n",
            "names:\n- person\n- traffic light\n- car\n",
            "\"person\",\n\"traffic light\",\n\"car\"\n",
+           "person\ntraffic\u00a0light\ncar\u00a0\n",
            "- person\n- traffic light\n- car\n",
            "person\r\r\ntraffic light\r\r\ncar\r\r\n",
            "COCO\nversion two\n# checked\n0 person\n1 traffic light\n2 car\n",
@@ -120,6 +121,8 @@ TEST(Labels, WhatIsAmbiguousIsRefusedWithItsLine) {
                         {"l.csv", "car\nlabel\nperson\n", "l.csv:2: 'label' may be the header or a class"},
                         {"l.txt", "0 car\n1 person\nbus\n", "l.txt:3: expected a number and a name"},
                         {"l.txt", "0 car\n1 person\n1 bus\n", "l.txt:3: two labels have the number 1"},
+                        {"l.txt", "car\nperson\n```\n", "l.txt:3: a mark of Markdown"},
+                        {"l.csv", "index,weight\n0,7\n1,9\n", "l.csv:1: it is not clear which column"},
                         {"l.txt", "# classes\ncar\nperson\n", "l.txt:1: each line is a class"},
                         {"l.txt", "\ncar\nperson\n", "l.txt:1: an empty first line"},
                         {"l.txt", "car, person, bus\n", "l.txt:1: all names stand on one line"}})
@@ -174,7 +177,7 @@ TEST(Labels, AMissingNumberIsNamed) {
 }
 
 TEST(Labels, HaveLimits) {
-  for (const char* empty : {"", " \n\n", "[]", "id,name\n"})
+  for (const char* empty : {"", " \n\n", "[]", "id,name\n", "id,name\n0,\n1,\n"})
     EXPECT_NE(refusal_of(empty).find("found none"), std::string::npos) << empty;
   EXPECT_NE(refusal_of("a\n\xff\n").find("labels.txt:2: a label is not UTF-8"), std::string::npos);
   EXPECT_FALSE(parse_labels(std::string(limits::kLabelBytesMax + 1, 'x'), "l"));
