@@ -110,7 +110,9 @@ class PostSink : public Sink {
     TIDELINE_TRY(const std::string password, read_secret(config_.password_file));
     TIDELINE_TRY(const std::string token, read_secret(config_.token_file));
     std::vector<std::string> lines{"Content-Type: application/json", "Expect:"};  // no wait for "100 Continue"
-    if (!token.empty()) lines.push_back("Authorization: Bearer " + token);
+    // Unlike a password, a token has no spaces at its ends; `echo TOKEN > file` on Windows adds one.
+    if (const std::size_t first = token.find_first_not_of(" \t"); first != std::string::npos)
+      lines.push_back("Authorization: Bearer " + token.substr(first, token.find_last_not_of(" \t") + 1 - first));
     Headers headers(nullptr, curl_slist_free_all);
     for (const std::string& line : lines) {
       curl_slist* const longer = curl_slist_append(headers.get(), line.c_str());

@@ -137,7 +137,7 @@ TEST_F(PostTest, RepliesAreClassified) {
 TEST_F(PostTest, CredentialsGoToTheServerAlone) {
   start_server();
   std::ofstream(path("password")) << "hidden1\n";
-  std::ofstream(path("token")) << "hidden2\n";
+  std::ofstream(path("token")) << " hidden2 \r\n";
   AnswerSink by_name = sink("/hidden3?key=hidden4");
   by_name.user = "me";
   by_name.password_file = path("password");

@@ -136,6 +136,8 @@ TEST(FleetFile, ASubmittedTaskOpensNothingNew) {
   EXPECT_EQ(submit("{camera: door}"), "accepted");
   EXPECT_EQ(submit("\"rtsp://cam/1\""), "accepted");
   EXPECT_THAT(submit("\"rtsp://a:secret@cam/1\""), HasSubstr("written without user and password")) << "it would be stored";
+  EXPECT_THAT(submit("\"rtsp://cam/${PATH}\""), HasSubstr("come from a camera of its node"));
+  EXPECT_EQ(submit("\"${PATH}\""), submit("\"${TIDELINE_TEST_UNSET}\"")) << "it would learn which variables are set";
   EXPECT_THAT(submit("/dev/video1"), HasSubstr("come from a camera of its node"));
   EXPECT_THAT(submit("{command: ls}"), HasSubstr("come from a camera of its node"));
 }

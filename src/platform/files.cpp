@@ -16,6 +16,7 @@
 
 #include <fmt/format.h>
 
+#include "base/address_parts.h"
 #include "base/text.h"
 #include "base/units.h"
 #include "platform/descriptor.h"
@@ -106,7 +107,7 @@ Result<Descriptor> open_beneath(const std::string& folder, const std::string& re
 
 Result<std::string> read_file(const std::string& path, std::uint64_t bytes_max) {
   const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
-  if (!file) return Error{ErrorCode::kNotFound, fmt::format("[files] cannot open '{}': {}", printable(path), reason())};
+  if (!file) return Error{ErrorCode::kNotFound, fmt::format("[files] cannot open '{}': {}", shown_value(path), reason())};
   TIDELINE_TRY(const std::uint64_t size, regular_size(file.get(), path, false));
   if (size > bytes_max)
     return Error{ErrorCode::kInvalidArgument, fmt::format("[files] '{}' has {}, above the limit of {}", printable(path),

@@ -5,6 +5,7 @@
 
 #include <fmt/ranges.h>
 
+#include "base/address_parts.h"
 #include "base/characters.h"
 #include "base/file_text.h"
 #include "base/limits.h"
@@ -124,7 +125,7 @@ class Gathering {
     for (const TensorSpec& spec : inputs_) names.emplace_back(spec.name);
     for (const TensorSpec& spec : defaults_) names.emplace_back(spec.name);
     return refused(fmt::format("--input {}: there is no such file, and no input of that name; the inputs are: {}",
-                               printable(text), printable(fmt::format("{}", fmt::join(names, ", ")), 400)));
+                               shown_value(text), printable(fmt::format("{}", fmt::join(names, ", ")), 400)));
   }
 
   // NAME.npy for any input; for the only one that is left, the first of the other files stands for all.
@@ -214,7 +215,7 @@ class Gathering {
 
   Status take_file(const std::string& path) {
     if (!is_array_file(path)) {
-      if (section_ == nullptr && !std::filesystem::exists(path)) return refused("there is no " + printable(path, 400));
+      if (section_ == nullptr && !std::filesystem::exists(path)) return refused("there is no " + shown_value(path, 400));
       if (section_ == nullptr) return no_array(path);
       given_.picture = path;
       return {};

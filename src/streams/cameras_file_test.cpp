@@ -1,5 +1,6 @@
 #include "streams/cameras_file.h"
 
+#include <cstdlib>
 #include <fstream>
 
 #include <gmock/gmock.h>
@@ -41,6 +42,19 @@ TEST(CamerasFile, MistakesAreNamedWithoutPasswords) {
   EXPECT_THAT(refusal("'a/b': /dev/video0"), HasSubstr("a camera's name is"));
   EXPECT_THAT(refusal("door: {adress: /dev/video0}"), HasSubstr("address"));
   EXPECT_THAT(refusal("{}"), HasSubstr("expected cameras"));
+}
+
+TEST(CamerasFile, VariablesAreCheckedAndStayAsWritten) {
+  auto folder = TempFolder::make("tideline-cameras");
+  ASSERT_TRUE(folder);
+  const std::string path = folder->path() + "/cameras.yaml";
+  std::ofstream(path) << "door: ${TIDELINE_TEST_DOOR}\n";
+  ::unsetenv("TIDELINE_TEST_DOOR");
+  EXPECT_THAT(load_cameras(path).error().message, HasSubstr("door: the environment has no TIDELINE_TEST_DOOR"));
+  ASSERT_EQ(::setenv("TIDELINE_TEST_DOOR", "ftp://192.0.2.30/secret", 1), 0);
+  EXPECT_THAT(load_cameras(path).error().message, AllOf(HasSubstr("found '${TIDELINE_TEST_DOOR}'"), Not(HasSubstr("secret"))));
+  ASSERT_EQ(::setenv("TIDELINE_TEST_DOOR", "rtsp://192.0.2.30/secret", 1), 0);
+  EXPECT_EQ(load_cameras(path)->at("door").address, "${TIDELINE_TEST_DOOR}");
 }
 
 TEST(CamerasFile, VideoFilesLieBesideIt) {

@@ -47,6 +47,9 @@ class ConfigValidate(unittest.TestCase):
         wrong = FLEET | {"answers": ["mqtt://me:s3cr3t@192.0.2.7"]}
         self.assertIn("answers[0]", self.validate(json.dumps(wrong), 3))
 
+    def test_an_address_in_the_place_of_a_file_is_not_repeated(self):
+        self.assertIn("cannot open", self.validate(json.dumps(FLEET | {"cluster": "http://me:s3cr3t@192.0.2.7/site"}), 3))
+
     def test_the_cameras_of_a_node(self):
         cameras = {"input": "rtsp://viewer:s3cr3t@192.0.2.30/live", "yard": {"address": "${HOOK}", "key_frames": True}}
         for text in (json.dumps(cameras), "".join(f"{name}: {json.dumps(value)}\n" for name, value in cameras.items())):
