@@ -136,6 +136,7 @@ TEST_F(Recorders, FindAFleetThatIsKeptUp) {
 }
 
 TEST_F(Recorders, AreAnsweredByALocalFleetToo) {
+  write("cls.yaml", slurp(path("cls.yaml")) + "gates: [{filter: motion, max_age: 1h}]\n");
   ASSERT_NO_FATAL_FAILURE(measure("cls"));
   const int port = free_port();
   const std::string file = fleet(
@@ -145,7 +146,11 @@ TEST_F(Recorders, AreAnsweredByALocalFleetToo) {
   int answered = 0;
   EXPECT_TRUE(eventually([&] {
     const json reply = json::parse(curl(port, "/v1/vision/scene", "text.jpg"), nullptr, false);
-    if (reply.is_object() && reply["success"] == true) ++answered;
+    if (reply.is_object() && reply["success"] == true) {
+      // All but the first repeat its result, and say so.
+      EXPECT_EQ(reply.value("gate", "") == "filter motion" && reply.contains("age_ms"), answered > 0) << reply;
+      ++answered;
+    }
     // Until the fleet has ended.
     return answered > 0 && reply.is_discarded();
   }));
