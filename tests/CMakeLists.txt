@@ -2,6 +2,8 @@
 add_test(NAME tidy COMMAND "${PROJECT_SOURCE_DIR}/tools/tidy")
 add_test(NAME locks COMMAND "${PROJECT_SOURCE_DIR}/tools/locks")
 set_tests_properties(tidy locks PROPERTIES LABELS unit)
+# It starts a compiler for each folder at once.
+set_tests_properties(locks PROPERTIES RUN_SERIAL TRUE)
 tideline_python_test(tools_test tools_test.py LABEL unit)
 add_subdirectory(agree)
 add_subdirectory(cameras)

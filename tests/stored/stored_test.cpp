@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdlib>
 #include <filesystem>
+#include <limits>
 #include <tuple>
 
 #include <gmock/gmock.h>
@@ -140,7 +141,10 @@ void expect_profile(const std::string& name) {
   ASSERT_EQ(profile.codecs.size(), file.contains("codecs") ? file["codecs"].size() : 0);
   for (std::size_t c = 0; c < profile.codecs.size(); ++c) {
     EXPECT_EQ(profile.codecs[c].name, file["codecs"][c]["name"].get<std::string>());
-    EXPECT_EQ(profile.codecs[c].max_rel_error, file["codecs"][c]["max_rel_error"].get<std::vector<double>>());
+    std::vector<double> errors;
+    for (const Json& error : file["codecs"][c]["max_rel_error"])
+      errors.push_back(error.is_null() ? std::numeric_limits<double>::infinity() : error.get<double>());
+    EXPECT_EQ(profile.codecs[c].max_rel_error, errors);
   }
 }
 
