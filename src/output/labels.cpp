@@ -80,6 +80,15 @@ Result<std::vector<std::string>> read_map(const YamlNode& node, const YamlMap& m
   return in_order(labels);
 }
 
+// A filter on classes is typed with plain spaces, and would not match a name with a no-break space. Names in YAML and
+// JSON, which programs write, stay exact.
+std::string with_plain_spaces(std::string label) {
+  constexpr std::string_view kNoBreakSpace = "\u00a0";
+  for (std::size_t at = label.find(kNoBreakSpace); at != std::string::npos; at = label.find(kNoBreakSpace, at))
+    label.replace(at, kNoBreakSpace.size(), " ");
+  return label;
+}
+
 // By their numbers where each has one, else in the order of the file.
 Result<std::vector<std::string>> read_classes(std::vector<NamedClass> classes, std::string_view name) {
   if (classes.size() > limits::kLabelsMax)
@@ -92,7 +101,7 @@ Result<std::vector<std::string>> read_classes(std::vector<NamedClass> classes, s
     if (each.name.find_first_of(std::string_view("\0\n", 2)) != std::string::npos)
       return refusal(name, each.line, "a label has a line end or a zero byte in it: is a quote missing, or the file not UTF-8?");
     if (!has_numbers) each.number = i;
-    if (!labels.emplace(*each.number, std::move(each.name)).second)
+    if (!labels.emplace(*each.number, with_plain_spaces(std::move(each.name))).second)
       return refusal(name, each.line, fmt::format("two labels have the number {}", *each.number));
   }
   if (const auto missing = missing_number(labels)) {
@@ -117,14 +126,6 @@ bool is_document(std::string_view text, std::string_view name) {
   const std::string file = lower_case(name);
   if (file.ends_with(".yaml") || file.ends_with(".yml") || file.ends_with(".json")) return true;
   return text.starts_with("names:") || text.find("\nnames:") != std::string_view::npos;
-}
-
-// A filter on classes is typed with plain spaces, and would not match a name with a no-break space.
-std::string with_plain_spaces(std::string label) {
-  constexpr std::string_view kNoBreakSpace = "\u00a0";
-  for (std::size_t at = label.find(kNoBreakSpace); at != std::string::npos; at = label.find(kNoBreakSpace, at))
-    label.replace(at, kNoBreakSpace.size(), " ");
-  return label;
 }
 
 Result<std::vector<std::string>> read_text(std::string_view text, std::string_view name) {
@@ -163,7 +164,6 @@ Result<std::vector<std::string>> parse_labels(std::string_view file, std::string
   TIDELINE_TRY(std::vector<std::string> labels, read_text(text, name));
   if (std::all_of(labels.begin(), labels.end(), [](const std::string& label) { return label.empty(); }))
     return refusal(name, 1, "expected the names of the classes, found none");
-  for (std::string& label : labels) label = with_plain_spaces(label);
   return labels;
 }
 
