@@ -16,7 +16,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string_view type = text.substr(0, line), body = text.substr(std::min(line + 1, text.size()));
   http::DeepStack deepstack;
   const auto door =
-      deepstack.add({.name = "door", .ask = [](std::string picture) -> Result<std::string> {
+      deepstack.add({.name = "door", .ask = [](const std::string& picture) -> Result<std::string> {
                        if (picture.empty()) std::abort();
                        return std::string(R"({"boxes": [{"x1": 1, "y1": 2, "x2": 3, "y2": 4, "score": 0.9, "class": 5}]})");
                      }});

@@ -65,8 +65,8 @@ TEST(MotionByRegion, DetectsASmallFigureAnywhereThatTheMeanHides) {
   std::mt19937 random(1);
   for (std::uint32_t seed = 1; seed <= 20; ++seed) {
     Figure figure = kWalker;
-    figure.x = (1 - figure.width) * static_cast<double>(seed <= 2 ? (seed - 1) * 100 : random() % 101) / 100;
-    figure.y = (1 - figure.height) * static_cast<double>(seed <= 2 ? (seed - 1) * 100 : random() % 101) / 100;
+    figure.x = (1 - figure.width) * static_cast<double>(seed <= 2 ? (seed - 1) * 100UL : random() % 101) / 100;
+    figure.y = (1 - figure.height) * static_cast<double>(seed <= 2 ? (seed - 1) * 100UL : random() % 101) / 100;
     const Scene occupied{.noise = 3, .seed = seed, .figure = figure};
     EXPECT_TRUE(has_moved({.noise = 3}, occupied)) << "seed " << seed;
     EXPECT_LT(difference(look_of({.noise = 3}), look_of(occupied)), 0.001) << "seed " << seed;

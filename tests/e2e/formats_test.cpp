@@ -1,6 +1,7 @@
 // Goal: every output format that `init` reads gives the right boxes or classes in `init`, `profile`, `run` and `fleet up`,
 // however many objects a frame has. Method: the real program and two real nodes, on models that encode known objects
 // (format_models.h).
+#include <ranges>
 #include <set>
 #include <sstream>
 
@@ -95,9 +96,9 @@ class Formats : public CommandLine {
     write("site.yaml", site + "links:\n  - {from: edge, to: cloud, bandwidth: 1Gbit/s, rtt: 1ms}\nsource: edge\n");
   }
   void TearDown() override {
-    for (auto child = children_.rbegin(); child != children_.rend(); ++child) {
-      ::kill(*child, SIGKILL);
-      ::waitpid(*child, nullptr, 0);
+    for (const pid_t child : std::views::reverse(children_)) {
+      ::kill(child, SIGKILL);
+      ::waitpid(child, nullptr, 0);
     }
     CommandLine::TearDown();
   }

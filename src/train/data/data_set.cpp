@@ -28,8 +28,8 @@ namespace {
 Tensor first_column(const Tensor& table) {
   const auto rows = static_cast<std::size_t>(table.spec.shape[0]);
   const std::size_t row_bytes = static_cast<std::size_t>(table.spec.shape[1]) * sizeof(std::int32_t);
-  Tensor column{.spec = {.name = "", .dtype = DType::kInt32, .shape = {table.spec.shape[0]}},
-                .data = Buffer(rows * sizeof(std::int32_t))};
+  Buffer data(rows * sizeof(std::int32_t));
+  Tensor column{.spec = {.name = "", .dtype = DType::kInt32, .shape = {table.spec.shape[0]}}, .data = std::move(data)};
   for (std::size_t row = 0; row < rows; ++row)
     std::copy_n(table.data.data() + row * row_bytes, sizeof(std::int32_t), column.data.data() + row * sizeof(std::int32_t));
   return column;
