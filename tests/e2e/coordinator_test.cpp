@@ -296,8 +296,8 @@ TEST_F(CoordinatorTest, AfterAnEditTheFleetRunsAsPlanned) {
       {"fleet.yaml", "count: 2", "count: 3"},
       {"fleet.yaml", "name: yard", "name: garden"},
       {"fleet.yaml", "keep_on_source: 3", "keep_on_source: 13"},
-      {"fleet.yaml", "rate: 5/s, deadline: 2s, keep_on_source: 13", "rate: 50/s, deadline: 2s, keep_on_source: 13"},  // refused
-      {"fleet.yaml", "rate: 50/s, deadline: 2s, keep_on_source: 13", "rate: 1/s, deadline: 2s"},
+      {"fleet.yaml", "keep_on_source: 13", "keep_on_source: 13, count: 2"},  // one is refused
+      {"fleet.yaml", "rate: 5/s, deadline: 2s, keep_on_source: 13", "rate: 1/s, deadline: 2s"},
       {"site.yaml", "to: cloud, bandwidth: 20Mbit/s", "to: cloud, bandwidth: 200kbit/s"},
       {"site.yaml", "bandwidth: 200kbit/s", "bandwidth: 20Mbit/s"},
       {"digits.profile.json", slurp(path("digits.profile.json")), slower.dump()},
