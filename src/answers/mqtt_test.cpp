@@ -11,6 +11,7 @@
 #include <random>
 #include <thread>
 
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <nlohmann/json.hpp>
 
@@ -23,11 +24,17 @@ namespace {
 
 using std::chrono::milliseconds;
 
-int unused_port() {
+// A loopback address for this process alone: on 127.0.0.1 another test could take the port while the broker is not running.
+std::string own_loopback_address() {
+  const pid_t id = ::getpid();
+  return fmt::format("127.{}.{}.{}", 128 + (id >> 16), (id >> 8) & 255, id & 255);
+}
+
+int unused_port(const std::string& host) {
   const int socket = ::socket(AF_INET, SOCK_STREAM, 0);
   sockaddr_in address{};
   address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  address.sin_addr.s_addr = ::inet_addr(host.c_str());
   socklen_t size = sizeof(address);
   const bool is_bound = ::bind(socket, reinterpret_cast<const sockaddr*>(&address), size) == 0 &&
                         ::getsockname(socket, reinterpret_cast<sockaddr*>(&address), &size) == 0;
@@ -38,11 +45,14 @@ int unused_port() {
 // With the version of MQTT.
 class MqttTest : public DeliveryFixture, public testing::WithParamInterface<bool> {
  protected:
-  ~MqttTest() override { stop_broker(); }
+  ~MqttTest() override {
+    stop_broker();
+    if (HasFailure()) ADD_FAILURE() << "the broker's log:\n" << slurp("broker.log");
+  }
 
   void start_broker(const std::string& settings = "") {
     stop_broker();
-    std::ofstream(path("broker.conf")) << "user root\nallow_anonymous true\nlistener " << port_ << " 127.0.0.1\n"
+    std::ofstream(path("broker.conf")) << "user root\nallow_anonymous true\nlistener " << port_ << " " << host_ << "\n"
                                        << settings << "\n";
     broker_ = ::fork();
     if (broker_ == 0) {
@@ -59,8 +69,8 @@ class MqttTest : public DeliveryFixture, public testing::WithParamInterface<bool
   }
   // What stands there; empty when nothing does.
   std::string retained(const std::string& topic) const {
-    const std::string command =
-        "mosquitto_sub -h 127.0.0.1 -p " + std::to_string(port_) + " -t '" + topic + "' -C 1 -W 1 --retained-only -N 2>/dev/null";
+    const std::string command = "mosquitto_sub -h " + host_ + " -p " + std::to_string(port_) + " -t '" + topic +
+                                "' -C 1 -W 1 --retained-only -N 2>/dev/null";
     std::FILE* const pipe = ::popen(command.c_str(), "re");
     std::string message;
     for (int each = std::fgetc(pipe); each != EOF; each = std::fgetc(pipe)) message += static_cast<char>(each);
@@ -76,7 +86,7 @@ class MqttTest : public DeliveryFixture, public testing::WithParamInterface<bool
   }
   AnswerSink sink() const {
     return {.kind = AnswerSink::Kind::kMqtt,
-            .target = "127.0.0.1:" + std::to_string(port_),
+            .target = host_ + ":" + std::to_string(port_),
             .topic = "home/{task}",
             .picture = true,
             .home_assistant = true,
@@ -90,7 +100,8 @@ class MqttTest : public DeliveryFixture, public testing::WithParamInterface<bool
   }
 
   const OutletOptions site_{.is_site = true, .routes = {{.task = "door", .source = "cam1", .period_ms = 200}}};
-  const int port_ = unused_port();
+  const std::string host_ = own_loopback_address();
+  const int port_ = unused_port(host_);
   pid_t broker_ = -1;
 };
 
@@ -141,7 +152,8 @@ TEST_P(MqttTest, ReconnectsAfterRefusalsAndTlsErrors) {
   const std::string make_certificates =
       "cd '" + folder_.path() +
       "' && for name in right wrong; do openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=$name "
-      "-addext subjectAltName=IP:127.0.0.1 -keyout $name.key -out $name.pem 2>/dev/null || exit; done";
+      "-addext subjectAltName=IP:" +
+      host_ + " -keyout $name.key -out $name.pem 2>/dev/null || exit; done";
   ASSERT_EQ(std::system(make_certificates.c_str()), 0);
   const auto tls = [&](const std::string& name) {
     return "certfile " + path(name + ".pem") + "\nkeyfile " + path(name + ".key");
