@@ -12,6 +12,7 @@
 #include <CLI/CLI.hpp>
 
 #include "pages.h"
+#include "usage_secrets.h"
 
 namespace tideline::app::cli {
 namespace {
@@ -261,7 +262,10 @@ void App::parse(int argc, char** argv) {
   try {
     app_->parse(std::move(words));
   } catch (const ::CLI::ParseError& error) {
-    throw ParseError(error.what(), error.get_exit_code(), std::current_exception());
+    const std::string message = without_secrets(error.what(), {argv, argv + argc});
+    throw ParseError(message, error.get_exit_code(),
+                     message == error.what() ? std::current_exception()
+                                             : std::make_exception_ptr(::CLI::ParseError(message, error.get_exit_code())));
   }
 }
 

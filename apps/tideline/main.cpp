@@ -11,6 +11,7 @@
 #include "completion.h"
 #include "output.h"
 #include "signals.h"
+#include "usage_secrets.h"
 
 namespace tideline::app {
 namespace {
@@ -88,6 +89,7 @@ int run(int argc, char** argv) {
 
   if (reads_standard_input(argc, argv) > 1) {
     constexpr std::string_view kOnce = "only one file can be - (standard input)";
+    word = without_secrets(std::move(word), {argv, argv + argc});
     if (wants_json(argc, argv)) print_error_json("USAGE", kOnce);
     fmt::print(stderr, "tideline: {}\n", kOnce);
     return kExitUsage;

@@ -57,6 +57,16 @@ TEST_F(Arguments, EveryListLeavesTheModelItsWord) {
   EXPECT_EQ(run("local run " + site + " --links none --profile " + profile + " --cuts 3,9 " + model_ + " -n 1").exit_code, 0);
 }
 
+TEST_F(Arguments, UsageErrorsRepeatNoPassword) {
+  const std::string camera = "rtsp://viewer:s3cret@127.0.0.1/live", start = "run " + model_ + " --cluster site.yaml ";
+  for (const std::string& words : {camera, start + camera, start + "--requests=" + camera, start + camera + " -o json"}) {
+    const Outcome outcome = run(words);
+    EXPECT_EQ(outcome.exit_code, 2) << words;
+    EXPECT_THAT(outcome.err, HasSubstr("rtsp://127.0.0.1/live"));
+    EXPECT_THAT(outcome.out + outcome.err, testing::Not(HasSubstr("s3cret")));
+  }
+}
+
 TEST_F(Arguments, ListsKeepWhatIsTheirs) {
   const Outcome twice = run("inspect " + model_ + " --input " + input_ + " " + input_);
   EXPECT_EQ(twice.exit_code, 2);
