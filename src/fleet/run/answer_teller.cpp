@@ -1,7 +1,6 @@
 #include "fleet/run/answer_teller.h"
 
 #include <algorithm>
-#include <thread>
 #include <utility>
 
 #include "platform/wall_time.h"
@@ -56,11 +55,6 @@ Result<std::shared_ptr<AnswerTeller>> AnswerTeller::open(const Fleet& fleet, con
       .is_site = true, .folder = fleet.folder, .routes = routes_of(fleet, places), .is_same_config = is_same_file};
   TIDELINE_TRY(teller->teller_, EventTeller::open(std::move(places), store, options));
   return teller;
-}
-
-void AnswerTeller::settle() const {
-  const std::uint64_t mark = published();
-  for (int tries = 0; tries < 500 && secured() < mark; ++tries) std::this_thread::sleep_for(std::chrono::milliseconds(10));
 }
 
 void AnswerTeller::tell(const FleetTask& task, std::size_t source, const LoadedModel& loaded, const std::vector<Tensor>& inputs,

@@ -47,9 +47,6 @@ class AnswerTeller {
   // An upstream copy may be released once secured() reaches the published() that was read after its tell(). Never blocks.
   std::uint64_t secured() const { return teller_ ? teller_->secured() : 0; }
 
-  // Waits until secured() has reached published(), a few seconds at most.
-  void settle() const;
-
   // As those of EventTeller.
   std::vector<std::string> take_news() { return teller_ ? teller_->take_news() : std::vector<std::string>(); }
   std::vector<std::string> finish() const { return teller_ ? teller_->finish() : std::vector<std::string>(); }
