@@ -89,7 +89,6 @@ int run(int argc, char** argv) {
 
   if (reads_standard_input(argc, argv) > 1) {
     constexpr std::string_view kOnce = "only one file can be - (standard input)";
-    word = without_secrets(std::move(word), {argv, argv + argc});
     if (wants_json(argc, argv)) print_error_json("USAGE", kOnce);
     fmt::print(stderr, "tideline: {}\n", kOnce);
     return kExitUsage;
@@ -100,6 +99,7 @@ int run(int argc, char** argv) {
     if (error.get_exit_code() == 0) return app.exit(error);
     std::string word = unknown_command(app, argc, argv);
     if (word.empty()) word = unknown_option(app.tree(), {argv + 1, argv + argc});
+    word = without_secrets(std::move(word), {argv, argv + argc});
     if (wants_json(argc, argv)) print_error_json("USAGE", word.empty() ? error.what() : word);
     if (word.empty())
       app.exit(error);

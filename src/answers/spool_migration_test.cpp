@@ -79,7 +79,7 @@ class SpoolMigrationTest : public DeliveryFixture {
 
   const AnswerSink a_ = entry("http://127.0.0.1:1/a");
   const AnswerSink b_ = entry("http://127.0.0.1:2/b");
-  const AnswerSink broker_ = entry("mqtt://127.0.0.1:1/home/{task}");
+  const AnswerSink broker_ = entry("mqtt://127.0.0.1:1/site/{task}");
 };
 
 TEST_F(SpoolMigrationTest, AnUnchangedConfigurationGoesByPosition) {
@@ -91,7 +91,7 @@ TEST_F(SpoolMigrationTest, AnUnchangedConfigurationGoesByPosition) {
 }
 
 TEST_F(SpoolMigrationTest, AnEditedConfigurationGoesByTaskAndKind) {
-  write_version_1(1, {{"home/bedroom", "bedroom"}});
+  write_version_1(1, {{"site/bedroom", "bedroom"}});
   write_version_1(2, {{"bedroom/gw", "bedroom"}, {"removed/gw", "removed"}});
   const SpoolMigration done = migrate({a_, b_, broker_}, {{0}, {0, "street"}, {1, "bedroom"}, {2, "bedroom"}});
   EXPECT_THAT(tasks_queued_for(a_), IsEmpty());
