@@ -176,6 +176,32 @@ TEST_F(TileBorders, ZeroPaddingIsTiledAndOtherPadOpsAreRefused) {
               HasSubstr("(Pad) does something other than add rows and columns"));
 }
 
+TEST_F(TileBorders, OnlyAConvolutionSeparatesAPadFromAPool) {
+  const Dims widths{0, 0, 1, 1, 0, 0, 1, 1};
+  using Middle = std::function<std::string(NetworkBuilder&, const std::string&)>;
+  const auto pooled = [&](const Middle& middle, const char* pool) -> Layers {
+    return [=](NetworkBuilder& network) {
+      return network.pool(pool, middle(network, pad(network, network.op("Neg", {"x"}), widths)), 3, 2, {0, 0, 0, 0});
+    };
+  };
+  const std::vector<Middle> removable{
+      [](NetworkBuilder& network, const std::string& from) { return network.op("Identity", {from}); },
+      [](NetworkBuilder& network, const std::string& from) { return network.op("Dropout", {network.op("Identity", {from})}); },
+      [&](NetworkBuilder& network, const std::string& from) { return pad(network, from, widths); },
+      [](NetworkBuilder& network, const std::string& from) {
+        test::add_weight(network.model, "one", {1}, 1);
+        return network.op("Mul", {from, "one"});
+      }};
+  for (const char* pool : {"MaxPool", "AveragePool"}) {
+    SCOPED_TRACE(pool);
+    for (const Middle& middle : removable)
+      EXPECT_THAT(refusal(pooled(middle, pool)), HasSubstr("(Pad) may be fused with the pool behind it"));
+    expect_equal(pooled(
+        [](NetworkBuilder& network, const std::string& from) { return sum(network, network.op("Identity", {from}), 1, 1); },
+        pool));
+  }
+}
+
 TEST_F(TileBorders, TrainedNetworksEqualTheUnsplitModel) {
   const char* packages = std::getenv("TIDELINE_THIRD_PARTY");
   ASSERT_NE(packages, nullptr) << "run this with ctest, which sets its environment";

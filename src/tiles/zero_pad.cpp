@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -47,15 +48,31 @@ bool fills_with_zeros(const onnx::NodeProto& pad, const onnx::GraphProto& part) 
   return value != nullptr && stored_values<float>(*value, value->float_data()) == std::vector<float>{0};
 }
 
+// Also true for ops with a body, which the engine may inline.
+bool may_be_pool(const Op& op) {
+  return op.type == "MaxPool" || op.type == "AveragePool" || op.type == "LpPool" || op.type == "If" || !op.domain.empty();
+}
+
 // ONNX Runtime fuses a Pad into the pool behind it, and a max-pool then ignores the zeros. The unsplit model thus differs from
-// its separate ops, unless no input is negative.
+// its separate ops, unless no input is negative. The engine first removes ops that change nothing (Identity, Mul by 1, two
+// Transposes, ..), and which ones depends on its version. So only a convolution counts as separating the two.
 bool is_safe_to_separate(const Graph& model, const GraphTensor& output) {
   const OpId producer = model.tensor(model.op(output.producer).inputs.front()).producer;
   const bool follows_relu = producer != kNoOp && model.op(producer).type == "Relu";
-  return std::all_of(output.consumers.begin(), output.consumers.end(), [&](OpId id) {
-    const std::string& type = model.op(id).type;
-    return type == "MaxPool" ? follows_relu : type != "AveragePool" && type != "Cast";
-  });
+  std::vector<OpId> open;
+  for (const OpId id : output.consumers)
+    if (!follows_relu || model.op(id).type != "MaxPool") open.push_back(id);
+  std::set<OpId> seen;
+  while (!open.empty()) {
+    const OpId id = open.back();
+    open.pop_back();
+    const Op& op = model.op(id);
+    if (may_be_pool(op)) return false;
+    if (op.type == "Conv" || !seen.insert(id).second) continue;
+    for (const TensorId made : op.outputs)
+      open.insert(open.end(), model.tensor(made).consumers.begin(), model.tensor(made).consumers.end());
+  }
+  return true;
 }
 
 }  // namespace
