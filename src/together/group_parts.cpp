@@ -25,6 +25,8 @@ std::int64_t numbers_of(const TensorSpec& spec) {
   return std::accumulate(spec.shape.begin(), spec.shape.end(), std::int64_t{1}, std::multiplies<>());
 }
 
+std::vector<float> bit_values() { return {1, 2, 4, 8, 16, 32, 64, 128}; }
+
 void describe_value(onnx::ValueInfoProto& info, const TensorSpec& spec) {
   info.set_name(spec.name);
   auto& type = *info.mutable_type()->mutable_tensor_type();
@@ -60,6 +62,7 @@ class Nodes {
     return tensor.name();
   }
   void set(const char* name, std::int64_t value) { set_attribute(*added_.rbegin(), name, value); }
+  void set_name(const std::string& name) { added_.rbegin()->set_name(name); }
   void append() {
     for (onnx::NodeProto& node : added_) graph_.add_node()->Swap(&node);
   }
@@ -271,6 +274,18 @@ class Group {
     return {};
   }
 
+  // The values of a byte's bits, [8, 1]. A request fails here if a feature is neither -1 nor 1: the index of the Gather is then
+  // out of range, and the engine's error quotes the op's name. The check is part of the model, so nodes of every release make it.
+  static std::string checked_bit_values(Nodes& nodes, const std::string& features) {
+    const std::string is_binary = nodes.add("Greater", {nodes.add("Abs", {features}), nodes.numbers({0.5F}, {1})});
+    const std::string all_binary = nodes.add("ReduceMin", {nodes.cast(is_binary, DType::kFloat32)});
+    nodes.set("keepdims", 0);
+    const std::string index = nodes.cast(nodes.add("Sub", {nodes.numbers({1}, {}), all_binary}), DType::kInt64);
+    std::string values = nodes.add("Gather", {nodes.numbers(bit_values(), {1, 8, 1}), index});
+    nodes.set_name(fmt::format("{} has a 0, which one bit cannot carry (docs/together.md)", features));
+    return values;
+  }
+
   static void pack(const TensorSpec& features, const GroupDevice& device, onnx::ModelProto& part) {
     const TensorSpec& bits = device.bits;
     onnx::GraphProto& graph = *part.mutable_graph();
@@ -286,7 +301,8 @@ class Group {
       x = nodes.add("Concat", {x, nodes.numbers(std::vector<float>(static_cast<std::size_t>(missing), 0), {1, missing})});
       nodes.set("axis", 1);
     }
-    x = nodes.add("MatMul", {nodes.reshape(x, {bytes, 8}), nodes.numbers({1, 2, 4, 8, 16, 32, 64, 128}, {8, 1})});
+    const std::string values = device.has_zeros ? nodes.numbers(bit_values(), {8, 1}) : checked_bit_values(nodes, features.name);
+    x = nodes.add("MatMul", {nodes.reshape(x, {bytes, 8}), values});
     nodes.cast(nodes.reshape(x, {1, bytes}), DType::kUint8, bits.name);
     nodes.append();
     describe_value(*graph.mutable_output(1), bits);

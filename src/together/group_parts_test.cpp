@@ -142,6 +142,49 @@ TEST(GroupPartsTest, FeaturesThatCanBeZeroTakeTwoBits) {
   expect_parts_as_whole(model.SerializeAsString(), 3);
 }
 
+// With weights of 1 and that bias in each device's convolution.
+std::string summing_group(float bias) {
+  onnx::ModelProto model;
+  EXPECT_TRUE(model.ParseFromString(small_group({})));
+  const auto bytes = [](const std::vector<float>& values) {
+    std::string raw(values.size() * sizeof(float), '\0');
+    std::memcpy(raw.data(), values.data(), raw.size());
+    return raw;
+  };
+  for (const onnx::NodeProto& node : model.graph().node())
+    for (onnx::TensorProto& weight : *model.mutable_graph()->mutable_initializer()) {
+      if (node.op_type() == "Conv" && weight.name() == node.input(1)) weight.set_raw_data(bytes(std::vector<float>(9, 1)));
+      if (node.op_type() == "Conv" && weight.name() == node.input(2)) weight.set_raw_data(bytes({bias}));
+    }
+  return model.SerializeAsString();
+}
+
+TEST(GroupPartsTest, LayersOfWholeNumbersTakeTwoBits) { expect_parts_as_whole(summing_group(-3), 3); }
+
+TEST(GroupPartsTest, AZeroThatNoProbeFoundFailsTheRequestByName) {
+  const auto loaded = load_model_bytes(summing_group(-900), "group", {}, {});
+  ASSERT_TRUE(loaded) << loaded.error().message;
+  const auto parts = take_apart(loaded->model, *loaded->engine);
+  ASSERT_TRUE(parts) << parts.error().message;
+  const GroupDevice& device = parts->devices.back();
+  ASSERT_FALSE(device.has_zeros);
+  const auto session = loaded->engine->load_onnx(device.onnx, {});
+  ASSERT_TRUE(session) << session.error().message;
+  const auto run_with_corner = [&](float corner) {
+    std::vector<float> pixels(25, 101);
+    pixels.back() = corner;
+    const Tensor picture = tensor_of(device.picture, pixels);
+    std::vector<RunOutput> outputs(2);
+    return (*session)->run(std::vector{view(picture)}, outputs, {});
+  };
+  // 8 x 101 + 92 - 900 = 0, in the last feature alone.
+  const Status refused = run_with_corner(92);
+  ASSERT_FALSE(refused);
+  EXPECT_NE(refused.error().message.find("device2.features has a 0"), std::string::npos) << refused.error().message;
+  EXPECT_TRUE(run_with_corner(91));
+  EXPECT_TRUE(run_with_corner(93));
+}
+
 TEST(GroupPartsTest, OtherModelsAreRefused) {
   const auto refusal = [](const std::string& onnx) {
     const auto loaded = load_model_bytes(onnx, "group", {}, {});

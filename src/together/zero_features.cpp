@@ -10,8 +10,10 @@
 namespace tideline {
 namespace {
 
-// The first is blank. Zeros that are no coincidence, as in a layer of whole numbers, occur in nearly every picture.
-constexpr int kProbePictures = 4;
+// Zeros that are no coincidence, as in a layer of whole numbers, occur in nearly every picture of the right kind.
+enum class Probe : std::uint8_t { kBlank, kFractions, kSigns, kBits, kWholeNumbers };
+constexpr std::array kProbes{Probe::kBlank, Probe::kFractions, Probe::kFractions,   Probe::kFractions,
+                             Probe::kSigns, Probe::kBits,      Probe::kWholeNumbers};
 
 // Their output is 0 only where their input is, or by coincidence.
 constexpr std::array<std::string_view, 11> kKeepsOffset{"AveragePool", "Clip",  "Dropout", "Flatten",   "Identity", "LeakyRelu",
@@ -36,14 +38,21 @@ bool has_learned_offset(const Graph& graph, TensorId tensor) {
 }
 
 // Uses the generator's bits alone, so that every machine makes the same pictures.
-void fill_picture(std::vector<std::byte>& picture, DType type, std::mt19937& random) {
+float probe_value(Probe probe, std::mt19937& random) {
+  if (probe == Probe::kSigns) return random() % 2 == 0 ? -1.0F : 1.0F;
+  if (probe == Probe::kBits) return static_cast<float>(random() % 2);
+  if (probe == Probe::kWholeNumbers) return static_cast<float>(random() % 7) - 3;
+  return static_cast<float>(random() % 65'536) / 16'383.0F - 2;
+}
+
+void fill_picture(std::vector<std::byte>& picture, DType type, Probe probe, std::mt19937& random) {
   if (type != DType::kFloat32) {
     // Bytes below 0x40 make finite numbers of every type.
     for (std::byte& byte : picture) byte = static_cast<std::byte>(random() % 0x40);
     return;
   }
   for (std::size_t at = 0; at < picture.size(); at += sizeof(float)) {
-    const float value = static_cast<float>(random() % 65'536) / 16'383.0F - 2;
+    const float value = probe_value(probe, random);
     std::memcpy(picture.data() + at, &value, sizeof value);
   }
 }
@@ -57,8 +66,8 @@ Result<bool> may_have_zeros(Engine& engine, const Graph& graph, const GraphTenso
   TIDELINE_TRY(const Bytes bytes, byte_size(picture.dtype, picture.shape));
   std::vector<std::byte> pixels(bytes);
   std::mt19937 random(1);  // NOLINT(bugprone-random-generator-seed): the result must be the same in every run
-  for (int probe = 0; probe < kProbePictures; ++probe) {
-    if (probe > 0) fill_picture(pixels, picture.dtype, random);
+  for (const Probe probe : kProbes) {
+    if (probe != Probe::kBlank) fill_picture(pixels, picture.dtype, probe, random);
     const std::vector<TensorView> inputs{{&picture, pixels}};
     std::vector<RunOutput> outputs(2);
     TIDELINE_CHECK_OK(session->run(inputs, outputs, {}));

@@ -10,7 +10,7 @@
 namespace tideline {
 
 // False only if the input of Sign has a learned offset (a bias or a batch normalisation), and no feature is 0 on a blank picture
-// or on a few seeded ones. A zero then needs a sum that cancels exactly, which rounding decides in the unsplit model too.
+// or on a few seeded ones. That is no proof, so a device that sends one bit also checks each request (group_parts.cpp).
 // `features`: made by Sign in `graph`. `device_onnx`: `picture` -> scores, features.
 Result<bool> may_have_zeros(Engine& engine, const Graph& graph, const GraphTensor& features, const std::string& device_onnx,
                             const TensorSpec& picture);
