@@ -1,6 +1,7 @@
 // tideline tiles: what a model takes in tiles, and its run over several nodes at once.
 #include <algorithm>
 #include <charconv>
+#include <filesystem>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -179,6 +180,22 @@ void print_run(Context& context, const TileGrid& grid, const Tiling& tiling, con
   if (is_prose(context) && is_verified) fmt::print("\n{}\n", verdict_of(run.verification));
 }
 
+// Tiles end with one tensor. Where the automatic cut width lets several cross there, the model is loaded again with width 1.
+Result<LoadedModel> load_for_tiles(const Context& context, ModelArguments arguments, std::optional<std::uint32_t> last_block) {
+  {
+    TIDELINE_TRY(LoadedModel loaded, load_model(arguments, StepBar(context).control()));
+    const Chain& chain = loaded.chain;
+    const std::uint32_t last = last_block.value_or(chain.blocks.front().step ? kInputSteps : 0);
+    const bool ends_wide = loaded.cut_width > 1 && last < chain.block_count() && chain.cuts[last + 1].tensors.size() > 1;
+    std::error_code unreadable;
+    // A pipe cannot be read twice.
+    if (arguments.cut_width || !ends_wide || !std::filesystem::is_regular_file(arguments.model, unreadable)) return loaded;
+  }
+  print_note(context, "tiles end with one tensor, so the model is cut and its blocks are numbered as with --cut-width 1");
+  arguments.cut_width = 1;
+  return load_model(arguments, StepBar(context).control());
+}
+
 Status run(Context& context, const TilesArguments& arguments) {
   if (arguments.strips && arguments.reuse == "yes")
     return Error{ErrorCode::kInvalidArgument, "--strips computes nothing twice, and takes no --reuse"};
@@ -196,7 +213,7 @@ Status run(Context& context, const TilesArguments& arguments) {
     TIDELINE_TRY(cluster, read_cluster(arguments.cluster));
     if (arguments.grid.empty()) choice.grid = grid_for(choice.nodes.empty() ? cluster->nodes.size() : choice.nodes.size());
   }
-  TIDELINE_TRY(const LoadedModel loaded, load_model(arguments.model, StepBar(context).control()));
+  TIDELINE_TRY(const LoadedModel loaded, load_for_tiles(context, arguments.model, choice.last_block));
   note_made_up(context, loaded.made_up_inputs);
   if (!cluster) return print_grids(context, arguments, loaded, choice);
   if (arguments.strips)

@@ -47,7 +47,10 @@ double PicturePart::flops(const std::string& name) const {
 
 Status PicturePart::look(const Graph& whole) {
   if (graph().input_size() != 1 || graph().output_size() != 1)
-    return Error{ErrorCode::kUnsupported, "[tiles] these blocks do not begin and end with one tensor each"};
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("[tiles] these blocks do not begin and end with one tensor each: they read {} and write {}. With "
+                             "--cut-width 1, a single tensor passes between blocks",
+                             graph().input_size(), graph().output_size())};
   for (const onnx::ValueInfoProto* end : {&graph().input(0), &graph().output(0)}) {
     const TensorSpec spec = spec_of(end->name());
     if (spec.dtype != DType::kFloat32 || spec.shape.size() != 4 || spec.shape[0] != 1)
