@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "platform/files.h"
 #include "sqlite/database.h"
+#include "streams/loss_marks.h"
 
 namespace tideline::streams {
 namespace {
@@ -128,6 +129,7 @@ StreamStore::~StreamStore() {
       shelf->is_changed = true;
     }
     write(SteadyTime::min());
+    for (const auto& [id, shelf] : shelves_) write_loss_mark(path_, id, shelf->is_changed ? shelf->record.lost : 0);
   });
 }
 
@@ -175,6 +177,7 @@ void StreamStore::adopt(StreamRecord record) {
   shelf->next = std::max(record.reserved, record.newest() + 1);
   shelf->silent = record.silent;
   shelf->record = std::move(record);
+  shelf->record.lost = std::max(shelf->record.lost, read_loss_mark(path_, shelf->record.id));
   // An earlier release does not update the stored count of results.
   shelf->is_changed = true;
   if (const Shelf* const slot = find(shelf->record.id)) {
@@ -260,6 +263,7 @@ Status StreamStore::keep(const wire::StartStream& request, std::string_view inpu
     shelf->record.place = next_place_++;
     shelf->record.id = request.id;
     shelf->record.first_run = random_run();
+    shelf->record.lost = read_loss_mark(path_, request.id);
   }
   shelf->record.request.assign(reinterpret_cast<const char*>(message.data()), message.size());
   shelf->record.inputs = inputs;
@@ -281,6 +285,7 @@ void StreamStore::forget(const Sha256& id) {
   const std::lock_guard lock(mutex_);
   if (shelves_.erase(id) == 0) return;
   forgotten_.push_back(id);
+  write_loss_mark(path_, id, 0);
   write(SteadyTime::min());
 }
 

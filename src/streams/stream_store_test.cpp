@@ -276,6 +276,24 @@ TEST_F(StreamStoreTest, AFullDiskLosesNothingThatFitsInMemory) {
   EXPECT_EQ(lost(), 0U);
 }
 
+TEST_F(StreamStoreTest, ResultsThatAFullDiskRefusesAtShutdownAreCountedOnce) {
+  {
+    const FullDisk full;
+    for (const std::uint64_t total : {21U, 42U}) {
+      for (int i = 0; i < 21; ++i) add();
+      store_.reset();
+      open();
+      EXPECT_TRUE(store_->keep(request_, ""));
+      EXPECT_EQ(lost(), total);
+    }
+  }
+  store_.reset();
+  open();
+  EXPECT_EQ(lost(), 42U);
+  for (const auto& entry : std::filesystem::recursive_directory_iterator(folder_->path()))
+    EXPECT_EQ(entry.path().string().find(".lost-"), std::string::npos);
+}
+
 TEST_F(StreamStoreTest, AFileThatCannotBeCreatedIsCreatedLater) {
   store_.reset();
   std::filesystem::remove(file());
