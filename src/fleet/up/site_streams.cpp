@@ -27,7 +27,8 @@ constexpr std::uint64_t kUnsecuredMax = 256;
 // Of those that a node has merged: a day's, at one a second.
 constexpr std::uint32_t kFailuresCounted = 100'000;
 
-// Earlier releases know this id alone. A source uses it whenever no stream of another format has it.
+// The id that earlier releases gave a source's stream. New streams have their format in the id, so that results are never read
+// in another format, even if the state has lost the stream or could not store it.
 Sha256 first_stream_id(const std::string& owner, const std::string& task, const std::string& node) {
   return sha256(fmt::format("{}\n{}\n{}", owner, task, node));
 }
@@ -118,9 +119,9 @@ Result<Sha256> SiteStreams::listen(const Source& source, std::shared_ptr<Listene
   TIDELINE_CHECK_OK(wake(source.node));
   auto& streams = site(source.node).streams;
   const auto found = streams.find(first);
-  const bool is_free = found == streams.end() || found->second->stored.format == format ||
-                       (found->second->stored.format.empty() && source.is_model_unchanged);
-  const Sha256 id = is_free && !streams.contains(other) ? first : other;
+  const bool goes_on = found != streams.end() && (found->second->stored.format == format ||
+                                                  (found->second->stored.format.empty() && source.is_model_unchanged));
+  const Sha256 id = goes_on && !streams.contains(other) ? first : other;
   std::shared_ptr<Stream>& stream = streams[id];
   if (!stream) stream = std::make_shared<Stream>();
   stream->stored.node = node;
@@ -370,7 +371,9 @@ void SiteStreams::note_state(Stream& stream, const wire::StreamNews::Stream& tol
   if (told.lost > stream.stored.node_lost)
     note_lost(stream, told.lost - stream.stored.node_lost, "the node's store was full or damaged; see the node's log");
   stream.stored.node_lost = told.lost;
-  if (std::exchange(stream.was_there, told.exists) && !told.exists && !stream.is_retired)
+  // A stream whose start fails exists for a moment, and has no results.
+  const bool has_run = told.exists && (stream.was_there || told.pictures > 0 || told.waiting > 0);
+  if (std::exchange(stream.was_there, has_run) && !told.exists && !stream.is_retired)
     log(LogLevel::kWarning, fmt::format("task '{}': node '{}' no longer has its stream; any results that it held are lost",
                                         stream.stored.task, stream.stored.node));
   const bool has_more = told.waiting > stream.progress.unsecured();

@@ -153,9 +153,17 @@ TEST_F(SiteStreamsTest, ARetiredStreamIsDrainedFirstAndThenEnded) {
   EXPECT_EQ(listen("b"), second);
 }
 
-TEST_F(SiteStreamsTest, AStreamWithoutAStoredFormatContinuesOnlyWithTheSameModel) {
+TEST_F(SiteStreamsTest, AStreamThatTheStateLacksIsReadOnlyInItsOwnFormat) {
   restart();
   const Sha256 id = listen("a");
+  restart();
+  EXPECT_NE(listen("b"), id);
+  restart();
+  EXPECT_EQ(listen("a"), id);
+}
+
+TEST_F(SiteStreamsTest, AStreamWithoutAStoredFormatContinuesOnlyWithTheSameModel) {
+  const Sha256 id = sha256("owner\ndoor\ncamera");  // as 9ef209c made it
   state_.streams[id.hex()] = {.node = "camera"};
   restart();
   EXPECT_EQ(listen("a", true), id);

@@ -21,15 +21,13 @@ std::string plan_inputs_key(const std::string& file_sha256, const Cluster& clust
   return sha256(all).hex();
 }
 
-std::string new_owner(const std::string& state_file, const std::string& file_sha256, const std::vector<LoadedModel>& models) {
+std::string new_owner(const std::string& state_file) {
   std::string machine;
   std::ifstream("/etc/machine-id") >> machine;
   if (machine.size() < 32) return fmt::format("{:02x}", fmt::join(wire::random_session_id().bytes, ""));
   std::error_code unknown;
   const std::string path = std::filesystem::weakly_canonical(std::filesystem::absolute(state_file), unknown).string();
-  std::string all = fmt::format("tideline coordinator {} {} {}", machine, unknown ? state_file : path, file_sha256);
-  for (const LoadedModel& model : models) all += fmt::format("\n{}\n{}", model_key(model), fmt::join(model.labels, "\n"));
-  return sha256(all).hex().substr(0, 32);
+  return sha256(fmt::format("tideline coordinator {} {}", machine, unknown ? state_file : path)).hex().substr(0, 32);
 }
 
 }  // namespace tideline::fleet

@@ -18,8 +18,7 @@ std::string plan_inputs_key(const std::string& file_sha256, const Cluster& clust
                             const FleetProfiles& profiles, const FleetPlanOptions& options);
 
 // The name by which nodes know the coordinator of a new state file. It is the same for one path on one machine, so a coordinator
-// whose state was lost, or never reached the disk, takes over its streams. That holds only for the same fleet file and models,
-// since the format of the results that wait there is lost too. Random on a machine without /etc/machine-id.
-std::string new_owner(const std::string& state_file, const std::string& file_sha256, const std::vector<LoadedModel>& models);
+// whose state never reached the disk takes over its streams. Random on a machine without /etc/machine-id.
+std::string new_owner(const std::string& state_file);
 
 }  // namespace tideline::fleet

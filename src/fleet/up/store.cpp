@@ -4,12 +4,15 @@
 #include <filesystem>
 #include <fstream>
 
+#include <SQLiteCpp/Transaction.h>
 #include <SQLiteCpp/VariadicBind.h>
 #include <fmt/format.h>
+#include <sys/statvfs.h>
 
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "platform/temp_folder.h"
 #include "sqlite/database.h"
 
 namespace tideline::fleet {
@@ -44,8 +47,6 @@ constexpr const char* kLaterTables =
 
 // With less free space, a failure to create the file is put down to a full disk.
 constexpr std::uintmax_t kFullDiskBytes = std::uintmax_t{256} * 1024;
-// SQLite's first page: a file of this size whose log has no tables holds nothing.
-constexpr std::uintmax_t kEmptyStateBytes = 4096;
 
 Error state_error(const std::string& path, const Error& error) {
   switch (error.code) {
@@ -68,12 +69,13 @@ bool is_damaged_state(const std::string& path) {
   return std::string_view("SQLite format 3\0", 16).starts_with(header) || header == std::string(16, '\0');
 }
 
-bool is_empty_on_a_full_disk(const std::string& path) {
-  std::error_code no_file, no_folder;
-  const std::uintmax_t bytes = std::filesystem::file_size(path, no_file);
-  const auto space = std::filesystem::space(std::filesystem::absolute(path).parent_path(), no_folder);
-  return (no_file || bytes <= kEmptyStateBytes) && !no_folder && space.available < kFullDiskBytes;
+bool is_disk_full_or_read_only(const std::string& path) {
+  struct statvfs disk {};
+  return ::statvfs(std::filesystem::absolute(path).parent_path().c_str(), &disk) == 0 &&
+         ((disk.f_flag & ST_RDONLY) != 0 || std::uintmax_t{disk.f_bavail} * disk.f_frsize < kFullDiskBytes);
 }
+
+std::string backup_path(const std::string& path) { return path + ".backup"; }
 
 template <typename OnRow>
 void for_rows(SQLite::Database& db, const char* table, const char* sql, OnRow on_row) {
@@ -153,6 +155,25 @@ Status read_state(sqlite::Database& database, StoredFleet& fleet) {
          fleet.tasks.push_back(std::move(task));
        });
   return first;
+}
+
+// SQLite cannot lock a file on a read-only disk, or recover its log there.
+StoredFleet read_copy(const std::string& path) {
+  StoredFleet fleet;
+  std::error_code failure, no_log;
+  if (!std::filesystem::exists(path, failure)) return fleet;
+  auto folder = TempFolder::make("tideline-state");
+  if (!folder) folder = TempFolder::make("tideline-state", "/dev/shm");
+  const Status read = [&]() -> Status {
+    if (!folder) return folder.error();
+    const std::string copy = folder->path() + "/state";
+    if (!std::filesystem::copy_file(path, copy, failure)) return Error{ErrorCode::kNotFound, failure.message()};
+    std::filesystem::copy_file(path + "-wal", copy + "-wal", no_log);
+    TIDELINE_TRY(sqlite::Database database, sqlite::Database::open(copy, kStateFormat));
+    return read_state(database, fleet);
+  }();
+  if (!read) log(LogLevel::kWarning, fmt::format("starting without all of {}: {}", printable(path, 400), read.error().message));
+  return fleet;
 }
 
 // Rows are updated in place: replacing them would write their index pages too.
@@ -246,7 +267,7 @@ Result<std::unique_ptr<FleetStore>> FleetStore::open(const std::string& path) {
     TIDELINE_CHECK_OK(store->set_aside(opened.error()));
     opened = store->connect();
   }
-  if (!opened && !(opened.error().code == ErrorCode::kNotFound && is_empty_on_a_full_disk(path)))
+  if (!opened && !(opened.error().code == ErrorCode::kNotFound && is_disk_full_or_read_only(path)))
     return state_error(path, opened.error());
   return store;
 }
@@ -270,18 +291,44 @@ Status FleetStore::set_aside(const Error& damage) {
 }
 
 Result<StoredFleet> FleetStore::load() {
-  StoredFleet fleet;
-  if (!database_) return fleet;
-  const Status read = read_state(*database_, fleet);
-  if (read) {
-    written_ = fleet;
-    return fleet;
+  StoredFleet fleet = database_ ? StoredFleet() : read_copy(path_);
+  const Status read = database_ ? read_state(*database_, fleet) : Status();
+  if (!read && read.error().code != ErrorCode::kCorrupt) return state_error(path_, read.error());
+  if (database_) written_ = fleet;
+  if (!read || fleet.owner.empty()) {
+    if (StoredFleet backup = read_copy(backup_path(path_)); !backup.owner.empty()) {
+      fleet.owner = std::move(backup.owner);
+      fleet.streams = std::move(backup.streams);
+      fleet.result_formats = std::move(backup.result_formats);
+    }
   }
-  if (read.error().code != ErrorCode::kCorrupt) return state_error(path_, read.error());
+  if (read) return fleet;
   TIDELINE_CHECK_OK(set_aside(read.error()));
   // Takes the lock again. If it fails, so does the next save, which reports it.
   (void)save(fleet);
   return fleet;
+}
+
+void FleetStore::back_up_streams(const StoredFleet& fleet) {
+  StoredFleet backup{.owner = fleet.owner, .streams = fleet.streams, .result_formats = fleet.result_formats};
+  if (backup == backed_up_) return;
+  const std::string path = backup_path(path_), fresh = path + ".new";
+  std::error_code failure;
+  for (const char* suffix : {"", "-wal"}) std::filesystem::remove(fresh + suffix, failure);
+  if (backup.streams.empty()) {
+    std::filesystem::remove(path, failure);
+  } else {
+    // After a failure the next save tries again.
+    if (auto database = sqlite::Database::open(fresh, kStateFormat); !database || !database->run([&](SQLite::Database& db) {
+          SQLite::Transaction all(db);
+          write_state(db, backup, {});
+          all.commit();
+          db.exec("PRAGMA journal_mode=DELETE");  // moves the log into the file
+        }))
+      return;
+    std::filesystem::rename(fresh, path, failure);
+  }
+  if (!failure) backed_up_ = std::move(backup);
 }
 
 bool FleetStore::differs_beyond_statistics(const StoredFleet& fleet) const {
@@ -298,11 +345,14 @@ Status FleetStore::save(const StoredFleet& fleet) {
                       "delete the new one",
                       path_)};
     if (const Status connected = connect(); !connected) return state_error(path_, connected.error());
+    // The file may be an old one on a disk that is writable again. Damage shows below.
+    (void)read_state(*database_, written_);
   }
   if (fleet == written_) return {};
   const Status saved = database_->transaction([&](SQLite::Database& db) { write_state(db, fleet, written_); });
   if (saved) {
     written_ = fleet;
+    back_up_streams(fleet);
     return {};
   }
   if (saved.error().code != ErrorCode::kCorrupt) return state_error(path_, saved.error());

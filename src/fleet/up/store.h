@@ -71,7 +71,7 @@ struct StoredFleet {
   std::map<std::string, double> used;                      // by name of link or node: bytes, or milliseconds
   std::vector<StoredTask> tasks;                           // in the order in which they came
   std::string plan_inputs_sha256 = {};                     // plan_inputs_key() of the tasks' cuts; empty: unknown
-  std::map<std::string, SinkCounters> sinks = {};          // by destination
+  std::map<std::string, SinkCounters> sinks = {};          // by SinkStatus::id
   std::map<std::string, std::string> result_formats = {};  // write_result_format(), by its SHA-256
   std::map<std::string, std::uint64_t> lost = {};  // results of nodes' cameras, by task; "": of tasks that no longer exist
   bool operator==(const StoredFleet&) const = default;
@@ -79,14 +79,15 @@ struct StoredFleet {
 
 class FleetStore {
  public:
-  // Creates the file if it is missing; on a full disk, save() does so later. A damaged state is logged and set aside.
-  // kInvalidArgument for a file of another kind, which stays unchanged, and for a later version.
+  // Creates the file if it is missing; on a full or read-only disk, save() opens it later. A damaged state is logged and set
+  // aside. kInvalidArgument for a file of another kind, which stays unchanged, and for a later version.
   static Result<std::unique_ptr<FleetStore>> open(const std::string& path);
   ~FleetStore();
   FleetStore(const FleetStore&) = delete;
   FleetStore& operator=(const FleetStore&) = delete;
 
-  // Of a damaged file, what can still be read.
+  // Of a damaged file, what can still be read. The streams of a damaged or deleted state come from PATH.backup, which save()
+  // keeps: without them nobody would fetch the results that wait on nodes, or stop their cameras.
   Result<StoredFleet> load();
   // Whether save() would change more than request statistics, which may wait. Counts of lost events may not.
   bool differs_beyond_statistics(const StoredFleet& fleet) const;
@@ -98,10 +99,12 @@ class FleetStore {
   explicit FleetStore(std::string path);
   Status connect();
   Status set_aside(const Error& damage);
+  void back_up_streams(const StoredFleet& fleet);
 
   std::string path_;
-  std::unique_ptr<sqlite::Database> database_;  // null: the file could not be created yet
+  std::unique_ptr<sqlite::Database> database_;  // null: the file could not be opened yet
   StoredFleet written_;
+  StoredFleet backed_up_;
 };
 
 }  // namespace tideline::fleet

@@ -140,6 +140,21 @@ TEST_F(StoreTest, ADamagedStateIsSetAsideAndItsOtherTablesAreKept) {
   EXPECT_TRUE(std::filesystem::exists(path_ + ".damaged"));
 }
 
+TEST_F(StoreTest, TheStreamsOfALostStateComeFromItsBackup) {
+  StoredFleet fleet = some(10);
+  fleet.owner = "owner";
+  for (const bool is_deleted : {true, false}) {
+    ++fleet.streams.begin()->second.order;
+    ASSERT_TRUE(FleetStore::open(path_).value()->save(fleet));
+    if (is_deleted)
+      std::filesystem::remove(path_);
+    else
+      ASSERT_TRUE(write_file_atomic(path_, std::string(8192, '\0')));
+    const StoredFleet expected{.owner = fleet.owner, .streams = fleet.streams, .result_formats = fleet.result_formats};
+    EXPECT_EQ(FleetStore::open(path_).value()->load().value(), expected);
+  }
+}
+
 TEST_F(StoreTest, OtherFilesAreLeftAlone) {
   std::ofstream(path_) << "this is a letter, and it is long enough to be no database: " << std::string(4096, 'x');
   const auto text = FleetStore::open(path_);
