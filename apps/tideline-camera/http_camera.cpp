@@ -74,7 +74,8 @@ class HttpCamera {
     const std::string why =
         body == Body::kPage
             ? "the camera answers with a page instead of pictures: is the path right, and does it want a user and a password?"
-            : fmt::format("expected a JPEG or a PNG, found '{}'", printable(request.type()));
+        : request.type().empty() ? std::string("expected a JPEG or a PNG, found other data without a Content-Type")
+                                 : fmt::format("expected a JPEG or a PNG, found '{}'", printable(request.type()));
     // Among snapshots, one wrong answer costs that snapshot only.
     if (session_.first_frame())
       session_.reject(why);

@@ -179,6 +179,17 @@ TEST_F(DeliveryTest, AFullDiskStopsNothingAndRepeatsNothing) {
   EXPECT_EQ(health_.status().lost, 0U);
 }
 
+TEST_F(DeliveryTest, WhatANodeStillHasIsNeitherAcknowledgedNorLostAtShutdown) {
+  receiver_.go_down();
+  const FullDisk full(1);
+  start();
+  delivery_->queue().push({.task = "door", .line = "0", .has_upstream_copy = true}, 1);
+  push(1, 3);
+  delivery_->close();
+  EXPECT_EQ(delivery_->queue().first_unsecured(), 1U);
+  EXPECT_EQ(health_.status().lost, 2U);
+}
+
 TEST_F(DeliveryTest, WithoutSinkAndDiskEveryLossIsCounted) {
   receiver_.go_down();
   const FullDisk full(1);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include <memory>
 #include <sstream>
 
@@ -107,6 +108,18 @@ std::string sink_name(const AnswerSink& sink) {
   std::istringstream(sink.target) >> program;
   // "TOKEN=value program" begins with the secret.
   return program.find('=') == std::string::npos ? printable(program, 200) : "command";
+}
+
+std::vector<std::string> distinct_sink_names(const std::vector<AnswerSink>& sinks, const std::string& store) {
+  std::map<std::string, std::map<std::string, std::size_t>> numbers;  // by name, then by spool
+  std::vector<std::string> names;
+  for (const AnswerSink& sink : sinks) {
+    const std::string name = sink_name(sink);
+    auto& alike = numbers[name];
+    const std::size_t number = alike.try_emplace(spool_path(store, destination_of(sink, store)), alike.size() + 1).first->second;
+    names.push_back(number == 1 ? name : fmt::format("{} #{}", name, number));
+  }
+  return names;
 }
 
 std::string kind_name(AnswerSink::Kind kind) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "answers/answer_sink.h"
 
@@ -25,6 +26,8 @@ std::string spool_path(const std::string& store, const Destination& destination)
 
 // For status and logs: of a command only the program, because its arguments may hold tokens.
 std::string sink_name(const AnswerSink& sink);
+// One name for each of `sinks`. Names leave out paths and arguments, so later destinations of the same name get " #2", " #3".
+std::vector<std::string> distinct_sink_names(const std::vector<AnswerSink>& sinks, const std::string& store);
 // The key that selects the kind in a configuration: "file", "mqtt".
 std::string kind_name(AnswerSink::Kind kind);
 

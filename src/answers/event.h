@@ -14,7 +14,8 @@ struct Event {
   std::string line;           // JSON (docs/formats/event.schema.json), without a line's end
   // The picture's file as the model was given it; null where the answer is of none.
   std::shared_ptr<const std::string> picture = nullptr;
-  int orientation = 1;  // in which the picture is to be seen, as orient_image() has it
+  int orientation = 1;             // in which the picture is to be seen, as orient_image() has it
+  bool has_upstream_copy = false;  // a node keeps the result until it is acknowledged, and otherwise sends it again
 };
 
 }  // namespace tideline::answers

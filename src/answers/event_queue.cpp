@@ -43,7 +43,7 @@ void EventQueue::push(Event event, std::uint64_t sequence) {
   std::unique_lock lock(mutex_);
   if (is_closed_) {
     first_abandoned_ = first_abandoned_.value_or(sequence);
-    return health_.count_lost(1, "it came after delivery had shut down");
+    return health_.count_lost(entry->event.has_upstream_copy ? 0 : 1, "it came after delivery had shut down");
   }
   memory_.push_back(entry);
   memory_bytes_ += entry->bytes_;
@@ -122,8 +122,11 @@ void EventQueue::close() {
   const std::optional<std::uint64_t> first = first_unsecured();
   const std::lock_guard lock(mutex_);
   first_abandoned_ = first;
-  health_.count_lost(memory_.size(), spool_path_.empty() ? "still queued at shutdown"
-                                                         : "still queued at shutdown, and the spool could not be written");
+  // One that returned from a damaged spool has been acknowledged.
+  const auto is_lost = [](const auto& entry) { return !entry->event.has_upstream_copy || entry->sequence_ == 0; };
+  health_.count_lost(
+      static_cast<std::uint64_t>(std::count_if(memory_.begin(), memory_.end(), is_lost)),
+      spool_path_.empty() ? "still queued at shutdown" : "still queued at shutdown, and the spool could not be written");
   memory_.clear();
 }
 

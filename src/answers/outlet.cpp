@@ -45,8 +45,9 @@ class DeliveryOutlet final : public Outlet {
   DeliveryOutlet(const DeliveryOutlet&) = delete;
   DeliveryOutlet& operator=(const DeliveryOutlet&) = delete;
 
-  Status open(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options) {
-    for (const AnswerSink& sink : sinks) add_entry(sink, store);
+  Status start(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options) {
+    const std::vector<std::string> names = distinct_sink_names(sinks, store);
+    for (std::size_t i = 0; i < sinks.size(); ++i) add_entry(sinks[i], names[i], store);
     const auto discovery_ids = reserve_discovery_ids(options.routes);
     // All are checked before any of them touches a spool or a broker.
     std::vector<std::unique_ptr<Sink>> opened;
@@ -109,6 +110,7 @@ class DeliveryOutlet final : public Outlet {
       const std::uint64_t queued = lane->delivery->queue().size();
       statuses.push_back(lane->health.status());
       statuses.back().queued = queued;
+      statuses.back().id = lane->destination.key + "-" + lane->destination.access;
     }
     statuses.insert(statuses.end(), orphans_.begin(), orphans_.end());
     return statuses;
@@ -146,17 +148,10 @@ class DeliveryOutlet final : public Outlet {
     EventFilter filter;
   };
 
-  void add_entry(const AnswerSink& sink, const std::string& store) {
+  void add_entry(const AnswerSink& sink, const std::string& name, const std::string& store) {
     Destination destination = destination_of(sink, store);
     auto lane = std::find_if(lanes_.begin(), lanes_.end(), [&](const auto& each) { return each->destination == destination; });
-    if (lane == lanes_.end()) {
-      std::string name = sink_name(sink);
-      // Names leave out paths and arguments, so several may be alike.
-      const auto alike =
-          std::count_if(lanes_.begin(), lanes_.end(), [&](const auto& each) { return sink_name(each->config) == name; });
-      if (alike > 0) name += fmt::format(" #{}", alike + 1);
-      lane = lanes_.insert(lane, std::make_unique<Lane>(sink, std::move(destination), std::move(name)));
-    }
+    if (lane == lanes_.end()) lane = lanes_.insert(lane, std::make_unique<Lane>(sink, std::move(destination), name));
     entries_.push_back(std::make_unique<Entry>(Entry{.config = sink, .lane = lane->get(), .filter = EventFilter(sink.filter)}));
   }
 
@@ -219,7 +214,7 @@ class DeliveryOutlet final : public Outlet {
 Result<std::unique_ptr<Outlet>> Outlet::open(const std::vector<AnswerSink>& sinks, const std::string& store,
                                              const OutletOptions& options) {
   auto outlet = std::make_unique<DeliveryOutlet>();
-  TIDELINE_CHECK_OK(outlet->open(sinks, store, options));
+  TIDELINE_CHECK_OK(outlet->start(sinks, store, options));
   return std::unique_ptr<Outlet>(std::move(outlet));
 }
 

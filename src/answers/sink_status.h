@@ -15,6 +15,7 @@ struct SinkStatus {
   std::uint64_t lost = 0;
   std::string error;       // the current problem; empty when the sink is healthy
   std::string last_error;  // the most recent problem or reason for a loss; kept after recovery
+  std::string id = {};     // the same across restarts and edits for as long as its spool is; empty for an orphan
   bool operator==(const SinkStatus&) const = default;
 };
 

@@ -35,11 +35,12 @@ class Migrator {
  public:
   Migrator(const std::string& store, const std::vector<AnswerSink>& sinks, const std::vector<Route>& routes, bool is_same_config)
       : store_(store), sinks_(sinks), has_routes_(!routes.empty()), is_same_config_(is_same_config) {
+    const std::vector<std::string> names = distinct_sink_names(sinks, store);
     for (const AnswerSink& sink : sinks) {
       const Destination destination = destination_of(sink, store);
       keys_.push_back(destination.key);
       paths_.push_back(spool_path(store, destination));
-      names_.emplace(paths_.back(), sink_name(sink));
+      names_.emplace(paths_.back(), names[paths_.size() - 1]);
     }
     for (const Route& route : routes) sinks_of_task_[route.task].insert(route.sink);
   }
@@ -168,8 +169,9 @@ class Migrator {
     const std::string& destination = stray.spool->destination();
     // The secret in a URL may have changed, or the arguments of a command.
     const bool is_removed = options.empty();
+    const auto without_number = [](const std::string& name) { return name.substr(0, name.rfind(" #")); };
     for (const auto& [path, name] : names_)
-      if (is_removed && name == destination) options.insert(path);
+      if (is_removed && without_number(name) == without_number(destination)) options.insert(path);
     if (options.empty())
       return fmt::format("their sink{} is no longer configured; restore it to deliver them, or delete the file",
                          destination.empty() ? "" : " (" + printable(destination, 200) + ")");

@@ -101,10 +101,13 @@ Result<std::unique_ptr<EventTeller>> EventTeller::open(std::vector<answers::Answ
 void EventTeller::tell(AnswerSeen seen, const LoadedModel& loaded, const std::vector<Tensor>& inputs, const RunAnswer& answer,
                        const std::vector<answers::AnswerSink>& wanted) {
   if (wanted.empty()) return;
+  // Only results that a node keeps come with an id.
+  const bool has_upstream_copy = !seen.id.empty();
   if (seen.id.empty()) seen.id = fmt::format("{}-{:x}", run_, events_++);
   if (seen.taken_ms == 0) seen.taken_ms = wall_ms() - static_cast<std::int64_t>(seen.latency.count());
   const auto wants_picture = [](const answers::AnswerSink& place) { return place.wants_pictures(); };
-  const answers::Event event = event_of(seen, loaded, inputs, answer, std::any_of(wanted.begin(), wanted.end(), wants_picture));
+  answers::Event event = event_of(seen, loaded, inputs, answer, std::any_of(wanted.begin(), wanted.end(), wants_picture));
+  event.has_upstream_copy = has_upstream_copy;
   for (std::size_t i = 0; i < places_.size(); ++i) {
     if (std::find(wanted.begin(), wanted.end(), places_[i]) == wanted.end()) continue;
     check_classes(i, loaded);

@@ -365,9 +365,26 @@ TEST_F(CoordinatorTest, StatusCountsEventsOfEachSinkAcrossARestart) {
   }
   const std::string lines = slurp(path("seen.jsonl"));
   const fleet::StoredFleet state = fleet::FleetStore::open(file_ + ".state").value()->load().value();
-  const fleet::SinkCounters& counters = state.sinks.at(sinks[0]["name"]);
-  EXPECT_EQ(counters.delivered, static_cast<std::uint64_t>(std::count(lines.begin(), lines.end(), '\n')));
-  EXPECT_EQ(counters.lost, 0U);
+  std::uint64_t delivered = 0;
+  for (const auto& [id, counters] : state.sinks) {
+    delivered += counters.delivered;
+    EXPECT_EQ(counters.lost, 0U);
+  }
+  EXPECT_EQ(delivered, static_cast<std::uint64_t>(std::count(lines.begin(), lines.end(), '\n')));
+}
+
+TEST_F(CoordinatorTest, CountersStayWithTheirSinkWhenSinksOfOneNameChangePlaces) {
+  const std::string tasks = slurp(file_) + "answers:\n";
+  const std::string good = "  - {command: 'sh -c \"cat > /dev/null\"'}\n", bad = "  - {command: 'sh -c false'}\n";
+  write("fleet.yaml", tasks + good + bad);
+  start_coordinator();
+  ASSERT_TRUE(eventually([&] { return status()["sinks"][0]["delivered"] >= 10; }));
+  coordinator_.reset();
+  write("fleet.yaml", tasks + bad + good);
+  start_coordinator();
+  const json sinks = status()["sinks"];
+  EXPECT_EQ(sinks[0]["delivered"], 0) << sinks.dump();
+  EXPECT_GE(sinks[1]["delivered"], 10) << sinks.dump();
 }
 
 // The disk is full: what is refused has no effect, and whoever asks is answered.

@@ -125,7 +125,7 @@ TEST_F(Recorders, FindAFleetThatIsKeptUp) {
   json status;
   EXPECT_TRUE(eventually([&] {
     status = run("fleet status " + file + " -o json").json();
-    return status["tasks"].size() == 2 && status["tasks"][1]["frames"]["read"] == 8;
+    return status["tasks"].size() == 2 && status["tasks"][1]["frames"]["read"] == 8 && status["tasks"][1]["requests"] >= 6;
   })) << status;
   EXPECT_EQ(status["tasks"][0]["requests"], 2) << status;
   EXPECT_GE(status["tasks"][1]["requests"], 6) << status;

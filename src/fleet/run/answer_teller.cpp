@@ -42,7 +42,6 @@ Result<std::shared_ptr<AnswerTeller>> AnswerTeller::open(const Fleet& fleet, con
   };
   add(fleet.answers);
   for (const FleetTask& task : fleet.tasks) add(task.answers);
-  if (places.empty() && !watcher) return std::shared_ptr<AnswerTeller>();
   if (!places.empty() && fleet.cluster.result_to == "nowhere")
     return Error{
         ErrorCode::kInvalidArgument,
@@ -50,7 +49,7 @@ Result<std::shared_ptr<AnswerTeller>> AnswerTeller::open(const Fleet& fleet, con
   std::shared_ptr<AnswerTeller> teller(new AnswerTeller);
   for (const Node& node : fleet.cluster.nodes) teller->nodes_.push_back(node.name);
   teller->watcher_ = std::move(watcher);
-  if (places.empty()) return teller;
+  // Also without any sink: the spools of earlier ones are reported.
   const answers::OutletOptions options{
       .is_site = true, .folder = fleet.folder, .routes = routes_of(fleet, places), .is_same_config = is_same_file};
   TIDELINE_TRY(teller->teller_, EventTeller::open(std::move(places), store, options));
@@ -74,7 +73,7 @@ void AnswerTeller::tell(const FleetTask& task, std::size_t source, const LoadedM
     if (shown.taken_ms == 0) shown.taken_ms = wall_ms() - static_cast<std::int64_t>(latency.count());
     watcher_->see(event_of(shown, loaded, inputs, answer, has_whole_pictures(task)));
   }
-  if (teller_) teller_->tell(seen, loaded, inputs, answer, task.answers);
+  teller_->tell(seen, loaded, inputs, answer, task.answers);
 }
 
 }  // namespace tideline::fleet

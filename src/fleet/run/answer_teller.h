@@ -28,7 +28,7 @@ class AnswerWatcher {
 
 class AnswerTeller {
  public:
-  // Null when no task of the fleet says where its answers go, and nobody looks on. `store`: see Outlet::open().
+  // `store`: see Outlet::open().
   // `is_same_file`: the fleet file is known to be unchanged since the last start.
   static Result<std::shared_ptr<AnswerTeller>> open(const Fleet& fleet, const std::string& store,
                                                     std::shared_ptr<AnswerWatcher> watcher = nullptr, bool is_same_file = false);
@@ -40,21 +40,21 @@ class AnswerTeller {
             std::vector<AnswerSeen::Missing> missing = {}, bool has_picture = true);
 
   // One entry for each sink, then one for each orphan spool.
-  std::vector<SinkStatus> sink_statuses() const { return teller_ ? teller_->sink_statuses() : std::vector<SinkStatus>(); }
+  std::vector<SinkStatus> sink_statuses() const { return teller_->sink_statuses(); }
   // A sequence number that covers every tell() that has returned.
-  std::uint64_t published() const { return teller_ ? teller_->published() : 0; }
+  std::uint64_t published() const { return teller_->published(); }
   // For every sink, all events up to this sequence number are delivered, committed to a spool, filtered out or counted as lost.
   // An upstream copy may be released once secured() reaches the published() that was read after its tell(). Never blocks.
-  std::uint64_t secured() const { return teller_ ? teller_->secured() : 0; }
+  std::uint64_t secured() const { return teller_->secured(); }
 
   // As those of EventTeller.
-  std::vector<std::string> take_news() { return teller_ ? teller_->take_news() : std::vector<std::string>(); }
-  std::vector<std::string> finish() const { return teller_ ? teller_->finish() : std::vector<std::string>(); }
+  std::vector<std::string> take_news() { return teller_->take_news(); }
+  std::vector<std::string> finish() const { return teller_->finish(); }
 
  private:
   AnswerTeller() = default;
-  std::vector<std::string> nodes_;          // of the cluster, by index
-  std::unique_ptr<EventTeller> teller_;     // null: no task says where its answers go
+  std::vector<std::string> nodes_;  // of the cluster, by index
+  std::unique_ptr<EventTeller> teller_;
   std::shared_ptr<AnswerWatcher> watcher_;  // null: nobody looks on
 };
 

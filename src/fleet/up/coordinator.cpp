@@ -107,11 +107,11 @@ Status Coordinator::open() {
   seconds_before_ = stored.seconds;
   sinks_before_ = stored.sinks;
   use_ = std::make_shared<UseTally>(stored.used);
-  owner_ = stored.owner.empty() ? new_owner(setup_.state_file, setup_.file_sha256, setup_.models) : stored.owner;
-  streams_ = std::make_unique<SiteStreams>(
-      transport_, setup_.fleet.cluster, owner_, stored,
-      SiteStreams::Watermarks{.published = [teller = teller_] { return teller ? teller->published() : 0; },
-                              .secured = [teller = teller_] { return teller ? teller->secured() : 0; }});
+  owner_ = stored.owner.empty() ? new_owner(setup_.state_file) : stored.owner;
+  streams_ =
+      std::make_unique<SiteStreams>(transport_, setup_.fleet.cluster, owner_, stored,
+                                    SiteStreams::Watermarks{.published = [teller = teller_] { return teller->published(); },
+                                                            .secured = [teller = teller_] { return teller->secured(); }});
   for (const FleetModel& model : setup_.fleet.models)
     is_model_unchanged_.push_back(stored.file_sha256 == setup_.file_sha256 && is_older_than_state(model, setup_.state_file));
   TIDELINE_CHECK_OK(adopt_stored(std::move(stored)));
@@ -495,14 +495,15 @@ void Coordinator::take_snapshot() {
                             .counters = task->tally->counters(),
                             .model_sha256 = model_keys_[task->task.model]});
   for (const UnfitTask& task : unfit_) stored.tasks.push_back(task.stored);
-  sinks_ = teller_ ? teller_->sink_statuses() : std::vector<answers::SinkStatus>();
+  sinks_ = teller_->sink_statuses();
   for (answers::SinkStatus& sink : sinks_) {
-    if (const auto before = sinks_before_.find(sink.name); before != sinks_before_.end()) {
+    if (sink.id.empty()) continue;
+    if (const auto before = sinks_before_.find(sink.id); before != sinks_before_.end()) {
       sink.delivered += before->second.delivered;
       sink.lost += before->second.lost;
       if (sink.last_error.empty()) sink.last_error = before->second.last_error;
     }
-    stored.sinks[sink.name] = {.delivered = sink.delivered, .lost = sink.lost, .last_error = sink.last_error};
+    stored.sinks[sink.id] = {.delivered = sink.delivered, .lost = sink.lost, .last_error = sink.last_error};
   }
   told_ = std::make_shared<const StoredFleet>(std::move(stored));
 }
@@ -521,7 +522,8 @@ Status Coordinator::write_snapshot() {
 
 bool Coordinator::save_if_due(bool is_requested) {
   const SteadyTime now = setup_.clock->now();
-  const bool is_new = now - snapshot_at_ > kSnapshotPeriod;
+  // A client that polls causes two writes a second at most.
+  const bool is_new = now - snapshot_at_ > kSnapshotPeriod || (is_requested && now - saved_ > kSnapshotPeriod);
   if (!is_new && !is_requested) return false;
   if (is_new) take_snapshot();
   if (is_requested || !state_error_.empty() || now - saved_ > kStatisticsPeriod || store_->differs_beyond_statistics(*told_))

@@ -224,10 +224,10 @@ class Coordinator {
   CoordinatorSetup setup_;
   Transport& transport_;
   const Control control_;
-  std::vector<std::string> model_keys_;   // by model
-  std::vector<ModelInputs> inputs_;       // by model
-  TaskFeeds feeds_;                       // of the thread that decides, once it runs
-  std::shared_ptr<AnswerTeller> teller_;  // null: nobody hears of answers
+  std::vector<std::string> model_keys_;  // by model
+  std::vector<ModelInputs> inputs_;      // by model
+  TaskFeeds feeds_;                      // of the thread that decides, once it runs
+  std::shared_ptr<AnswerTeller> teller_;
   const SteadyTime started_;
   std::string owner_;                     // as in the store
   std::string plan_inputs_;               // plan_inputs_key()
