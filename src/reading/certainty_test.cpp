@@ -49,8 +49,8 @@ class CertaintyTest : public testing::Test {
 };
 
 TEST_F(CertaintyTest, KeysThatChangePixelsAreRead) {
-  const Reading flipped =
-      with_processor(R"("size": 64, "do_flip_channel_order": true, "image_mean": [0.1, 0.2, 0.3], "image_std": 0.5)");
+  const Reading flipped = with_processor(
+      R"("image_processor_type": "ViTImageProcessor", "size": 64, "do_flip_channel_order": true, "image_mean": [0.1, 0.2, 0.3], "image_std": 0.5)");
   EXPECT_EQ(flipped.config.input->channels, ChannelOrder::kBgr);
   EXPECT_THAT(flipped.config.input->mean, ElementsAre(0.3F, 0.2F, 0.1F));
   EXPECT_THAT(flipped.config.input->std, Each(0.5F));
@@ -79,6 +79,89 @@ TEST_F(CertaintyTest, WhatIsNotUnderstoodIsNamed) {
   EXPECT_THAT(doubt(with_processor(known + R"("resample": 3)"), "resize"), HasSubstr("resample"));
   EXPECT_THAT(doubt(with_processor(R"("size": 64)"), "mean"), HasSubstr("names no mean"));
   EXPECT_THAT(with_processor(R"("size": )").notes, Contains(HasSubstr("preprocessor_config.json is not used")));
+}
+
+TEST_F(CertaintyTest, ResizingIsSureOnlyOfKnownProcessors) {
+  struct Row {
+    std::string processor, keys;
+    ResizeMode mode;
+    std::string doubt;
+  };
+  const std::string cropping = R"("size": {"shortest_edge": 64}, "crop_size": 64, "do_center_crop": true, "resample": 2)";
+  for (const Row& row : std::vector<Row>{
+           {"ViTImageProcessorFast", R"("size": 64)", ResizeMode::kStretch, "sure"},
+           {"CLIPImageProcessor", cropping, ResizeMode::kCrop, "sure"},
+           {"CLIPImageProcessor", R"("size": 64, "crop_size": 64)", ResizeMode::kCrop, "resample"},
+           {"DeiTFeatureExtractor", R"("size": 64, "crop_size": 64, "resample": 2)", ResizeMode::kStretch, "sure"},
+           {"MobileNetV2ImageProcessor", R"("size": 64)", ResizeMode::kCrop, "crop_size"},
+           {"ConvNextFeatureExtractor", R"("size": 64)", ResizeMode::kCrop, "87.5 %"},
+           {"ConvNextFeatureExtractor", R"("size": 64, "crop_pct": 1)", ResizeMode::kCrop, "sure"},
+           {"ViTImageProcessor", cropping, ResizeMode::kCrop, "does not use"},
+           {"PoolFormerImageProcessor", cropping + R"(, "crop_pct": 0.9)", ResizeMode::kCrop, "image_processor_type"},
+           {"LevitImageProcessor", cropping, ResizeMode::kCrop, "image_processor_type"}}) {
+    const Reading reading = with_processor(fmt::format(R"("image_processor_type": "{}", {})", row.processor, row.keys));
+    EXPECT_EQ(reading.config.input->resize, row.mode) << row.processor << row.keys;
+    EXPECT_THAT(doubt(reading, "resize"), HasSubstr(row.doubt)) << row.processor << row.keys;
+  }
+  EXPECT_THAT(doubt(with_processor(cropping), "resize"), HasSubstr("names no processor"));
+  write("config.json", R"({"model_type": "resnet"})");
+  EXPECT_THAT(doubt(with_processor(R"("size": 64)"), "resize"), HasSubstr("87.5 %"));
+}
+
+TEST_F(CertaintyTest, RtDetrIsNotKnownByItsFileName) {
+  const auto exported = [&](onnx::ModelProto proto, const std::string& head, const std::string& name) {
+    test::say(proto, "author", "Ultralytics");
+    test::say(proto, "description", "Ultralytics best model trained on /yolo/rtdetr/yard.yaml");
+    test::say(proto, "names", "{0: 'cat', 1: 'dog', 2: 'fox'}");
+    if (!head.empty()) test::say(proto, "head", head);
+    return read(proto, name).value();
+  };
+  const onnx::ModelProto rtdetr = test::answering({{"output0", {1, 300, 7}, test::rows(300, 3, 1 / 64.0F)}});
+  const Reading declared = exported(rtdetr, "RTDETRDecoder", "best.onnx");
+  EXPECT_EQ(declared.config.input->resize, ResizeMode::kStretch);
+  EXPECT_EQ(doubt(declared, "resize"), "sure");
+  const Reading older = exported(rtdetr, "", "best.onnx");
+  EXPECT_EQ(older.config.input->resize, ResizeMode::kStretch);
+  EXPECT_THAT(doubt(older, "resize"), HasSubstr("RT-DETR"));
+  for (const char* head : {"Detect", ""}) {
+    const Reading yolo =
+        exported(test::answering({{"output0", {1, 7, 84}, test::turned(test::rows(84, 3), 7)}}), head, "not-rtdetr.onnx");
+    EXPECT_EQ(yolo.config.input->resize, ResizeMode::kLetterbox);
+    EXPECT_EQ(doubt(yolo, "resize"), "sure");
+  }
+}
+
+TEST_F(CertaintyTest, LeadingArithmeticIsSureOnlyAsAKnownNormalisation) {
+  struct Row {
+    float factor, shift, mean, std;
+    bool is_sure;
+  };
+  constexpr float kByte = 1 / 255.0F;
+  for (const Row& row : std::vector<Row>{{kByte, 0, 0, kByte, true},
+                                         {1 / 127.5F, -1, 0, kByte, true},
+                                         {1, -117, 0, kByte, true},
+                                         {1 / 0.229F, -0.485F / 0.229F, 0, 1, true},
+                                         {255, -117, 0, 1, true},
+                                         {0.5F, 0.5F, 0.5F, 0.5F, false},          // from -1..1 to 0..1
+                                         {0.458F, -0.03F, 0.485F, 0.229F, false},  // GoogLeNet's transform_input
+                                         {0.98F, 0.02F, 0.485F, 0.229F, false},    // a folded batch normalisation
+                                         {1, 0, 0.485F, 0.229F, false},
+                                         {0.017F, 0, 0, kByte, false}}) {
+    onnx::ModelProto proto = test::empty_model();
+    test::add_input(proto, "input", {1, 3, 64, 64});
+    test::add_weight(proto, "factor", {1}, row.factor);
+    test::add_weight(proto, "shift", {1}, row.shift);
+    test::add_node(proto, "Mul", {"input", "factor"}, {"scaled"});
+    test::add_node(proto, "Add", {"scaled", "shift"}, {"shifted"});
+    test::add_node(proto, "GlobalAveragePool", {"shifted"}, {"pooled"});
+    test::add_node(proto, "Flatten", {"pooled"}, {"logits"});
+    test::add_output(proto, "logits", {1, 3});
+    const Reading reading = read(proto).value();
+    SCOPED_TRACE(fmt::format("{} x + {}", row.factor, row.shift));
+    EXPECT_FLOAT_EQ(reading.config.input->mean[0], row.mean);
+    EXPECT_FLOAT_EQ(reading.config.input->std[0], row.std);
+    EXPECT_EQ(doubt(reading, "mean") == "sure", row.is_sure);
+  }
 }
 
 TEST_F(CertaintyTest, FilesThatContradictTheModelAreNamed) {

@@ -22,6 +22,47 @@ constexpr double kPilBilinear = 2;
 constexpr std::uint32_t kConvNextWarpSide = 384;
 // YOLOS' processor makes both sides multiples of its patches.
 constexpr std::uint32_t kYolosPatch = 16;
+// ConvNeXt's and timm's default `crop_pct`.
+constexpr double kUsualCropShare = 0.875;
+// DETR's default `max_size`.
+constexpr std::uint32_t kDetrLongestSide = 1333;
+
+// What a processor of transformers does where its file says nothing.
+struct Processor {
+  enum class Number : std::uint8_t { kSquare, kShortest, kShortestUpToMax };  // the meaning of `size: 224`
+  enum class Crop : std::uint8_t { kNever, kOnRequest, kByDefault, kByShare };
+
+  std::string_view name;         // in front of "ImageProcessor" or "FeatureExtractor"
+  std::string_view model_types;  // whose default it is, each between spaces
+  Number number = Number::kSquare;
+  Crop crop = Crop::kNever;
+  bool is_bilinear = true;
+};
+
+// Those whose resizing is known, as of transformers 4.46. Others have steps that their files do not show: LeViT's scales `size`
+// by 256 / 224.
+constexpr auto kProcessors = [] {
+  using enum Processor::Number;
+  using enum Processor::Crop;
+  return std::to_array<Processor>({{"ViT", " vit swin swinv2 swiftformer nat dinat vit_msn "},
+                                   {"Pvt", " pvt "},
+                                   {"Segformer", " segformer "},
+                                   {"Siglip", " siglip ", kSquare, kNever, false},
+                                   {"DeiT", " deit ", kSquare, kByDefault, false},
+                                   {"Beit", " beit ", kSquare, kByDefault, false},
+                                   {"EfficientNet", " efficientnet ", kSquare, kOnRequest, false},
+                                   {"CLIP", " clip ", kShortest, kByDefault, false},
+                                   {"Bit", " bit dinov2 ", kShortest, kByDefault, false},
+                                   {"MobileNetV1", " mobilenet_v1 ", kShortest, kByDefault},
+                                   {"MobileNetV2", " mobilenet_v2 ", kShortest, kByDefault},
+                                   {"MobileViT", " mobilevit mobilevitv2 ", kShortest, kByDefault},
+                                   {"ConvNext", " convnext convnextv2 resnet regnet cvt van ", kShortest, kByShare},
+                                   {"Detr", " detr table-transformer ", kShortestUpToMax},
+                                   {"ConditionalDetr", " conditional_detr ", kShortestUpToMax},
+                                   {"DeformableDetr", " deformable_detr ", kShortestUpToMax},
+                                   {"Yolos", " yolos ", kShortestUpToMax},
+                                   {"RTDetr", " rt_detr rt_detr_v2 d_fine ", kShortest}});
+}();
 
 // The keys of one object. A key counts as understood once it was asked for and had a usable value; null is no value.
 class Keys {
@@ -114,18 +155,58 @@ void set_crop_share(double share, HubPreparation& made) {
         fmt::format("crops to {:.3g} % of the shorter side, and `crop` takes all of it", 100 * share));
 }
 
-void take_geometry(Keys& keys, bool is_yolos, HubPreparation& made) {
+// The processor that the file names, else that of the model's type. A name that is not known stays an unread key.
+std::optional<Processor> processor_of(const Json& json, Keys& keys, std::string_view model_type) {
+  const auto find = [](const auto& matches) {
+    const auto found = std::find_if(kProcessors.begin(), kProcessors.end(), matches);
+    return found == kProcessors.end() ? std::nullopt : std::optional(*found);
+  };
+  const auto by_name = [&](const Json& name) {
+    return find([&](const Processor& each) {
+      const std::string stem(each.name);
+      return name == stem + "ImageProcessor" || name == stem + "ImageProcessorFast" || name == stem + "FeatureExtractor";
+    });
+  };
+  for (const char* key : {"image_processor_type", "feature_extractor_type"}) {
+    if (!json.contains(key) || json[key].is_null()) continue;
+    if (std::string_view(key) == "image_processor_type") keys.pass_over({"feature_extractor_type"});
+    return keys.get(key, by_name);
+  }
+  const std::string word = fmt::format(" {} ", model_type);
+  return find([&](const Processor& each) { return each.model_types.find(word) != std::string_view::npos; });
+}
+
+// `size`, with a plain number as the processor understands it.
+std::optional<HubSize> resize_target(Keys& keys, const std::optional<Processor>& processor) {
   using enum HubSize::Kind;
-  auto size = keys.get("size", hub_size_of);
-  if (const auto longest = keys.get("max_size", side_of); longest && size && size->kind == kNumber)
-    size = HubSize{kBetween, {size->sides[0], *longest}};
+  const auto size = keys.get("size", hub_size_of);
+  const auto longest = keys.get("max_size", side_of);
+  if (!size || size->kind != kNumber) return size;
+  if (processor && processor->number == Processor::Number::kSquare) return HubSize{kExact, size->sides};
+  if (longest || (processor && processor->number == Processor::Number::kShortestUpToMax))
+    return HubSize{kBetween, {size->sides[0], longest.value_or(kDetrLongestSide)}};
+  return processor ? HubSize{kShortest, size->sides} : size;
+}
+
+void take_geometry(Keys& keys, const std::optional<Processor>& processor, HubPreparation& made) {
+  using enum HubSize::Kind;
+  using enum Processor::Crop;
+  const auto size = resize_target(keys, processor);
   const auto crop = keys.get("crop_size", hub_size_of);
   const auto pad = keys.get("pad_size", hub_size_of);
-  const auto share = keys.number("crop_pct");
+  const bool has_share = processor && processor->crop == kByShare;
+  auto share = keys.number("crop_pct");
+  if (has_share && !share) share = kUsualCropShare;
   // Without `pad_size` only the pictures of a batch are padded, to the largest of them.
   const bool pads = keys.flag("do_pad", true) && pad;
-  const bool crops = keys.flag("do_center_crop", crop.has_value());
-  if (keys.number("resample").value_or(kPilBilinear) != kPilBilinear)
+  const bool crops = keys.flag("do_center_crop", processor ? processor->crop == kByDefault : crop.has_value());
+  if (!processor) made.resize_differences.emplace_back("names no processor whose resizing is known");
+  if (processor && crops && (processor->crop == kNever || has_share))
+    made.resize_differences.emplace_back("has `do_center_crop`, which its processor does not use");
+  if (processor && share && !has_share) made.resize_differences.emplace_back("has `crop_pct`, which its processor does not use");
+  if (crops && !crop) made.resize_differences.emplace_back("names no `crop_size`");
+  const auto filter = keys.number("resample");
+  if (filter ? *filter != kPilBilinear : processor && !processor->is_bilinear)
     made.resize_differences.emplace_back("has a `resample` other than bilinear");
   if (!keys.flag("do_resize", true) || !size) {
     made.resize_differences.emplace_back("names no size to resize to");
@@ -136,10 +217,14 @@ void take_geometry(Keys& keys, bool is_yolos, HubPreparation& made) {
   made.size = size->sides;
   if (crops) {
     if (crop) made.size = crop->sides;
+    if (size->kind == kExact) {
+      if (*made.size != size->sides)
+        made.resize_differences.emplace_back("crops the stretched picture, and `stretch` keeps all of it");
+      return;
+    }
     set_crop_share(1.0 * (*made.size)[0] / size->sides[0], made);
-    if (size->kind != kExact) return;
-    made.resize = ResizeMode::kStretch;
-    if (*made.size != size->sides) made.resize_differences.back() = "crops the stretched picture, and `stretch` keeps all of it";
+    if ((*made.size)[0] != (*made.size)[1] || size->kind == kBetween || size->kind == kAtMost)
+      made.resize_differences.emplace_back("crops a part that depends on the picture's proportions");
   } else if (share) {
     if (size->sides[0] < kConvNextWarpSide) set_crop_share(*share, made);
   } else if (pads) {
@@ -147,7 +232,7 @@ void take_geometry(Keys& keys, bool is_yolos, HubPreparation& made) {
     made.resize = ResizeMode::kLetterbox;
     made.resize_differences.emplace_back("pads to `pad_size`, and whether boxes count the padding depends on the training");
   } else if (size->kind == kBetween || size->kind == kShortest) {
-    const std::uint32_t multiple = is_yolos ? kYolosPatch : 1;
+    const std::uint32_t multiple = processor && processor->name == "Yolos" ? kYolosPatch : 1;
     const std::uint32_t longest = size->kind == kBetween ? size->sides[1] : static_cast<std::uint32_t>(limits::kImageSideMax);
     const std::uint32_t most = std::max(longest / multiple, 1U) * multiple;
     made.size.reset();
@@ -179,14 +264,14 @@ bool set_values(double factor, const Triple& mean, const Triple& std, HubPrepara
 }
 
 // False where the numbers are there and unusable.
-bool take_values(Keys& keys, bool is_mobilevit, HubPreparation& made) {
+bool take_values(Keys& keys, std::string_view processor, HubPreparation& made) {
   const bool rescales = keys.flag("do_rescale", true);
   const double factor = keys.number("rescale_factor").value_or(1 / 255.0);
   const bool has_offset = keys.flag("rescale_offset", false) && rescales;
   const auto stated_mean = keys.get("image_mean", triple_of), stated_std = keys.get("image_std", triple_of);
-  const bool normalises = keys.flag("do_normalize", !is_mobilevit);
+  const bool normalises = keys.flag("do_normalize", processor != "MobileViT" && processor != "RTDetr");
   // EfficientNet's processor divides by the deviation once more.
-  const bool divides_again = keys.flag("include_top", false);
+  const bool divides_again = keys.flag("include_top", processor == "EfficientNet");
   if ((normalises && !stated_mean) || ((normalises || divides_again) && !stated_std)) return true;
   Triple mean = normalises ? *stated_mean : Triple{0, 0, 0};
   Triple std = normalises ? *stated_std : Triple{1, 1, 1};
@@ -206,11 +291,11 @@ HubPreparation transformers_preparation(const Json& processor, std::string_view 
   keys.pass_over({"processor_class", "transformers_version", "format", "do_convert_annotations", "do_convert_rgb", "data_format",
                   "input_data_format", "default_to_square", "device", "return_tensors", "disable_grouping", "do_reduce_labels",
                   "reduce_labels", "return_segmentation_masks"});
-  const std::string kind = keys.text("image_processor_type") + keys.text("feature_extractor_type");
-  const bool is_mobilevit = kind.starts_with("MobileViT") || model_type.starts_with("mobilevit");
-  if (keys.flag("do_flip_channel_order", keys.flag("do_flip_channels", is_mobilevit))) made.order = ChannelOrder::kBgr;
-  take_geometry(keys, kind.starts_with("Yolos") || model_type == "yolos", made);
-  const bool are_usable = take_values(keys, is_mobilevit, made);
+  const std::optional<Processor> known = processor_of(processor, keys, model_type);
+  const std::string_view name = known ? known->name : "";
+  if (keys.flag("do_flip_channel_order", keys.flag("do_flip_channels", name == "MobileViT"))) made.order = ChannelOrder::kBgr;
+  take_geometry(keys, known, made);
+  const bool are_usable = take_values(keys, name, made);
   made.unread = keys.unread();
   if (!are_usable) made.unread.insert(made.unread.begin(), {"rescale_factor", "image_mean", "image_std"});
   return made;
@@ -222,12 +307,12 @@ HubPreparation timm_preparation(const Json& config) {
   made.size = keys.get("input_size", [](const Json& json) {
     return json.is_array() && json.size() == 3 ? sides_of(json[2], json[1]) : std::nullopt;
   });
-  // timm's default share.
-  set_crop_share(keys.number("crop_pct").value_or(0.875), made);
+  set_crop_share(keys.number("crop_pct").value_or(kUsualCropShare), made);
   const std::string mode = keys.text("crop_mode");
   if (mode == "squash") made.resize = ResizeMode::kStretch;
   if (!mode.empty() && mode != "center" && mode != "squash") made.resize_differences.emplace_back("has another `crop_mode`");
-  if (const std::string filter = keys.text("interpolation"); !filter.empty() && filter != "bilinear")
+  // The default is bicubic.
+  if (keys.text("interpolation") != "bilinear")
     made.resize_differences.emplace_back("has an `interpolation` other than bilinear");
   // The other keys describe the network and its origin.
   const auto mean = keys.get("mean", triple_of), std = keys.get("std", triple_of);

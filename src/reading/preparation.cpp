@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/characters.h"
 #include "base/limits.h"
 #include "base/text.h"
 
@@ -53,18 +54,42 @@ Finding found_in_hub(const Clues& clues, std::string doubt = "") {
   return doubt.empty() ? Finding{Certainty::kSure, said} : Finding{Certainty::kGuessed, said + ", but " + doubt};
 }
 
-// The model's own first ops tell what it expects: bytes are divided by some hundred, or their mean is taken from them.
-Values behind_arithmetic(const InputArithmetic& own) {
+constexpr std::string_view kUnknownArithmetic = "the model begins with arithmetic that is no known normalisation";
+
+// Whether the model's first ops are a usual (x - mean) / deviation of inputs from 0 to `range`.
+bool normalises(const InputArithmetic& own, double range) {
+  const auto is_near = [](double value, double wanted) { return std::abs(value / wanted - 1) < 0.01; };
+  for (std::size_t i = 0; i < std::max(own.factor.size(), own.shift.size()); ++i) {
+    // Both in terms of values from 0 to 1.
+    const double deviation = 1 / (own.factor[i % own.factor.size()] * range);
+    const double mean = -own.shift[i % own.shift.size()] * deviation;
+    const bool keeps_scale = is_near(deviation, 1) || is_near(deviation, 1 / 255.0);
+    // Bytes to 0..1, or back.
+    const bool only_rescales = mean == 0 && keeps_scale && !is_near(deviation * range, 1);
+    // The statistics of photo collections (ImageNet, CLIP, CIFAR) and 0.5 lie in these intervals.
+    const bool centres = mean > 0.38 && mean < 0.52 && (keeps_scale || (deviation > 0.19 && deviation < 0.51));
+    const bool is_mnist = is_near(mean, 0.1307) && is_near(deviation, 0.3081);
+    if (!only_rescales && !centres && !is_mnist) return false;
+  }
+  return true;
+}
+
+// What the model's first ops say about its input; nothing where they say nothing, as with a folded batch normalisation.
+std::optional<Values> behind_arithmetic(const InputArithmetic& own) {
+  if (normalises(own, 255))
+    return Values{.std = kOfBytes, .certainty = Certainty::kSure, .why = "the model itself normalises bytes from 0 to 255"};
+  if (normalises(own, 1)) return Values{.certainty = Certainty::kSure, .why = "the model itself normalises values from 0 to 1"};
   const auto largest = [](const std::vector<double>& values) {
     double most = 0;
     for (const double value : values) most = std::max(most, std::abs(value));
     return most;
   };
-  const bool takes_bytes = largest(own.factor) < 0.1 || (largest(own.factor) <= 1 && largest(own.shift) > 10);
-  return {
-      .std = takes_bytes ? kOfBytes : std::array<float, 3>{1, 1, 1},
-      .certainty = Certainty::kSure,
-      .why = takes_bytes ? "the model itself normalises bytes from 0 to 255" : "the model itself normalises values from 0 to 1"};
+  const double factor = largest(own.factor), shift = largest(own.shift);
+  if (own.shift.front() > 0 && std::abs(shift - factor) < 0.01 * factor)
+    return Values{.mean = kHalf, .std = kHalf, .why = "the model's first ops suit values from -1 to 1"};
+  if (factor < 0.1 || (factor <= 1 && shift > 10))
+    return Values{.std = kOfBytes, .why = "the model's first ops suit bytes from 0 to 255"};
+  return std::nullopt;
 }
 
 Values of_keras(const Clues& clues) {
@@ -79,12 +104,10 @@ Values of_keras(const Clues& clues) {
   return {.mean = kHalf, .std = kHalf, .why = "most of Keras' networks take values from -1 to 1"};
 }
 
-// From the model alone.
-Values own_values(const Clues& clues, const OutputGuess* output) {
+// What is usual for models of this kind.
+Values usual_values(const Clues& clues, const OutputGuess* output) {
   const Family family = output != nullptr ? output->family : Family::kOther;
   const bool finds_boxes = output != nullptr && output->finds_boxes;
-  if (clues.picture->dtype == DType::kUint8) return {.certainty = Certainty::kSure, .why = "the model takes bytes as they are"};
-  if (clues.arithmetic) return behind_arithmetic(*clues.arithmetic);
   if (clues.is_yolov5() && output != nullptr && !finds_boxes)
     return {.mean = kImagenetMean, .std = kImagenetStd, .why = "YOLOv5's classifiers take ImageNet's mean and deviation"};
   if (clues.is_ultralytics() && family != Family::kYolox)
@@ -115,6 +138,17 @@ Values own_values(const Clues& clues, const OutputGuess* output) {
       .mean = kImagenetMean, .std = kImagenetStd, .why = "ImageNet's mean and deviation, as most networks of PyTorch take them"};
 }
 
+// From the model alone.
+Values own_values(const Clues& clues, const OutputGuess* output) {
+  if (clues.picture->dtype == DType::kUint8) return {.certainty = Certainty::kSure, .why = "the model takes bytes as they are"};
+  if (!clues.arithmetic) return usual_values(clues, output);
+  if (auto values = behind_arithmetic(*clues.arithmetic)) return std::move(*values);
+  Values values = usual_values(clues, output);
+  values.certainty = Certainty::kGuessed;
+  values.why += fmt::format("; {}", kUnknownArithmetic);
+  return values;
+}
+
 Values values_of(const Clues& clues, const OutputGuess* output) {
   Values own = own_values(clues, output);
   const auto& hub = clues.hub.preparation;
@@ -134,7 +168,13 @@ Values values_of(const Clues& clues, const OutputGuess* output) {
     }
     return own;
   }
-  auto [certainty, why] = found_in_hub(clues);
+  if (clues.arithmetic && behind_arithmetic(*clues.arithmetic)) {
+    own.order = hub->order;
+    if (hub->mean != own.mean || hub->std != own.std)
+      own.why += fmt::format(", but {} has another mean and deviation", hub->file);
+    return own;
+  }
+  auto [certainty, why] = found_in_hub(clues, std::string(clues.arithmetic ? kUnknownArithmetic : ""));
   return {.mean = hub->mean, .std = hub->std, .order = hub->order, .certainty = certainty, .why = std::move(why)};
 }
 
@@ -145,6 +185,32 @@ struct Fit {
   Certainty certainty = Certainty::kGuessed;
   std::string why;
 };
+
+// Ultralytics letterboxes pictures for YOLO and stretches them for RT-DETR. A file can have any name, and older exporters
+// write no `head`.
+Fit fit_of_ultralytics(const Clues& clues, const OutputGuess& output) {
+  const Fit yolo{.certainty = Certainty::kSure, .why = "Ultralytics' YOLO sees the whole picture in its own proportions"};
+  const Fit rtdetr{
+      .mode = ResizeMode::kStretch, .certainty = Certainty::kSure, .why = "Ultralytics stretches pictures for RT-DETR"};
+  const auto names_rtdetr = [](const std::string& text) {
+    return text.find("rtdetr") != std::string::npos || text.find("rt-detr") != std::string::npos;
+  };
+  const std::string head = lower_case(clues.metadata("head"));
+  if (names_rtdetr(head)) return rtdetr;
+  for (const std::string_view known : {"detect", "segment", "pose"})
+    if (head.find(known) != std::string::npos) return yolo;
+  // "Ultralytics NAME model trained on PATH"
+  const std::string_view description = clues.metadata("description");
+  const std::string name = lower_case(description.substr(0, description.find(" model")));
+  if (names_rtdetr(name)) return rtdetr;
+  const OutputStep& step = output.section.steps.front();
+  if (step.is_relative && step.format != BoxFormat::kYolov8 && !clues.is_yolov5())
+    return {.mode = ResizeMode::kStretch,
+            .why = "rows of boxes from 0 to 1 are RT-DETR's, for which Ultralytics stretches pictures"};
+  const bool is_yolo = clues.is_yolov5() || step.format == BoxFormat::kYolov8 || name.find("yolo") != std::string::npos;
+  if (is_yolo && head.empty()) return yolo;
+  return {.why = "Ultralytics keeps the proportions for YOLO and stretches for RT-DETR; the file does not say which it is"};
+}
 
 Fit fit_of(const Clues& clues, const OutputGuess* output) {
   const bool finds_boxes = output != nullptr && output->finds_boxes;
@@ -160,11 +226,7 @@ Fit fit_of(const Clues& clues, const OutputGuess* output) {
             .certainty = certainty,
             .why = std::move(why)};
   }
-  if (clues.is_ultralytics() && finds_boxes && output->family != Family::kYolox) {
-    if (clues.says("rtdetr") || clues.says("rt-detr"))
-      return {.mode = ResizeMode::kStretch, .certainty = Certainty::kSure, .why = "Ultralytics stretches pictures for RT-DETR"};
-    return {.certainty = Certainty::kSure, .why = "Ultralytics' detectors see the whole picture in its own proportions"};
-  }
+  if (clues.is_ultralytics() && finds_boxes && output->family != Family::kYolox) return fit_of_ultralytics(clues, *output);
   if (clues.is_ultralytics() && !finds_boxes)
     return {.mode = ResizeMode::kCrop,
             .certainty = Certainty::kSure,
