@@ -86,6 +86,21 @@ NumberedLines numbered_lines(const LabelLines& lines, NumberAndName (*split)(std
   return found;
 }
 
+// Whether the numbers of a list that does not count properly are part of the names. They are if only a space follows them, and
+// either each is its line's position ("0 stars", "1 star", "unrated"), so that no class can get another's name, or the words
+// behind them repeat as units do ("0 mph", "1 mph", "5 mph", "stop").
+bool are_quantities(const NumberedLines& found, const LabelLines& lines) {
+  std::set<std::string_view> words;
+  bool are_positions = true;
+  for (const NamedClass& each : found.classes) {
+    const std::string_view line = lines[each.line - 1].text;
+    if (line.substr(std::min(line.find_first_not_of("0123456789"), line.size())) != " " + each.name) return false;
+    words.insert(each.name);
+    are_positions = are_positions && each.number == each.line - 1;
+  }
+  return are_positions || 3 * words.size() <= 2 * found.classes.size();
+}
+
 // Applies `strip` if every line that is not empty has what it takes off.
 template <typename Strip>
 void strip_from_all(LabelLines& lines, Strip strip) {
@@ -124,8 +139,6 @@ bool is_double_spaced(const LabelLines& lines) {
 
 Result<std::vector<NamedClass>> classes_by_position(LabelLines lines, std::string_view file) {
   if (is_double_spaced(lines)) std::erase_if(lines, [](const LabelLine& line) { return line.text.empty(); });
-  if (lines.front().text.empty())
-    return refusal(file, 1, "an empty first line would be class 0: remove it, or give that class a name such as 'background'");
   if (lines.size() == 1 && std::count(lines[0].text.begin(), lines[0].text.end(), ',') > 1)
     return refusal(file, 1, "all names stand on one line: write one on each line, or put [ ] around them");
   std::vector<NamedClass> classes;
@@ -158,6 +171,7 @@ Result<std::vector<NamedClass>> classes_of_lines(std::string_view text, std::str
   NumberedLines first = numbered_lines(lines, number_first);
   const bool counts =
       first.numbers.contains(0) && first.numbers.contains(1) && first.classes.size() >= first.titles + first.strays;
+  if (counts && !first.is_regular() && are_quantities(first, lines)) return classes_by_position(std::move(lines), name);
   if (counts && first.stray)
     return refusal(
         name, first.stray->number,

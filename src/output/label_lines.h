@@ -9,8 +9,8 @@
 
 namespace tideline {
 
-// Without numbers a line's position is its class, so kInvalidArgument names a line that may or may not be meant as one: a
-// comment, or an empty first line.
+// Without numbers a line's position is its class, and an empty line is a class without a name. kInvalidArgument names a line
+// that may or may not be meant as a class, such as a comment.
 Result<std::vector<NamedClass>> classes_of_lines(std::string_view text, std::string_view name);
 
 }  // namespace tideline

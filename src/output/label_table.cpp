@@ -10,6 +10,7 @@
 #include "base/characters.h"
 #include "base/limits.h"
 #include "base/text.h"
+#include "output/label_lines.h"
 #include "output/label_text.h"
 
 namespace tideline {
@@ -236,7 +237,8 @@ Result<std::vector<NamedClass>> classes_in(std::span<const TableRow> rows, const
       return refusal(file, row.line,
                      fmt::format("expected the number of a class in column {}, found '{}'; remove rows that are no classes",
                                  *columns.number + 1, printable(row.cell(*columns.number), 40)));
-    if (columns.name >= row.cells.size() || (!number && row.cell(columns.name).empty()))
+    // The first class may be a background without a name.
+    if (columns.name >= row.cells.size() || (!number && !classes.empty() && row.cell(columns.name).empty()))
       return refusal(file, row.line, fmt::format("expected the name of a class in column {}, found none", columns.name + 1));
     for (std::size_t column = header == nullptr ? row.cells.size() : header->cells.size(); column < row.cells.size(); ++column)
       if (!row.cells[column].empty())
@@ -245,6 +247,42 @@ Result<std::vector<NamedClass>> classes_in(std::span<const TableRow> rows, const
     classes.push_back({.number = number, .name = row.cells[columns.name], .line = row.line});
   }
   return classes;
+}
+
+// One cell in each row and no quotes to take off: a list of lines, whatever the file is called.
+bool is_plain_list(std::span<const TableRow> rows, std::string_view text) {
+  return !declared_separator(text) && !text.starts_with('"') && text.find("\n\"") == std::string_view::npos &&
+         std::all_of(rows.begin(), rows.end(), [](const TableRow& row) { return row.cells.size() == 1; });
+}
+
+// Whether each separator has a space behind it, as in a sentence.
+bool is_punctuation(std::string_view text, char separator) {
+  for (std::size_t at = text.find(separator); at != std::string_view::npos; at = text.find(separator, at + 1))
+    if (separator == '\t' || !text.substr(at + 1).starts_with(' ')) return false;
+  return true;
+}
+
+// The lines as classes, where the separators are evidently part of the names: "tench, Tinca tinca", "1,car, small".
+std::optional<std::vector<NamedClass>> names_with_separators(std::span<const TableRow> rows, char separator,
+                                                             std::string_view text, std::string_view file) {
+  if (declared_separator(text)) return std::nullopt;
+  auto classes = classes_of_lines(text, file);
+  if (!classes || classes->empty()) return std::nullopt;
+  const bool are_phrases =
+      std::all_of(classes->begin(), classes->end(), [&](const NamedClass& each) { return is_punctuation(each.name, separator); });
+  // Rows above the first one with several cells may be titles.
+  const auto wide = std::find_if(rows.begin(), rows.end(), [](const TableRow& row) { return row.cells.size() > 1; });
+  bool is_list = false;
+  if (classes->front().number) {
+    const bool is_ragged =
+        std::any_of(wide, rows.end(), [&](const TableRow& row) { return row.cells.size() != wide->cells.size(); });
+    is_list = are_phrases && (is_ragged || !is_punctuation(text, separator));
+  } else {
+    const auto numbered = std::count_if(rows.begin(), rows.end(), [](const TableRow& row) { return row.has_number(); });
+    const bool has_single = std::any_of(wide, rows.end(), [](const TableRow& row) { return row.cells.size() == 1; });
+    is_list = 4 * static_cast<std::size_t>(numbered) <= rows.size() && (are_phrases || has_single);
+  }
+  return is_list ? std::optional(std::move(*classes)) : std::nullopt;
 }
 
 }  // namespace
@@ -261,9 +299,14 @@ Result<std::vector<NamedClass>> classes_of_table(std::string_view text, std::str
   if (all.empty()) return std::vector<NamedClass>();
   if (all.size() > kRowsMax) return refusal(name, all.back().line, fmt::format("more than {} labels", limits::kLabelsMax));
   if (all.back().is_unclosed) return refusal(name, all.back().line, "a quote begins in this row and is never closed");
-  if (!shape.header) {
-    TIDELINE_TRY(const TableColumns columns, columns_by_content(all, name));
-    return classes_in(all, nullptr, columns, name);
+  // Further down in a list, "name" or "label" is a class.
+  const bool has_header = shape.header && (*shape.header < 2 || all[*shape.header].follows_gap || !is_plain_list(all, text));
+  if (!has_header) {
+    if (is_plain_list(all, text)) return classes_of_lines(text, name);
+    const Result<TableColumns> columns = columns_by_content(all, name);
+    if (columns) return classes_in(all, nullptr, *columns, name);
+    if (auto classes = names_with_separators(all, shape.separator, text, name)) return std::move(*classes);
+    return columns.error();
   }
   const TableRow& header = all[*shape.header];
   const std::span<const TableRow> rows = std::span(all).subspan(*shape.header + 1);

@@ -119,14 +119,36 @@ TEST(Labels, WhatIsAmbiguousIsRefusedWithItsLine) {
                         {"l.csv", "id,name\n0,\"car\n1,person\n", "l.csv:2: a quote begins"},
                         {"l.csv", "Nr,Klasse,Farbe\n0,car,red\n1,person,blue\n", "l.csv:1: it is not clear which column"},
                         {"l.csv", "car\nlabel\nperson\n", "l.csv:2: 'label' may be the header or a class"},
-                        {"l.txt", "0 car\n1 person\nbus\n", "l.txt:3: expected a number and a name"},
+                        {"l.txt", "0: car\n1: person\nbus\n", "l.txt:3: expected a number and a name"},
+                        {"l.txt", "0 car\n1 traffic\nlight\n2 bus\n", "l.txt:3: expected a number and a name"},
+                        {"l.csv", "Code,Meaning\nn01,car\nn02,person\n", "l.csv:1: it is not clear which column"},
+                        {"l.csv", "Nr, Klasse, Farbe\n0, car, red\n1, person, blue\n", "l.csv:1: it is not clear which column"},
                         {"l.txt", "0 car\n1 person\n1 bus\n", "l.txt:3: two labels have the number 1"},
                         {"l.txt", "car\nperson\n```\n", "l.txt:3: a mark of Markdown"},
                         {"l.csv", "index,weight\n0,7\n1,9\n", "l.csv:1: it is not clear which column"},
                         {"l.txt", "# classes\ncar\nperson\n", "l.txt:1: each line is a class"},
-                        {"l.txt", "\ncar\nperson\n", "l.txt:1: an empty first line"},
                         {"l.txt", "car, person, bus\n", "l.txt:1: all names stand on one line"}})
     EXPECT_TRUE(refusal_of(row.file, row.name).starts_with(row.message)) << row.file << refusal_of(row.file, row.name);
+}
+
+TEST(Labels, ListsAreReadAlikeInTextAndCsvFiles) {
+  for (const auto& [file, names] : std::vector<std::pair<std::string_view, Names>>{
+           {"\nperson\ncar\n", {"", "person", "car"}},
+           {" \nperson\n\ncar\nbus\n", {"", "person", "", "car", "bus"}},
+           {"0 stars\n1 star\n2 stars\nunrated\n", {"0 stars", "1 star", "2 stars", "unrated"}},
+           {"0 mph\n1 mph\n5 mph\nstop\n", {"0 mph", "1 mph", "5 mph", "stop"}},
+           {"0 euro\n1 euro\n1 cent\n", {"0 euro", "1 euro", "1 cent"}},
+           {"tench, Tinca tinca\ngoldfish, Carassius\n", {"tench, Tinca tinca", "goldfish, Carassius"}},
+           {"\ntench,Tinca tinca\nshark\n", {"", "tench,Tinca tinca", "shark"}},
+           {"0,person\n1,car, small\n2,dog\n", {"person", "car, small", "dog"}},
+           {"1: car\n0: person\n", {"person", "car"}},
+           {"photo\ndate\nname\nsignature\n", {"photo", "date", "name", "signature"}}})
+    for (const std::string_view name : {"labels.txt", "labels.csv"}) {
+      const auto labels = parse_labels(file, name);
+      ASSERT_TRUE(labels) << file << labels.error().message;
+      EXPECT_EQ(*labels, names) << name << ": " << file;
+    }
+  EXPECT_EQ(*parse_labels("name,colour\n,black\ncar,red\n", "labels.csv"), (Names{"", "car"}));
 }
 
 TEST(Labels, MayBeEscapedAsPythonDoes) {
