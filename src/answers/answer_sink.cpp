@@ -125,7 +125,9 @@ Result<std::string> broker_entry(const AddressParts& parts) {
   if (!parts.credentials.empty()) return Error{ErrorCode::kInvalidArgument, std::string(kBrokerLogin)};
   const std::size_t slash = parts.rest.find('/');
   std::string broker(parts.rest.substr(0, slash));
-  if (broker.ends_with(']') || broker.find(':') == std::string::npos) broker += ":1883";
+  // A variable may hold the port too.
+  TIDELINE_TRY(const std::string expanded, with_environment(broker));
+  if (expanded.ends_with(']') || expanded.find(':') == std::string::npos) broker += ":1883";
   const std::string topic(slash == std::string_view::npos ? "" : parts.rest.substr(slash + 1));
   return fmt::format("{{mqtt: {}{}}}", in_quotes(broker), topic.empty() ? "" : ", topic: " + in_quotes(topic));
 }
@@ -191,7 +193,8 @@ std::string with_names(std::string text, const std::string& task, const std::str
 
 Result<std::string> connection_address(const AnswerSink& sink) {
   if (sink.kind != AnswerSink::Kind::kMqtt && sink.kind != AnswerSink::Kind::kPost) return sink.target;
-  TIDELINE_TRY(std::string address, with_environment(sink.target));
+  // "{task}" in a password or token is no placeholder.
+  TIDELINE_TRY(std::string address, with_environment(sink.target, "{}"));
   TIDELINE_CHECK_OK(check_address(sink.kind, address));
   return address;
 }

@@ -16,16 +16,21 @@ TEST(SinkAddress, IsKeptAsWrittenAndExpandedForTheConnection) {
   ASSERT_EQ(::setenv("TIDELINE_TEST_WORD", "s3cr3t", 1), 0);
   ASSERT_EQ(::setenv("TIDELINE_TEST_HOST", "192.0.2.7", 1), 0);
   ASSERT_EQ(::setenv("TIDELINE_TEST_HOOK", "https://hooks.example/s3cr3t", 1), 0);
+  ASSERT_EQ(::setenv("TIDELINE_TEST_BROKER", "192.0.2.7:1884", 1), 0);
+  ASSERT_EQ(::setenv("TIDELINE_TEST_LOGIN", "me:a:{task}", 1), 0);
   struct Row {
     std::string written, connection, name;
   };
-  for (const Row& row :
-       std::vector<Row>{{"http://192.0.2.7/${TIDELINE_TEST_WORD}/{task}", "http://192.0.2.7/s3cr3t/{task}", "http://192.0.2.7"},
-                        {"HTTP://me:12#34@192.0.2.7:81/", "http://me:12%2334@192.0.2.7:81/", "HTTP://192.0.2.7:81"},
-                        {"${TIDELINE_TEST_HOOK}", "https://hooks.example/s3cr3t", "${TIDELINE_TEST_HOOK}"},
-                        {"MQTT://${TIDELINE_TEST_HOST}/seen", "192.0.2.7:1883", "${TIDELINE_TEST_HOST}:1883"},
-                        {"mqtt://[::1]", "[::1]:1883", "[::1]:1883"},
-                        {"seen@home.jsonl", "seen@home.jsonl", "seen@home.jsonl"}}) {
+  for (const Row& row : std::vector<Row>{
+           {"http://192.0.2.7/${TIDELINE_TEST_WORD}/{task}", "http://192.0.2.7/s3cr3t/{task}", "http://192.0.2.7"},
+           {"HTTP://me:12#34@192.0.2.7:81/", "http://me:12%2334@192.0.2.7:81/", "HTTP://192.0.2.7:81"},
+           {"${TIDELINE_TEST_HOOK}", "https://hooks.example/s3cr3t", "${TIDELINE_TEST_HOOK}"},
+           {"MQTT://${TIDELINE_TEST_HOST}/seen", "192.0.2.7:1883", "${TIDELINE_TEST_HOST}:1883"},
+           {"mqtt://${TIDELINE_TEST_BROKER}/seen", "192.0.2.7:1884", "${TIDELINE_TEST_BROKER}"},
+           {"http://192.0.2.7/{task}?p=${TIDELINE_TEST_LOGIN}", "http://192.0.2.7/{task}?p=me:a:%7Btask%7D", "http://192.0.2.7"},
+           {"http://${TIDELINE_TEST_LOGIN}@192.0.2.7/", "http://me:a%3A%7Btask%7D@192.0.2.7/", "http://192.0.2.7"},
+           {"mqtt://[::1]", "[::1]:1883", "[::1]:1883"},
+           {"seen@home.jsonl", "seen@home.jsonl", "seen@home.jsonl"}}) {
     const auto sink = parse_answer_sink(row.written);
     ASSERT_TRUE(sink) << sink.error().message;
     EXPECT_THAT(sink->target, testing::Not(testing::HasSubstr("s3cr3t")));

@@ -47,7 +47,7 @@ Result<std::vector<std::string>> variables_in(std::string_view address) {
   return names;
 }
 
-Result<std::string> with_environment(std::string_view address) {
+Result<std::string> with_environment(std::string_view address, std::string_view also_reserved) {
   TIDELINE_TRY(const std::vector<std::string> names, variables_in(address));
   const AddressParts parts = address_parts(address);
   const std::size_t host = address.size() - parts.rest.size();
@@ -60,12 +60,17 @@ Result<std::string> with_environment(std::string_view address) {
     TIDELINE_TRY(const std::string_view value, value_of_variable(name));
     filled += address.substr(done, begin - done);
     const std::string scheme = scheme_of(filled);
-    if (begin < host)
+    // "${LOGIN}@host": the variable holds both user and password.
+    const std::size_t colon = parts.credentials.find(':') == std::string_view::npos ? value.find(':') : std::string_view::npos;
+    if (begin < host && colon != std::string_view::npos)
+      filled += percent_encoded(value.substr(0, colon), kReservedInLogin) + ':' +
+                percent_encoded(value.substr(colon + 1), kReservedInLogin);
+    else if (begin < host)
       filled += percent_encoded(value, kReservedInLogin);
     else if (begin > query && !scheme.empty())
-      filled += percent_encoded(value, kReservedInQuery);
+      filled += percent_encoded(value, std::string(kReservedInQuery).append(also_reserved));
     else if (begin > path && scheme.starts_with("http"))
-      filled += percent_encoded(value, "#");
+      filled += percent_encoded(value, std::string("#").append(also_reserved));
     else
       filled += value;
     done = begin + name.size() + 3;

@@ -23,7 +23,7 @@ Result<std::vector<std::string>> variables_in(std::string_view address);
 // The address to connect to, normalised by url_of(). Values are percent-encoded as far as their place requires: "p@ss" becomes
 // "p%40ss" in a password and stays in a query. A variable may also hold a host or a whole address. kInvalidArgument names a
 // variable that is unset, empty or more than one line; no error contains a value. Not while another thread changes the
-// environment.
-Result<std::string> with_environment(std::string_view address);
+// environment. `also_reserved`: further characters to encode in values that stand in a query or an HTTP path.
+Result<std::string> with_environment(std::string_view address, std::string_view also_reserved = "");
 
 }  // namespace tideline
