@@ -49,8 +49,8 @@ Result<Tensor> read_idx(const std::string& prefix, IdxPart part) {
       return first_column(*tensor);
     return tensor;
   }
-  return Error{ErrorCode::kNotFound, fmt::format("[data] there is neither '{0}' nor '{0}.gz', nor another spelling such as '{1}'",
-                                                 printable(paths[0]), printable(paths[2]))};
+  return Error{ErrorCode::kNotFound, fmt::format("[data] there is neither '{}' nor '{}', nor another spelling such as '{}'",
+                                                 printable(paths[0]), printable(paths[1]), printable(paths[2]))};
 }
 
 Result<Tensor> read_npy(const std::string& path) {

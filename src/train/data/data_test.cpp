@@ -107,7 +107,14 @@ TEST_F(DataFiles, IdxFilesAreFoundUnderTheirUsualNames) {
   table[2] = 12;
   write("d-images-idx3-ubyte", images);
   write("d-labels-idx2-int.gz", gzip(table));
-  for (const char* prefix : {"a", "a-images.idx3-ubyte", "b", "c", "d"}) {
+  // The file that is named wins over one of the usual spelling.
+  write("e-images.idx3-ubyte", images);
+  write("e-labels.idx1-ubyte", labels);
+  write("e-labels-idx1-ubyte.gz", gzip(labels));
+  write("e-labels-idx1-ubyte", idx({2}, std::string("\x00\x01", 2)));
+  for (const char* prefix : {"a", "a-images.idx3-ubyte", "b", "X_b-idx3-ubyte.gz", "y_b-idx1-ubyte", "c", "c-images-idx3-ubyte",
+                             "c-images-idx3-ubyte/c-images.idx3-ubyte", "c-labels-idx1-ubyte/c-labels-idx1-ubyte", "d",
+                             "d-labels-idx2-int.gz", "e-labels.idx1-ubyte", "e-images.idx3-ubyte", "e-labels-idx1-ubyte.gz"}) {
     const auto data = read_data("idx:" + path(prefix));
     ASSERT_TRUE(data) << data.error().message;
     EXPECT_EQ(data->labels, (std::vector<std::int32_t>{1, 0})) << prefix;

@@ -1,7 +1,8 @@
 #include "train/data/idx_files.h"
 
 #include <filesystem>
-#include <string_view>
+#include <optional>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -14,20 +15,16 @@ std::vector<std::string> idx_endings(IdxPart part) {
   return {"-labels-idx1-ubyte", "-labels.idx1-ubyte", "_labels_idx1_ubyte", "-labels.idx1.ubyte", "-labels-idx2-int"};
 }
 
-std::string without_idx_ending(const std::string& prefix) {
-  for (const IdxPart part : {IdxPart::kImages, IdxPart::kLabels})
-    for (const std::string& ending : idx_endings(part))
-      for (const std::string& whole : {ending, ending + ".gz"})
-        if (prefix.ends_with(whole)) return prefix.substr(0, prefix.size() - whole.size());
-  return prefix;
+// Kannada-MNIST.
+std::string kannada_path(const std::string& start, IdxPart part) {
+  const std::string stem = std::filesystem::path(start).filename().string();
+  const bool is_images = part == IdxPart::kImages;
+  return fmt::format("{}{}_{}-idx{}-ubyte", start.substr(0, start.size() - stem.size()), is_images ? 'X' : 'y', stem,
+                     is_images ? 3 : 1);
 }
 
-}  // namespace
-
-std::vector<std::string> idx_paths(const std::string& prefix, IdxPart part) {
-  const std::string start = without_idx_ending(prefix);
+std::vector<std::string> paths_of_prefix(const std::string& start, IdxPart part) {
   const std::string stem = std::filesystem::path(start).filename().string();
-  const std::string folder = start.substr(0, start.size() - stem.size());
   const std::vector<std::string> endings = idx_endings(part);
   std::vector<std::string> paths;
   for (const std::string& ending : endings) {
@@ -37,10 +34,53 @@ std::vector<std::string> idx_paths(const std::string& prefix, IdxPart part) {
   // An archive that was unpacked into a folder of its own name.
   for (const std::string& outer : endings)
     for (const std::string& inner : endings) paths.push_back(fmt::format("{}{}/{}{}", start, outer, stem, inner));
-  // Kannada-MNIST.
-  const bool is_images = part == IdxPart::kImages;
-  for (const std::string_view packed : {"", ".gz"})
-    paths.push_back(fmt::format("{}{}_{}-idx{}-ubyte{}", folder, is_images ? 'X' : 'y', stem, is_images ? 3 : 1, packed));
+  paths.push_back(kannada_path(start, part));
+  paths.push_back(paths.back() + ".gz");
+  return paths;
+}
+
+// A file's whole name, taken apart.
+struct NamedIdxFile {
+  std::vector<std::string> prefixes;
+  std::string same_spelling;  // the path of the wanted part, without ".gz"
+};
+
+std::optional<NamedIdxFile> named_idx_file(const std::string& path, IdxPart wanted) {
+  const std::string name = std::filesystem::path(path).filename().string();
+  const std::string folder = path.substr(0, path.size() - name.size());
+  const std::vector<std::string> wanted_endings = idx_endings(wanted);
+  for (const IdxPart part : {IdxPart::kImages, IdxPart::kLabels}) {
+    const std::vector<std::string> endings = idx_endings(part);
+    for (std::size_t i = 0; i < endings.size(); ++i) {
+      if (!name.ends_with(endings[i])) continue;
+      const std::string stem = name.substr(0, name.size() - endings[i].size());
+      NamedIdxFile file{.prefixes = {folder + stem}, .same_spelling = folder + stem + wanted_endings[i % wanted_endings.size()]};
+      for (const std::string& outer : endings)
+        if (std::filesystem::path(path).parent_path().filename() == stem + outer)
+          file.prefixes.push_back(folder.substr(0, folder.rfind(outer)));
+      return file;
+    }
+    const std::size_t ending = name.rfind("-idx");
+    if (ending == std::string::npos || ending < 2) continue;
+    const std::string prefix = folder + name.substr(2, ending - 2);
+    if (kannada_path(prefix, part) == path)
+      return NamedIdxFile{.prefixes = {prefix}, .same_spelling = kannada_path(prefix, wanted)};
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::vector<std::string> idx_paths(const std::string& prefix, IdxPart part) {
+  const bool is_packed = prefix.ends_with(".gz");
+  const auto file = named_idx_file(prefix.substr(0, prefix.size() - (is_packed ? 3 : 0)), part);
+  if (!file) return paths_of_prefix(prefix, part);
+  // The file that was named comes first, and so does its partner of the same spelling.
+  std::vector<std::string> paths{file->same_spelling, file->same_spelling + ".gz"};
+  if (is_packed) std::swap(paths[0], paths[1]);
+  for (const std::string& start : file->prefixes)
+    for (std::string& path : paths_of_prefix(start, part))
+      if (path != paths[0] && path != paths[1]) paths.push_back(std::move(path));
   return paths;
 }
 
