@@ -7,6 +7,7 @@
 
 #include "client/absent.h"
 #include "session/exit_gates.h"
+#include "together/zero_features.h"
 
 namespace tideline {
 namespace {
@@ -79,7 +80,7 @@ Result<std::unique_ptr<GroupFromHere>> GroupFromHere::open(const GroupModel& mod
 
 DeviceGroup::Missing GroupFromHere::missing(std::size_t device, const Error& error) const {
   wire::Absent absent = absent_node(names_[device], error);
-  return {std::move(absent.node), std::move(absent.message), absent.code};
+  return {std::move(absent.node), explain_zero_features(std::move(absent.message)), absent.code};
 }
 
 Result<DeviceGroup::Answer> GroupFromHere::ask(Moment pictures, SteadyTime deadline, const CancelToken& cancel) {

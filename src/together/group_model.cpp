@@ -13,6 +13,7 @@
 #include "model/model_config.h"
 #include "platform/files.h"
 #include "platform/temp_folder.h"
+#include "together/zero_features.h"
 
 namespace tideline {
 namespace {
@@ -113,11 +114,11 @@ Result<GroupModel> GroupModel::load(const GroupArguments& arguments, const Contr
   std::vector<LoadedModel> devices;
   for (std::size_t i = 0; i < parts.devices.size(); ++i) {
     const std::string picture = config.input && i < arguments.pictures.size() ? arguments.pictures[i] : "";
-    TIDELINE_TRY(LoadedModel device,
-                 load_model_bytes(parts.devices[i].onnx, fmt::format("device{}", i + 1),
-                                  {.config = device_config, .input = picture, .needs_sample = !config.input || !picture.empty()},
-                                  control));
-    devices.push_back(std::move(device));
+    Result<LoadedModel> device =
+        load_model_bytes(parts.devices[i].onnx, fmt::format("device{}", i + 1),
+                         {.config = device_config, .input = picture, .needs_sample = !config.input || !picture.empty()}, control);
+    if (!device) return Error{device.error().code, explain_zero_features(device.error().message)};
+    devices.push_back(std::move(*device));
   }
   // Without a gate an output is none that a request asks for.
   std::string gates, others;

@@ -62,7 +62,6 @@ class Nodes {
     return tensor.name();
   }
   void set(const char* name, std::int64_t value) { set_attribute(*added_.rbegin(), name, value); }
-  void set_name(const std::string& name) { added_.rbegin()->set_name(name); }
   void append() {
     for (onnx::NodeProto& node : added_) graph_.add_node()->Swap(&node);
   }
@@ -274,16 +273,14 @@ class Group {
     return {};
   }
 
-  // The values of a byte's bits, [8, 1]. A request fails here if a feature is neither -1 nor 1: the index of the Gather is then
-  // out of range, and the engine's error quotes the op's name. The check is part of the model, so nodes of every release make it.
+  // The values of a byte's bits, [8, 1]. A request fails here if a feature is neither -1 nor 1 (kZeroFeatureIndex).
   static std::string checked_bit_values(Nodes& nodes, const std::string& features) {
     const std::string is_binary = nodes.add("Greater", {nodes.add("Abs", {features}), nodes.numbers({0.5F}, {1})});
     const std::string all_binary = nodes.add("ReduceMin", {nodes.cast(is_binary, DType::kFloat32)});
     nodes.set("keepdims", 0);
-    const std::string index = nodes.cast(nodes.add("Sub", {nodes.numbers({1}, {}), all_binary}), DType::kInt64);
-    std::string values = nodes.add("Gather", {nodes.numbers(bit_values(), {1, 8, 1}), index});
-    nodes.set_name(fmt::format("{} has a 0, which one bit cannot carry (docs/together.md)", features));
-    return values;
+    const std::string has_zero = nodes.add("Sub", {nodes.numbers({1}, {}), all_binary});
+    const std::string index = nodes.add("Mul", {has_zero, nodes.numbers({static_cast<float>(kZeroFeatureIndex)}, {})});
+    return nodes.add("Gather", {nodes.numbers(bit_values(), {1, 8, 1}), nodes.cast(index, DType::kInt64)});
   }
 
   static void pack(const TensorSpec& features, const GroupDevice& device, onnx::ModelProto& part) {

@@ -12,6 +12,7 @@
 
 #include "engine/engine.h"
 #include "session/load.h"
+#include "together/zero_features.h"
 #include "zoo/onnx_builder.h"
 #include "zoo/zoo.h"
 
@@ -180,7 +181,9 @@ TEST(GroupPartsTest, AZeroThatNoProbeFoundFailsTheRequestByName) {
   // 8 x 101 + 92 - 900 = 0, in the last feature alone.
   const Status refused = run_with_corner(92);
   ASSERT_FALSE(refused);
-  EXPECT_NE(refused.error().message.find("device2.features has a 0"), std::string::npos) << refused.error().message;
+  const std::string cause = "a feature is 0, which one bit cannot carry (docs/together.md)";
+  EXPECT_EQ(explain_zero_features("a: " + refused.error().message + "; b: " + refused.error().message + "; c: gone"),
+            "a: " + cause + "; b: " + cause + "; c: gone");
   EXPECT_TRUE(run_with_corner(91));
   EXPECT_TRUE(run_with_corner(93));
 }

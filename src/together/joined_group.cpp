@@ -7,6 +7,7 @@
 
 #include "session/exit_gates.h"
 #include "together/group_part.h"
+#include "together/zero_features.h"
 
 namespace tideline {
 namespace {
@@ -30,7 +31,7 @@ Result<DeviceGroup::Answer> read_group_answer(const GroupModel& model, const Loa
       continue;
     }
     (one.gate == kAsksDevices ? answer.heard : has_features)[at] = 0;
-    answer.missing.push_back({one.node, one.message, one.code});
+    answer.missing.push_back({one.node, explain_zero_features(one.message), one.code});
   }
   for (const StageReport& stage : came.stages)
     if (stage.compute.count() > 0) answer.stages.push_back(stage);
@@ -99,7 +100,13 @@ Result<DeviceGroup::Answer> JoinedGroup::ask(Moment pictures, SteadyTime deadlin
     inputs.push_back(pictures[i].empty() ? TensorView{&kNothing, {}} : view(pictures[i].front()));
     if (pictures[i].empty()) unasked.push_back({.gate = kAsksDevices, .node = choice_.devices[i], .message = kNoPicture});
   }
-  TIDELINE_TRY(RunAnswer came, client_.run(inputs, {.timeout = deadline - std::chrono::steady_clock::now(), .cancel = cancel}));
+  Result<RunAnswer> result = client_.run(inputs, {.timeout = deadline - std::chrono::steady_clock::now(), .cancel = cancel});
+  if (!result) {
+    Error error = result.error();
+    error.message = explain_zero_features(std::move(error.message));
+    return error;
+  }
+  RunAnswer& came = *result;
   const auto has_lost = [](const wire::Absent& one) { return one.code == ErrorCode::kNotFound; };
   if (std::any_of(came.absent.begin(), came.absent.end(), has_lost)) repair();
   came.absent.insert(came.absent.end(), unasked.begin(), unasked.end());

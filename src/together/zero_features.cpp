@@ -78,4 +78,16 @@ Result<bool> may_have_zeros(Engine& engine, const Graph& graph, const GraphTenso
   return false;
 }
 
+std::string explain_zero_features(std::string message) {
+  constexpr std::string_view kCause = "a feature is 0, which one bit cannot carry (docs/together.md)";
+  // "[engine] running the model: indices element out of data bounds, idx=N must be within the inclusive range [-1,0]"
+  const std::string mark = "idx=" + std::to_string(kZeroFeatureIndex) + " ";
+  for (std::size_t at = message.find(mark); at != std::string::npos; at = message.find(mark)) {
+    const std::size_t begin = std::min(message.rfind("[engine]", at), at);
+    const std::size_t end = std::min(message.find(']', at), message.size() - 1);
+    message.replace(begin, end + 1 - begin, kCause);
+  }
+  return message;
+}
+
 }  // namespace tideline

@@ -1,4 +1,4 @@
-// Sign has three values. Decides whether a device's features can be 0, and so need a second bit.
+// Sign has three values. Decides whether a device's features can be 0, and so need a second bit, and names an unexpected 0.
 #pragma once
 
 #include <string>
@@ -14,5 +14,12 @@ namespace tideline {
 // `features`: made by Sign in `graph`. `device_onnx`: `picture` -> scores, features.
 Result<bool> may_have_zeros(Engine& engine, const Graph& graph, const GraphTensor& features, const std::string& device_onnx,
                             const TensorSpec& picture);
+
+// A device that sends one bit reads a table at this index, out of range, when a feature is 0. The engine's error quotes the
+// index, on nodes of every release. Exact as a float.
+inline constexpr int kZeroFeatureIndex = 7'000'001;
+
+// `message` with the cause in place of each such error.
+std::string explain_zero_features(std::string message);
 
 }  // namespace tideline

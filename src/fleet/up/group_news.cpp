@@ -10,6 +10,7 @@
 #include "platform/wall_time.h"
 #include "session/exit_gates.h"
 #include "together/joined_group.h"
+#include "together/zero_features.h"
 
 namespace tideline::fleet {
 namespace {
@@ -78,7 +79,7 @@ Status GroupNews::answered(const DeviceGroup::Answer& answer, std::uint64_t numb
   return {};
 }
 
-void GroupNews::is_away(const Error& why) { note(true, reason_of(why)); }
+void GroupNews::is_away(const Error& why) { note(true, explain_zero_features(reason_of(why))); }
 
 void GroupNews::note(bool is_away, std::string why) {
   const std::lock_guard lock(mutex_);
