@@ -163,6 +163,12 @@ TEST_F(TileBorders, ZeroPaddingIsTiledAndOtherPadOpsAreRefused) {
     };
   };
   expect_equal(pooled("Relu"));
+  const auto rounded_up = [&](NetworkBuilder& network) {
+    std::string out = pooled("Relu")(network);
+    test::add_attribute(newest(network), "ceil_mode", onnx::AttributeProto::INT)->set_i(1);
+    return out;
+  };
+  EXPECT_THAT(refusal(rounded_up), HasSubstr("(Pad) may be fused with the pool behind it"));
   EXPECT_THAT(refusal(pooled("Neg")), HasSubstr("(Pad) may be fused with the pool behind it"));
   const auto reflected = [&](NetworkBuilder& network) {
     std::string out = pad(network, "x", widths);

@@ -23,7 +23,7 @@ Result<PicturePart> PicturePart::make(const Model& model, const Chain& chain, st
   onnx::ModelProto proto;
   if (!proto.ParseFromString(onnx)) return Error{ErrorCode::kInternal, "[tiles] the part cannot be read again"};
   PicturePart part(model, std::move(proto));
-  TIDELINE_CHECK_OK(part.look(model.graph()));
+  TIDELINE_CHECK_OK(part.look(model, chain));
   return part;
 }
 
@@ -45,7 +45,7 @@ double PicturePart::flops(const std::string& name) const {
   return found == flops_.end() ? 0 : found->second;
 }
 
-Status PicturePart::look(const Graph& whole) {
+Status PicturePart::look(const Model& whole, const Chain& chain) {
   if (graph().input_size() != 1 || graph().output_size() != 1)
     return Error{ErrorCode::kUnsupported,
                  fmt::format("[tiles] these blocks do not begin and end with one tensor each: they read {} and write {}. With "
@@ -73,7 +73,7 @@ Status PicturePart::look(const Graph& whole) {
       continue;
     }
     if (node.op_type() == "Pad" && node.domain().empty() && tensors_.contains(node.output(0))) {
-      TIDELINE_CHECK_OK(replace_zero_pad(node, *part_.mutable_graph(), whole, *tensors_.at(node.output(0))));
+      TIDELINE_CHECK_OK(replace_zero_pad(node, *part_.mutable_graph(), whole, chain, *tensors_.at(node.output(0))));
       constants_.insert(node.input(1));
     }
     TIDELINE_TRY(OpReach reach, reach_of(node, shape_of, constants_));

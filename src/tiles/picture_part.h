@@ -35,7 +35,7 @@ class PicturePart {
 
  private:
   PicturePart(const Model& model, onnx::ModelProto part);
-  Status look(const Graph& whole);
+  Status look(const Model& whole, const Chain& chain);
 
   onnx::ModelProto part_;
   std::int64_t opset_ = 0;

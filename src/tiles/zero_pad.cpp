@@ -8,6 +8,7 @@
 
 #include "model/node_attributes.h"
 #include "model/onnx_nodes.h"
+#include "model/segment.h"
 #include "tiles/op_reach.h"
 
 namespace tideline {
@@ -53,15 +54,39 @@ bool may_be_pool(const Op& op) {
   return op.type == "MaxPool" || op.type == "AveragePool" || op.type == "LpPool" || op.type == "If" || !op.domain.empty();
 }
 
+// Without ceil_mode and dilation each window holds a point of the picture, and a fused pool has the same windows. The op may
+// lie in a later block than the Pad.
+bool is_plain_max_pool(const Model& model, const Chain& chain, OpId id) {
+  const Op& op = model.graph().op(id);
+  if (op.type != "MaxPool" || op.outputs.size() != 1) return false;
+  const auto block = std::find_if(chain.blocks.begin(), chain.blocks.end(), [&](const Block& one) {
+    return std::find(one.ops.begin(), one.ops.end(), id) != one.ops.end();
+  });
+  if (block == chain.blocks.end()) return false;
+  const auto number = static_cast<std::uint32_t>(block - chain.blocks.begin());
+  const Result<std::string> bytes = extract_onnx(model, chain, number, number);
+  onnx::ModelProto part;
+  if (!bytes || !part.ParseFromString(*bytes)) return false;
+  for (const onnx::NodeProto& node : part.graph().node()) {
+    if (node.output_size() == 0 || node.output(0) != model.graph().tensor(op.outputs.front()).spec.name) continue;
+    const onnx::AttributeProto* dilations = find_attribute(node, "dilations");
+    const bool is_dilated = dilations != nullptr && std::any_of(dilations->ints().begin(), dilations->ints().end(),
+                                                                [](std::int64_t step) { return step != 1; });
+    return !is_dilated && integer_attribute(node, "ceil_mode", 0) == 0;
+  }
+  return false;
+}
+
 // ONNX Runtime fuses a Pad into the pool behind it, and a max-pool then ignores the zeros. The unsplit model thus differs from
 // its separate ops, unless no input is negative. The engine first removes ops that change nothing (Identity, Mul by 1, two
 // Transposes, ..), and which ones depends on its version. So only a convolution counts as separating the two.
-bool is_safe_to_separate(const Graph& model, const GraphTensor& output) {
+bool is_safe_to_separate(const Model& whole, const Chain& chain, const GraphTensor& output) {
+  const Graph& model = whole.graph();
   const OpId producer = model.tensor(model.op(output.producer).inputs.front()).producer;
   const bool follows_relu = producer != kNoOp && model.op(producer).type == "Relu";
   std::vector<OpId> open;
   for (const OpId id : output.consumers)
-    if (!follows_relu || model.op(id).type != "MaxPool") open.push_back(id);
+    if (!follows_relu || !is_plain_max_pool(whole, chain, id)) open.push_back(id);
   std::set<OpId> seen;
   while (!open.empty()) {
     const OpId id = open.back();
@@ -77,7 +102,8 @@ bool is_safe_to_separate(const Graph& model, const GraphTensor& output) {
 
 }  // namespace
 
-Status replace_zero_pad(onnx::NodeProto& pad, onnx::GraphProto& part, const Graph& model, const GraphTensor& output) {
+Status replace_zero_pad(onnx::NodeProto& pad, onnx::GraphProto& part, const Model& model, const Chain& chain,
+                        const GraphTensor& output) {
   const std::vector<std::int64_t>& shape = output.is_measured ? output.measured_shape : output.spec.shape;
   if (output.spec.dtype != DType::kFloat32 || shape.size() != 4) return unsupported_op(pad, "makes no float32 picture");
   if (!fills_with_zeros(pad, part)) return unsupported_op(pad, "does not pad with zeros");
@@ -85,7 +111,7 @@ Status replace_zero_pad(onnx::NodeProto& pad, onnx::GraphProto& part, const Grap
   if (widths.size() != 8) return unsupported_op(pad, "has no stored widths for all four axes");
   if (widths[0] != 0 || widths[1] != 0 || widths[4] != 0 || widths[5] != 0 || *std::min_element(widths.begin(), widths.end()) < 0)
     return unsupported_op(pad, "does something other than add rows and columns");
-  if (!is_safe_to_separate(model, output)) return unsupported_op(pad, "may be fused with the pool behind it");
+  if (!is_safe_to_separate(model, chain, output)) return unsupported_op(pad, "may be fused with the pool behind it");
   const std::int64_t channels = shape[1];
   const std::string ones = "tideline/ones/" + pad.output(0);
   add_constant(part, ones, std::vector<float>(static_cast<std::size_t>(channels), 1), {channels, 1, 1, 1});
