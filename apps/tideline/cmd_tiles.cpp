@@ -185,11 +185,13 @@ Result<LoadedModel> load_for_tiles(const Context& context, ModelArguments argume
   {
     TIDELINE_TRY(LoadedModel loaded, load_model(arguments, StepBar(context).control()));
     const Chain& chain = loaded.chain;
-    const std::uint32_t last = last_block.value_or(chain.blocks.front().step ? kInputSteps : 0);
-    const bool ends_wide = loaded.cut_width > 1 && last < chain.block_count() && chain.cuts[last + 1].tensors.size() > 1;
+    if (arguments.cut_width || loaded.cut_width == 1) return loaded;
+    const std::uint32_t first = chain.blocks.front().step ? kInputSteps : 0;
+    const std::uint32_t last = last_block ? *last_block : last_tiled_block(loaded.model, chain, first).value_or(first);
+    const bool ends_wide = last < chain.block_count() && chain.cuts[last + 1].tensors.size() > 1;
     std::error_code unreadable;
     // A pipe cannot be read twice.
-    if (arguments.cut_width || !ends_wide || !std::filesystem::is_regular_file(arguments.model, unreadable)) return loaded;
+    if (!ends_wide || !std::filesystem::is_regular_file(arguments.model, unreadable)) return loaded;
   }
   print_note(context, "tiles end with one tensor, so the model is cut and its blocks are numbered as with --cut-width 1");
   arguments.cut_width = 1;
