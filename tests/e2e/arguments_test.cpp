@@ -59,7 +59,8 @@ TEST_F(Arguments, EveryListLeavesTheModelItsWord) {
 
 TEST_F(Arguments, UsageErrorsRepeatNoPassword) {
   const std::string camera = "rtsp://viewer:s3cret@127.0.0.1/live", start = "run " + model_ + " --cluster site.yaml ";
-  for (const std::string& words : {camera, start + camera, start + "--requests=" + camera, start + camera + " -o json"}) {
+  for (const std::string& words :
+       {camera, start + "x " + camera, start + "--requests=" + camera, start + "x " + camera + " -o json"}) {
     const Outcome outcome = run(words);
     EXPECT_EQ(outcome.exit_code, 2) << words;
     EXPECT_THAT(outcome.err, HasSubstr("rtsp://127.0.0.1/live"));

@@ -193,7 +193,7 @@ async function test() {
     // A sink that delivers, and one that queues and says why.
     const counts = (name) => page.locator('#sinks tr', { hasText: name }).locator('td');
     await counts('seen.jsonl').nth(0).filter({ hasText: /^[1-9]/ }).waitFor();
-    await counts('/hook').nth(1).filter({ hasText: /^[1-9]/ }).waitFor();
+    await counts('http://127.0.0.1').nth(1).filter({ hasText: /^[1-9]/ }).waitFor();
     await shows('#notes li', '503');
 
     // With the keyboard: a group opens, a node names its tasks, a rate is changed.
