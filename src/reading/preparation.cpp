@@ -203,13 +203,15 @@ Fit fit_of_ultralytics(const Clues& clues, const OutputGuess& output) {
   const std::string_view description = clues.metadata("description");
   const std::string name = lower_case(description.substr(0, description.find(" model")));
   if (names_rtdetr(name)) return rtdetr;
+  const Fit unknown{.why = "Ultralytics keeps the proportions for YOLO and stretches for RT-DETR; the file does not say which"};
+  // Before the trial run there are no steps.
+  if (output.section.steps.empty()) return unknown;
   const OutputStep& step = output.section.steps.front();
   if (step.is_relative && step.format != BoxFormat::kYolov8 && !clues.is_yolov5())
     return {.mode = ResizeMode::kStretch,
             .why = "rows of boxes from 0 to 1 are RT-DETR's, for which Ultralytics stretches pictures"};
   const bool is_yolo = clues.is_yolov5() || step.format == BoxFormat::kYolov8 || name.find("yolo") != std::string::npos;
-  if (is_yolo && head.empty()) return yolo;
-  return {.why = "Ultralytics keeps the proportions for YOLO and stretches for RT-DETR; the file does not say which it is"};
+  return is_yolo && head.empty() ? yolo : unknown;
 }
 
 Fit fit_of(const Clues& clues, const OutputGuess* output) {
