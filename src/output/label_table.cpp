@@ -276,7 +276,9 @@ std::optional<std::vector<NamedClass>> names_with_separators(std::span<const Tab
   if (classes->front().number) {
     const bool is_ragged =
         std::any_of(wide, rows.end(), [&](const TableRow& row) { return row.cells.size() != wide->cells.size(); });
-    is_list = are_phrases && (is_ragged || !is_punctuation(text, separator));
+    const bool has_separator = std::any_of(
+        classes->begin(), classes->end(), [&](const NamedClass& each) { return each.name.find(separator) != std::string::npos; });
+    is_list = are_phrases && has_separator && (is_ragged || !is_punctuation(text, separator));
   } else {
     const auto numbered = std::count_if(rows.begin(), rows.end(), [](const TableRow& row) { return row.has_number(); });
     const bool has_single = std::any_of(wide, rows.end(), [](const TableRow& row) { return row.cells.size() == 1; });
