@@ -189,9 +189,8 @@ struct Fit {
 // Ultralytics letterboxes pictures for YOLO and stretches them for RT-DETR. A file can have any name, and older exporters
 // write no `head`.
 Fit fit_of_ultralytics(const Clues& clues, const OutputGuess& output) {
-  const Fit yolo{.certainty = Certainty::kSure, .why = "Ultralytics' YOLO sees the whole picture in its own proportions"};
-  const Fit rtdetr{
-      .mode = ResizeMode::kStretch, .certainty = Certainty::kSure, .why = "Ultralytics stretches pictures for RT-DETR"};
+  Fit yolo{.certainty = Certainty::kSure, .why = "Ultralytics' YOLO sees the whole picture in its own proportions"};
+  Fit rtdetr{.mode = ResizeMode::kStretch, .certainty = Certainty::kSure, .why = "Ultralytics stretches pictures for RT-DETR"};
   const auto names_rtdetr = [](const std::string& text) {
     return text.find("rtdetr") != std::string::npos || text.find("rt-detr") != std::string::npos;
   };
@@ -203,7 +202,7 @@ Fit fit_of_ultralytics(const Clues& clues, const OutputGuess& output) {
   const std::string_view description = clues.metadata("description");
   const std::string name = lower_case(description.substr(0, description.find(" model")));
   if (names_rtdetr(name)) return rtdetr;
-  const Fit unknown{.why = "Ultralytics keeps the proportions for YOLO and stretches for RT-DETR; the file does not say which"};
+  Fit unknown{.why = "Ultralytics keeps the proportions for YOLO and stretches for RT-DETR; the file does not say which"};
   // Before the trial run there are no steps.
   if (output.section.steps.empty()) return unknown;
   const OutputStep& step = output.section.steps.front();
