@@ -49,8 +49,9 @@ class CertaintyTest : public testing::Test {
 };
 
 TEST_F(CertaintyTest, KeysThatChangePixelsAreRead) {
-  const Reading flipped = with_processor(
-      R"("image_processor_type": "ViTImageProcessor", "size": 64, "do_flip_channel_order": true, "image_mean": [0.1, 0.2, 0.3], "image_std": 0.5)");
+  const Reading flipped =
+      with_processor(R"("image_processor_type": "ViTImageProcessor", "size": 64, "do_flip_channel_order": true,)"
+                     R"( "image_mean": [0.1, 0.2, 0.3], "image_std": 0.5)");
   EXPECT_EQ(flipped.config.input->channels, ChannelOrder::kBgr);
   EXPECT_THAT(flipped.config.input->mean, ElementsAre(0.3F, 0.2F, 0.1F));
   EXPECT_THAT(flipped.config.input->std, Each(0.5F));
@@ -201,6 +202,8 @@ TEST_F(CertaintyTest, ClassifiersFollowTheirFiles) {
   EXPECT_THAT(read(broken).value().notes, Contains(HasSubstr("`names` in the file is not used")));
   write("config.json", R"({"model_type": "vit", "problem_type": "multi_label_classification"})");
   EXPECT_EQ(read(classifier()).value().config.output->steps.front().kind, OutputKind::kSigmoid);
+  write("config.json", R"({"model_type": "vit", "problem_type": "regression"})");
+  EXPECT_THAT(read(classifier()).error().message, HasSubstr("regression"));
 }
 
 TEST_F(CertaintyTest, AnEmptyResultDecidesNothing) {

@@ -59,6 +59,7 @@ HubFiles parse_hub_files(std::string_view config_text, std::string_view processo
   if (!found.type.empty()) {
     take_labels(config, found);
     found.is_multi_label = text_of(config, "problem_type") == "multi_label_classification";
+    found.is_regression = text_of(config, "problem_type") == "regression";
     if (config.contains("pretrained_cfg") && config["pretrained_cfg"].is_object()) {
       found.preparation = timm_preparation(config["pretrained_cfg"]);
       found.preparation->file = kConfigFile;

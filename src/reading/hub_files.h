@@ -15,6 +15,7 @@ struct HubFiles {
   std::string type;                 // "detr", "resnet"; empty: there is no such config.json
   std::vector<std::string> labels;  // empty: none that say anything
   bool is_multi_label = false;      // each class has a score of its own
+  bool is_regression = false;       // its outputs are quantities, not classes
   std::optional<HubPreparation> preparation;
   std::vector<std::string> notes;  // of what is there and cannot be read
 
