@@ -329,6 +329,19 @@ TEST_F(CoordinatorTest, AfterAnEditTheFleetRunsAsPlanned) {
   EXPECT_GE(cuts.size(), 3U);
 }
 
+// 42 ms at 20 requests a second are 84 % of the cloud, and a quarter more is more than it has.
+TEST_F(CoordinatorTest, WhatIsAdmittedToANearlyFullCloudRuns) {
+  json profile = json::parse(slurp(path("digits.profile.json")));
+  profile["blocks"][0]["time_ms"] = 30;
+  write("digits.profile.json", profile.dump());
+  start_coordinator();
+  EXPECT_THAT(ready_, HasSubstr("3 of 3 tasks run"));
+  const json nodes = status()["nodes"];
+  EXPECT_TRUE(std::any_of(nodes.begin(), nodes.end(), [](const json& node) {
+    return node["name"] == "cloud" && node["reserved_cores"] > 0.8;
+  })) << nodes.dump();
+}
+
 TEST_F(CoordinatorTest, TasksThatStartedWithoutTheirCloudOrGatewayRunWhenItIsBack) {
   write("fleet.yaml",
         "version: 1\ncluster: site.yaml\nmodels:\n  - {name: digits, file: lenet5.onnx, profiles: digits.profile.json}\ntasks:\n"

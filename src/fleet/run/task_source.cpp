@@ -33,7 +33,7 @@ constexpr double kDriftMost = 0.05;
 constexpr std::uint64_t kArrivalSeed = 1;
 // Answers that must arrive before sources start: connections are made and engines warm.
 constexpr int kWarmUps = 2;
-// A cloud is planned to be at most 80 % full: so much of it may all its tasks have together.
+// What a task has of its cloud over its mean, as far as the cloud has it.
 constexpr double kCloudRoom = 1.25;
 // What a periodic task has of its gateway and uplink over what its rate needs. Its slice of the plan, which is as wide as a
 // single request in a hurry needs, would let it send several times as often.
@@ -179,11 +179,14 @@ NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
   if (planned.blocks > 0) gateway.compute_ppm = ppm_of(cores + least * spare_of(fleet, plan, way->gateway).room());
   if (bytes_per_s > 0) share_link(gateway, bytes_per_s, fleet.cluster.links[way->uplink].bytes_per_s);
   gateway.burst_ms = burst_of(own.deadline);
-  if (planned.cloud_cores > 0)
+  if (planned.cloud_cores > 0) {
+    // A cloud may be fuller than 80 %, and its node refuses shares that add up to more than it has.
+    const Spare spare = spare_of(fleet, plan, way->cloud);
+    const double cloud_cores = kCloudRoom * planned.cloud_cores * own.sources[source].share / std::max(1.0, spare.reserved);
     shares[name_of(way->cloud)] = {
-        .compute_ppm = ppm_of(kCloudRoom * planned.cloud_cores * own.sources[source].share +
-                              least * spare_of(fleet, plan, way->cloud).room()),
+        .compute_ppm = ppm_of(cloud_cores + least * spare.room()),
         .burst_ms = burst_of(own.deadline + Millis(1e3 * kCloudBurstRequests / (own.rate_hz * own.sources[source].share)))};
+  }
   if (way->access == SitePath::kNoLink) return shares;
   double all_bytes_per_s = 0;
   for (std::size_t j = 0; j < fleet.tasks.size(); ++j)

@@ -19,6 +19,8 @@ namespace {
 constexpr std::size_t kNamesTold = 3;
 // How long news of tasks wait for those of others that are on their way.
 constexpr std::chrono::seconds kToldTogether{5};
+// A task whose deployment fails again and again delays the report of the start for so long.
+constexpr std::chrono::seconds kStartRetryTime{20};
 
 std::string names(const std::vector<std::string>& all) {
   const std::vector<std::string> first(all.begin(), all.begin() + static_cast<std::ptrdiff_t>(std::min(all.size(), kNamesTold)));
@@ -150,7 +152,7 @@ void Coordinator::make_known() {
     news_.insert(news_.end(), std::make_move_iterator(lines.begin()), std::make_move_iterator(lines.end()));
   };
   // Of the beginning only what does not run is news.
-  if (!has_started_ && is_settled) {
+  if (!has_started_ && (is_settled || (retried_ != SteadyTime{} && now - started_ > kStartRetryTime))) {
     const auto beginning = std::make_shared<FleetView>(*next);
     for (TaskView& task : beginning->tasks) task.state = TaskState::kRunning;
     beginning->silent.clear();
