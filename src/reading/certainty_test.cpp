@@ -203,7 +203,7 @@ TEST_F(CertaintyTest, ClassifiersFollowTheirFiles) {
   write("config.json", R"({"model_type": "vit", "problem_type": "multi_label_classification"})");
   EXPECT_EQ(read(classifier()).value().config.output->steps.front().kind, OutputKind::kSigmoid);
   write("config.json", R"({"model_type": "vit", "problem_type": "regression"})");
-  EXPECT_THAT(read(classifier()).error().message, HasSubstr("regression"));
+  EXPECT_THAT(doubt(read(classifier()).value(), "steps"), HasSubstr("regression"));
 }
 
 TEST_F(CertaintyTest, AnEmptyResultDecidesNothing) {

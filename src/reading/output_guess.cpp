@@ -157,8 +157,6 @@ Result<OutputGuess> classes_of(const std::vector<Numbers>& outputs, std::size_t 
       clues.labels.empty() && std::find(kVectorWidths.begin(), kVectorWidths.end(), classes) != kVectorWidths.end();
   if (!has_labels && !are_scores && (is_wide || clues.says("embed") || clues.says("arcface") || clues.says("facenet")))
     return not_read(clues, fmt::format("a vector of {} features, which has no classes", classes));
-  if (clues.hub.is_regression && clues.hub_doubt.empty())
-    return not_read(clues, "the result of a regression, as config.json says, which has no classes");
   const bool is_declared = clues.is_ultralytics() || (!clues.hub.type.empty() && clues.hub_doubt.empty());
   OutputGuess made{.what = fmt::format("a classifier of {}", counted(classes)), .classes = classes};
   // Logits do not show whether one class excludes the others; those of ImageNet do.
@@ -182,6 +180,10 @@ Result<OutputGuess> classes_of(const std::vector<Numbers>& outputs, std::size_t 
   else
     made.why = made.is_sure ? "the answer is numbers before a softmax"
                             : "the answer is logits; where several classes may apply at once, write `sigmoid` for `softmax`";
+  if (clues.hub.is_regression) {
+    made.is_sure = false;
+    made.why = "config.json declares a regression: delete the output section to get its values instead of classes";
+  }
   return made;
 }
 
