@@ -334,6 +334,8 @@ TEST_F(CoordinatorTest, WhatIsAdmittedToANearlyFullCloudRuns) {
   json profile = json::parse(slurp(path("digits.profile.json")));
   profile["blocks"][0]["time_ms"] = 30;
   write("digits.profile.json", profile.dump());
+  std::string text = slurp(file_);
+  write("fleet.yaml", text.replace(text.find("keep_on_source: 3"), 17, "keep_on_source: 0"));
   start_coordinator();
   EXPECT_THAT(ready_, HasSubstr("3 of 3 tasks run"));
   const json nodes = status()["nodes"];
