@@ -4,6 +4,7 @@
 #include <cstring>
 #include <functional>
 
+#include "base/guard.h"
 #include "base/limits.h"
 #include "base/text.h"
 #include "engine/onnxruntime/kernel_profile.h"
@@ -110,6 +111,7 @@ Result<std::unique_ptr<GraphSession>> GraphSession::load(std::shared_ptr<Environ
       try {
         ort_options.SetLoadCancellationFlag(true);
       } catch (const Ort::Exception&) {  // Nothing more can be done to stop it.
+        report_exception("cancelling the engine");
       }
     });
     const Status status = guard("loading", [&]() -> Status {
@@ -218,6 +220,7 @@ Status GraphSession::run(std::span<const TensorView> inputs, std::span<RunOutput
       try {
         run_options_.SetTerminate();
       } catch (const Ort::Exception&) {  // Nothing more can be done to stop it.
+        report_exception("cancelling the engine");
       }
     });
     const Status status = guard("running", [&]() -> Status {
