@@ -290,6 +290,7 @@ void CameraStream::send_pictures() {
   std::uint64_t dropped = 0;  // that answers have told of
   std::shared_ptr<PictureSource> camera;
   while (!stop_.cancelled()) {
+    bool is_counted = false;  // in in_flight_, and not yet in under_way_
     try {
       if (!is_ready()) continue;
       UnderWay request;
@@ -319,6 +320,13 @@ void CameraStream::send_pictures() {
         continue;
       }
       due = std::max(due, request.arrived - interval) + interval;
+      {
+        // Before it is sent: stop() either prevents this request or waits for it.
+        const std::lock_guard lock(mutex_);
+        if (stop_.cancelled()) return;
+        ++in_flight_;
+        is_counted = true;
+      }
       request.sequence = ++requests_;
       request.answer.taken_ms = frame->taken_ms;
       const std::uint64_t all_dropped = std::max(dropped, seen.frames - std::min(seen.frames, taken));
@@ -334,10 +342,15 @@ void CameraStream::send_pictures() {
       const std::lock_guard lock(mutex_);
       if (video && video->begins_anew) key_sequence_ = request.sequence;
       under_way_.push_back(std::move(request));
-      ++in_flight_;
+      is_counted = false;
       changed_.notify_all();
     } catch (const std::exception&) {
       report_exception("sending a camera's frame");
+      if (is_counted) {
+        const std::lock_guard lock(mutex_);
+        --in_flight_;
+        changed_.notify_all();
+      }
       (void)stop_.wait_for(kLook);
     }
   }
@@ -370,8 +383,9 @@ void CameraStream::keep_answers() {
     std::optional<UnderWay> request;
     {
       std::unique_lock lock(mutex_);
-      changed_.wait_for(lock, kLook, [&] { return stop_.cancelled() || !under_way_.empty(); });
-      if (under_way_.empty() && stop_.cancelled()) return;
+      const auto is_over = [&] { return stop_.cancelled() && in_flight_ == 0; };
+      changed_.wait_for(lock, kLook, [&] { return is_over() || !under_way_.empty(); });
+      if (is_over()) return;
       if (under_way_.empty()) continue;
       request.emplace(std::move(under_way_.front()));
       under_way_.pop_front();
