@@ -119,7 +119,7 @@ class HttpCamera {
     return std::move(*jpeg);
   }
 
-  // A whole picture counts, however the response ends. What follows it is not read.
+  // A complete image is accepted however the response ends. Trailing bytes are not read.
   std::optional<End> read_snapshot(HttpRequest& request, const std::string& start) {
     const std::int64_t taken_ms = wall_ms();
     bool has_cut = false;

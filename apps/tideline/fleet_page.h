@@ -17,8 +17,8 @@ struct PageArguments {
 
 void add_page_option(CLI::App& command, PageArguments& arguments);
 
-// Says where it is, on standard error. Null: the address is "off", or nobody asked for a page and there cannot be one. `file`:
-// the fleet's.
+// Prints the dashboard's address on standard error. Null: the address is "off", or none was given and the default cannot be
+// opened. `file`: the fleet's.
 Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const PageArguments& arguments, const std::string& file,
                                                   const fleet::Fleet& fleet, double time_scale = 1);
 

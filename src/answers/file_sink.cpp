@@ -57,7 +57,7 @@ class FileSink : public Sink {
     }
     if (written > 0) is_torn_ = written > whole && !cut_off(written - whole);
     if (error == 0) return replies;
-    // Nobody can open standard output again once its reader has gone.
+    // Standard output cannot be reopened after its reader has closed it.
     if (is_stdout_ && error == EPIPE) {
       replies.resize(events.size(), Reply::rejected(describe(error)));
       return replies;
