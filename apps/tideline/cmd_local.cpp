@@ -16,7 +16,7 @@
 #include "run_answers.h"
 #include "run_page.h"
 #include "run_report.h"
-#include "session/source.h"
+#include "session/read_inputs.h"
 #include "train_options.h"
 
 namespace tideline::app {

@@ -16,7 +16,7 @@
 #include "plan_question.h"
 #include "platform/files.h"
 #include "session/choose.h"
-#include "session/source.h"
+#include "session/read_inputs.h"
 
 namespace tideline::app {
 namespace {

@@ -8,7 +8,7 @@
 #include "run_answers.h"
 #include "run_page.h"
 #include "run_report.h"
-#include "session/source.h"
+#include "session/read_inputs.h"
 
 namespace tideline::app {
 namespace {

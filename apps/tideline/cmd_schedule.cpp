@@ -22,6 +22,7 @@
 #include "schedule/policy.h"
 #include "schedule/queueing/queueing.h"
 #include "schedule/result_file.h"
+#include "session/read_inputs.h"
 #include "session/source.h"
 
 namespace tideline::app {

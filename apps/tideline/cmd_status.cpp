@@ -11,7 +11,7 @@
 #include "client/link_speed.h"
 #include "cluster/routes.h"
 #include "commands.h"
-#include "session/source.h"
+#include "session/read_inputs.h"
 
 namespace tideline::app {
 namespace {

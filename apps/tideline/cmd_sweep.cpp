@@ -16,7 +16,7 @@
 #include "platform/files.h"
 #include "platform/temp_folder.h"
 #include "session/choose.h"
-#include "session/source.h"
+#include "session/read_inputs.h"
 #include "session/vary.h"
 #include "zoo/zoo.h"
 

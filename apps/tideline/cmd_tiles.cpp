@@ -11,7 +11,7 @@
 #include "model_options.h"
 #include "picture_runs.h"
 #include "report/table.h"
-#include "session/source.h"
+#include "session/read_inputs.h"
 #include "session/statistics.h"
 #include "session/tiled_model.h"
 #include "strips_run.h"

@@ -13,7 +13,7 @@
 #include "report/svg.h"
 #include "report/table.h"
 #include "run_answers.h"
-#include "session/source.h"
+#include "session/read_inputs.h"
 #include "together/absent_devices.h"
 #include "together/device_group.h"
 #include "together/group_answers.h"

@@ -10,8 +10,8 @@
 #include "model_options.h"
 #include "platform/files.h"
 #include "profile/profile.h"
+#include "session/read_inputs.h"
 #include "session/site_profiles.h"
-#include "session/source.h"
 
 namespace tideline::app {
 namespace {

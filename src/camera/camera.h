@@ -16,6 +16,7 @@
 #include "base/cancel.h"
 #include "base/result.h"
 #include "base/units.h"
+#include "camera/camera_address.h"
 #include "camera/source_health.h"
 
 namespace tideline::camera {
@@ -71,13 +72,5 @@ class Camera {
   explicit Camera(std::unique_ptr<Reader> reader);
   std::unique_ptr<Reader> reader_;
 };
-
-// What an address names: "rtsp://host/path" (rtsps), "http://host/path" (https), "/dev/video0" or a link to it in /dev, and a
-// file's name with the ending of a video. kNone: something else, such as a folder or a picture.
-enum class AddressKind : std::uint8_t { kNone, kRtsp, kHttp, kDevice, kFile };
-AddressKind address_kind(std::string_view address);
-
-// An address as it was written, for logs, status and errors: shown_address() of base/address_parts.h, or a video file's name.
-std::string without_credentials(std::string_view address);
 
 }  // namespace tideline::camera

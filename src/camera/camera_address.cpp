@@ -1,3 +1,5 @@
+#include "camera/camera_address.h"
+
 #include <algorithm>
 #include <array>
 #include <filesystem>
@@ -5,7 +7,6 @@
 #include "base/address_parts.h"
 #include "base/characters.h"
 #include "base/text.h"
-#include "camera/camera.h"
 
 namespace tideline::camera {
 namespace {

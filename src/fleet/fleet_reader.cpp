@@ -14,7 +14,7 @@
 #include "base/suggest.h"
 #include "base/text.h"
 #include "base/yaml.h"
-#include "camera/camera.h"
+#include "camera/camera_address.h"
 #include "codec/codec.h"
 #include "fleet/fleet.h"
 #include "fleet/plan_fleet.h"

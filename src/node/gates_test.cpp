@@ -10,7 +10,7 @@
 #include "node/gates.h"
 #include "node/nodes_fixture.h"
 #include "platform/files.h"
-#include "session/exit_gates.h"
+#include "session/gated_exits.h"
 
 namespace tideline {
 namespace {

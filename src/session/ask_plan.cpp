@@ -1,7 +1,7 @@
 #include "session/ask_plan.h"
 
 #include "session/choose.h"
-#include "session/source.h"
+#include "session/read_inputs.h"
 
 namespace tideline {
 namespace {

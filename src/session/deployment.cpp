@@ -11,7 +11,7 @@
 #include "session/gated_requests.h"
 #include "session/inputs.h"
 #include "session/load.h"
-#include "session/source.h"
+#include "session/read_inputs.h"
 #include "session/stream.h"
 #include "session/unsplit.h"
 #include "transport/transport.h"

@@ -1,10 +1,7 @@
 // Exits by which requests leave when their answer is sure enough, as a loaded model has them.
 #pragma once
 
-#include <vector>
-
 #include "model/graph.h"
-#include "plan/program.h"
 #include "session/load.h"
 
 namespace tideline {
@@ -12,9 +9,5 @@ namespace tideline {
 // Of an exit and its chain: what it is judged by is found in the graph. kInvalidArgument when it makes no scores of classes, or
 // none that have the rule's measure. REQUIRES: gate.output is an output of the graph.
 Result<LoadedGate> load_gate(const Graph& graph, const ExitGate& gate, Chain chain);
-
-// Those that a request meets before the end of loaded.chain, as ClusterClient::deploy() takes them: the ending of an answer is
-// the position here, from 1 on. Valid as long as `loaded`.
-std::vector<GatedExit> gated_exits(const LoadedModel& loaded);
 
 }  // namespace tideline

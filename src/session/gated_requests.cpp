@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "session/exit_gates.h"
+#include "session/gated_exits.h"
 #include "session/node_caches.h"
 #include "session/result_origin.h"
 

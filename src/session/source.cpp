@@ -4,15 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
 #include "platform/files.h"
 
 namespace tideline {
-namespace {
-
-constexpr const char* kStandardInput = "-";
-
-}  // namespace
 
 Result<std::string> read_source(const std::string& path, std::uint64_t bytes_max) {
   if (path != kStandardInput) return read_file(path, bytes_max);
@@ -28,17 +22,5 @@ Result<std::string> read_source(const std::string& path, std::uint64_t bytes_max
 }
 
 std::string source_name(const std::string& path) { return path == kStandardInput ? "standard input" : path; }
-
-Result<Cluster> read_cluster(const std::string& path) {
-  if (path != kStandardInput) return load_cluster(path);
-  TIDELINE_TRY(const std::string text, read_source(path, limits::kYamlFileBytesMax));
-  return parse_cluster(text, source_name(path));
-}
-
-Result<Table> read_table(const std::string& path) {
-  if (path != kStandardInput) return load_table(path);
-  TIDELINE_TRY(const std::string text, read_source(path, limits::kConfigFileBytesMax));
-  return parse_table(text, source_name(path));
-}
 
 }  // namespace tideline

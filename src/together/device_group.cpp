@@ -13,7 +13,7 @@
 #include "base/text.h"
 #include "camera/camera_moment.h"
 #include "camera/limits.h"
-#include "session/exit_gates.h"
+#include "session/gated_exits.h"
 #include "together/group_from_here.h"
 #include "together/group_part.h"
 #include "together/joined_group.h"

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "client/absent.h"
-#include "session/exit_gates.h"
+#include "session/gated_exits.h"
 #include "together/zero_features.h"
 
 namespace tideline {

@@ -6,7 +6,7 @@
 
 #include "codec/video.h"
 #include "plan/program.h"
-#include "session/exit_gates.h"
+#include "session/gated_exits.h"
 #include "session/inputs.h"
 
 namespace tideline {

@@ -8,7 +8,7 @@
 
 #include "codec/video.h"
 #include "model/segment.h"
-#include "session/exit_gates.h"
+#include "session/gated_exits.h"
 
 namespace tideline {
 namespace {

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "session/exit_gates.h"
+#include "session/gated_exits.h"
 #include "together/group_part.h"
 #include "together/zero_features.h"
 

@@ -15,7 +15,7 @@
 #include "node/faults_fixture.h"
 #include "plan/program.h"
 #include "platform/files.h"
-#include "session/exit_gates.h"
+#include "session/gated_exits.h"
 #include "session/load.h"
 #include "session/strip_model.h"
 #include "session/tiled_model.h"

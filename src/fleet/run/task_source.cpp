@@ -15,7 +15,7 @@
 #include "plan/program.h"
 #include "schedule/random.h"
 #include "session/compare.h"
-#include "session/exit_gates.h"
+#include "session/gated_exits.h"
 #include "session/inputs.h"
 #include "session/stream.h"
 #include "session/verdict.h"

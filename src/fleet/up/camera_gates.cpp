@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "client/stage_cache.h"
-#include "session/exit_gates.h"
+#include "session/gated_exits.h"
 #include "session/gated_requests.h"
 #include "session/node_caches.h"
 #include "session/result_origin.h"

@@ -8,7 +8,7 @@
 
 #include "client/absent.h"
 #include "platform/wall_time.h"
-#include "session/exit_gates.h"
+#include "session/gated_exits.h"
 #include "together/joined_group.h"
 #include "together/zero_features.h"
 

@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "client/stage_cache.h"
 #include "output/output_steps.h"
-#include "session/exit_gates.h"
+#include "session/gated_exits.h"
 #include "together/copy_model.h"
 
 namespace tideline::fleet {
