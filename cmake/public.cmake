@@ -1,12 +1,12 @@
 # What others embed: include/tideline, the library with everything that it is made of, and the folder that `cmake --install` makes.
 #
-# The public headers are some of src/, under one folder and one name: <tideline/result.h> is src/base/result.h. They include no
+# The public headers are some of src/, under one folder and one name: <tideline/result.h> is src/core/base/result.h. They include no
 # third-party header and nothing of src/ that is not in this list.
 set(tideline_public_headers
-  base/buffer.h base/cancel.h base/result.h base/units.h
-  tensor/tensor.h
-  planner/question.h
-  session/ask_plan.h session/compare.h session/control.h session/deployment.h)
+  core/base/buffer.h core/base/cancel.h core/base/result.h core/base/units.h
+  core/tensor/tensor.h
+  planning/planner/question.h
+  planning/choose/ask_plan.h models/load/compare.h core/base/control.h control/api/deployment.h)
 
 set(tideline_public_include "${PROJECT_BINARY_DIR}/include")
 foreach(header IN LISTS tideline_public_headers)
@@ -23,7 +23,7 @@ add_library(tideline_embed INTERFACE)
 add_library(tideline::tideline ALIAS tideline_embed)
 target_include_directories(tideline_embed INTERFACE "${tideline_public_include}")
 target_compile_features(tideline_embed INTERFACE cxx_std_20)
-target_link_libraries(tideline_embed INTERFACE $<LINK_ONLY:tideline_session>)
+target_link_libraries(tideline_embed INTERFACE $<LINK_ONLY:tideline_api>)
 
 if(NOT PROJECT_IS_TOP_LEVEL OR TIDELINE_FUZZ)
   return()
@@ -86,7 +86,7 @@ write_basic_package_version_file("${PROJECT_BINARY_DIR}/tidelineConfigVersion.cm
 install(FILES cmake/tidelineConfig.cmake "${PROJECT_BINARY_DIR}/tidelineConfigVersion.cmake" DESTINATION lib/cmake/tideline)
 # The pages that help and errors name, and those that these lead to, in folders as here.
 install(FILES README.md LICENSE ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md DESTINATION share/doc/tideline)
-install(FILES src/wire/protocol.md DESTINATION share/doc/tideline/src/wire)
+install(FILES src/net/wire/protocol.md DESTINATION share/doc/tideline/src/wire)
 install(DIRECTORY docs examples DESTINATION share/doc/tideline)
 foreach(shell IN ITEMS bash zsh fish)
   set(folder_bash share/bash-completion/completions/tideline)

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "camera/camera_link.h"
-#include "camera/camera_moment.h"
-#include "camera/video_piece.h"
+#include "runtime/camera/camera_link.h"
+#include "runtime/camera/camera_moment.h"
+#include "runtime/camera/video_piece.h"
 
 using namespace tideline;
 

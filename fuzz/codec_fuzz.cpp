@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "codec/codec.h"
+#include "core/codec/codec.h"
 
 using namespace tideline;
 

@@ -4,10 +4,10 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "fleet/fleet.h"
-#include "fleet/up/control.h"
-#include "fleet/up/latencies.h"
-#include "fleet/up/result_format.h"
+#include "control/coordinator/control.h"
+#include "control/coordinator/latencies.h"
+#include "control/coordinator/result_format.h"
+#include "planning/fleet/fleet.h"
 
 using namespace tideline;
 

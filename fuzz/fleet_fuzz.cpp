@@ -3,7 +3,7 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "fleet/fleet.h"
+#include "planning/fleet/fleet.h"
 
 using namespace tideline;
 

@@ -5,8 +5,8 @@
 #include <cstdlib>
 #include <string>
 
-#include "http/deepstack.h"
-#include "http/form.h"
+#include "net/http/deepstack.h"
+#include "net/http/form.h"
 
 using namespace tideline;
 

@@ -3,10 +3,10 @@
 #include <cstdlib>
 #include <vector>
 
+#include "net/transport/channel.h"
+#include "net/wire/codec.h"
+#include "net/wire/stream_messages.h"
 #include "stranger.h"
-#include "transport/channel.h"
-#include "wire/codec.h"
-#include "wire/stream_messages.h"
 
 using namespace tideline;
 

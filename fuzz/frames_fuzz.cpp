@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "camera/frame_cutter.h"
+#include "runtime/camera/frame_cutter.h"
 
 using namespace tideline;
 

@@ -2,9 +2,9 @@
 #include <cstdlib>
 #include <vector>
 
+#include "net/transport/channel.h"
+#include "net/wire/codec.h"
 #include "stranger.h"
-#include "transport/channel.h"
-#include "wire/codec.h"
 
 using namespace tideline;
 

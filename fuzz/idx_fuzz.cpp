@@ -3,7 +3,7 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "train/data/idx.h"
+#include "models/data/idx.h"
 
 using namespace tideline;
 

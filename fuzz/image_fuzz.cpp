@@ -5,10 +5,10 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "image/image.h"
-#include "input/input_steps.h"
-#include "input/picture_batch.h"
-#include "streams/picture_head.h"
+#include "core/image/image.h"
+#include "models/input/input_steps.h"
+#include "models/input/picture_batch.h"
+#include "node/streams/picture_head.h"
 
 using namespace tideline;
 

@@ -3,9 +3,9 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "output/labels.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "models/output/labels.h"
 
 using namespace tideline;
 

@@ -3,7 +3,7 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "tensor/npy.h"
+#include "core/tensor/npy.h"
 
 using namespace tideline;
 

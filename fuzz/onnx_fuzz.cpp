@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <cstdlib>
 
-#include "model/random_ops.h"
-#include "model/segment.h"
+#include "models/model/random_ops.h"
+#include "models/model/segment.h"
 
 namespace {
 

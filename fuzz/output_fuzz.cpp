@@ -7,7 +7,7 @@
 #include <cstring>
 #include <string_view>
 
-#include "output/output_steps.h"
+#include "models/output/output_steps.h"
 
 using namespace tideline;
 

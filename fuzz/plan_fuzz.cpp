@@ -3,11 +3,11 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "plan/plan.h"
-#include "planner/table.h"
-#include "profile/calibration.h"
-#include "profile/predictor.h"
-#include "profile/profile.h"
+#include "planning/plan/plan.h"
+#include "planning/planner/table.h"
+#include "planning/profile/calibration.h"
+#include "planning/profile/predictor.h"
+#include "planning/profile/profile.h"
 
 using namespace tideline;
 

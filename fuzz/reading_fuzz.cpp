@@ -3,10 +3,10 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "input/normalisation.h"
-#include "output/labels.h"
-#include "reading/hub_files.h"
-#include "reading/python_text.h"
+#include "models/autoconfig/hub_files.h"
+#include "models/autoconfig/python_text.h"
+#include "models/input/normalisation.h"
+#include "models/output/labels.h"
 
 using namespace tideline;
 

@@ -2,7 +2,7 @@
 #include <cstdint>
 #include <cstdlib>
 
-#include "tensor/safetensors.h"
+#include "core/tensor/safetensors.h"
 
 using namespace tideline;
 

@@ -4,13 +4,13 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "schedule/certify.h"
-#include "schedule/extended/extended.h"
-#include "schedule/generator.h"
-#include "schedule/online/run.h"
-#include "schedule/policy.h"
-#include "schedule/queueing/queueing.h"
-#include "schedule/result_file.h"
+#include "planning/schedule/certify.h"
+#include "planning/schedule/extended/extended.h"
+#include "planning/schedule/generator.h"
+#include "planning/schedule/online/run.h"
+#include "planning/schedule/policy.h"
+#include "planning/schedule/queueing/queueing.h"
+#include "planning/schedule/result_file.h"
 
 using namespace tideline;
 using namespace tideline::schedule;

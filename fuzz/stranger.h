@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "transport/transport.h"
+#include "net/transport/transport.h"
 
 namespace tideline {
 

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <vector>
 
+#include "net/wire/codec.h"
 #include "train/exchange/update_codec.h"
 #include "train/exchange/weighted.h"
 #include "train/protocol/server_messages.h"
@@ -14,7 +15,6 @@
 #include "train/server/range_server.h"
 #include "train/strategy/optimiser.h"
 #include "train/strategy/stage_state.h"
-#include "wire/codec.h"
 
 using namespace tideline;
 using namespace tideline::train;

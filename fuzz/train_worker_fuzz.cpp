@@ -6,10 +6,10 @@
 #include <memory>
 #include <thread>
 
+#include "net/transport/channel.h"
 #include "train/protocol/messages.h"
 #include "train/run/worker.h"
 #include "train/strategy/test_learner.h"
-#include "transport/channel.h"
 
 using namespace tideline;
 using namespace tideline::train;

@@ -5,7 +5,7 @@
 #include <cstring>
 #include <fstream>
 
-#include "wire/samples.h"
+#include "net/wire/samples.h"
 
 using namespace tideline;
 using namespace tideline::wire;

@@ -3,9 +3,9 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "cluster/routes.h"
-#include "model/model_config.h"
-#include "streams/cameras_file.h"
+#include "models/model/model_config.h"
+#include "node/streams/cameras_file.h"
+#include "planning/cluster/routes.h"
 
 using namespace tideline;
 

@@ -10,10 +10,10 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "base/limits.h"
-#include "camera/little_endian.h"
-#include "camera/video_piece.h"
+#include "core/base/limits.h"
 #include "picture.h"
+#include "runtime/camera/little_endian.h"
+#include "runtime/camera/video_piece.h"
 #include "teller.h"
 
 namespace tideline::camera {

@@ -6,7 +6,7 @@
 #include <dlfcn.h>
 #include <fmt/format.h>
 
-#include "base/address_parts.h"
+#include "core/base/address_parts.h"
 #include "rtsp_replies.h"
 #include "trouble.h"
 

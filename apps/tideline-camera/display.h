@@ -1,14 +1,14 @@
 // Display: how a player shows the stored pixels of a video: stretched to square pixels, then rotated and mirrored.
 #pragma once
 
-#include "base/result.h"
+#include "core/base/result.h"
+#include "core/image/image.h"
 #include "ffmpeg.h"
-#include "image/image.h"
 
 namespace tideline::camera {
 
 struct Display {
-  int orientation = 1;      // as in EXIF (image/image.h)
+  int orientation = 1;      // as in EXIF (core/image/image.h)
   double pixel_aspect = 1;  // width of a pixel over its height
 
   bool is_as_stored() const { return orientation == 1 && pixel_aspect == 1; }

@@ -3,7 +3,7 @@
 #include <cmath>
 #include <utility>
 
-#include "camera/limits.h"
+#include "core/endpoints/camera_limits.h"
 
 namespace tideline::camera {
 namespace {

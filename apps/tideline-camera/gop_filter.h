@@ -11,10 +11,10 @@
 #include <optional>
 #include <vector>
 
-#include "base/units.h"
-#include "camera/camera.h"
-#include "camera/frame_rules.h"
+#include "core/base/units.h"
 #include "ffmpeg.h"
+#include "runtime/camera/camera.h"
+#include "runtime/camera/frame_rules.h"
 
 namespace tideline::camera {
 

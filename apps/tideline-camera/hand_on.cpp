@@ -4,7 +4,7 @@
 #include <cstring>
 #include <random>
 
-#include "camera/limits.h"
+#include "core/endpoints/camera_limits.h"
 
 namespace tideline::camera {
 namespace {

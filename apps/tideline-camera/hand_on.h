@@ -5,8 +5,8 @@
 #include <optional>
 #include <string>
 
-#include "camera/video_piece.h"
 #include "ffmpeg.h"
+#include "runtime/camera/video_piece.h"
 
 namespace tideline::camera {
 

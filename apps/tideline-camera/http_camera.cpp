@@ -7,14 +7,14 @@
 
 #include <fmt/format.h>
 
-#include "base/address_parts.h"
-#include "base/characters.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "camera/frame_cutter.h"
+#include "core/base/address_parts.h"
+#include "core/base/characters.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/wall_time.h"
 #include "http_request.h"
 #include "picture.h"
-#include "platform/wall_time.h"
+#include "runtime/camera/frame_cutter.h"
 #include "stream.h"
 #include "trouble.h"
 

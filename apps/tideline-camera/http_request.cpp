@@ -3,7 +3,7 @@
 #include <string_view>
 #include <utility>
 
-#include "base/characters.h"
+#include "core/base/characters.h"
 
 namespace tideline::camera {
 namespace {

@@ -1,5 +1,6 @@
-// The tideline-camera binary: reads one camera for `tideline`, which starts it (src/camera/camera.h), and dies with it. Settings
-// come on standard input, so that nobody else sees the camera's password; pictures go to standard output (camera/camera_link.h).
+// The tideline-camera binary: reads one camera for `tideline`, which starts it (src/runtime/camera/camera.h), and dies with it.
+// Settings come on standard input, so that nobody else sees the camera's password; pictures go to standard output
+// (runtime/camera/camera_link.h).
 #include <algorithm>
 #include <csignal>
 #include <cstdio>
@@ -11,9 +12,9 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "base/backoff.h"
-#include "camera/limits.h"
-#include "camera/timeouts.h"
+#include "core/base/backoff.h"
+#include "core/endpoints/camera_limits.h"
+#include "core/endpoints/timeouts.h"
 #include "decode.h"
 #include "http_camera.h"
 #include "session.h"

@@ -5,10 +5,10 @@
 #include <span>
 #include <utility>
 
-#include "base/limits.h"
-#include "camera/frame_cutter.h"
-#include "image/encode.h"
-#include "image/image.h"
+#include "core/base/limits.h"
+#include "core/image/encode.h"
+#include "core/image/image.h"
+#include "runtime/camera/frame_cutter.h"
 
 namespace tideline::camera {
 namespace {

@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/buffer.h"
-#include "base/result.h"
+#include "core/base/buffer.h"
+#include "core/base/result.h"
 #include "display.h"
 #include "ffmpeg.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "base/characters.h"
+#include "core/base/characters.h"
 
 namespace tideline::camera {
 namespace {

@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "camera/frame_rules.h"
 #include "ffmpeg.h"
+#include "runtime/camera/frame_rules.h"
 #include "teller.h"
 
 namespace tideline::camera {

@@ -6,12 +6,12 @@
 #include <string>
 #include <utility>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
+#include "core/platform/wall_time.h"
 #include "display.h"
 #include "gop_filter.h"
 #include "hand_on.h"
 #include "picture.h"
-#include "platform/wall_time.h"
 #include "trouble.h"
 
 namespace tideline::camera {

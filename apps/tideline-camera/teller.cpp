@@ -7,7 +7,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "camera/limits.h"
+#include "core/endpoints/camera_limits.h"
 
 namespace tideline::camera {
 namespace {

@@ -1,19 +1,19 @@
-// Teller: what this program says to the one that started it (camera/camera_link.h), on standard output. Ends the program when
-// nobody listens any more. Not thread-safe.
+// Teller: what this program says to the one that started it (runtime/camera/camera_link.h), on standard output. Ends the program
+// when nobody listens any more. Not thread-safe.
 #pragma once
 
 #include <cstdint>
 #include <string_view>
 
-#include "base/units.h"
-#include "camera/camera_link.h"
+#include "core/base/units.h"
+#include "runtime/camera/camera_link.h"
 
 namespace tideline::camera {
 
 class Teller {
  public:
   void frame(std::string_view jpeg, std::int64_t taken_ms) { say(Message::Kind::kFrame, taken_ms, jpeg); }
-  // A frame as it is (camera/video_piece.h); `is_due`: as a picture, and not only for those behind it.
+  // A frame as it is (runtime/camera/video_piece.h); `is_due`: as a picture, and not only for those behind it.
   void video(std::string_view piece, bool is_due, std::int64_t taken_ms) {
     say(is_due ? Message::Kind::kVideo : Message::Kind::kBetween, taken_ms, piece);
   }

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <netdb.h>
 
-#include "base/address_parts.h"
+#include "core/base/address_parts.h"
 
 namespace tideline::camera {
 namespace {

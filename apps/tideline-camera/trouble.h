@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "base/result.h"
+#include "core/base/result.h"
 #include "http_request.h"
 #include "rtsp_replies.h"
 #include "session.h"

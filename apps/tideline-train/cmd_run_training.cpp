@@ -6,7 +6,7 @@
 #include "../tideline/page_file.h"
 #include "../tideline/signals.h"
 #include "../tideline/train_options.h"
-#include "base/units.h"
+#include "core/base/units.h"
 #include "train/report/page.h"
 #include "train/report/report.h"
 #include "train/session/conduct.h"

@@ -7,7 +7,7 @@
 #include <sys/prctl.h>
 
 #include "../tideline/signals.h"
-#include "base/limits.h"
+#include "core/base/limits.h"
 #include "train/protocol/guarded.h"
 #include "train/session/serve.h"
 #include "train_commands.h"

@@ -3,11 +3,11 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "platform/files.h"
-#include "platform/process.h"
-#include "platform/writable.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/process.h"
+#include "core/platform/writable.h"
 #include "train/exits/add_exit.h"
 #include "train_options.h"
 

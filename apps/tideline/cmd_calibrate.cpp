@@ -10,13 +10,13 @@
 #include <unistd.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/text.h"
 #include "commands.h"
-#include "engine/engine.h"
-#include "measure/calibrate.h"
-#include "platform/files.h"
-#include "report/table.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/report/table.h"
+#include "models/engine/engine.h"
+#include "planning/measure/calibrate.h"
 
 namespace tideline::app {
 namespace {

@@ -9,17 +9,17 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "base/units.h"
-#include "codec/codec.h"
 #include "commands.h"
-#include "measure/codecs.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
+#include "core/codec/codec.h"
+#include "core/platform/files.h"
+#include "core/platform/source.h"
+#include "core/report/table.h"
+#include "core/tensor/npy.h"
 #include "model_options.h"
-#include "platform/files.h"
-#include "report/table.h"
-#include "session/source.h"
-#include "tensor/npy.h"
+#include "planning/measure/codecs.h"
 
 namespace tideline::app {
 namespace {

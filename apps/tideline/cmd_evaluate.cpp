@@ -9,19 +9,19 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/text.h"
 #include "commands.h"
+#include "core/base/text.h"
+#include "core/platform/source.h"
 #include "evaluate_exits.h"
 #include "evaluate_page.h"
 #include "found_config.h"
-#include "input/normalisation.h"
 #include "model_options.h"
+#include "models/data/class_folders.h"
+#include "models/evaluate/evaluate.h"
+#include "models/input/normalisation.h"
+#include "models/load/configured.h"
+#include "models/load/load.h"
 #include "page_file.h"
-#include "session/configured.h"
-#include "session/load.h"
-#include "session/source.h"
-#include "train/data/class_folders.h"
-#include "train/evaluate/evaluate.h"
 
 namespace tideline::app {
 namespace {

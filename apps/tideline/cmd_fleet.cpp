@@ -5,16 +5,16 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
 #include "commands.h"
-#include "fleet/plan_fleet.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
 #include "fleet_devices.h"
 #include "fleet_print.h"
 #include "found_config.h"
 #include "missing_profiles.h"
-#include "platform/files.h"
-#include "schedule/online/run.h"
-#include "schedule/policy.h"
+#include "planning/fleet/plan_fleet.h"
+#include "planning/schedule/online/run.h"
+#include "planning/schedule/policy.h"
 
 namespace tideline::app {
 namespace {

@@ -7,17 +7,17 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/text.h"
 #include "commands.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/source.h"
+#include "core/platform/temp_folder.h"
+#include "core/report/table.h"
 #include "model_options.h"
+#include "models/autoconfig/reading.h"
+#include "models/load/configured.h"
 #include "photo_answer.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
-#include "reading/reading.h"
-#include "report/table.h"
-#include "session/configured.h"
-#include "session/source.h"
 #include "way_trials.h"
 
 namespace tideline::app {

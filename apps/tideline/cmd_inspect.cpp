@@ -8,15 +8,15 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/text.h"
 #include "commands.h"
-#include "engine/probe.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/report/table.h"
 #include "found_config.h"
-#include "model/random_ops.h"
-#include "model/segment.h"
 #include "model_options.h"
-#include "platform/files.h"
-#include "report/table.h"
+#include "models/engine/probe.h"
+#include "models/model/random_ops.h"
+#include "models/model/segment.h"
 
 namespace tideline::app {
 namespace {

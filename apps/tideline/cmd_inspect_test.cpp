@@ -10,7 +10,7 @@
 #include <unistd.h>
 #include <nlohmann/json.hpp>
 
-#include "model/test_models.h"
+#include "models/model/test_models.h"
 
 namespace tideline {
 namespace {

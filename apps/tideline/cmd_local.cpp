@@ -4,19 +4,19 @@
 
 #include <fmt/format.h>
 
-#include "base/units.h"
 #include "commands.h"
+#include "control/local/local_cluster.h"
+#include "core/base/units.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
 #include "fleet_print.h"
 #include "found_config.h"
-#include "local/local_cluster.h"
 #include "missing_profiles.h"
 #include "model_options.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
+#include "planning/choose/read_inputs.h"
 #include "run_answers.h"
 #include "run_page.h"
 #include "run_report.h"
-#include "session/read_inputs.h"
 #include "train_options.h"
 
 namespace tideline::app {

@@ -6,19 +6,19 @@
 #include <fmt/format.h>
 #include <malloc.h>
 
-#include "base/limits.h"
-#include "base/log.h"
-#include "base/name.h"
-#include "base/text.h"
-#include "base/units.h"
 #include "commands.h"
-#include "engine/engine.h"
-#include "node/node.h"
-#include "platform/host.h"
-#include "streams/streams.h"
-#include "streams/video_decoders.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "core/base/name.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
+#include "core/platform/host.h"
+#include "models/engine/engine.h"
+#include "net/transport/transport.h"
+#include "node/daemon/node.h"
+#include "node/streams/streams.h"
+#include "node/streams/video_decoders.h"
 #include "train_options.h"
-#include "transport/transport.h"
 
 namespace tideline::app {
 namespace {

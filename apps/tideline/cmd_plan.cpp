@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "cluster/routes.h"
 #include "commands.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
 #include "found_config.h"
 #include "missing_profiles.h"
 #include "model_options.h"
@@ -14,9 +14,9 @@
 #include "plan_page.h"
 #include "plan_print.h"
 #include "plan_question.h"
-#include "platform/files.h"
-#include "session/choose.h"
-#include "session/read_inputs.h"
+#include "planning/choose/choose.h"
+#include "planning/choose/read_inputs.h"
+#include "planning/cluster/routes.h"
 
 namespace tideline::app {
 namespace {

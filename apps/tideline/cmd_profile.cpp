@@ -10,23 +10,23 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "codec/codec.h"
 #include "commands.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/codec/codec.h"
+#include "core/platform/background.h"
+#include "core/platform/files.h"
+#include "core/platform/power.h"
+#include "core/platform/source.h"
+#include "core/report/table.h"
 #include "found_config.h"
-#include "measure/measure.h"
-#include "measure/power_bench.h"
 #include "model_options.h"
-#include "platform/background.h"
-#include "platform/files.h"
-#include "platform/power.h"
+#include "models/load/unsplit.h"
+#include "planning/choose/measure_model.h"
+#include "planning/choose/tile_offer.h"
+#include "planning/measure/measure.h"
+#include "planning/measure/power_bench.h"
 #include "profile_nodes.h"
-#include "report/table.h"
-#include "session/measure_model.h"
-#include "session/source.h"
-#include "session/tile_offer.h"
-#include "session/unsplit.h"
 
 namespace tideline::app {
 namespace {

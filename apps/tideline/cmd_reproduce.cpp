@@ -4,13 +4,13 @@
 
 #include <fmt/format.h>
 
-#include "base/energy.h"
-#include "base/units.h"
 #include "commands.h"
-#include "platform/files.h"
-#include "report/table.h"
-#include "reproduce/li2018_figures.h"
-#include "reproduce/neurosurgeon.h"
+#include "core/base/energy.h"
+#include "core/base/units.h"
+#include "core/platform/files.h"
+#include "core/report/table.h"
+#include "planning/reproduce/li2018_figures.h"
+#include "planning/reproduce/neurosurgeon.h"
 
 namespace tideline::app {
 namespace {

@@ -5,10 +5,10 @@
 #include "found_config.h"
 #include "missing_profiles.h"
 #include "model_options.h"
+#include "planning/choose/read_inputs.h"
 #include "run_answers.h"
 #include "run_page.h"
 #include "run_report.h"
-#include "session/read_inputs.h"
 
 namespace tideline::app {
 namespace {

@@ -9,21 +9,21 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/text.h"
 #include "commands.h"
-#include "platform/files.h"
-#include "schedule/certify.h"
-#include "schedule/dual.h"
-#include "schedule/extended/extended.h"
-#include "schedule/generator.h"
-#include "schedule/measured/from_profiles.h"
-#include "schedule/online/run.h"
-#include "schedule/policy.h"
-#include "schedule/queueing/queueing.h"
-#include "schedule/result_file.h"
-#include "session/read_inputs.h"
-#include "session/source.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/source.h"
+#include "planning/choose/read_inputs.h"
+#include "planning/schedule/certify.h"
+#include "planning/schedule/dual.h"
+#include "planning/schedule/extended/extended.h"
+#include "planning/schedule/generator.h"
+#include "planning/schedule/measured/from_profiles.h"
+#include "planning/schedule/online/run.h"
+#include "planning/schedule/policy.h"
+#include "planning/schedule/queueing/queueing.h"
+#include "planning/schedule/result_file.h"
 
 namespace tideline::app {
 namespace {

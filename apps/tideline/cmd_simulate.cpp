@@ -6,15 +6,15 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
 #include "commands.h"
-#include "platform/files.h"
-#include "schedule/checker.h"
-#include "schedule/extended/extended.h"
-#include "schedule/queueing/queueing.h"
-#include "schedule/result_file.h"
-#include "session/source.h"
-#include "sim/edge_queues.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "core/platform/source.h"
+#include "planning/schedule/checker.h"
+#include "planning/schedule/extended/extended.h"
+#include "planning/schedule/queueing/queueing.h"
+#include "planning/schedule/result_file.h"
+#include "planning/sim/edge_queues.h"
 
 namespace tideline::app {
 namespace {

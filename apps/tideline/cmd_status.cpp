@@ -7,11 +7,11 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/text.h"
-#include "client/link_speed.h"
-#include "cluster/routes.h"
 #include "commands.h"
-#include "session/read_inputs.h"
+#include "core/base/text.h"
+#include "net/client/link_speed.h"
+#include "planning/choose/read_inputs.h"
+#include "planning/cluster/routes.h"
 
 namespace tideline::app {
 namespace {

@@ -7,18 +7,18 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
 #include "commands.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
 #include "model_options.h"
+#include "models/zoo/zoo.h"
 #include "page_file.h"
 #include "plan_question.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
-#include "session/choose.h"
-#include "session/read_inputs.h"
-#include "session/vary.h"
-#include "zoo/zoo.h"
+#include "planning/choose/choose.h"
+#include "planning/choose/read_inputs.h"
+#include "planning/explain/vary.h"
 
 namespace tideline::app {
 namespace {

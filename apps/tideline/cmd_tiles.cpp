@@ -6,14 +6,14 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/text.h"
 #include "commands.h"
+#include "core/base/statistics.h"
+#include "core/base/text.h"
+#include "core/report/table.h"
 #include "model_options.h"
 #include "picture_runs.h"
-#include "report/table.h"
-#include "session/read_inputs.h"
-#include "session/statistics.h"
-#include "session/tiled_model.h"
+#include "planning/choose/read_inputs.h"
+#include "runtime/executors/tiled_model.h"
 #include "strips_run.h"
 
 namespace tideline::app {

@@ -7,11 +7,11 @@
 #include <unistd.h>
 
 #include "add_exit.h"
-#include "base/limits.h"
 #include "commands.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "core/platform/source.h"
 #include "page_file.h"
-#include "platform/files.h"
-#include "session/source.h"
 #include "train/report/page.h"
 #include "train/report/report.h"
 #include "train_options.h"

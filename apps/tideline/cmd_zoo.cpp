@@ -4,13 +4,13 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/hash.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "base/units.h"
 #include "commands.h"
-#include "platform/files.h"
-#include "zoo/zoo.h"
+#include "core/base/hash.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
+#include "core/platform/files.h"
+#include "models/zoo/zoo.h"
 
 namespace tideline::app {
 

@@ -8,7 +8,7 @@
 #include <unistd.h>
 #include <nlohmann/json.hpp>
 
-#include "base/text.h"
+#include "core/base/text.h"
 #include "pages.h"
 
 namespace tideline::app {

@@ -11,11 +11,11 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "base/cancel.h"
-#include "base/result.h"
 #include "command_line.h"
-#include "report/table.h"
-#include "session/control.h"
+#include "core/base/cancel.h"
+#include "core/base/control.h"
+#include "core/base/result.h"
+#include "core/report/table.h"
 
 namespace tideline::app {
 

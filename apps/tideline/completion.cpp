@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.h"
+#include "core/base/text.h"
 
 namespace tideline::app {
 namespace {

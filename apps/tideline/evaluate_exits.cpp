@@ -8,16 +8,16 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "base/units.h"
-#include "model/model_config.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
+#include "core/platform/files.h"
+#include "core/report/svg.h"
 #include "model_options.h"
+#include "models/evaluate/exits.h"
+#include "models/load/load.h"
+#include "models/model/model_config.h"
 #include "page_file.h"
-#include "platform/files.h"
-#include "report/svg.h"
-#include "session/load.h"
-#include "train/evaluate/exits.h"
 
 namespace tideline::app {
 namespace {

@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "command.h"
-#include "model/exit_rule.h"
-#include "session/configured.h"
-#include "train/evaluate/evaluate.h"
+#include "models/evaluate/evaluate.h"
+#include "models/load/configured.h"
+#include "models/model/exit_rule.h"
 
 namespace tideline::app {
 

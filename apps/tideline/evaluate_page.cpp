@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
-#include "base/characters.h"
+#include "core/base/characters.h"
+#include "core/report/matrix_figure.h"
+#include "core/report/svg.h"
 #include "page_file.h"
-#include "report/matrix_figure.h"
-#include "report/svg.h"
 
 namespace tideline::app {
 namespace {

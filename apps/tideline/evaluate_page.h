@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "command.h"
-#include "train/evaluate/evaluate.h"
+#include "models/evaluate/evaluate.h"
 
 namespace tideline::app {
 

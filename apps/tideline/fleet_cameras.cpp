@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "base/suggest.h"
-#include "base/text.h"
-#include "streams/cameras_file.h"
+#include "core/base/suggest.h"
+#include "core/base/text.h"
+#include "node/streams/cameras_file.h"
 
 namespace tideline::app {
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "fleet/fleet.h"
+#include "planning/fleet/fleet.h"
 
 namespace tideline::app {
 

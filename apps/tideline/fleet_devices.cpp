@@ -6,13 +6,13 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
+#include "control/api/site_profiles.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
 #include "model_options.h"
-#include "platform/files.h"
-#include "profile/profile.h"
-#include "session/sample_picture.h"
-#include "session/site_profiles.h"
+#include "models/load/sample_picture.h"
+#include "planning/profile/profile.h"
 
 namespace tideline::app {
 namespace {

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "command.h"
-#include "fleet/up/fleet_groups.h"
+#include "control/coordinator/fleet_groups.h"
 
 namespace tideline::app {
 

@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "base/address.h"
-#include "base/log.h"
+#include "core/base/address.h"
+#include "core/base/log.h"
 
 namespace tideline::app {
 

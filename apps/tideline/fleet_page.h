@@ -5,8 +5,8 @@
 #include <string>
 
 #include "command.h"
-#include "fleet/fleet.h"
-#include "page/site_page.h"
+#include "control/dashboard/site_page.h"
+#include "planning/fleet/fleet.h"
 
 namespace tideline::app {
 

@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/address.h"
-#include "base/log.h"
-#include "base/text.h"
+#include "core/base/address.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
 
 namespace tideline::app {
 namespace {

@@ -6,7 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "command.h"
-#include "fleet/plan_fleet.h"
+#include "planning/fleet/plan_fleet.h"
 
 namespace tideline::app {
 

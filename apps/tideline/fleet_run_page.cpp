@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "page_file.h"
-#include "session/plan_figures.h"
+#include "planning/explain/plan_figures.h"
 
 namespace tideline::app {
 namespace {

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "command.h"
-#include "fleet/plan_fleet.h"
-#include "fleet/run/run_fleet.h"
+#include "control/tasks/run_fleet.h"
+#include "planning/fleet/plan_fleet.h"
 
 namespace tideline::app {
 

@@ -10,21 +10,21 @@
 #include <malloc.h>
 #include <nlohmann/json.hpp>
 
-#include "base/hash.h"
-#include "base/limits.h"
-#include "base/log.h"
-#include "base/text.h"
-#include "fleet/run/run_fleet.h"
-#include "fleet/up/coordinator.h"
+#include "control/coordinator/coordinator.h"
+#include "control/tasks/run_fleet.h"
+#include "core/base/hash.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/local_socket.h"
+#include "core/report/svg.h"
 #include "fleet_delivery.h"
 #include "fleet_devices.h"
 #include "fleet_page.h"
 #include "fleet_print.h"
 #include "found_config.h"
 #include "missing_profiles.h"
-#include "platform/files.h"
-#include "platform/local_socket.h"
-#include "report/svg.h"
 #include "signals.h"
 
 namespace tideline::app {

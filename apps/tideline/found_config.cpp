@@ -5,12 +5,12 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "input/picture_files.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
 #include "model_options.h"
-#include "platform/files.h"
-#include "reading/reading.h"
-#include "session/configured.h"
+#include "models/autoconfig/reading.h"
+#include "models/input/picture_files.h"
+#include "models/load/configured.h"
 
 namespace tideline::app {
 namespace {

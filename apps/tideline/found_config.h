@@ -8,9 +8,9 @@
 #include <string>
 
 #include "command.h"
-#include "fleet/fleet.h"
-#include "platform/temp_folder.h"
-#include "session/load.h"
+#include "core/platform/temp_folder.h"
+#include "models/load/load.h"
+#include "planning/fleet/fleet.h"
 
 namespace tideline::app {
 

@@ -9,22 +9,22 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "fleet/run/answer_teller.h"
-#include "fleet/run/run_fleet.h"
-#include "fleet/run/simulate_run.h"
+#include "control/dashboard/run_watch.h"
+#include "control/local/local_cluster.h"
+#include "control/tasks/answer_teller.h"
+#include "control/tasks/run_fleet.h"
+#include "control/tasks/simulate_run.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/temp_folder.h"
+#include "core/platform/wall_time.h"
 #include "fleet_cameras.h"
 #include "fleet_page.h"
 #include "fleet_print.h"
 #include "fleet_run_page.h"
 #include "found_config.h"
-#include "local/local_cluster.h"
 #include "missing_profiles.h"
-#include "page/run_watch.h"
 #include "page_file.h"
-#include "platform/temp_folder.h"
-#include "platform/wall_time.h"
 
 namespace tideline::app {
 namespace {

@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
 #include "commands.h"
 #include "completion.h"
+#include "core/base/text.h"
 #include "output.h"
 #include "signals.h"
 #include "usage_secrets.h"

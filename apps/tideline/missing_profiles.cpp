@@ -6,10 +6,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.h"
-#include "fleet/run/run_fleet.h"
+#include "control/api/site_profiles.h"
+#include "control/tasks/run_fleet.h"
+#include "core/base/text.h"
 #include "model_options.h"
-#include "session/site_profiles.h"
 
 namespace tideline::app {
 namespace {

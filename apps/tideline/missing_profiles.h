@@ -1,12 +1,12 @@
 // Profiles that a command needs and nobody has measured: the nodes are asked, or this machine is measured where the nodes are its
-// daemons. The profiles are kept beside the cluster file (session/site_profiles.h), and people are told how far it is.
+// daemons. The profiles are kept beside the cluster file (control/api/site_profiles.h), and people are told how far it is.
 #pragma once
 
 #include <string>
 
 #include "command.h"
-#include "fleet/fleet.h"
-#include "session/plan_inputs.h"
+#include "planning/choose/plan_inputs.h"
+#include "planning/fleet/fleet.h"
 
 namespace tideline::app {
 

@@ -5,16 +5,16 @@
 
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "base/units.h"
-#include "camera/timeouts.h"
-#include "codec/codec.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
+#include "core/codec/codec.h"
+#include "core/endpoints/timeouts.h"
+#include "models/load/inputs.h"
+#include "models/load/text_reader.h"
 #include "page_file.h"
 #include "plan_question.h"
 #include "run_answers.h"
-#include "session/inputs.h"
-#include "session/text_reader.h"
 
 namespace tideline::app {
 

@@ -10,11 +10,11 @@
 #include <string>
 
 #include "command.h"
-#include "session/choose.h"
-#include "session/live_input.h"
-#include "session/load.h"
-#include "session/plan_inputs.h"
-#include "session/run.h"
+#include "control/api/run.h"
+#include "models/load/load.h"
+#include "planning/choose/choose.h"
+#include "planning/choose/plan_inputs.h"
+#include "runtime/pipeline/live_input.h"
 
 namespace tideline::app {
 

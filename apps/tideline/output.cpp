@@ -9,8 +9,8 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "base/characters.h"
-#include "base/text.h"
+#include "core/base/characters.h"
+#include "core/base/text.h"
 
 namespace tideline::app {
 namespace {

@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "platform/files.h"
-#include "platform/wall_time.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/wall_time.h"
 
 namespace tideline::app {
 namespace {

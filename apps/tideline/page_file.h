@@ -1,10 +1,10 @@
-// --report FILE.html: one page (report/page.h) with the pictures of what a command has found out.
+// --report FILE.html: one page (core/report/page.h) with the pictures of what a command has found out.
 #pragma once
 
 #include <string>
 
 #include "command.h"
-#include "report/page.h"
+#include "core/report/page.h"
 
 namespace tideline::app {
 

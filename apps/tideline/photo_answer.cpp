@@ -6,12 +6,12 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "answers/marked_picture.h"
-#include "base/limits.h"
-#include "platform/files.h"
-#include "session/answer_checks.h"
-#include "session/answer_json.h"
-#include "session/unsplit.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "models/load/answer_checks.h"
+#include "models/load/answer_json.h"
+#include "models/load/unsplit.h"
+#include "runtime/sinks/marked_picture.h"
 
 namespace tideline::app {
 namespace {

@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "session/unsplit.h"
-#include "session/verdict.h"
-#include "transport/transport.h"
+#include "models/load/unsplit.h"
+#include "models/load/verdict.h"
+#include "net/transport/transport.h"
 
 namespace tideline::app {
 

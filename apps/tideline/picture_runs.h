@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "base/cancel.h"
-#include "session/compare.h"
-#include "session/control.h"
-#include "session/load.h"
+#include "core/base/cancel.h"
+#include "core/base/control.h"
+#include "models/load/compare.h"
+#include "models/load/load.h"
 
 namespace tideline::app {
 

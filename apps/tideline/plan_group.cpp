@@ -7,12 +7,12 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "fleet/up/fleet_groups.h"
-#include "platform/files.h"
-#include "profile/profile.h"
-#include "session/sample_picture.h"
-#include "session/site_profiles.h"
+#include "control/api/site_profiles.h"
+#include "control/coordinator/fleet_groups.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "models/load/sample_picture.h"
+#include "planning/profile/profile.h"
 
 namespace tideline::app {
 namespace {

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "command.h"
-#include "session/plan_answer.h"
-#include "session/plan_inputs.h"
+#include "planning/choose/plan_answer.h"
+#include "planning/choose/plan_inputs.h"
 
 namespace tideline::app {
 

@@ -6,13 +6,13 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/platform/files.h"
+#include "core/report/bars_figure.h"
+#include "core/report/front_figure.h"
+#include "core/report/site_figure.h"
 #include "page_file.h"
-#include "platform/files.h"
-#include "report/bars_figure.h"
-#include "report/front_figure.h"
-#include "report/site_figure.h"
-#include "session/cut_costs.h"
-#include "session/plan_figures.h"
+#include "planning/explain/cut_costs.h"
+#include "planning/explain/plan_figures.h"
 
 namespace tideline::app {
 namespace {

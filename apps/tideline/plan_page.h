@@ -4,9 +4,9 @@
 #include <string>
 
 #include "command.h"
+#include "core/report/page.h"
 #include "plan_question.h"
-#include "report/page.h"
-#include "session/plan_answer.h"
+#include "planning/choose/plan_answer.h"
 
 namespace tideline::app {
 

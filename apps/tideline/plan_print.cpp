@@ -5,9 +5,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.h"
+#include "core/base/text.h"
+#include "core/report/table.h"
 #include "plan_page.h"
-#include "report/table.h"
 
 namespace tideline::app {
 namespace {

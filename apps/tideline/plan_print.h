@@ -4,7 +4,7 @@
 
 #include "command.h"
 #include "plan_question.h"
-#include "session/plan_answer.h"
+#include "planning/choose/plan_answer.h"
 
 namespace tideline::app {
 

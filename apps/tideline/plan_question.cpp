@@ -6,11 +6,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "base/text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "net/health/measured_load.h"
+#include "net/transport/transport.h"
 #include "page_file.h"
-#include "session/measured_load.h"
-#include "transport/transport.h"
 
 namespace tideline::app {
 namespace {

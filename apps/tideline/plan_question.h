@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "cluster/cluster.h"
 #include "command.h"
-#include "planner/question.h"
+#include "planning/cluster/cluster.h"
+#include "planning/planner/question.h"
 
 namespace tideline::app {
 

@@ -5,13 +5,13 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/text.h"
+#include "control/api/site_profiles.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
 #include "model_options.h"
-#include "platform/files.h"
-#include "profile/profile.h"
-#include "session/read_inputs.h"
-#include "session/site_profiles.h"
+#include "planning/choose/read_inputs.h"
+#include "planning/profile/profile.h"
 
 namespace tideline::app {
 namespace {

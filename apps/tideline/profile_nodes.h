@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "command.h"
-#include "session/load.h"
+#include "models/load/load.h"
 
 namespace tideline::app {
 

@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "base/limits.h"
-#include "base/name.h"
-#include "base/text.h"
+#include "core/base/limits.h"
+#include "core/base/name.h"
+#include "core/base/text.h"
 
 namespace tideline::app {
 namespace {

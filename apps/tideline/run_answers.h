@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "command.h"
-#include "session/event_teller.h"
-#include "session/run.h"
+#include "control/api/run.h"
+#include "runtime/events/event_teller.h"
 
 namespace tideline::app {
 

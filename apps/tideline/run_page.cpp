@@ -8,13 +8,13 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/report/page.h"
+#include "models/load/text_reader.h"
 #include "page_file.h"
-#include "platform/files.h"
-#include "report/page.h"
 #include "run_report.h"
-#include "session/text_reader.h"
 
 namespace tideline::app {
 namespace {

@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "command.h"
+#include "control/api/run.h"
+#include "core/platform/temp_folder.h"
 #include "model_options.h"
 #include "plan_page.h"
-#include "platform/temp_folder.h"
-#include "session/run.h"
 
 namespace tideline::app {
 

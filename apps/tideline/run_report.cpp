@@ -9,15 +9,15 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/text.h"
-#include "plan/plan.h"
+#include "control/api/advice.h"
+#include "core/base/statistics.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/report/table.h"
 #include "plan_print.h"
-#include "platform/files.h"
-#include "report/table.h"
+#include "planning/plan/plan.h"
 #include "run_page.h"
-#include "session/advice.h"
-#include "session/gate_counts.h"
-#include "session/statistics.h"
+#include "runtime/gating/gate_counts.h"
 
 namespace tideline::app {
 namespace {

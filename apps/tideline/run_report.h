@@ -4,10 +4,10 @@
 #include <string>
 
 #include "command.h"
+#include "control/api/advice.h"
+#include "control/api/run.h"
+#include "core/report/bars_figure.h"
 #include "model_options.h"
-#include "report/bars_figure.h"
-#include "session/advice.h"
-#include "session/run.h"
 
 namespace tideline::app {
 

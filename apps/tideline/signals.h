@@ -1,7 +1,7 @@
 // What ends our programs from outside: Ctrl-C, SIGTERM, and SIGHUP unless nohup has started us.
 #pragma once
 
-#include "base/cancel.h"
+#include "core/base/cancel.h"
 
 namespace tideline::app {
 

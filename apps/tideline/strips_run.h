@@ -3,7 +3,7 @@
 
 #include "command.h"
 #include "picture_runs.h"
-#include "session/strip_model.h"
+#include "runtime/executors/strip_model.h"
 
 namespace tideline::app {
 

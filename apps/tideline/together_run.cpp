@@ -5,9 +5,9 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/text.h"
-#include "report/table.h"
-#include "session/statistics.h"
+#include "core/base/statistics.h"
+#include "core/base/text.h"
+#include "core/report/table.h"
 
 namespace tideline::app {
 namespace {

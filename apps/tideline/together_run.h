@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "command.h"
-#include "together/device_group.h"
-#include "together/group_reference.h"
+#include "runtime/multiview/device_group.h"
+#include "runtime/multiview/group_reference.h"
 
 namespace tideline::app {
 

@@ -4,7 +4,7 @@
 
 #include <unistd.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 #include "page_file.h"
 
 namespace tideline::app {

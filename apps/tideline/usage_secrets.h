@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/address_parts.h"
+#include "core/base/address_parts.h"
 
 namespace tideline::app {
 

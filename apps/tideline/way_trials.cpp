@@ -7,17 +7,17 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/file_text.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "input/picture_files.h"
+#include "core/base/file_text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
 #include "model_options.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
-#include "session/answer_json.h"
-#include "session/unsplit.h"
-#include "train/data/class_folders.h"
-#include "train/evaluate/evaluate.h"
+#include "models/data/class_folders.h"
+#include "models/evaluate/evaluate.h"
+#include "models/input/picture_files.h"
+#include "models/load/answer_json.h"
+#include "models/load/unsplit.h"
 
 namespace tideline::app {
 namespace {

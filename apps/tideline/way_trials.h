@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "command.h"
-#include "reading/reading.h"
+#include "models/autoconfig/reading.h"
 
 namespace tideline::app {
 

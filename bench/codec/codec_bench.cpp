@@ -9,7 +9,7 @@
 
 #include <fmt/format.h>
 
-#include "codec/codec.h"
+#include "core/codec/codec.h"
 
 namespace tideline {
 namespace {

@@ -17,8 +17,8 @@
 #include <thread>
 #include <vector>
 
-#include "base/buffer.h"
-#include "transport/channel.h"
+#include "core/base/buffer.h"
+#include "net/transport/channel.h"
 
 namespace tideline {
 namespace {

@@ -7,10 +7,10 @@
 
 #include <fmt/format.h>
 
-#include "schedule/checker.h"
-#include "schedule/generator.h"
-#include "schedule/online/run.h"
-#include "schedule/policy.h"
+#include "planning/schedule/checker.h"
+#include "planning/schedule/generator.h"
+#include "planning/schedule/online/run.h"
+#include "planning/schedule/policy.h"
 
 namespace tideline::schedule {
 namespace {

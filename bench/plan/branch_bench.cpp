@@ -8,8 +8,8 @@
 
 #include <fmt/format.h>
 
-#include "session/load.h"
-#include "session/op_cuts.h"
+#include "models/load/load.h"
+#include "planning/choose/op_cuts.h"
 
 namespace tideline::bench {
 namespace {

@@ -10,8 +10,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "planner/search/graph_period.h"
-#include "platform/files.h"
+#include "core/platform/files.h"
+#include "planning/planner/search/graph_period.h"
 
 namespace tideline::bench {
 namespace {

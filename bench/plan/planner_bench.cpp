@@ -9,10 +9,10 @@
 
 #include <fmt/format.h>
 
-#include "cluster/routes.h"
-#include "planner/planner.h"
-#include "planner/table.h"
-#include "planner/table_walks.h"
+#include "planning/cluster/routes.h"
+#include "planning/planner/planner.h"
+#include "planning/planner/table.h"
+#include "planning/planner/table_walks.h"
 
 namespace tideline {
 namespace {

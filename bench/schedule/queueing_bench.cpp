@@ -7,11 +7,11 @@
 
 #include <fmt/format.h>
 
-#include "schedule/generator.h"
-#include "schedule/policy.h"
-#include "schedule/queueing/queueing.h"
-#include "schedule/queueing/simulated_best_fixture.h"
-#include "schedule/random.h"
+#include "planning/schedule/generator.h"
+#include "planning/schedule/policy.h"
+#include "planning/schedule/queueing/queueing.h"
+#include "planning/schedule/queueing/simulated_best_fixture.h"
+#include "planning/schedule/random.h"
 
 namespace {
 

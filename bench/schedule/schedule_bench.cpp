@@ -13,10 +13,10 @@
 
 #include <fmt/format.h>
 
-#include "schedule/dual.h"
-#include "schedule/generator.h"
-#include "schedule/policy.h"
-#include "schedule/price.h"
+#include "planning/schedule/dual.h"
+#include "planning/schedule/generator.h"
+#include "planning/schedule/policy.h"
+#include "planning/schedule/price.h"
 
 namespace {
 

@@ -1,5 +1,5 @@
 add_executable(split_bench split_bench.cpp split_models.cpp)
 target_link_libraries(split_bench PRIVATE
-  tideline_flags tideline_local tideline_client tideline_measure tideline_cost tideline_session tideline_zoo onnx_proto)
+  tideline_flags tideline_local tideline_client tideline_measure tideline_cost tideline_api tideline_zoo onnx_proto)
 add_executable(wake_bench wake_bench.cpp split_models.cpp)
-target_link_libraries(wake_bench PRIVATE tideline_flags tideline_session tideline_zoo onnx_proto)
+target_link_libraries(wake_bench PRIVATE tideline_flags tideline_api tideline_zoo onnx_proto)

@@ -17,11 +17,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "client/client.h"
-#include "cost/cost.h"
-#include "local/local_cluster.h"
-#include "measure/measure.h"
-#include "session/statistics.h"
+#include "control/local/local_cluster.h"
+#include "core/base/statistics.h"
+#include "net/client/client.h"
+#include "planning/cost/cost.h"
+#include "planning/measure/measure.h"
 #include "split_models.h"
 
 namespace tideline::bench {

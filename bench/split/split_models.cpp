@@ -5,7 +5,7 @@
 
 #include <onnx/onnx_pb.h>
 
-#include "zoo/zoo.h"
+#include "models/zoo/zoo.h"
 
 namespace tideline::bench {
 namespace {

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "session/load.h"
-#include "session/unsplit.h"
+#include "models/load/load.h"
+#include "models/load/unsplit.h"
 
 namespace tideline::bench {
 

@@ -11,10 +11,10 @@
 #include <fmt/format.h>
 #include <torch/torch.h>
 
-#include "train/data/data_set.h"
-#include "train/data/loss.h"
+#include "models/data/data_set.h"
+#include "models/data/loss.h"
+#include "models/zoo/zoo.h"
 #include "train/engine/net.h"
-#include "zoo/zoo.h"
 
 using namespace tideline;
 using namespace tideline::train;

@@ -19,11 +19,11 @@
 #include <gloo/rendezvous/hash_store.h>
 #include <gloo/transport/tcp/device.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
+#include "net/transport/channel.h"
+#include "net/transport/transport.h"
 #include "train/exchange/all_reduce.h"
 #include "train/run/peers.h"
-#include "transport/channel.h"
-#include "transport/transport.h"
 
 using namespace tideline;
 using namespace tideline::train;

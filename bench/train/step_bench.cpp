@@ -9,11 +9,11 @@
 
 #include <fmt/format.h>
 
-#include "platform/files.h"
+#include "core/platform/files.h"
+#include "models/zoo/zoo.h"
 #include "train/hire/paced.h"
 #include "train/learn/net_learner.h"
 #include "train/run/worker.h"
-#include "zoo/zoo.h"
 
 using namespace tideline;
 using namespace tideline::train;

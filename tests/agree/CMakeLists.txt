@@ -7,17 +7,17 @@ tideline_test(agree_planners LABEL agree DEPENDS tideline_planner
 
 find_library(ONNX_LIBRARY onnx REQUIRED)
 tideline_test(agree_models LABEL agree SOURCES op_cuts_test.cpp model_counts_test.cpp
-              DEPENDS tideline_model tideline_session tideline_zoo onnx_proto "${ONNX_LIBRARY}")
+              DEPENDS tideline_model tideline_api tideline_zoo onnx_proto "${ONNX_LIBRARY}")
 
 # A model in pieces answers what the whole model answers.
 tideline_test(agree_split LABEL agree TIMEOUT 300
               SOURCES split_exits_test.cpp split_ocr_test.cpp split_output_test.cpp split_testdata_test.cpp split_zoo_test.cpp
                       split_support.cpp
-              DEPENDS tideline_engine tideline_image tideline_input tideline_output tideline_platform tideline_session tideline_zoo
+              DEPENDS tideline_engine tideline_image tideline_input tideline_output tideline_platform tideline_api tideline_zoo
                       onnx_proto "${ONNX_LIBRARY}")
 # The same on pictures and over nodes. Its reference is ONNX Runtime itself, in a process of its own.
 tideline_test(agree_pictures LABEL agree SOURCES split_pictures_test.cpp
-              DEPENDS tideline_client tideline_engine tideline_input tideline_node tideline_platform tideline_session onnx_proto
+              DEPENDS tideline_client tideline_engine tideline_input tideline_node tideline_platform tideline_api onnx_proto
                       onnxruntime turbojpeg)
 
 # Who is let in on a site, against a referee that knows nothing of the planner.

@@ -9,8 +9,8 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "base/rounds_fixture.h"
-#include "planner/deadline_map.h"
+#include "core/base/rounds_fixture.h"
+#include "planning/planner/deadline_map.h"
 
 #include "exits_instance.h"
 

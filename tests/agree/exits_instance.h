@@ -9,7 +9,7 @@
 
 #include <fmt/format.h>
 
-#include "planner/planner.h"
+#include "planning/planner/planner.h"
 
 namespace tideline {
 

@@ -11,10 +11,10 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "base/rounds_fixture.h"
-#include "planner/planner.h"
-#include "planner/search/walk_problem.h"
-#include "planner/search/walks.h"
+#include "core/base/rounds_fixture.h"
+#include "planning/planner/planner.h"
+#include "planning/planner/search/walk_problem.h"
+#include "planning/planner/search/walks.h"
 
 #include "exits_instance.h"
 

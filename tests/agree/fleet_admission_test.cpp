@@ -8,8 +8,8 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "fleet/plan_fleet.h"
 #include "fleet_referee.h"
+#include "planning/fleet/plan_fleet.h"
 
 namespace tideline::fleet {
 namespace {

@@ -1,5 +1,6 @@
 // What is right to let in on a small site, found without the planner: every choice of tasks and cuts is tried, and each is judged
-// by sending requests through the site one by one. Knows the site's numbers and nothing of src/fleet or src/sim.
+// by sending requests through the site one by one. Knows the site's numbers and nothing of src/planning/fleet or
+// src/planning/sim.
 //
 // Engines run one request at a time, the one whose answer is due first, and are not interrupted; a link carries all that send at
 // once at equal parts. Sources begin one after the other and send a little more rarely than they say, each by its own part. A

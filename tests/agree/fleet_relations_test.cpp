@@ -10,8 +10,8 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "fleet/plan_fleet.h"
 #include "fleet_site.h"
+#include "planning/fleet/plan_fleet.h"
 
 namespace tideline::fleet {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "fleet/fleet.h"
-#include "fleet/profiles.h"
-#include "schedule/random.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/profiles.h"
+#include "planning/schedule/random.h"
 
 namespace tideline::fleet {
 

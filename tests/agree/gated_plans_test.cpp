@@ -11,9 +11,9 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "base/rounds_fixture.h"
-#include "planner/planner.h"
-#include "profile/gates.h"
+#include "core/base/rounds_fixture.h"
+#include "planning/planner/planner.h"
+#include "planning/profile/gates.h"
 
 #include "exits_instance.h"
 

@@ -1,7 +1,7 @@
 // Goal: the period of a graph over a pool of devices is the least that there is, and its bound a bound.
 // Method: seeded random graphs, small enough to try every division into contiguous parts.
-#include "planner/search/graph_period.h"
-#include "base/rounds_fixture.h"
+#include "planning/planner/search/graph_period.h"
+#include "core/base/rounds_fixture.h"
 
 #include <algorithm>
 #include <cmath>
@@ -9,7 +9,7 @@
 
 #include <gtest/gtest.h>
 
-#include "planner/search/graph_reduce.h"
+#include "planning/planner/search/graph_reduce.h"
 #include "random_graph.h"
 
 namespace tideline::graph_period {

@@ -7,9 +7,9 @@
 
 #include <gtest/gtest.h>
 
-#include "base/rounds_fixture.h"
-#include "planner/search/graph_routes.h"
-#include "planner/search/graph_walks.h"
+#include "core/base/rounds_fixture.h"
+#include "planning/planner/search/graph_routes.h"
+#include "planning/planner/search/graph_walks.h"
 #include "random_graph.h"
 
 namespace tideline::graph_walks {

@@ -4,9 +4,9 @@
 #include <onnx/onnx_pb.h>
 #include <onnx/shape_inference/implementation.h>
 
-#include "model/chain.h"
-#include "model/model.h"
-#include "zoo/zoo.h"
+#include "models/model/chain.h"
+#include "models/model/model.h"
+#include "models/zoo/zoo.h"
 
 namespace tideline {
 namespace {

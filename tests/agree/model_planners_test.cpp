@@ -7,8 +7,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/rounds_fixture.h"
-#include "planner/planner.h"
+#include "core/base/rounds_fixture.h"
+#include "planning/planner/planner.h"
 
 namespace tideline::model_planners {
 namespace {

@@ -10,8 +10,8 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "base/rounds_fixture.h"
-#include "planner/planner.h"
+#include "core/base/rounds_fixture.h"
+#include "planning/planner/planner.h"
 
 namespace tideline::model_questions {
 namespace {

@@ -1,8 +1,8 @@
 // Goal: a plan with cuts inside blocks is the best placement of a model's ops. Method: random graphs with random times for each
 // op and no corrections at cuts, so that times add up; every way to part the ops among the nodes of a chain is tried, with
 // arithmetic of this file's own.
-#include "session/op_cuts.h"
-#include "base/rounds_fixture.h"
+#include "planning/choose/op_cuts.h"
+#include "core/base/rounds_fixture.h"
 
 #include <algorithm>
 #include <cmath>
@@ -10,7 +10,7 @@
 
 #include <gtest/gtest.h>
 
-#include "model/test_models.h"
+#include "models/model/test_models.h"
 #include "random_graph.h"
 
 namespace tideline {

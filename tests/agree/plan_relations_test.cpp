@@ -9,10 +9,10 @@
 
 #include <gtest/gtest.h>
 
-#include "base/rounds_fixture.h"
-#include "planner/planner.h"
-#include "planner/table_walks.h"
-#include "planner/what_if.h"
+#include "core/base/rounds_fixture.h"
+#include "planning/planner/planner.h"
+#include "planning/planner/table_walks.h"
+#include "planning/planner/what_if.h"
 
 namespace tideline::plan_relations {
 namespace {

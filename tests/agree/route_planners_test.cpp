@@ -9,8 +9,8 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "cluster/routes.h"
-#include "planner/planner.h"
+#include "planning/cluster/routes.h"
+#include "planning/planner/planner.h"
 
 namespace tideline::route_planners {
 namespace {

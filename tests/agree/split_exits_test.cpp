@@ -5,11 +5,11 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "engine/probe.h"
-#include "model/segment.h"
-#include "output/output_steps.h"
+#include "models/engine/probe.h"
+#include "models/model/segment.h"
+#include "models/output/output_steps.h"
+#include "models/zoo/zoo.h"
 #include "split_support.h"
-#include "zoo/zoo.h"
 
 namespace tideline::agree {
 namespace {

@@ -11,13 +11,13 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "base/limits.h"
-#include "base/rounds_fixture.h"
-#include "image/image.h"
-#include "input/input_steps.h"
-#include "model/model_config.h"
-#include "model/segment.h"
-#include "platform/files.h"
+#include "core/base/limits.h"
+#include "core/base/rounds_fixture.h"
+#include "core/image/image.h"
+#include "core/platform/files.h"
+#include "models/input/input_steps.h"
+#include "models/model/model_config.h"
+#include "models/model/segment.h"
 #include "split_support.h"
 
 namespace tideline::agree {

@@ -4,9 +4,9 @@
 #include <gtest/gtest.h>
 #include <onnx/onnx_pb.h>
 
-#include "engine/test_models.h"
-#include "model/segment.h"
-#include "output/output_steps.h"
+#include "models/engine/test_models.h"
+#include "models/model/segment.h"
+#include "models/output/output_steps.h"
 #include "split_support.h"
 
 namespace tideline::agree {

@@ -14,19 +14,19 @@
 #include <turbojpeg.h>
 #include <unistd.h>
 
-#include "client/client.h"
-#include "engine/test_models.h"
-#include "input/input_steps.h"
-#include "input/picture_batch.h"
-#include "model/model_config.h"
-#include "node/node.h"
-#include "platform/files.h"
-#include "platform/process.h"
-#include "session/compare.h"
-#include "session/inputs.h"
-#include "session/load.h"
-#include "session/unsplit.h"
-#include "tensor/npy.h"
+#include "core/platform/files.h"
+#include "core/platform/process.h"
+#include "core/tensor/npy.h"
+#include "models/engine/test_models.h"
+#include "models/input/input_steps.h"
+#include "models/input/picture_batch.h"
+#include "models/load/compare.h"
+#include "models/load/inputs.h"
+#include "models/load/load.h"
+#include "models/load/unsplit.h"
+#include "models/model/model_config.h"
+#include "net/client/client.h"
+#include "node/daemon/node.h"
 
 namespace tideline::agree {
 namespace {

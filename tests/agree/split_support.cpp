@@ -8,8 +8,8 @@
 #include <onnx/checker.h>
 #include <onnx/onnx_pb.h>
 
-#include "engine/probe.h"
-#include "model/segment.h"
+#include "models/engine/probe.h"
+#include "models/model/segment.h"
 
 namespace tideline::agree {
 

@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "engine/engine.h"
-#include "model/chain.h"
-#include "model/model.h"
-#include "session/compare.h"
+#include "core/base/result.h"
+#include "models/engine/engine.h"
+#include "models/load/compare.h"
+#include "models/model/chain.h"
+#include "models/model/model.h"
 
 namespace tideline::agree {
 

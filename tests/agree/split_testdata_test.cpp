@@ -10,9 +10,9 @@
 #include <gtest/gtest.h>
 #include <onnx/onnx_pb.h>
 
-#include "base/limits.h"
-#include "model/random_ops.h"
-#include "platform/files.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "models/model/random_ops.h"
 #include "split_support.h"
 
 namespace tideline::agree {

@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "base/rounds_fixture.h"
+#include "core/base/rounds_fixture.h"
+#include "models/zoo/zoo.h"
 #include "split_support.h"
-#include "zoo/zoo.h"
 
 namespace tideline::agree {
 namespace {

@@ -6,8 +6,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/rounds_fixture.h"
-#include "planner/table.h"
+#include "core/base/rounds_fixture.h"
+#include "planning/planner/table.h"
 
 namespace tideline::table_planners {
 namespace {

@@ -9,9 +9,9 @@
 
 #include <gtest/gtest.h>
 
-#include "base/rounds_fixture.h"
-#include "planner/search/pipeline.h"
-#include "planner/table_walks.h"
+#include "core/base/rounds_fixture.h"
+#include "planning/planner/search/pipeline.h"
+#include "planning/planner/table_walks.h"
 
 namespace tideline::table_walks {
 namespace {

@@ -6,8 +6,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/rounds_fixture.h"
-#include "planner/what_if.h"
+#include "core/base/rounds_fixture.h"
+#include "planning/planner/what_if.h"
 
 namespace tideline::what_if {
 namespace {

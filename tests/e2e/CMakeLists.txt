@@ -5,9 +5,9 @@ tideline_test(e2e_command_test LABEL e2e TIMEOUT 300
                       fleet_test.cpp gates_cli_test.cpp init_cli_test.cpp inspect_cli_test.cpp node_cameras_test.cpp plan_cli_test.cpp recorders_test.cpp
                       run_answers_test.cpp run_cli_test.cpp run_page_test.cpp schedule_test.cpp site_profiles_test.cpp
                       tiles_cli_test.cpp together_cli_test.cpp zoo_test.cpp
-              DEPENDS tideline_fleet_up tideline_planner tideline_platform tideline_profile tideline_tensor tideline_zoo onnx_proto
+              DEPENDS tideline_coordinator tideline_planner tideline_platform tideline_profile tideline_tensor tideline_zoo onnx_proto
                       nlohmann_json::nlohmann_json turbojpeg)
-add_dependencies(e2e_command_test tideline tideline_session tideline_local)
+add_dependencies(e2e_command_test tideline tideline_api tideline_local)
 if(TIDELINE_CAMERAS)
   add_dependencies(e2e_command_test tideline-camera)
 endif()
@@ -18,7 +18,7 @@ tideline_test(e2e_formats_test LABEL e2e TIMEOUT 300 SOURCES formats_test.cpp
 add_dependencies(e2e_formats_test tideline)
 # Clusters of real nodes, used through the library.
 tideline_test(e2e_cluster_test LABEL e2e SOURCES cluster_test.cpp local_test.cpp telemetry_test.cpp
-              DEPENDS tideline_engine tideline_local tideline_node tideline_session tideline_transport tideline_zoo onnxruntime)
+              DEPENDS tideline_engine tideline_local tideline_node tideline_api tideline_transport tideline_zoo onnxruntime)
 add_dependencies(e2e_cluster_test tideline)
 if(TIDELINE_TRAIN)
   tideline_test(e2e_train_test LABEL e2e TIMEOUT 300

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
-#include "tensor/npy.h"
+#include "core/tensor/npy.h"
 
 namespace tideline::e2e {
 namespace {

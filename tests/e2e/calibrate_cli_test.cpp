@@ -3,8 +3,8 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
-#include "profile/calibration.h"
-#include "profile/profile.h"
+#include "planning/profile/calibration.h"
+#include "planning/profile/profile.h"
 
 namespace tideline::e2e {
 namespace {

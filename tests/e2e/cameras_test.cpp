@@ -10,7 +10,7 @@
 #include <turbojpeg.h>
 
 #include "command_line.h"
-#include "platform/process.h"
+#include "core/platform/process.h"
 
 namespace tideline::e2e {
 namespace {

@@ -133,7 +133,8 @@ class CommandLine : public testing::Test {
       const std::size_t after_name = stat.rfind(')');
       if (after_name != std::string::npos && std::atoi(stat.c_str() + after_name + 4) == parent) found.push_back(std::stoi(name));
     }
-    std::sort(found.begin(), found.end());
+    // In the order of their start. Process ids wrap around, so those below the parent's came last.
+    std::ranges::sort(found, {}, [parent](pid_t child) { return std::pair(child < parent, child); });
     return found;
   }
   // False when it does not come true in half a minute.

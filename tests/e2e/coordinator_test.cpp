@@ -9,10 +9,10 @@
 #include <unistd.h>
 
 #include "command_line.h"
-#include "fleet/up/store.h"
-#include "platform/descriptor.h"
-#include "platform/process.h"
-#include "tensor/npy.h"
+#include "control/coordinator/store.h"
+#include "core/platform/descriptor.h"
+#include "core/platform/process.h"
+#include "core/tensor/npy.h"
 
 namespace tideline::e2e {
 namespace {

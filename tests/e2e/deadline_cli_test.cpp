@@ -4,9 +4,9 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
+#include "core/platform/process.h"
+#include "models/zoo/zoo.h"
 #include "paced_relay.h"
-#include "platform/process.h"
-#include "zoo/zoo.h"
 
 namespace tideline::e2e {
 namespace {

@@ -123,7 +123,7 @@ TEST_F(EmbedTest, TheSourceTreeIsAPartOfAnotherProject) {
   if (HasFailure()) return;
   // Its program is built of our library, and of none of our tests and programs.
   const std::string targets = shell("ninja -C " + path("embed") + " -t inputs embed");
-  EXPECT_THAT(targets, HasSubstr("libtideline_session.a"));
+  EXPECT_THAT(targets, HasSubstr("libtideline_api.a"));
   EXPECT_THAT(targets, testing::Not(HasSubstr("_test.cpp")));
   EXPECT_THAT(shell("ninja -C " + path("embed") + " -t targets all"), testing::Not(HasSubstr("bin/tideline:")));
   // Our warnings are not theirs.
@@ -146,7 +146,7 @@ TEST_F(EmbedTest, AProjectFetchesTheSources) {
   EXPECT_THAT(shell(configure + "&& exit 1 || true"), HasSubstr("_deps/tideline-src/tools/setup"));
   if (HasFailure()) return;
   shell(configure + "-DTIDELINE_THIRD_PARTY=" + third_party);
-  EXPECT_THAT(shell("ninja -C " + path("app/build") + " -t inputs app"), HasSubstr("libtideline_session.a"));
+  EXPECT_THAT(shell("ninja -C " + path("app/build") + " -t inputs app"), HasSubstr("libtideline_api.a"));
 }
 
 }  // namespace

@@ -7,8 +7,8 @@
 #include <onnx/onnx_pb.h>
 
 #include "command_line.h"
-#include "model/test_models.h"
-#include "tensor/npy.h"
+#include "core/tensor/npy.h"
+#include "models/model/test_models.h"
 
 namespace tideline::e2e {
 namespace {

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
-#include "zoo/zoo.h"
+#include "models/zoo/zoo.h"
 
 namespace tideline::e2e {
 namespace {

@@ -10,13 +10,13 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "client/client.h"
-#include "local/local_cluster.h"
-#include "plan/plan.h"
-#include "session/load.h"
-#include "session/unsplit.h"
-#include "transport/transport.h"
-#include "zoo/zoo.h"
+#include "control/local/local_cluster.h"
+#include "models/load/load.h"
+#include "models/load/unsplit.h"
+#include "models/zoo/zoo.h"
+#include "net/client/client.h"
+#include "net/transport/transport.h"
+#include "planning/plan/plan.h"
 
 namespace tideline::e2e {
 

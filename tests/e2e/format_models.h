@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "model/test_models.h"
-#include "reading/test_answers.h"
+#include "models/autoconfig/test_answers.h"
+#include "models/model/test_models.h"
 
 namespace tideline::formats {
 

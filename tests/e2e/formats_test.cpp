@@ -9,8 +9,8 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
+#include "core/tensor/npy.h"
 #include "format_models.h"
-#include "tensor/npy.h"
 #include "text_picture.h"
 
 namespace tideline::e2e {

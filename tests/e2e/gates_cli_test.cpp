@@ -10,10 +10,10 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
-#include "image/encode.h"
-#include "session/deployment.h"
-#include "tensor/npy.h"
-#include "zoo/zoo.h"
+#include "control/api/deployment.h"
+#include "core/image/encode.h"
+#include "core/tensor/npy.h"
+#include "models/zoo/zoo.h"
 
 namespace tideline::e2e {
 namespace {

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
-#include "reading/test_answers.h"
+#include "models/autoconfig/test_answers.h"
 #include "text_picture.h"
 
 namespace tideline::e2e {

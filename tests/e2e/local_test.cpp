@@ -14,13 +14,13 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include "control/local/local_cluster.h"
+#include "core/platform/files.h"
+#include "core/platform/process.h"
+#include "core/platform/temp_folder.h"
 #include "fixture.h"
-#include "local/local_cluster.h"
-#include "platform/files.h"
-#include "platform/process.h"
-#include "platform/temp_folder.h"
-#include "transport/channel.h"
-#include "transport/transport.h"
+#include "net/transport/channel.h"
+#include "net/transport/transport.h"
 
 namespace tideline::e2e {
 namespace {

@@ -7,8 +7,8 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
-#include "model/test_models.h"
-#include "platform/process.h"
+#include "core/platform/process.h"
+#include "models/model/test_models.h"
 
 namespace tideline::e2e {
 namespace {

@@ -8,8 +8,8 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
-#include "plan/plan.h"
-#include "profile/profile.h"
+#include "planning/plan/plan.h"
+#include "planning/profile/profile.h"
 
 namespace tideline {
 namespace {

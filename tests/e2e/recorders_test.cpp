@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
-#include "platform/process.h"
+#include "core/platform/process.h"
 #include "text_picture.h"
 
 namespace tideline::e2e {

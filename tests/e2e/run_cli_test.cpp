@@ -6,8 +6,8 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
-#include "tensor/npy.h"
-#include "zoo/zoo.h"
+#include "core/tensor/npy.h"
+#include "models/zoo/zoo.h"
 
 namespace tideline::e2e {
 namespace {

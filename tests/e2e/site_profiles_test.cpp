@@ -6,8 +6,8 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
-#include "platform/process.h"
-#include "profile/profile.h"
+#include "core/platform/process.h"
+#include "planning/profile/profile.h"
 
 namespace tideline::e2e {
 namespace {

@@ -21,8 +21,8 @@
 #include <gmock/gmock.h>
 #include <onnxruntime_cxx_api.h>
 
-#include "engine/engine.h"
 #include "fixture.h"
+#include "models/engine/engine.h"
 
 namespace tideline::e2e {
 namespace {

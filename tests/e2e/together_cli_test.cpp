@@ -7,8 +7,8 @@
 #include <gmock/gmock.h>
 
 #include "command_line.h"
-#include "platform/process.h"
-#include "tensor/npy.h"
+#include "core/platform/process.h"
+#include "core/tensor/npy.h"
 
 namespace tideline::e2e {
 namespace {
@@ -190,8 +190,9 @@ TEST_F(TogetherCli, DevicesAnswerFromTheirOwnCameras) {
   ::kill(nodes_[2], SIGCONT);
   ASSERT_EQ(some.exit_code, 0) << some.err;
   EXPECT_EQ(some.json()["verified"], true) << some.out;
-  for (const auto& answer : some.json()["answers"])
-    EXPECT_THAT(missing_in(answer), testing::IsSupersetOf({"camera-2", "camera-3"})) << answer;
+  const nlohmann::json partial = some.json()["answers"];
+  EXPECT_EQ(partial.size(), 12U);
+  for (const auto& answer : partial) EXPECT_THAT(missing_in(answer), testing::IsSupersetOf({"camera-2", "camera-3"})) << answer;
   EXPECT_THAT(slurp(path("some.jsonl")), HasSubstr("\"missing\":[{\"node\":\"camera-2\""));
 
   // A run ends with the last video.

@@ -2,7 +2,7 @@
 // Method: real daemons on loopback, each with a folder of data of its own, killed and interrupted.
 #include <gmock/gmock.h>
 
-#include "platform/process.h"
+#include "core/platform/process.h"
 #include "train_fixture.h"
 
 namespace tideline::e2e {

@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include "command_line.h"
-#include "model/test_models.h"
-#include "tensor/npy.h"
+#include "core/tensor/npy.h"
+#include "models/model/test_models.h"
 
 namespace tideline::e2e {
 

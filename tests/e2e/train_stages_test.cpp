@@ -2,7 +2,7 @@
 // killed or frozen costs less than a round. Method: the real binaries on a small net, its stages killed and stopped.
 #include <gmock/gmock.h>
 
-#include "platform/process.h"
+#include "core/platform/process.h"
 #include "train_fixture.h"
 
 namespace tideline::e2e {

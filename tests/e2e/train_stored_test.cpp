@@ -4,8 +4,8 @@
 
 #include <gmock/gmock.h>
 
+#include "net/wire/messages.h"
 #include "train_fixture.h"
-#include "wire/messages.h"
 
 namespace tideline::e2e {
 namespace {

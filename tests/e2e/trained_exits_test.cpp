@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <onnx/onnx_pb.h>
 
-#include "engine/engine.h"
+#include "models/engine/engine.h"
 #include "train_fixture.h"
 
 namespace tideline::e2e {

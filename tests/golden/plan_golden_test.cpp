@@ -15,7 +15,7 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
-#include "planner/planner.h"
+#include "planning/planner/planner.h"
 
 namespace tideline {
 namespace {

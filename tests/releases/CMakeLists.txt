@@ -1,7 +1,7 @@
 # Programs of earlier releases and today's work together in any mix.
 tideline_test(releases_test LABEL agree TIMEOUT 300
               SOURCES groups_test.cpp mixes_test.cpp release_9ef209c.cpp release_9ef209c_test.cpp released_program.cpp status_cli_test.cpp
-              DEPENDS tideline_node tideline_streams tideline_together tideline_session tideline_zoo nlohmann_json::nlohmann_json)
+              DEPENDS tideline_node tideline_streams tideline_multiview tideline_api tideline_zoo nlohmann_json::nlohmann_json)
 if(TARGET releases_test)
   target_include_directories(releases_test PRIVATE "${PROJECT_SOURCE_DIR}/tests")
   add_dependencies(releases_test tideline)

@@ -1,4 +1,4 @@
-// Reads a message's fields in their order, independently of src/wire, to check it against what a release accepted.
+// Reads a message's fields in their order, independently of src/net/wire, to check it against what a release accepted.
 #pragma once
 
 #include <algorithm>

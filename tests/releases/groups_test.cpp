@@ -4,7 +4,7 @@
 
 #include <map>
 
-#include "together/group_fixture.h"
+#include "runtime/multiview/group_fixture.h"
 
 namespace tideline::releases {
 namespace {

@@ -11,16 +11,16 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "client/stream.h"
-#include "node/faults_fixture.h"
-#include "plan/program.h"
-#include "platform/files.h"
-#include "session/gated_exits.h"
-#include "session/load.h"
-#include "session/strip_model.h"
-#include "session/tiled_model.h"
-#include "session/unsplit.h"
-#include "tensor/lists.h"
+#include "core/platform/files.h"
+#include "core/tensor/lists.h"
+#include "models/load/load.h"
+#include "models/load/unsplit.h"
+#include "net/client/stream.h"
+#include "node/daemon/faults_fixture.h"
+#include "planning/choose/gated_exits.h"
+#include "planning/plan/program.h"
+#include "runtime/executors/strip_model.h"
+#include "runtime/executors/tiled_model.h"
 
 namespace tideline::releases {
 namespace {

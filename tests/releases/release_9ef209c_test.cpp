@@ -6,10 +6,10 @@
 
 #include <gtest/gtest.h>
 
+#include "core/platform/files.h"
 #include "fields.h"
-#include "platform/files.h"
+#include "net/wire/messages.h"
 #include "released_program.h"
-#include "wire/messages.h"
 
 namespace tideline::releases {
 namespace {

@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 
 #include "fields.h"
-#include "wire/messages.h"
+#include "net/wire/messages.h"
 
 namespace tideline::releases {
 

@@ -17,8 +17,8 @@
 #include <string>
 #include <vector>
 
-#include "transport/transport.h"
-#include "transport/wrapped_fixture.h"
+#include "net/transport/transport.h"
+#include "net/transport/wrapped_fixture.h"
 
 namespace tideline::releases {
 

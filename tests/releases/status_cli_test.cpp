@@ -6,13 +6,13 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "core/platform/process.h"
 #include "e2e/command_line.h"
-#include "node/node.h"
-#include "platform/process.h"
+#include "models/load/load.h"
+#include "models/zoo/zoo.h"
+#include "node/daemon/node.h"
+#include "node/streams/streams.h"
 #include "released_program.h"
-#include "session/load.h"
-#include "streams/streams.h"
-#include "zoo/zoo.h"
 
 namespace tideline::releases {
 namespace {

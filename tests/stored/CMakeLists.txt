@@ -1,8 +1,8 @@
 # Files that earlier programs wrote, read by this one.
 tideline_test(stored_test SOURCES stored_test.cpp
-              DEPENDS tideline_cluster tideline_fleet tideline_fleet_up tideline_model tideline_node tideline_plan tideline_planner
+              DEPENDS tideline_cluster tideline_fleet tideline_coordinator tideline_model tideline_node tideline_plan tideline_planner
                       tideline_platform tideline_profile tideline_schedule tideline_schedule_extended tideline_schedule_online
-                      tideline_schedule_queueing tideline_session tideline_streams tideline_train_job tideline_train_run
+                      tideline_schedule_queueing tideline_api tideline_streams tideline_train_job tideline_train_run
                       nlohmann_json::nlohmann_json)
 tideline_python_test(stored_results_test exits_test.py ARGUMENTS Results)
 if(TIDELINE_TRAIN)

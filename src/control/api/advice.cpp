@@ -1,12 +1,12 @@
-#include "session/advice.h"
+#include "control/api/advice.h"
 
 #include <algorithm>
 #include <memory>
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "session/statistics.h"
+#include "core/base/statistics.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

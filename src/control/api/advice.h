@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
-#include "profile/host_factor.h"
-#include "session/choose.h"
-#include "session/correction.h"
-#include "session/run.h"
+#include "control/api/run.h"
+#include "planning/choose/choose.h"
+#include "planning/choose/correction.h"
+#include "planning/profile/host_factor.h"
 
 namespace tideline {
 

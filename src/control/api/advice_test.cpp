@@ -3,8 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "client/report.h"
-#include "session/advice.h"
+#include "control/api/advice.h"
+#include "net/client/report.h"
 
 namespace tideline {
 namespace {

@@ -1,20 +1,20 @@
-#include "session/deployment.h"
+#include "control/api/deployment.h"
 
 #include <algorithm>
 #include <map>
 #include <mutex>
 #include <utility>
 
-#include "base/limits.h"
-#include "client/client.h"
-#include "session/choose.h"
-#include "session/gated_requests.h"
-#include "session/inputs.h"
-#include "session/load.h"
-#include "session/read_inputs.h"
-#include "session/stream.h"
-#include "session/unsplit.h"
-#include "transport/transport.h"
+#include "core/base/limits.h"
+#include "models/load/inputs.h"
+#include "models/load/load.h"
+#include "models/load/unsplit.h"
+#include "net/client/client.h"
+#include "net/transport/transport.h"
+#include "planning/choose/choose.h"
+#include "planning/choose/read_inputs.h"
+#include "runtime/gating/gated_requests.h"
+#include "runtime/pipeline/stream.h"
 
 namespace tideline {
 struct Deployment::State {

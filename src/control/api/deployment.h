@@ -16,10 +16,10 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "base/units.h"
-#include "session/control.h"
-#include "tensor/tensor.h"
+#include "core/base/control.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline {
 

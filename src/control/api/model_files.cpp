@@ -1,16 +1,16 @@
-#include "session/model_files.h"
+#include "control/api/model_files.h"
 
 #include <algorithm>
 #include <filesystem>
 
-#include "base/limits.h"
-#include "input/picture_batch.h"
-#include "model/data_files.h"
-#include "model/explicit_size.h"
-#include "model/model_config.h"
-#include "platform/files.h"
-#include "session/inputs.h"
-#include "tensor/npy.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "core/tensor/npy.h"
+#include "models/input/picture_batch.h"
+#include "models/load/inputs.h"
+#include "models/model/data_files.h"
+#include "models/model/explicit_size.h"
+#include "models/model/model_config.h"
 
 namespace tideline {
 namespace {

@@ -4,10 +4,10 @@
 #include <map>
 #include <string>
 
-#include "base/hash.h"
-#include "base/result.h"
-#include "session/load.h"
-#include "wire/messages.h"
+#include "core/base/hash.h"
+#include "core/base/result.h"
+#include "models/load/load.h"
+#include "net/wire/messages.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "session/run.h"
+#include "control/api/run.h"
 
 #include <algorithm>
 #include <map>
@@ -7,20 +7,20 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "session/answer_checks.h"
-#include "session/answer_json.h"
-#include "session/event_teller.h"
-#include "session/gate_counts.h"
-#include "session/gated_exits.h"
-#include "session/gated_reference.h"
-#include "session/inputs.h"
-#include "session/live_input.h"
-#include "session/node_caches.h"
-#include "session/result_origin.h"
-#include "session/saved_answers.h"
-#include "session/statistics.h"
-#include "session/verdict.h"
+#include "core/base/limits.h"
+#include "core/base/statistics.h"
+#include "models/load/answer_checks.h"
+#include "models/load/answer_json.h"
+#include "models/load/inputs.h"
+#include "models/load/verdict.h"
+#include "planning/choose/gated_exits.h"
+#include "planning/choose/node_caches.h"
+#include "runtime/events/event_teller.h"
+#include "runtime/events/saved_answers.h"
+#include "runtime/gating/gate_counts.h"
+#include "runtime/gating/gated_reference.h"
+#include "runtime/gating/result_origin.h"
+#include "runtime/pipeline/live_input.h"
 
 namespace tideline {
 namespace {

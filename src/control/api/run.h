@@ -9,16 +9,16 @@
 #include <string>
 #include <vector>
 
-#include "client/client.h"
-#include "cluster/cluster.h"
-#include "cost/cost.h"
-#include "session/choose.h"
-#include "session/compare.h"
-#include "session/deadline_run.h"
-#include "session/load.h"
-#include "session/source_gates.h"
-#include "session/stream.h"
-#include "transport/transport.h"
+#include "models/load/compare.h"
+#include "models/load/load.h"
+#include "net/client/client.h"
+#include "net/transport/transport.h"
+#include "planning/choose/choose.h"
+#include "planning/cluster/cluster.h"
+#include "planning/cost/cost.h"
+#include "runtime/executors/deadline_run.h"
+#include "runtime/gating/source_gates.h"
+#include "runtime/pipeline/stream.h"
 
 namespace tideline {
 

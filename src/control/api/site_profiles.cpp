@@ -1,4 +1,4 @@
-#include "session/site_profiles.h"
+#include "control/api/site_profiles.h"
 
 #include <algorithm>
 #include <atomic>
@@ -12,16 +12,16 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/guard.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "client/client.h"
-#include "platform/files.h"
-#include "platform/machine.h"
-#include "profile/profile.h"
-#include "session/measure_model.h"
-#include "session/model_files.h"
-#include "session/tile_offer.h"
+#include "control/api/model_files.h"
+#include "core/base/guard.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/machine.h"
+#include "net/client/client.h"
+#include "planning/choose/measure_model.h"
+#include "planning/choose/tile_offer.h"
+#include "planning/profile/profile.h"
 
 namespace tideline {
 namespace {

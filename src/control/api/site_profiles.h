@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "cluster/cluster.h"
-#include "session/load.h"
-#include "transport/transport.h"
+#include "models/load/load.h"
+#include "net/transport/transport.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline {
 

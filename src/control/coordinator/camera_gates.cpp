@@ -1,17 +1,17 @@
-#include "fleet/up/camera_gates.h"
+#include "control/coordinator/camera_gates.h"
 
 #include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "base/log.h"
-#include "base/text.h"
-#include "client/stage_cache.h"
-#include "session/gated_exits.h"
-#include "session/gated_requests.h"
-#include "session/node_caches.h"
-#include "session/result_origin.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "net/client/stage_cache.h"
+#include "planning/choose/gated_exits.h"
+#include "planning/choose/node_caches.h"
+#include "runtime/gating/gated_requests.h"
+#include "runtime/gating/result_origin.h"
 
 namespace tideline::fleet {
 Result<std::unique_ptr<CameraGates>> CameraGates::make(const LoadedModel& loaded) {

@@ -12,12 +12,12 @@
 #include <optional>
 #include <vector>
 
-#include "base/mutex.h"
-#include "cluster/cluster.h"
-#include "plan/program.h"
-#include "session/gate_counts.h"
-#include "session/load.h"
-#include "wire/stream_messages.h"
+#include "core/base/mutex.h"
+#include "models/load/load.h"
+#include "net/wire/stream_messages.h"
+#include "planning/cluster/cluster.h"
+#include "planning/plan/program.h"
+#include "runtime/gating/gate_counts.h"
 
 namespace tideline::fleet {
 

@@ -1,4 +1,4 @@
-#include "fleet/up/control.h"
+#include "control/coordinator/control.h"
 
 #include <algorithm>
 #include <array>
@@ -6,10 +6,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/json.h"
-#include "base/limits.h"
-#include "base/name.h"
-#include "base/text.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "core/base/name.h"
+#include "core/base/text.h"
 
 namespace tideline::fleet {
 namespace {

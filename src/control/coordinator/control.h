@@ -5,7 +5,7 @@
 //    "moves": 2, "evictions": 0}
 //   {"command": "remove", "name": "door"}      {"command": "status"}      {"command": "down"}
 //
-// The answer is {"ok": true, "result": ..} or {"ok": false, "code": N, "message": ".."} with the codes of base/result.h.
+// The answer is {"ok": true, "result": ..} or {"ok": false, "code": N, "message": ".."} with the codes of core/base/result.h.
 // Pure functions; thread-safe.
 #pragma once
 
@@ -13,7 +13,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline::fleet {
 

@@ -1,11 +1,11 @@
 // Goal: a coordinator takes the requests that there are and nothing else. Method: each comes back as it was written; each wrong
 // line is an error that names what is wrong; a fuzz target (fuzz/control_fuzz.cpp) tries all others.
-#include "fleet/up/control.h"
+#include "control/coordinator/control.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 
 namespace tideline::fleet {
 namespace {

@@ -1,17 +1,17 @@
 // The coordinator's life: its thread, and what becomes of its tasks.
-#include "fleet/up/coordinator.h"
+#include "control/coordinator/coordinator.h"
 
 #include <algorithm>
 #include <system_error>
 
 #include <fmt/format.h>
 
-#include "base/guard.h"
-#include "base/limits.h"
-#include "fleet/up/group_cameras.h"
-#include "fleet/up/node_cameras.h"
-#include "fleet/up/retired_results.h"
-#include "fleet/up/state_keys.h"
+#include "control/coordinator/group_cameras.h"
+#include "control/coordinator/node_cameras.h"
+#include "control/coordinator/retired_results.h"
+#include "control/coordinator/state_keys.h"
+#include "core/base/guard.h"
+#include "core/base/limits.h"
 
 namespace tideline::fleet {
 namespace {

@@ -37,17 +37,17 @@
 
 #include <nlohmann/json.hpp>
 
-#include "fleet/profiles.h"
-#include "fleet/readmit.h"
-#include "fleet/run/task_feeds.h"
-#include "fleet/up/control.h"
-#include "fleet/up/crew.h"
-#include "fleet/up/fleet_groups.h"
-#include "fleet/up/fleet_view.h"
-#include "fleet/up/node_watch.h"
-#include "fleet/up/site_streams.h"
-#include "fleet/up/task_runner.h"
-#include "platform/clock.h"
+#include "control/coordinator/control.h"
+#include "control/coordinator/crew.h"
+#include "control/coordinator/fleet_groups.h"
+#include "control/coordinator/fleet_view.h"
+#include "control/coordinator/node_watch.h"
+#include "control/coordinator/site_streams.h"
+#include "control/coordinator/task_runner.h"
+#include "control/tasks/task_feeds.h"
+#include "core/platform/clock.h"
+#include "planning/fleet/profiles.h"
+#include "planning/fleet/readmit.h"
 
 namespace tideline::fleet {
 

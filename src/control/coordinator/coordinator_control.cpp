@@ -4,9 +4,9 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/guard.h"
-#include "base/limits.h"
-#include "fleet/up/coordinator.h"
+#include "control/coordinator/coordinator.h"
+#include "core/base/guard.h"
+#include "core/base/limits.h"
 
 namespace tideline::fleet {
 namespace {

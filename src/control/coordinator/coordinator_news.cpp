@@ -8,9 +8,9 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/guard.h"
-#include "fleet/up/coordinator.h"
-#include "platform/wall_time.h"
+#include "control/coordinator/coordinator.h"
+#include "core/base/guard.h"
+#include "core/platform/wall_time.h"
 
 namespace tideline::fleet {
 namespace {

@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "fleet/site.h"
-#include "fleet/up/coordinator.h"
+#include "control/coordinator/coordinator.h"
+#include "core/base/limits.h"
+#include "planning/fleet/site.h"
 
 namespace tideline::fleet {
 namespace {

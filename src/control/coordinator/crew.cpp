@@ -1,9 +1,9 @@
-#include "fleet/up/crew.h"
+#include "control/coordinator/crew.h"
 
 #include <system_error>
 #include <utility>
 
-#include "base/guard.h"
+#include "core/base/guard.h"
 
 namespace tideline::fleet {
 

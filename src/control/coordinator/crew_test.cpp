@@ -1,14 +1,14 @@
 // Goal: whatever is given to a crew is done once, some of it at the same time, and whoever gives it does not wait; where the
-// system gives no threads, whoever wants one is told so, and the program lives. Method: counted; platform/no_threads.h.
-#include "fleet/up/crew.h"
+// system gives no threads, whoever wants one is told so, and the program lives. Method: counted; core/platform/no_threads.h.
+#include "control/coordinator/crew.h"
 
 #include <atomic>
 
 #include <gtest/gtest.h>
 
-#include "fleet/test_site.h"
-#include "fleet/up/node_watch.h"
-#include "platform/no_threads.h"
+#include "control/coordinator/node_watch.h"
+#include "core/platform/no_threads.h"
+#include "planning/fleet/test_site.h"
 
 namespace tideline::fleet {
 namespace {

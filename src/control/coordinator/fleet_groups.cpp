@@ -1,10 +1,10 @@
-#include "fleet/up/fleet_groups.h"
+#include "control/coordinator/fleet_groups.h"
 
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "platform/files.h"
+#include "core/platform/files.h"
 
 namespace tideline::fleet {
 namespace {

@@ -1,5 +1,5 @@
-// The groups of a fleet: tasks with `devices`, whose model is made for several devices (together/group_model.h). In the fleet
-// such a model is what is behind the devices: that is planned, measured and run on a gateway and a cloud as any other. The
+// The groups of a fleet: tasks with `devices`, whose model is made for several devices (runtime/multiview/group_model.h). In the
+// fleet such a model is what is behind the devices: that is planned, measured and run on a gateway and a cloud as any other. The
 // devices' own parts are kept beside it.
 //
 //   TIDELINE_TRY(const FleetGroups groups, take_groups_apart(fleet, "site.yaml.profiles", control));
@@ -9,10 +9,10 @@
 #include <memory>
 #include <string>
 
-#include "fleet/fleet.h"
-#include "session/control.h"
-#include "session/load.h"
-#include "together/group_model.h"
+#include "core/base/control.h"
+#include "models/load/load.h"
+#include "planning/fleet/fleet.h"
+#include "runtime/multiview/group_model.h"
 
 namespace tideline::fleet {
 

@@ -1,11 +1,11 @@
-#include "fleet/up/fleet_view.h"
+#include "control/coordinator/fleet_view.h"
 
 #include <algorithm>
 
 #include <nlohmann/json.hpp>
 
-#include "fleet/run/answer_teller.h"
-#include "platform/wall_time.h"
+#include "control/tasks/answer_teller.h"
+#include "core/platform/wall_time.h"
 
 namespace tideline::fleet {
 namespace {

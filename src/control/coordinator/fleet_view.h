@@ -8,13 +8,13 @@
 #include <string_view>
 #include <vector>
 
-#include "answers/sink_status.h"
-#include "fleet/plan_fleet.h"
-#include "fleet/run/frame_pipe.h"
-#include "fleet/up/store.h"
-#include "fleet/up/task_tally.h"
-#include "session/gate_counts.h"
-#include "wire/messages.h"
+#include "control/coordinator/store.h"
+#include "control/coordinator/task_tally.h"
+#include "control/tasks/frame_pipe.h"
+#include "net/wire/messages.h"
+#include "planning/fleet/plan_fleet.h"
+#include "runtime/gating/gate_counts.h"
+#include "runtime/sinks/sink_status.h"
 
 namespace tideline::fleet {
 

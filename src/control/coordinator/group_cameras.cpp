@@ -1,4 +1,4 @@
-#include "fleet/up/group_cameras.h"
+#include "control/coordinator/group_cameras.h"
 
 #include <algorithm>
 #include <system_error>
@@ -6,11 +6,11 @@
 
 #include <fmt/format.h>
 
-#include "base/backoff.h"
-#include "base/guard.h"
-#include "base/log.h"
-#include "platform/wall_time.h"
-#include "together/group_program.h"
+#include "core/base/backoff.h"
+#include "core/base/guard.h"
+#include "core/base/log.h"
+#include "core/platform/wall_time.h"
+#include "runtime/multiview/group_program.h"
 
 namespace tideline::fleet {
 namespace {

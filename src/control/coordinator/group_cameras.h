@@ -1,6 +1,6 @@
-// GroupCameras: a task whose devices answer together (together/device_group.h), as long as it has a place. The nodes behind
-// them are the plan's. The node at the task's source asks them at its rate and keeps the answers, also while this program is
-// gone; where it cannot, a thread here asks. Thread-safe.
+// GroupCameras: a task whose devices answer together (runtime/multiview/device_group.h), as long as it has a place. The nodes
+// behind them are the plan's. The node at the task's source asks them at its rate and keeps the answers, also while this program
+// is gone; where it cannot, a thread here asks. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -9,11 +9,11 @@
 #include <string>
 #include <thread>
 
-#include "fleet/fleet.h"
-#include "fleet/up/fleet_groups.h"
-#include "fleet/up/group_news.h"
-#include "fleet/up/site_streams.h"
-#include "fleet/up/task_cameras.h"
+#include "control/coordinator/fleet_groups.h"
+#include "control/coordinator/group_news.h"
+#include "control/coordinator/site_streams.h"
+#include "control/coordinator/task_cameras.h"
+#include "planning/fleet/fleet.h"
 
 namespace tideline::fleet {
 

@@ -1,4 +1,4 @@
-#include "fleet/up/group_news.h"
+#include "control/coordinator/group_news.h"
 
 #include <algorithm>
 #include <numeric>
@@ -6,11 +6,11 @@
 
 #include <fmt/format.h>
 
-#include "client/absent.h"
-#include "platform/wall_time.h"
-#include "session/gated_exits.h"
-#include "together/joined_group.h"
-#include "together/zero_features.h"
+#include "core/platform/wall_time.h"
+#include "net/client/absent.h"
+#include "planning/choose/gated_exits.h"
+#include "runtime/multiview/joined_group.h"
+#include "runtime/multiview/zero_features.h"
 
 namespace tideline::fleet {
 namespace {

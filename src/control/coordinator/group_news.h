@@ -6,14 +6,14 @@
 #include <mutex>
 #include <string>
 
-#include "fleet/fleet.h"
-#include "fleet/run/frame_feed.h"
-#include "fleet/run/task_source.h"
-#include "fleet/up/result_format.h"
-#include "fleet/up/site_streams.h"
-#include "session/source_gates.h"
-#include "together/device_group.h"
-#include "together/group_answers.h"
+#include "control/coordinator/result_format.h"
+#include "control/coordinator/site_streams.h"
+#include "control/tasks/frame_feed.h"
+#include "control/tasks/task_source.h"
+#include "planning/fleet/fleet.h"
+#include "runtime/gating/source_gates.h"
+#include "runtime/multiview/device_group.h"
+#include "runtime/multiview/group_answers.h"
 
 namespace tideline::fleet {
 

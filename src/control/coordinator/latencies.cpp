@@ -1,4 +1,4 @@
-#include "fleet/up/latencies.h"
+#include "control/coordinator/latencies.h"
 
 #include <algorithm>
 #include <charconv>

@@ -1,5 +1,5 @@
 // Goal: percentiles of a long run are right to a percent, and come back from the state as they were. Method: sorted lists.
-#include "fleet/up/latencies.h"
+#include "control/coordinator/latencies.h"
 
 #include <algorithm>
 #include <cmath>

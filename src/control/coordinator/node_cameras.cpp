@@ -1,16 +1,16 @@
-#include "fleet/up/node_cameras.h"
+#include "control/coordinator/node_cameras.h"
 
 #include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/log.h"
-#include "codec/video.h"
-#include "fleet/up/result_format.h"
-#include "platform/wall_time.h"
-#include "session/gated_requests.h"
+#include "control/coordinator/result_format.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "core/codec/video.h"
+#include "core/platform/wall_time.h"
+#include "runtime/gating/gated_requests.h"
 
 namespace tideline::fleet {
 

@@ -8,14 +8,14 @@
 #include <string>
 #include <vector>
 
-#include "fleet/fleet.h"
-#include "fleet/run/frame_feed.h"
-#include "fleet/run/task_source.h"
-#include "fleet/up/camera_gates.h"
-#include "fleet/up/result_format.h"
-#include "fleet/up/site_streams.h"
-#include "fleet/up/task_cameras.h"
-#include "session/load.h"
+#include "control/coordinator/camera_gates.h"
+#include "control/coordinator/result_format.h"
+#include "control/coordinator/site_streams.h"
+#include "control/coordinator/task_cameras.h"
+#include "control/tasks/frame_feed.h"
+#include "control/tasks/task_source.h"
+#include "models/load/load.h"
+#include "planning/fleet/fleet.h"
 
 namespace tideline::fleet {
 

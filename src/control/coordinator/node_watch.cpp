@@ -1,10 +1,10 @@
-#include "fleet/up/node_watch.h"
+#include "control/coordinator/node_watch.h"
 
 #include <algorithm>
 #include <system_error>
 
-#include "base/guard.h"
-#include "client/client.h"
+#include "core/base/guard.h"
+#include "net/client/client.h"
 
 namespace tideline::fleet {
 namespace {

@@ -19,11 +19,11 @@
 #include <thread>
 #include <utility>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "cluster/cluster.h"
-#include "transport/transport.h"
-#include "wire/messages.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "net/transport/transport.h"
+#include "net/wire/messages.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline::fleet {
 

@@ -1,12 +1,12 @@
 // Goal: a node is called dead when it is, and not when somebody else is; one that starts anew is noticed; several dead ones are
 // waited for together. Method: the rule on tables of answers; a node over the loopback transport.
-#include "fleet/up/node_watch.h"
+#include "control/coordinator/node_watch.h"
 
 #include <optional>
 
 #include <gtest/gtest.h>
 
-#include "fleet/test_site.h"
+#include "planning/fleet/test_site.h"
 
 namespace tideline::fleet {
 namespace {

@@ -1,4 +1,4 @@
-#include "fleet/up/result_format.h"
+#include "control/coordinator/result_format.h"
 
 #include <algorithm>
 #include <utility>
@@ -6,12 +6,12 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
-#include "base/text.h"
-#include "client/stage_cache.h"
-#include "output/output_steps.h"
-#include "session/gated_exits.h"
-#include "together/copy_model.h"
+#include "core/base/json.h"
+#include "core/base/text.h"
+#include "models/output/output_steps.h"
+#include "net/client/stage_cache.h"
+#include "planning/choose/gated_exits.h"
+#include "runtime/multiview/copy_model.h"
 
 namespace tideline::fleet {
 namespace {

@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
-#include "client/client.h"
-#include "session/load.h"
-#include "wire/stream_messages.h"
+#include "models/load/load.h"
+#include "net/client/client.h"
+#include "net/wire/stream_messages.h"
 
 namespace tideline::fleet {
 

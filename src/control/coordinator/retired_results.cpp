@@ -1,4 +1,4 @@
-#include "fleet/up/retired_results.h"
+#include "control/coordinator/retired_results.h"
 
 #include <algorithm>
 #include <utility>
@@ -6,10 +6,10 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "fleet/up/result_format.h"
-#include "output/output_steps.h"
-#include "together/group_model.h"
-#include "together/group_program.h"
+#include "control/coordinator/result_format.h"
+#include "models/output/output_steps.h"
+#include "runtime/multiview/group_model.h"
+#include "runtime/multiview/group_program.h"
 
 namespace tideline::fleet {
 namespace {

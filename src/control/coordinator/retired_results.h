@@ -5,10 +5,10 @@
 #include <memory>
 #include <string>
 
-#include "fleet/fleet.h"
-#include "fleet/run/answer_teller.h"
-#include "fleet/run/task_source.h"
-#include "fleet/up/site_streams.h"
+#include "control/coordinator/site_streams.h"
+#include "control/tasks/answer_teller.h"
+#include "control/tasks/task_source.h"
+#include "planning/fleet/fleet.h"
 
 namespace tideline::fleet {
 

@@ -1,4 +1,4 @@
-#include "fleet/up/site_streams.h"
+#include "control/coordinator/site_streams.h"
 
 #include <algorithm>
 #include <system_error>
@@ -6,11 +6,11 @@
 
 #include <fmt/format.h>
 
-#include "base/backoff.h"
-#include "base/guard.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "wire/stream_cursor.h"
+#include "core/base/backoff.h"
+#include "core/base/guard.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "net/wire/stream_cursor.h"
 
 namespace tideline::fleet {
 namespace {

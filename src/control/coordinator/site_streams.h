@@ -20,15 +20,15 @@
 #include <thread>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/log.h"
-#include "client/client.h"
-#include "cluster/cluster.h"
-#include "fleet/run/task_source.h"
-#include "fleet/up/store.h"
-#include "fleet/up/stream_progress.h"
-#include "transport/transport.h"
-#include "wire/stream_messages.h"
+#include "control/coordinator/store.h"
+#include "control/coordinator/stream_progress.h"
+#include "control/tasks/task_source.h"
+#include "core/base/cancel.h"
+#include "core/base/log.h"
+#include "net/client/client.h"
+#include "net/transport/transport.h"
+#include "net/wire/stream_messages.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline::fleet {
 

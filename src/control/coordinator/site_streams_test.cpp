@@ -1,14 +1,14 @@
 // Goal: each result that a node holds is published or counted as lost, once, and is acknowledged only when it is secured.
 // Method: a real node over the loopback transport whose store the test fills, and watermarks that the test moves.
-#include "fleet/up/site_streams.h"
+#include "control/coordinator/site_streams.h"
 
 #include <gmock/gmock.h>
 
-#include "fleet/up/result_format.h"
-#include "fleet/up/retired_results.h"
-#include "node/nodes_fixture.h"
-#include "streams/picture_head.h"
-#include "streams/streams.h"
+#include "control/coordinator/result_format.h"
+#include "control/coordinator/retired_results.h"
+#include "node/daemon/nodes_fixture.h"
+#include "node/streams/picture_head.h"
+#include "node/streams/streams.h"
 
 namespace tideline::fleet {
 namespace {

@@ -1,4 +1,4 @@
-#include "fleet/up/state_keys.h"
+#include "control/coordinator/state_keys.h"
 
 #include <filesystem>
 #include <fstream>
@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/hash.h"
-#include "wire/messages.h"
+#include "core/base/hash.h"
+#include "net/wire/messages.h"
 
 namespace tideline::fleet {
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "fleet/plan_fleet.h"
-#include "session/load.h"
+#include "models/load/load.h"
+#include "planning/fleet/plan_fleet.h"
 
 namespace tideline::fleet {
 

@@ -1,4 +1,4 @@
-#include "fleet/up/store.h"
+#include "control/coordinator/store.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -9,11 +9,11 @@
 #include <fmt/format.h>
 #include <sys/statvfs.h>
 
-#include "base/limits.h"
-#include "base/log.h"
-#include "base/text.h"
-#include "platform/temp_folder.h"
-#include "sqlite/database.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "core/platform/temp_folder.h"
+#include "core/sqlite/database.h"
 
 namespace tideline::fleet {
 namespace {

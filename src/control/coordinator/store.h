@@ -14,9 +14,9 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "fleet/up/latencies.h"
-#include "fleet/up/stream_progress.h"
+#include "control/coordinator/latencies.h"
+#include "control/coordinator/stream_progress.h"
+#include "core/base/result.h"
 
 namespace tideline::sqlite {
 class Database;

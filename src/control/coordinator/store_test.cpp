@@ -1,6 +1,6 @@
 // Goal: what a coordinator has written is there after it was killed, and nobody else writes beside it. Method: a child that is
 // killed in the middle of its work; files that are no state.
-#include "fleet/up/store.h"
+#include "control/coordinator/store.h"
 
 #include <csignal>
 #include <filesystem>
@@ -13,8 +13,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "platform/files.h"
-#include "platform/temp_folder.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
 
 namespace tideline::fleet {
 namespace {

@@ -5,10 +5,10 @@
 #include <cstddef>
 #include <vector>
 
-#include "client/client.h"
-#include "fleet/run/frame_feed.h"
-#include "plan/plan.h"
-#include "session/source_gates.h"
+#include "control/tasks/frame_feed.h"
+#include "net/client/client.h"
+#include "planning/plan/plan.h"
+#include "runtime/gating/source_gates.h"
 
 namespace tideline::fleet {
 

@@ -1,6 +1,6 @@
-#include "fleet/up/task_runner.h"
+#include "control/coordinator/task_runner.h"
 
-#include "fleet/site_schedule.h"
+#include "planning/fleet/site_schedule.h"
 
 namespace tideline::fleet {
 

@@ -11,10 +11,10 @@
 #include <string>
 #include <vector>
 
-#include "fleet/run/send_pool.h"
-#include "fleet/run/task_source.h"
-#include "fleet/up/task_cameras.h"
-#include "fleet/up/task_tally.h"
+#include "control/coordinator/task_cameras.h"
+#include "control/coordinator/task_tally.h"
+#include "control/tasks/send_pool.h"
+#include "control/tasks/task_source.h"
 
 namespace tideline::fleet {
 

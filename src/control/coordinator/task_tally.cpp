@@ -1,4 +1,4 @@
-#include "fleet/up/task_tally.h"
+#include "control/coordinator/task_tally.h"
 
 #include <algorithm>
 

@@ -13,10 +13,10 @@
 #include <optional>
 #include <string>
 
-#include "base/result.h"
-#include "base/units.h"
-#include "fleet/up/store.h"
-#include "platform/clock.h"
+#include "control/coordinator/store.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/platform/clock.h"
 
 namespace tideline::fleet {
 

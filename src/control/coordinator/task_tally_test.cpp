@@ -1,6 +1,6 @@
 // Goal: a task whose requests are not answered is said to fail, one that has only stumbled is not, and what is recent is
 // forgotten in time. Method: moments that the test names.
-#include "fleet/up/task_tally.h"
+#include "control/coordinator/task_tally.h"
 
 #include <gtest/gtest.h>
 

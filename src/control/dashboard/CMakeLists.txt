@@ -7,12 +7,12 @@ add_custom_command(OUTPUT "${page_source}" VERBATIM
                    COMMAND "${CMAKE_COMMAND}" "-DOUT=${page_source}" "-DFOLDER=${CMAKE_CURRENT_SOURCE_DIR}/files"
                            "-DFILES=${page_names}" -P "${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake"
                    DEPENDS ${page_paths} embed.cmake)
-tideline_library(page ONCE
+tideline_library(dashboard ONCE
   SOURCES guard.cpp newest_answers.cpp past.cpp patch.cpp run_watch.cpp site_json.cpp site_page.cpp what_if.cpp "${page_source}"
-  DEPENDS tideline_fleet_up tideline_fleet_run tideline_fleet tideline_http tideline_answers tideline_cluster tideline_platform
+  DEPENDS tideline_coordinator tideline_tasks tideline_fleet tideline_http tideline_sinks tideline_cluster tideline_platform
           tideline_base
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
 # It changes more often than the rest.
 set_source_files_properties("${page_source}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 tideline_test(page_test SOURCES parts_test.cpp site_page_test.cpp
-              DEPENDS tideline_page tideline_platform nlohmann_json::nlohmann_json)
+              DEPENDS tideline_dashboard tideline_platform nlohmann_json::nlohmann_json)

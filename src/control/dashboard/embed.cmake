@@ -1,6 +1,6 @@
 # Writes the files of a page as C++: cmake -DOUT=page_files.cpp -DFOLDER=files -DFILES="index.html page.js" -P embed.cmake
 set(types html "text/html; charset=utf-8" css "text/css; charset=utf-8" js "text/javascript; charset=utf-8" svg "image/svg+xml")
-set(text "#include \"page/files.h\"\n\n#include <algorithm>\n#include <array>\n\nnamespace tideline::page {\n\n")
+set(text "#include \"control/dashboard/files.h\"\n\n#include <algorithm>\n#include <array>\n\nnamespace tideline::page {\n\n")
 string(APPEND text "const PageFile* page_file(std::string_view path) {\n")
 string(APPEND text "  static constexpr auto kFiles = std::to_array<PageFile>({\n")
 string(REPLACE " " ";" FILES "${FILES}")

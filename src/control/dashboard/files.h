@@ -1,4 +1,4 @@
-// The files of src/page/files, as they were when the program was built.
+// The files of src/control/dashboard/files, as they were when the program was built.
 #pragma once
 
 #include <string_view>

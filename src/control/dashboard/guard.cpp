@@ -1,4 +1,4 @@
-#include "page/guard.h"
+#include "control/dashboard/guard.h"
 
 #include <arpa/inet.h>
 
@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "base/address.h"
-#include "base/text.h"
-#include "http/form.h"
+#include "core/base/address.h"
+#include "core/base/text.h"
+#include "net/http/form.h"
 
 namespace tideline::page {
 namespace {

@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
-#include "http/server.h"
+#include "core/base/result.h"
+#include "net/http/server.h"
 
 namespace tideline::page {
 

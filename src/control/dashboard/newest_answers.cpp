@@ -1,4 +1,4 @@
-#include "page/newest_answers.h"
+#include "control/dashboard/newest_answers.h"
 
 #include <algorithm>
 #include <utility>

@@ -12,9 +12,9 @@
 
 #include <nlohmann/json.hpp>
 
-#include "base/units.h"
-#include "fleet/run/answer_teller.h"
-#include "page/limits.h"
+#include "control/dashboard/limits.h"
+#include "control/tasks/answer_teller.h"
+#include "core/base/units.h"
 
 namespace tideline::page {
 

@@ -6,11 +6,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "page/guard.h"
-#include "page/limits.h"
-#include "page/newest_answers.h"
-#include "page/past.h"
-#include "page/patch.h"
+#include "control/dashboard/guard.h"
+#include "control/dashboard/limits.h"
+#include "control/dashboard/newest_answers.h"
+#include "control/dashboard/past.h"
+#include "control/dashboard/patch.h"
 
 namespace tideline::page {
 namespace {

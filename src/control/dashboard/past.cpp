@@ -1,6 +1,6 @@
-#include "page/past.h"
+#include "control/dashboard/past.h"
 
-#include "page/limits.h"
+#include "control/dashboard/limits.h"
 
 namespace tideline::page {
 

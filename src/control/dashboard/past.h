@@ -11,8 +11,8 @@
 #include <memory>
 #include <string>
 
-#include "base/units.h"
-#include "fleet/up/fleet_view.h"
+#include "control/coordinator/fleet_view.h"
+#include "core/base/units.h"
 
 namespace tideline::page {
 

@@ -1,4 +1,4 @@
-#include "page/patch.h"
+#include "control/dashboard/patch.h"
 
 #include <utility>
 

@@ -1,11 +1,11 @@
-#include "page/run_watch.h"
+#include "control/dashboard/run_watch.h"
 
 #include <chrono>
 #include <map>
 #include <string>
 #include <utility>
 
-#include "fleet/up/task_runner.h"
+#include "control/coordinator/task_runner.h"
 
 namespace tideline::page {
 

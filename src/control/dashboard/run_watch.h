@@ -1,13 +1,13 @@
-// RunWatch: what a run of a planned fleet (fleet/run/run_fleet.h) looks like while it goes on, in the words of a fleet that is
-// kept up. Thread-safe.
+// RunWatch: what a run of a planned fleet (control/tasks/run_fleet.h) looks like while it goes on, in the words of a fleet that
+// is kept up. Thread-safe.
 #pragma once
 
 #include <memory>
 #include <vector>
 
-#include "fleet/run/run_fleet.h"
-#include "fleet/up/fleet_view.h"
-#include "fleet/up/task_tally.h"
+#include "control/coordinator/fleet_view.h"
+#include "control/coordinator/task_tally.h"
+#include "control/tasks/run_fleet.h"
 
 namespace tideline::page {
 

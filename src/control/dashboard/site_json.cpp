@@ -1,4 +1,4 @@
-#include "page/site_json.h"
+#include "control/dashboard/site_json.h"
 
 #include <algorithm>
 #include <chrono>
@@ -7,8 +7,8 @@
 #include <set>
 #include <vector>
 
-#include "fleet/site_schedule.h"
-#include "page/limits.h"
+#include "control/dashboard/limits.h"
+#include "planning/fleet/site_schedule.h"
 
 namespace tideline::page {
 namespace {

@@ -8,9 +8,9 @@
 
 #include <nlohmann/json.hpp>
 
-#include "cluster/cluster.h"
-#include "fleet/up/fleet_view.h"
-#include "page/past.h"
+#include "control/coordinator/fleet_view.h"
+#include "control/dashboard/past.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline::page {
 

@@ -1,4 +1,4 @@
-#include "page/site_page.h"
+#include "control/dashboard/site_page.h"
 
 #include <algorithm>
 #include <charconv>
@@ -7,14 +7,14 @@
 #include <fmt/format.h>
 #include <pthread.h>
 
-#include "base/address.h"
-#include "base/guard.h"
-#include "page/files.h"
-#include "page/guard.h"
-#include "page/limits.h"
-#include "page/patch.h"
-#include "platform/host.h"
-#include "platform/wall_time.h"
+#include "control/dashboard/files.h"
+#include "control/dashboard/guard.h"
+#include "control/dashboard/limits.h"
+#include "control/dashboard/patch.h"
+#include "core/base/address.h"
+#include "core/base/guard.h"
+#include "core/platform/host.h"
+#include "core/platform/wall_time.h"
 
 namespace tideline::page {
 namespace {

@@ -24,14 +24,14 @@
 
 #include <nlohmann/json.hpp>
 
-#include "base/result.h"
-#include "fleet/up/fleet_view.h"
-#include "http/server.h"
-#include "page/guard.h"
-#include "page/newest_answers.h"
-#include "page/past.h"
-#include "page/site_json.h"
-#include "page/what_if.h"
+#include "control/coordinator/fleet_view.h"
+#include "control/dashboard/guard.h"
+#include "control/dashboard/newest_answers.h"
+#include "control/dashboard/past.h"
+#include "control/dashboard/site_json.h"
+#include "control/dashboard/what_if.h"
+#include "core/base/result.h"
+#include "net/http/server.h"
 
 namespace tideline::page {
 

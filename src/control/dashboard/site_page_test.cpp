@@ -1,6 +1,6 @@
 // Goal: the server of a page tells the state, what changes in it and what if, to its own pages alone, at the address that was
 // asked for. Method: requests over sockets on loopback; a browser does the rest (tests/page).
-#include "page/site_page.h"
+#include "control/dashboard/site_page.h"
 
 #include <arpa/inet.h>
 #include <poll.h>
@@ -8,8 +8,8 @@
 
 #include <gmock/gmock.h>
 
-#include "fleet/test_site.h"
-#include "platform/descriptor.h"
+#include "core/platform/descriptor.h"
+#include "planning/fleet/test_site.h"
 
 namespace tideline::page {
 namespace {

@@ -1,4 +1,4 @@
-#include "page/what_if.h"
+#include "control/dashboard/what_if.h"
 
 #include <algorithm>
 #include <chrono>
@@ -8,10 +8,10 @@
 
 #include <fmt/format.h>
 
-#include "base/json.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "fleet/site_schedule.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "planning/fleet/site_schedule.h"
 
 namespace tideline::page {
 namespace {

@@ -12,10 +12,10 @@
 #include <string_view>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "fleet/plan_fleet.h"
-#include "fleet/profiles.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "planning/fleet/plan_fleet.h"
+#include "planning/fleet/profiles.h"
 
 namespace tideline::page {
 

@@ -1,4 +1,4 @@
-#include "local/local_cluster.h"
+#include "control/local/local_cluster.h"
 
 #include <algorithm>
 #include <csignal>
@@ -6,11 +6,11 @@
 
 #include <fmt/format.h>
 
-#include "base/address.h"
-#include "base/limits.h"
-#include "base/name.h"
-#include "base/text.h"
-#include "platform/files.h"
+#include "core/base/address.h"
+#include "core/base/limits.h"
+#include "core/base/name.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
 
 namespace tideline {
 namespace {

@@ -18,11 +18,11 @@
 
 #include <sys/types.h>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "cluster/cluster.h"
-#include "local/namespaces.h"
-#include "platform/process.h"
+#include "control/local/namespaces.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/platform/process.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "local/namespaces.h"
+#include "control/local/namespaces.h"
 
 #include <algorithm>
 #include <charconv>
@@ -12,9 +12,9 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "platform/process.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/process.h"
 
 namespace tideline {
 namespace {

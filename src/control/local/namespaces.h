@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "cluster/cluster.h"
-#include "platform/descriptor.h"
+#include "core/base/result.h"
+#include "core/platform/descriptor.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline {
 

@@ -1,9 +1,9 @@
-#include "fleet/run/answer_teller.h"
+#include "control/tasks/answer_teller.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "platform/wall_time.h"
+#include "core/platform/wall_time.h"
 
 namespace tideline::fleet {
 

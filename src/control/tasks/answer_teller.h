@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "client/client.h"
-#include "fleet/fleet.h"
-#include "session/event_teller.h"
-#include "session/load.h"
+#include "core/base/result.h"
+#include "models/load/load.h"
+#include "net/client/client.h"
+#include "planning/fleet/fleet.h"
+#include "runtime/events/event_teller.h"
 
 namespace tideline::fleet {
 

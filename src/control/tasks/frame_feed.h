@@ -11,10 +11,10 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "client/client.h"
-#include "session/stream.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
+#include "net/client/client.h"
+#include "runtime/pipeline/stream.h"
 
 namespace tideline::fleet {
 

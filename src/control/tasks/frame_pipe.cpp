@@ -1,4 +1,4 @@
-#include "fleet/run/frame_pipe.h"
+#include "control/tasks/frame_pipe.h"
 
 #include <cerrno>
 #include <cstring>
@@ -8,9 +8,9 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "base/guard.h"
-#include "base/limits.h"
-#include "platform/wall_time.h"
+#include "core/base/guard.h"
+#include "core/base/limits.h"
+#include "core/platform/wall_time.h"
 
 namespace tideline::fleet {
 namespace {

@@ -17,13 +17,13 @@
 #include <thread>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "camera/frame_cutter.h"
-#include "camera/source_health.h"
-#include "fleet/run/frame_feed.h"
-#include "session/stream.h"
-#include "tensor/tensor.h"
+#include "control/tasks/frame_feed.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/endpoints/source_health.h"
+#include "core/tensor/tensor.h"
+#include "runtime/camera/frame_cutter.h"
+#include "runtime/pipeline/stream.h"
 
 namespace tideline::fleet {
 

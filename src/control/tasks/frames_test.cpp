@@ -6,11 +6,11 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "camera/sample_frames.h"
-#include "fleet/run/frame_pipe.h"
-#include "platform/descriptor.h"
-#include "platform/no_threads.h"
-#include "tensor/npy.h"
+#include "control/tasks/frame_pipe.h"
+#include "core/platform/descriptor.h"
+#include "core/platform/no_threads.h"
+#include "core/tensor/npy.h"
+#include "runtime/camera/sample_frames.h"
 
 namespace tideline::fleet {
 namespace {

@@ -1,4 +1,4 @@
-#include "fleet/run/gate.h"
+#include "control/tasks/gate.h"
 
 namespace tideline::fleet {
 

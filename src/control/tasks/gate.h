@@ -10,7 +10,7 @@
 #include <mutex>
 #include <optional>
 
-#include "session/stream.h"
+#include "runtime/pipeline/stream.h"
 
 namespace tideline::fleet {
 

@@ -1,4 +1,4 @@
-#include "fleet/run/posted_frames.h"
+#include "control/tasks/posted_frames.h"
 
 #include <algorithm>
 #include <utility>
@@ -6,11 +6,11 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/address.h"
-#include "output/output_steps.h"
-#include "platform/wall_time.h"
-#include "session/answer_json.h"
-#include "session/result_origin.h"
+#include "core/base/address.h"
+#include "core/platform/wall_time.h"
+#include "models/load/answer_json.h"
+#include "models/output/output_steps.h"
+#include "runtime/gating/result_origin.h"
 
 namespace tideline::fleet {
 namespace {

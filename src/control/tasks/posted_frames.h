@@ -14,12 +14,12 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "fleet/fleet.h"
-#include "fleet/run/frame_feed.h"
-#include "fleet/run/task_source.h"
-#include "http/deepstack.h"
-#include "http/server.h"
+#include "control/tasks/frame_feed.h"
+#include "control/tasks/task_source.h"
+#include "core/base/result.h"
+#include "net/http/deepstack.h"
+#include "net/http/server.h"
+#include "planning/fleet/fleet.h"
 
 namespace tideline::fleet {
 

@@ -1,4 +1,4 @@
-#include "fleet/run/run_fleet.h"
+#include "control/tasks/run_fleet.h"
 
 #include <algorithm>
 #include <functional>
@@ -8,10 +8,10 @@
 
 #include <fmt/format.h>
 
-#include "fleet/run/task_feeds.h"
-#include "fleet/run/task_source.h"
-#include "fleet/site.h"
-#include "session/sample_picture.h"
+#include "control/tasks/task_feeds.h"
+#include "control/tasks/task_source.h"
+#include "models/load/sample_picture.h"
+#include "planning/fleet/site.h"
 
 namespace tideline::fleet {
 namespace {

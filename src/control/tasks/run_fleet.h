@@ -17,16 +17,16 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "client/client.h"
-#include "fleet/fleet.h"
-#include "fleet/plan_fleet.h"
-#include "fleet/run/frame_pipe.h"
-#include "fleet/run/task_log.h"
-#include "fleet/run/task_source.h"
-#include "session/control.h"
-#include "session/load.h"
-#include "transport/transport.h"
+#include "control/tasks/frame_pipe.h"
+#include "control/tasks/task_log.h"
+#include "control/tasks/task_source.h"
+#include "core/base/control.h"
+#include "core/base/result.h"
+#include "models/load/load.h"
+#include "net/client/client.h"
+#include "net/transport/transport.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/plan_fleet.h"
 
 namespace tideline::fleet {
 

@@ -1,9 +1,9 @@
-#include "fleet/run/send_pool.h"
+#include "control/tasks/send_pool.h"
 
 #include <system_error>
 #include <utility>
 
-#include "base/guard.h"
+#include "core/base/guard.h"
 
 namespace tideline::fleet {
 namespace {

@@ -17,9 +17,9 @@
 #include <optional>
 #include <thread>
 
-#include "base/result.h"
-#include "fleet/run/gate.h"
-#include "session/stream.h"
+#include "control/tasks/gate.h"
+#include "core/base/result.h"
+#include "runtime/pipeline/stream.h"
 
 namespace tideline::fleet {
 

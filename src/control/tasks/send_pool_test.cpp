@@ -1,13 +1,13 @@
 // Goal: every request of every source is sent once, when it is due and not before, with no more under way than allowed; threads
 // grow with what is under way and not with sources. Method: sources of known rates whose requests take known times; counted.
-#include "fleet/run/send_pool.h"
+#include "control/tasks/send_pool.h"
 
 #include <atomic>
 #include <set>
 
 #include <gtest/gtest.h>
 
-#include "platform/no_threads.h"
+#include "core/platform/no_threads.h"
 
 namespace tideline::fleet {
 namespace {

@@ -1,4 +1,4 @@
-#include "fleet/run/shared_frames.h"
+#include "control/tasks/shared_frames.h"
 
 #include <cerrno>
 #include <csignal>
@@ -8,14 +8,14 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "base/backoff.h"
-#include "base/guard.h"
-#include "base/limits.h"
-#include "camera/frame_cutter.h"
-#include "camera/limits.h"
-#include "fleet/run/frame_feed.h"
-#include "platform/process.h"
-#include "platform/wall_time.h"
+#include "control/tasks/frame_feed.h"
+#include "core/base/backoff.h"
+#include "core/base/guard.h"
+#include "core/base/limits.h"
+#include "core/endpoints/camera_limits.h"
+#include "core/platform/process.h"
+#include "core/platform/wall_time.h"
+#include "runtime/camera/frame_cutter.h"
 
 namespace tideline::fleet {
 namespace {

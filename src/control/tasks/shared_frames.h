@@ -17,11 +17,11 @@
 #include <string>
 #include <thread>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "base/units.h"
-#include "camera/camera.h"
-#include "fleet/frame_origin.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "planning/fleet/frame_origin.h"
+#include "runtime/camera/camera.h"
 
 namespace tideline::fleet {
 

@@ -1,6 +1,6 @@
 // Goal: those who look at the same command each have its newest frame; it is started again when it ends, and leaves nothing
 // behind. Method: commands of the shell that print arrays; waited for, never timed.
-#include "fleet/run/shared_frames.h"
+#include "control/tasks/shared_frames.h"
 
 #include <csignal>
 
@@ -9,10 +9,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "platform/files.h"
-#include "platform/temp_folder.h"
-#include "tensor/npy.h"
-#include "transport/transport.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "core/tensor/npy.h"
+#include "net/transport/transport.h"
 
 namespace tideline::fleet {
 namespace {

@@ -1,11 +1,11 @@
-#include "fleet/run/simulate_run.h"
+#include "control/tasks/simulate_run.h"
 
 #include <algorithm>
 
-#include "cost/cost.h"
-#include "fleet/run/task_source.h"
-#include "fleet/site.h"
-#include "sim/site_queues.h"
+#include "control/tasks/task_source.h"
+#include "planning/cost/cost.h"
+#include "planning/fleet/site.h"
+#include "planning/sim/site_queues.h"
 
 namespace tideline::fleet {
 namespace {

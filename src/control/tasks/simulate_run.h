@@ -1,5 +1,5 @@
 // What a run of a planned fleet should show, by simulation: the same sources at the same phases and rates, the times of the
-// profiles on the nodes and the bytes of the plan on the links, engines and links as sim/site_queues.h has them.
+// profiles on the nodes and the bytes of the plan on the links, engines and links as planning/sim/site_queues.h has them.
 //
 // What this run's engines and programs take is not exactly what profiles say of others: engines differ by a tenth from day to
 // day, and system calls, wake-ups and copies (a few tenths of a millisecond for each hop) are in no profile. So what requests
@@ -10,11 +10,11 @@
 
 #include <vector>
 
-#include "base/result.h"
-#include "fleet/fleet.h"
-#include "fleet/plan_fleet.h"
-#include "fleet/run/run_fleet.h"
-#include "fleet/run/task_log.h"
+#include "control/tasks/run_fleet.h"
+#include "control/tasks/task_log.h"
+#include "core/base/result.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/plan_fleet.h"
 
 namespace tideline::fleet {
 

@@ -1,14 +1,14 @@
 // Goal: the simulated run is that of the fleet's sources over the plan's nodes and links.
 // Method: a lone task must take what the cost model says, exactly; neighbours can only add to it; too much is late.
-#include "fleet/run/simulate_run.h"
+#include "control/tasks/simulate_run.h"
 
 #include <algorithm>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "fleet/run/task_source.h"
-#include "fleet/test_site.h"
+#include "control/tasks/task_source.h"
+#include "planning/fleet/test_site.h"
 
 namespace tideline::fleet {
 namespace {

@@ -1,11 +1,11 @@
-#include "fleet/run/task_feeds.h"
+#include "control/tasks/task_feeds.h"
 
 #include <algorithm>
 #include <mutex>
 
 #include <fmt/format.h>
 
-#include "session/live_input.h"
+#include "runtime/pipeline/live_input.h"
 
 namespace tideline::fleet {
 namespace {

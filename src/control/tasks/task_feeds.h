@@ -12,12 +12,12 @@
 #include <utility>
 #include <vector>
 
-#include "base/result.h"
-#include "fleet/fleet.h"
-#include "fleet/run/frame_feed.h"
-#include "fleet/run/posted_frames.h"
-#include "fleet/run/shared_frames.h"
-#include "fleet/run/task_source.h"
+#include "control/tasks/frame_feed.h"
+#include "control/tasks/posted_frames.h"
+#include "control/tasks/shared_frames.h"
+#include "control/tasks/task_source.h"
+#include "core/base/result.h"
+#include "planning/fleet/fleet.h"
 
 namespace tideline::fleet {
 

@@ -1,4 +1,4 @@
-#include "fleet/run/task_log.h"
+#include "control/tasks/task_log.h"
 
 #include <algorithm>
 #include <cmath>

@@ -1,10 +1,10 @@
 // Goal: the figures of a task are those of its requests. Method: counted by hand; a fleet stretched in time is planned alike.
-#include "fleet/run/task_log.h"
+#include "control/tasks/task_log.h"
 
 #include <gtest/gtest.h>
 
-#include "fleet/run/run_fleet.h"
-#include "fleet/test_site.h"
+#include "control/tasks/run_fleet.h"
+#include "planning/fleet/test_site.h"
 
 namespace tideline::fleet {
 namespace {

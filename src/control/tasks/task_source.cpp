@@ -1,4 +1,4 @@
-#include "fleet/run/task_source.h"
+#include "control/tasks/task_source.h"
 
 #include <algorithm>
 #include <cmath>
@@ -8,17 +8,17 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "base/guard.h"
-#include "base/limits.h"
-#include "base/log.h"
-#include "fleet/site.h"
-#include "plan/program.h"
-#include "schedule/random.h"
-#include "session/compare.h"
-#include "session/gated_exits.h"
-#include "session/inputs.h"
-#include "session/stream.h"
-#include "session/verdict.h"
+#include "core/base/guard.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "models/load/compare.h"
+#include "models/load/inputs.h"
+#include "models/load/verdict.h"
+#include "planning/choose/gated_exits.h"
+#include "planning/fleet/site.h"
+#include "planning/plan/program.h"
+#include "planning/schedule/random.h"
+#include "runtime/pipeline/stream.h"
 
 namespace tideline::fleet {
 namespace {

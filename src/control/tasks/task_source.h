@@ -12,19 +12,19 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "client/client.h"
-#include "fleet/fleet.h"
-#include "fleet/plan_fleet.h"
-#include "fleet/run/answer_teller.h"
-#include "fleet/run/frame_pipe.h"
-#include "fleet/run/send_pool.h"
-#include "fleet/run/turnstile.h"
-#include "session/control.h"
-#include "session/gated_reference.h"
-#include "session/gated_requests.h"
-#include "session/load.h"
-#include "transport/transport.h"
+#include "control/tasks/answer_teller.h"
+#include "control/tasks/frame_pipe.h"
+#include "control/tasks/send_pool.h"
+#include "control/tasks/turnstile.h"
+#include "core/base/control.h"
+#include "core/base/result.h"
+#include "models/load/load.h"
+#include "net/client/client.h"
+#include "net/transport/transport.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/plan_fleet.h"
+#include "runtime/gating/gated_reference.h"
+#include "runtime/gating/gated_requests.h"
 
 namespace tideline::fleet {
 

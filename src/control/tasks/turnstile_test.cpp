@@ -1,4 +1,4 @@
-#include "fleet/run/turnstile.h"
+#include "control/tasks/turnstile.h"
 
 #include <future>
 #include <thread>

@@ -1,4 +1,4 @@
-#include "base/address.h"
+#include "core/base/address.h"
 
 #include <algorithm>
 #include <array>
@@ -6,10 +6,10 @@
 
 #include <arpa/inet.h>
 
-#include "base/address_parts.h"
-#include "base/first_release.h"
-#include "base/limits.h"
-#include "base/text.h"
+#include "core/base/address_parts.h"
+#include "core/base/first_release.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

@@ -1,12 +1,12 @@
-#include "base/address_parts.h"
+#include "core/base/address_parts.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "base/address.h"
-#include "base/characters.h"
-#include "base/text.h"
+#include "core/base/address.h"
+#include "core/base/characters.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

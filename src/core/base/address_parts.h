@@ -1,6 +1,6 @@
 // Addresses of cameras, brokers and HTTP servers as people write them: a password may contain '@', '/', '?' and '#', and any part
-// may be a ${NAME} (platform/environment.h). Everything that reaches a log, an error, a status or a file name goes through one of
-// the `shown_` functions, and is given the address as it was written, never the expanded one. Pure.
+// may be a ${NAME} (core/platform/environment.h). Everything that reaches a log, an error, a status or a file name goes through
+// one of the `shown_` functions, and is given the address as it was written, never the expanded one. Pure.
 #pragma once
 
 #include <string>

@@ -1,14 +1,14 @@
 // Goal: a password reaches the host that was meant, and no text for people contains it.
 // Method: tables of addresses, and seeded random passwords.
-#include "base/address_parts.h"
+#include "core/base/address_parts.h"
 
 #include <random>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/address.h"
-#include "base/yaml.h"
+#include "core/base/address.h"
+#include "core/base/yaml.h"
 
 namespace tideline {
 namespace {

@@ -10,18 +10,18 @@
 
 #include <gtest/gtest.h>
 
-#include "base/address.h"
-#include "base/cancel.h"
-#include "base/hash.h"
-#include "base/json.h"
-#include "base/log.h"
-#include "base/memory_budget.h"
-#include "base/name.h"
-#include "base/result.h"
-#include "base/suggest.h"
-#include "base/text.h"
-#include "base/units.h"
-#include "base/yaml.h"
+#include "core/base/address.h"
+#include "core/base/cancel.h"
+#include "core/base/hash.h"
+#include "core/base/json.h"
+#include "core/base/log.h"
+#include "core/base/memory_budget.h"
+#include "core/base/name.h"
+#include "core/base/result.h"
+#include "core/base/suggest.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
+#include "core/base/yaml.h"
 
 namespace tideline {
 namespace {

@@ -20,13 +20,13 @@ inline constexpr std::uint32_t kMaxAgeDefaultMs = 10'000;
 // 30 days: ages travel as 32 bits of milliseconds.
 inline constexpr std::uint32_t kMaxAgeLimitMs = 30U * 24 * 3600 * 1000;
 
-// Motion detection by region divides a frame into a grid with this many cells on each side (gates/motion.h).
+// Motion detection by region divides a frame into a grid with this many cells on each side (models/gates/motion.h).
 inline constexpr std::uint32_t kMotionGridSide = 64;
 // Its defaults; docs/gates.md has what they detect.
 inline constexpr std::uint16_t kMotionCellsDefault = 3;
 inline constexpr std::uint8_t kMotionThresholdDefault = 6;
 
-// Of the keys of features (gates/feature_key.h).
+// Of the keys of features (models/gates/feature_key.h).
 inline constexpr std::uint32_t kFeatureKeyBits = 256;
 
 }  // namespace tideline

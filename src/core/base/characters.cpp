@@ -1,4 +1,4 @@
-#include "base/characters.h"
+#include "core/base/characters.h"
 
 #include <algorithm>
 #include <cwchar>

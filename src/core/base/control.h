@@ -10,8 +10,8 @@
 #include <functional>
 #include <string_view>
 
-#include "base/cancel.h"
-#include "base/result.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
 
 namespace tideline {
 

@@ -1,11 +1,11 @@
-// Watts and joules, beside base/units.h, with the same rules: parsers take what people write and refuse NaN, infinities and
+// Watts and joules, beside core/base/units.h, with the same rules: parsers take what people write and refuse NaN, infinities and
 // negative numbers with a sentence that names the units.
 #pragma once
 
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline {
 

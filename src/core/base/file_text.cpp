@@ -1,11 +1,11 @@
-#include "base/file_text.h"
+#include "core/base/file_text.h"
 
 #include <algorithm>
 #include <array>
 
 #include <fmt/format.h>
 
-#include "base/characters.h"
+#include "core/base/characters.h"
 
 namespace tideline {
 namespace {

@@ -5,12 +5,12 @@
 
 #include <gtest/gtest.h>
 
-#include "base/file_text.h"
-#include "base/json.h"
-#include "base/number.h"
-#include "base/suggest.h"
-#include "base/units.h"
-#include "base/yaml.h"
+#include "core/base/file_text.h"
+#include "core/base/json.h"
+#include "core/base/number.h"
+#include "core/base/suggest.h"
+#include "core/base/units.h"
+#include "core/base/yaml.h"
 
 namespace tideline {
 namespace {

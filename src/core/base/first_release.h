@@ -3,8 +3,8 @@
 
 #include <string_view>
 
-#include "base/address.h"
-#include "base/yaml.h"
+#include "core/base/address.h"
+#include "core/base/yaml.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "base/guard.h"
+#include "core/base/guard.h"
 
 #include <array>
 #include <atomic>
@@ -9,8 +9,8 @@
 
 #include <fmt/format.h>
 
-#include "base/log.h"
-#include "base/text.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

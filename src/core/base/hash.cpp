@@ -1,8 +1,8 @@
-#include "base/hash.h"
+#include "core/base/hash.h"
 
 #include <openssl/evp.h>
 
-#include "base/check.h"
+#include "core/base/check.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "base/json.h"
+#include "core/base/json.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,13 +6,13 @@
 
 #include <fmt/format.h>
 
-#include "base/characters.h"
-#include "base/file_text.h"
-#include "base/limits.h"
-#include "base/number.h"
-#include "base/suggest.h"
-#include "base/text.h"
-#include "base/units.h"
+#include "core/base/characters.h"
+#include "core/base/file_text.h"
+#include "core/base/limits.h"
+#include "core/base/number.h"
+#include "core/base/suggest.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
 
 namespace tideline {
 namespace {

@@ -18,7 +18,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline {
 

@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <string_view>
 
-#include "base/result.h"
-#include "base/yaml.h"
+#include "core/base/result.h"
+#include "core/base/yaml.h"
 
 namespace tideline {
 

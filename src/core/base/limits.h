@@ -91,7 +91,7 @@ inline constexpr int kConfigDepthMax = 64;
 // One planning problem: a fleet of many cameras is many of them.
 inline constexpr std::size_t kClusterNodesMax = 1024;
 inline constexpr std::size_t kClusterLinksMax = 4096;
-// Places of a request (cluster/routes.h): every simple path of any seven nodes, and any tree that a file may hold.
+// Places of a request (planning/cluster/routes.h): every simple path of any seven nodes, and any tree that a file may hold.
 inline constexpr std::size_t kRoutePlacesMax = 4096;
 // Of a node: above it a unit was mistaken.
 inline constexpr double kClusterWattsMax = 1e6;
@@ -124,7 +124,7 @@ inline constexpr std::uint32_t kFleetInFlightMax = 16;
 // Other tasks that may be cut anew, or put off, for one that is submitted.
 inline constexpr std::uint32_t kFleetMovesMax = 16;
 
-// HTTP (src/http) ------------------------------------------------------------------------------------------------------
+// HTTP (src/net/http) ------------------------------------------------------------------------------------------------------
 // Callers at the same time: a recorder has one for each of its cameras at most. Each may have a thread that waits for its answer.
 inline constexpr std::size_t kHttpConnectionsMax = 128;
 // Browsers with many cookies send some kilobytes.

@@ -1,4 +1,4 @@
-#include "base/memory_budget.h"
+#include "core/base/memory_budget.h"
 
 namespace tideline {
 

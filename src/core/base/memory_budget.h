@@ -12,7 +12,7 @@
 #include <memory>
 #include <mutex>
 
-#include "base/units.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

@@ -1,8 +1,8 @@
-#include "base/name.h"
+#include "core/base/name.h"
 
 #include <algorithm>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 
 namespace tideline {
 namespace {

@@ -3,8 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/backoff.h"
-#include "base/guard.h"
+#include "core/base/backoff.h"
+#include "core/base/guard.h"
 
 namespace tideline {
 namespace {

@@ -1,12 +1,12 @@
-#include "base/suggest.h"
+#include "core/base/suggest.h"
 
 #include <algorithm>
 #include <array>
 
 #include <fmt/format.h>
 
-#include "base/characters.h"
-#include "base/text.h"
+#include "core/base/characters.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

@@ -1,9 +1,9 @@
-#include "base/text.h"
+#include "core/base/text.h"
 
 #include <algorithm>
 #include <numeric>
 
-#include "base/characters.h"
+#include "core/base/characters.h"
 
 namespace tideline {
 namespace {

@@ -1,8 +1,8 @@
 // Goal: names in any script are shown as they are, and nothing that is shown can steer a terminal.
 #include <gtest/gtest.h>
 
-#include "base/characters.h"
-#include "base/text.h"
+#include "core/base/characters.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

@@ -1,6 +1,6 @@
-#include "base/units.h"
+#include "core/base/units.h"
 
-#include "base/energy.h"
+#include "core/base/energy.h"
 
 #include <algorithm>
 #include <array>
@@ -11,10 +11,10 @@
 
 #include <fmt/format.h>
 
-#include "base/characters.h"
-#include "base/limits.h"
-#include "base/suggest.h"
-#include "base/text.h"
+#include "core/base/characters.h"
+#include "core/base/limits.h"
+#include "core/base/suggest.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

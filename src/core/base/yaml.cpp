@@ -1,4 +1,4 @@
-#include "base/yaml.h"
+#include "core/base/yaml.h"
 
 #include <algorithm>
 #include <cctype>
@@ -13,15 +13,15 @@
 #include <yaml-cpp/eventhandler.h>
 #include <yaml-cpp/yaml.h>
 
-#include "base/address_parts.h"
-#include "base/file_text.h"
-#include "base/first_release.h"
-#include "base/json.h"
-#include "base/large_yaml.h"
-#include "base/limits.h"
-#include "base/number.h"
-#include "base/suggest.h"
-#include "base/text.h"
+#include "core/base/address_parts.h"
+#include "core/base/file_text.h"
+#include "core/base/first_release.h"
+#include "core/base/json.h"
+#include "core/base/large_yaml.h"
+#include "core/base/limits.h"
+#include "core/base/number.h"
+#include "core/base/suggest.h"
+#include "core/base/text.h"
 
 namespace tideline {
 

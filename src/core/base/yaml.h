@@ -19,8 +19,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/result.h"
-#include "base/units.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

@@ -5,7 +5,7 @@
 #include <optional>
 #include <span>
 
-#include "codec/codec.h"
+#include "core/codec/codec.h"
 
 namespace tideline {
 

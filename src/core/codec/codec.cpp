@@ -1,4 +1,4 @@
-#include "codec/codec.h"
+#include "core/codec/codec.h"
 
 #include <algorithm>
 #include <array>
@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.h"
-#include "codec/video.h"
+#include "core/base/text.h"
+#include "core/codec/video.h"
 
 namespace tideline {
 namespace {

@@ -30,10 +30,10 @@
 #include <string_view>
 #include <vector>
 
-#include "base/buffer.h"
-#include "base/limits.h"
-#include "base/result.h"
-#include "tensor/tensor.h"
+#include "core/base/buffer.h"
+#include "core/base/limits.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
 // Goal: what is encoded comes back within each codec's own bound, non-finite numbers and other types as the header says, and
 // nothing that a stranger writes does more than fail. Method: random tensors of every type and shape in every codec.
-#include "codec/codec.h"
+#include "core/codec/codec.h"
 
 #include <algorithm>
 #include <bit>

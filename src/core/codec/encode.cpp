@@ -8,9 +8,9 @@
 #include <lz4.h>
 #include <zstd.h>
 
-#include "codec/body.h"
-#include "codec/codec.h"
-#include "codec/kernels.h"
+#include "core/codec/body.h"
+#include "core/codec/codec.h"
+#include "core/codec/kernels.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "codec/kernels.h"
+#include "core/codec/kernels.h"
 
 #include <algorithm>
 #include <bit>

@@ -1,6 +1,6 @@
 // Goal: the loops give the same bits on every path, and what IEEE 754 and the formulas say. Method: all 65536 float16 numbers,
 // the floats around them, and random bits, against the scalar half.h and against long-hand arithmetic.
-#include "codec/kernels.h"
+#include "core/codec/kernels.h"
 
 #include <algorithm>
 #include <bit>
@@ -13,7 +13,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tensor/half.h"
+#include "core/tensor/half.h"
 
 namespace tideline {
 namespace {

@@ -1,12 +1,12 @@
-// How a camera's pictures cross a hop as its own video (camera/video_piece.h), or do not cross it at all, because the node behind
-// it has the camera (camera/camera_moment.h). These are no ways to write a tensor, and so none of codecs(): to encode() and
-// decode() they are bytes as they are, and a picture that is a file already crosses as it is. The node that computes on them has
-// them made into pictures (node/video.h).
+// How a camera's pictures cross a hop as its own video (runtime/camera/video_piece.h), or do not cross it at all, because the
+// node behind it has the camera (runtime/camera/camera_moment.h). These are no ways to write a tensor, and so none of codecs():
+// to encode() and decode() they are bytes as they are, and a picture that is a file already crosses as it is. The node that
+// computes on them has them made into pictures (node/daemon/video.h).
 #pragma once
 
 #include <string_view>
 
-#include "codec/codec.h"
+#include "core/codec/codec.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "answers/answer_sink.h"
+#include "core/endpoints/answer_sink.h"
 
 #include <algorithm>
 #include <array>
@@ -6,14 +6,14 @@
 
 #include <fmt/format.h>
 
-#include "answers/http_address.h"
-#include "base/address.h"
-#include "base/address_parts.h"
-#include "base/file_text.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "platform/environment.h"
-#include "platform/files.h"
+#include "core/base/address.h"
+#include "core/base/address_parts.h"
+#include "core/base/file_text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/endpoints/http_address.h"
+#include "core/platform/environment.h"
+#include "core/platform/files.h"
 
 namespace tideline::answers {
 namespace {

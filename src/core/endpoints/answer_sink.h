@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "base/units.h"
-#include "base/yaml.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/base/yaml.h"
 
 namespace tideline::answers {
 
@@ -57,19 +57,20 @@ Result<AnswerSink> read_answer_sink(const YamlNode& node);
 // above.
 Result<AnswerSink> parse_answer_sink(const std::string& text);
 
-// `text` with the names in place of {task} and {source}: they are safe in topics and addresses, since base/name.h allows neither
+// `text` with the names in place of {task} and {source}: they are safe in topics and addresses, since core/base/name.h allows
+// neither
 // '/' nor '+' nor '#' nor '%'.
 std::string with_names(std::string text, const std::string& task, const std::string& source);
 
-// The target with ${NAME} expanded (platform/environment.h), for connecting only: never log or store it. Of an http address,
+// The target with ${NAME} expanded (core/platform/environment.h), for connecting only: never log or store it. Of an http address,
 // {task} and {source} remain. Targets that are no addresses are returned unchanged. Errors contain no value of a variable.
 Result<std::string> connection_address(const AnswerSink& sink);
 
 // The sink's name in logs and errors, never expanded: of an http address scheme, host and port, since the rest may be a secret.
 std::string shown(const AnswerSink& sink);
 
-// The password or token in a text file (base/file_text.h): its first line that is not blank. Nothing for an empty `path`. Errors
-// name the file and never its content.
+// The password or token in a text file (core/base/file_text.h): its first line that is not blank. Nothing for an empty `path`.
+// Errors name the file and never its content.
 Result<std::string> read_secret(const std::string& path);
 
 }  // namespace tideline::answers

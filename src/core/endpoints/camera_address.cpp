@@ -1,12 +1,12 @@
-#include "camera/camera_address.h"
+#include "core/endpoints/camera_address.h"
 
 #include <algorithm>
 #include <array>
 #include <filesystem>
 
-#include "base/address_parts.h"
-#include "base/characters.h"
-#include "base/text.h"
+#include "core/base/address_parts.h"
+#include "core/base/characters.h"
+#include "core/base/text.h"
 
 namespace tideline::camera {
 namespace {

@@ -12,7 +12,8 @@ namespace tideline::camera {
 enum class AddressKind : std::uint8_t { kNone, kRtsp, kHttp, kDevice, kFile };
 AddressKind address_kind(std::string_view address);
 
-// An address as it was written, for logs, status and errors: shown_address() of base/address_parts.h, or a video file's name.
+// An address as it was written, for logs, status and errors: shown_address() of core/base/address_parts.h, or a video file's
+// name.
 std::string without_credentials(std::string_view address);
 
 }  // namespace tideline::camera

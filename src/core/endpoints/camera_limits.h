@@ -1,11 +1,11 @@
-// Limits of what cameras and the program that reads them may say; the general ones are in base/limits.h.
+// Limits of what cameras and the program that reads them may say; the general ones are in core/base/limits.h.
 #pragma once
 
 #include <chrono>
 #include <cstddef>
 
-#include "base/limits.h"
-#include "platform/process.h"
+#include "core/base/limits.h"
+#include "core/platform/process.h"
 
 namespace tideline::limits {
 

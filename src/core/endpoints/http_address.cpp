@@ -1,4 +1,4 @@
-#include "answers/http_address.h"
+#include "core/endpoints/http_address.h"
 
 #include <memory>
 

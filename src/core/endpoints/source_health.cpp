@@ -1,9 +1,9 @@
-#include "camera/source_health.h"
+#include "core/endpoints/source_health.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "platform/wall_time.h"
+#include "core/platform/wall_time.h"
 
 namespace tideline::camera {
 

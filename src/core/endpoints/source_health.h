@@ -11,7 +11,7 @@
 #include <optional>
 #include <string>
 
-#include "base/units.h"
+#include "core/base/units.h"
 
 namespace tideline::camera {
 

@@ -1,13 +1,13 @@
-#include "camera/timeouts.h"
+#include "core/endpoints/timeouts.h"
 
 #include <algorithm>
 #include <string>
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "camera/limits.h"
-#include "camera/source_health.h"
+#include "core/base/text.h"
+#include "core/endpoints/camera_limits.h"
+#include "core/endpoints/source_health.h"
 
 namespace tideline::camera {
 

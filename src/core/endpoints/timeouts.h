@@ -4,9 +4,9 @@
 #include <chrono>
 #include <string_view>
 
-#include "base/result.h"
-#include "base/units.h"
-#include "base/yaml.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/base/yaml.h"
 
 namespace tideline::camera {
 

@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
-#include "base/file_text.h"
-#include "base/limits.h"
-#include "base/units.h"
-#include "image/formats.h"
-#include "image/image.h"
+#include "core/base/file_text.h"
+#include "core/base/limits.h"
+#include "core/base/units.h"
+#include "core/image/formats.h"
+#include "core/image/image.h"
 
 namespace tideline {
 

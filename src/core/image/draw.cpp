@@ -1,10 +1,10 @@
-#include "image/draw.h"
+#include "core/image/draw.h"
 
 #include <algorithm>
 #include <cmath>
 #include <ranges>
 
-#include "image/letters.h"
+#include "core/image/letters.h"
 
 namespace tideline {
 namespace {

@@ -1,13 +1,13 @@
 // Goal: what is found in a picture can be seen and read on it, and nothing that an answer says can write beside it. Method: marks
 // on a plain picture, looked at pixel by pixel.
-#include "image/draw.h"
+#include "core/image/draw.h"
 
 #include <cmath>
 #include <limits>
 
 #include <gtest/gtest.h>
 
-#include "image/letters.h"
+#include "core/image/letters.h"
 
 namespace tideline {
 namespace {

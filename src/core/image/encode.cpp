@@ -1,4 +1,4 @@
-#include "image/encode.h"
+#include "core/image/encode.h"
 
 #include <algorithm>
 #include <cmath>

@@ -5,8 +5,8 @@
 #include <cstddef>
 #include <vector>
 
-#include "base/result.h"
-#include "image/image.h"
+#include "core/base/result.h"
+#include "core/image/image.h"
 
 namespace tideline {
 

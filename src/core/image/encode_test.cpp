@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-#include "image/encode.h"
+#include "core/image/encode.h"
 
 namespace tideline {
 namespace {

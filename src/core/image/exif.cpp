@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "base/check.h"
-#include "base/limits.h"
-#include "image/image.h"
+#include "core/base/check.h"
+#include "core/base/limits.h"
+#include "core/image/image.h"
 
 namespace tideline {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "image/image.h"
+#include "core/image/image.h"
 
 namespace tideline {
 namespace {

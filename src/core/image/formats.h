@@ -1,7 +1,7 @@
 // One decoder per format, behind decode.cpp. Internal to image/.
 #pragma once
 
-#include "image/image.h"
+#include "core/image/image.h"
 
 namespace tideline::image {
 

@@ -11,8 +11,8 @@
 #include <span>
 #include <string_view>
 
-#include "base/buffer.h"
-#include "base/result.h"
+#include "core/base/buffer.h"
+#include "core/base/result.h"
 
 namespace tideline {
 

@@ -1,5 +1,5 @@
 // Images: real photographs, made-up PNGs, and files that lie.
-#include "image/image.h"
+#include "core/image/image.h"
 
 #include <cmath>
 #include <cstdlib>
@@ -12,8 +12,8 @@
 #include <gtest/gtest.h>
 #include <turbojpeg.h>
 
-#include "base/limits.h"
-#include "platform/files.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
 
 namespace tideline {
 namespace {

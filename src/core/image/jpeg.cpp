@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 #include <turbojpeg.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "image/formats.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/image/formats.h"
 
 namespace tideline::image {
 

@@ -1,9 +1,9 @@
-#include "image/letters.h"
+#include "core/image/letters.h"
 
 #include <algorithm>
 #include <cmath>
 
-#include "base/characters.h"
+#include "core/base/characters.h"
 
 #define STBTT_STATIC
 #define STB_TRUETYPE_IMPLEMENTATION

@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "image/formats.h"
-#include "image/stb_png.h"
+#include "core/base/limits.h"
+#include "core/image/formats.h"
+#include "core/image/stb_png.h"
 
 namespace tideline::image {
 

@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "image/image.h"
+#include "core/base/limits.h"
+#include "core/image/image.h"
 
 namespace tideline {
 

@@ -1,11 +1,11 @@
-#include "platform/background.h"
+#include "core/platform/background.h"
 
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "platform/descriptor.h"
+#include "core/platform/descriptor.h"
 
 namespace tideline {
 

@@ -5,7 +5,7 @@
 #include <atomic>
 #include <chrono>
 
-#include "base/units.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

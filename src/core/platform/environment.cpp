@@ -1,12 +1,12 @@
-#include "platform/environment.h"
+#include "core/platform/environment.h"
 
 #include <algorithm>
 #include <cstdlib>
 
 #include <fmt/format.h>
 
-#include "base/address_parts.h"
-#include "base/text.h"
+#include "core/base/address_parts.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

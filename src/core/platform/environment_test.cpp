@@ -1,6 +1,6 @@
 // Goal: a password is given once, as it is, and no error shows it.
 // Method: variables that the test sets.
-#include "platform/environment.h"
+#include "core/platform/environment.h"
 
 #include <cstdlib>
 

@@ -1,4 +1,4 @@
-#include "platform/files.h"
+#include "core/platform/files.h"
 
 #include <algorithm>
 #include <atomic>
@@ -16,10 +16,10 @@
 
 #include <fmt/format.h>
 
-#include "base/address_parts.h"
-#include "base/text.h"
-#include "base/units.h"
-#include "platform/descriptor.h"
+#include "core/base/address_parts.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
+#include "core/platform/descriptor.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "platform/host.h"
+#include "core/platform/host.h"
 
 #include <algorithm>
 #include <array>
@@ -8,7 +8,7 @@
 
 #include <unistd.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 
 namespace tideline {
 

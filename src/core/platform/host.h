@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "base/units.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

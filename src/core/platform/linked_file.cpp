@@ -1,4 +1,4 @@
-#include "platform/linked_file.h"
+#include "core/platform/linked_file.h"
 
 #include <filesystem>
 

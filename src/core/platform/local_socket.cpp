@@ -1,4 +1,4 @@
-#include "platform/local_socket.h"
+#include "core/platform/local_socket.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -15,8 +15,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "base/limits.h"
-#include "base/text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

@@ -17,9 +17,9 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
-#include "base/units.h"
-#include "platform/descriptor.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/platform/descriptor.h"
 
 namespace tideline {
 

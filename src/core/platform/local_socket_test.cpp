@@ -1,6 +1,6 @@
 // Goal: a control socket answers its user's lines, and nothing that a caller does stops it. Method: real sockets in a folder of
 // the test's own; a server on a thread.
-#include "platform/local_socket.h"
+#include "core/platform/local_socket.h"
 
 #include <atomic>
 #include <cstring>
@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
-#include "platform/temp_folder.h"
+#include "core/platform/temp_folder.h"
 
 namespace tideline {
 namespace {

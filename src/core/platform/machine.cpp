@@ -1,4 +1,4 @@
-#include "platform/machine.h"
+#include "core/platform/machine.h"
 
 #include <algorithm>
 #include <array>

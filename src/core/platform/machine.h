@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "base/hash.h"
+#include "core/base/hash.h"
 
 namespace tideline {
 

@@ -15,12 +15,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "platform/clock.h"
-#include "platform/files.h"
-#include "platform/host.h"
-#include "platform/process.h"
-#include "platform/temp_folder.h"
-#include "platform/writable.h"
+#include "core/platform/clock.h"
+#include "core/platform/files.h"
+#include "core/platform/host.h"
+#include "core/platform/process.h"
+#include "core/platform/temp_folder.h"
+#include "core/platform/writable.h"
 
 namespace tideline {
 namespace {

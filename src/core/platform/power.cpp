@@ -1,4 +1,4 @@
-#include "platform/power.h"
+#include "core/platform/power.h"
 
 #include <algorithm>
 #include <array>
@@ -11,8 +11,8 @@
 #include <fmt/ranges.h>
 #include <unistd.h>
 
-#include "base/text.h"
-#include "platform/descriptor.h"
+#include "core/base/text.h"
+#include "core/platform/descriptor.h"
 
 namespace tideline {
 namespace {

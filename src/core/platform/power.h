@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "base/units.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
 // Goal: power is read where hosts of every kind tell it, wrapped counters and several packages included, and nothing is made of
 // what is not there. Method: made-up trees of /sys in a temporary folder.
-#include "platform/power.h"
+#include "core/platform/power.h"
 
 #include <filesystem>
 #include <fstream>
@@ -8,7 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "platform/temp_folder.h"
+#include "core/platform/temp_folder.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "platform/process.h"
+#include "core/platform/process.h"
 
 #include <algorithm>
 #include <array>
@@ -22,8 +22,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "base/text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

@@ -15,10 +15,10 @@
 
 #include <sys/types.h>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "base/units.h"
-#include "platform/descriptor.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/platform/descriptor.h"
 
 namespace tideline {
 

@@ -18,8 +18,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "platform/files.h"
-#include "platform/process.h"
+#include "core/platform/files.h"
+#include "core/platform/process.h"
 
 namespace tideline {
 namespace {

@@ -1,10 +1,10 @@
-#include "session/source.h"
+#include "core/platform/source.h"
 
 #include <iostream>
 
 #include <fmt/format.h>
 
-#include "platform/files.h"
+#include "core/platform/files.h"
 
 namespace tideline {
 

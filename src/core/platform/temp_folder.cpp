@@ -1,4 +1,4 @@
-#include "platform/temp_folder.h"
+#include "core/platform/temp_folder.h"
 
 #include <cerrno>
 #include <cstdlib>
@@ -13,7 +13,7 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

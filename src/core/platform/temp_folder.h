@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
-#include "platform/descriptor.h"
+#include "core/base/result.h"
+#include "core/platform/descriptor.h"
 
 namespace tideline {
 

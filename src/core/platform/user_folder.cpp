@@ -1,4 +1,4 @@
-#include "platform/user_folder.h"
+#include "core/platform/user_folder.h"
 
 #include <algorithm>
 #include <array>
@@ -13,8 +13,8 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "platform/descriptor.h"
+#include "core/base/text.h"
+#include "core/platform/descriptor.h"
 
 namespace tideline {
 namespace {

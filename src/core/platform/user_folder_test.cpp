@@ -1,14 +1,14 @@
 // Goal: a folder that has been on a person's computer is listed as the person sees it. Method: one made here with what Windows,
 // macOS, editors and storage boxes leave behind.
-#include "platform/user_folder.h"
+#include "core/platform/user_folder.h"
 
 #include <filesystem>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "platform/files.h"
-#include "platform/temp_folder.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
 
 namespace tideline {
 namespace {

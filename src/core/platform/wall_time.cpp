@@ -1,4 +1,4 @@
-#include "platform/wall_time.h"
+#include "core/platform/wall_time.h"
 
 #include <chrono>
 #include <ctime>

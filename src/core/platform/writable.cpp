@@ -1,4 +1,4 @@
-#include "platform/writable.h"
+#include "core/platform/writable.h"
 
 #include <cerrno>
 #include <cstdlib>
@@ -10,10 +10,10 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "base/units.h"
-#include "platform/descriptor.h"
-#include "platform/files.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
+#include "core/platform/descriptor.h"
+#include "core/platform/files.h"
 
 namespace tideline {
 

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline {
 

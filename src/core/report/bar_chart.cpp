@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "report/canvas.h"
+#include "core/report/canvas.h"
 
 namespace tideline::report {
 namespace {

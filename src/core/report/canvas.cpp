@@ -1,11 +1,11 @@
-#include "report/canvas.h"
+#include "core/report/canvas.h"
 
 #include <algorithm>
 #include <cmath>
 
 #include <fmt/format.h>
 
-#include "base/text.h"
+#include "core/base/text.h"
 
 namespace tideline::report {
 namespace {

@@ -1,4 +1,4 @@
-#include "report/front_figure.h"
+#include "core/report/front_figure.h"
 
 #include <algorithm>
 #include <array>
@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "report/canvas.h"
+#include "core/report/canvas.h"
 
 namespace tideline::report {
 namespace {

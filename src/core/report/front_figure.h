@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "report/svg.h"
+#include "core/report/svg.h"
 
 namespace tideline::report {
 

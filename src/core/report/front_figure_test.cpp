@@ -1,5 +1,5 @@
 // Goal: the figure of a trade-off holds every plan by number, name and values, escaped, and stays readable with many.
-#include "report/front_figure.h"
+#include "core/report/front_figure.h"
 
 #include <limits>
 #include <regex>

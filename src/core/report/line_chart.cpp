@@ -3,7 +3,7 @@
 #include <cmath>
 #include <numeric>
 
-#include "report/canvas.h"
+#include "core/report/canvas.h"
 
 namespace tideline::report {
 namespace {

@@ -1,11 +1,11 @@
-#include "report/matrix_figure.h"
+#include "core/report/matrix_figure.h"
 
 #include <algorithm>
 #include <cmath>
 
 #include <fmt/format.h>
 
-#include "report/canvas.h"
+#include "core/report/canvas.h"
 
 namespace tideline::report {
 namespace {

@@ -1,4 +1,4 @@
-#include "report/page.h"
+#include "core/report/page.h"
 
 #include <algorithm>
 

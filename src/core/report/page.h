@@ -17,8 +17,8 @@
 #include <string_view>
 #include <vector>
 
-#include "report/svg.h"
-#include "report/table.h"
+#include "core/report/svg.h"
+#include "core/report/table.h"
 
 namespace tideline::report {
 

@@ -1,7 +1,7 @@
 // Goal: a page holds everything that it shows, and what people or networks wrote stays text in it.
 #include <gmock/gmock.h>
 
-#include "report/page.h"
+#include "core/report/page.h"
 
 namespace tideline::report {
 namespace {

@@ -7,9 +7,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "report/bars_figure.h"
-#include "report/canvas.h"
-#include "report/site_figure.h"
+#include "core/report/bars_figure.h"
+#include "core/report/canvas.h"
+#include "core/report/site_figure.h"
 
 namespace tideline::report {
 namespace {

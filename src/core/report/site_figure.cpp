@@ -1,4 +1,4 @@
-#include "report/site_figure.h"
+#include "core/report/site_figure.h"
 
 #include <algorithm>
 #include <array>
@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "report/canvas.h"
+#include "core/report/canvas.h"
 
 namespace tideline::report {
 namespace {

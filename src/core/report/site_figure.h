@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-#include "report/svg.h"
+#include "core/report/svg.h"
 
 namespace tideline::report {
 

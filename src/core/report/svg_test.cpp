@@ -1,6 +1,6 @@
 // Goal: charts are well-formed, place values where the axes say, and stay readable when names crowd.
 // Method: render small charts and look at the numbers in the SVG text.
-#include "report/svg.h"
+#include "core/report/svg.h"
 
 #include <cmath>
 #include <limits>

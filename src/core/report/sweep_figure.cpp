@@ -1,4 +1,4 @@
-#include "report/sweep_figure.h"
+#include "core/report/sweep_figure.h"
 
 #include <algorithm>
 #include <array>
@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "base/units.h"
-#include "report/canvas.h"
+#include "core/base/units.h"
+#include "core/report/canvas.h"
 
 namespace tideline::report {
 namespace {

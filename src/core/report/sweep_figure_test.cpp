@@ -1,5 +1,5 @@
 // Goal: the figure of a sweep holds what the sweep holds: every device and layer by name, escaped, one cell for each stretch.
-#include "report/sweep_figure.h"
+#include "core/report/sweep_figure.h"
 
 #include <cmath>
 #include <limits>

@@ -1,4 +1,4 @@
-#include "report/table.h"
+#include "core/report/table.h"
 
 #include <algorithm>
 #include <array>
@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "base/characters.h"
-#include "base/text.h"
-#include "report/svg.h"
+#include "core/base/characters.h"
+#include "core/base/text.h"
+#include "core/report/svg.h"
 
 namespace tideline::report {
 namespace {

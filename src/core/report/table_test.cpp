@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "report/table.h"
+#include "core/report/table.h"
 
 namespace tideline::report {
 namespace {

@@ -1,4 +1,4 @@
-#include "sqlite/database.h"
+#include "core/sqlite/database.h"
 
 #include <array>
 #include <cerrno>
@@ -12,8 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/text.h"
-#include "platform/descriptor.h"
+#include "core/base/text.h"
+#include "core/platform/descriptor.h"
 
 namespace tideline::sqlite {
 namespace {

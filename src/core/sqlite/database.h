@@ -22,7 +22,7 @@
 #include <SQLiteCpp/Database.h>
 #include <SQLiteCpp/Statement.h>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline::sqlite {
 

@@ -4,4 +4,4 @@ tideline_library(tensor LOOPS
   DEPENDS tideline_base
   PRIVATE nlohmann_json::nlohmann_json)
 tideline_test(tensor_test SOURCES convert_test.cpp half_test.cpp npy_test.cpp safetensors_test.cpp DEPENDS tideline_tensor)
-tideline_test(out_of_memory_test SOURCES out_of_memory_test.cpp DEPENDS tideline_codec tideline_output tideline_train_data)
+tideline_test(out_of_memory_test SOURCES out_of_memory_test.cpp DEPENDS tideline_codec tideline_output tideline_data)

@@ -1,4 +1,4 @@
-#include "tensor/convert.h"
+#include "core/tensor/convert.h"
 
 #include <cmath>
 #include <cstring>
@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "tensor/half.h"
+#include "core/tensor/half.h"
 
 namespace tideline {
 namespace {

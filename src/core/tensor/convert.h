@@ -1,8 +1,8 @@
 // A tensor's numbers as another element type. Pure; thread-safe.
 #pragma once
 
-#include "base/result.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline {
 

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tensor/convert.h"
+#include "core/tensor/convert.h"
 
 namespace tideline {
 namespace {

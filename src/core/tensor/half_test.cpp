@@ -1,6 +1,6 @@
 // Goal: float16 goes to float and back without loss, and rounding is IEEE 754's. Method: all 65,536 patterns, and neighbours'
 // middles.
-#include "tensor/half.h"
+#include "core/tensor/half.h"
 
 #include <gtest/gtest.h>
 

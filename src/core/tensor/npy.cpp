@@ -1,4 +1,4 @@
-#include "tensor/npy.h"
+#include "core/tensor/npy.h"
 
 #include <algorithm>
 #include <array>
@@ -8,9 +8,9 @@
 
 #include <fmt/format.h>
 
-#include "base/file_text.h"
-#include "base/limits.h"
-#include "base/text.h"
+#include "core/base/file_text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
 
 namespace tideline {
 

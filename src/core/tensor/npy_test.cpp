@@ -1,5 +1,5 @@
 // .npy: against bytes that NumPy wrote, there and back, and against files that lie.
-#include "tensor/npy.h"
+#include "core/tensor/npy.h"
 
 #include <cstring>
 #include <string>

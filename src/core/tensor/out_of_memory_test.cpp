@@ -6,9 +6,9 @@
 
 #include <gtest/gtest.h>
 
-#include "codec/codec.h"
-#include "output/output_steps.h"
-#include "train/data/data_set.h"
+#include "core/codec/codec.h"
+#include "models/data/data_set.h"
+#include "models/output/output_steps.h"
 
 namespace {
 

@@ -1,4 +1,4 @@
-#include "tensor/safetensors.h"
+#include "core/tensor/safetensors.h"
 
 #include <algorithm>
 #include <array>
@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "base/file_text.h"
-#include "base/json.h"
-#include "base/text.h"
+#include "core/base/file_text.h"
+#include "core/base/json.h"
+#include "core/base/text.h"
 
 namespace tideline {
 

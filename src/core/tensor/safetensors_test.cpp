@@ -1,5 +1,5 @@
 // Safetensors: against bytes that the format's own library wrote, and against files that lie.
-#include "tensor/safetensors.h"
+#include "core/tensor/safetensors.h"
 
 #include <gtest/gtest.h>
 

@@ -1,10 +1,10 @@
-#include "tensor/tensor.h"
+#include "core/tensor/tensor.h"
 
 #include <array>
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 
 namespace tideline {
 namespace {

@@ -9,9 +9,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/buffer.h"
-#include "base/result.h"
-#include "base/units.h"
+#include "core/base/buffer.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

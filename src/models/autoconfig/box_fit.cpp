@@ -1,12 +1,12 @@
-#include "reading/box_fit.h"
+#include "models/autoconfig/box_fit.h"
 
 #include <algorithm>
 #include <array>
 #include <cstring>
 #include <vector>
 
-#include "output/boxes.h"
-#include "output/output_steps.h"
+#include "models/output/boxes.h"
+#include "models/output/output_steps.h"
 
 namespace tideline {
 namespace {

@@ -1,11 +1,11 @@
-#include "reading/box_guess.h"
+#include "models/autoconfig/box_guess.h"
 
 #include <algorithm>
 #include <cmath>
 
 #include <fmt/format.h>
 
-#include "output/floats.h"
+#include "models/output/floats.h"
 
 namespace tideline {
 namespace {

@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
-#include "output/output_section.h"
-#include "reading/clues.h"
-#include "reading/output_guess.h"
-#include "tensor/tensor.h"
+#include "core/tensor/tensor.h"
+#include "models/autoconfig/clues.h"
+#include "models/autoconfig/output_guess.h"
+#include "models/output/output_section.h"
 
 namespace tideline {
 

@@ -7,11 +7,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "output/labels.h"
-#include "platform/temp_folder.h"
-#include "reading/python_text.h"
-#include "reading/reading.h"
-#include "reading/test_answers.h"
+#include "core/platform/temp_folder.h"
+#include "models/autoconfig/python_text.h"
+#include "models/autoconfig/reading.h"
+#include "models/autoconfig/test_answers.h"
+#include "models/output/labels.h"
 
 namespace tideline {
 namespace {

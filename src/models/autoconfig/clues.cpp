@@ -1,15 +1,15 @@
-#include "reading/clues.h"
+#include "models/autoconfig/clues.h"
 
 #include <algorithm>
 #include <filesystem>
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "base/yaml.h"
-#include "output/labels.h"
-#include "reading/python_text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/base/yaml.h"
+#include "models/autoconfig/python_text.h"
+#include "models/output/labels.h"
 
 namespace tideline {
 namespace {

@@ -8,10 +8,10 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "model/file_facts.h"
-#include "model/model.h"
-#include "reading/hub_files.h"
+#include "core/base/result.h"
+#include "models/autoconfig/hub_files.h"
+#include "models/model/file_facts.h"
+#include "models/model/model.h"
 
 namespace tideline {
 

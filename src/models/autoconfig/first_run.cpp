@@ -1,11 +1,11 @@
-#include "reading/first_run.h"
+#include "models/autoconfig/first_run.h"
 
 #include <algorithm>
 
-#include "base/limits.h"
-#include "engine/probe.h"
-#include "input/input_steps.h"
-#include "platform/files.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "models/engine/probe.h"
+#include "models/input/input_steps.h"
 
 namespace tideline {
 namespace {

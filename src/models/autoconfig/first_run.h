@@ -6,12 +6,12 @@
 #include <string>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "engine/engine.h"
-#include "input/input_section.h"
-#include "model/model.h"
-#include "tensor/tensor.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
+#include "models/engine/engine.h"
+#include "models/input/input_section.h"
+#include "models/model/model.h"
 
 namespace tideline {
 

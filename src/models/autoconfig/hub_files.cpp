@@ -1,4 +1,4 @@
-#include "reading/hub_files.h"
+#include "models/autoconfig/hub_files.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -6,10 +6,10 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
-#include "base/large_yaml.h"
-#include "output/labels.h"
-#include "platform/files.h"
+#include "core/base/json.h"
+#include "core/base/large_yaml.h"
+#include "core/platform/files.h"
+#include "models/output/labels.h"
 
 namespace tideline {
 namespace {

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "reading/hub_preparation.h"
+#include "models/autoconfig/hub_preparation.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "reading/hub_preparation.h"
+#include "models/autoconfig/hub_preparation.h"
 
 #include <algorithm>
 #include <cmath>
@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "input/normalisation.h"
+#include "core/base/limits.h"
+#include "models/input/normalisation.h"
 
 namespace tideline {
 namespace {

@@ -11,7 +11,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "input/input_section.h"
+#include "models/input/input_section.h"
 
 namespace tideline {
 

@@ -1,7 +1,7 @@
-#include "reading/known_labels.h"
+#include "models/autoconfig/known_labels.h"
 
-#include "base/text.h"
-#include "reading/imagenet_names.h"
+#include "core/base/text.h"
+#include "models/autoconfig/imagenet_names.h"
 
 namespace tideline {
 namespace {

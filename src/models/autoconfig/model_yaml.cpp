@@ -5,8 +5,8 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/text.h"
-#include "reading/reading.h"
+#include "core/base/text.h"
+#include "models/autoconfig/reading.h"
 
 namespace tideline {
 namespace {

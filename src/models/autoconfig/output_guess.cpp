@@ -1,4 +1,4 @@
-#include "reading/output_guess.h"
+#include "models/autoconfig/output_guess.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,11 +6,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.h"
-#include "output/output_steps.h"
-#include "reading/box_fit.h"
-#include "reading/box_guess.h"
-#include "reading/known_labels.h"
+#include "core/base/text.h"
+#include "models/autoconfig/box_fit.h"
+#include "models/autoconfig/box_guess.h"
+#include "models/autoconfig/known_labels.h"
+#include "models/output/output_steps.h"
 
 namespace tideline {
 namespace {

@@ -1,15 +1,15 @@
 // What a model answers with, found in the numbers that it gave for one picture: every likely way to read them is tried with the
-// steps that will read them later (output/output_steps.h). What the files declare comes first, then what explains the numbers
-// (reading/box_fit.h); an empty result decides nothing. Pure; thread-safe.
+// steps that will read them later (models/output/output_steps.h). What the files declare comes first, then what explains the
+// numbers (models/autoconfig/box_fit.h); an empty result decides nothing. Pure; thread-safe.
 #pragma once
 
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "output/output_section.h"
-#include "reading/clues.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
+#include "models/autoconfig/clues.h"
+#include "models/output/output_section.h"
 
 namespace tideline {
 

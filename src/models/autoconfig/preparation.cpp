@@ -1,4 +1,4 @@
-#include "reading/preparation.h"
+#include "models/autoconfig/preparation.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/characters.h"
-#include "base/limits.h"
-#include "base/text.h"
+#include "core/base/characters.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

@@ -4,9 +4,9 @@
 
 #include <vector>
 
-#include "reading/clues.h"
-#include "reading/output_guess.h"
-#include "reading/reading.h"
+#include "models/autoconfig/clues.h"
+#include "models/autoconfig/output_guess.h"
+#include "models/autoconfig/reading.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "reading/python_text.h"
+#include "models/autoconfig/python_text.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "reading/reading.h"
+#include "models/autoconfig/reading.h"
 
 #include <algorithm>
 #include <optional>
@@ -6,12 +6,12 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.h"
-#include "reading/clues.h"
-#include "reading/first_run.h"
-#include "reading/known_labels.h"
-#include "reading/output_guess.h"
-#include "reading/preparation.h"
+#include "core/base/text.h"
+#include "models/autoconfig/clues.h"
+#include "models/autoconfig/first_run.h"
+#include "models/autoconfig/known_labels.h"
+#include "models/autoconfig/output_guess.h"
+#include "models/autoconfig/preparation.h"
 
 namespace tideline {
 namespace {

@@ -12,9 +12,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "model/model_config.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "models/model/model_config.h"
 
 namespace tideline {
 

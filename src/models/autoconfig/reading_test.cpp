@@ -1,6 +1,6 @@
 // Goal: a model is read as its exporter meant it, and what is written reads back as the same. Method: small models that answer
 // with fixed numbers in the shapes that exporters write; each reading is written as model.yaml and parsed again.
-#include "reading/reading.h"
+#include "models/autoconfig/reading.h"
 
 #include <cmath>
 #include <filesystem>
@@ -10,9 +10,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "model/test_models.h"
-#include "platform/temp_folder.h"
-#include "reading/test_answers.h"
+#include "core/platform/temp_folder.h"
+#include "models/autoconfig/test_answers.h"
+#include "models/model/test_models.h"
 
 namespace tideline {
 namespace {

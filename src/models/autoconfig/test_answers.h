@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "model/test_models.h"
+#include "models/model/test_models.h"
 
 namespace tideline::test {
 

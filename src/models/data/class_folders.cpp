@@ -1,4 +1,4 @@
-#include "train/data/class_folders.h"
+#include "models/data/class_folders.h"
 
 #include <algorithm>
 #include <array>
@@ -7,10 +7,10 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "platform/user_folder.h"
-#include "train/data/data_error.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/user_folder.h"
+#include "models/data/data_error.h"
 
 namespace tideline::train {
 namespace {

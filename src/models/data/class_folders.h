@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "input/picture_files.h"
+#include "core/base/result.h"
+#include "models/input/picture_files.h"
 
 namespace tideline::train {
 

@@ -1,6 +1,6 @@
 // Goal: a class has the same number wherever a folder of it lies, and a person is told what was not used. Method: folders of
 // pictures of one colour, so that a sample says of itself which class it is of.
-#include "train/data/class_folders.h"
+#include "models/data/class_folders.h"
 
 #include <algorithm>
 #include <cmath>
@@ -10,9 +10,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "platform/temp_folder.h"
-#include "train/data/data_set.h"
-#include "train/data/test_pictures.h"
+#include "core/platform/temp_folder.h"
+#include "models/data/data_set.h"
+#include "models/data/test_pictures.h"
 
 namespace tideline::train {
 namespace {

@@ -1,15 +1,15 @@
-#include "train/data/data_folder.h"
+#include "models/data/data_folder.h"
 
 #include <algorithm>
 #include <filesystem>
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "platform/user_folder.h"
-#include "train/data/class_folders.h"
-#include "train/data/idx_files.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/user_folder.h"
+#include "models/data/class_folders.h"
+#include "models/data/idx_files.h"
 
 namespace tideline::train {
 namespace {

@@ -1,13 +1,13 @@
 // Goal: a worker's data are in its folder, whatever links there are. Method: folders with links made here.
-#include "train/data/data_folder.h"
+#include "models/data/data_folder.h"
 
 #include <filesystem>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "platform/files.h"
-#include "platform/temp_folder.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
 
 namespace tideline::train {
 namespace {

@@ -1,4 +1,4 @@
-#include "train/data/data_set.h"
+#include "models/data/data_set.h"
 
 #include <algorithm>
 #include <cmath>
@@ -10,16 +10,16 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "input/input_steps.h"
-#include "platform/files.h"
-#include "tensor/npy.h"
-#include "train/data/class_folders.h"
-#include "train/data/data_error.h"
-#include "train/data/idx.h"
-#include "train/data/idx_files.h"
-#include "train/data/numbers.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/tensor/npy.h"
+#include "models/data/class_folders.h"
+#include "models/data/data_error.h"
+#include "models/data/idx.h"
+#include "models/data/idx_files.h"
+#include "models/data/numbers.h"
+#include "models/input/input_steps.h"
 
 namespace tideline::train {
 namespace {

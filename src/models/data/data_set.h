@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "input/input_section.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
+#include "models/input/input_section.h"
 
 namespace tideline::train {
 

@@ -9,15 +9,15 @@
 #include <gtest/gtest.h>
 #include <zlib.h>
 
-#include "base/limits.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
-#include "tensor/npy.h"
-#include "train/data/data_set.h"
-#include "train/data/divide.h"
-#include "train/data/idx.h"
-#include "train/data/numbers.h"
-#include "train/data/test_pictures.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "core/tensor/npy.h"
+#include "models/data/data_set.h"
+#include "models/data/divide.h"
+#include "models/data/idx.h"
+#include "models/data/numbers.h"
+#include "models/data/test_pictures.h"
 
 namespace tideline::train {
 namespace {

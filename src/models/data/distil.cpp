@@ -1,4 +1,4 @@
-#include "train/data/distil.h"
+#include "models/data/distil.h"
 
 #include <algorithm>
 #include <cmath>

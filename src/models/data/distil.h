@@ -14,7 +14,7 @@
 #include <span>
 #include <vector>
 
-#include "train/data/loss.h"
+#include "models/data/loss.h"
 
 namespace tideline::train {
 

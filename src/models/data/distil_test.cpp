@@ -1,6 +1,6 @@
 // Goal: the distillation loss is Hinton's, and its gradient is that of it. Method: central differences; the limits that the paper
 // derives.
-#include "train/data/distil.h"
+#include "models/data/distil.h"
 
 #include <cmath>
 #include <cstring>
@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-#include "train/data/model_files.h"
+#include "models/data/model_files.h"
 
 namespace tideline::train {
 namespace {

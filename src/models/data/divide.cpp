@@ -1,4 +1,4 @@
-#include "train/data/divide.h"
+#include "models/data/divide.h"
 
 #include <algorithm>
 #include <cmath>

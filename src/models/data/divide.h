@@ -7,7 +7,7 @@
 #include <span>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline::train {
 

@@ -1,4 +1,4 @@
-#include "train/data/idx.h"
+#include "models/data/idx.h"
 
 #include <algorithm>
 #include <cstring>
@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <zlib.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 
 namespace tideline::train {
 namespace {

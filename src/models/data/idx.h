@@ -6,8 +6,8 @@
 
 #include <string_view>
 
-#include "base/result.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline::train {
 

@@ -1,4 +1,4 @@
-#include "train/data/idx_files.h"
+#include "models/data/idx_files.h"
 
 #include <filesystem>
 #include <optional>

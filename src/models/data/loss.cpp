@@ -1,4 +1,4 @@
-#include "train/data/loss.h"
+#include "models/data/loss.h"
 
 #include <algorithm>
 #include <cmath>

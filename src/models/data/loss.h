@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <span>
 
-#include "base/result.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline::train {
 

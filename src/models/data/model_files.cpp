@@ -1,4 +1,4 @@
-#include "train/data/model_files.h"
+#include "models/data/model_files.h"
 
 #include <cstdint>
 

@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline::train {
 

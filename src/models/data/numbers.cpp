@@ -1,4 +1,4 @@
-#include "train/data/numbers.h"
+#include "models/data/numbers.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "tensor/half.h"
+#include "core/tensor/half.h"
 
 namespace tideline::train {
 namespace {

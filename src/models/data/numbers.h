@@ -1,8 +1,8 @@
 // Numbers of any type as float32, and back: samples, labels and answers come in all of them. Pure; thread-safe.
 #pragma once
 
-#include "base/result.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline::train {
 

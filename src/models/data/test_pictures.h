@@ -8,7 +8,7 @@
 #include <gtest/gtest.h>
 #include <zlib.h>
 
-#include "platform/files.h"
+#include "core/platform/files.h"
 
 namespace tideline::train {
 

@@ -16,18 +16,18 @@
 #include <string_view>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/limits.h"
-#include "base/memory_budget.h"
-#include "base/result.h"
-#include "base/units.h"
-#include "tensor/tensor.h"
+#include "core/base/cancel.h"
+#include "core/base/limits.h"
+#include "core/base/memory_budget.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline {
 
 struct EngineOptions {
   int threads = 1;  // of one run
-  // For activations of all sessions of the process; 0: memory_share_bytes() of platform/host.h. Weights come on top.
+  // For activations of all sessions of the process; 0: memory_share_bytes() of core/platform/host.h. Weights come on top.
   Bytes memory_bytes = 0;
   // Where that is taken when others take from it too; null: the engine has its own.
   std::shared_ptr<MemoryBudget> memory = nullptr;
@@ -92,8 +92,9 @@ class Session {
 class Engine {
  public:
   virtual ~Engine() = default;
-  // A segment package (model/segment.h), checked. `package` need not outlive the call. Errors: kUnsupported for ops or types that
-  // the engine does not have, kCorrupt or kInvalidArgument for what is no valid model, kOverloaded when memory_bytes is reached.
+  // A segment package (models/model/segment.h), checked. `package` need not outlive the call. Errors: kUnsupported for ops or
+  // types that the engine does not have, kCorrupt or kInvalidArgument for what is no valid model, kOverloaded when memory_bytes
+  // is reached.
   virtual Result<std::unique_ptr<Session>> load(std::string_view package, const SessionOptions& options) = 0;
   // A whole ONNX model, without input steps.
   virtual Result<std::unique_ptr<Session>> load_onnx(std::string_view onnx, const SessionOptions& options) = 0;

@@ -1,6 +1,6 @@
 // Goal: the engine runs real models right, and no model ends the process, hangs it or gets past its limits.
 // Method: the smallest pretrained OCR model, and models built by hand that never end, ask for 17 GB or are no models.
-#include "engine/engine.h"
+#include "models/engine/engine.h"
 
 #include <cstdlib>
 #include <cstring>
@@ -10,8 +10,8 @@
 
 #include <gtest/gtest.h>
 
-#include "engine/test_models.h"
-#include "platform/host.h"
+#include "core/platform/host.h"
+#include "models/engine/test_models.h"
 
 namespace tideline {
 namespace {

@@ -1,12 +1,12 @@
-#include "engine/probe.h"
+#include "models/engine/probe.h"
 
 #include <algorithm>
 #include <cstring>
 #include <random>
 #include <unordered_map>
 
-#include "base/text.h"
-#include "platform/host.h"
+#include "core/base/text.h"
+#include "core/platform/host.h"
 
 namespace tideline {
 namespace {

@@ -5,9 +5,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "engine/engine.h"
-#include "model/model.h"
+#include "core/base/result.h"
+#include "models/engine/engine.h"
+#include "models/model/model.h"
 
 namespace tideline {
 

@@ -1,13 +1,13 @@
 // Goal: the probe learns every shape that a run can tell, and hostile models end it with a typed error.
-#include "engine/probe.h"
+#include "models/engine/probe.h"
 
 #include <algorithm>
 #include <cstring>
 
 #include <gtest/gtest.h>
 
-#include "engine/test_models.h"
-#include "model/segment.h"
+#include "models/engine/test_models.h"
+#include "models/model/segment.h"
 
 namespace tideline {
 namespace {

@@ -1,12 +1,12 @@
-#include "engine/segment_session.h"
+#include "models/engine/segment_session.h"
 
 #include <algorithm>
 #include <new>
 #include <optional>
 
-#include "base/text.h"
-#include "input/input_steps.h"
-#include "output/output_steps.h"
+#include "core/base/text.h"
+#include "models/input/input_steps.h"
+#include "models/output/output_steps.h"
 
 namespace tideline {
 namespace {

@@ -4,8 +4,8 @@
 #include <memory>
 #include <vector>
 
-#include "engine/engine.h"
-#include "model/segment.h"
+#include "models/engine/engine.h"
+#include "models/model/segment.h"
 
 namespace tideline {
 

@@ -10,12 +10,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/limits.h"
-#include "engine/engine.h"
-#include "engine/probe.h"
-#include "input/input_steps.h"
-#include "model/segment.h"
-#include "platform/files.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "models/engine/engine.h"
+#include "models/engine/probe.h"
+#include "models/input/input_steps.h"
+#include "models/model/segment.h"
 
 namespace tideline {
 namespace {

@@ -7,7 +7,7 @@
 
 #include <onnx/onnx_pb.h>
 
-#include "model/test_models.h"
+#include "models/model/test_models.h"
 
 namespace tideline::test {
 

@@ -1,4 +1,4 @@
-#include "engine/watchdog.h"
+#include "models/engine/watchdog.h"
 
 #include <algorithm>
 #include <utility>

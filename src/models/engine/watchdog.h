@@ -12,8 +12,8 @@
 #include <optional>
 #include <thread>
 
-#include "base/cancel.h"
-#include "base/units.h"
+#include "core/base/cancel.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

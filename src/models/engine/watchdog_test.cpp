@@ -1,6 +1,6 @@
 // Goal: whatever is watched ends when it should, and watching costs nobody a wake-up. Method: real threads and the system's own
 // count of how often one was woken.
-#include "engine/watchdog.h"
+#include "models/engine/watchdog.h"
 
 #include <atomic>
 #include <filesystem>

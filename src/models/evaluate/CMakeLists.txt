@@ -1,6 +1,6 @@
-tideline_library(train_evaluate
+tideline_library(evaluate
   SOURCES evaluate.cpp exits.cpp
-  DEPENDS tideline_base tideline_platform tideline_tensor tideline_model tideline_engine tideline_train_data
+  DEPENDS tideline_base tideline_platform tideline_tensor tideline_model tideline_engine tideline_data
   PRIVATE fmt::fmt onnx_proto)
 
-tideline_test(train_evaluate_test SOURCES evaluate_test.cpp exits_test.cpp DEPENDS tideline_train_evaluate onnx_proto)
+tideline_test(train_evaluate_test SOURCES evaluate_test.cpp exits_test.cpp DEPENDS tideline_evaluate onnx_proto)

@@ -1,4 +1,4 @@
-#include "train/evaluate/evaluate.h"
+#include "models/evaluate/evaluate.h"
 
 #include <algorithm>
 #include <cmath>
@@ -9,12 +9,12 @@
 #include <fmt/format.h>
 #include <onnx/onnx_pb.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "model/logits.h"
-#include "platform/host.h"
-#include "train/data/loss.h"
-#include "train/data/numbers.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/host.h"
+#include "models/data/loss.h"
+#include "models/data/numbers.h"
+#include "models/model/logits.h"
 
 namespace tideline::train {
 namespace {

@@ -13,17 +13,17 @@
 #include <string>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "engine/engine.h"
-#include "model/model.h"
-#include "train/data/data_set.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "models/data/data_set.h"
+#include "models/engine/engine.h"
+#include "models/model/model.h"
 
 namespace tideline::train {
 
 struct Evaluation {
-  // Mean cross-entropy of the scores (model/logits.h), or of the probabilities where the model makes them in another way; none
-  // where the model says a class and no scores.
+  // Mean cross-entropy of the scores (models/model/logits.h), or of the probabilities where the model makes them in another way;
+  // none where the model says a class and no scores.
   std::optional<double> loss;
   std::size_t samples = 0;
   std::size_t correct = 0;

@@ -1,6 +1,6 @@
 // Goal: the same classifier has the same accuracy and loss however its file ends and whatever its numbers are kept in. Method: 2
 // x as scores, behind every tail that exporters write; the loss computed here.
-#include "train/evaluate/evaluate.h"
+#include "models/evaluate/evaluate.h"
 
 #include <cmath>
 #include <limits>
@@ -10,7 +10,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "model/test_models.h"
+#include "models/model/test_models.h"
 
 namespace tideline::train {
 namespace {

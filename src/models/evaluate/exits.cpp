@@ -1,4 +1,4 @@
-#include "train/evaluate/exits.h"
+#include "models/evaluate/exits.h"
 
 #include <algorithm>
 #include <cmath>

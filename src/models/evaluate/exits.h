@@ -1,5 +1,5 @@
 // How a model with exits answers a data set when requests leave it early: by the rule that decides at run time
-// (model/exit_rule.h), over answers that were computed once for all thresholds.
+// (models/model/exit_rule.h), over answers that were computed once for all thresholds.
 //
 //   const std::vector<ExitAnswers> outputs{{.output = "exit1", .classes = 10, .logits = ...}, {.output = "", ...}};
 //   const Leaving leaving = leave(outputs, labels, {{.threshold = 0.2}});
@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "model/exit_rule.h"
+#include "models/model/exit_rule.h"
 
 namespace tideline::train {
 

@@ -1,5 +1,5 @@
 // Goal: samples leave by the rule. Method: answers drawn here, and BranchyNet's rule in code of its own.
-#include "train/evaluate/exits.h"
+#include "models/evaluate/exits.h"
 
 #include <cmath>
 #include <random>

@@ -15,10 +15,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/cache_rules.h"
-#include "base/units.h"
-#include "gates/feature_key.h"
-#include "gates/picture_look.h"
+#include "core/base/cache_rules.h"
+#include "core/base/units.h"
+#include "models/gates/feature_key.h"
+#include "models/gates/picture_look.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
 // Goal: the cache keeps what was used last and finds what looks alike. Method: against a list that does the same in the slowest
 // way; a stream of popular and rare pictures against Che's approximation of its hit rate; larger caches against smaller ones.
-#include "gates/answer_cache.h"
+#include "models/gates/answer_cache.h"
 
 #include <cmath>
 #include <list>

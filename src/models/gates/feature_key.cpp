@@ -1,12 +1,12 @@
-#include "gates/feature_key.h"
+#include "models/gates/feature_key.h"
 
 #include <bit>
 #include <cstring>
 #include <string_view>
 #include <utility>
 
-#include "base/hash.h"
-#include "tensor/half.h"
+#include "core/base/hash.h"
+#include "core/tensor/half.h"
 
 namespace tideline {
 namespace {

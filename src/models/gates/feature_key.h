@@ -9,8 +9,8 @@
 #include <cstdint>
 #include <span>
 
-#include "base/cache_rules.h"
-#include "tensor/tensor.h"
+#include "core/base/cache_rules.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline {
 

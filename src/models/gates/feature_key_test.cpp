@@ -1,6 +1,6 @@
 // Goal: keys of features are as far apart as the features are, whatever their size, and exact ones tell any two apart. Method:
 // pairs of random features whose correlation is set, against the angle between them.
-#include "gates/feature_key.h"
+#include "models/gates/feature_key.h"
 
 #include <cmath>
 #include <numbers>

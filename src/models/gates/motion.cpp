@@ -1,4 +1,4 @@
-#include "gates/motion.h"
+#include "models/gates/motion.h"
 
 #include <algorithm>
 #include <array>

@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "gates/picture_look.h"
+#include "models/gates/picture_look.h"
 
 namespace tideline {
 

@@ -1,10 +1,10 @@
-#include "gates/picture_gates.h"
+#include "models/gates/picture_gates.h"
 
 #include <chrono>
 #include <utility>
 
-#include "gates/checked_share.h"
-#include "gates/motion.h"
+#include "models/gates/checked_share.h"
+#include "models/gates/motion.h"
 
 namespace tideline {
 

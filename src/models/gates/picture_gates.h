@@ -1,6 +1,6 @@
 // PictureGates: the rule by which a frame gets the result of an earlier frame: a motion filter and a picture cache, with their
-// maximum ages (docs/gates.md). Sources (session/source_gates.h) and nodes that read cameras (streams/stream_gates.h) both decide
-// with it. Not thread-safe, but a SharedResult is.
+// maximum ages (docs/gates.md). Sources (runtime/gating/source_gates.h) and nodes that read cameras (node/streams/stream_gates.h)
+// both decide with it. Not thread-safe, but a SharedResult is.
 //
 //   const PictureGates::Decision decision = gates.decide(look, std::chrono::steady_clock::now());
 //   if (decision.is_hit()) return decision.known->wait(cancel);
@@ -15,13 +15,13 @@
 #include <variant>
 #include <vector>
 
-#include "base/cache_rules.h"
-#include "base/cancel.h"
-#include "base/mutex.h"
-#include "base/units.h"
-#include "gates/answer_cache.h"
-#include "gates/picture_look.h"
-#include "tensor/tensor.h"
+#include "core/base/cache_rules.h"
+#include "core/base/cancel.h"
+#include "core/base/mutex.h"
+#include "core/base/units.h"
+#include "core/tensor/tensor.h"
+#include "models/gates/answer_cache.h"
+#include "models/gates/picture_look.h"
 
 namespace tideline {
 
@@ -51,7 +51,7 @@ class SharedResult {
 
 class PictureGates {
  public:
-  // As MotionGate and CacheGate (model/gate_section.h).
+  // As MotionGate and CacheGate (models/model/gate_section.h).
   struct Motion {
     std::optional<double> least = {};
     std::uint32_t cells = 0;

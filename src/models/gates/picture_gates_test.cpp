@@ -1,6 +1,6 @@
 // Goal: no gate hides a figure, by day or at night; noise is no motion; repeated results expire and match the frame's geometry.
 // Method: drawn scenes with seeded sensor noise, through JPEG, with a clock that the test sets.
-#include "gates/picture_gates.h"
+#include "models/gates/picture_gates.h"
 
 #include <algorithm>
 #include <array>
@@ -9,8 +9,8 @@
 
 #include <gtest/gtest.h>
 
-#include "gates/motion.h"
-#include "image/encode.h"
+#include "core/image/encode.h"
+#include "models/gates/motion.h"
 
 namespace tideline {
 namespace {

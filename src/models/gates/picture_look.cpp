@@ -1,11 +1,11 @@
-#include "gates/picture_look.h"
+#include "models/gates/picture_look.h"
 
 #include <algorithm>
 #include <bit>
 #include <cmath>
 #include <numbers>
 
-#include "image/image.h"
+#include "core/image/image.h"
 
 namespace tideline {
 namespace {

@@ -10,8 +10,8 @@
 #include <cstdint>
 #include <span>
 
-#include "base/cache_rules.h"
-#include "base/result.h"
+#include "core/base/cache_rules.h"
+#include "core/base/result.h"
 
 namespace tideline {
 

@@ -1,14 +1,14 @@
 // Goal: pictures that look the same have nearly the same hash, others have another one, and the difference is its formula.
 // Method: made pictures, written as JPEG in several qualities and sizes.
-#include "gates/picture_look.h"
+#include "models/gates/picture_look.h"
 
 #include <cmath>
 #include <functional>
 
 #include <gtest/gtest.h>
 
-#include "image/encode.h"
-#include "image/image.h"
+#include "core/image/encode.h"
+#include "core/image/image.h"
 
 namespace tideline {
 namespace {

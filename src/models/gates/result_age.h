@@ -5,8 +5,8 @@
 #include <chrono>
 #include <cstdint>
 
-#include "base/cache_rules.h"
-#include "base/units.h"
+#include "core/base/cache_rules.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

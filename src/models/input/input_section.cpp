@@ -1,4 +1,4 @@
-#include "input/input_section.h"
+#include "models/input/input_section.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
-#include "base/json.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "input/normalisation.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "models/input/normalisation.h"
 
 namespace tideline {
 

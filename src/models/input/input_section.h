@@ -24,9 +24,9 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "base/yaml.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/base/yaml.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline {
 

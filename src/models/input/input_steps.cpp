@@ -1,4 +1,4 @@
-#include "input/input_steps.h"
+#include "models/input/input_steps.h"
 
 #include <algorithm>
 #include <array>
@@ -7,10 +7,10 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "image/image.h"
-#include "input/picture_batch.h"
-#include "tensor/half.h"
+#include "core/base/limits.h"
+#include "core/image/image.h"
+#include "core/tensor/half.h"
+#include "models/input/picture_batch.h"
 
 namespace tideline {
 

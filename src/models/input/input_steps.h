@@ -7,9 +7,9 @@
 //   Tensor x = run_input_step(InputStep::kNormalize, section, view(sized)).value();    // float32[1,3,224,224]
 #pragma once
 
-#include "base/result.h"
-#include "input/input_section.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
+#include "models/input/input_section.h"
 
 namespace tideline {
 

@@ -1,5 +1,5 @@
 // The input steps on real photographs: shapes, numbers, and what they refuse.
-#include "input/input_steps.h"
+#include "models/input/input_steps.h"
 
 #include <array>
 #include <cmath>
@@ -9,10 +9,10 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "base/limits.h"
-#include "input/picture_batch.h"
-#include "platform/files.h"
-#include "tensor/half.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "core/tensor/half.h"
+#include "models/input/picture_batch.h"
 
 namespace tideline {
 namespace {

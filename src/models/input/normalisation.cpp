@@ -1,4 +1,4 @@
-#include "input/normalisation.h"
+#include "models/input/normalisation.h"
 
 #include <algorithm>
 #include <cmath>

@@ -1,4 +1,4 @@
-#include "input/picture_batch.h"
+#include "models/input/picture_batch.h"
 
 #include <cstring>
 

@@ -9,8 +9,8 @@
 #include <span>
 #include <vector>
 
-#include "base/buffer.h"
-#include "base/result.h"
+#include "core/base/buffer.h"
+#include "core/base/result.h"
 
 namespace tideline {
 

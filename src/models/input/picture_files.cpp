@@ -1,4 +1,4 @@
-#include "input/picture_files.h"
+#include "models/input/picture_files.h"
 
 #include <algorithm>
 #include <array>
@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "image/image.h"
-#include "platform/user_folder.h"
+#include "core/base/text.h"
+#include "core/image/image.h"
+#include "core/platform/user_folder.h"
 
 namespace tideline {
 namespace {

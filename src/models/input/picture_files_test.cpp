@@ -1,13 +1,13 @@
 // Goal: pictures are known by what is in them, and each that is not used is named. Method: files of a few bytes.
-#include "input/picture_files.h"
+#include "models/input/picture_files.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <fmt/format.h>
 
-#include "platform/files.h"
-#include "platform/temp_folder.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "session/answer_checks.h"
+#include "models/load/answer_checks.h"
 
 #include <algorithm>
 #include <cstring>
@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "output/box_checks.h"
-#include "output/boxes.h"
-#include "output/output_steps.h"
+#include "models/output/box_checks.h"
+#include "models/output/boxes.h"
+#include "models/output/output_steps.h"
 
 namespace tideline {
 namespace {

@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "model/chain.h"
-#include "session/load.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
+#include "models/load/load.h"
+#include "models/model/chain.h"
 
 namespace tideline {
 

@@ -1,14 +1,14 @@
 // Goal: labels that are not the model's are refused, and boxes that cannot be right are doubted. Method: chains of output steps
 // alone, with the shapes of real exports, and answers made by hand.
-#include "session/answer_checks.h"
+#include "models/load/answer_checks.h"
 
 #include <cstring>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "output/output_steps.h"
-#include "zoo/zoo.h"
+#include "models/output/output_steps.h"
+#include "models/zoo/zoo.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "session/answer_json.h"
+#include "models/load/answer_json.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,12 +6,12 @@
 
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "image/image.h"
-#include "input/picture_batch.h"
-#include "output/boxes.h"
-#include "output/output_steps.h"
-#include "output/text_boxes.h"
+#include "core/base/limits.h"
+#include "core/image/image.h"
+#include "models/input/picture_batch.h"
+#include "models/output/boxes.h"
+#include "models/output/output_steps.h"
+#include "models/output/text_boxes.h"
 
 namespace tideline {
 namespace {
@@ -90,7 +90,7 @@ class Writer {
       json_.update(list[0]);
   }
 
-  // Where the input's size follows the picture, relative boxes are in the step's nominal size (output/step_size.h).
+  // Where the input's size follows the picture, relative boxes are in the step's nominal size (models/output/step_size.h).
   std::array<double, 2> nominal_scale(const SeenPicture* in) const {
     const Chain& chain = loaded_.chain;
     if (in == nullptr || !chain.input || !chain.input->follow) return {1, 1};

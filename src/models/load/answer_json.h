@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "input/input_steps.h"
-#include "session/load.h"
-#include "tensor/tensor.h"
+#include "core/tensor/tensor.h"
+#include "models/input/input_steps.h"
+#include "models/load/load.h"
 
 namespace tideline {
 

@@ -1,7 +1,7 @@
 // Goal: answers as JSON name classes and put boxes where they are in the picture. Method: LeNet behind an input and an output
 // section with labels in a file, and answers made by hand.
-#include "session/answer_json.h"
-#include "session/unsplit.h"
+#include "models/load/answer_json.h"
+#include "models/load/unsplit.h"
 
 #include <cstdlib>
 #include <fstream>
@@ -9,9 +9,9 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
-#include "platform/files.h"
-#include "platform/temp_folder.h"
-#include "zoo/zoo.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "models/zoo/zoo.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "session/compare.h"
+#include "models/load/compare.h"
 
 #include <algorithm>
 #include <cmath>

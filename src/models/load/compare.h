@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline {
 
@@ -50,7 +50,7 @@ struct Verification {
   std::size_t outputs = 0;              // tensors compared
   DType narrowest = DType::kUndefined;  // as compare() takes it; set before the first add()
   std::vector<Tensor> culprit;          // the inputs of the first request whose answer differed
-  // Why it may differ without the split being wrong; session/verdict.h fills them.
+  // Why it may differ without the split being wrong; models/load/verdict.h fills them.
   std::vector<std::string> random_ops;  // the model draws numbers: two runs of it are two answers
   bool is_engines = false;              // the unsplit model differs from itself as much when the engine's optimiser is off
   Difference engine_difference;         // ... by this

@@ -7,8 +7,8 @@
 
 #include <gtest/gtest.h>
 
-#include "session/compare.h"
-#include "session/statistics.h"
+#include "core/base/statistics.h"
+#include "models/load/compare.h"
 
 namespace tideline {
 namespace {

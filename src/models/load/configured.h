@@ -9,10 +9,10 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "model/model.h"
-#include "model/model_config.h"
-#include "session/load.h"
+#include "core/base/result.h"
+#include "models/load/load.h"
+#include "models/model/model.h"
+#include "models/model/model_config.h"
 
 namespace tideline {
 

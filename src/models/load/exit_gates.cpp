@@ -1,12 +1,12 @@
-#include "session/exit_gates.h"
+#include "models/load/exit_gates.h"
 
 #include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "model/logits.h"
+#include "core/base/text.h"
+#include "models/model/logits.h"
 
 namespace tideline {
 

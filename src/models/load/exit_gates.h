@@ -1,8 +1,8 @@
 // Exits by which requests leave when their answer is sure enough, as a loaded model has them.
 #pragma once
 
-#include "model/graph.h"
-#include "session/load.h"
+#include "models/load/load.h"
+#include "models/model/graph.h"
 
 namespace tideline {
 

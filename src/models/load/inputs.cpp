@@ -1,21 +1,21 @@
-#include "session/inputs.h"
+#include "models/load/inputs.h"
 
 #include <algorithm>
 #include <filesystem>
 
 #include <fmt/ranges.h>
 
-#include "base/address_parts.h"
-#include "base/characters.h"
-#include "base/file_text.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "image/image.h"
-#include "input/picture_files.h"
-#include "platform/files.h"
-#include "platform/user_folder.h"
-#include "tensor/convert.h"
-#include "tensor/npy.h"
+#include "core/base/address_parts.h"
+#include "core/base/characters.h"
+#include "core/base/file_text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/image/image.h"
+#include "core/platform/files.h"
+#include "core/platform/user_folder.h"
+#include "core/tensor/convert.h"
+#include "core/tensor/npy.h"
+#include "models/input/picture_files.h"
 
 namespace tideline {
 namespace {

@@ -9,11 +9,11 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "input/input_section.h"
-#include "model/model.h"
-#include "session/load.h"
-#include "tensor/lists.h"
+#include "core/base/result.h"
+#include "core/tensor/lists.h"
+#include "models/input/input_section.h"
+#include "models/load/load.h"
+#include "models/model/model.h"
 
 namespace tideline {
 

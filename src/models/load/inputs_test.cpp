@@ -1,6 +1,6 @@
 // Goal: the values that a user gives are the ones that are used, by the probe too; what nobody gave is said; no name that ONNX
 // allows keeps a value out or a file in. Method: models of several inputs built by hand, folders of .npy.
-#include "session/inputs.h"
+#include "models/load/inputs.h"
 
 #include <algorithm>
 #include <cstring>
@@ -11,13 +11,13 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "model/test_models.h"
-#include "session/load.h"
-#include "session/model_files.h"
-#include "session/plan_inputs.h"
-#include "session/unsplit.h"
-#include "session/verdict.h"
-#include "tensor/npy.h"
+#include "control/api/model_files.h"
+#include "core/tensor/npy.h"
+#include "models/load/load.h"
+#include "models/load/unsplit.h"
+#include "models/load/verdict.h"
+#include "models/model/test_models.h"
+#include "planning/choose/plan_inputs.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "session/load.h"
+#include "models/load/load.h"
 
 #include <algorithm>
 #include <charconv>
@@ -7,19 +7,19 @@
 
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "engine/probe.h"
-#include "input/input_steps.h"
-#include "input/picture_batch.h"
-#include "model/model_config.h"
-#include "platform/files.h"
-#include "session/answer_checks.h"
-#include "session/configured.h"
-#include "session/exit_gates.h"
-#include "session/inputs.h"
-#include "session/source.h"
-#include "tensor/npy.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/source.h"
+#include "core/tensor/npy.h"
+#include "models/engine/probe.h"
+#include "models/input/input_steps.h"
+#include "models/input/picture_batch.h"
+#include "models/load/answer_checks.h"
+#include "models/load/configured.h"
+#include "models/load/exit_gates.h"
+#include "models/load/inputs.h"
+#include "models/model/model_config.h"
 
 namespace tideline {
 namespace {

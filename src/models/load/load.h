@@ -11,11 +11,11 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/engine.h"
-#include "model/chain.h"
-#include "model/gate_section.h"
-#include "model/model.h"
-#include "session/control.h"
+#include "core/base/control.h"
+#include "models/engine/engine.h"
+#include "models/model/chain.h"
+#include "models/model/gate_section.h"
+#include "models/model/model.h"
 
 namespace tideline {
 
@@ -29,7 +29,7 @@ struct ModelArguments {
   // With `cut_width` left open: chain_sha256 and structure_sha256 of the profiles and plans that are at hand. The model is then
   // cut as they have it.
   std::vector<Sha256> known_chains = {};
-  // A JPEG or PNG for an input section, an .npy otherwise, or a folder (session/inputs.h); empty: seeded numbers.
+  // A JPEG or PNG for an input section, an .npy otherwise, or a folder (models/load/inputs.h); empty: seeded numbers.
   std::string input;
   std::vector<std::string> values;  // NAME=FILE, for any input, beside a picture too
   int threads = 1;

@@ -1,11 +1,11 @@
 // Goal: a model in memory and the same model in a file become the same chain, and the unsplit model answers its inputs by name.
 #include <gtest/gtest.h>
 
-#include "model/test_models.h"
-#include "session/compare.h"
-#include "session/load.h"
-#include "session/unsplit.h"
-#include "zoo/zoo.h"
+#include "models/load/compare.h"
+#include "models/load/load.h"
+#include "models/load/unsplit.h"
+#include "models/model/test_models.h"
+#include "models/zoo/zoo.h"
 
 namespace tideline {
 namespace {

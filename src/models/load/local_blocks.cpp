@@ -1,7 +1,7 @@
-#include "session/local_blocks.h"
+#include "models/load/local_blocks.h"
 
-#include "model/segment.h"
-#include "session/inputs.h"
+#include "models/load/inputs.h"
+#include "models/model/segment.h"
 
 namespace tideline {
 

@@ -1,11 +1,11 @@
-#include "session/sample_picture.h"
+#include "models/load/sample_picture.h"
 
 #include <vector>
 
-#include "image/encode.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
-#include "session/configured.h"
+#include "core/image/encode.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "models/load/configured.h"
 
 namespace tideline {
 namespace {

@@ -4,8 +4,8 @@
 
 #include <string>
 
-#include "base/result.h"
-#include "session/load.h"
+#include "core/base/result.h"
+#include "models/load/load.h"
 
 namespace tideline {
 

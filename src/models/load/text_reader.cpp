@@ -1,4 +1,4 @@
-#include "session/text_reader.h"
+#include "models/load/text_reader.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,12 +6,12 @@
 
 #include <fmt/format.h>
 
-#include "base/file_text.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "image/encode.h"
-#include "model/file_facts.h"
-#include "platform/files.h"
+#include "core/base/file_text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/image/encode.h"
+#include "core/platform/files.h"
+#include "models/model/file_facts.h"
 
 namespace tideline {
 namespace {

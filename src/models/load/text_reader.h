@@ -16,10 +16,10 @@
 #include <string>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "engine/engine.h"
-#include "image/image.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/image/image.h"
+#include "models/engine/engine.h"
 
 namespace tideline {
 

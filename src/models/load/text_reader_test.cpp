@@ -2,10 +2,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "model/test_models.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
-#include "session/text_reader.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "models/load/text_reader.h"
+#include "models/model/test_models.h"
 
 namespace tideline {
 namespace {

@@ -1,12 +1,12 @@
-#include "session/unsplit.h"
+#include "models/load/unsplit.h"
 
 #include <map>
 #include <string_view>
 
-#include "base/text.h"
-#include "input/input_steps.h"
-#include "model/segment.h"
-#include "output/output_steps.h"
+#include "core/base/text.h"
+#include "models/input/input_steps.h"
+#include "models/model/segment.h"
+#include "models/output/output_steps.h"
 
 namespace tideline {
 namespace {

@@ -8,8 +8,8 @@
 #include <memory>
 #include <vector>
 
-#include "engine/engine.h"
-#include "session/load.h"
+#include "models/engine/engine.h"
+#include "models/load/load.h"
 
 namespace tideline {
 

@@ -1,7 +1,7 @@
-#include "session/verdict.h"
+#include "models/load/verdict.h"
 
-#include "model/random_ops.h"
-#include "session/unsplit.h"
+#include "models/load/unsplit.h"
+#include "models/model/random_ops.h"
 
 namespace tideline {
 

@@ -3,10 +3,10 @@
 
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "session/compare.h"
-#include "session/load.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "models/load/compare.h"
+#include "models/load/load.h"
 
 namespace tideline {
 

@@ -15,10 +15,10 @@
 #include <string>
 #include <vector>
 
-#include "base/hash.h"
-#include "input/input_section.h"
-#include "model/graph.h"
-#include "output/output_section.h"
+#include "core/base/hash.h"
+#include "models/input/input_section.h"
+#include "models/model/graph.h"
+#include "models/output/output_section.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "model/chain.h"
+#include "models/model/chain.h"
 
 #include <algorithm>
 #include <array>
@@ -9,14 +9,14 @@
 
 #include <fmt/format.h>
 
-#include "base/check.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "model/exits.h"
-#include "model/inner_cuts.h"
-#include "model/order.h"
-#include "model/weights.h"
-#include "output/output_steps.h"
+#include "core/base/check.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "models/model/exits.h"
+#include "models/model/inner_cuts.h"
+#include "models/model/order.h"
+#include "models/model/weights.h"
+#include "models/output/output_steps.h"
 
 namespace tideline {
 namespace {
@@ -35,7 +35,7 @@ std::string too_much(const Graph& graph, const auto& ids) {
   for (const TensorId id : ids) {
     bytes += graph.tensor(id).bytes;
     names += graph.tensor(id).spec.name.size();
-    shapes += 13 + 8 * graph.tensor(id).measured_shape.size();  // in RUN and RESULT (wire/protocol.md)
+    shapes += 13 + 8 * graph.tensor(id).measured_shape.size();  // in RUN and RESULT (net/wire/protocol.md)
   }
   if (ids.size() > limits::kFrameTensorsMax)
     return fmt::format("are {} tensors; at most {} travel together", ids.size(), limits::kFrameTensorsMax);

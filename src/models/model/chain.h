@@ -1,4 +1,4 @@
-// Makes the chain of a model (model/blocks.h): finds where it can be cut. Pure functions.
+// Makes the chain of a model (models/model/blocks.h): finds where it can be cut. Pure functions.
 #pragma once
 
 #include <cstdint>
@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "model/blocks.h"
+#include "core/base/result.h"
+#include "models/model/blocks.h"
 
 namespace tideline {
 
@@ -27,10 +27,10 @@ struct ChainOptions {
   std::uint32_t sample_height = 0;
 };
 
-// All cuts of the graph in topological order and the blocks between them. REQUIRES: measured shapes are set (engine/probe.h).
-// A cut is a prefix of the topological order whose crossing tensors are at most cut_width; constants never cross, and model
-// outputs made early do. kInvalidArgument when the input section does not fit the model's input, or an output step not what it
-// reads.
+// All cuts of the graph in topological order and the blocks between them. REQUIRES: measured shapes are set
+// (models/engine/probe.h). A cut is a prefix of the topological order whose crossing tensors are at most cut_width; constants
+// never cross, and model outputs made early do. kInvalidArgument when the input section does not fit the model's input, or an
+// output step not what it reads.
 Result<Chain> make_chain(const Graph& graph, const Sha256& model_sha256, const ChainOptions& options);
 
 // The chain of an early output: attached to the trunk where its head is smallest. `trunk` and `options` as make_chain() had them.

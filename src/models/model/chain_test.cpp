@@ -1,6 +1,6 @@
 // Goal: every cut is found, none is wrong, and constants never cross. Method: small graphs whose cuts can be counted by hand, and
 // random graphs against a search over all sets of ops.
-#include "model/chain.h"
+#include "models/model/chain.h"
 
 #include <algorithm>
 #include <random>
@@ -8,8 +8,8 @@
 
 #include <gtest/gtest.h>
 
-#include "model/order.h"
-#include "model/test_models.h"
+#include "models/model/order.h"
+#include "models/model/test_models.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "model/exit_rule.h"
+#include "models/model/exit_rule.h"
 
 #include <algorithm>
 #include <cmath>

@@ -1,5 +1,5 @@
 // The measures at their ends, against numbers worked out by hand, and how decisions change with the threshold.
-#include "model/exit_rule.h"
+#include "models/model/exit_rule.h"
 
 #include <cmath>
 #include <limits>

@@ -1,4 +1,4 @@
-#include "model/exits.h"
+#include "models/model/exits.h"
 
 #include <algorithm>
 #include <limits>
@@ -9,8 +9,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/check.h"
-#include "base/text.h"
+#include "core/base/check.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

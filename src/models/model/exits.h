@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "model/blocks.h"
-#include "model/graph.h"
+#include "core/base/result.h"
+#include "models/model/blocks.h"
+#include "models/model/graph.h"
 
 namespace tideline {
 

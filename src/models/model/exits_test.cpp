@@ -8,9 +8,9 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "model/chain.h"
-#include "model/segment.h"
-#include "model/test_models.h"
+#include "models/model/chain.h"
+#include "models/model/segment.h"
+#include "models/model/test_models.h"
 
 namespace tideline {
 namespace {

@@ -1,11 +1,11 @@
-#include "model/explicit_size.h"
+#include "models/model/explicit_size.h"
 
 #include <algorithm>
 #include <string_view>
 
 #include <fmt/format.h>
 
-#include "model/model_config.h"
+#include "models/model/model_config.h"
 
 namespace tideline {
 

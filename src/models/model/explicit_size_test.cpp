@@ -1,10 +1,10 @@
 // Goal: a `boxes` step has the size of the input section, and nodes that require it in the step get it there.
-#include "model/explicit_size.h"
+#include "models/model/explicit_size.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "model/model_config.h"
+#include "models/model/model_config.h"
 
 namespace tideline {
 namespace {

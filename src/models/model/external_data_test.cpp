@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "model/test_models.h"
+#include "models/model/test_models.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "model/file_facts.h"
+#include "models/model/file_facts.h"
 
 #include <algorithm>
 #include <array>
@@ -6,7 +6,7 @@
 #include <cstring>
 #include <unordered_map>
 
-#include "model/model_impl.h"
+#include "models/model/model_impl.h"
 
 namespace tideline {
 namespace {

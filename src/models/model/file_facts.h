@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "model/model.h"
+#include "models/model/model.h"
 
 namespace tideline {
 

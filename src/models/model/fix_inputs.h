@@ -3,8 +3,8 @@
 
 #include <onnx/onnx_pb.h>
 
-#include "base/result.h"
-#include "model/model.h"
+#include "core/base/result.h"
+#include "models/model/model.h"
 
 namespace tideline {
 

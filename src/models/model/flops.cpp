@@ -1,4 +1,4 @@
-#include "model/flops.h"
+#include "models/model/flops.h"
 
 #include <algorithm>
 #include <array>
@@ -6,7 +6,7 @@
 #include <span>
 #include <string_view>
 
-#include "model/node_attributes.h"
+#include "models/model/node_attributes.h"
 
 namespace tideline {
 namespace {

@@ -18,7 +18,7 @@
 
 #include <cstdint>
 
-#include "model/graph_build.h"
+#include "models/model/graph_build.h"
 
 namespace tideline {
 

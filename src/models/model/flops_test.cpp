@@ -1,9 +1,9 @@
 // Goal: the formulas of flops.h, each on one op small enough to count by hand.
-#include "model/flops.h"
+#include "models/model/flops.h"
 
 #include <gtest/gtest.h>
 
-#include "model/test_models.h"
+#include "models/model/test_models.h"
 
 namespace tideline {
 namespace {

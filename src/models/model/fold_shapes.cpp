@@ -1,4 +1,4 @@
-#include "model/fold_shapes.h"
+#include "models/model/fold_shapes.h"
 
 #include <algorithm>
 #include <array>

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "model/graph_build.h"
+#include "models/model/graph_build.h"
 
 namespace tideline {
 

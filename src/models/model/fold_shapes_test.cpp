@@ -2,9 +2,9 @@
 // Method: the Reshape targets of exports with dynamic axes, built by hand, and look-alikes whose sizes depend on values.
 #include <gtest/gtest.h>
 
-#include "model/chain.h"
-#include "model/segment.h"
-#include "model/test_models.h"
+#include "models/model/chain.h"
+#include "models/model/segment.h"
+#include "models/model/test_models.h"
 
 namespace tideline {
 namespace {

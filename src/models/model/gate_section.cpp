@@ -1,4 +1,4 @@
-#include "model/gate_section.h"
+#include "models/model/gate_section.h"
 
 #include <algorithm>
 #include <charconv>
@@ -8,8 +8,8 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

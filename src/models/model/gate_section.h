@@ -14,10 +14,10 @@
 #include <variant>
 #include <vector>
 
-#include "base/cache_rules.h"
-#include "base/result.h"
-#include "base/yaml.h"
-#include "model/exit_rule.h"
+#include "core/base/cache_rules.h"
+#include "core/base/result.h"
+#include "core/base/yaml.h"
+#include "models/model/exit_rule.h"
 
 namespace tideline {
 

@@ -1,11 +1,11 @@
 // What the list `gates` says, and how its errors read.
-#include "model/gate_section.h"
+#include "models/model/gate_section.h"
 
 #include <string>
 
 #include <gtest/gtest.h>
 
-#include "model/model_config.h"
+#include "models/model/model_config.h"
 
 namespace tideline {
 namespace {

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "base/units.h"
-#include "tensor/tensor.h"
+#include "core/base/units.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline {
 
@@ -40,7 +40,7 @@ struct Op {
   std::vector<TensorId> outputs;
   bool is_constant = false;
   bool is_dead = false;     // no output of the model depends on it: in no block
-  std::uint64_t flops = 0;  // 2 x multiply-accumulates; model/flops.h
+  std::uint64_t flops = 0;  // 2 x multiply-accumulates; models/model/flops.h
   // Of the weights it reads: initialisers and Constant nodes, also through constant ops (a dequantised weight counts as stored).
   Bytes parameter_bytes = 0;
   std::uint64_t parameters = 0;  // weight_elements of those

@@ -1,14 +1,14 @@
-#include "model/graph_build.h"
+#include "models/model/graph_build.h"
 
 #include <algorithm>
 #include <array>
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "model/onnx_file.h"
-#include "model/weights.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "models/model/onnx_file.h"
+#include "models/model/weights.h"
 
 namespace tideline {
 namespace {

@@ -8,9 +8,9 @@
 
 #include <onnx/onnx_pb.h>
 
-#include "base/result.h"
-#include "model/graph.h"
-#include "model/model.h"
+#include "core/base/result.h"
+#include "models/model/graph.h"
+#include "models/model/model.h"
 
 namespace tideline {
 

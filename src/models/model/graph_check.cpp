@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "model/graph_build.h"
-#include "model/onnx_file.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "models/model/graph_build.h"
+#include "models/model/onnx_file.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "model/inner_cuts.h"
+#include "models/model/inner_cuts.h"
 
 #include <algorithm>
 #include <string>
@@ -9,8 +9,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.h"
-#include "model/exits.h"
+#include "core/base/text.h"
+#include "models/model/exits.h"
 
 namespace tideline {
 namespace {

@@ -1,12 +1,12 @@
-// Cuts that are named by what crosses them. For whoever looks for places to cut; with_cuts() of model/chain.h makes them.
+// Cuts that are named by what crosses them. For whoever looks for places to cut; with_cuts() of models/model/chain.h makes them.
 #pragma once
 
 #include <cstddef>
 #include <set>
 #include <vector>
 
-#include "base/result.h"
-#include "model/blocks.h"
+#include "core/base/result.h"
+#include "models/model/blocks.h"
 
 namespace tideline {
 

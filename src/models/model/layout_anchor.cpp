@@ -1,4 +1,4 @@
-#include "model/layout_anchor.h"
+#include "models/model/layout_anchor.h"
 
 #include <algorithm>
 #include <set>

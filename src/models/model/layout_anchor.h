@@ -14,8 +14,8 @@
 
 #include <span>
 
-#include "model/graph.h"
-#include "model/onnx_write.h"
+#include "models/model/graph.h"
+#include "models/model/onnx_write.h"
 
 namespace tideline {
 

@@ -1,11 +1,11 @@
 // Goal: an anchor stands where a residual network is cut and nowhere else, and what other tools get has none.
 // Method: one residual block and its variations, cut before and inside; the node that reads the segment's input tells.
-#include "model/layout_anchor.h"
+#include "models/model/layout_anchor.h"
 
 #include <gtest/gtest.h>
 
-#include "model/segment.h"
-#include "model/test_models.h"
+#include "models/model/segment.h"
+#include "models/model/test_models.h"
 
 namespace tideline {
 namespace {

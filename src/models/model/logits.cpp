@@ -1,4 +1,4 @@
-#include "model/logits.h"
+#include "models/model/logits.h"
 
 #include <algorithm>
 #include <array>

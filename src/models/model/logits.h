@@ -2,7 +2,7 @@
 // A loss is taken of these, because the logarithm of a rounded probability may be that of zero. Pure; thread-safe.
 #pragma once
 
-#include "model/graph.h"
+#include "models/model/graph.h"
 
 namespace tideline {
 

@@ -1,10 +1,10 @@
 // Goal: scores are found whatever stands between them and the answer. Method: the same two scores behind every tail.
-#include "model/logits.h"
+#include "models/model/logits.h"
 
 #include <gtest/gtest.h>
 
-#include "model/model.h"
-#include "model/test_models.h"
+#include "models/model/model.h"
+#include "models/model/test_models.h"
 
 namespace tideline {
 namespace {

@@ -1,20 +1,20 @@
-#include "model/model.h"
+#include "models/model/model.h"
 
 #include <algorithm>
 #include <filesystem>
 
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "model/fix_inputs.h"
-#include "model/flops.h"
-#include "model/fold_shapes.h"
-#include "model/model_impl.h"
-#include "model/onnx_file.h"
-#include "model/onnx_write.h"
-#include "platform/files.h"
-#include "platform/linked_file.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/linked_file.h"
+#include "models/model/fix_inputs.h"
+#include "models/model/flops.h"
+#include "models/model/fold_shapes.h"
+#include "models/model/model_impl.h"
+#include "models/model/onnx_file.h"
+#include "models/model/onnx_write.h"
 
 namespace tideline {
 namespace {

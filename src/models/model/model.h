@@ -5,7 +5,7 @@
 // A resource: holds the weights; move-only; const methods are thread-safe.
 //
 //   TIDELINE_TRY(Model model, Model::load("det.onnx", {.shapes = {{"x", {1, 3, 640, 640}}}}));
-//   TIDELINE_CHECK_OK(probe_shapes(engine, model));              // engine/probe.h
+//   TIDELINE_CHECK_OK(probe_shapes(engine, model));              // models/engine/probe.h
 //   TIDELINE_TRY(const Chain chain, make_chain(model.graph(), model.sha256(), {}));
 //   TIDELINE_TRY(const Segment head, extract_segment(model, chain, 0, 4));
 #pragma once
@@ -16,11 +16,11 @@
 #include <string>
 #include <vector>
 
-#include "base/hash.h"
-#include "base/result.h"
-#include "input/input_section.h"
-#include "model/chain.h"
-#include "model/graph.h"
+#include "core/base/hash.h"
+#include "core/base/result.h"
+#include "models/input/input_section.h"
+#include "models/model/chain.h"
+#include "models/model/graph.h"
 
 namespace tideline {
 
@@ -66,7 +66,7 @@ class Model {
   Result<std::shared_ptr<Closed>> open_shapes();
   void close_shapes(const std::shared_ptr<Closed>& closed);
   // Sets measured shapes (and declared ones that the engine inferred) by tensor name, makes Shape ops that they settle constants,
-  // and computes FLOPs; see engine/probe.h.
+  // and computes FLOPs; see models/engine/probe.h.
   struct KnownShape {
     std::string tensor;
     DType dtype;

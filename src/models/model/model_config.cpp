@@ -1,15 +1,15 @@
-#include "model/model_config.h"
+#include "models/model/model_config.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/first_release.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "base/yaml.h"
-#include "output/step_size.h"
+#include "core/base/first_release.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/base/yaml.h"
+#include "models/output/step_size.h"
 
 namespace tideline {
 namespace {

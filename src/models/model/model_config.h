@@ -8,11 +8,11 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "input/input_section.h"
-#include "model/gate_section.h"
-#include "output/output_section.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
+#include "models/input/input_section.h"
+#include "models/model/gate_section.h"
+#include "models/output/output_section.h"
 
 namespace tideline {
 

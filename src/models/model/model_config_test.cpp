@@ -1,5 +1,5 @@
 // model.yaml and the same section as JSON: what is read, what is refused and how the refusal reads.
-#include "model/model_config.h"
+#include "models/model/model_config.h"
 
 #include <cstdlib>
 #include <string>
@@ -8,8 +8,8 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "base/limits.h"
-#include "platform/files.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
 
 namespace tideline {
 namespace {

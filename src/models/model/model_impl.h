@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "model/graph_build.h"
-#include "model/model.h"
+#include "models/model/graph_build.h"
+#include "models/model/model.h"
 
 namespace tideline {
 

@@ -1,12 +1,12 @@
 // Goal: no file is believed before it is checked; every refusal is one sentence. Method: one valid model, damaged one way at a
 // time.
-#include "model/model.h"
+#include "models/model/model.h"
 
 #include <gtest/gtest.h>
 
-#include "base/limits.h"
-#include "model/onnx_file.h"
-#include "model/test_models.h"
+#include "core/base/limits.h"
+#include "models/model/onnx_file.h"
+#include "models/model/test_models.h"
 
 namespace tideline {
 namespace {

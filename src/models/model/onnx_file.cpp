@@ -1,4 +1,4 @@
-#include "model/onnx_file.h"
+#include "models/model/onnx_file.h"
 
 #include <algorithm>
 #include <charconv>
@@ -9,13 +9,13 @@
 #include <fmt/format.h>
 #include <google/protobuf/io/coded_stream.h>
 
-#include "base/file_text.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "model/data_files.h"
-#include "platform/files.h"
-#include "platform/host.h"
-#include "platform/linked_file.h"
+#include "core/base/file_text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/host.h"
+#include "core/platform/linked_file.h"
+#include "models/model/data_files.h"
 
 namespace tideline {
 namespace {
@@ -155,7 +155,7 @@ struct FoundData {
   std::uint64_t size = 0;
 };
 
-// The file that `location` stands for, after every check of platform/files.h.
+// The file that `location` stands for, after every check of core/platform/files.h.
 Result<FoundData> find_data(const DataFolders& folders, const std::string& location) {
   FoundData file{folders.folder, location};
   if (folders.behind_link) {

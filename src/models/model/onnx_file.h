@@ -11,10 +11,10 @@
 
 #include <onnx/onnx_pb.h>
 
-#include "base/hash.h"
-#include "base/result.h"
-#include "base/units.h"
-#include "tensor/tensor.h"
+#include "core/base/hash.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "model/onnx_nodes.h"
+#include "models/model/onnx_nodes.h"
 
 namespace tideline {
 

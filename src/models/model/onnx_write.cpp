@@ -1,9 +1,9 @@
-#include "model/onnx_write.h"
+#include "models/model/onnx_write.h"
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/units.h"
+#include "core/base/limits.h"
+#include "core/base/units.h"
 
 namespace tideline {
 namespace {

@@ -7,7 +7,7 @@
 
 #include <onnx/onnx_pb.h>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline {
 

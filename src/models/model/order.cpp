@@ -1,4 +1,4 @@
-#include "model/order.h"
+#include "models/model/order.h"
 
 #include <algorithm>
 #include <numeric>

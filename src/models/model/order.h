@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "model/graph.h"
+#include "models/model/graph.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "model/random_ops.h"
+#include "models/model/random_ops.h"
 
 #include <algorithm>
 #include <array>
@@ -7,8 +7,8 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "model/model_impl.h"
+#include "core/base/text.h"
+#include "models/model/model_impl.h"
 
 namespace tideline {
 namespace {

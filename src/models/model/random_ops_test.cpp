@@ -1,10 +1,10 @@
 // Goal: every op whose answer changes from run to run is found and named, and no other.
-#include "model/random_ops.h"
+#include "models/model/random_ops.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "model/test_models.h"
+#include "models/model/test_models.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "model/segment.h"
+#include "models/model/segment.h"
 
 #include <algorithm>
 #include <set>
@@ -6,13 +6,13 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "model/layout_anchor.h"
-#include "model/model_impl.h"
-#include "model/onnx_write.h"
-#include "model/segment_header.h"
-#include "output/output_steps.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "models/model/layout_anchor.h"
+#include "models/model/model_impl.h"
+#include "models/model/onnx_write.h"
+#include "models/model/segment_header.h"
+#include "models/output/output_steps.h"
 
 namespace tideline {
 namespace {

@@ -11,10 +11,10 @@
 #include <string_view>
 #include <vector>
 
-#include "base/hash.h"
-#include "base/result.h"
-#include "model/chain.h"
-#include "model/model.h"
+#include "core/base/hash.h"
+#include "core/base/result.h"
+#include "models/model/chain.h"
+#include "models/model/model.h"
 
 namespace tideline {
 
@@ -27,8 +27,8 @@ struct Segment {
   std::vector<TensorSpec> outputs;  // what it makes of cut `last`+1
 };
 
-// The package's ONNX part is extract_onnx()'s with layout anchors (model/layout_anchor.h), so that residual networks in parts run
-// the kernels of the whole. REQUIRES: chain was made from model. kInvalidArgument when the range is empty or outside;
+// The package's ONNX part is extract_onnx()'s with layout anchors (models/model/layout_anchor.h), so that residual networks in
+// parts run the kernels of the whole. REQUIRES: chain was made from model. kInvalidArgument when the range is empty or outside;
 // kUnsupported when a crossing tensor has no fixed element size or the package would be over limits::kSegmentBytesMax.
 Result<Segment> extract_segment(const Model& model, const Chain& chain, std::uint32_t first_block, std::uint32_t last_block);
 // The ONNX part alone, as other tools take it. kInvalidArgument when the range has only steps.

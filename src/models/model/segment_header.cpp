@@ -1,10 +1,10 @@
-#include "model/segment_header.h"
+#include "models/model/segment_header.h"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
-#include "base/limits.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
 
 namespace tideline {
 namespace {

@@ -3,8 +3,8 @@
 
 #include <string>
 
-#include "base/result.h"
-#include "model/segment.h"
+#include "core/base/result.h"
+#include "models/model/segment.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
 // Goal: any range of blocks is a valid model that needs nothing from outside; packages are read back as written, and damaged ones
 // are refused. ONNX's own checker is the judge of validity.
-#include "model/segment.h"
+#include "models/model/segment.h"
 
 #include <cstdlib>
 #include <filesystem>
@@ -9,8 +9,8 @@
 #include <onnx/checker.h>
 #include <onnx/shape_inference/implementation.h>
 
-#include "model/graph_build.h"
-#include "model/test_models.h"
+#include "models/model/graph_build.h"
+#include "models/model/test_models.h"
 
 namespace tideline {
 namespace {

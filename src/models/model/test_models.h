@@ -8,8 +8,8 @@
 
 #include <onnx/onnx_pb.h>
 
-#include "model/chain.h"
-#include "model/model.h"
+#include "models/model/chain.h"
+#include "models/model/model.h"
 
 namespace tideline::test {
 

@@ -1,4 +1,4 @@
-#include "model/weights.h"
+#include "models/model/weights.h"
 
 namespace tideline {
 

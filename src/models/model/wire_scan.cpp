@@ -5,9 +5,9 @@
 #include <fmt/format.h>
 #include <google/protobuf/descriptor.h>
 
-#include "base/file_text.h"
-#include "base/limits.h"
-#include "model/onnx_file.h"
+#include "core/base/file_text.h"
+#include "core/base/limits.h"
+#include "models/model/onnx_file.h"
 
 namespace tideline {
 namespace {

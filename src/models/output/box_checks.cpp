@@ -1,4 +1,4 @@
-#include "output/box_checks.h"
+#include "models/output/box_checks.h"
 
 #include <algorithm>
 #include <cmath>

@@ -5,10 +5,10 @@
 #include <cstdint>
 #include <string>
 
-#include "base/result.h"
-#include "output/grid.h"
-#include "output/output_section.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
+#include "models/output/grid.h"
+#include "models/output/output_section.h"
 
 namespace tideline {
 

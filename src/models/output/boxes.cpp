@@ -1,4 +1,4 @@
-#include "output/boxes.h"
+#include "models/output/boxes.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,13 +6,13 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "output/box_checks.h"
-#include "output/candidates.h"
-#include "output/detections.h"
-#include "output/floats.h"
-#include "output/grid.h"
-#include "output/priors.h"
+#include "core/base/limits.h"
+#include "models/output/box_checks.h"
+#include "models/output/candidates.h"
+#include "models/output/detections.h"
+#include "models/output/floats.h"
+#include "models/output/grid.h"
+#include "models/output/priors.h"
 
 namespace tideline {
 namespace {

@@ -29,7 +29,7 @@
 // softmax), `corners` (x1, y1, x2, y2 instead of centre and size), `relative` (places are parts of `size`), `objectness: false`
 // (rows of 4 + C), `classes` (how many of the numbers are classes). DETR's and YOLO-NAS's outputs are rows with such settings.
 //
-// Numbers that cannot be what the format says are refused, with the likely reason: output/box_checks.h.
+// Numbers that cannot be what the format says are refused, with the likely reason: models/output/box_checks.h.
 //
 // Suppression is the usual greedy one, class by class: the best box stays and removes those that overlap it by more than `iou`
 // (intersection over union), then the best of the rest, until `boxes` are there. Felzenszwalb et al., "Object detection with
@@ -40,9 +40,9 @@
 #include <span>
 #include <vector>
 
-#include "base/result.h"
-#include "output/output_section.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
+#include "models/output/output_section.h"
 
 namespace tideline {
 

@@ -7,7 +7,7 @@
 #include <limits>
 #include <vector>
 
-#include "output/boxes.h"
+#include "models/output/boxes.h"
 
 namespace tideline {
 

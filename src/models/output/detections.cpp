@@ -1,4 +1,4 @@
-#include "output/detections.h"
+#include "models/output/detections.h"
 
 #include <algorithm>
 #include <array>
@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "output/box_checks.h"
-#include "output/grid.h"
+#include "core/base/limits.h"
+#include "models/output/box_checks.h"
+#include "models/output/grid.h"
 
 namespace tideline {
 namespace {

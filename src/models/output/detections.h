@@ -1,12 +1,12 @@
-// The format `detections`: boxes that the network has finished. Internal to output/; output/boxes.h has the contract.
+// The format `detections`: boxes that the network has finished. Internal to output/; models/output/boxes.h has the contract.
 #pragma once
 
 #include <span>
 #include <vector>
 
-#include "output/boxes.h"
-#include "output/candidates.h"
-#include "output/floats.h"
+#include "models/output/boxes.h"
+#include "models/output/candidates.h"
+#include "models/output/floats.h"
 
 namespace tideline {
 

@@ -10,8 +10,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "output/boxes.h"
-#include "output/output_steps.h"
+#include "models/output/boxes.h"
+#include "models/output/output_steps.h"
 
 namespace tideline {
 namespace {
@@ -250,7 +250,7 @@ TEST(Exports, NoneIsReadWrongWithoutAWord) {
         EXPECT_LT(boxes.error().message.size(), 600u) << boxes.error().message;
         continue;
       }
-      // session/answer_checks.h has a note for boxes within one pixel.
+      // models/load/answer_checks.h has a note for boxes within one pixel.
       const bool is_noted = !boxes->empty() && std::all_of(boxes->begin(), boxes->end(), [](const Box& box) {
         return box.x1 >= -0.5F && box.y1 >= -0.5F && box.x2 <= 1.5F && box.y2 <= 1.5F;
       });

@@ -1,4 +1,4 @@
-#include "output/floats.h"
+#include "models/output/floats.h"
 
 #include <cstdint>
 

@@ -6,9 +6,9 @@
 #include <span>
 #include <vector>
 
-#include "base/result.h"
-#include "tensor/half.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/half.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline {
 

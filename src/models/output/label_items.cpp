@@ -1,8 +1,8 @@
 // TensorFlow's label maps.
 #include <algorithm>
 
-#include "output/label_table.h"
-#include "output/label_text.h"
+#include "models/output/label_table.h"
+#include "models/output/label_text.h"
 
 namespace tideline {
 namespace {

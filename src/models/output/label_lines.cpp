@@ -1,4 +1,4 @@
-#include "output/label_lines.h"
+#include "models/output/label_lines.h"
 
 #include <algorithm>
 #include <optional>
@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "output/label_text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "models/output/label_text.h"
 
 namespace tideline {
 namespace {

@@ -4,8 +4,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "output/label_table.h"
+#include "core/base/result.h"
+#include "models/output/label_table.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "output/label_table.h"
+#include "models/output/label_table.h"
 
 #include <algorithm>
 #include <array>
@@ -7,11 +7,11 @@
 
 #include <fmt/format.h>
 
-#include "base/characters.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "output/label_lines.h"
-#include "output/label_text.h"
+#include "core/base/characters.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "models/output/label_lines.h"
+#include "models/output/label_text.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "output/labels.h"
+#include "models/output/labels.h"
 
 #include <algorithm>
 #include <array>
@@ -7,15 +7,15 @@
 
 #include <fmt/format.h>
 
-#include "base/characters.h"
-#include "base/file_text.h"
-#include "base/large_yaml.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "output/label_lines.h"
-#include "output/label_table.h"
-#include "output/label_text.h"
-#include "output/output_section.h"
+#include "core/base/characters.h"
+#include "core/base/file_text.h"
+#include "core/base/large_yaml.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "models/output/label_lines.h"
+#include "models/output/label_table.h"
+#include "models/output/label_text.h"
+#include "models/output/output_section.h"
 
 namespace tideline {
 namespace {

@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "base/yaml.h"
+#include "core/base/result.h"
+#include "core/base/yaml.h"
 
 namespace tideline {
 

@@ -2,8 +2,8 @@
 // another one's name.
 #include <gtest/gtest.h>
 
-#include "base/limits.h"
-#include "output/output_section.h"
+#include "core/base/limits.h"
+#include "models/output/output_section.h"
 
 namespace tideline {
 namespace {

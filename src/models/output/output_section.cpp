@@ -1,4 +1,4 @@
-#include "output/output_section.h"
+#include "models/output/output_section.h"
 
 #include <algorithm>
 #include <cmath>
@@ -8,10 +8,10 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "output/labels.h"
-#include "output/step_size.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "models/output/labels.h"
+#include "models/output/step_size.h"
 
 namespace tideline {
 namespace {

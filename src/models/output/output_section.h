@@ -17,8 +17,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "base/yaml.h"
+#include "core/base/result.h"
+#include "core/base/yaml.h"
 
 namespace tideline {
 
@@ -26,7 +26,7 @@ namespace tideline {
 enum class OutputKind : std::uint8_t { kSigmoid, kSoftmax, kArgmax, kTopk, kThreshold, kBoxes, kNms, kTextBoxes };
 std::string_view to_string(OutputKind kind);
 
-// How a detector writes its boxes; output/boxes.h has the formulas.
+// How a detector writes its boxes; models/output/boxes.h has the formulas.
 enum class BoxFormat : std::uint8_t { kYolov2, kYolov3, kYolov5, kYolox, kYolov8, kRows, kSsd, kDetections };
 std::string_view to_string(BoxFormat format);
 // What class scores are made from.

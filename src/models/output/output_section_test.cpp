@@ -1,10 +1,10 @@
 // The output section of model.yaml and its steps as JSON: what is read, what is refused and how the refusal reads.
-#include "output/output_section.h"
+#include "models/output/output_section.h"
 
 #include <gtest/gtest.h>
 
-#include "base/limits.h"
-#include "output/output_steps.h"
+#include "core/base/limits.h"
+#include "models/output/output_steps.h"
 
 namespace tideline {
 namespace {

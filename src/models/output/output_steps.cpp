@@ -1,4 +1,4 @@
-#include "output/output_steps.h"
+#include "models/output/output_steps.h"
 
 #include <algorithm>
 #include <cmath>
@@ -8,11 +8,11 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "output/box_checks.h"
-#include "output/boxes.h"
-#include "output/floats.h"
-#include "output/text_boxes.h"
+#include "core/base/limits.h"
+#include "models/output/box_checks.h"
+#include "models/output/boxes.h"
+#include "models/output/floats.h"
+#include "models/output/text_boxes.h"
 
 namespace tideline {
 namespace {

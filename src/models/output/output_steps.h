@@ -12,9 +12,9 @@
 //   topk       any                        float32 and int64 [..., k]: along the last dimension, falling, equal ones by index;
 //                                         what is missing because it is not a number has index -1
 //   threshold  any                        uint8 of the same shape: 1 where x >= value
-//   boxes      a detector's heads         float32 [n, 6]: output/boxes.h
-//   nms        those                      float32 [n, 6]: output/boxes.h
-//   text_boxes a map of probabilities     float32 [n, 9]: output/text_boxes.h
+//   boxes      a detector's heads         float32 [n, 6]: models/output/boxes.h
+//   nms        those                      float32 [n, 6]: models/output/boxes.h
+//   text_boxes a map of probabilities     float32 [n, 9]: models/output/text_boxes.h
 //
 // Of a batch of pictures these three make [pictures, n, 6] or [pictures, n, 9]: each picture's rows as it alone would have them,
 // n the most that any of them has, and rows of kMissing behind those of the others.
@@ -23,9 +23,9 @@
 #include <span>
 #include <vector>
 
-#include "base/result.h"
-#include "output/output_section.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
+#include "models/output/output_section.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
 // Goal: every output step makes what its formula says. Method: values worked out by hand, properties over seeded numbers, and for
 // boxes and suppression a second, plain way that is written here from the papers' formulas.
-#include "output/output_steps.h"
+#include "models/output/output_steps.h"
 
 #include <algorithm>
 #include <cmath>
@@ -10,9 +10,9 @@
 
 #include <gtest/gtest.h>
 
-#include "base/limits.h"
-#include "output/boxes.h"
-#include "tensor/half.h"
+#include "core/base/limits.h"
+#include "core/tensor/half.h"
+#include "models/output/boxes.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "output/priors.h"
+#include "models/output/priors.h"
 
 #include <algorithm>
 #include <cmath>

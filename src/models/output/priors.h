@@ -1,9 +1,9 @@
-// The prior boxes of an SSD, in the order of its network. output/boxes.h has the formula. Internal to output/.
+// The prior boxes of an SSD, in the order of its network. models/output/boxes.h has the formula. Internal to output/.
 #pragma once
 
 #include <vector>
 
-#include "output/output_section.h"
+#include "models/output/output_section.h"
 
 namespace tideline {
 

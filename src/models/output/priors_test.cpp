@@ -1,12 +1,12 @@
 // Goal: an SSD's priors are those that its network was trained with. Method: SSD300's, computed by a script from the published
 // numbers in other formulas; and what each setting changes, by hand.
-#include "output/priors.h"
+#include "models/output/priors.h"
 
 #include <span>
 
 #include <gtest/gtest.h>
 
-#include "output/ssd300_priors.h"
+#include "models/output/ssd300_priors.h"
 
 namespace tideline {
 namespace {

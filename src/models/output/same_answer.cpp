@@ -1,13 +1,13 @@
-#include "output/same_answer.h"
+#include "models/output/same_answer.h"
 
 #include <algorithm>
 #include <cmath>
 #include <cstring>
 #include <vector>
 
-#include "output/boxes.h"
-#include "output/floats.h"
-#include "output/output_steps.h"
+#include "models/output/boxes.h"
+#include "models/output/floats.h"
+#include "models/output/output_steps.h"
 
 namespace tideline {
 namespace {

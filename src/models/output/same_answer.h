@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <span>
 
-#include "output/output_section.h"
-#include "tensor/tensor.h"
+#include "core/tensor/tensor.h"
+#include "models/output/output_section.h"
 
 namespace tideline {
 

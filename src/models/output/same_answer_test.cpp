@@ -1,5 +1,5 @@
 // Goal: two lists of boxes are the same result only when each box has a partner at its position. Method: lists written here.
-#include "output/same_answer.h"
+#include "models/output/same_answer.h"
 
 #include <vector>
 

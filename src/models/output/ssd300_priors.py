@@ -3,7 +3,7 @@
 Computed from the training script's own numbers (a share of 20 to 90 percent of the picture over five maps, and 10 percent for the
 first) with the formulas of the PriorBox layer: corners in parts of the picture. Shares no line with priors.cpp.
 
-    python3 src/output/ssd300_priors.py > src/output/ssd300_priors.h
+    python3 src/models/output/ssd300_priors.py > src/models/output/ssd300_priors.h
 """
 
 import math

@@ -4,9 +4,9 @@
 #include <array>
 #include <cstdint>
 
-#include "base/result.h"
-#include "base/yaml.h"
-#include "output/output_section.h"
+#include "core/base/result.h"
+#include "core/base/yaml.h"
+#include "models/output/output_section.h"
 
 namespace tideline {
 

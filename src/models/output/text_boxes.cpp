@@ -1,4 +1,4 @@
-#include "output/text_boxes.h"
+#include "models/output/text_boxes.h"
 
 #include <algorithm>
 #include <cmath>

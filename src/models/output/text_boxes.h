@@ -16,7 +16,7 @@
 #include <span>
 #include <vector>
 
-#include "output/output_section.h"
+#include "models/output/output_section.h"
 
 namespace tideline {
 

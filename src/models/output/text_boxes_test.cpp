@@ -1,6 +1,6 @@
 // Goal: text boxes are where the text is. Method: maps drawn here, rectangles against a search over every direction, and the
 // score of a rectangle against a sum over every pixel.
-#include "output/text_boxes.h"
+#include "models/output/text_boxes.h"
 
 #include <algorithm>
 #include <cmath>

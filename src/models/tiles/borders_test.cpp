@@ -5,12 +5,12 @@
 
 #include <gmock/gmock.h>
 
-#include "base/limits.h"
-#include "base/rounds_fixture.h"
-#include "model/onnx_nodes.h"
-#include "model/segment.h"
-#include "platform/files.h"
-#include "tiles/merge_fixture.h"
+#include "core/base/limits.h"
+#include "core/base/rounds_fixture.h"
+#include "core/platform/files.h"
+#include "models/model/onnx_nodes.h"
+#include "models/model/segment.h"
+#include "models/tiles/merge_fixture.h"
 
 namespace tideline {
 namespace {

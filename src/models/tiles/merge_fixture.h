@@ -3,10 +3,10 @@
 
 #include <map>
 
-#include "tiles/overlaps.h"
-#include "tiles/random_network_fixture.h"
-#include "tiles/strip_picture.h"
-#include "tiles/tiles.h"
+#include "models/tiles/overlaps.h"
+#include "models/tiles/random_network_fixture.h"
+#include "models/tiles/strip_picture.h"
+#include "models/tiles/tiles.h"
 
 namespace tideline {
 

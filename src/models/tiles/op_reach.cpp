@@ -1,4 +1,4 @@
-#include "tiles/op_reach.h"
+#include "models/tiles/op_reach.h"
 
 #include <algorithm>
 #include <array>
@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "model/node_attributes.h"
+#include "core/base/text.h"
+#include "models/model/node_attributes.h"
 
 namespace tideline {
 namespace {

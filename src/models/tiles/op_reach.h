@@ -11,7 +11,7 @@
 
 #include <onnx/onnx_pb.h>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "tiles/overlaps.h"
+#include "models/tiles/overlaps.h"
 
 #include <algorithm>
 #include <cstring>
@@ -10,9 +10,9 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "model/onnx_nodes.h"
-#include "tiles/picture_part.h"
+#include "core/base/text.h"
+#include "models/model/onnx_nodes.h"
+#include "models/tiles/picture_part.h"
 
 namespace tideline {
 namespace {

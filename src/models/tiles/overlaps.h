@@ -18,8 +18,8 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "tiles/tiles.h"
+#include "core/base/result.h"
+#include "models/tiles/tiles.h"
 
 namespace tideline {
 

@@ -1,13 +1,13 @@
 // Goal: tiles that hand their overlaps on merge to the whole, for any convolutional network, and compute nothing twice but where
 // diagonal neighbours meet. Method: random networks with branches, strides and all kinds of padding, run by the engine both ways;
 // the work of all tiles against what follows from the layers by hand; damaged overlaps.
-#include "tiles/overlaps.h"
+#include "models/tiles/overlaps.h"
 
 #include <cmath>
 #include <numeric>
 
-#include "base/rounds_fixture.h"
-#include "tiles/merge_fixture.h"
+#include "core/base/rounds_fixture.h"
+#include "models/tiles/merge_fixture.h"
 
 namespace tideline {
 namespace {

@@ -1,13 +1,13 @@
-#include "tiles/picture_part.h"
+#include "models/tiles/picture_part.h"
 
 #include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "model/segment.h"
-#include "tiles/zero_pad.h"
+#include "core/base/text.h"
+#include "models/model/segment.h"
+#include "models/tiles/zero_pad.h"
 
 namespace tideline {
 

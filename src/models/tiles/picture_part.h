@@ -9,9 +9,9 @@
 
 #include <onnx/onnx_pb.h>
 
-#include "model/chain.h"
-#include "model/model.h"
-#include "tiles/op_reach.h"
+#include "models/model/chain.h"
+#include "models/model/model.h"
+#include "models/tiles/op_reach.h"
 
 namespace tideline {
 

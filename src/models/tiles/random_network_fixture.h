@@ -9,9 +9,9 @@
 
 #include <gtest/gtest.h>
 
-#include "engine/engine.h"
-#include "engine/probe.h"
-#include "model/test_models.h"
+#include "models/engine/engine.h"
+#include "models/engine/probe.h"
+#include "models/model/test_models.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "tiles/strip_picture.h"
+#include "models/tiles/strip_picture.h"
 
 #include <algorithm>
 #include <cmath>
@@ -8,7 +8,7 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
+#include "core/base/text.h"
 
 namespace tideline {
 namespace {

@@ -1,5 +1,5 @@
-// StripPicture: one picture in strips (tiles/strips.h): what each node is sent, and what came back. It knows no network. Not
-// thread-safe.
+// StripPicture: one picture in strips (models/tiles/strips.h): what each node is sent, and what came back. It knows no network.
+// Not thread-safe.
 //
 //   StripPicture strips(part, {1, 1, 0.5}, picture);
 //   for (std::size_t step = 0; step < part.steps.size(); ++step)
@@ -12,10 +12,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/result.h"
-#include "base/units.h"
-#include "tensor/tensor.h"
-#include "tiles/strips.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/tensor/tensor.h"
+#include "models/tiles/strips.h"
 
 namespace tideline {
 

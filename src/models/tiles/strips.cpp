@@ -1,4 +1,4 @@
-#include "tiles/strips.h"
+#include "models/tiles/strips.h"
 
 #include <algorithm>
 #include <limits>
@@ -11,9 +11,9 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "model/onnx_nodes.h"
-#include "tiles/picture_part.h"
+#include "core/base/text.h"
+#include "models/model/onnx_nodes.h"
+#include "models/tiles/picture_part.h"
 
 namespace tideline {
 namespace {

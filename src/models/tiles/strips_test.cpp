@@ -1,15 +1,15 @@
 // Goal: nodes that each compute a strip of every layer, and exchange border lines, make what the whole network makes, for any
 // network and any speeds, and no line travels without need. Method: random networks with branches, strides, dilations and all
 // kinds of padding, run by the engine whole and in strips; the paper's formula for the bytes of borders.
-#include "tiles/strip_picture.h"
+#include "models/tiles/strip_picture.h"
 
 #include <algorithm>
 #include <cmath>
 #include <map>
 #include <numeric>
 
-#include "base/rounds_fixture.h"
-#include "tiles/merge_fixture.h"
+#include "core/base/rounds_fixture.h"
+#include "models/tiles/merge_fixture.h"
 
 namespace tideline {
 namespace {

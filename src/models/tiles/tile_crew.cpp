@@ -1,4 +1,4 @@
-#include "tiles/tile_crew.h"
+#include "models/tiles/tile_crew.h"
 
 #include <algorithm>
 #include <utility>

@@ -21,10 +21,10 @@
 #include <thread>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/mutex.h"
-#include "tiles/overlaps.h"
-#include "tiles/tiles.h"
+#include "core/base/cancel.h"
+#include "core/base/mutex.h"
+#include "models/tiles/overlaps.h"
+#include "models/tiles/tiles.h"
 
 namespace tideline {
 

@@ -1,11 +1,11 @@
 // Goal: every tile is computed whatever becomes of the workers, and by those who are free. Method: workers that are fast, slow,
 // frozen or fail, on a part whose result is known; orders of stealing that differ from run to run.
-#include "tiles/tile_crew.h"
+#include "models/tiles/tile_crew.h"
 
 #include <atomic>
 #include <cstring>
 
-#include "tiles/random_network_fixture.h"
+#include "models/tiles/random_network_fixture.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "tiles/tiles.h"
+#include "models/tiles/tiles.h"
 
 #include <algorithm>
 #include <cstring>
@@ -9,9 +9,9 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "model/onnx_nodes.h"
-#include "tiles/picture_part.h"
+#include "core/base/text.h"
+#include "models/model/onnx_nodes.h"
+#include "models/tiles/picture_part.h"
 
 namespace tideline {
 namespace {

@@ -18,11 +18,11 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "base/units.h"
-#include "model/chain.h"
-#include "model/model.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/tensor/tensor.h"
+#include "models/model/chain.h"
+#include "models/model/model.h"
 
 namespace tideline {
 

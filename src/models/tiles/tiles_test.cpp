@@ -1,13 +1,13 @@
 // Goal: a part computed tile by tile gives what it gives as a whole, for any convolutional network, and with the memory that
 // DeepThings promises. Method: random networks with branches, strides, dilations and all kinds of padding, run by the engine both
 // ways; the paper's figures for YOLOv2; refusals of what cannot be cut.
-#include "tiles/tiles.h"
+#include "models/tiles/tiles.h"
 
 #include <cstring>
 #include <random>
 
-#include "base/rounds_fixture.h"
-#include "tiles/merge_fixture.h"
+#include "core/base/rounds_fixture.h"
+#include "models/tiles/merge_fixture.h"
 
 namespace tideline {
 namespace {

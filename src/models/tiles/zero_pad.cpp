@@ -1,4 +1,4 @@
-#include "tiles/zero_pad.h"
+#include "models/tiles/zero_pad.h"
 
 #include <algorithm>
 #include <cstring>
@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "model/node_attributes.h"
-#include "model/onnx_nodes.h"
-#include "model/segment.h"
-#include "tiles/op_reach.h"
+#include "models/model/node_attributes.h"
+#include "models/model/onnx_nodes.h"
+#include "models/model/segment.h"
+#include "models/tiles/op_reach.h"
 
 namespace tideline {
 namespace {

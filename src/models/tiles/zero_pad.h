@@ -3,9 +3,9 @@
 
 #include <onnx/onnx_pb.h>
 
-#include "base/result.h"
-#include "model/chain.h"
-#include "model/model.h"
+#include "core/base/result.h"
+#include "models/model/chain.h"
+#include "models/model/model.h"
 
 namespace tideline {
 

@@ -2,7 +2,7 @@
 // local response normalisation after the first two. Dropout does nothing at inference and is left out.
 //
 // The paper says 224x224 and 55x55 after conv1 (11x11, stride 4), which needs a padding of 2; others write 227x227 without.
-#include "zoo/networks.h"
+#include "models/zoo/networks.h"
 
 namespace tideline::zoo {
 

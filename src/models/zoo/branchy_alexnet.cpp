@@ -1,7 +1,7 @@
 // B-AlexNet of BranchyNet (Teerapittayanon, McDanel, Kung, 2016) for 32x32 colour pictures (CIFAR-10), with the two side branches
 // of the authors' published network; Edgent builds on it. A branch reads what a convolution made before its ReLU, as there.
 // Dropout does nothing at inference and is left out.
-#include "zoo/networks.h"
+#include "models/zoo/networks.h"
 
 namespace tideline::zoo {
 

@@ -1,7 +1,7 @@
 // B-LeNet of BranchyNet (Teerapittayanon, McDanel, Kung, 2016) for 28x28 grey pictures (MNIST), with the side branch of the
 // authors' published network: it reads what the first convolution made before its pool. No ReLU stands between the last two
 // fully connected layers, as there.
-#include "zoo/networks.h"
+#include "models/zoo/networks.h"
 
 namespace tideline::zoo {
 

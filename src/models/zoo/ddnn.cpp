@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "zoo/networks.h"
+#include "models/zoo/networks.h"
 
 namespace tideline::zoo {
 namespace {

@@ -2,7 +2,7 @@
 // 49 frames of 10 cepstral coefficients, 64 channels, biases beside the batch norms.
 #include <fmt/format.h>
 
-#include "zoo/networks.h"
+#include "models/zoo/networks.h"
 
 namespace tideline::zoo {
 

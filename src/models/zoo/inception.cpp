@@ -1,5 +1,5 @@
 // Inception-v3 (Szegedy et al., 2015) at 299x299, without the auxiliary classifier, which only serves training.
-#include "zoo/networks.h"
+#include "models/zoo/networks.h"
 
 namespace tideline::zoo {
 

@@ -1,6 +1,6 @@
 // LeNet-5 (LeCun et al., 1998) in the form everybody runs: C3 sees all maps of S2, average pools without weights, and a softmax
 // in place of the radial basis functions.
-#include "zoo/networks.h"
+#include "models/zoo/networks.h"
 
 namespace tideline::zoo {
 

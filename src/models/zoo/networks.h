@@ -2,7 +2,7 @@
 // published weights, where those are read.
 #pragma once
 
-#include "zoo/onnx_builder.h"
+#include "models/zoo/onnx_builder.h"
 
 namespace tideline::zoo {
 

@@ -1,4 +1,4 @@
-#include "zoo/onnx_builder.h"
+#include "models/zoo/onnx_builder.h"
 
 #include <cmath>
 #include <initializer_list>
@@ -7,9 +7,9 @@
 
 #include <onnx/onnx_pb.h>
 
-#include "base/check.h"
-#include "base/limits.h"
-#include "zoo/weights.h"
+#include "core/base/check.h"
+#include "core/base/limits.h"
+#include "models/zoo/weights.h"
 
 namespace tideline::zoo {
 

@@ -18,8 +18,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "zoo/zoo.h"
+#include "core/base/result.h"
+#include "models/zoo/zoo.h"
 
 namespace tideline::zoo {
 

@@ -2,8 +2,8 @@
 // multiply-accumulates, where striding in the first 1x1 would be 3.8 G.
 #include <fmt/format.h>
 
-#include "zoo/networks.h"
-#include "zoo/trained.h"
+#include "models/zoo/networks.h"
+#include "models/zoo/trained.h"
 
 namespace tideline::zoo {
 

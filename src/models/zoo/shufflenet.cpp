@@ -2,7 +2,7 @@
 // (g, n/g), transpose, and reshape back.
 #include <fmt/format.h>
 
-#include "zoo/networks.h"
+#include "models/zoo/networks.h"
 
 namespace tideline::zoo {
 

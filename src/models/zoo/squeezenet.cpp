@@ -2,7 +2,7 @@
 // conv10 is not padded, as in the paper's table (833 M multiply-accumulates); the released prototxt pads it by 1 (861 M).
 #include <fmt/format.h>
 
-#include "zoo/networks.h"
+#include "models/zoo/networks.h"
 
 namespace tideline::zoo {
 

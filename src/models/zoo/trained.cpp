@@ -1,4 +1,4 @@
-#include "zoo/trained.h"
+#include "models/zoo/trained.h"
 
 #include <algorithm>
 #include <array>
@@ -9,8 +9,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.h"
-#include "tensor/convert.h"
+#include "core/base/text.h"
+#include "core/tensor/convert.h"
 
 namespace tideline::zoo {
 

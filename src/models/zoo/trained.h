@@ -5,9 +5,9 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
-#include "tensor/safetensors.h"
-#include "zoo/onnx_builder.h"
+#include "core/base/result.h"
+#include "core/tensor/safetensors.h"
+#include "models/zoo/onnx_builder.h"
 
 namespace tideline::zoo {
 

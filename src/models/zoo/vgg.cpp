@@ -1,7 +1,7 @@
 // VGG-16 and VGG-19 (configurations D and E of Simonyan and Zisserman, 2014): 3x3 convolutions only.
 #include <fmt/format.h>
 
-#include "zoo/networks.h"
+#include "models/zoo/networks.h"
 
 namespace tideline::zoo {
 

@@ -1,4 +1,4 @@
-#include "zoo/weights.h"
+#include "models/zoo/weights.h"
 
 #include <bit>
 #include <cstring>

@@ -3,7 +3,7 @@
 // in the ports to PyTorch; "same" of the author's code puts it behind only where the side is even (74), with the same shapes.
 #include <fmt/format.h>
 
-#include "zoo/networks.h"
+#include "models/zoo/networks.h"
 
 namespace tideline::zoo {
 

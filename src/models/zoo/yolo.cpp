@@ -4,7 +4,7 @@
 // The passthrough is ONNX's SpaceToDepth; Darknet's own "reorg" orders the same elements differently, at the same cost.
 #include <fmt/format.h>
 
-#include "zoo/networks.h"
+#include "models/zoo/networks.h"
 
 namespace tideline::zoo {
 

@@ -1,10 +1,10 @@
-#include "zoo/zoo.h"
+#include "models/zoo/zoo.h"
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "zoo/networks.h"
-#include "zoo/trained.h"
+#include "core/base/text.h"
+#include "models/zoo/networks.h"
+#include "models/zoo/trained.h"
 
 namespace tideline {
 

@@ -12,8 +12,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "tensor/safetensors.h"
+#include "core/base/result.h"
+#include "core/tensor/safetensors.h"
 
 namespace tideline {
 

@@ -1,5 +1,5 @@
 // The zoo's networks against their published counts, and the files against the rules of ONNX.
-#include "zoo/zoo.h"
+#include "models/zoo/zoo.h"
 
 #include <cmath>
 #include <cstring>
@@ -11,9 +11,9 @@
 #include <onnx/onnx_pb.h>
 #include <onnx/shape_inference/implementation.h>
 
-#include "tensor/convert.h"
-#include "zoo/onnx_builder.h"
-#include "zoo/weights.h"
+#include "core/tensor/convert.h"
+#include "models/zoo/onnx_builder.h"
+#include "models/zoo/weights.h"
 
 namespace tideline {
 namespace {

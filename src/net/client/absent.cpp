@@ -1,4 +1,4 @@
-#include "client/absent.h"
+#include "net/client/absent.h"
 
 #include <algorithm>
 #include <utility>
@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.h"
+#include "core/base/text.h"
 
 namespace tideline {
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "wire/messages.h"
+#include "core/base/result.h"
+#include "net/wire/messages.h"
 
 namespace tideline {
 

@@ -1,5 +1,5 @@
 // Requests, and their answers.
-#include "client/reach.h"
+#include "net/client/reach.h"
 
 #include <algorithm>
 #include <array>
@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "client/stage_cache.h"
-#include "output/output_steps.h"
+#include "core/base/limits.h"
+#include "models/output/output_steps.h"
+#include "net/client/stage_cache.h"
 
 namespace tideline {
 namespace {

@@ -1,10 +1,10 @@
 // ClusterClient: deploys a plan on a cluster and runs requests through it; the calling end of the whole route.
 //
 // deploy() pushes to each node the segments it has not got and installs its stages; run() sends one request to the source's node
-// and returns the result with where its time went; a RunStream (client/stream.h) keeps several under way. The caller reaches only
-// the source's node: for the others messages are passed on along the route, unless the last link there has an address of its own,
-// which says that the node's is the caller's way to it. A resource. run() and streams may be used from many threads, also while
-// one deploy() is under way: a request that has begun ends under the plan it began with.
+// and returns the result with where its time went; a RunStream (net/client/stream.h) keeps several under way. The caller reaches
+// only the source's node: for the others messages are passed on along the route, unless the last link there has an address of its
+// own, which says that the node's is the caller's way to it. A resource. run() and streams may be used from many threads, also
+// while one deploy() is under way: a request that has begun ends under the plan it began with.
 //
 //   ClusterClient client(tcp, cluster);
 //   TIDELINE_TRY(const auto report, client.deploy(model, chain, plan, cancel, {}));
@@ -18,17 +18,17 @@
 #include <string>
 #include <vector>
 
-#include "base/limits.h"
-#include "base/mutex.h"
-#include "client/peer.h"
-#include "client/report.h"
-#include "cluster/cluster.h"
-#include "model/chain.h"
-#include "model/model.h"
-#include "plan/plan.h"
-#include "plan/program.h"
-#include "transport/transport.h"
-#include "wire/stream_messages.h"
+#include "core/base/limits.h"
+#include "core/base/mutex.h"
+#include "models/model/chain.h"
+#include "models/model/model.h"
+#include "net/client/peer.h"
+#include "net/client/report.h"
+#include "net/transport/transport.h"
+#include "net/wire/stream_messages.h"
+#include "planning/cluster/cluster.h"
+#include "planning/plan/plan.h"
+#include "planning/plan/program.h"
 
 namespace tideline {
 
@@ -118,7 +118,7 @@ class ClusterClient {
   Result<std::shared_ptr<Peer>> peer(std::size_t node, const Patience& patience = kNoDeadline);
   // The status of node i, by the way that deploy() takes to it.
   Result<wire::NodeStatus> status(std::size_t node, SteadyTime deadline);
-  // Models that node i measures (wire/protocol.md), by the same way. Errors as of Peer.
+  // Models that node i measures (net/wire/protocol.md), by the same way. Errors as of Peer.
   Result<Peer::Measured> measure(std::size_t node, const wire::MeasureModel& question, const Patience& patience);
   Result<Peer::Measured> profile(std::size_t node, const wire::GetProfile& question, const Patience& patience);
   // Brings it bytes that it has not got, as segments come.

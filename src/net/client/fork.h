@@ -19,10 +19,10 @@
 
 #include <fmt/format.h>
 
-#include "base/cancel.h"
-#include "base/mutex.h"
-#include "base/result.h"
-#include "base/units.h"
+#include "core/base/cancel.h"
+#include "core/base/mutex.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

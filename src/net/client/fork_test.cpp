@@ -1,12 +1,12 @@
 // Goal: a join has every answer that came in time, names the others, and does not wait for the dead a second time. Method:
 // branches that answer, fail at once as a killed node does, or say nothing as a frozen one.
-#include "client/fork.h"
+#include "net/client/fork.h"
 
 #include <atomic>
 
 #include <gtest/gtest.h>
 
-#include "transport/transport.h"
+#include "net/transport/transport.h"
 
 namespace tideline {
 namespace {

@@ -3,10 +3,10 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/log.h"
-#include "client/reach.h"
-#include "client/stage_cache.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "net/client/reach.h"
+#include "net/client/stage_cache.h"
 
 namespace tideline {
 namespace {

@@ -1,9 +1,9 @@
-#include "client/link_speed.h"
+#include "net/client/link_speed.h"
 
 #include <algorithm>
 #include <limits>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 
 namespace tideline {
 namespace {

@@ -2,9 +2,9 @@
 // one; what the second take longer is the link's.
 #pragma once
 
-#include "base/cancel.h"
-#include "client/client.h"
-#include "cluster/cluster.h"
+#include "core/base/cancel.h"
+#include "net/client/client.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "client/peer.h"
+#include "net/client/peer.h"
 
 #include <algorithm>
 #include <cstring>
@@ -8,10 +8,10 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/units.h"
-#include "client/stage_cache.h"
-#include "transport/silence.h"
+#include "core/base/limits.h"
+#include "core/base/units.h"
+#include "net/client/stage_cache.h"
+#include "net/transport/silence.h"
 
 namespace tideline {
 namespace {

@@ -1,9 +1,9 @@
 // Peer: the calling end of one node; what a caller has of the first node and a node of the next one along the chain.
 //
-// Holds one control connection with a heartbeat, one data connection that all RUNs share (client/run_line.h), and as many others
-// as there are management calls at once. A peer that is gone, frozen or lying ends every call with a typed error before its
-// deadline: kDisconnected when heartbeats stop, kDeadlineExceeded, kCorrupt when its bytes make no sense. After kDisconnected the
-// Peer stays dead; connect another. A resource; thread-safe. The transport must outlive it.
+// Holds one control connection with a heartbeat, one data connection that all RUNs share (net/client/run_line.h), and as many
+// others as there are management calls at once. A peer that is gone, frozen or lying ends every call with a typed error before
+// its deadline: kDisconnected when heartbeats stop, kDeadlineExceeded, kCorrupt when its bytes make no sense. After kDisconnected
+// the Peer stays dead; connect another. A resource; thread-safe. The transport must outlive it.
 //
 //   const PeerOptions options{.transport = &tcp, .address = address, .session = id, .own_name = "caller"};
 //   TIDELINE_TRY(const auto peer, Peer::connect(options, deadline_in(3s)));
@@ -21,13 +21,13 @@
 #include <thread>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "client/run_line.h"
-#include "transport/channel.h"
-#include "transport/transport.h"
-#include "wire/messages.h"
-#include "wire/stream_messages.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "net/client/run_line.h"
+#include "net/transport/channel.h"
+#include "net/transport/transport.h"
+#include "net/wire/messages.h"
+#include "net/wire/stream_messages.h"
 
 namespace tideline {
 
@@ -89,7 +89,7 @@ class Peer {
   };
   Result<Measured> measure(const wire::MeasureModel& question, const Patience& patience, const Path& via = {});
   Result<Measured> profile(const wire::GetProfile& question, const Patience& patience, const Path& via = {});
-  // Of streams that it keeps up by itself (wire/stream_messages.h); kUnsupported when it is too old for them.
+  // Of streams that it keeps up by itself (net/wire/stream_messages.h); kUnsupported when it is too old for them.
   Status start_stream(const wire::StartStream& stream, ConstPieces inputs, const Patience& patience);
   Status end_stream(const wire::EndStream& stream, const Patience& patience);
   struct StreamReading {
@@ -141,8 +141,8 @@ class Peer {
   // Whether an idle connection had ended unnoticed before anything of it was answered: another try goes over a fresh one.
   bool may_try_again(const Pending& pending, const Error& error) const;
 
-  // For a node that calls on (node/call_line.h): a data connection of its own, ended with the peer; what goes over it, so that
-  // heartbeats may wait behind it; and a frame passed on as it is.
+  // For a node that calls on (node/daemon/call_line.h): a data connection of its own, ended with the peer; what goes over it, so
+  // that heartbeats may wait behind it; and a frame passed on as it is.
   struct Line {
     std::unique_ptr<Channel> channel;
     bool flow = false;

@@ -4,11 +4,11 @@
 
 #include <fmt/format.h>
 
-#include "client/client.h"
-#include "client/stage_cache.h"
-#include "codec/video.h"
-#include "model/segment.h"
-#include "plan/program.h"
+#include "core/codec/video.h"
+#include "models/model/segment.h"
+#include "net/client/client.h"
+#include "net/client/stage_cache.h"
+#include "planning/plan/program.h"
 
 namespace tideline {
 namespace {

@@ -1,13 +1,13 @@
 // How a caller gets to the nodes of its cluster: straight, or through those before them.
-#include "client/reach.h"
+#include "net/client/reach.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "base/guard.h"
-#include "base/limits.h"
-#include "cluster/routes.h"
+#include "core/base/guard.h"
+#include "core/base/limits.h"
+#include "planning/cluster/routes.h"
 
 namespace tideline {
 namespace {

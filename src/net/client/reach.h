@@ -1,7 +1,7 @@
 // What the sources of ClusterClient share: how a question gets to a node (reach.cpp), and what a refusal means.
 #pragma once
 
-#include "client/client.h"
+#include "net/client/client.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "client/report.h"
+#include "net/client/report.h"
 
 #include <algorithm>
 

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "client/run_line.h"
-#include "tensor/tensor.h"
-#include "wire/messages.h"
+#include "core/tensor/tensor.h"
+#include "net/client/run_line.h"
+#include "net/wire/messages.h"
 
 namespace tideline {
 
@@ -26,7 +26,8 @@ struct StageReport {
   Millis encode{0};   // of those that leave in one
 };
 
-// Where a result comes from when the whole model did not compute it for this request. Events carry it (session/result_origin.h).
+// Where a result comes from when the whole model did not compute it for this request. Events carry it
+// (runtime/gating/result_origin.h).
 struct ResultOrigin {
   std::string exit = {};           // the output that computed it, also of a repeated result; empty: the model's last
   std::string gate = {};           // the cache or filter that returned it; empty: none
@@ -44,7 +45,7 @@ struct RunAnswer {
   std::uint32_t plan = 0;                     // as the request had it
   std::vector<wire::CacheWord> caches = {};   // what the plan's caches have done with it
   std::vector<wire::Absent> absent = {};      // nodes that were asked on the way and have not answered
-  ResultOrigin origin = {};                   // filled in by the caller, who knows the names (session/result_origin.h)
+  ResultOrigin origin = {};                   // filled in by the caller, who knows the names (runtime/gating/result_origin.h)
 };
 
 // What the client knows of a plan's stages beforehand: by stage, the first one of the same visit of its node (itself, unless it

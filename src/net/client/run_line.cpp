@@ -1,11 +1,11 @@
-#include "client/run_line.h"
+#include "net/client/run_line.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "base/guard.h"
-#include "base/limits.h"
+#include "core/base/guard.h"
+#include "core/base/limits.h"
 
 namespace tideline {
 namespace {

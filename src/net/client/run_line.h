@@ -11,10 +11,10 @@
 #include <optional>
 #include <string>
 
-#include "base/cancel.h"
-#include "base/mutex.h"
-#include "transport/channel.h"
-#include "wire/messages.h"
+#include "core/base/cancel.h"
+#include "core/base/mutex.h"
+#include "net/transport/channel.h"
+#include "net/wire/messages.h"
 
 namespace tideline {
 

@@ -1,10 +1,10 @@
-#include "client/stage_cache.h"
+#include "net/client/stage_cache.h"
 
 #include <algorithm>
 
-#include "base/limits.h"
-#include "gates/picture_look.h"
-#include "output/same_answer.h"
+#include "core/base/limits.h"
+#include "models/gates/picture_look.h"
+#include "models/output/same_answer.h"
 
 namespace tideline {
 

@@ -4,9 +4,9 @@
 #include <optional>
 #include <vector>
 
-#include "model/chain.h"
-#include "plan/program.h"
-#include "wire/stream_messages.h"
+#include "models/model/chain.h"
+#include "net/wire/stream_messages.h"
+#include "planning/plan/program.h"
 
 namespace tideline {
 

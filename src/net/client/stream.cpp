@@ -1,4 +1,4 @@
-#include "client/stream.h"
+#include "net/client/stream.h"
 
 #include <algorithm>
 

@@ -15,7 +15,7 @@
 #include <memory>
 #include <vector>
 
-#include "client/client.h"
+#include "net/client/client.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "session/change_points.h"
+#include "net/health/change_points.h"
 
 #include <algorithm>
 #include <cmath>

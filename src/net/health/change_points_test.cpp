@@ -1,7 +1,7 @@
 // Goal: the detector computes what Adams and MacKay define. Method: the probability of each length of the current state by
 // summing over every way to divide a short series into states, with the evidence of each state in closed form; and series made
 // here, whose jumps are known.
-#include "session/change_points.h"
+#include "net/health/change_points.h"
 
 #include <cmath>
 #include <numbers>

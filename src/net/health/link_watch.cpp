@@ -1,10 +1,10 @@
-#include "session/link_watch.h"
+#include "net/health/link_watch.h"
 
 #include <algorithm>
 #include <cmath>
 #include <system_error>
 
-#include "base/guard.h"
+#include "core/base/guard.h"
 
 namespace tideline {
 namespace {

@@ -1,6 +1,6 @@
 // LinkWatch: what links carry while requests run over them, as a factor on the bandwidth of the cluster file. Thread-safe.
 //
-// Single measurements scatter: what counts is the state that the latest of them are of (session/change_points.h). Each request
+// Single measurements scatter: what counts is the state that the latest of them are of (net/health/change_points.h). Each request
 // measures the links that it crosses. Of a link that none has crossed for a second, or with too few bytes to tell, echoes between
 // its two nodes say it; they take the link some hundredths of its time. Where a node is too old for echoes over its links, what
 // is known of one is forgotten after ten seconds, so that requests try it again.
@@ -14,11 +14,11 @@
 #include <thread>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/mutex.h"
-#include "client/client.h"
-#include "cluster/cluster.h"
-#include "session/change_points.h"
+#include "core/base/cancel.h"
+#include "core/base/mutex.h"
+#include "net/client/client.h"
+#include "net/health/change_points.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
-#include "session/measured_load.h"
+#include "net/health/measured_load.h"
 
-#include "client/client.h"
+#include "net/client/client.h"
 
 namespace tideline {
 namespace {

@@ -4,9 +4,9 @@
 #include <optional>
 #include <vector>
 
-#include "cluster/cluster.h"
-#include "session/control.h"
-#include "transport/transport.h"
+#include "core/base/control.h"
+#include "net/transport/transport.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline {
 

@@ -21,10 +21,10 @@
 #include <boost/beast/core.hpp>
 #include <boost/beast/http.hpp>
 
-#include "base/guard.h"
-#include "http/form.h"
-#include "http/server.h"
-#include "http/workers.h"
+#include "core/base/guard.h"
+#include "net/http/form.h"
+#include "net/http/server.h"
+#include "net/http/workers.h"
 
 namespace tideline::http {
 namespace {

@@ -1,4 +1,4 @@
-#include "http/deepstack.h"
+#include "net/http/deepstack.h"
 
 #include <algorithm>
 #include <charconv>
@@ -10,8 +10,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/text.h"
-#include "http/form.h"
+#include "core/base/text.h"
+#include "net/http/form.h"
 
 namespace tideline::http {
 namespace {

@@ -21,8 +21,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "http/server.h"
+#include "core/base/result.h"
+#include "net/http/server.h"
 
 namespace tideline::http {
 

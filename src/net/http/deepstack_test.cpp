@@ -1,6 +1,6 @@
 // Goal: pictures are answered as a DeepStack server answers them, faults too. Method: requests without a socket; real clients are
 // in tests/e2e/recorders_test.cpp.
-#include "http/deepstack.h"
+#include "net/http/deepstack.h"
 
 #include <gmock/gmock.h>
 #include <nlohmann/json.hpp>

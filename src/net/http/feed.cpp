@@ -1,4 +1,4 @@
-#include "http/feed.h"
+#include "net/http/feed.h"
 
 #include <utility>
 

@@ -1,11 +1,11 @@
-#include "http/form.h"
+#include "net/http/form.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
 
 namespace tideline::http {
 namespace {

@@ -1,13 +1,13 @@
 // Goal: forms are read as real clients write them, and what is none is refused in words. Method: the seeds of the fuzz target,
 // which are what curl, Frigate (Python's requests), aiohttp, httpx and node sent; .NET's way by hand.
-#include "http/form.h"
+#include "net/http/form.h"
 
 #include <filesystem>
 
 #include <gmock/gmock.h>
 
-#include "base/limits.h"
-#include "platform/files.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
 
 namespace tideline::http {
 namespace {

@@ -21,10 +21,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/address.h"
-#include "base/limits.h"
-#include "base/result.h"
-#include "http/feed.h"
+#include "core/base/address.h"
+#include "core/base/limits.h"
+#include "core/base/result.h"
+#include "net/http/feed.h"
 
 namespace tideline::http {
 

@@ -1,6 +1,6 @@
 // Goal: the server answers well-behaved callers, also many and over kept connections, and bounds what the others cost. Method:
 // bytes over sockets on loopback.
-#include "http/server.h"
+#include "net/http/server.h"
 
 #include <arpa/inet.h>
 #include <poll.h>
@@ -12,9 +12,9 @@
 
 #include <gmock/gmock.h>
 
-#include "base/guard.h"
-#include "http/deepstack.h"
-#include "platform/descriptor.h"
+#include "core/base/guard.h"
+#include "core/platform/descriptor.h"
+#include "net/http/deepstack.h"
 
 namespace tideline::http {
 namespace {

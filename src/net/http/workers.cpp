@@ -1,9 +1,9 @@
-#include "http/workers.h"
+#include "net/http/workers.h"
 
 #include <system_error>
 #include <utility>
 
-#include "base/guard.h"
+#include "core/base/guard.h"
 
 namespace tideline::http {
 

@@ -1,11 +1,11 @@
-#include "transport/channel.h"
+#include "net/transport/channel.h"
 
 #include <algorithm>
 #include <array>
 #include <cstring>
 
-#include "base/check.h"
-#include "wire/stream_messages.h"
+#include "core/base/check.h"
+#include "net/wire/stream_messages.h"
 
 namespace tideline {
 namespace {

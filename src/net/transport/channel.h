@@ -14,9 +14,9 @@
 #include <span>
 #include <vector>
 
-#include "base/buffer.h"
-#include "transport/transport.h"
-#include "wire/messages.h"
+#include "core/base/buffer.h"
+#include "net/transport/transport.h"
+#include "net/wire/messages.h"
 
 namespace tideline {
 

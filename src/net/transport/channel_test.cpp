@@ -1,6 +1,6 @@
 // Frames over a connection: what goes in comes out whatever the pieces it travels in, and a peer that lies or breaks off is a
 // typed error.
-#include "transport/channel.h"
+#include "net/transport/channel.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -8,9 +8,9 @@
 #include <cstring>
 #include <future>
 
-#include "transport/test_times.h"
-#include "wire/codec.h"
-#include "wire/samples.h"
+#include "net/transport/test_times.h"
+#include "net/wire/codec.h"
+#include "net/wire/samples.h"
 
 namespace tideline {
 namespace {

@@ -7,8 +7,8 @@
 #include <numeric>
 #include <thread>
 
-#include "transport/test_times.h"
-#include "transport/transport.h"
+#include "net/transport/test_times.h"
+#include "net/transport/transport.h"
 
 namespace tideline {
 namespace {

@@ -16,10 +16,10 @@
 #include <future>
 #include <thread>
 
-#include "transport/tcp/dial.h"
-#include "transport/tcp/socket.h"
-#include "transport/test_times.h"
-#include "transport/transport.h"
+#include "net/transport/tcp/dial.h"
+#include "net/transport/tcp/socket.h"
+#include "net/transport/test_times.h"
+#include "net/transport/transport.h"
 
 namespace {
 

@@ -1,7 +1,7 @@
 // The receive of a connection that gets its bytes part by part: shared by the transports that have no gathering read.
 #pragma once
 
-#include "transport/transport.h"
+#include "net/transport/transport.h"
 
 namespace tideline {
 

@@ -7,9 +7,9 @@
 #include <thread>
 #include <vector>
 
-#include "transport/test_times.h"
-#include "transport/transport.h"
-#include "transport/wrapped_fixture.h"
+#include "net/transport/test_times.h"
+#include "net/transport/transport.h"
+#include "net/transport/wrapped_fixture.h"
 
 namespace tideline {
 namespace {

@@ -12,7 +12,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "transport/transport.h"
+#include "net/transport/transport.h"
 
 namespace tideline {
 

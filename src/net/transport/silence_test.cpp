@@ -1,6 +1,6 @@
 // Goal: a peer that says nothing is given up after the periods that were said, and not for what its watcher missed itself.
 // Method: a connection that only counts, and a clock of the test's own.
-#include "transport/silence.h"
+#include "net/transport/silence.h"
 
 #include <gtest/gtest.h>
 

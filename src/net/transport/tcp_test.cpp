@@ -9,10 +9,10 @@
 #include <future>
 #include <thread>
 
-#include "base/limits.h"
-#include "transport/tcp/resolver.h"
-#include "transport/test_times.h"
-#include "transport/transport.h"
+#include "core/base/limits.h"
+#include "net/transport/tcp/resolver.h"
+#include "net/transport/test_times.h"
+#include "net/transport/transport.h"
 
 namespace tideline {
 namespace {

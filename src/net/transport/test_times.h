@@ -3,7 +3,7 @@
 
 #include <chrono>
 
-#include "transport/transport.h"
+#include "net/transport/transport.h"
 
 namespace tideline {
 

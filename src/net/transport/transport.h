@@ -1,7 +1,7 @@
 // Transport: reliable, ordered streams of bytes between two hosts, with a deadline on every call.
 //
 // Implementations: tcp/ (real), loopback/ (inside one process), shaped/ (another transport with a bandwidth and a delay). All of
-// them pass transport/conformance_test.cpp.
+// them pass net/transport/conformance_test.cpp.
 //
 //   auto transport = make_tcp_transport({});
 //   TIDELINE_TRY(const Address address, parse_address("127.0.0.1:7411"));
@@ -18,10 +18,10 @@
 #include <string>
 #include <string_view>
 
-#include "base/address.h"
-#include "base/cancel.h"
-#include "base/result.h"
-#include "base/units.h"
+#include "core/base/address.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

@@ -4,7 +4,7 @@
 #include <condition_variable>
 #include <mutex>
 
-#include "transport/transport.h"
+#include "net/transport/transport.h"
 
 namespace tideline {
 

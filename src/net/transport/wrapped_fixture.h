@@ -9,7 +9,7 @@
 #include <string>
 #include <utility>
 
-#include "transport/transport.h"
+#include "net/transport/transport.h"
 
 namespace tideline {
 

@@ -1,10 +1,10 @@
-#include "wire/codec.h"
+#include "net/wire/codec.h"
 
 #include <algorithm>
 #include <limits>
 
-#include "base/name.h"
-#include "base/text.h"
+#include "core/base/name.h"
+#include "core/base/text.h"
 
 namespace tideline::wire {
 

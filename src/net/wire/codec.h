@@ -15,9 +15,9 @@
 #include <type_traits>
 #include <vector>
 
-#include "base/hash.h"
-#include "base/limits.h"
-#include "base/result.h"
+#include "core/base/hash.h"
+#include "core/base/limits.h"
+#include "core/base/result.h"
 
 namespace tideline::wire {
 

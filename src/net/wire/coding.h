@@ -6,9 +6,9 @@
 #include <optional>
 #include <type_traits>
 
-#include "base/cache_rules.h"
-#include "wire/codec.h"
-#include "wire/messages.h"
+#include "core/base/cache_rules.h"
+#include "net/wire/codec.h"
+#include "net/wire/messages.h"
 
 namespace tideline::wire {
 

@@ -1,7 +1,7 @@
 #include <array>
 
-#include "wire/codec.h"
-#include "wire/messages.h"
+#include "net/wire/codec.h"
+#include "net/wire/messages.h"
 
 #if defined(__x86_64__)
 #include <nmmintrin.h>

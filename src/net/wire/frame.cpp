@@ -1,10 +1,10 @@
 // HELLO and the frame header: the two layouts with fixed offsets.
 #include <random>
 
-#include "base/name.h"
-#include "base/text.h"
-#include "wire/codec.h"
-#include "wire/messages.h"
+#include "core/base/name.h"
+#include "core/base/text.h"
+#include "net/wire/codec.h"
+#include "net/wire/messages.h"
 
 namespace tideline::wire {
 namespace {

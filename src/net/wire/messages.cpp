@@ -1,12 +1,12 @@
 // One visit() per message: the order of its fields and what they may be, for Writer and Reader alike.
-#include "wire/messages.h"
+#include "net/wire/messages.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "base/name.h"
-#include "wire/coding.h"
+#include "core/base/name.h"
+#include "net/wire/coding.h"
 
 namespace tideline::wire {
 

@@ -1,8 +1,9 @@
-// The messages of the wire protocol as plain structs, and their bytes. The specification is wire/protocol.md.
+// The messages of the wire protocol as plain structs, and their bytes. The specification is net/wire/protocol.md.
 //
-// Values; functions without state: thread-safe. No sockets, no threads: transport/channel.h moves the bytes.
-// A decoder reads what a stranger sent: every length is checked against base/limits.h before anything is allocated, every byte
-// must be accounted for, and anything wrong is kCorrupt. An encoder refuses with kInvalidArgument what its decoder would refuse.
+// Values; functions without state: thread-safe. No sockets, no threads: net/transport/channel.h moves the bytes.
+// A decoder reads what a stranger sent: every length is checked against core/base/limits.h before anything is allocated, every
+// byte must be accounted for, and anything wrong is kCorrupt. An encoder refuses with kInvalidArgument what its decoder would
+// refuse.
 //
 //   std::vector<std::byte> meta;
 //   TIDELINE_CHECK_OK(encode(Run{.epoch = 7, .stage = 0, .deadline_us = 50'000, .tensors = {{...}}}, meta));
@@ -17,11 +18,11 @@
 #include <string>
 #include <vector>
 
-#include "base/hash.h"
-#include "base/limits.h"
-#include "base/result.h"
-#include "codec/codec.h"
-#include "tensor/tensor.h"
+#include "core/base/hash.h"
+#include "core/base/limits.h"
+#include "core/base/result.h"
+#include "core/codec/codec.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline::wire {
 
@@ -44,7 +45,7 @@ enum Capability : std::uint64_t {
   kCapShares = 1u << 3,           // stages with shares
   kCapAnswers = 1u << 4,          // stages that keep answers, GET_ANSWER; the load in NODE_STATUS
   kCapManyTensors = 1u << 5,      // more than limits::kFrameTensorsAlways at once; the memory that may be taken in NODE_STATUS
-  kCapStreams = 1u << 6,          // wire/stream_messages.h; streams and cameras in NODE_STATUS
+  kCapStreams = 1u << 6,          // net/wire/stream_messages.h; streams and cameras in NODE_STATUS
   kCapMeasures = 1u << 7,         // MEASURE_MODEL, GET_PROFILE
   kCapGates = 1u << 8,            // stages with gates, answers that come early
   kCapParts = 1u << 9,            // stages that keep a part of their answer
@@ -114,7 +115,7 @@ enum class FrameType : std::uint16_t {
   kNodeStatus = 49,
   kHireWorkers = 50,
   kWorkersHired = 51,
-  // Streams that a node keeps up by itself: wire/stream_messages.h.
+  // Streams that a node keeps up by itself: net/wire/stream_messages.h.
   kStartStream = 52,
   kEndStream = 53,
   kReadStreams = 54,
@@ -276,7 +277,7 @@ struct Uninstalled {
 };
 
 // What a session has of a node: a part of the engine's time, and of the link over which the stage calls. A node keeps to it when
-// others want the same (node/shares.h).
+// others want the same (node/daemon/shares.h).
 struct Share {
   std::uint32_t compute_ppm = 0;             // millionths of the engine's time, at most limits::kShareMax; 0: none
   std::uint32_t burst_ms = 0;                // so far its requests may run ahead of the share, at most limits::kShareBurstMsMax
@@ -295,8 +296,8 @@ struct StageCache {
   static constexpr std::uint64_t kTensorBytes = 256;
   std::uint16_t distance = 0;  // the most bits in which keys may differ, to kFeatureKeyBits
   double check = 0;            // the share of hits that are computed all the same
-  std::uint8_t eviction = 0;   // Eviction of base/cache_rules.h
-  std::uint8_t same_by = 0;    // SameBy of output/same_answer.h: whether a hit was right
+  std::uint8_t eviction = 0;   // Eviction of core/base/cache_rules.h
+  std::uint8_t same_by = 0;    // SameBy of models/output/same_answer.h: whether a hit was right
   std::uint32_t classes = 1;   // of that rule
   // Up to kMaxAgeLimitMs; only to a peer with kCapExpiry. 0: the node applies its default, and hits do not report their age.
   std::uint32_t max_age_ms = 0;
@@ -341,7 +342,7 @@ struct StageGate {
   std::optional<StageAsk> ask;       // the same with kAsks
   Sha256 head;                       // reads some of them and makes `scores`
   std::vector<std::string> scores;   // the first of them is judged
-  std::uint8_t measure = 0;          // ExitMeasure of model/exit_rule.h
+  std::uint8_t measure = 0;          // ExitMeasure of models/model/exit_rule.h
   bool is_probability = false;       // the scores are probabilities; else their softmax is judged
   double threshold = 0;              // 0 to 1
   struct OfClass {
@@ -425,8 +426,8 @@ bool is_forwardable(FrameType type);
 // The capabilities without which a peer ends the connection at a frame of that type; 0: every peer knows it.
 std::uint64_t capabilities_for(FrameType type);
 
-// kCoded: the payload is the encoded form of codec/codec.h, which says the rest itself. Which codec it must be is known at both
-// ends by their stages.
+// kCoded: the payload is the encoded form of core/codec/codec.h, which says the rest itself. Which codec it must be is known at
+// both ends by their stages.
 enum class Encoding : std::uint8_t { kRaw = 0, kCoded = 1 };
 
 struct WireTensor {

@@ -1,5 +1,5 @@
 // The codecs, message by message: what is encoded comes back, and whatever else arrives is an error and nothing worse.
-#include "wire/messages.h"
+#include "net/wire/messages.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -9,8 +9,8 @@
 #include <fstream>
 #include <iterator>
 
-#include "wire/codec.h"
-#include "wire/samples.h"
+#include "net/wire/codec.h"
+#include "net/wire/samples.h"
 
 namespace tideline::wire {
 namespace {

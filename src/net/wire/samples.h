@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <random>
 
-#include "base/cache_rules.h"
-#include "wire/messages.h"
-#include "wire/stream_messages.h"
+#include "core/base/cache_rules.h"
+#include "net/wire/messages.h"
+#include "net/wire/stream_messages.h"
 
 namespace tideline::wire {
 

@@ -1,14 +1,14 @@
-// Reading a stream ahead of what is acknowledged: wire/protocol.md, READ_STREAMS.
+// Reading a stream ahead of what is acknowledged: net/wire/protocol.md, READ_STREAMS.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 
-#include "wire/stream_messages.h"
+#include "net/wire/stream_messages.h"
 
 namespace tideline::wire {
 
-// A capability like those of wire/messages.h. Only a node that keeps streams announces it.
+// A capability like those of net/wire/messages.h. Only a node that keeps streams announces it.
 inline constexpr std::uint64_t kCapStreamCursor = 1U << 20U;
 
 // An entry that repeats the stream of the entry before it says where to read, and acknowledges nothing.

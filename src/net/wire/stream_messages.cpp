@@ -1,9 +1,9 @@
-#include "wire/stream_messages.h"
+#include "net/wire/stream_messages.h"
 
 #include <algorithm>
 #include <string>
 
-#include "wire/coding.h"
+#include "net/wire/coding.h"
 
 namespace tideline::wire {
 

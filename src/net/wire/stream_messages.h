@@ -1,7 +1,7 @@
 // The messages of streams: a node reads a camera of its own, has the pictures answered under a plan, and keeps the answers until
-// the coordinator that wanted them has them. wire/protocol.md, section Streams. Only for peers with kCapStreams.
+// the coordinator that wanted them has them. net/wire/protocol.md, section Streams. Only for peers with kCapStreams.
 //
-// As in wire/messages.h: values; a decoder reads what a stranger sent.
+// As in net/wire/messages.h: values; a decoder reads what a stranger sent.
 #pragma once
 
 #include <cstdint>
@@ -9,13 +9,13 @@
 #include <string>
 #include <vector>
 
-#include "wire/messages.h"
+#include "net/wire/messages.h"
 
 namespace tideline::wire {
 
 // Answers a picture that looks like an earlier one with the answer to that one.
 struct PictureGate {
-  std::optional<double> least = 0.0;  // as in MotionGate (model/gate_section.h); may be absent only with `cells`
+  std::optional<double> least = 0.0;  // as in MotionGate (models/model/gate_section.h); may be absent only with `cells`
   // Instead of a motion filter: answers by how their pictures look, 0 to 64 bits apart. The cache's number has no meaning here.
   std::optional<StageCache> cache = {};
   // The rest of a motion filter, only to a peer with kCapExpiry. With max_age_ms 0 there are no cells, the node applies its
@@ -47,13 +47,13 @@ struct StartStream {
     bool operator==(const Part&) const = default;
   };
   std::vector<Part> parts;
-  std::vector<std::uint32_t> roots;  // StageRoots of client/report.h
+  std::vector<std::uint32_t> roots;  // StageRoots of net/client/report.h
   std::vector<TensorSpec> outputs;   // what the plan ends with
   // These two, and a program with gates, go only to a peer with kCapStreamGates:
   std::vector<std::vector<TensorSpec>> endings;  // what comes early, by the `ending` of its gate, from 1 on
   std::vector<PictureGate> gates;                // that look at a picture before it is sent, in this order; each at most once
   // Above 0: `camera` is one of other nodes, which the plan asks. A picture is then the word for what they see at a moment
-  // (camera/camera_moment.h), at most so old. Only to a peer with kCapAsks.
+  // (runtime/camera/camera_moment.h), at most so old. Only to a peer with kCapAsks.
   std::uint32_t moment_age_ms = 0;
   bool operator==(const StartStream&) const = default;
 };

@@ -1,4 +1,4 @@
-#include "node/answers.h"
+#include "node/daemon/answers.h"
 
 #include <algorithm>
 #include <charconv>
@@ -7,11 +7,11 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "node/kept_event.h"
-#include "platform/files.h"
-#include "platform/wall_time.h"
-#include "tensor/npy.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "core/platform/wall_time.h"
+#include "core/tensor/npy.h"
+#include "node/daemon/kept_event.h"
 
 namespace tideline {
 namespace {

@@ -12,10 +12,10 @@
 #include <mutex>
 #include <string>
 
-#include "base/result.h"
-#include "base/units.h"
-#include "node/stage.h"
-#include "wire/messages.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "net/wire/messages.h"
+#include "node/daemon/stage.h"
 
 namespace tideline {
 

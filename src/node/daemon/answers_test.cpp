@@ -1,6 +1,6 @@
 // Goal: answers that are wanted at a node are there, whole, for the programs of its host and for who asked; and neither memory
 // nor disk grows without end. Method: real folders.
-#include "node/answers.h"
+#include "node/daemon/answers.h"
 
 #include <filesystem>
 #include <fstream>
@@ -8,10 +8,10 @@
 
 #include <gtest/gtest.h>
 
-#include "node/kept_event.h"
-#include "node/nodes_fixture.h"
-#include "platform/files.h"
-#include "tensor/npy.h"
+#include "core/platform/files.h"
+#include "core/tensor/npy.h"
+#include "node/daemon/kept_event.h"
+#include "node/daemon/nodes_fixture.h"
 
 namespace tideline {
 namespace {

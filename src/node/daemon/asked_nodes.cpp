@@ -1,4 +1,4 @@
-#include "node/asked_nodes.h"
+#include "node/daemon/asked_nodes.h"
 
 #include <algorithm>
 #include <cstring>
@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "client/absent.h"
-#include "node/coding.h"
+#include "core/base/text.h"
+#include "net/client/absent.h"
+#include "node/daemon/coding.h"
 
 namespace tideline {
 namespace {

@@ -12,12 +12,12 @@
 #include <string>
 #include <vector>
 
-#include "base/mutex.h"
-#include "client/fork.h"
-#include "client/peer.h"
-#include "node/next_node.h"
-#include "node/stage.h"
-#include "wire/messages.h"
+#include "core/base/mutex.h"
+#include "net/client/fork.h"
+#include "net/client/peer.h"
+#include "net/wire/messages.h"
+#include "node/daemon/next_node.h"
+#include "node/daemon/stage.h"
 
 namespace tideline {
 

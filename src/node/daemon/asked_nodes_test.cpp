@@ -1,15 +1,15 @@
 // Goal: a stage has the answers of several nodes, also when some are missing, and believes none of them more than the plan
 // says. Method: the first of three nodes in one process asks the two others, and one of these ends, lies or is not allowed.
-#include "node/asked_nodes.h"
+#include "node/daemon/asked_nodes.h"
 
 #include <cstring>
 
 #include <gmock/gmock.h>
 
-#include "engine/probe.h"
-#include "model/segment.h"
-#include "model/test_models.h"
-#include "node/nodes_fixture.h"
+#include "models/engine/probe.h"
+#include "models/model/segment.h"
+#include "models/model/test_models.h"
+#include "node/daemon/nodes_fixture.h"
 
 namespace tideline {
 namespace {

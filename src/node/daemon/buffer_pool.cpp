@@ -1,4 +1,4 @@
-#include "node/buffer_pool.h"
+#include "node/daemon/buffer_pool.h"
 
 #include <algorithm>
 #include <new>

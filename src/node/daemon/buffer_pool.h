@@ -9,9 +9,9 @@
 #include <span>
 #include <vector>
 
-#include "base/buffer.h"
-#include "base/memory_budget.h"
-#include "base/units.h"
+#include "core/base/buffer.h"
+#include "core/base/memory_budget.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

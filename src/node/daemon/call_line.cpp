@@ -1,4 +1,4 @@
-#include "node/call_line.h"
+#include "node/daemon/call_line.h"
 
 #include <algorithm>
 #include <functional>
@@ -8,12 +8,12 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/log.h"
-#include "node/coding.h"
-#include "node/core.h"
-#include "node/next_node.h"
-#include "node/upstream.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "node/daemon/coding.h"
+#include "node/daemon/core.h"
+#include "node/daemon/next_node.h"
+#include "node/daemon/upstream.h"
 
 namespace tideline {
 namespace {

@@ -13,10 +13,10 @@
 #include <optional>
 #include <thread>
 
-#include "base/mutex.h"
-#include "client/peer.h"
-#include "node/outbox.h"
-#include "node/request.h"
+#include "core/base/mutex.h"
+#include "net/client/peer.h"
+#include "node/daemon/outbox.h"
+#include "node/daemon/request.h"
 
 namespace tideline {
 

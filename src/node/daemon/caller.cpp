@@ -1,10 +1,10 @@
-#include "node/caller.h"
+#include "node/daemon/caller.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 
 namespace tideline {
 

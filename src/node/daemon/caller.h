@@ -21,11 +21,11 @@
 #include <tuple>
 #include <vector>
 
-#include "base/cancel.h"
-#include "node/next_node.h"
-#include "node/stage.h"
-#include "transport/channel.h"
-#include "wire/messages.h"
+#include "core/base/cancel.h"
+#include "net/transport/channel.h"
+#include "net/wire/messages.h"
+#include "node/daemon/next_node.h"
+#include "node/daemon/stage.h"
 
 namespace tideline {
 

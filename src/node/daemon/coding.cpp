@@ -1,4 +1,4 @@
-#include "node/coding.h"
+#include "node/daemon/coding.h"
 
 #include <fmt/format.h>
 

@@ -4,10 +4,10 @@
 
 #include <vector>
 
-#include "codec/codec.h"
-#include "node/buffer_pool.h"
-#include "node/stage.h"
-#include "wire/messages.h"
+#include "core/codec/codec.h"
+#include "net/wire/messages.h"
+#include "node/daemon/buffer_pool.h"
+#include "node/daemon/stage.h"
 
 namespace tideline {
 

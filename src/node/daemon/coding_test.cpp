@@ -8,10 +8,10 @@
 
 #include <gmock/gmock.h>
 
-#include "client/stream.h"
-#include "codec/codec.h"
-#include "node/nodes_fixture.h"
-#include "plan/program.h"
+#include "core/codec/codec.h"
+#include "net/client/stream.h"
+#include "node/daemon/nodes_fixture.h"
+#include "planning/plan/program.h"
 
 namespace tideline {
 namespace {

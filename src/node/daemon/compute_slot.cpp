@@ -1,4 +1,4 @@
-#include "node/compute_slot.h"
+#include "node/daemon/compute_slot.h"
 
 #include <utility>
 

@@ -1,7 +1,7 @@
 // ComputeSlot: one engine run at a time on a node. Of those that wait, those within their share go before the others
-// (node/shares.h), then the one with the earliest deadline; of equal ones, which requests without a deadline are, the one that
-// came first. A run within its share is not interrupted. One beyond it is as soon as somebody within theirs asks: it then gives
-// its turn back, and its work is lost. Who waits beyond their share is within it when that has caught up. Thread-safe.
+// (node/daemon/shares.h), then the one with the earliest deadline; of equal ones, which requests without a deadline are, the one
+// that came first. A run within its share is not interrupted. One beyond it is as soon as somebody within theirs asks: it then
+// gives its turn back, and its work is lost. Who waits beyond their share is within it when that has caught up. Thread-safe.
 #pragma once
 
 #include <compare>
@@ -12,11 +12,11 @@
 #include <optional>
 #include <set>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "base/units.h"
-#include "node/load_meter.h"
-#include "node/shares.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "node/daemon/load_meter.h"
+#include "node/daemon/shares.h"
 
 namespace tideline {
 

@@ -1,17 +1,17 @@
-#include "node/connection.h"
+#include "node/daemon/connection.h"
 
 #include <algorithm>
 #include <optional>
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/log.h"
-#include "base/text.h"
-#include "node/coding.h"
-#include "platform/host.h"
-#include "transport/silence.h"
-#include "wire/stream_cursor.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "core/platform/host.h"
+#include "net/transport/silence.h"
+#include "net/wire/stream_cursor.h"
+#include "node/daemon/coding.h"
 
 namespace tideline {
 namespace {

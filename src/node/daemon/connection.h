@@ -13,11 +13,11 @@
 
 #include <fmt/format.h>
 
-#include "base/log.h"
-#include "node/core.h"
-#include "node/hired_workers.h"
-#include "node/upstream.h"
-#include "transport/channel.h"
+#include "core/base/log.h"
+#include "net/transport/channel.h"
+#include "node/daemon/core.h"
+#include "node/daemon/hired_workers.h"
+#include "node/daemon/upstream.h"
 
 namespace tideline {
 

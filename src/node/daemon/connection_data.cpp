@@ -7,12 +7,12 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/log.h"
-#include "base/text.h"
-#include "node/coding.h"
-#include "node/connection.h"
-#include "node/gates.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "node/daemon/coding.h"
+#include "node/daemon/connection.h"
+#include "node/daemon/gates.h"
 
 namespace tideline {
 namespace {

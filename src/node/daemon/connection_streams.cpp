@@ -1,8 +1,8 @@
 // What comes over a DATA connection about the streams of this node. Without any, its operator has named no cameras.
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "node/connection.h"
+#include "core/base/limits.h"
+#include "node/daemon/connection.h"
 
 namespace tideline {
 

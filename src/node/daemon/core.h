@@ -5,20 +5,20 @@
 #include <atomic>
 #include <memory>
 
-#include "base/mutex.h"
-#include "engine/engine.h"
-#include "node/answers.h"
-#include "node/buffer_pool.h"
-#include "node/caller.h"
-#include "node/compute_slot.h"
-#include "node/measurements.h"
-#include "node/next_node.h"
-#include "node/options.h"
-#include "node/segment_store.h"
-#include "node/segments.h"
-#include "node/shares.h"
-#include "node/slow_engine.h"
-#include "transport/transport.h"
+#include "core/base/mutex.h"
+#include "models/engine/engine.h"
+#include "net/transport/transport.h"
+#include "node/daemon/answers.h"
+#include "node/daemon/buffer_pool.h"
+#include "node/daemon/caller.h"
+#include "node/daemon/compute_slot.h"
+#include "node/daemon/measurements.h"
+#include "node/daemon/next_node.h"
+#include "node/daemon/options.h"
+#include "node/daemon/segment_store.h"
+#include "node/daemon/segments.h"
+#include "node/daemon/shares.h"
+#include "node/daemon/slow_engine.h"
 
 namespace tideline {
 

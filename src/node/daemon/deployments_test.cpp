@@ -2,8 +2,8 @@
 #include <atomic>
 #include <cstring>
 
-#include "client/stream.h"
-#include "node/faults_fixture.h"
+#include "net/client/stream.h"
+#include "node/daemon/faults_fixture.h"
 
 namespace tideline {
 namespace {

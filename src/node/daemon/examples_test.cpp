@@ -5,10 +5,10 @@
 
 #include <gtest/gtest.h>
 
-#include "client/client.h"
-#include "client/stream.h"
-#include "node/node.h"
-#include "transport/channel.h"
+#include "net/client/client.h"
+#include "net/client/stream.h"
+#include "net/transport/channel.h"
+#include "node/daemon/node.h"
 
 namespace tideline {
 namespace {
@@ -71,9 +71,9 @@ TEST(Examples, AreThoseOfTheHeaders) {
     text << std::ifstream(std::string(source) + "/" + path).rdbuf();
     return text.str();
   };
-  const std::string here = text_of("src/node/examples_test.cpp");
-  for (const char* header :
-       {"src/client/client.h", "src/client/stream.h", "src/client/peer.h", "src/node/node.h", "src/transport/channel.h"}) {
+  const std::string here = text_of("src/node/daemon/examples_test.cpp");
+  for (const char* header : {"src/net/client/client.h", "src/net/client/stream.h", "src/net/client/peer.h",
+                             "src/node/daemon/node.h", "src/net/transport/channel.h"}) {
     std::stringstream lines(text_of(header));
     std::string line;
     int found = 0;

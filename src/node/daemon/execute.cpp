@@ -6,14 +6,14 @@
 
 #include <fmt/format.h>
 
-#include "base/log.h"
-#include "base/text.h"
-#include "node/coding.h"
-#include "node/core.h"
-#include "node/gates.h"
-#include "node/next_node.h"
-#include "node/request.h"
-#include "node/upstream.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "node/daemon/coding.h"
+#include "node/daemon/core.h"
+#include "node/daemon/gates.h"
+#include "node/daemon/next_node.h"
+#include "node/daemon/request.h"
+#include "node/daemon/upstream.h"
 
 namespace tideline {
 namespace {

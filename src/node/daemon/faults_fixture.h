@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "node/nodes_fixture.h"
-#include "node/test_engine.h"
+#include "node/daemon/nodes_fixture.h"
+#include "node/daemon/test_engine.h"
 
 namespace tideline {
 

@@ -4,8 +4,8 @@
 #include <cstring>
 #include <new>
 
-#include "node/faults_fixture.h"
-#include "transport/wrapped_fixture.h"
+#include "net/transport/wrapped_fixture.h"
+#include "node/daemon/faults_fixture.h"
 
 namespace tideline {
 namespace {

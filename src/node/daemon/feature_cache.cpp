@@ -1,10 +1,10 @@
-#include "node/feature_cache.h"
+#include "node/daemon/feature_cache.h"
 
 #include <utility>
 
-#include "codec/codec.h"
-#include "gates/checked_share.h"
-#include "gates/result_age.h"
+#include "core/codec/codec.h"
+#include "models/gates/checked_share.h"
+#include "models/gates/result_age.h"
 
 namespace tideline {
 namespace {

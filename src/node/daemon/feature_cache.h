@@ -13,12 +13,12 @@
 #include <optional>
 #include <vector>
 
-#include "base/mutex.h"
-#include "gates/answer_cache.h"
-#include "gates/feature_key.h"
-#include "node/stage.h"
-#include "output/same_answer.h"
-#include "wire/messages.h"
+#include "core/base/mutex.h"
+#include "models/gates/answer_cache.h"
+#include "models/gates/feature_key.h"
+#include "models/output/same_answer.h"
+#include "net/wire/messages.h"
+#include "node/daemon/stage.h"
 
 namespace tideline {
 

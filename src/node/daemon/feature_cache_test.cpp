@@ -1,7 +1,7 @@
 // Goal: a node repeats what it has answered where it makes the same features again, for the caller whose plan it is and for no
 // other, within the memory that it has. Method: three nodes and LeNet-5, caches at every cut and on every node; answers against
 // the unsplit model, hits against the inputs that were sent before.
-#include "node/feature_cache.h"
+#include "node/daemon/feature_cache.h"
 
 #include <random>
 #include <thread>
@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
-#include "node/nodes_fixture.h"
+#include "node/daemon/nodes_fixture.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "node/gates.h"
+#include "node/daemon/gates.h"
 
 #include <algorithm>
 #include <iterator>
@@ -7,8 +7,8 @@
 
 #include <fmt/format.h>
 
-#include "client/absent.h"
-#include "output/floats.h"
+#include "models/output/floats.h"
+#include "net/client/absent.h"
 
 namespace tideline {
 namespace {

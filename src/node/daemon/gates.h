@@ -10,10 +10,10 @@
 #include <optional>
 #include <vector>
 
-#include "model/exit_rule.h"
-#include "node/asked_nodes.h"
-#include "node/feature_cache.h"
-#include "node/stage.h"
+#include "models/model/exit_rule.h"
+#include "node/daemon/asked_nodes.h"
+#include "node/daemon/feature_cache.h"
+#include "node/daemon/stage.h"
 
 namespace tideline {
 

@@ -7,10 +7,10 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
-#include "node/gates.h"
-#include "node/nodes_fixture.h"
-#include "platform/files.h"
-#include "session/gated_exits.h"
+#include "core/platform/files.h"
+#include "node/daemon/gates.h"
+#include "node/daemon/nodes_fixture.h"
+#include "planning/choose/gated_exits.h"
 
 namespace tideline {
 namespace {

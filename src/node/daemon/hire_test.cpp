@@ -7,7 +7,7 @@
 
 #include <gmock/gmock.h>
 
-#include "node/nodes_fixture.h"
+#include "node/daemon/nodes_fixture.h"
 
 namespace tideline {
 namespace {

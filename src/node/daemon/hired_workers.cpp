@@ -1,4 +1,4 @@
-#include "node/hired_workers.h"
+#include "node/daemon/hired_workers.h"
 
 #include <algorithm>
 #include <array>
@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "transport/transport.h"
+#include "core/base/text.h"
+#include "net/transport/transport.h"
 
 namespace tideline {
 namespace {

@@ -14,10 +14,10 @@
 #include <memory>
 #include <vector>
 
-#include "base/result.h"
-#include "node/options.h"
-#include "platform/process.h"
-#include "wire/messages.h"
+#include "core/base/result.h"
+#include "core/platform/process.h"
+#include "net/wire/messages.h"
+#include "node/daemon/options.h"
 
 namespace tideline {
 

@@ -1,14 +1,14 @@
-#include "node/kept_event.h"
+#include "node/daemon/kept_event.h"
 
 #include <cmath>
 #include <cstring>
 
 #include <nlohmann/json.hpp>
 
-#include "output/boxes.h"
-#include "output/output_steps.h"
-#include "output/text_boxes.h"
-#include "platform/wall_time.h"
+#include "core/platform/wall_time.h"
+#include "models/output/boxes.h"
+#include "models/output/output_steps.h"
+#include "models/output/text_boxes.h"
 
 namespace tideline {
 namespace {

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "node/stage.h"
+#include "node/daemon/stage.h"
 
 namespace tideline {
 

@@ -4,7 +4,7 @@
 
 #include <cmath>
 
-#include "base/units.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "node/measurements.h"
+#include "node/daemon/measurements.h"
 
 #include <algorithm>
 #include <charconv>
@@ -9,13 +9,13 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "base/log.h"
-#include "base/text.h"
-#include "platform/files.h"
-#include "platform/machine.h"
-#include "platform/process.h"
-#include "platform/temp_folder.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/machine.h"
+#include "core/platform/process.h"
+#include "core/platform/temp_folder.h"
 
 namespace tideline {
 namespace {

@@ -18,12 +18,12 @@
 #include <string>
 #include <thread>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "engine/engine.h"
-#include "node/options.h"
-#include "node/segment_store.h"
-#include "wire/messages.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "models/engine/engine.h"
+#include "net/wire/messages.h"
+#include "node/daemon/options.h"
+#include "node/daemon/segment_store.h"
 
 namespace tideline {
 

@@ -1,15 +1,15 @@
-#include "node/next_node.h"
+#include "node/daemon/next_node.h"
 
 #include <algorithm>
 #include <thread>
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/log.h"
-#include "node/call_line.h"
-#include "node/core.h"
-#include "node/request.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "node/daemon/call_line.h"
+#include "node/daemon/core.h"
+#include "node/daemon/request.h"
 
 namespace tideline {
 namespace {

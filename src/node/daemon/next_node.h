@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "client/peer.h"
+#include "net/client/peer.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "node/node.h"
+#include "node/daemon/node.h"
 
 #include <algorithm>
 #include <atomic>
@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 #include <malloc.h>
 
-#include "base/log.h"
-#include "node/connection.h"
-#include "node/core.h"
+#include "core/base/log.h"
+#include "node/daemon/connection.h"
+#include "node/daemon/core.h"
 
 namespace tideline {
 namespace {

@@ -1,10 +1,10 @@
 // NodeServer: the daemon of one host. Keeps segments, installs stages of plans, runs requests, and calls the next node of the
 // chain.
 //
-// Accepts connections and gives each a thread (node/connection.h). Nothing that a peer sends can make it allocate above its
-// limits, abort, run anything but a registered segment, or call anybody but the next node of an installed stage. What is short
-// (threads, memory, descriptors, places) is refused to one caller and does not end the others.
-// A resource; start(), drain() and stop() from one thread. Transports and engine must outlive it.
+// Accepts connections and gives each a thread (node/daemon/connection.h). Nothing that a peer sends can make it allocate above
+// its limits, abort, run anything but a registered segment, or call anybody but the next node of an installed stage. What is
+// short (threads, memory, descriptors, places) is refused to one caller and does not end the others. A resource; start(), drain()
+// and stop() from one thread. Transports and engine must outlive it.
 //
 //   TIDELINE_TRY(const auto node, NodeServer::start(options, tcp, tcp, *engine));
 //   wait_for_sigterm();
@@ -16,12 +16,12 @@
 #include <memory>
 #include <thread>
 
-#include "base/mutex.h"
-#include "base/result.h"
-#include "engine/engine.h"
-#include "node/buffer_pool.h"
-#include "node/options.h"
-#include "transport/transport.h"
+#include "core/base/mutex.h"
+#include "core/base/result.h"
+#include "models/engine/engine.h"
+#include "net/transport/transport.h"
+#include "node/daemon/buffer_pool.h"
+#include "node/daemon/options.h"
 
 namespace tideline {
 

@@ -10,11 +10,11 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "base/limits.h"
-#include "base/log.h"
-#include "node/compute_slot.h"
-#include "node/nodes_fixture.h"
-#include "transport/wrapped_fixture.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "net/transport/wrapped_fixture.h"
+#include "node/daemon/compute_slot.h"
+#include "node/daemon/nodes_fixture.h"
 
 namespace tideline {
 namespace {

@@ -12,12 +12,12 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "client/client.h"
-#include "engine/engine.h"
-#include "model/segment.h"
-#include "node/node.h"
-#include "session/load.h"
-#include "zoo/zoo.h"
+#include "models/engine/engine.h"
+#include "models/load/load.h"
+#include "models/model/segment.h"
+#include "models/zoo/zoo.h"
+#include "net/client/client.h"
+#include "node/daemon/node.h"
 
 namespace tideline {
 

@@ -7,12 +7,12 @@
 #include <string>
 #include <vector>
 
-#include "base/limits.h"
-#include "base/memory_budget.h"
-#include "base/units.h"
-#include "node/streams.h"
-#include "node/video.h"
-#include "transport/transport.h"
+#include "core/base/limits.h"
+#include "core/base/memory_budget.h"
+#include "core/base/units.h"
+#include "net/transport/transport.h"
+#include "node/daemon/streams.h"
+#include "node/daemon/video.h"
 
 namespace tideline {
 
@@ -30,13 +30,13 @@ struct NodeOptions {
   std::size_t connections_per_address_max = limits::kNodeConnectionsPerAddressMax;
   // Where stages may lead: "host" or "host:port", compared as written. Empty: anywhere.
   std::vector<std::string> allow_next;
-  // Where answers go that are wanted at this node (node/answers.h); empty: they stay in memory.
+  // Where answers go that are wanted at this node (node/daemon/answers.h); empty: they stay in memory.
   std::string answers_folder;
   Bytes answers_bytes = Bytes{1} << 30;
   // Folder of the data that workers of training may read; empty: this node does not train. And the program that they are.
   std::string train_folder;
   std::string train_program = "tideline-train";
-  // `tideline`, which measures models for whoever asks (node/measurements.h); empty: this node does not.
+  // `tideline`, which measures models for whoever asks (node/daemon/measurements.h); empty: this node does not.
   std::string profile_program;
   // See limits::kNodeSilence.
   std::chrono::milliseconds silence = limits::kNodeSilence;

@@ -6,7 +6,7 @@
 #include <deque>
 #include <new>
 
-#include "node/nodes_fixture.h"
+#include "node/daemon/nodes_fixture.h"
 
 namespace {
 

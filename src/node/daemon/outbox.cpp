@@ -1,10 +1,10 @@
-#include "node/outbox.h"
+#include "node/daemon/outbox.h"
 
 #include <algorithm>
 #include <system_error>
 
-#include "base/guard.h"
-#include "base/limits.h"
+#include "core/base/guard.h"
+#include "core/base/limits.h"
 
 namespace tideline {
 namespace {

@@ -12,9 +12,9 @@
 #include <optional>
 #include <thread>
 
-#include "base/mutex.h"
-#include "base/result.h"
-#include "transport/channel.h"
+#include "core/base/mutex.h"
+#include "core/base/result.h"
+#include "net/transport/channel.h"
 
 namespace tideline {
 

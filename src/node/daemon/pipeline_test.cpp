@@ -5,9 +5,9 @@
 #include <condition_variable>
 #include <cstring>
 
-#include "client/stream.h"
-#include "node/nodes_fixture.h"
-#include "node/test_engine.h"
+#include "net/client/stream.h"
+#include "node/daemon/nodes_fixture.h"
+#include "node/daemon/test_engine.h"
 
 namespace tideline {
 namespace {

@@ -1,7 +1,7 @@
-// Goal: sentences of wire/protocol.md about one connection, held against a node. Method: a caller that speaks by hand.
+// Goal: sentences of net/wire/protocol.md about one connection, held against a node. Method: a caller that speaks by hand.
 #include <atomic>
 
-#include "node/faults_fixture.h"
+#include "node/daemon/faults_fixture.h"
 
 namespace tideline {
 namespace {

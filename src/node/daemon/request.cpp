@@ -1,15 +1,15 @@
-#include "node/request.h"
+#include "node/daemon/request.h"
 
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "base/guard.h"
-#include "base/log.h"
-#include "client/stage_cache.h"
-#include "node/coding.h"
-#include "node/core.h"
-#include "node/upstream.h"
+#include "core/base/guard.h"
+#include "core/base/log.h"
+#include "net/client/stage_cache.h"
+#include "node/daemon/coding.h"
+#include "node/daemon/core.h"
+#include "node/daemon/upstream.h"
 
 namespace tideline {
 namespace {

@@ -10,10 +10,10 @@
 #include <optional>
 #include <vector>
 
-#include "base/cancel.h"
-#include "node/feature_cache.h"
-#include "node/stage.h"
-#include "wire/messages.h"
+#include "core/base/cancel.h"
+#include "net/wire/messages.h"
+#include "node/daemon/feature_cache.h"
+#include "node/daemon/stage.h"
 
 namespace tideline {
 

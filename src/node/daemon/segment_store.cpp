@@ -1,4 +1,4 @@
-#include "node/segment_store.h"
+#include "node/daemon/segment_store.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -14,8 +14,8 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "platform/files.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
 
 namespace tideline {
 namespace {

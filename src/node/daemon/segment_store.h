@@ -18,12 +18,12 @@
 #include <string_view>
 #include <vector>
 
-#include "base/hash.h"
-#include "base/result.h"
-#include "base/units.h"
-#include "platform/clock.h"
-#include "platform/descriptor.h"
-#include "wire/messages.h"
+#include "core/base/hash.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/platform/clock.h"
+#include "core/platform/descriptor.h"
+#include "net/wire/messages.h"
 
 namespace tideline {
 

@@ -15,8 +15,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/limits.h"
-#include "node/segment_store.h"
+#include "core/base/limits.h"
+#include "node/daemon/segment_store.h"
 
 namespace {
 std::atomic<bool> disk_is_broken{false};

@@ -1,12 +1,12 @@
-#include "node/segments.h"
+#include "node/daemon/segments.h"
 
 #include <algorithm>
 #include <optional>
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "transport/transport.h"
+#include "core/base/limits.h"
+#include "net/transport/transport.h"
 
 namespace tideline {
 

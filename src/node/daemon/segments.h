@@ -17,12 +17,12 @@
 #include <string_view>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/hash.h"
-#include "base/result.h"
-#include "base/units.h"
-#include "engine/engine.h"
-#include "node/segment_store.h"
+#include "core/base/cancel.h"
+#include "core/base/hash.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "models/engine/engine.h"
+#include "node/daemon/segment_store.h"
 
 namespace tideline {
 

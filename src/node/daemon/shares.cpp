@@ -1,10 +1,10 @@
-#include "node/shares.h"
+#include "node/daemon/shares.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 
 namespace tideline {
 namespace {

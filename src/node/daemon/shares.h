@@ -22,9 +22,9 @@
 #include <mutex>
 #include <string>
 
-#include "base/result.h"
-#include "base/units.h"
-#include "wire/messages.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "net/wire/messages.h"
 
 namespace tideline {
 

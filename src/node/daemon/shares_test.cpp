@@ -1,16 +1,16 @@
 // Goal: what a session has been given of a node, no other can take from it, and nothing lies idle.
 // Method: virtual time. The real shares and the real order of waiting requests (ComputeSlot::QueuePosition) decide in a simulated
 // node; order and lateness are counted, and the order without shares must fail the same test.
-#include "node/shares.h"
+#include "node/daemon/shares.h"
 
 #include <atomic>
 #include <future>
 
 #include <gtest/gtest.h>
 
-#include "node/compute_slot.h"
-#include "node/nodes_fixture.h"
-#include "node/test_engine.h"
+#include "node/daemon/compute_slot.h"
+#include "node/daemon/nodes_fixture.h"
+#include "node/daemon/test_engine.h"
 
 namespace tideline {
 namespace {

@@ -2,11 +2,11 @@
 // Method: a language model's caches by hand, three nodes in one process, a caller that speaks the protocol, and an old node.
 #include <cstring>
 
-#include "engine/test_models.h"
-#include "node/nodes_fixture.h"
-#include "session/compare.h"
-#include "session/inputs.h"
-#include "session/unsplit.h"
+#include "models/engine/test_models.h"
+#include "models/load/compare.h"
+#include "models/load/inputs.h"
+#include "models/load/unsplit.h"
+#include "node/daemon/nodes_fixture.h"
 
 namespace tideline {
 namespace {

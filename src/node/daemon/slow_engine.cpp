@@ -1,11 +1,11 @@
-#include "node/slow_engine.h"
+#include "node/daemon/slow_engine.h"
 
 #include <algorithm>
 #include <condition_variable>
 #include <mutex>
 
-#include "base/check.h"
-#include "platform/host.h"
+#include "core/base/check.h"
+#include "core/platform/host.h"
 
 namespace tideline {
 namespace {

@@ -7,8 +7,8 @@
 
 #include <memory>
 
-#include "base/units.h"
-#include "engine/engine.h"
+#include "core/base/units.h"
+#include "models/engine/engine.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
 // Goal: an emulated slower host has its pace from a session's first run on.
 // Method: an engine that counts its runs in place of a real one.
-#include "node/slow_engine.h"
+#include "node/daemon/slow_engine.h"
 
 #include <gtest/gtest.h>
 

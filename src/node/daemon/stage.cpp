@@ -1,14 +1,14 @@
-#include "node/stage.h"
+#include "node/daemon/stage.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "node/coding.h"
-#include "node/gates.h"
-#include "node/next_node.h"
-#include "node/slow_engine.h"
+#include "core/base/text.h"
+#include "node/daemon/coding.h"
+#include "node/daemon/gates.h"
+#include "node/daemon/next_node.h"
+#include "node/daemon/slow_engine.h"
 
 namespace tideline {
 namespace {

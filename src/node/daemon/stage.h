@@ -11,16 +11,16 @@
 #include <string>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/limits.h"
-#include "codec/video.h"
-#include "engine/engine.h"
-#include "node/buffer_pool.h"
-#include "node/compute_slot.h"
-#include "node/segments.h"
-#include "node/shares.h"
-#include "node/video.h"
-#include "wire/messages.h"
+#include "core/base/cancel.h"
+#include "core/base/limits.h"
+#include "core/codec/video.h"
+#include "models/engine/engine.h"
+#include "net/wire/messages.h"
+#include "node/daemon/buffer_pool.h"
+#include "node/daemon/compute_slot.h"
+#include "node/daemon/segments.h"
+#include "node/daemon/shares.h"
+#include "node/daemon/video.h"
 
 namespace tideline {
 

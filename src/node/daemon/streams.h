@@ -1,4 +1,4 @@
-// NodeStreams: what a node asks of whoever keeps its streams up (src/streams): cameras that are read and answered here, also
+// NodeStreams: what a node asks of whoever keeps its streams up (src/node/streams): cameras that are read and answered here, also
 // while nobody calls. The daemon itself knows nothing of cameras. Thread-safe.
 #pragma once
 
@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "wire/stream_messages.h"
+#include "core/base/result.h"
+#include "net/wire/stream_messages.h"
 
 namespace tideline {
 

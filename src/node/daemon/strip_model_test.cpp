@@ -1,18 +1,18 @@
 // Goal: nodes keep tensors from one request to the next for their own caller alone, and a network whose layers are computed by
 // several nodes at once answers as it does on one, with nodes of any speed, and when one is lost. Method: three nodes in one
 // process.
-#include "session/strip_model.h"
+#include "runtime/executors/strip_model.h"
 
 #include <cstring>
 
 #include <gmock/gmock.h>
 
-#include "engine/probe.h"
-#include "model/segment.h"
-#include "model/test_models.h"
-#include "node/nodes_fixture.h"
-#include "session/compare.h"
-#include "session/unsplit.h"
+#include "models/engine/probe.h"
+#include "models/load/compare.h"
+#include "models/load/unsplit.h"
+#include "models/model/segment.h"
+#include "models/model/test_models.h"
+#include "node/daemon/nodes_fixture.h"
 
 namespace tideline {
 namespace {

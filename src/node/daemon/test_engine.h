@@ -4,7 +4,7 @@
 #include <functional>
 #include <memory>
 
-#include "engine/engine.h"
+#include "models/engine/engine.h"
 
 namespace tideline {
 

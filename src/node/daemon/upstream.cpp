@@ -1,11 +1,11 @@
-#include "node/upstream.h"
+#include "node/daemon/upstream.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "base/guard.h"
-#include "node/core.h"
+#include "core/base/guard.h"
+#include "node/daemon/core.h"
 
 namespace tideline {
 namespace {

@@ -8,10 +8,10 @@
 #include <thread>
 #include <vector>
 
-#include "base/mutex.h"
-#include "node/caller.h"
-#include "node/outbox.h"
-#include "node/request.h"
+#include "core/base/mutex.h"
+#include "node/daemon/caller.h"
+#include "node/daemon/outbox.h"
+#include "node/daemon/request.h"
 
 namespace tideline {
 

@@ -1,5 +1,5 @@
-// NodeVideo: what a node asks of whoever makes pictures of what came by codec/video.h (src/streams/video_decoders.h). The daemon
-// itself knows neither FFmpeg nor cameras.
+// NodeVideo: what a node asks of whoever makes pictures of what came by core/codec/video.h (src/node/streams/video_decoders.h).
+// The daemon itself knows neither FFmpeg nor cameras.
 #pragma once
 
 #include <memory>
@@ -7,10 +7,10 @@
 #include <span>
 #include <string>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "base/units.h"
-#include "codec/codec.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/codec/codec.h"
 
 namespace tideline {
 
@@ -18,7 +18,7 @@ namespace tideline {
 class ConnectionVideo {
  public:
   virtual ~ConnectionVideo() = default;
-  // What came over a hop with codec/video.h, as the file of a picture; nothing when it is one already. An error costs the
+  // What came over a hop with core/codec/video.h, as the file of a picture; nothing when it is one already. An error costs the
   // request, and those behind it that build on its frames.
   virtual Result<std::optional<std::string>> picture(std::span<const std::byte> bytes, SteadyTime deadline,
                                                      const CancelToken& cancel) = 0;

@@ -5,4 +5,4 @@ tideline_library(streams ONCE
   DEPENDS tideline_camera tideline_client tideline_cluster tideline_gates tideline_node tideline_output tideline_transport tideline_wire tideline_platform tideline_base
   PRIVATE tideline_sqlite fmt::fmt)
 tideline_test(streams_test SOURCES camera_pictures_test.cpp cameras_file_test.cpp moment_source_test.cpp stream_store_test.cpp streams_test.cpp
-              DEPENDS tideline_streams tideline_sqlite tideline_image tideline_session tideline_zoo onnx_proto)
+              DEPENDS tideline_streams tideline_sqlite tideline_image tideline_api tideline_zoo onnx_proto)

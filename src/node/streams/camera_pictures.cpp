@@ -1,4 +1,4 @@
-#include "streams/camera_pictures.h"
+#include "node/streams/camera_pictures.h"
 
 #include <algorithm>
 #include <condition_variable>
@@ -10,9 +10,9 @@
 
 #include <fmt/format.h>
 
-#include "base/guard.h"
-#include "base/suggest.h"
-#include "camera/limits.h"
+#include "core/base/guard.h"
+#include "core/base/suggest.h"
+#include "core/endpoints/camera_limits.h"
 
 namespace tideline::streams {
 namespace {

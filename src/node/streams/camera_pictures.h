@@ -1,6 +1,6 @@
-// CameraPictures: what the cameras of a node show at the moments that callers ask for (camera/camera_moment.h). A camera is
-// opened by the first question, and left alone a minute after the last one. A video begins anew once nobody has asked for three
-// seconds after its end. Thread-safe; each camera that is read has a thread.
+// CameraPictures: what the cameras of a node show at the moments that callers ask for (runtime/camera/camera_moment.h). A camera
+// is opened by the first question, and left alone a minute after the last one. A video begins anew once nobody has asked for
+// three seconds after its end. Thread-safe; each camera that is read has a thread.
 //
 //   CameraPictures pictures(cameras);
 //   TIDELINE_TRY(const auto jpeg, pictures.picture({.camera = "door", .age_max = 500ms, .number = 7}, deadline, cancel));
@@ -11,11 +11,11 @@
 #include <mutex>
 #include <string>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "camera/camera_moment.h"
-#include "streams/camera_stream.h"
-#include "streams/cameras_file.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "node/streams/camera_stream.h"
+#include "node/streams/cameras_file.h"
+#include "runtime/camera/camera_moment.h"
 
 namespace tideline::streams {
 

@@ -1,6 +1,6 @@
 // Goal: who asks for a moment has the camera's newest picture, the same one however often the moment is asked for, and one
 // sentence where there is none. Method: a camera whose pictures the test hands over; waited for, never timed.
-#include "streams/camera_pictures.h"
+#include "node/streams/camera_pictures.h"
 
 #include <vector>
 

@@ -1,20 +1,20 @@
-#include "streams/camera_stream.h"
+#include "node/streams/camera_stream.h"
 
 #include <algorithm>
 #include <system_error>
 
 #include <fmt/format.h>
 
-#include "base/guard.h"
-#include "base/limits.h"
-#include "base/suggest.h"
-#include "base/text.h"
-#include "camera/limits.h"
-#include "camera/video_piece.h"
-#include "codec/video.h"
-#include "node/streams.h"
-#include "streams/moment_source.h"
-#include "streams/picture_head.h"
+#include "core/base/guard.h"
+#include "core/base/limits.h"
+#include "core/base/suggest.h"
+#include "core/base/text.h"
+#include "core/codec/video.h"
+#include "core/endpoints/camera_limits.h"
+#include "node/daemon/streams.h"
+#include "node/streams/moment_source.h"
+#include "node/streams/picture_head.h"
+#include "runtime/camera/video_piece.h"
 
 namespace tideline::streams {
 namespace {

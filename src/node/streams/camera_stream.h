@@ -15,12 +15,12 @@
 #include <thread>
 #include <vector>
 
-#include "base/backoff.h"
-#include "camera/camera.h"
-#include "client/client.h"
-#include "streams/cameras_file.h"
-#include "streams/stream_gates.h"
-#include "streams/stream_store.h"
+#include "core/base/backoff.h"
+#include "net/client/client.h"
+#include "node/streams/cameras_file.h"
+#include "node/streams/stream_gates.h"
+#include "node/streams/stream_store.h"
+#include "runtime/camera/camera.h"
 
 namespace tideline::streams {
 

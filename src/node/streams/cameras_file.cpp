@@ -1,16 +1,16 @@
-#include "streams/cameras_file.h"
+#include "node/streams/cameras_file.h"
 
 #include <filesystem>
 
 #include <fmt/format.h>
 
-#include "base/address_parts.h"
-#include "base/limits.h"
-#include "base/name.h"
-#include "base/yaml.h"
-#include "camera/timeouts.h"
-#include "platform/environment.h"
-#include "platform/files.h"
+#include "core/base/address_parts.h"
+#include "core/base/limits.h"
+#include "core/base/name.h"
+#include "core/base/yaml.h"
+#include "core/endpoints/timeouts.h"
+#include "core/platform/environment.h"
+#include "core/platform/files.h"
 
 namespace tideline::streams {
 namespace {

@@ -8,8 +8,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
-#include "camera/camera.h"
+#include "core/base/result.h"
+#include "runtime/camera/camera.h"
 
 namespace tideline::streams {
 

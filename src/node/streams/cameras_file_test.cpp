@@ -1,4 +1,4 @@
-#include "streams/cameras_file.h"
+#include "node/streams/cameras_file.h"
 
 #include <cstdlib>
 #include <fstream>
@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "platform/temp_folder.h"
+#include "core/platform/temp_folder.h"
 
 namespace tideline::streams {
 namespace {

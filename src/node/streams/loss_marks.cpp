@@ -1,4 +1,4 @@
-#include "streams/loss_marks.h"
+#include "node/streams/loss_marks.h"
 
 #include <algorithm>
 #include <charconv>
@@ -6,7 +6,7 @@
 #include <fstream>
 #include <vector>
 
-#include "platform/files.h"
+#include "core/platform/files.h"
 
 namespace tideline::streams {
 namespace {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "base/hash.h"
+#include "core/base/hash.h"
 
 namespace tideline::streams {
 

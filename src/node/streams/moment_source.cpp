@@ -1,11 +1,11 @@
-#include "streams/moment_source.h"
+#include "node/streams/moment_source.h"
 
 #include <algorithm>
 #include <random>
 #include <utility>
 
-#include "camera/camera_moment.h"
-#include "platform/wall_time.h"
+#include "core/platform/wall_time.h"
+#include "runtime/camera/camera_moment.h"
 
 namespace tideline::streams {
 

@@ -1,11 +1,11 @@
 // MomentSource: takes the place of the camera in a stream of a group. At every interval it gives the word for a new moment, for
-// which other nodes take the pictures of their own cameras (camera/camera_moment.h). Thread-safe.
+// which other nodes take the pictures of their own cameras (runtime/camera/camera_moment.h). Thread-safe.
 #pragma once
 
 #include <atomic>
 #include <string>
 
-#include "streams/camera_stream.h"
+#include "node/streams/camera_stream.h"
 
 namespace tideline::streams {
 

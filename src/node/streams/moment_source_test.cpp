@@ -1,9 +1,9 @@
 // Goal: a stream of a group asks for another moment at each interval, and catches up with none that it has missed.
-#include "streams/moment_source.h"
+#include "node/streams/moment_source.h"
 
 #include <gtest/gtest.h>
 
-#include "camera/camera_moment.h"
+#include "runtime/camera/camera_moment.h"
 
 namespace tideline::streams {
 namespace {

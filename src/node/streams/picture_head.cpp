@@ -1,4 +1,4 @@
-#include "streams/picture_head.h"
+#include "node/streams/picture_head.h"
 
 #include <cstddef>
 

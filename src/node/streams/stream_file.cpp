@@ -1,13 +1,13 @@
-#include "streams/stream_file.h"
+#include "node/streams/stream_file.h"
 
 #include <algorithm>
 #include <optional>
 
 #include <fmt/format.h>
 
-#include "base/log.h"
-#include "base/text.h"
-#include "sqlite/database.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "core/sqlite/database.h"
 
 namespace tideline::streams {
 namespace {

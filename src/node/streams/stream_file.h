@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/result.h"
-#include "base/units.h"
-#include "wire/stream_messages.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "net/wire/stream_messages.h"
 
 namespace tideline::sqlite {
 class Database;

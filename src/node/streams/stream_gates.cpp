@@ -1,4 +1,4 @@
-#include "streams/stream_gates.h"
+#include "node/streams/stream_gates.h"
 
 #include <algorithm>
 #include <span>
@@ -6,11 +6,11 @@
 
 #include <fmt/format.h>
 
-#include "client/stage_cache.h"
-#include "gates/result_age.h"
-#include "output/same_answer.h"
-#include "platform/host.h"
-#include "tensor/lists.h"
+#include "core/platform/host.h"
+#include "core/tensor/lists.h"
+#include "models/gates/result_age.h"
+#include "models/output/same_answer.h"
+#include "net/client/stage_cache.h"
 
 namespace tideline::streams {
 namespace {

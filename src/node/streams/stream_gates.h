@@ -1,5 +1,5 @@
-// StreamGates: a stream's motion filter and picture cache, by the rule of gates/picture_gates.h, and what its answers report of
-// them. (docs/gates.md)
+// StreamGates: a stream's motion filter and picture cache, by the rule of models/gates/picture_gates.h, and what its answers
+// report of them. (docs/gates.md)
 //
 // Pictures are looked at by one thread, in the order in which they came, and their answers settled by another, in the same order.
 //
@@ -13,9 +13,9 @@
 #include <string>
 #include <vector>
 
-#include "client/client.h"
-#include "gates/picture_gates.h"
-#include "wire/stream_messages.h"
+#include "models/gates/picture_gates.h"
+#include "net/client/client.h"
+#include "net/wire/stream_messages.h"
 
 namespace tideline::streams {
 

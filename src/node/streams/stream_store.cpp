@@ -1,4 +1,4 @@
-#include "streams/stream_store.h"
+#include "node/streams/stream_store.h"
 
 #include <algorithm>
 #include <deque>
@@ -7,11 +7,11 @@
 
 #include <fmt/format.h>
 
-#include "base/guard.h"
-#include "base/text.h"
-#include "platform/files.h"
-#include "sqlite/database.h"
-#include "streams/loss_marks.h"
+#include "core/base/guard.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/sqlite/database.h"
+#include "node/streams/loss_marks.h"
 
 namespace tideline::streams {
 namespace {

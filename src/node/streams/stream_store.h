@@ -24,13 +24,13 @@
 #include <string>
 #include <vector>
 
-#include "base/backoff.h"
-#include "base/log.h"
-#include "base/result.h"
-#include "base/units.h"
-#include "platform/clock.h"
-#include "streams/stream_file.h"
-#include "wire/stream_messages.h"
+#include "core/base/backoff.h"
+#include "core/base/log.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/platform/clock.h"
+#include "net/wire/stream_messages.h"
+#include "node/streams/stream_file.h"
 
 namespace tideline::streams {
 

@@ -1,5 +1,5 @@
 // Goal: what was not fetched is there after a restart, in order, once, and within its bound.
-#include "streams/stream_store.h"
+#include "node/streams/stream_store.h"
 
 #include <algorithm>
 #include <csignal>
@@ -10,8 +10,8 @@
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 
-#include "platform/temp_folder.h"
-#include "sqlite/database.h"
+#include "core/platform/temp_folder.h"
+#include "core/sqlite/database.h"
 
 namespace tideline::streams {
 namespace {

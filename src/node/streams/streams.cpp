@@ -1,16 +1,16 @@
-#include "streams/streams.h"
+#include "node/streams/streams.h"
 
 #include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "base/guard.h"
-#include "base/limits.h"
-#include "base/log.h"
-#include "base/name.h"
-#include "base/text.h"
-#include "wire/stream_cursor.h"
+#include "core/base/guard.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "core/base/name.h"
+#include "core/base/text.h"
+#include "net/wire/stream_cursor.h"
 
 namespace tideline::streams {
 namespace {

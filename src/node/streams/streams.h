@@ -1,6 +1,6 @@
 // Streams: the cameras of a node that are read and answered here, whoever is there to take the answers. They outlive the program
-// that asked for them, this one too: what each was to do and what nobody has fetched is on the disk (streams/stream_store.h). One
-// whose coordinator has been silent for a week ends.
+// that asked for them, this one too: what each was to do and what nobody has fetched is on the disk
+// (node/streams/stream_store.h). One whose coordinator has been silent for a week ends.
 //
 // Thread-safe. Its destructor stops all.
 //
@@ -18,11 +18,11 @@
 #include <string>
 #include <thread>
 
-#include "base/units.h"
-#include "node/streams.h"
-#include "streams/camera_stream.h"
-#include "streams/cameras_file.h"
-#include "streams/stream_store.h"
+#include "core/base/units.h"
+#include "node/daemon/streams.h"
+#include "node/streams/camera_stream.h"
+#include "node/streams/cameras_file.h"
+#include "node/streams/stream_store.h"
 
 namespace tideline::streams {
 

@@ -1,17 +1,17 @@
 // Goal: a node reads its cameras and has them answered without anybody, and gives each answer once to whoever asks.
 // Method: real nodes over the loopback transport, LeNet on JPEGs, and a camera that the test makes up.
-#include "streams/streams.h"
+#include "node/streams/streams.h"
 
 #include <fstream>
 
 #include <gmock/gmock.h>
 
-#include "camera/video_group.h"
-#include "camera/video_piece.h"
-#include "image/encode.h"
-#include "node/nodes_fixture.h"
-#include "session/unsplit.h"
-#include "streams/picture_head.h"
+#include "core/image/encode.h"
+#include "models/load/unsplit.h"
+#include "node/daemon/nodes_fixture.h"
+#include "node/streams/picture_head.h"
+#include "runtime/camera/video_group.h"
+#include "runtime/camera/video_piece.h"
 
 namespace tideline::streams {
 namespace {

@@ -1,8 +1,8 @@
-#include "streams/video_decoders.h"
+#include "node/streams/video_decoders.h"
 
-#include "camera/video_decoder.h"
-#include "camera/video_piece.h"
-#include "codec/video.h"
+#include "core/codec/video.h"
+#include "runtime/camera/video_decoder.h"
+#include "runtime/camera/video_piece.h"
 
 namespace tideline::streams {
 namespace {

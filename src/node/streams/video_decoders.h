@@ -1,12 +1,12 @@
-// VideoDecoders: makes pictures of what came instead of them (codec/video.h) for a node: a decoder of cameras' video for each
-// connection that brings some (camera/video_decoder.h), and the node's own cameras for those that name one.
+// VideoDecoders: makes pictures of what came instead of them (core/codec/video.h) for a node: a decoder of cameras' video for
+// each connection that brings some (runtime/camera/video_decoder.h), and the node's own cameras for those that name one.
 #pragma once
 
 #include <mutex>
 #include <optional>
 
-#include "node/video.h"
-#include "streams/camera_pictures.h"
+#include "node/daemon/video.h"
+#include "node/streams/camera_pictures.h"
 
 namespace tideline::streams {
 

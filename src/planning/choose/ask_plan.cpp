@@ -1,7 +1,7 @@
-#include "session/ask_plan.h"
+#include "planning/choose/ask_plan.h"
 
-#include "session/choose.h"
-#include "session/read_inputs.h"
+#include "planning/choose/choose.h"
+#include "planning/choose/read_inputs.h"
 
 namespace tideline {
 namespace {

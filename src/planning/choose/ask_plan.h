@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "planner/question.h"
-#include "session/control.h"
+#include "core/base/control.h"
+#include "core/base/result.h"
+#include "planning/planner/question.h"
 
 namespace tideline {
 

@@ -1,5 +1,5 @@
 // Goal: a program that asks for a plan is told what the command prints. Method: the tables of examples/.
-#include "session/ask_plan.h"
+#include "planning/choose/ask_plan.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "session/choose.h"
+#include "planning/choose/choose.h"
 
 #include <algorithm>
 #include <charconv>
@@ -6,18 +6,18 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/suggest.h"
-#include "base/text.h"
-#include "codec/codec.h"
-#include "codec/video.h"
-#include "plan/program.h"
-#include "planner/ties.h"
-#include "profile/input_codec.h"
-#include "session/exit_curve.h"
-#include "session/op_cuts.h"
-#include "session/source.h"
-#include "session/tile_offer.h"
+#include "core/base/limits.h"
+#include "core/base/suggest.h"
+#include "core/base/text.h"
+#include "core/codec/codec.h"
+#include "core/codec/video.h"
+#include "core/platform/source.h"
+#include "planning/choose/exit_curve.h"
+#include "planning/choose/op_cuts.h"
+#include "planning/choose/tile_offer.h"
+#include "planning/plan/program.h"
+#include "planning/planner/ties.h"
+#include "planning/profile/input_codec.h"
 
 namespace tideline {
 namespace {

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "cluster/cluster.h"
-#include "session/plan_answer.h"
-#include "session/plan_inputs.h"
+#include "planning/choose/plan_answer.h"
+#include "planning/choose/plan_inputs.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline {
 

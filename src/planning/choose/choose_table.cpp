@@ -4,11 +4,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/json.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "session/choose.h"
-#include "session/source.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/source.h"
+#include "planning/choose/choose.h"
 
 namespace tideline {
 namespace {

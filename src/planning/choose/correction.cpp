@@ -1,4 +1,4 @@
-#include "session/correction.h"
+#include "planning/choose/correction.h"
 
 #include <algorithm>
 #include <memory>

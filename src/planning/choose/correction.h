@@ -8,9 +8,9 @@
 #include <span>
 #include <string>
 
-#include "base/result.h"
-#include "planner/planner.h"
-#include "profile/host_factor.h"
+#include "core/base/result.h"
+#include "planning/planner/planner.h"
+#include "planning/profile/host_factor.h"
 
 namespace tideline {
 

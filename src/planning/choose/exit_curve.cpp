@@ -1,4 +1,4 @@
-#include "session/exit_curve.h"
+#include "planning/choose/exit_curve.h"
 
 #include <algorithm>
 #include <array>
@@ -7,13 +7,13 @@
 
 #include <fmt/format.h>
 
-#include "base/json.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "model/model_config.h"
-#include "planner/question.h"
-#include "platform/files.h"
-#include "session/source.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/source.h"
+#include "models/model/model_config.h"
+#include "planning/planner/question.h"
 
 namespace tideline {
 namespace {

@@ -11,10 +11,10 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "model/exit_rule.h"
-#include "session/load.h"
-#include "session/plan_inputs.h"
+#include "core/base/result.h"
+#include "models/load/load.h"
+#include "models/model/exit_rule.h"
+#include "planning/choose/plan_inputs.h"
 
 namespace tideline {
 

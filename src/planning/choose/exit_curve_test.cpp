@@ -1,5 +1,5 @@
 // Goal: a limit on accuracy takes the loosest threshold that was measured to keep it, and damaged curves are refused.
-#include "session/exit_curve.h"
+#include "planning/choose/exit_curve.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "session/gated_exits.h"
+#include "planning/choose/gated_exits.h"
 
 namespace tideline {
 

@@ -3,8 +3,8 @@
 
 #include <vector>
 
-#include "plan/program.h"
-#include "session/load.h"
+#include "models/load/load.h"
+#include "planning/plan/program.h"
 
 namespace tideline {
 

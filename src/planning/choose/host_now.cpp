@@ -1,10 +1,10 @@
-#include "session/host_now.h"
+#include "planning/choose/host_now.h"
 
 #include <algorithm>
 #include <chrono>
 
-#include "platform/host.h"
-#include "session/unsplit.h"
+#include "core/platform/host.h"
+#include "models/load/unsplit.h"
 
 namespace tideline {
 namespace {

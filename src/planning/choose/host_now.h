@@ -3,9 +3,9 @@
 
 #include <vector>
 
-#include "profile/host_factor.h"
-#include "session/load.h"
-#include "session/plan_inputs.h"
+#include "models/load/load.h"
+#include "planning/choose/plan_inputs.h"
+#include "planning/profile/host_factor.h"
 
 namespace tideline {
 

@@ -1,11 +1,11 @@
 // Goal: a host that is slower than its profile says is found, and only this host. Method: SqueezeNet runs here, and profiles
 // claim times that no processor reaches, or that every one does.
-#include "session/host_now.h"
+#include "planning/choose/host_now.h"
 
 #include <gtest/gtest.h>
 
-#include "platform/host.h"
-#include "zoo/zoo.h"
+#include "core/platform/host.h"
+#include "models/zoo/zoo.h"
 
 namespace tideline {
 namespace {

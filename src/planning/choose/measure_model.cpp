@@ -1,12 +1,12 @@
-#include "session/measure_model.h"
+#include "planning/choose/measure_model.h"
 
 #include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "measure/measure_exit.h"
-#include "session/tile_offer.h"
+#include "planning/choose/tile_offer.h"
+#include "planning/measure/measure_exit.h"
 
 namespace tideline {
 namespace {

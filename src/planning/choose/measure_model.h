@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "measure/measure.h"
-#include "session/load.h"
+#include "core/base/result.h"
+#include "models/load/load.h"
+#include "planning/measure/measure.h"
 
 namespace tideline {
 

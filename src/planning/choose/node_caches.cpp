@@ -1,4 +1,4 @@
-#include "session/node_caches.h"
+#include "planning/choose/node_caches.h"
 
 #include <algorithm>
 #include <string>
@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.h"
+#include "core/base/text.h"
 
 namespace tideline {
 

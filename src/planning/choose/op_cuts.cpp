@@ -1,4 +1,4 @@
-#include "session/op_cuts.h"
+#include "planning/choose/op_cuts.h"
 
 #include <algorithm>
 #include <cmath>
@@ -9,11 +9,11 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "cluster/routes.h"
-#include "codec/codec.h"
-#include "model/inner_cuts.h"
-#include "planner/table_walks.h"
+#include "core/base/text.h"
+#include "core/codec/codec.h"
+#include "models/model/inner_cuts.h"
+#include "planning/cluster/routes.h"
+#include "planning/planner/table_walks.h"
 
 namespace tideline {
 namespace {

@@ -5,11 +5,11 @@
 
 #include <vector>
 
-#include "model/chain.h"
-#include "planner/planner.h"
-#include "planner/table.h"
-#include "session/load.h"
-#include "session/plan_inputs.h"
+#include "models/load/load.h"
+#include "models/model/chain.h"
+#include "planning/choose/plan_inputs.h"
+#include "planning/planner/planner.h"
+#include "planning/planner/table.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
 // PlanAnswer: what planning answers, of a model on a cluster or of a table of measured times: the plan and what it costs, the
-// other plans that there are, and what would have to change for them to win. choose_plan() (session/choose.h) makes it; here is
-// how people and programs are told. A value.
+// other plans that there are, and what would have to change for them to win. choose_plan() (planning/choose/choose.h) makes it;
+// here is how people and programs are told. A value.
 //
 //   TIDELINE_TRY(const PlanAnswer answer, choose_plan({.planner = "auto"}, table, cancel));
 //   fmt::print("{}\n{}\n", verdict_of(answer), plan_json(answer));
@@ -12,11 +12,11 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "planner/planner.h"
-#include "planner/what_if.h"
-#include "session/correction.h"
-#include "session/plan_inputs.h"
-#include "session/tile_offer.h"
+#include "planning/choose/correction.h"
+#include "planning/choose/plan_inputs.h"
+#include "planning/choose/tile_offer.h"
+#include "planning/planner/planner.h"
+#include "planning/planner/what_if.h"
 
 namespace tideline {
 

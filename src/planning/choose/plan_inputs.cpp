@@ -1,4 +1,4 @@
-#include "session/plan_inputs.h"
+#include "planning/choose/plan_inputs.h"
 
 #include <algorithm>
 #include <map>
@@ -7,15 +7,15 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "model/model_config.h"
-#include "plan/plan.h"
-#include "platform/files.h"
-#include "profile/gates.h"
-#include "session/host_now.h"
-#include "session/measure_model.h"
-#include "session/source.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/source.h"
+#include "models/model/model_config.h"
+#include "planning/choose/host_now.h"
+#include "planning/choose/measure_model.h"
+#include "planning/plan/plan.h"
+#include "planning/profile/gates.h"
 
 namespace tideline {
 namespace {

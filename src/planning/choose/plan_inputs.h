@@ -9,11 +9,11 @@
 #include <string>
 #include <vector>
 
-#include "cluster/cluster.h"
-#include "cost/cost.h"
-#include "profile/host_factor.h"
-#include "profile/profile.h"
-#include "session/load.h"
+#include "models/load/load.h"
+#include "planning/cluster/cluster.h"
+#include "planning/cost/cost.h"
+#include "planning/profile/host_factor.h"
+#include "planning/profile/profile.h"
 
 namespace tideline {
 

@@ -1,7 +1,7 @@
-#include "session/read_inputs.h"
+#include "planning/choose/read_inputs.h"
 
-#include "base/limits.h"
-#include "session/source.h"
+#include "core/base/limits.h"
+#include "core/platform/source.h"
 
 namespace tideline {
 

@@ -3,9 +3,9 @@
 
 #include <string>
 
-#include "base/result.h"
-#include "cluster/cluster.h"
-#include "planner/table.h"
+#include "core/base/result.h"
+#include "planning/cluster/cluster.h"
+#include "planning/planner/table.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "session/tile_offer.h"
+#include "planning/choose/tile_offer.h"
 
 #include <algorithm>
 #include <array>
@@ -11,10 +11,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "base/units.h"
-#include "plan/program.h"
-#include "session/tile_shape.h"
+#include "core/base/limits.h"
+#include "core/base/units.h"
+#include "planning/choose/tile_shape.h"
+#include "planning/plan/program.h"
 
 namespace tideline {
 namespace {

@@ -8,16 +8,16 @@
 #include <string>
 #include <vector>
 
-#include "cost/cost.h"
-#include "session/load.h"
-#include "tiles/tiles.h"
+#include "models/load/load.h"
+#include "models/tiles/tiles.h"
+#include "planning/cost/cost.h"
 
 namespace tideline {
 
 struct TileOffer {
   TileGrid grid;
   std::uint32_t last_block = 0;    // in tiles
-  bool reuse = false;              // they hand their overlaps on (tiles/overlaps.h)
+  bool reuse = false;              // they hand their overlaps on (models/tiles/overlaps.h)
   std::vector<std::string> nodes;  // that compute them, in the order of the cluster
   Bytes bytes_each = 0;            // what one of them needs
   Bytes bytes_behind = 0;          // what the blocks behind the tiles need, on the source

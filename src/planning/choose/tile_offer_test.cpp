@@ -1,17 +1,17 @@
 // Goal: tiles are offered where they fit and answer soonest, as tiles are. Method: networks whose tiles are made, against the
 // arithmetic on profiles; a network whose first layers are too large for any board; relations that must hold for any site: more
 // bandwidth and one more node never make the offer later.
-#include "session/tile_offer.h"
+#include "planning/choose/tile_offer.h"
 
 #include <random>
 
 #include <gtest/gtest.h>
 
-#include "base/rounds_fixture.h"
-#include "model/test_models.h"
-#include "planner/planner.h"
-#include "session/tile_shape.h"
-#include "session/tiled_model.h"
+#include "core/base/rounds_fixture.h"
+#include "models/model/test_models.h"
+#include "planning/choose/tile_shape.h"
+#include "planning/planner/planner.h"
+#include "runtime/executors/tiled_model.h"
 
 namespace tideline {
 namespace {

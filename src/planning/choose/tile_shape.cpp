@@ -1,4 +1,4 @@
-#include "session/tile_shape.h"
+#include "planning/choose/tile_shape.h"
 
 #include <algorithm>
 

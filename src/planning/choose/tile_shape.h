@@ -7,8 +7,8 @@
 #include <optional>
 #include <vector>
 
-#include "profile/profile.h"
-#include "tiles/tiles.h"
+#include "models/tiles/tiles.h"
+#include "planning/profile/profile.h"
 
 namespace tideline {
 

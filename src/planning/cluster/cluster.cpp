@@ -1,4 +1,4 @@
-#include "cluster/cluster.h"
+#include "planning/cluster/cluster.h"
 
 #include <algorithm>
 #include <array>
@@ -8,14 +8,14 @@
 
 #include <fmt/format.h>
 
-#include "base/address.h"
-#include "base/energy.h"
-#include "base/first_release.h"
-#include "base/limits.h"
-#include "base/name.h"
-#include "base/suggest.h"
-#include "base/text.h"
-#include "platform/files.h"
+#include "core/base/address.h"
+#include "core/base/energy.h"
+#include "core/base/first_release.h"
+#include "core/base/limits.h"
+#include "core/base/name.h"
+#include "core/base/suggest.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
 
 namespace tideline {
 namespace {

@@ -14,9 +14,9 @@
 //   result_to: gateway
 //
 // A graph: links join any two nodes. A request begins and ends at `source`, the first node unless the file says otherwise, and
-// goes where links lead from there (cluster/routes.h). Version 1, which a file without `version` is, is the chain: links join
-// each node to the next one, every neighbour has one, and tiers never go back. `bandwidth` is goodput: what an application gets
-// for its bytes.
+// goes where links lead from there (planning/cluster/routes.h). Version 1, which a file without `version` is, is the chain: links
+// join each node to the next one, every neighbour has one, and tiers never go back. `bandwidth` is goodput: what an application
+// gets for its bytes.
 #pragma once
 
 #include <cstdint>
@@ -25,8 +25,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "base/units.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
 
 namespace tideline {
 
@@ -44,7 +44,7 @@ struct Power {
 };
 
 struct Node {
-  std::string name;  // as in base/name.h, unique
+  std::string name;  // as in core/base/name.h, unique
   Tier tier = Tier::kDevice;
   std::string host;  // of `address`
   std::uint16_t port = 0;
@@ -88,7 +88,7 @@ bool is_chain(const Cluster& cluster);
 // Every error names line and column. Also refused: a duplicate name or address, an unknown tier, negative or zero bandwidth,
 // slowdown below 1, a second link between two nodes in one direction, a link from a node to itself; in version 1 also tiers that
 // go back down the chain, a link between nodes that are not neighbours, neighbours without a link. Nodes that no link leads to
-// are no error: unreached_nodes() of cluster/routes.h names them.
+// are no error: unreached_nodes() of planning/cluster/routes.h names them.
 Result<Cluster> parse_cluster(std::string_view yaml, std::string_view name);
 // Profiles lie beside the cluster file: relative ones are made relative to where the command was started.
 Result<Cluster> load_cluster(const std::string& path);

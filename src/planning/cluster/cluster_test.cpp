@@ -1,5 +1,5 @@
 // Goal: a cluster.yaml that is right is read as written; every way of being wrong is refused with its line, column and sentence.
-#include "cluster/cluster.h"
+#include "planning/cluster/cluster.h"
 
 #include <array>
 #include <functional>

@@ -6,8 +6,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/limits.h"
-#include "cluster/cluster.h"
+#include "core/base/limits.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline {
 namespace {

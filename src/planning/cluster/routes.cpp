@@ -1,12 +1,12 @@
-#include "cluster/routes.h"
+#include "planning/cluster/routes.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "base/first_release.h"
-#include "base/limits.h"
-#include "base/name.h"
+#include "core/base/first_release.h"
+#include "core/base/limits.h"
+#include "core/base/name.h"
 
 namespace tideline {
 namespace {

@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "cluster/cluster.h"
+#include "core/base/result.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline {
 

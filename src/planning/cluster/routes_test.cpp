@@ -1,6 +1,6 @@
 // Goal: the places of a request are exactly the simple paths from the source. Method: chains, trees, diamonds and loops by hand;
 // random graphs against a plain recursive walk; the limit on a graph that has more.
-#include "cluster/routes.h"
+#include "planning/cluster/routes.h"
 
 #include <functional>
 #include <random>
@@ -10,7 +10,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 
 namespace tideline {
 namespace {

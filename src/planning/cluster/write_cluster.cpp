@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "cluster/cluster.h"
+#include "core/base/limits.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline {
 namespace {

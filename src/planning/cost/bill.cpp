@@ -1,4 +1,4 @@
-#include "cost/bill.h"
+#include "planning/cost/bill.h"
 
 #include <algorithm>
 

@@ -1,5 +1,5 @@
 // Bill: what one request costs, added up from what every node and link does for it. Both judges fill one: cost.h follows a
-// request over a cluster, planner/walk.h over a table.
+// request over a cluster, planning/planner/walk.h over a table.
 //
 //   latency  computing + transfer, which is encoding, decoding, round trips and the bytes' time on links
 //   energy   for each node with power numbers: (compute - idle) * its computing, encoding and decoding + (transmit - idle) * its
@@ -19,7 +19,7 @@
 #include <optional>
 #include <vector>
 
-#include "cluster/cluster.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline {
 

@@ -1,5 +1,5 @@
 // Goal: energy, period and upload of a program are the header's formulas, worked out by hand.
-#include "cost/cost.h"
+#include "planning/cost/cost.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "cost/cost.h"
+#include "planning/cost/cost.h"
 
 #include <algorithm>
 #include <map>
@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "codec/codec.h"
-#include "profile/gates.h"
+#include "core/base/text.h"
+#include "core/codec/codec.h"
+#include "planning/profile/gates.h"
 
 namespace tideline {
 namespace {

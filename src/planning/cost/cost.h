@@ -1,7 +1,7 @@
 // The cost model of models on a cluster: what a plan's requests will take, term by term. bill.h adds the terms up; tables of
-// measured times have a judge of their own (planner/walk.h).
+// measured times have a judge of their own (planning/planner/walk.h).
 //
-// Latency of one request through a program (plan/program.h):
+// Latency of one request through a program (planning/plan/program.h):
 //   sum over stages s with blocks on node n:  slowdown(n) * segment_time(profile(n), first(s), last(s))
 // + sum over moves:                           rtt/2 + encode + sent_bytes / bandwidth + decode + hop_overhead/2
 // A move up link l goes at `bandwidth` of l, a move back down it at `bandwidth_back`. The bytes of a move are those of the cut in
@@ -36,13 +36,13 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "base/units.h"
-#include "cluster/cluster.h"
-#include "cost/bill.h"
-#include "plan/plan.h"
-#include "plan/program.h"
-#include "profile/profile.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "planning/cluster/cluster.h"
+#include "planning/cost/bill.h"
+#include "planning/plan/plan.h"
+#include "planning/plan/program.h"
+#include "planning/profile/profile.h"
 
 namespace tideline {
 

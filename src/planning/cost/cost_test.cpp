@@ -1,5 +1,5 @@
 // Goal: the estimate is the header's formula, term by term, and plans that do not fit are refused with the reason.
-#include "cost/cost.h"
+#include "planning/cost/cost.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,10 +1,10 @@
-#include "session/cut_costs.h"
+#include "planning/explain/cut_costs.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "session/plan_figures.h"
+#include "planning/explain/plan_figures.h"
 
 namespace tideline {
 namespace {

@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "cost/cost.h"
-#include "report/svg.h"
-#include "report/table.h"
+#include "core/report/svg.h"
+#include "core/report/table.h"
+#include "planning/cost/cost.h"
 
 namespace tideline {
 

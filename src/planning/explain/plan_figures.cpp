@@ -1,4 +1,4 @@
-#include "session/plan_figures.h"
+#include "planning/explain/plan_figures.h"
 
 #include <algorithm>
 #include <deque>
@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
-#include "base/check.h"
-#include "base/energy.h"
-#include "base/units.h"
-#include "planner/parameter.h"
+#include "core/base/check.h"
+#include "core/base/energy.h"
+#include "core/base/units.h"
+#include "planning/planner/parameter.h"
 
 namespace tideline {
 namespace {

@@ -8,11 +8,11 @@
 #include <string>
 #include <vector>
 
-#include "cost/cost.h"
-#include "planner/question.h"
-#include "planner/table_walks.h"
-#include "report/bars_figure.h"
-#include "report/site_figure.h"
+#include "core/report/bars_figure.h"
+#include "core/report/site_figure.h"
+#include "planning/cost/cost.h"
+#include "planning/planner/question.h"
+#include "planning/planner/table_walks.h"
 
 namespace tideline {
 

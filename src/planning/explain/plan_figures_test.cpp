@@ -1,11 +1,11 @@
 // Goal: figures say what the estimate says: shares add up to it, and what a link carries is in its label.
-#include "session/plan_figures.h"
+#include "planning/explain/plan_figures.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "planner/planner.h"
-#include "session/cut_costs.h"
+#include "planning/explain/cut_costs.h"
+#include "planning/planner/planner.h"
 
 namespace tideline {
 namespace {

@@ -5,7 +5,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "session/plan_answer.h"
+#include "planning/choose/plan_answer.h"
 
 namespace tideline {
 namespace {

@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.h"
-#include "session/plan_answer.h"
+#include "core/base/text.h"
+#include "planning/choose/plan_answer.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "session/vary.h"
+#include "planning/explain/vary.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,11 +6,11 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/units.h"
-#include "planner/scenarios.h"
-#include "report/svg.h"
-#include "report/table.h"
+#include "core/base/limits.h"
+#include "core/base/units.h"
+#include "core/report/svg.h"
+#include "core/report/table.h"
+#include "planning/planner/scenarios.h"
 
 namespace tideline {
 namespace {

@@ -1,5 +1,5 @@
-// A sweep over any one number of a planning problem (planner/parameter.h): what is chosen at each value, what it costs, and the
-// regret of staying with the plan that is chosen now. For models on a cluster and for tables of both versions.
+// A sweep over any one number of a planning problem (planning/planner/parameter.h): what is chosen at each value, what it costs,
+// and the regret of staying with the plan that is chosen now. For models on a cluster and for tables of both versions.
 //
 //   TIDELINE_TRY(const ParameterRange range, parse_range("link:camera-gateway:bandwidth=1..100Mbit/s", names_of(cluster)));
 //   TIDELINE_TRY(const Variation variation, vary_model(request, loads, {.range = range}, "auto", control));
@@ -11,11 +11,11 @@
 #include <string>
 #include <vector>
 
-#include "planner/parameter.h"
-#include "planner/planner.h"
-#include "report/sweep_figure.h"
-#include "report/table.h"
-#include "session/control.h"
+#include "core/base/control.h"
+#include "core/report/sweep_figure.h"
+#include "core/report/table.h"
+#include "planning/planner/parameter.h"
+#include "planning/planner/planner.h"
 
 namespace tideline {
 

@@ -1,5 +1,5 @@
 // Goal: a sweep is the planner at each value and nothing else; the regret of the plan of now is what that plan really loses.
-#include "session/vary.h"
+#include "planning/explain/vary.h"
 
 #include <algorithm>
 #include <cmath>
@@ -7,7 +7,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "planner/walk.h"
+#include "planning/planner/walk.h"
 
 namespace tideline {
 namespace {

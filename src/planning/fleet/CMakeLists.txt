@@ -2,7 +2,7 @@
 tideline_library(fleet
   SOURCES demand.cpp fleet_reader.cpp frame_origin.cpp in_time.cpp lacking.cpp let_in.cpp mean_site.cpp needs.cpp plan_fleet.cpp plan_report.cpp
           profiles.cpp readmit.cpp site.cpp site_policies.cpp
-  DEPENDS tideline_answers tideline_base tideline_camera tideline_platform tideline_cluster tideline_profile tideline_plan tideline_cost tideline_schedule
+  DEPENDS tideline_base tideline_endpoints tideline_platform tideline_cluster tideline_profile tideline_plan tideline_cost tideline_schedule
           tideline_schedule_online tideline_schedule_extended tideline_schedule_queueing
   PRIVATE fmt::fmt)
 tideline_test(fleet_test SOURCES fleet_test.cpp plan_fleet_test.cpp readmit_test.cpp DEPENDS tideline_fleet)

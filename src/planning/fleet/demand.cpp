@@ -1,11 +1,11 @@
-#include "fleet/demand.h"
+#include "planning/fleet/demand.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "cost/cost.h"
-#include "fleet/site.h"
-#include "fleet/sums.h"
+#include "planning/cost/cost.h"
+#include "planning/fleet/site.h"
+#include "planning/fleet/sums.h"
 
 namespace tideline::fleet {
 namespace {

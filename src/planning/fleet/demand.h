@@ -1,5 +1,5 @@
 // What the requests of a fleet's tasks take of a site: for every cut that a task may have, how long each engine and each
-// direction of a link is busy with one request, and how long a request takes that meets no other (cost/cost.h).
+// direction of a link is busy with one request, and how long a request takes that meets no other (planning/cost/cost.h).
 //
 // Pure; thread-safe once made, but for with_blocks(). Refers to the fleet and its profiles.
 #pragma once
@@ -11,8 +11,8 @@
 #include <tuple>
 #include <vector>
 
-#include "fleet/fleet.h"
-#include "fleet/profiles.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/profiles.h"
 
 namespace tideline::fleet {
 

@@ -22,16 +22,16 @@
 #include <string_view>
 #include <vector>
 
-#include "answers/answer_sink.h"
-#include "base/result.h"
-#include "base/units.h"
-#include "cluster/cluster.h"
-#include "fleet/frame_origin.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/endpoints/answer_sink.h"
+#include "planning/cluster/cluster.h"
+#include "planning/fleet/frame_origin.h"
 
 namespace tideline::fleet {
 
 struct FleetModel {
-  std::string name;      // as in base/name.h, unique
+  std::string name;      // as in core/base/name.h, unique
   std::string file;      // an .onnx file
   std::string config;    // model.yaml; empty: none
   std::string input;     // what sources send: a picture, an .npy, or a folder of them; empty: made-up numbers
@@ -57,7 +57,7 @@ struct FleetTask {
   std::int64_t priority = 0;                 // higher ones are admitted first
   std::uint32_t keep_on_source = 0;          // blocks that no node behind the gateway may run
   std::string drop = "none";                 // of requests that wait at the source: none, oldest, newest
-  std::string codec = "raw";                 // of what the gateway sends on, once it has run a block (codec/codec.h)
+  std::string codec = "raw";                 // of what the gateway sends on, once it has run a block (core/codec/codec.h)
   double tolerance = 0;                      // how far an answer may be off for it, as a share of its largest number
   FrameOrigin frames = {};                   // where they come from; its sources share them
   std::vector<answers::AnswerSink> answers;  // where its answers go; the fleet's own list unless it has one

@@ -8,17 +8,17 @@
 
 #include <fmt/format.h>
 
-#include "base/characters.h"
-#include "base/limits.h"
-#include "base/name.h"
-#include "base/suggest.h"
-#include "base/text.h"
-#include "base/yaml.h"
-#include "camera/camera_address.h"
-#include "codec/codec.h"
-#include "fleet/fleet.h"
-#include "fleet/plan_fleet.h"
-#include "platform/files.h"
+#include "core/base/characters.h"
+#include "core/base/limits.h"
+#include "core/base/name.h"
+#include "core/base/suggest.h"
+#include "core/base/text.h"
+#include "core/base/yaml.h"
+#include "core/codec/codec.h"
+#include "core/endpoints/camera_address.h"
+#include "core/platform/files.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/plan_fleet.h"
 
 namespace tideline::fleet {
 namespace {

@@ -1,11 +1,11 @@
 // Goal: a fleet file means what its page says, and every wrong one ends with a sentence that names the key and what to write.
 // Method: files by hand.
-#include "fleet/fleet.h"
+#include "planning/fleet/fleet.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "fleet/test_site.h"
+#include "planning/fleet/test_site.h"
 
 namespace tideline::fleet {
 namespace {

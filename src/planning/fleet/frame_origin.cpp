@@ -1,17 +1,17 @@
-#include "fleet/frame_origin.h"
+#include "planning/fleet/frame_origin.h"
 
 #include <algorithm>
 #include <array>
 
 #include <fmt/format.h>
 
-#include "base/address.h"
-#include "base/address_parts.h"
-#include "base/limits.h"
-#include "base/name.h"
-#include "base/text.h"
-#include "camera/timeouts.h"
-#include "platform/environment.h"
+#include "core/base/address.h"
+#include "core/base/address_parts.h"
+#include "core/base/limits.h"
+#include "core/base/name.h"
+#include "core/base/text.h"
+#include "core/endpoints/timeouts.h"
+#include "core/platform/environment.h"
 
 namespace tideline::fleet {
 namespace {

@@ -6,10 +6,10 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
-#include "base/units.h"
-#include "base/yaml.h"
-#include "camera/source_health.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/base/yaml.h"
+#include "core/endpoints/source_health.h"
 
 namespace tideline::fleet {
 
@@ -22,8 +22,8 @@ struct FrameOrigin {
     kListen,   // pictures that others bring by HTTP to this host:port
   };
   Kind kind = Kind::kModel;
-  // As it is written, with ${NAME} where the environment has a part of it: platform/environment.h fills that in when the camera
-  // is opened. May hold a password: camera::without_credentials() is for people.
+  // As it is written, with ${NAME} where the environment has a part of it: core/platform/environment.h fills that in when the
+  // camera is opened. May hold a password: camera::without_credentials() is for people.
   std::string text;
   // Of kCamera: its pictures may go to another node as its own video, which is of so many bytes per second; or only its key
   // frames do, of about so many bytes each. 0: not so.

@@ -1,4 +1,4 @@
-#include "fleet/in_time.h"
+#include "planning/fleet/in_time.h"
 
 #include <algorithm>
 #include <array>
@@ -10,7 +10,7 @@
 #include <tuple>
 #include <utility>
 
-#include "fleet/sums.h"
+#include "planning/fleet/sums.h"
 
 namespace tideline::fleet {
 namespace {

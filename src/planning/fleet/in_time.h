@@ -19,8 +19,8 @@
 #include <tuple>
 #include <vector>
 
-#include "fleet/demand.h"
-#include "fleet/fleet.h"
+#include "planning/fleet/demand.h"
+#include "planning/fleet/fleet.h"
 
 namespace tideline::fleet {
 

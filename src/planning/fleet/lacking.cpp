@@ -1,13 +1,13 @@
-#include "fleet/lacking.h"
+#include "planning/fleet/lacking.h"
 
 #include <algorithm>
 #include <cmath>
 
 #include <fmt/format.h>
 
-#include "fleet/site.h"
-#include "fleet/site_schedule.h"
-#include "fleet/sums.h"
+#include "planning/fleet/site.h"
+#include "planning/fleet/site_schedule.h"
+#include "planning/fleet/sums.h"
 
 namespace tideline::fleet {
 namespace {

@@ -10,10 +10,10 @@
 #include <string>
 #include <vector>
 
-#include "fleet/demand.h"
-#include "fleet/in_time.h"
-#include "fleet/let_in.h"
-#include "fleet/plan_fleet.h"
+#include "planning/fleet/demand.h"
+#include "planning/fleet/in_time.h"
+#include "planning/fleet/let_in.h"
+#include "planning/fleet/plan_fleet.h"
 
 namespace tideline::fleet {
 

@@ -1,4 +1,4 @@
-#include "fleet/let_in.h"
+#include "planning/fleet/let_in.h"
 
 #include <algorithm>
 #include <limits>

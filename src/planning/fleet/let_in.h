@@ -10,10 +10,10 @@
 #include <optional>
 #include <vector>
 
-#include "base/cancel.h"
-#include "fleet/demand.h"
-#include "fleet/fleet.h"
-#include "fleet/in_time.h"
+#include "core/base/cancel.h"
+#include "planning/fleet/demand.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/in_time.h"
 
 namespace tideline::fleet {
 

@@ -1,12 +1,12 @@
-#include "fleet/mean_site.h"
+#include "planning/fleet/mean_site.h"
 
 #include <algorithm>
 #include <limits>
 #include <map>
 
-#include "fleet/sums.h"
-#include "schedule/certify.h"
-#include "schedule/dual.h"
+#include "planning/fleet/sums.h"
+#include "planning/schedule/certify.h"
+#include "planning/schedule/dual.h"
 
 namespace tideline::fleet {
 namespace {

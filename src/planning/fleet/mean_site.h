@@ -1,17 +1,17 @@
-// A site as the problem of Li, Ota and Dong (schedule/instance.h), in which a task takes of its gateways and their uplinks what
-// its requests keep busy on average, with any of the cuts with which one alone is in time. Nothing waits in it, so no plan has
-// more tasks than it; its bound and its prices are those of the plan, and a policy of schedule/ says on it which tasks are to
-// run. Pure; thread-safe.
+// A site as the problem of Li, Ota and Dong (planning/schedule/instance.h), in which a task takes of its gateways and their
+// uplinks what its requests keep busy on average, with any of the cuts with which one alone is in time. Nothing waits in it, so
+// no plan has more tasks than it; its bound and its prices are those of the plan, and a policy of schedule/ says on it which
+// tasks are to run. Pure; thread-safe.
 #pragma once
 
 #include <cstdint>
 #include <vector>
 
-#include "base/result.h"
-#include "fleet/demand.h"
-#include "fleet/plan_fleet.h"
-#include "fleet/site.h"
-#include "schedule/instance.h"
+#include "core/base/result.h"
+#include "planning/fleet/demand.h"
+#include "planning/fleet/plan_fleet.h"
+#include "planning/fleet/site.h"
+#include "planning/schedule/instance.h"
 
 namespace tideline::fleet {
 

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "fleet/site_schedule.h"
+#include "planning/fleet/site_schedule.h"
 
 namespace tideline::fleet {
 

@@ -1,16 +1,16 @@
-#include "fleet/plan_fleet.h"
+#include "planning/fleet/plan_fleet.h"
 
 #include <algorithm>
 #include <memory>
 
 #include <fmt/format.h>
 
-#include "fleet/in_time.h"
-#include "fleet/lacking.h"
-#include "fleet/let_in.h"
-#include "fleet/mean_site.h"
-#include "fleet/plan_report.h"
-#include "fleet/site_policies.h"
+#include "planning/fleet/in_time.h"
+#include "planning/fleet/lacking.h"
+#include "planning/fleet/let_in.h"
+#include "planning/fleet/mean_site.h"
+#include "planning/fleet/plan_report.h"
+#include "planning/fleet/site_policies.h"
 
 namespace tideline::fleet {
 namespace {

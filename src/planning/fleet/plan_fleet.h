@@ -16,11 +16,11 @@
 #include <string_view>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "fleet/fleet.h"
-#include "fleet/profiles.h"
-#include "fleet/site.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/profiles.h"
+#include "planning/fleet/site.h"
 
 namespace tideline::fleet {
 
@@ -69,14 +69,14 @@ struct FleetCarriage {
 
 struct FleetTaskPlan {
   bool admitted = false;
-  std::uint32_t blocks = 0;              // on the gateway
-  std::string cut;                       // cut_name()
-  std::string codec = "raw";             // in which that crosses to the cloud
-  std::vector<std::size_t> nodes;        // that compute, gateways first
-  std::vector<FleetShare> shares;        // by source
-  std::optional<Millis> predicted;       // of a request that meets no other: cost/cost.h, of the source where it is longest
-  std::optional<Millis> bound;           // that requests stay below beside the others; queueing model
-  double cloud_cores = 0;                // mean
+  std::uint32_t blocks = 0;         // on the gateway
+  std::string cut;                  // cut_name()
+  std::string codec = "raw";        // in which that crosses to the cloud
+  std::vector<std::size_t> nodes;   // that compute, gateways first
+  std::vector<FleetShare> shares;   // by source
+  std::optional<Millis> predicted;  // of a request that meets no other: planning/cost/cost.h, of the source where it is longest
+  std::optional<Millis> bound;      // that requests stay below beside the others; queueing model
+  double cloud_cores = 0;           // mean
   std::vector<FleetCarriage> carriages;  // of a task whose camera's video may travel; to compare
   std::string why;                       // it was refused
   std::vector<FleetNeed> needs;

@@ -1,13 +1,13 @@
 // Goal: a fleet's plan keeps what it promises on the site that the file describes, and says why not where it does not.
 // Method: a site of hand-worked numbers; what the plan reserves is added up again; the simulator's judgement is in schedule/.
-#include "fleet/plan_fleet.h"
+#include "planning/fleet/plan_fleet.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "fleet/test_site.h"
-#include "schedule/checker.h"
-#include "schedule/queueing/queueing.h"
+#include "planning/fleet/test_site.h"
+#include "planning/schedule/checker.h"
+#include "planning/schedule/queueing/queueing.h"
 
 namespace tideline::fleet {
 namespace {

@@ -1,4 +1,4 @@
-#include "fleet/plan_report.h"
+#include "planning/fleet/plan_report.h"
 
 #include <algorithm>
 #include <map>
@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "fleet/site_policies.h"
+#include "planning/fleet/site_policies.h"
 
 namespace tideline::fleet {
 namespace {

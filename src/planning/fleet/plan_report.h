@@ -1,9 +1,9 @@
 // A schedule of a site told as the plan of its fleet: names, cuts, shares, predictions, and why the others were refused.
 #pragma once
 
-#include "fleet/lacking.h"
-#include "fleet/plan_fleet.h"
-#include "fleet/site_schedule.h"
+#include "planning/fleet/lacking.h"
+#include "planning/fleet/plan_fleet.h"
+#include "planning/fleet/site_schedule.h"
 
 namespace tideline::fleet {
 

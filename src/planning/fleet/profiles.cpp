@@ -1,11 +1,11 @@
-#include "fleet/profiles.h"
+#include "planning/fleet/profiles.h"
 
 #include <map>
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "platform/files.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
 
 namespace tideline::fleet {
 namespace {

@@ -4,9 +4,9 @@
 #include <memory>
 #include <vector>
 
-#include "base/result.h"
-#include "fleet/fleet.h"
-#include "profile/profile.h"
+#include "core/base/result.h"
+#include "planning/fleet/fleet.h"
+#include "planning/profile/profile.h"
 
 namespace tideline::fleet {
 

@@ -1,10 +1,10 @@
-#include "fleet/readmit.h"
+#include "planning/fleet/readmit.h"
 
 #include <algorithm>
 
-#include "fleet/in_time.h"
-#include "fleet/lacking.h"
-#include "fleet/let_in.h"
+#include "planning/fleet/in_time.h"
+#include "planning/fleet/lacking.h"
+#include "planning/fleet/let_in.h"
 
 namespace tideline::fleet {
 namespace {

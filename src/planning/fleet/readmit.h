@@ -15,8 +15,8 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "fleet/plan_fleet.h"
+#include "core/base/result.h"
+#include "planning/fleet/plan_fleet.h"
 
 namespace tideline::fleet {
 

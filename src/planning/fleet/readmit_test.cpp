@@ -1,12 +1,12 @@
 // Goal: a task that comes later is let in only where everybody's promise still holds, and no more of the others is touched than
 // is allowed.
 // Method: the site of test_site.h, filled until it is full; every answer is checked again by the plan of its placement.
-#include "fleet/readmit.h"
+#include "planning/fleet/readmit.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "fleet/test_site.h"
+#include "planning/fleet/test_site.h"
 
 namespace tideline::fleet {
 namespace {

@@ -1,4 +1,4 @@
-#include "fleet/site.h"
+#include "planning/fleet/site.h"
 
 #include <algorithm>
 #include <cmath>
@@ -9,9 +9,9 @@
 
 #include <fmt/format.h>
 
-#include "codec/video.h"
-#include "cost/cost.h"
-#include "profile/input_codec.h"
+#include "core/codec/video.h"
+#include "planning/cost/cost.h"
+#include "planning/profile/input_codec.h"
 
 namespace tideline::fleet {
 namespace {

@@ -1,4 +1,4 @@
-// A fleet as an instance of the scheduling problem (schedule/instance.h), and back. Pure functions; thread-safe.
+// A fleet as an instance of the scheduling problem (planning/schedule/instance.h), and back. Pure functions; thread-safe.
 //
 // Servers are the gateways, in the order of the cluster's nodes: the bandwidth of their uplink, and a processor of 1000
 // milliseconds per second, so that work is in milliseconds of that gateway and not in GFLOP. A request of a task carries the
@@ -10,12 +10,12 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "cost/cost.h"
-#include "fleet/fleet.h"
-#include "fleet/profiles.h"
-#include "plan/plan.h"
-#include "schedule/instance.h"
+#include "core/base/result.h"
+#include "planning/cost/cost.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/profiles.h"
+#include "planning/plan/plan.h"
+#include "planning/schedule/instance.h"
 
 namespace tideline::fleet {
 
@@ -41,8 +41,8 @@ Result<SiteInstance> unchecked_site_instance(const Fleet& fleet, const FleetProf
 // Milliseconds of a node's engine for blocks first .. last - 1 of a model; 0 for none.
 double run_ms(const Fleet& fleet, const FleetProfiles& profiles, std::size_t model, std::size_t node, std::uint32_t first,
               std::uint32_t last);
-// How the pictures of a task travel before a node decodes them: as its camera's own video (codec/video.h) where that may be and
-// is smaller, else as JPEGs, which is "raw".
+// How the pictures of a task travel before a node decodes them: as its camera's own video (core/codec/video.h) where that may be
+// and is smaller, else as JPEGs, which is "raw".
 struct PictureForm {
   std::string codec = "raw";
   double bytes = 0;  // of one request
@@ -63,7 +63,7 @@ Crossing crossing_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
 // The plan of a task's requests from one of its sources with so many blocks on the gateway.
 Plan plan_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const FleetSource& source,
              std::uint32_t blocks);
-// What such a request takes alone on the site: cost/cost.h. kInfeasible when its blocks do not fit their nodes.
+// What such a request takes alone on the site: planning/cost/cost.h. kInfeasible when its blocks do not fit their nodes.
 Result<Estimate> estimate_alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task,
                                 const FleetSource& source, std::uint32_t blocks);
 Result<Millis> alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const FleetSource& source,

@@ -1,4 +1,4 @@
-#include "fleet/site_policies.h"
+#include "planning/fleet/site_policies.h"
 
 #include <algorithm>
 #include <functional>
@@ -8,13 +8,13 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.h"
-#include "fleet/sums.h"
-#include "schedule/certify.h"
-#include "schedule/dual.h"
-#include "schedule/online/online_policy.h"
-#include "schedule/online/run.h"
-#include "schedule/policy.h"
+#include "core/base/text.h"
+#include "planning/fleet/sums.h"
+#include "planning/schedule/certify.h"
+#include "planning/schedule/dual.h"
+#include "planning/schedule/online/online_policy.h"
+#include "planning/schedule/online/run.h"
+#include "planning/schedule/policy.h"
 
 namespace tideline::fleet {
 namespace {

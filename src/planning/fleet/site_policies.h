@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <vector>
 
-#include "fleet/demand.h"
-#include "fleet/plan_fleet.h"
-#include "fleet/site_schedule.h"
+#include "planning/fleet/demand.h"
+#include "planning/fleet/plan_fleet.h"
+#include "planning/fleet/site_schedule.h"
 
 namespace tideline::fleet {
 

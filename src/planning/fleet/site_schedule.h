@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "fleet/plan_fleet.h"
-#include "fleet/site.h"
-#include "schedule/extended/extended.h"
+#include "planning/fleet/plan_fleet.h"
+#include "planning/fleet/site.h"
+#include "planning/schedule/extended/extended.h"
 
 namespace tideline::fleet {
 

@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "fleet/fleet.h"
-#include "fleet/profiles.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/profiles.h"
 
 namespace tideline::fleet {
 

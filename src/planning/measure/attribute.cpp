@@ -1,4 +1,4 @@
-#include "measure/attribute.h"
+#include "planning/measure/attribute.h"
 
 #include <algorithm>
 #include <string>

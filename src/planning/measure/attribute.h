@@ -4,9 +4,9 @@
 
 #include <vector>
 
-#include "base/units.h"
-#include "engine/engine.h"
-#include "model/chain.h"
+#include "core/base/units.h"
+#include "models/engine/engine.h"
+#include "models/model/chain.h"
 
 namespace tideline {
 

@@ -1,12 +1,12 @@
-#include "measure/bench.h"
+#include "planning/measure/bench.h"
 
 #include <algorithm>
 #include <set>
 
-#include "base/text.h"
-#include "measure/samples.h"
-#include "model/segment.h"
-#include "platform/host.h"
+#include "core/base/text.h"
+#include "core/platform/host.h"
+#include "models/model/segment.h"
+#include "planning/measure/samples.h"
 
 namespace tideline {
 namespace {

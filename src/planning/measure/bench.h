@@ -11,11 +11,11 @@
 #include <string>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "engine/engine.h"
-#include "model/chain.h"
-#include "model/model.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "models/engine/engine.h"
+#include "models/model/chain.h"
+#include "models/model/model.h"
 
 namespace tideline {
 

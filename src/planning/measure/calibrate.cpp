@@ -1,4 +1,4 @@
-#include "measure/calibrate.h"
+#include "planning/measure/calibrate.h"
 
 #include <algorithm>
 #include <map>
@@ -7,13 +7,13 @@
 #include <thread>
 #include <utility>
 
-#include "base/limits.h"
-#include "engine/probe.h"
-#include "measure/memory_bench.h"
-#include "measure/operator_cases.h"
-#include "measure/samples.h"
-#include "model/model.h"
-#include "platform/host.h"
+#include "core/base/limits.h"
+#include "core/platform/host.h"
+#include "models/engine/probe.h"
+#include "models/model/model.h"
+#include "planning/measure/memory_bench.h"
+#include "planning/measure/operator_cases.h"
+#include "planning/measure/samples.h"
 
 namespace tideline {
 namespace {

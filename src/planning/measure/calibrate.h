@@ -4,10 +4,10 @@
 #include <functional>
 #include <string_view>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "engine/engine.h"
-#include "profile/calibration.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "models/engine/engine.h"
+#include "planning/profile/calibration.h"
 
 namespace tideline {
 

@@ -1,15 +1,15 @@
 // Goal: a calibration is complete and as its format says, can be stopped early (nothing) and late (what there is), and what is
 // measured of memory has the order that any machine has. Nothing here asserts a time.
-#include "measure/calibrate.h"
+#include "planning/measure/calibrate.h"
 
 #include <algorithm>
 #include <set>
 
 #include <gtest/gtest.h>
 
-#include "measure/memory_bench.h"
-#include "measure/operator_cases.h"
-#include "measure/samples.h"
+#include "planning/measure/memory_bench.h"
+#include "planning/measure/operator_cases.h"
+#include "planning/measure/samples.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "measure/codecs.h"
+#include "planning/measure/codecs.h"
 
 #include <algorithm>
 #include <chrono>
@@ -8,9 +8,9 @@
 #include <numeric>
 #include <optional>
 
-#include "codec/codec.h"
-#include "platform/host.h"
-#include "tensor/half.h"
+#include "core/codec/codec.h"
+#include "core/platform/host.h"
+#include "core/tensor/half.h"
 
 namespace tideline {
 namespace {

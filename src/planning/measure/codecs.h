@@ -7,11 +7,11 @@
 #include <string_view>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "measure/bench.h"
-#include "model/chain.h"
-#include "profile/profile.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "models/model/chain.h"
+#include "planning/measure/bench.h"
+#include "planning/profile/profile.h"
 
 namespace tideline {
 

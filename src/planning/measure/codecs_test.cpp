@@ -1,6 +1,6 @@
 // Goal: what a profile says of a codec is what happens: the bytes of encode(), and the answer of the blocks behind the cut when
 // they get what decode() gives. Method: the same by hand, with segments extracted here; nothing asserts a time.
-#include "measure/codecs.h"
+#include "planning/measure/codecs.h"
 
 #include <cmath>
 #include <cstdlib>
@@ -9,10 +9,10 @@
 
 #include <gtest/gtest.h>
 
-#include "codec/codec.h"
-#include "engine/probe.h"
-#include "engine/test_models.h"
-#include "model/segment.h"
+#include "core/codec/codec.h"
+#include "models/engine/probe.h"
+#include "models/engine/test_models.h"
+#include "models/model/segment.h"
 
 namespace tideline {
 namespace {

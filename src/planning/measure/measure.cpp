@@ -1,4 +1,4 @@
-#include "measure/measure.h"
+#include "planning/measure/measure.h"
 
 #include <algorithm>
 #include <array>
@@ -7,13 +7,13 @@
 #include <set>
 #include <string>
 
-#include "base/limits.h"
-#include "measure/attribute.h"
-#include "measure/calibrate.h"
-#include "measure/codecs.h"
-#include "measure/samples.h"
-#include "platform/host.h"
-#include "profile/fit.h"
+#include "core/base/limits.h"
+#include "core/platform/host.h"
+#include "planning/measure/attribute.h"
+#include "planning/measure/calibrate.h"
+#include "planning/measure/codecs.h"
+#include "planning/measure/samples.h"
+#include "planning/profile/fit.h"
 
 namespace tideline {
 namespace {

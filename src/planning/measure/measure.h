@@ -6,15 +6,15 @@
 #include <string_view>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "engine/engine.h"
-#include "measure/bench.h"
-#include "model/chain.h"
-#include "model/model.h"
-#include "profile/calibration.h"
-#include "profile/predictor.h"
-#include "profile/profile.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "models/engine/engine.h"
+#include "models/model/chain.h"
+#include "models/model/model.h"
+#include "planning/measure/bench.h"
+#include "planning/profile/calibration.h"
+#include "planning/profile/predictor.h"
+#include "planning/profile/profile.h"
 
 namespace tideline {
 
@@ -23,7 +23,7 @@ struct MeasureOptions {
   // a model, some blocks have only what the engine's own profile says.
   Millis time{20'000};
   std::uint64_t seed = 1;
-  // Codecs to measure for every cut (codec/codec.h), within the same time. Empty: none.
+  // Codecs to measure for every cut (core/codec/codec.h), within the same time. Empty: none.
   std::vector<std::string> codecs;
   // What they do to the answer: of every cut, whatever time that takes, or only as far as a share of `time` goes.
   bool all_answers = false;

@@ -1,12 +1,12 @@
-#include "measure/measure_exit.h"
+#include "planning/measure/measure_exit.h"
 
 #include <algorithm>
 #include <map>
 #include <set>
 
-#include "base/check.h"
-#include "measure/codecs.h"
-#include "measure/samples.h"
+#include "core/base/check.h"
+#include "planning/measure/codecs.h"
+#include "planning/measure/samples.h"
 
 namespace tideline {
 namespace {

@@ -3,8 +3,8 @@
 
 #include <vector>
 
-#include "base/result.h"
-#include "measure/measure.h"
+#include "core/base/result.h"
+#include "planning/measure/measure.h"
 
 namespace tideline {
 

@@ -1,17 +1,17 @@
 // Goal: a measured profile is complete and fits its chain, kernels are attributed without loss, and measuring can be stopped.
 // Nothing here asserts a time: `tideline profile --check` and bench/profile do.
-#include "measure/measure.h"
+#include "planning/measure/measure.h"
 
 #include <cstdlib>
 #include <numeric>
 
 #include <gtest/gtest.h>
 
-#include "engine/probe.h"
-#include "engine/test_models.h"
-#include "measure/attribute.h"
-#include "measure/measure_exit.h"
-#include "zoo/zoo.h"
+#include "models/engine/probe.h"
+#include "models/engine/test_models.h"
+#include "models/zoo/zoo.h"
+#include "planning/measure/attribute.h"
+#include "planning/measure/measure_exit.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "measure/memory_bench.h"
+#include "planning/measure/memory_bench.h"
 
 #include <algorithm>
 #include <cstring>
@@ -9,7 +9,7 @@
 #include <random>
 #include <span>
 
-#include "platform/host.h"
+#include "core/platform/host.h"
 
 namespace tideline {
 namespace {

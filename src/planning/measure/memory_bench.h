@@ -4,9 +4,9 @@
 #include <functional>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "profile/calibration.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "planning/profile/calibration.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "measure/network_cases.h"
+#include "planning/measure/network_cases.h"
 
 #include <algorithm>
 #include <cmath>

@@ -5,7 +5,7 @@
 
 #include <cstdint>
 
-#include "zoo/onnx_builder.h"
+#include "models/zoo/onnx_builder.h"
 
 namespace tideline {
 

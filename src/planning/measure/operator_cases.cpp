@@ -1,13 +1,13 @@
-#include "measure/operator_cases.h"
+#include "planning/measure/operator_cases.h"
 
 #include <algorithm>
 #include <array>
 #include <cmath>
 
-#include "base/check.h"
-#include "measure/network_cases.h"
-#include "profile/calibration.h"
-#include "zoo/onnx_builder.h"
+#include "core/base/check.h"
+#include "models/zoo/onnx_builder.h"
+#include "planning/measure/network_cases.h"
+#include "planning/profile/calibration.h"
 
 namespace tideline {
 namespace {

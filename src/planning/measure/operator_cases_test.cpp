@@ -1,14 +1,14 @@
 // Goal: every case is a model that the engine runs, of the ops that its kind says, and sizes are spread and bounded. Method: the
 // first sizes of every kind are loaded and run; FLOPs are counted from the file by the model library and by hand for one case.
-#include "measure/operator_cases.h"
+#include "planning/measure/operator_cases.h"
 
 #include <set>
 
 #include <gtest/gtest.h>
 
-#include "engine/engine.h"
-#include "engine/probe.h"
-#include "model/model.h"
+#include "models/engine/engine.h"
+#include "models/engine/probe.h"
+#include "models/model/model.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "measure/power_bench.h"
+#include "planning/measure/power_bench.h"
 
 #include <chrono>
 #include <condition_variable>

@@ -3,10 +3,10 @@
 
 #include <functional>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "platform/power.h"
-#include "profile/profile.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/platform/power.h"
+#include "planning/profile/profile.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
 // Goal: idling and computing are told apart, and counters that start again in between do not matter. Method: a made-up counter of
 // small range that the load itself advances, so that the power under load follows from how often it ran.
-#include "measure/power_bench.h"
+#include "planning/measure/power_bench.h"
 
 #include <filesystem>
 #include <fstream>
@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-#include "platform/temp_folder.h"
+#include "core/platform/temp_folder.h"
 
 namespace tideline {
 namespace {

@@ -5,9 +5,9 @@
 
 #include <gtest/gtest.h>
 
-#include "engine/probe.h"
-#include "measure/calibrate.h"
-#include "measure/measure.h"
+#include "models/engine/probe.h"
+#include "planning/measure/calibrate.h"
+#include "planning/measure/measure.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "measure/samples.h"
+#include "planning/measure/samples.h"
 
 #include <algorithm>
 #include <cmath>

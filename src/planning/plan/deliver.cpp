@@ -4,9 +4,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.h"
-#include "cluster/routes.h"
-#include "plan/program.h"
+#include "core/base/text.h"
+#include "planning/cluster/routes.h"
+#include "planning/plan/program.h"
 
 namespace tideline {
 namespace {

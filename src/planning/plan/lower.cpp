@@ -3,11 +3,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "cluster/routes.h"
-#include "codec/video.h"
-#include "plan/program.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/codec/video.h"
+#include "planning/cluster/routes.h"
+#include "planning/plan/program.h"
 
 namespace tideline {
 namespace {

@@ -1,14 +1,14 @@
-#include "plan/plan.h"
+#include "planning/plan/plan.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "base/json.h"
-#include "base/limits.h"
-#include "base/name.h"
-#include "base/text.h"
-#include "codec/video.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "core/base/name.h"
+#include "core/base/text.h"
+#include "core/codec/video.h"
 
 namespace tideline {
 namespace {

@@ -6,7 +6,7 @@
 //        .segments = {{.at = 0, .node = "camera", .first_block = 0, .last_block = 3},
 //                     {.at = 2, .node = "server", .first_block = 4, .last_block = 9}}}
 //
-// plan/program.h lowers it to what each node does.
+// planning/plan/program.h lowers it to what each node does.
 #pragma once
 
 #include <cstdint>
@@ -15,9 +15,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/hash.h"
-#include "base/limits.h"
-#include "base/result.h"
+#include "core/base/hash.h"
+#include "core/base/limits.h"
+#include "core/base/result.h"
 
 namespace tideline {
 
@@ -41,7 +41,7 @@ struct ResultTo {
 inline const ResultTo ResultTo::kSource{"source"};
 inline const ResultTo ResultTo::kNowhere{"nowhere"};
 // kInvalidArgument for what is neither of the two words nor can be a node's name. Whether there is such a node, only a cluster
-// says: result_to_in() of plan/program.h.
+// says: result_to_in() of planning/plan/program.h.
 Result<ResultTo> result_to_from(std::string_view word);
 
 struct Plan {
@@ -50,19 +50,19 @@ struct Plan {
   Sha256 chain_sha256;
   // The walk of a request: names from the source back to the source, each move up a link of the cluster or back down the one that
   // it came by. {"camera"} when the source runs everything. Empty, as version 1 of the file has it, for segments along a path:
-  // complete_plan() of plan/program.h then finds the route.
+  // complete_plan() of planning/plan/program.h then finds the route.
   std::vector<std::string> route;
-  std::vector<std::string> codecs;  // one for each move of the route (codec/codec.h); empty: all "raw"
+  std::vector<std::string> codecs;  // one for each move of the route (core/codec/codec.h); empty: all "raw"
   // Ascending in `at`; together they cover every block once. A node that is visited twice may have two.
   std::vector<PlanSegment> segments;
   ResultTo result_to = ResultTo::kSource;
   // How far an answer may be off, as a share of its largest number, when a codec loses something: what it was planned for.
   std::optional<double> tolerance = std::nullopt;
   // The output by which a request leaves early; absent: it runs to the end. Blocks are then those of that exit's chain
-  // (model/chain.h), of which chain_sha256 is.
+  // (models/model/chain.h), of which chain_sha256 is.
   std::optional<std::string> exit = std::nullopt;
   // Cuts inside blocks of the model's own chain, each by the tensors that cross it; blocks are then those of the chain that
-  // with_cuts() of model/chain.h makes of it.
+  // with_cuts() of models/model/chain.h makes of it.
   std::vector<std::vector<std::string>> inner_cuts = {};
   bool operator==(const Plan&) const = default;
 };

@@ -1,5 +1,5 @@
 // Goal: a plan file says what was written, and every malformed one is refused with the place.
-#include "plan/plan.h"
+#include "planning/plan/plan.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -20,12 +20,12 @@
 #include <utility>
 #include <vector>
 
-#include "base/cache_rules.h"
-#include "base/result.h"
-#include "cluster/cluster.h"
-#include "model/chain.h"
-#include "model/exit_rule.h"
-#include "plan/plan.h"
+#include "core/base/cache_rules.h"
+#include "core/base/result.h"
+#include "models/model/chain.h"
+#include "models/model/exit_rule.h"
+#include "planning/cluster/cluster.h"
+#include "planning/plan/plan.h"
 
 namespace tideline {
 
@@ -41,7 +41,7 @@ struct GatedExit {
 // Answers that the node which makes a cut's tensors keeps, to repeat them where it makes the same again.
 struct GatedCache {
   std::uint32_t after = 0;     // blocks that are done when it is asked; 1 to those of the chain - 1
-  std::uint32_t distance = 0;  // the most bits in which two keys may differ (gates/feature_key.h)
+  std::uint32_t distance = 0;  // the most bits in which two keys may differ (models/gates/feature_key.h)
   std::uint32_t size = 0;      // answers
   double check = 0;            // the share of hits that are computed all the same
   Eviction eviction = Eviction::kLru;
@@ -77,7 +77,7 @@ struct ProgramStage {
   std::uint32_t next = 0;  // this and the next two, of meaning for kCall
   std::string next_node;
   std::uint32_t link = 0;
-  std::string codec = "raw";  // of what leaves (codec/codec.h); the last stage's result is raw
+  std::string codec = "raw";  // of what leaves (core/codec/codec.h); the last stage's result is raw
   // Its outputs are the answer, which is wanted here: they stay, and what goes home is the word that they are here.
   bool keeps_answer = false;
   std::vector<ProgramGate> gates = {};     // in the order in which they are asked

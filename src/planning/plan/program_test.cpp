@@ -1,6 +1,6 @@
 // Goal: a plan becomes the program that the header describes, on chains and on graphs; plans that fit no cluster and programs
 // that are no walk are refused with their sentence. Method: small clusters by hand; one change at a time to a good program.
-#include "plan/program.h"
+#include "planning/plan/program.h"
 
 #include <functional>
 

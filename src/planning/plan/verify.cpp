@@ -3,10 +3,10 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "codec/video.h"
-#include "plan/program.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/codec/video.h"
+#include "planning/plan/program.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "planner/deadline_map.h"
+#include "planning/planner/deadline_map.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,9 +6,9 @@
 #include <optional>
 #include <utility>
 
-#include "planner/exits.h"
-#include "planner/search/walks.h"
-#include "planner/what_if.h"
+#include "planning/planner/exits.h"
+#include "planning/planner/search/walks.h"
+#include "planning/planner/what_if.h"
 
 namespace tideline {
 

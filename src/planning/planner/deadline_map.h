@@ -13,8 +13,8 @@
 #include <span>
 #include <vector>
 
-#include "base/result.h"
-#include "planner/planner.h"
+#include "core/base/result.h"
+#include "planning/planner/planner.h"
 
 namespace tideline {
 

@@ -1,12 +1,12 @@
-#include "planner/exits.h"
+#include "planning/planner/exits.h"
 
 #include <algorithm>
 #include <cmath>
 #include <optional>
 #include <utility>
 
-#include "planner/route_candidates.h"
-#include "planner/search/walks.h"
+#include "planning/planner/route_candidates.h"
+#include "planning/planner/search/walks.h"
 
 namespace tideline {
 namespace {

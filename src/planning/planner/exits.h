@@ -1,4 +1,4 @@
-// Plans of models with early outputs. Internal to src/planner.
+// Plans of models with early outputs. Internal to src/planning/planner.
 //
 // Each *ending*, the model's end or an exit, has its own chain of blocks and so a profile of its own (profile.h, at_exit()):
 // planning for an ending is planning a model. A question is answered by the best of its endings, the most accurate one first, as
@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "planner/planner.h"
+#include "planning/planner/planner.h"
 
 namespace tideline {
 

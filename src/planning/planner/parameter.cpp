@@ -1,4 +1,4 @@
-#include "planner/parameter.h"
+#include "planning/planner/parameter.h"
 
 #include <algorithm>
 #include <charconv>
@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "base/units.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
 
 namespace tideline {
 namespace {

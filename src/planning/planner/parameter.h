@@ -20,10 +20,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/result.h"
-#include "cluster/cluster.h"
-#include "planner/question.h"
-#include "planner/table.h"
+#include "core/base/result.h"
+#include "planning/cluster/cluster.h"
+#include "planning/planner/question.h"
+#include "planning/planner/table.h"
 
 namespace tideline {
 

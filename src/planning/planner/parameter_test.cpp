@@ -1,5 +1,5 @@
 // Goal: parameters are read strictly, named so that they can be read again, and change exactly what they say.
-#include "planner/parameter.h"
+#include "planning/planner/parameter.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,13 +1,13 @@
 // Planner: where the blocks of a model should run on the nodes of a cluster, and by which route. A planner is a pure function:
-// the same request gives the same plan. Every value is cost/cost.h's estimate; a planner may search with its own arithmetic but
-// never judges with it.
+// the same request gives the same plan. Every value is planning/cost/cost.h's estimate; a planner may search with its own
+// arithmetic but never judges with it.
 //
 //   PlanRequest request{.cost = {.cluster = &cluster, .profiles = {&profile, &profile, &profile}}};
 //   TIDELINE_TRY(const PlanResult result, run_planner(request, "auto"));
 //   fmt::print("{} ms\n", result.estimate.latency.count());
 //
-// Ties go to the lower place (cluster/routes.h): of the plans with the least latency, the one whose last block runs at the lowest
-// place, then the block before it, and so on. On a chain place i is node i.
+// Ties go to the lower place (planning/cluster/routes.h): of the plans with the least latency, the one whose last block runs at
+// the lowest place, then the block before it, and so on. On a chain place i is node i.
 #pragma once
 
 #include <cstdint>
@@ -17,13 +17,13 @@
 #include <string_view>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "cost/cost.h"
-#include "plan/plan.h"
-#include "planner/question.h"
-#include "planner/table_walks.h"
-#include "planner/why_not.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "planning/cost/cost.h"
+#include "planning/plan/plan.h"
+#include "planning/planner/question.h"
+#include "planning/planner/table_walks.h"
+#include "planning/planner/why_not.h"
 
 namespace tideline {
 
@@ -80,7 +80,7 @@ std::string planner_names();
 // table of a graph it is min-cut. A difference below a billionth is a tie, and aaiot's. A question beyond latency is answered by
 // labels (docs/algorithms/labels.md); exhaustive, native and edgent take it too. These, and auto for plain latency where a codec
 // wins, choose codecs; the others send everything raw. A question that says something about accuracy may be answered by a plan
-// that leaves by an exit (plan.exit), as far as every profile has it: planner/exits.h. kNotFound for an unknown name,
+// that leaves by an exit (plan.exit), as far as every profile has it: planning/planner/exits.h. kNotFound for an unknown name,
 // kInvalidArgument for cluster and profiles that do not fit, kInfeasible (with the reason for each node) when no placement keeps
 // the memory limits, kUnsupported when the planner gives up, kInternal when its plan does not verify.
 Result<PlanResult> run_planner(const PlanRequest& request, std::string_view planner);
@@ -94,9 +94,9 @@ struct Candidate {
   Values values = {};
   std::string ruled_out = {};         // by which limits, memory included; empty: by none
   std::vector<std::string> via = {};  // of a route: its nodes from the source to the last that it can reach
-  bool is_tie = false;                // nobody can say whether it is better or worse than the answer: planner/ties.h
+  bool is_tie = false;                // nobody can say whether it is better or worse than the answer: planning/planner/ties.h
   std::optional<WalkPlan> walk = {};  // of a table
-  // What session/choose.h says of it for people.
+  // What planning/choose/choose.h says of it for people.
   bool is_chosen = false;  // it is the answer
   std::string name = {};   // "everything on server", "the best split"
   std::string where = {};  // "split camera 0-3 | server 4-30"

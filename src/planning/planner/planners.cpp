@@ -1,5 +1,5 @@
 // The list of planners, and what runs one of them on a model.
-#include "planner/planner.h"
+#include "planning/planner/planner.h"
 
 #include <algorithm>
 #include <array>
@@ -7,14 +7,14 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "codec/codec.h"
-#include "planner/exits.h"
-#include "planner/route_candidates.h"
-#include "planner/search/model_walks.h"
-#include "planner/search/problem.h"
-#include "planner/search/walks.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/codec/codec.h"
+#include "planning/planner/exits.h"
+#include "planning/planner/route_candidates.h"
+#include "planning/planner/search/model_walks.h"
+#include "planning/planner/search/problem.h"
+#include "planning/planner/search/walks.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "planner/question.h"
+#include "planning/planner/question.h"
 
 #include <algorithm>
 #include <charconv>
@@ -7,10 +7,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/energy.h"
-#include "base/text.h"
-#include "base/units.h"
-#include "cost/bill.h"
+#include "core/base/energy.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
+#include "planning/cost/bill.h"
 
 namespace tideline {
 namespace {

@@ -1,14 +1,14 @@
 // The best plan along each route: the same search on a cluster that has no other links.
-#include "planner/route_candidates.h"
+#include "planning/planner/route_candidates.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "cluster/routes.h"
-#include "planner/search/walks.h"
+#include "core/base/limits.h"
+#include "planning/cluster/routes.h"
+#include "planning/planner/search/walks.h"
 
 namespace tideline {
 namespace {

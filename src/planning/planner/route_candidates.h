@@ -1,11 +1,11 @@
-// The best plan along one route (route_candidates.cpp). Internal to src/planner.
+// The best plan along one route (route_candidates.cpp). Internal to src/planning/planner.
 #pragma once
 
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "planner/planner.h"
+#include "planning/planner/planner.h"
 
 namespace tideline {
 

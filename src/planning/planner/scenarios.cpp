@@ -1,6 +1,6 @@
-#include "planner/scenarios.h"
+#include "planning/planner/scenarios.h"
 
-#include "planner/search/walks.h"
+#include "planning/planner/search/walks.h"
 
 namespace tideline {
 

@@ -1,5 +1,5 @@
 // Scenarios: one planning problem, a model on a cluster or a table, with any one of its numbers at another value. What asks such
-// questions (what_if.h, session/vary.h) needs not know which of them it is.
+// questions (what_if.h, planning/explain/vary.h) needs not know which of them it is.
 //
 //   const auto scenarios = scenarios_of(request, loads);
 //   TIDELINE_TRY(const Candidate plan, scenarios->best({{parameter, 4.25e6}}, scenarios->question, "auto"));
@@ -11,10 +11,10 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "planner/parameter.h"
-#include "planner/planner.h"
-#include "planner/table_walks.h"
+#include "core/base/result.h"
+#include "planning/planner/parameter.h"
+#include "planning/planner/planner.h"
+#include "planning/planner/table_walks.h"
 
 namespace tideline {
 

@@ -1,9 +1,9 @@
 // A model on a cluster, with one number changed.
 #include <algorithm>
 
-#include "base/limits.h"
-#include "cluster/routes.h"
-#include "planner/scenarios.h"
+#include "core/base/limits.h"
+#include "planning/cluster/routes.h"
+#include "planning/planner/scenarios.h"
 
 namespace tideline {
 namespace {

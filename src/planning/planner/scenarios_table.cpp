@@ -3,10 +3,10 @@
 #include <array>
 #include <cmath>
 
-#include "base/limits.h"
-#include "planner/scenarios.h"
-#include "planner/search/graph_routes.h"
-#include "planner/search/walks.h"
+#include "core/base/limits.h"
+#include "planning/planner/scenarios.h"
+#include "planning/planner/search/graph_routes.h"
+#include "planning/planner/search/walks.h"
 
 namespace tideline {
 namespace {

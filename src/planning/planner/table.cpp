@@ -1,15 +1,15 @@
-#include "planner/table.h"
+#include "planning/planner/table.h"
 
 #include <algorithm>
 #include <queue>
 
 #include <fmt/format.h>
 
-#include "base/check.h"
-#include "base/json.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "platform/files.h"
+#include "core/base/check.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
 
 namespace tideline {
 namespace {

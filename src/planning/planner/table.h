@@ -9,9 +9,9 @@
 // A placement gives each op a device; devices never decrease along an edge. Its value (AAIoT, eq. 3, with a round trip per hop):
 //   sum over ops i: runtime_ms[i][device of i]
 // + sum over links j below the highest device used: 1000 * (crossing_j + result_bytes) / bytes_per_s_j + rtt_ms_j
-// which is cost/cost.h's formula for a request that goes up to the highest device and home, with half of the round trip each way.
-// crossing_j are the bytes of the tensors made at or below device j and needed above it, each once however many ops need
-// it. The input is made on device 0 and needed by the ops without predecessor.
+// which is planning/cost/cost.h's formula for a request that goes up to the highest device and home, with half of the round trip
+// each way. crossing_j are the bytes of the tensors made at or below device j and needed above it, each once however many ops
+// need it. The input is made on device 0 and needed by the ops without predecessor.
 //
 // Worked example: one op, runtime_ms [50, 10], input 150,528 B, result 4,000 B, a link of 1.25e6 B/s and 4 ms: on device 0
 // 50 ms, on device 1 10 + 1000 * 154,528 / 1.25e6 + 4 = 137.6224 ms.
@@ -26,9 +26,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/result.h"
-#include "base/units.h"
-#include "cluster/cluster.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline {
 
@@ -82,7 +82,7 @@ struct Table {
   bool is_chain = true;
   double input_bytes = 0;
   double result_bytes = 0;
-  // The rest is of version 2; planner/walk.h has its definition.
+  // The rest is of version 2; planning/planner/walk.h has its definition.
   int version = 1;
   std::uint32_t source = 0;
   std::vector<std::optional<double>> device_memory_bytes;  // [device]

@@ -1,9 +1,9 @@
 // The planners on tables: the same algorithms, judged by the table's definition.
 #include <algorithm>
 
-#include "base/check.h"
-#include "planner/search/problem.h"
-#include "planner/table.h"
+#include "core/base/check.h"
+#include "planning/planner/search/problem.h"
+#include "planning/planner/table.h"
 
 namespace tideline {
 namespace {
@@ -39,7 +39,7 @@ TablePlan native_table_plan(const Table& table, std::uint32_t device) {
 
 Result<TablePlan> plan_table(const Table& table, std::string_view planner) {
   if (table.version != 1)
-    return Error{ErrorCode::kUnsupported, "[plan] a table of version 2 is planned over walks (planner/table_walks.h)"};
+    return Error{ErrorCode::kUnsupported, "[plan] a table of version 2 is planned over walks (planning/planner/table_walks.h)"};
   std::string_view used = planner;
   TIDELINE_TRY(const Solution solution, run_solver(make_problem(table), context_of(table), planner, used));
   return finish(table, solution.by.empty() ? used : solution.by, solution);

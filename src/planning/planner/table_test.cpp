@@ -1,6 +1,6 @@
 // Goal: tables are read strictly, their value is the definition's, and the planners answer what can be worked out by hand.
-#include "planner/table.h"
-#include "planner/planner.h"
+#include "planning/planner/table.h"
+#include "planning/planner/planner.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

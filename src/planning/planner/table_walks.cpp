@@ -1,17 +1,17 @@
-#include "planner/table_walks.h"
+#include "planning/planner/table_walks.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "planner/planner.h"
-#include "planner/search/graph_exits.h"
-#include "planner/search/graph_routes.h"
-#include "planner/search/graph_walks.h"
-#include "planner/search/walks.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "planning/planner/planner.h"
+#include "planning/planner/search/graph_exits.h"
+#include "planning/planner/search/graph_routes.h"
+#include "planning/planner/search/graph_walks.h"
+#include "planning/planner/search/walks.h"
 
 namespace tideline {
 namespace {

@@ -1,6 +1,6 @@
 // Any question about a table of version 2: the best walk, the trade-off, why there is none. Pure functions; exact unless the
-// answer's note says what was left out. Every answer is judged by planner/walk.h; a search that had another idea of it is a
-// defect.
+// answer's note says what was left out. Every answer is judged by planning/planner/walk.h; a search that had another idea of it
+// is a defect.
 //
 //   TIDELINE_TRY(const WalkPlan plan, plan_walk(table, {.objective = Objective::kEnergy, .limits = limits}, "auto", cancel));
 //   fmt::print("{} J\n", plan.value.total.energy_j);
@@ -14,11 +14,11 @@
 #include <string_view>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "planner/question.h"
-#include "planner/walk.h"
-#include "planner/why_not.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "planning/planner/question.h"
+#include "planning/planner/walk.h"
+#include "planning/planner/why_not.h"
 
 namespace tideline {
 
@@ -32,9 +32,10 @@ struct WalkPlan {
   bool operator==(const WalkPlan&) const = default;
 };
 
-// "auto" is labels, for a graph of ops min-cut or down-sets (planner/search/graph_walks.h); "exhaustive" tries every walk and is
-// for small tables. kInfeasible when no walk keeps the limits (why_not() says more); kInvalidArgument for a question that the
-// table cannot answer (energy without power numbers, keep_on_source beyond the ops); kUnsupported when it would take too long.
+// "auto" is labels, for a graph of ops min-cut or down-sets (planning/planner/search/graph_walks.h); "exhaustive" tries every
+// walk and is for small tables. kInfeasible when no walk keeps the limits (why_not() says more); kInvalidArgument for a question
+// that the table cannot answer (energy without power numbers, keep_on_source beyond the ops); kUnsupported when it would take too
+// long.
 Result<WalkPlan> plan_walk(const Table& table, const Question& question, std::string_view planner, const CancelToken& cancel);
 
 // Any walk of a chain with at most this period, whatever the question's limits; nothing when there is none.

@@ -1,4 +1,4 @@
-#include "planner/ties.h"
+#include "planning/planner/ties.h"
 
 #include <algorithm>
 #include <cmath>

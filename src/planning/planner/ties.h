@@ -4,8 +4,8 @@
 
 #include <span>
 
-#include "base/result.h"
-#include "planner/planner.h"
+#include "core/base/result.h"
+#include "planning/planner/planner.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
 // Goal: plans that differ by less than the hosts do are ties, and others are not. Method: a site whose values are worked out by
 // hand; profiles whose runs differ by known shares.
-#include "planner/ties.h"
+#include "planning/planner/ties.h"
 
 #include <gtest/gtest.h>
 

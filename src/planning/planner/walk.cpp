@@ -1,12 +1,12 @@
 // Written from the definition alone: it shares no arithmetic with the searches.
-#include "planner/walk.h"
+#include "planning/planner/walk.h"
 
 #include <algorithm>
 #include <numeric>
 
 #include <fmt/format.h>
 
-#include "base/check.h"
+#include "core/base/check.h"
 
 namespace tideline {
 namespace {

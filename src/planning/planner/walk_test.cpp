@@ -2,7 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "planner/table_walks.h"
+#include "planning/planner/table_walks.h"
 
 namespace tideline {
 namespace {

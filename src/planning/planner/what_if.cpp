@@ -1,4 +1,4 @@
-#include "planner/what_if.h"
+#include "planning/planner/what_if.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "planner/route_candidates.h"
-#include "planner/search/walk_problem.h"
+#include "core/base/limits.h"
+#include "planning/planner/route_candidates.h"
+#include "planning/planner/search/walk_problem.h"
 
 namespace tideline {
 

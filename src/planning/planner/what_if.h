@@ -1,5 +1,5 @@
 // What would have to change for another plan to win: for each candidate beside the answer the least change of one parameter
-// (planner/parameter.h) at which a plan of its kind would be chosen.
+// (planning/planner/parameter.h) at which a plan of its kind would be chosen.
 //
 // Latency and energy of one plan are straight lines in 1/bandwidth, in a node's factor and in a round-trip time, so the best
 // value over all plans is concave and piecewise linear, and so is the best of a kind. Where the two first meet is found by
@@ -16,11 +16,11 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "planner/parameter.h"
-#include "planner/planner.h"
-#include "planner/scenarios.h"
-#include "planner/table_walks.h"
+#include "core/base/result.h"
+#include "planning/planner/parameter.h"
+#include "planning/planner/planner.h"
+#include "planning/planner/scenarios.h"
+#include "planning/planner/table_walks.h"
 
 namespace tideline {
 

@@ -1,11 +1,11 @@
-#include "planner/why_not.h"
+#include "planning/planner/why_not.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "planner/search/walks.h"
+#include "planning/planner/search/walks.h"
 
 namespace tideline {
 

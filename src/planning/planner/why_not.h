@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "planner/question.h"
+#include "core/base/result.h"
+#include "planning/planner/question.h"
 
 namespace tideline {
 

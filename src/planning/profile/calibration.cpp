@@ -1,13 +1,13 @@
-#include "profile/calibration.h"
+#include "planning/profile/calibration.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
-#include "base/limits.h"
-#include "profile/read_list.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "planning/profile/read_list.h"
 
 namespace tideline {
 namespace {

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "base/units.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
 // Goal: a calibration survives its file, damaged files are refused with the place named, and steps of caches are found where
 // made-up hosts have them.
-#include "profile/calibration.h"
+#include "planning/profile/calibration.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,11 +1,11 @@
-#include "profile/fit.h"
+#include "planning/profile/fit.h"
 
 #include <algorithm>
 #include <cmath>
 #include <limits>
 #include <numeric>
 
-#include "base/check.h"
+#include "core/base/check.h"
 
 namespace tideline {
 namespace {

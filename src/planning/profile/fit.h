@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "base/units.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
 // Goal: the solver finds an additive model in its measurements, keeps to the prior where nothing was measured, and is not led
 // astray by a segment that is not additive.
-#include "profile/fit.h"
+#include "planning/profile/fit.h"
 
 #include <cmath>
 #include <random>

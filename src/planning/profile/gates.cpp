@@ -1,8 +1,8 @@
-#include "profile/gates.h"
+#include "planning/profile/gates.h"
 
 #include <algorithm>
 
-#include "base/check.h"
+#include "core/base/check.h"
 
 namespace tideline {
 namespace {

@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "profile/profile.h"
+#include "core/base/result.h"
+#include "planning/profile/profile.h"
 
 namespace tideline {
 

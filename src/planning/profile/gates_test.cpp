@@ -1,5 +1,5 @@
 // Goal: what a gate costs and saves, by numbers worked out by hand.
-#include "profile/gates.h"
+#include "planning/profile/gates.h"
 
 #include <gtest/gtest.h>
 

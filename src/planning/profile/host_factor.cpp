@@ -1,4 +1,4 @@
-#include "profile/host_factor.h"
+#include "planning/profile/host_factor.h"
 
 #include <algorithm>
 #include <cmath>

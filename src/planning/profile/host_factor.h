@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "base/units.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

@@ -1,9 +1,9 @@
 // Goal: a host that is slower than its profile is told from one that only varies. Method: stages with known times.
-#include "profile/host_factor.h"
+#include "planning/profile/host_factor.h"
 
 #include <gtest/gtest.h>
 
-#include "profile/profile.h"
+#include "planning/profile/profile.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "profile/input_codec.h"
+#include "planning/profile/input_codec.h"
 
 #include <utility>
 

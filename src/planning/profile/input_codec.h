@@ -1,9 +1,9 @@
-// A codec of the input alone, for plans: that in which a camera's own video travels (codec/video.h). No profile measures it.
+// A codec of the input alone, for plans: that in which a camera's own video travels (core/codec/video.h). No profile measures it.
 #pragma once
 
 #include <string>
 
-#include "profile/profile.h"
+#include "planning/profile/profile.h"
 
 namespace tideline {
 

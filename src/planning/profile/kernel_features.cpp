@@ -1,4 +1,4 @@
-#include "profile/kernel_features.h"
+#include "planning/profile/kernel_features.h"
 
 #include <algorithm>
 #include <array>

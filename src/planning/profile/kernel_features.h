@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "profile/calibration.h"
+#include "planning/profile/calibration.h"
 
 namespace tideline {
 

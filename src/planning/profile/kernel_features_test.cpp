@@ -1,5 +1,5 @@
 // Goal: kernels are compared by what their work is. Method: FLOPs and bytes counted by hand for one kernel of each form.
-#include "profile/kernel_features.h"
+#include "planning/profile/kernel_features.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "profile/memory_time.h"
+#include "planning/profile/memory_time.h"
 
 #include <algorithm>
 #include <cmath>

@@ -12,9 +12,9 @@
 
 #include <vector>
 
-#include "profile/calibration.h"
-#include "profile/kernel_features.h"
-#include "profile/predictor.h"
+#include "planning/profile/calibration.h"
+#include "planning/profile/kernel_features.h"
+#include "planning/profile/predictor.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
 // Goal: bytes take what the calibration's memory takes for as many, and what is not near takes what the largest working set does.
 // Method: a made-up memory of two levels, times by hand.
-#include "profile/memory_time.h"
+#include "planning/profile/memory_time.h"
 
 #include <cmath>
 

@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "profile/kernel_features.h"
-#include "profile/predictor.h"
+#include "planning/profile/kernel_features.h"
+#include "planning/profile/predictor.h"
 
 namespace tideline {
 namespace {

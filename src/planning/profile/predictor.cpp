@@ -1,4 +1,4 @@
-#include "profile/predictor.h"
+#include "planning/profile/predictor.h"
 
 #include <algorithm>
 #include <cmath>
@@ -10,10 +10,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.h"
-#include "profile/kernel_features.h"
-#include "profile/memory_time.h"
-#include "profile/regression.h"
+#include "core/base/text.h"
+#include "planning/profile/kernel_features.h"
+#include "planning/profile/memory_time.h"
+#include "planning/profile/regression.h"
 
 namespace tideline {
 namespace {

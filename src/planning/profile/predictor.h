@@ -10,8 +10,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "profile/calibration.h"
+#include "core/base/result.h"
+#include "planning/profile/calibration.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
 // Goal: predictors find what a made-up host does, say how far off they are, and refuse calibrations that say too little. Method:
 // the host's kernels take times by a formula, with an overhead for each run and kernel.
-#include "profile/predictor.h"
+#include "planning/profile/predictor.h"
 
 #include <cmath>
 

@@ -1,4 +1,4 @@
-#include "profile/profile.h"
+#include "planning/profile/profile.h"
 
 #include <algorithm>
 #include <array>
@@ -9,12 +9,12 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/check.h"
-#include "base/json.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "profile/gates.h"
-#include "profile/read_list.h"
+#include "core/base/check.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "planning/profile/gates.h"
+#include "planning/profile/read_list.h"
 
 namespace tideline {
 namespace {

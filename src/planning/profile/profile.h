@@ -13,9 +13,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/hash.h"
-#include "base/result.h"
-#include "base/units.h"
+#include "core/base/hash.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
 
 namespace tideline {
 
@@ -52,8 +52,8 @@ struct CutProfile {
   bool operator==(const CutProfile&) const = default;
 };
 
-// What a codec (codec/codec.h) makes of the tensors of every cut, and of the model's answer when they travel in it. One value for
-// each of the profile's cuts; the input and the result are cuts too.
+// What a codec (core/codec/codec.h) makes of the tensors of every cut, and of the model's answer when they travel in it. One
+// value for each of the profile's cuts; the input and the result are cuts too.
 struct CodecProfile {
   std::string name;  // "int8c+zstd"; "raw" needs none: it takes the cut's bytes and no time
   std::vector<Bytes> bytes;
@@ -73,7 +73,7 @@ struct CodecProfile {
   bool operator==(const CodecProfile&) const = default;
 };
 
-// An early output: what its chain has beyond the first `after` blocks of the trunk (model/chain.h).
+// An early output: what its chain has beyond the first `after` blocks of the trunk (models/model/chain.h).
 struct ExitProfile {
   std::string output;
   double accuracy = 1;
@@ -88,7 +88,7 @@ struct ExitProfile {
   bool operator==(const ExitProfile&) const = default;
 };
 
-// An exit by which some requests leave, each as its answer says (docs/gates.md), as planners count it: profile/gates.h.
+// An exit by which some requests leave, each as its answer says (docs/gates.md), as planners count it: planning/profile/gates.h.
 struct GateProfile {
   std::string exit;
   std::uint32_t after = 0;  // blocks that are done when its head runs
@@ -151,7 +151,7 @@ struct Profile {
   std::vector<ExitProfile> exits;    // in the order of model.yaml
   // Set: at_exit() made it. In no file.
   std::optional<std::string> exit;
-  // Set: of a chain with cuts inside blocks (model/chain.h). In no file.
+  // Set: of a chain with cuts inside blocks (models/model/chain.h). In no file.
   std::vector<std::vector<std::string>> inner_cuts = {};
   std::vector<GateProfile> gates = {};  // in the order in which requests meet them. In no file: model.yaml has them
   std::optional<PowerProfile> power;    // none: the host does not say, or nobody asked

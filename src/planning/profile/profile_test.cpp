@@ -1,5 +1,5 @@
 // Goal: a profile survives its file, damaged files are refused with the place named, and segment times follow the formula.
-#include "profile/profile.h"
+#include "planning/profile/profile.h"
 
 #include <functional>
 #include <limits>

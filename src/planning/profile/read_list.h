@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/json.h"
-#include "base/limits.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
 
 namespace tideline {
 

@@ -1,12 +1,12 @@
-#include "profile/regression.h"
+#include "planning/profile/regression.h"
 
 #include <algorithm>
 #include <array>
 #include <cmath>
 #include <numeric>
 
-#include "base/check.h"
-#include "base/limits.h"
+#include "core/base/check.h"
+#include "core/base/limits.h"
 
 namespace tideline {
 namespace {

@@ -1,6 +1,6 @@
 // Goal: times between measured ones are near them, times far away follow the roofline, and nothing is asked of what is left out.
 // Method: made-up hosts whose times are a known function.
-#include "profile/regression.h"
+#include "planning/profile/regression.h"
 
 #include <cmath>
 

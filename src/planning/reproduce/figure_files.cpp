@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "reproduce/li2018_figures.h"
+#include "planning/reproduce/li2018_figures.h"
 
 namespace tideline::sim {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "reproduce/li2018_figures.h"
+#include "planning/reproduce/li2018_figures.h"
 
 namespace tideline::sim {
 namespace {

@@ -1,4 +1,4 @@
-#include "reproduce/li2018_figures.h"
+#include "planning/reproduce/li2018_figures.h"
 
 #include <algorithm>
 #include <array>
@@ -6,12 +6,12 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "schedule/certify.h"
-#include "schedule/dual.h"
-#include "schedule/generator.h"
-#include "schedule/online/run.h"
-#include "schedule/policy.h"
+#include "core/base/text.h"
+#include "planning/schedule/certify.h"
+#include "planning/schedule/dual.h"
+#include "planning/schedule/generator.h"
+#include "planning/schedule/online/run.h"
+#include "planning/schedule/policy.h"
 
 namespace tideline::sim {
 namespace {

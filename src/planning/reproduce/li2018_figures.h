@@ -2,9 +2,9 @@
 // ours and the upper bound beside them.
 //
 // The paper gives neither r, l, V, nor where a task's data lies, so the set-up is the calibrated family `c2`
-// (schedule/generator.h). What was chosen by looking was chosen on the tuning seeds 1-10 alone; the held-out seeds 101-120 are
-// what the figures show. docs/papers/li2018.md says what reproduces. Deterministic for a seed. Pure functions; they use both
-// cores.
+// (planning/schedule/generator.h). What was chosen by looking was chosen on the tuning seeds 1-10 alone; the held-out seeds
+// 101-120 are what the figures show. docs/papers/li2018.md says what reproduces. Deterministic for a seed. Pure functions; they
+// use both cores.
 //
 //   TIDELINE_TRY(const Figure figure, reproduce_figure("li2018-fig4a", {.held_out_seeds = 20}));
 //   write_file_atomic("fig4a.svg", figure_svg(figure));
@@ -17,9 +17,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "report/svg.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/report/svg.h"
 
 namespace tideline::sim {
 

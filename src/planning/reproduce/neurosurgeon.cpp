@@ -1,4 +1,4 @@
-#include "reproduce/neurosurgeon.h"
+#include "planning/reproduce/neurosurgeon.h"
 
 #include <algorithm>
 #include <array>
@@ -8,10 +8,10 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/units.h"
-#include "report/table.h"
-#include "session/load.h"
-#include "zoo/zoo.h"
+#include "core/base/units.h"
+#include "core/report/table.h"
+#include "models/load/load.h"
+#include "models/zoo/zoo.h"
 
 namespace tideline::sim {
 namespace {

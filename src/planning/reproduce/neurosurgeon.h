@@ -15,11 +15,11 @@
 #include <string>
 #include <vector>
 
-#include "cluster/cluster.h"
-#include "model/chain.h"
-#include "profile/profile.h"
-#include "reproduce/li2018_figures.h"
-#include "session/vary.h"
+#include "models/model/chain.h"
+#include "planning/cluster/cluster.h"
+#include "planning/explain/vary.h"
+#include "planning/profile/profile.h"
+#include "planning/reproduce/li2018_figures.h"
 
 namespace tideline::sim {
 

@@ -1,6 +1,6 @@
 // Goal: the paper's argmin as printed and our planner are the same thing on chains of two nodes, and the reproduction says what
 // it found. Method: random chains, the edge cases of techniques' list, one small network of the zoo.
-#include "reproduce/neurosurgeon.h"
+#include "planning/reproduce/neurosurgeon.h"
 
 #include <cmath>
 #include <random>

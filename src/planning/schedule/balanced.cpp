@@ -3,7 +3,7 @@
 // O(T log T + tasks * servers per task * cuts).
 #include <algorithm>
 
-#include "schedule/greedy.h"
+#include "planning/schedule/greedy.h"
 
 namespace tideline::schedule {
 

@@ -1,11 +1,11 @@
-#include "schedule/certify.h"
+#include "planning/schedule/certify.h"
 
 #include <algorithm>
 #include <cmath>
 
 #include <fmt/format.h>
 
-#include "schedule/parts.h"
+#include "planning/schedule/parts.h"
 
 namespace tideline::schedule {
 namespace {

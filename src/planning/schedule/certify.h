@@ -9,9 +9,9 @@
 // down is a bound too, and a better one when tasks live on few servers.
 #pragma once
 
-#include "base/result.h"
-#include "schedule/checker.h"
-#include "schedule/instance.h"
+#include "core/base/result.h"
+#include "planning/schedule/checker.h"
+#include "planning/schedule/instance.h"
 
 namespace tideline::schedule {
 

@@ -1,14 +1,14 @@
 // The certificate: weak duality at random prices, agreement with the dual's own figure, and refusal of every broken proof.
-#include "schedule/certify.h"
+#include "planning/schedule/certify.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
-#include "schedule/policy.h"
-#include "schedule/random.h"
-#include "schedule/result_file.h"
-#include "schedule/test_instances.h"
+#include "planning/schedule/policy.h"
+#include "planning/schedule/random.h"
+#include "planning/schedule/result_file.h"
+#include "planning/schedule/test_instances.h"
 
 namespace tideline::schedule {
 namespace {

@@ -1,4 +1,4 @@
-#include "schedule/checker.h"
+#include "planning/schedule/checker.h"
 
 #include <fmt/format.h>
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "schedule/instance.h"
+#include "planning/schedule/instance.h"
 
 namespace tideline::schedule {
 

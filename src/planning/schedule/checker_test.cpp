@@ -1,5 +1,5 @@
 // Mutation tests of the checker: a right schedule passes, and each way of breaking one is found and named.
-#include "schedule/checker.h"
+#include "planning/schedule/checker.h"
 
 #include <gtest/gtest.h>
 

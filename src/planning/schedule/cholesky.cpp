@@ -1,9 +1,9 @@
-#include "schedule/cholesky.h"
+#include "planning/schedule/cholesky.h"
 
 #include <algorithm>
 #include <cmath>
 
-#include "schedule/parallel.h"
+#include "planning/schedule/parallel.h"
 
 namespace tideline::schedule {
 namespace {

@@ -1,13 +1,13 @@
-#include "schedule/dual.h"
+#include "planning/schedule/dual.h"
 
 #include <algorithm>
 #include <limits>
 #include <numeric>
 
-#include "schedule/interior_point.h"
-#include "schedule/parallel.h"
-#include "schedule/price_list.h"
-#include "schedule/random.h"
+#include "planning/schedule/interior_point.h"
+#include "planning/schedule/parallel.h"
+#include "planning/schedule/price_list.h"
+#include "planning/schedule/random.h"
 
 namespace tideline::schedule {
 namespace {

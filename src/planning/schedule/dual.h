@@ -16,9 +16,9 @@
 #include <cstddef>
 #include <vector>
 
-#include "base/cancel.h"
-#include "schedule/instance.h"
-#include "schedule/room.h"
+#include "core/base/cancel.h"
+#include "planning/schedule/instance.h"
+#include "planning/schedule/room.h"
 
 namespace tideline::schedule {
 

@@ -1,13 +1,13 @@
 // The two ways to the multipliers, all tasks at once and sifting, must agree; oracle_test.cpp holds both against CBC.
-#include "schedule/dual.h"
+#include "planning/schedule/dual.h"
 
 #include <algorithm>
 
 #include <gtest/gtest.h>
 
-#include "schedule/certify.h"
-#include "schedule/interior_point.h"
-#include "schedule/test_instances.h"
+#include "planning/schedule/certify.h"
+#include "planning/schedule/interior_point.h"
+#include "planning/schedule/test_instances.h"
 
 namespace tideline::schedule {
 namespace {

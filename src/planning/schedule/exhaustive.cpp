@@ -1,4 +1,4 @@
-#include "schedule/exhaustive.h"
+#include "planning/schedule/exhaustive.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "schedule/dual.h"
-#include "schedule/price.h"
-#include "schedule/room.h"
+#include "core/base/limits.h"
+#include "planning/schedule/dual.h"
+#include "planning/schedule/price.h"
+#include "planning/schedule/room.h"
 
 namespace tideline::schedule {
 namespace {

@@ -12,10 +12,10 @@
 #include <cstdint>
 #include <string_view>
 
-#include "base/cancel.h"
-#include "schedule/instance.h"
-#include "schedule/policy.h"
-#include "schedule/search.h"
+#include "core/base/cancel.h"
+#include "planning/schedule/instance.h"
+#include "planning/schedule/policy.h"
+#include "planning/schedule/search.h"
 
 namespace tideline::schedule {
 

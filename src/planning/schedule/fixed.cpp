@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "schedule/greedy.h"
+#include "planning/schedule/greedy.h"
 
 namespace tideline::schedule {
 

@@ -1,4 +1,4 @@
-#include "schedule/generator.h"
+#include "planning/schedule/generator.h"
 
 #include <algorithm>
 #include <array>
@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "schedule/random.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "planning/schedule/random.h"
 
 namespace tideline::schedule {
 namespace {

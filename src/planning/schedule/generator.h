@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "schedule/instance.h"
+#include "planning/schedule/instance.h"
 
 namespace tideline::schedule {
 

@@ -1,9 +1,9 @@
 // The generators: reproducible, nested, and of the stated distribution.
-#include "schedule/generator.h"
+#include "planning/schedule/generator.h"
 
 #include <gtest/gtest.h>
 
-#include "schedule/random.h"
+#include "planning/schedule/random.h"
 
 namespace tideline::schedule {
 namespace {

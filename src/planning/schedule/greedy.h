@@ -5,9 +5,9 @@
 #include <string_view>
 #include <vector>
 
-#include "schedule/instance.h"
-#include "schedule/policy.h"
-#include "schedule/room.h"
+#include "planning/schedule/instance.h"
+#include "planning/schedule/policy.h"
+#include "planning/schedule/room.h"
 
 namespace tideline::schedule {
 

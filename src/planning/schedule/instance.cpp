@@ -1,4 +1,4 @@
-#include "schedule/instance.h"
+#include "planning/schedule/instance.h"
 
 #include <algorithm>
 #include <cmath>
@@ -8,8 +8,8 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "schedule/json_text.h"
+#include "core/base/limits.h"
+#include "planning/schedule/json_text.h"
 
 namespace tideline::schedule {
 

@@ -7,12 +7,12 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/file_text.h"
-#include "base/json.h"
-#include "base/limits.h"
-#include "base/number.h"
-#include "base/text.h"
-#include "schedule/instance.h"
+#include "core/base/file_text.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "core/base/number.h"
+#include "core/base/text.h"
+#include "planning/schedule/instance.h"
 
 namespace tideline::schedule {
 namespace {

@@ -1,9 +1,9 @@
 // The reader of instance files: what it takes comes back, what it refuses is named.
-#include "schedule/instance.h"
+#include "planning/schedule/instance.h"
 
 #include <gtest/gtest.h>
 
-#include "schedule/generator.h"
+#include "planning/schedule/generator.h"
 
 namespace tideline::schedule {
 namespace {

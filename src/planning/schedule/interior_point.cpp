@@ -1,4 +1,4 @@
-#include "schedule/interior_point.h"
+#include "planning/schedule/interior_point.h"
 
 #include <algorithm>
 #include <array>
@@ -6,9 +6,9 @@
 #include <cmath>
 #include <limits>
 
-#include "schedule/cholesky.h"
-#include "schedule/parallel.h"
-#include "schedule/price_list.h"
+#include "planning/schedule/cholesky.h"
+#include "planning/schedule/parallel.h"
+#include "planning/schedule/price_list.h"
 
 namespace tideline::schedule {
 namespace {

@@ -9,7 +9,7 @@
 // Pure function; thread-safe.
 #pragma once
 
-#include "schedule/dual.h"
+#include "planning/schedule/dual.h"
 
 namespace tideline::schedule {
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <numeric>
 
-#include "schedule/greedy.h"
+#include "planning/schedule/greedy.h"
 
 namespace tideline::schedule {
 

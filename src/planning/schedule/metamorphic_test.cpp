@@ -7,10 +7,10 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "schedule/dual.h"
-#include "schedule/policy.h"
-#include "schedule/random.h"
-#include "schedule/test_instances.h"
+#include "planning/schedule/dual.h"
+#include "planning/schedule/policy.h"
+#include "planning/schedule/random.h"
+#include "planning/schedule/test_instances.h"
 
 namespace tideline::schedule {
 namespace {

@@ -10,10 +10,10 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "schedule/checker.h"
-#include "schedule/dual.h"
-#include "schedule/policy.h"
-#include "schedule/test_instances.h"
+#include "planning/schedule/checker.h"
+#include "planning/schedule/dual.h"
+#include "planning/schedule/policy.h"
+#include "planning/schedule/test_instances.h"
 
 namespace tideline::schedule {
 namespace {

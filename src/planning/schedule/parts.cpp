@@ -1,4 +1,4 @@
-#include "schedule/parts.h"
+#include "planning/schedule/parts.h"
 
 #include <numeric>
 

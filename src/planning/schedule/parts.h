@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "schedule/instance.h"
+#include "planning/schedule/instance.h"
 
 namespace tideline::schedule {
 

@@ -5,11 +5,11 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "schedule/exhaustive.h"
-#include "schedule/greedy.h"
-#include "schedule/policy.h"
-#include "schedule/price.h"
+#include "core/base/text.h"
+#include "planning/schedule/exhaustive.h"
+#include "planning/schedule/greedy.h"
+#include "planning/schedule/policy.h"
+#include "planning/schedule/price.h"
 
 namespace tideline::schedule {
 

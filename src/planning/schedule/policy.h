@@ -14,10 +14,10 @@
 #include <span>
 #include <string_view>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "schedule/checker.h"
-#include "schedule/instance.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "planning/schedule/checker.h"
+#include "planning/schedule/instance.h"
 
 namespace tideline::schedule {
 

@@ -1,6 +1,6 @@
 // The offline policies: what the paper's algorithm does as printed, what the better ones promise, and how the answers change with
 // the instance. Whole rules are tested on many seeds; a failure prints the seed.
-#include "schedule/policy.h"
+#include "planning/schedule/policy.h"
 
 #include <algorithm>
 #include <cstdlib>
@@ -9,11 +9,11 @@
 
 #include <gtest/gtest.h>
 
-#include "schedule/dual.h"
-#include "schedule/greedy.h"
-#include "schedule/price.h"
-#include "schedule/room.h"
-#include "schedule/test_instances.h"
+#include "planning/schedule/dual.h"
+#include "planning/schedule/greedy.h"
+#include "planning/schedule/price.h"
+#include "planning/schedule/room.h"
+#include "planning/schedule/test_instances.h"
 
 namespace tideline::schedule {
 namespace {

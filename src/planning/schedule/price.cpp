@@ -3,17 +3,17 @@
 // because prices of 0 rank tasks badly once rounding has filled a resource that was free in the relaxation. 4. Ruin and recreate
 // until the time is over or the schedule meets its bound. What carries the result is 2: at the exact multipliers the first
 // rounding is already within a few tasks of the bound.
-#include "schedule/price.h"
+#include "planning/schedule/price.h"
 
 #include <algorithm>
 #include <array>
 #include <numeric>
 
-#include "base/limits.h"
-#include "schedule/dual.h"
-#include "schedule/exhaustive.h"
-#include "schedule/greedy.h"
-#include "schedule/parallel.h"
+#include "core/base/limits.h"
+#include "planning/schedule/dual.h"
+#include "planning/schedule/exhaustive.h"
+#include "planning/schedule/greedy.h"
+#include "planning/schedule/parallel.h"
 
 namespace tideline::schedule {
 namespace {

@@ -3,9 +3,9 @@
 
 #include <string_view>
 
-#include "schedule/instance.h"
-#include "schedule/policy.h"
-#include "schedule/search.h"
+#include "planning/schedule/instance.h"
+#include "planning/schedule/policy.h"
+#include "planning/schedule/search.h"
 
 namespace tideline::schedule {
 

@@ -1,4 +1,4 @@
-#include "schedule/price_list.h"
+#include "planning/schedule/price_list.h"
 
 namespace tideline::schedule {
 

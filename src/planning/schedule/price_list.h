@@ -9,8 +9,8 @@
 #include <span>
 #include <vector>
 
-#include "schedule/instance.h"
-#include "schedule/room.h"
+#include "planning/schedule/instance.h"
+#include "planning/schedule/room.h"
 
 namespace tideline::schedule {
 

@@ -5,9 +5,9 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
-#include "base/limits.h"
-#include "schedule/generator.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "planning/schedule/generator.h"
 
 namespace tideline::schedule {
 namespace {

@@ -1,4 +1,4 @@
-#include "schedule/result_file.h"
+#include "planning/schedule/result_file.h"
 
 #include <iterator>
 #include <limits>
@@ -7,9 +7,9 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
-#include "base/limits.h"
-#include "schedule/json_text.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "planning/schedule/json_text.h"
 
 namespace tideline::schedule {
 

@@ -6,9 +6,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/json.h"
-#include "base/result.h"
-#include "schedule/instance.h"
+#include "core/base/json.h"
+#include "core/base/result.h"
+#include "planning/schedule/instance.h"
 
 namespace tideline::schedule {
 

@@ -1,4 +1,4 @@
-#include "schedule/room.h"
+#include "planning/schedule/room.h"
 
 #include <algorithm>
 

@@ -14,7 +14,7 @@
 #include <span>
 #include <vector>
 
-#include "schedule/instance.h"
+#include "planning/schedule/instance.h"
 
 namespace tideline::schedule {
 

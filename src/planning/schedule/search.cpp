@@ -1,10 +1,10 @@
-#include "schedule/search.h"
+#include "planning/schedule/search.h"
 
 #include <algorithm>
 #include <cmath>
 
-#include "schedule/certify.h"
-#include "schedule/parallel.h"
+#include "planning/schedule/certify.h"
+#include "planning/schedule/parallel.h"
 
 namespace tideline::schedule {
 namespace {

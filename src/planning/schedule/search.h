@@ -13,11 +13,11 @@
 #include <span>
 #include <vector>
 
-#include "schedule/instance.h"
-#include "schedule/parts.h"
-#include "schedule/price_list.h"
-#include "schedule/random.h"
-#include "schedule/room.h"
+#include "planning/schedule/instance.h"
+#include "planning/schedule/parts.h"
+#include "planning/schedule/price_list.h"
+#include "planning/schedule/random.h"
+#include "planning/schedule/room.h"
 
 namespace tideline::schedule {
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "schedule/generator.h"
+#include "planning/schedule/generator.h"
 
 namespace tideline::schedule {
 

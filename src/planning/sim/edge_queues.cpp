@@ -1,4 +1,4 @@
-#include "sim/edge_queues.h"
+#include "planning/sim/edge_queues.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "schedule/random.h"
+#include "core/base/limits.h"
+#include "planning/schedule/random.h"
 
 namespace tideline::sim {
 namespace {

@@ -1,10 +1,10 @@
 // A schedule of the many-tasks problem in virtual time: requests arrive, queue for compute and for the uplink, and complete.
 //
-// The analytic problem (schedule/instance.h) promises that each batch crosses the link within Q_j. It leaves out compute time and
-// all queueing. Here every deployed task sends one batch per period to each of its servers (`data_mb_s * period` megabytes; a
-// task with a rate of its own sends rate_hz of them per period, each so much smaller); a batch waits for the server's processor
-// (first come, first served, at c_i), is computed (l_k), waits for the uplink, crosses it (r_k), and is finished in the cloud.
-// What a task really sees is the distribution of those times over all its batches and servers.
+// The analytic problem (planning/schedule/instance.h) promises that each batch crosses the link within Q_j. It leaves out compute
+// time and all queueing. Here every deployed task sends one batch per period to each of its servers (`data_mb_s * period`
+// megabytes; a task with a rate of its own sends rate_hz of them per period, each so much smaller); a batch waits for the
+// server's processor (first come, first served, at c_i), is computed (l_k), waits for the uplink, crosses it (r_k), and is
+// finished in the cloud. What a task really sees is the distribution of those times over all its batches and servers.
 //
 // A discrete-event simulation, one server at a time, since servers share nothing. Deterministic for a seed. Pure function.
 // Checked against the closed forms of M/M/1, M/D/1 and M/G/1 with processor sharing (edge_queues_test.cpp, load_test.cpp). Not
@@ -18,9 +18,9 @@
 #include <functional>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "schedule/instance.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "planning/schedule/instance.h"
 
 namespace tideline::sim {
 

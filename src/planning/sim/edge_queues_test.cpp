@@ -1,14 +1,14 @@
 // Goal: the simulated queues are the real ones. Method: single-queue instances with known closed forms (M/M/1, M/D/1), a tandem
 // worked out by hand, conservation of the parts, and determinism.
-#include "sim/edge_queues.h"
+#include "planning/sim/edge_queues.h"
 
 #include <cmath>
 
 #include <gtest/gtest.h>
 
-#include "schedule/extended/extended.h"
-#include "schedule/generator.h"
-#include "schedule/policy.h"
+#include "planning/schedule/extended/extended.h"
+#include "planning/schedule/generator.h"
+#include "planning/schedule/policy.h"
 
 namespace tideline::sim {
 namespace {

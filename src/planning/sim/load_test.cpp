@@ -3,9 +3,9 @@
 // planner uses. Tolerance: 4 %, some four standard errors of the longest queue's mean.
 #include <gtest/gtest.h>
 
-#include "planner/parameter.h"
-#include "planner/planner.h"
-#include "sim/edge_queues.h"
+#include "planning/planner/parameter.h"
+#include "planning/planner/planner.h"
+#include "planning/sim/edge_queues.h"
 
 namespace tideline::sim {
 namespace {

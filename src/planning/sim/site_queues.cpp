@@ -1,4 +1,4 @@
-#include "sim/site_queues.h"
+#include "planning/sim/site_queues.h"
 
 #include <algorithm>
 #include <cmath>
@@ -9,7 +9,7 @@
 #include <set>
 #include <tuple>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 
 namespace tideline::sim {
 namespace {

@@ -2,10 +2,11 @@
 // without running any.
 //
 // An engine runs one thing at a time, and every request is taken to be within its share, so none is interrupted; of those that
-// wait the one with the earliest deadline goes first, of equal ones the one that came first (node/compute_slot.h). One direction
-// of a link carries all streams that have something to send at once, each at an equal share of its speed, as TCP connections do;
-// within a stream things go in their order. A request goes through its steps one by one. Where edge_queues.h judges a schedule of
-// the abstract problem, this is held against a run of the same site on real nodes (fleet/run/simulate_run.h).
+// wait the one with the earliest deadline goes first, of equal ones the one that came first (node/daemon/compute_slot.h). One
+// direction of a link carries all streams that have something to send at once, each at an equal share of its speed, as TCP
+// connections do; within a stream things go in their order. A request goes through its steps one by one. Where edge_queues.h
+// judges a schedule of the abstract problem, this is held against a run of the same site on real nodes
+// (control/tasks/simulate_run.h).
 //
 // A discrete-event simulation; deterministic. Pure function. Not modelled: packets, losses, congestion control, the processors
 // that move the bytes.
@@ -17,8 +18,8 @@
 #include <functional>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
 
 namespace tideline::sim {
 

@@ -1,6 +1,6 @@
 // Goal: the simulated site does what engines and links do to each other's requests.
 // Method: traces worked out by hand for each rule; D/D/1 and M/D/1 closed forms; what goes in comes out.
-#include "sim/site_queues.h"
+#include "planning/sim/site_queues.h"
 
 #include <algorithm>
 #include <cmath>

@@ -1,4 +1,4 @@
-#include "camera/camera.h"
+#include "runtime/camera/camera.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -13,17 +13,17 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "base/address_parts.h"
-#include "base/backoff.h"
-#include "base/guard.h"
-#include "base/log.h"
-#include "base/text.h"
-#include "camera/camera_link.h"
-#include "camera/limits.h"
-#include "camera/program.h"
-#include "camera/video_group.h"
-#include "platform/environment.h"
-#include "platform/process.h"
+#include "core/base/address_parts.h"
+#include "core/base/backoff.h"
+#include "core/base/guard.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "core/endpoints/camera_limits.h"
+#include "core/platform/environment.h"
+#include "core/platform/process.h"
+#include "runtime/camera/camera_link.h"
+#include "runtime/camera/program.h"
+#include "runtime/camera/video_group.h"
 
 namespace tideline::camera {
 namespace {

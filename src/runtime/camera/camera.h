@@ -13,16 +13,16 @@
 #include <string>
 #include <string_view>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "base/units.h"
-#include "camera/camera_address.h"
-#include "camera/source_health.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/endpoints/camera_address.h"
+#include "core/endpoints/source_health.h"
 
 namespace tideline::camera {
 
 struct Frame {
-  std::string bytes;          // a whole JPEG; where the settings let it, a piece of video instead (camera/video_piece.h)
+  std::string bytes;          // a whole JPEG; where the settings let it, a piece of video instead (runtime/camera/video_piece.h)
   std::int64_t taken_ms = 0;  // when the camera took it, since 1970; when it arrived, if the camera does not say
 };
 

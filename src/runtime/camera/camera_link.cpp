@@ -1,16 +1,16 @@
-#include "camera/camera_link.h"
+#include "runtime/camera/camera_link.h"
 
 #include <charconv>
 #include <cmath>
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "base/units.h"
-#include "camera/limits.h"
-#include "camera/little_endian.h"
-#include "camera/video_piece.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
+#include "core/endpoints/camera_limits.h"
+#include "runtime/camera/little_endian.h"
+#include "runtime/camera/video_piece.h"
 
 namespace tideline::camera {
 namespace {

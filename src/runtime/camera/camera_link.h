@@ -11,8 +11,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
-#include "camera/camera.h"
+#include "core/base/result.h"
+#include "runtime/camera/camera.h"
 
 namespace tideline::camera {
 
@@ -27,7 +27,7 @@ struct Message {
     kTrouble = 3,  // an attempt has failed; number: 1 by a timeout, else 0; bytes: why, without the address
     kWaiting = 4,  // nothing new; said so often that silence means that the program hangs
     kEnd = 5,      // the file is over
-    kVideo = 6,    // as kFrame; bytes: a frame as it is (camera/video_piece.h)
+    kVideo = 6,    // as kFrame; bytes: a frame as it is (runtime/camera/video_piece.h)
     kBetween = 7,  // the same of one that only later ones need
   };
   Kind kind = Kind::kWaiting;

@@ -1,11 +1,11 @@
-#include "camera/camera_moment.h"
+#include "runtime/camera/camera_moment.h"
 
 #include <charconv>
 
 #include <fmt/format.h>
 
-#include "base/name.h"
-#include "camera/limits.h"
+#include "core/base/name.h"
+#include "core/endpoints/camera_limits.h"
 
 namespace tideline::camera {
 namespace {

@@ -1,9 +1,9 @@
 // Goal: what names a camera's moment is read as it was written, and nothing else is read.
-#include "camera/camera_moment.h"
+#include "runtime/camera/camera_moment.h"
 
 #include <gtest/gtest.h>
 
-#include "camera/limits.h"
+#include "core/endpoints/camera_limits.h"
 
 namespace tideline::camera {
 namespace {

@@ -1,4 +1,4 @@
-#include "camera/frame_cutter.h"
+#include "runtime/camera/frame_cutter.h"
 
 #include <algorithm>
 #include <cctype>
@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "base/units.h"
-#include "tensor/npy.h"
+#include "core/base/units.h"
+#include "core/tensor/npy.h"
 
 namespace tideline::camera {
 namespace {

@@ -1,12 +1,12 @@
 // Goal: frames come out of a stream as they were put in, whatever pieces it comes in, and nothing that it holds breaks the
 // reader. Method: real JPEGs, PNGs by their grammar, arrays.
-#include "camera/frame_cutter.h"
+#include "runtime/camera/frame_cutter.h"
 
 #include <algorithm>
 
 #include <gmock/gmock.h>
 
-#include "camera/sample_frames.h"
+#include "runtime/camera/sample_frames.h"
 
 namespace tideline::camera {
 namespace {

@@ -1,4 +1,4 @@
-#include "camera/frame_rules.h"
+#include "runtime/camera/frame_rules.h"
 
 #include <algorithm>
 #include <cmath>

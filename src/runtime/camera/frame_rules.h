@@ -8,7 +8,7 @@
 #include <optional>
 #include <string_view>
 
-#include "base/units.h"
+#include "core/base/units.h"
 
 namespace tideline::camera {
 

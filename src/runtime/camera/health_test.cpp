@@ -2,10 +2,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "camera/frame_rules.h"
-#include "camera/source_health.h"
-#include "camera/timeouts.h"
-#include "platform/wall_time.h"
+#include "core/endpoints/source_health.h"
+#include "core/endpoints/timeouts.h"
+#include "core/platform/wall_time.h"
+#include "runtime/camera/frame_rules.h"
 
 namespace tideline::camera {
 namespace {

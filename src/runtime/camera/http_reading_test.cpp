@@ -1,8 +1,8 @@
 // Goal: HTTP cameras are read in the forms that real ones send, and one without usable pictures is away with the reason. Method:
 // tests/cameras/http_camera.py on loopback, which replays responses byte for byte.
-#include "camera/reading_fixture.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "runtime/camera/reading_fixture.h"
 
 namespace tideline::camera {
 namespace {

@@ -1,4 +1,4 @@
-#include "camera/program.h"
+#include "runtime/camera/program.h"
 
 #include <filesystem>
 #include <system_error>
@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "base/text.h"
+#include "core/base/text.h"
 
 namespace tideline::camera {
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline::camera {
 

@@ -13,8 +13,8 @@
 #include <gtest/gtest.h>
 #include <turbojpeg.h>
 
-#include "camera/camera.h"
-#include "platform/process.h"
+#include "core/platform/process.h"
+#include "runtime/camera/camera.h"
 
 namespace tideline::camera::reading {
 

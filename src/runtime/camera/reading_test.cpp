@@ -5,11 +5,11 @@
 #include <filesystem>
 #include <fstream>
 
-#include "camera/reading_fixture.h"
-#include "camera/video_decoder.h"
-#include "camera/video_piece.h"
-#include "platform/process.h"
-#include "platform/temp_folder.h"
+#include "core/platform/process.h"
+#include "core/platform/temp_folder.h"
+#include "runtime/camera/reading_fixture.h"
+#include "runtime/camera/video_decoder.h"
+#include "runtime/camera/video_piece.h"
 
 namespace tideline::camera {
 namespace {

@@ -1,6 +1,6 @@
 // Goal: RTSP cameras are read over TCP where they allow it, also when they are slow to start, and a failed login names its cause.
 // Method: a real RTSP server behind a relay that changes its habits (tests/cameras/rtsp_relay.py).
-#include "camera/reading_fixture.h"
+#include "runtime/camera/reading_fixture.h"
 
 namespace tideline::camera {
 namespace {

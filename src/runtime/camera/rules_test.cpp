@@ -6,12 +6,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/address_parts.h"
-#include "camera/camera_link.h"
-#include "camera/frame_rules.h"
-#include "camera/limits.h"
-#include "camera/video_group.h"
-#include "camera/video_piece.h"
+#include "core/base/address_parts.h"
+#include "core/endpoints/camera_limits.h"
+#include "runtime/camera/camera_link.h"
+#include "runtime/camera/frame_rules.h"
+#include "runtime/camera/video_group.h"
+#include "runtime/camera/video_piece.h"
 
 namespace tideline::camera {
 namespace {

@@ -8,7 +8,7 @@
 #include <gtest/gtest.h>
 #include <turbojpeg.h>
 
-#include "tensor/npy.h"
+#include "core/tensor/npy.h"
 
 namespace tideline::camera::samples {
 

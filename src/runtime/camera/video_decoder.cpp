@@ -1,4 +1,4 @@
-#include "camera/video_decoder.h"
+#include "runtime/camera/video_decoder.h"
 
 #include <array>
 #include <cerrno>
@@ -8,12 +8,12 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "base/text.h"
-#include "camera/camera_link.h"
-#include "camera/limits.h"
-#include "camera/little_endian.h"
-#include "camera/program.h"
-#include "camera/video_piece.h"
+#include "core/base/text.h"
+#include "core/endpoints/camera_limits.h"
+#include "runtime/camera/camera_link.h"
+#include "runtime/camera/little_endian.h"
+#include "runtime/camera/program.h"
+#include "runtime/camera/video_piece.h"
 
 namespace tideline::camera {
 namespace {

@@ -1,6 +1,6 @@
-// VideoDecoder: makes pictures of a camera's video that comes piece by piece (camera/video_piece.h). A program of its own does
-// it, apps/tideline-camera, since strangers send the video. It starts with the first piece, and ends with this object or with the
-// thread that has brought that piece. Not thread-safe. REQUIRES: this process ignores SIGPIPE.
+// VideoDecoder: makes pictures of a camera's video that comes piece by piece (runtime/camera/video_piece.h). A program of its own
+// does it, apps/tideline-camera, since strangers send the video. It starts with the first piece, and ends with this object or
+// with the thread that has brought that piece. Not thread-safe. REQUIRES: this process ignores SIGPIPE.
 //
 //   VideoDecoder decoder;
 //   TIDELINE_TRY(const std::string jpeg, decoder.picture(piece, deadline, cancel));
@@ -10,10 +10,10 @@
 #include <string>
 #include <string_view>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "base/units.h"
-#include "platform/process.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/platform/process.h"
 
 namespace tideline::camera {
 

@@ -1,10 +1,10 @@
-#include "camera/video_group.h"
+#include "runtime/camera/video_group.h"
 
 #include <utility>
 #include <vector>
 
-#include "camera/limits.h"
-#include "camera/video_piece.h"
+#include "core/endpoints/camera_limits.h"
+#include "runtime/camera/video_piece.h"
 
 namespace tideline::camera {
 

@@ -7,14 +7,14 @@
 #include <optional>
 #include <string>
 
-#include "camera/camera.h"
+#include "runtime/camera/camera.h"
 
 namespace tideline::camera {
 
 class VideoGroup {
  public:
-  // `piece`: one frame (camera/video_piece.h). `is_due`: it is wanted as a picture, and not only for later ones. False when it
-  // can not be used, because one before it is missing or it makes no sense.
+  // `piece`: one frame (runtime/camera/video_piece.h). `is_due`: it is wanted as a picture, and not only for later ones. False
+  // when it can not be used, because one before it is missing or it makes no sense.
   bool add(std::string piece, bool is_due, std::int64_t taken_ms);
   bool has_picture() const { return due_.has_value(); }
   // The newest picture that nobody has taken, as a piece.

@@ -1,8 +1,8 @@
-#include "camera/video_piece.h"
+#include "runtime/camera/video_piece.h"
 
-#include "base/limits.h"
-#include "camera/limits.h"
-#include "camera/little_endian.h"
+#include "core/base/limits.h"
+#include "core/endpoints/camera_limits.h"
+#include "runtime/camera/little_endian.h"
 
 namespace tideline::camera {
 namespace {

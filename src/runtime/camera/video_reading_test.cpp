@@ -4,12 +4,12 @@
 #include <cmath>
 #include <span>
 
-#include "camera/reading_fixture.h"
-#include "camera/video_decoder.h"
-#include "camera/video_piece.h"
-#include "image/image.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
+#include "core/image/image.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "runtime/camera/reading_fixture.h"
+#include "runtime/camera/video_decoder.h"
+#include "runtime/camera/video_piece.h"
 
 namespace tideline::camera {
 namespace {

@@ -1,4 +1,4 @@
-#include "session/event_teller.h"
+#include "runtime/events/event_teller.h"
 
 #include <algorithm>
 #include <cmath>
@@ -7,11 +7,11 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "answers/destination.h"
-#include "base/text.h"
-#include "platform/wall_time.h"
-#include "session/answer_json.h"
-#include "session/result_origin.h"
+#include "core/base/text.h"
+#include "core/platform/wall_time.h"
+#include "models/load/answer_json.h"
+#include "runtime/gating/result_origin.h"
+#include "runtime/sinks/destination.h"
 
 namespace tideline {
 namespace {

@@ -14,11 +14,11 @@
 #include <utility>
 #include <vector>
 
-#include "answers/outlet.h"
-#include "base/result.h"
-#include "base/units.h"
-#include "client/client.h"
-#include "session/load.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "models/load/load.h"
+#include "net/client/client.h"
+#include "runtime/sinks/outlet.h"
 
 namespace tideline {
 

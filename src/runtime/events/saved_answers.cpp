@@ -1,4 +1,4 @@
-#include "session/saved_answers.h"
+#include "runtime/events/saved_answers.h"
 
 #include <algorithm>
 #include <array>
@@ -9,10 +9,10 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "platform/files.h"
-#include "session/result_origin.h"
-#include "tensor/npy.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "core/tensor/npy.h"
+#include "runtime/gating/result_origin.h"
 
 namespace tideline {
 namespace {

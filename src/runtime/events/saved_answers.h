@@ -8,11 +8,11 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "client/report.h"
-#include "session/answer_json.h"
-#include "session/load.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
+#include "models/load/answer_json.h"
+#include "models/load/load.h"
+#include "net/client/report.h"
 
 namespace tideline {
 

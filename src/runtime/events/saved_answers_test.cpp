@@ -1,6 +1,6 @@
 // Goal: a folder of answers has those of one run, and loses nothing that is somebody else's. Method: files as an earlier run,
 // NumPy and a person would leave them.
-#include "session/saved_answers.h"
+#include "runtime/events/saved_answers.h"
 
 #include <filesystem>
 #include <fstream>
@@ -9,8 +9,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "platform/temp_folder.h"
-#include "tensor/npy.h"
+#include "core/platform/temp_folder.h"
+#include "core/tensor/npy.h"
 
 namespace tideline {
 namespace {

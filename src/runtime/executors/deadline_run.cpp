@@ -1,10 +1,10 @@
-#include "session/deadline_run.h"
+#include "runtime/executors/deadline_run.h"
 
 #include <algorithm>
 #include <cmath>
 #include <numeric>
 
-#include "session/load.h"
+#include "models/load/load.h"
 
 namespace tideline {
 namespace {

@@ -14,13 +14,13 @@
 #include <string>
 #include <vector>
 
-#include "base/mutex.h"
-#include "client/client.h"
-#include "planner/deadline_map.h"
-#include "session/control.h"
-#include "session/link_watch.h"
-#include "session/load.h"
-#include "session/plan_answer.h"
+#include "core/base/control.h"
+#include "core/base/mutex.h"
+#include "models/load/load.h"
+#include "net/client/client.h"
+#include "net/health/link_watch.h"
+#include "planning/choose/plan_answer.h"
+#include "planning/planner/deadline_map.h"
 
 namespace tideline {
 

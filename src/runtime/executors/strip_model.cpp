@@ -1,4 +1,4 @@
-#include "session/strip_model.h"
+#include "runtime/executors/strip_model.h"
 
 #include <algorithm>
 #include <array>
@@ -11,13 +11,13 @@
 
 #include <fmt/format.h>
 
-#include "engine/probe.h"
-#include "plan/program.h"
-#include "platform/files.h"
-#include "profile/profile.h"
-#include "session/inputs.h"
-#include "session/local_blocks.h"
-#include "tiles/tiles.h"
+#include "core/platform/files.h"
+#include "models/engine/probe.h"
+#include "models/load/inputs.h"
+#include "models/load/local_blocks.h"
+#include "models/tiles/tiles.h"
+#include "planning/plan/program.h"
+#include "planning/profile/profile.h"
 
 namespace tideline {
 namespace {

@@ -16,11 +16,11 @@
 #include <string>
 #include <vector>
 
-#include "client/client.h"
-#include "client/fork.h"
-#include "session/control.h"
-#include "session/load.h"
-#include "tiles/strip_picture.h"
+#include "core/base/control.h"
+#include "models/load/load.h"
+#include "models/tiles/strip_picture.h"
+#include "net/client/client.h"
+#include "net/client/fork.h"
 
 namespace tideline {
 

@@ -1,14 +1,14 @@
-#include "session/tiled_model.h"
+#include "runtime/executors/tiled_model.h"
 
 #include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "engine/probe.h"
-#include "plan/program.h"
-#include "session/inputs.h"
-#include "session/local_blocks.h"
+#include "models/engine/probe.h"
+#include "models/load/inputs.h"
+#include "models/load/local_blocks.h"
+#include "planning/plan/program.h"
 
 namespace tideline {
 namespace {

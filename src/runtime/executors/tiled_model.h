@@ -10,10 +10,10 @@
 #include <string>
 #include <vector>
 
-#include "client/client.h"
-#include "session/control.h"
-#include "session/load.h"
-#include "tiles/tile_crew.h"
+#include "core/base/control.h"
+#include "models/load/load.h"
+#include "models/tiles/tile_crew.h"
+#include "net/client/client.h"
 
 namespace tideline {
 
@@ -21,7 +21,7 @@ struct TilingChoice {
   TileGrid grid;
   std::optional<std::uint32_t> last_block = std::nullopt;  // of the part in tiles; nothing: see best_tiling()
   std::vector<std::string> nodes = {};                     // that compute them; empty: all of the cluster
-  bool reuse = false;                                      // tiles hand their overlaps on (tiles/overlaps.h)
+  bool reuse = false;                                      // tiles hand their overlaps on (models/tiles/overlaps.h)
 };
 
 // The blocks that run in tiles and what that takes. Without a last block in `choice` the one with which `workers` equally fast

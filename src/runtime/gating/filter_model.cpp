@@ -1,4 +1,4 @@
-#include "session/filter_model.h"
+#include "runtime/gating/filter_model.h"
 
 #include <algorithm>
 #include <cmath>
@@ -8,12 +8,12 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "model/exit_rule.h"
-#include "model/logits.h"
-#include "output/floats.h"
-#include "output/output_steps.h"
-#include "session/configured.h"
+#include "core/base/text.h"
+#include "models/load/configured.h"
+#include "models/model/exit_rule.h"
+#include "models/model/logits.h"
+#include "models/output/floats.h"
+#include "models/output/output_steps.h"
 
 namespace tideline {
 namespace {

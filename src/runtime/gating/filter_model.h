@@ -11,8 +11,8 @@
 #include <span>
 #include <vector>
 
-#include "session/load.h"
-#include "session/unsplit.h"
+#include "models/load/load.h"
+#include "models/load/unsplit.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "session/gate_counts.h"
+#include "runtime/gating/gate_counts.h"
 
 #include <algorithm>
 #include <cmath>
@@ -8,8 +8,8 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/text.h"
-#include "base/units.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
 
 namespace tideline {
 

@@ -9,10 +9,10 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "client/client.h"
-#include "plan/program.h"
-#include "session/load.h"
-#include "session/source_gates.h"
+#include "models/load/load.h"
+#include "net/client/client.h"
+#include "planning/plan/program.h"
+#include "runtime/gating/source_gates.h"
 
 namespace tideline {
 

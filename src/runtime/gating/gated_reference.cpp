@@ -1,4 +1,4 @@
-#include "session/gated_reference.h"
+#include "runtime/gating/gated_reference.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,11 +6,11 @@
 #include <functional>
 #include <numbers>
 
-#include "output/same_answer.h"
-#include "session/compare.h"
-#include "session/filter_model.h"
-#include "session/inputs.h"
-#include "tensor/half.h"
+#include "core/tensor/half.h"
+#include "models/load/compare.h"
+#include "models/load/inputs.h"
+#include "models/output/same_answer.h"
+#include "runtime/gating/filter_model.h"
 
 namespace tideline {
 namespace {
@@ -43,7 +43,8 @@ std::vector<std::vector<double>> rows_of(const Tensor& tensor) {
   return rows;
 }
 
-// How far inside its threshold an answer is; below 0: it stays. In bits, from sorted probabilities: not as model/exit_rule.cpp.
+// How far inside its threshold an answer is; below 0: it stays. In bits, from sorted probabilities: not as
+// models/model/exit_rule.cpp.
 double room_of(const GatedExit& exit, const std::vector<double>& row) {
   const auto best = static_cast<std::uint32_t>(std::max_element(row.begin(), row.end()) - row.begin());
   double threshold = exit.rule.threshold;

@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include "plan/program.h"
-#include "session/filter_model.h"
-#include "session/unsplit.h"
+#include "models/load/unsplit.h"
+#include "planning/plan/program.h"
+#include "runtime/gating/filter_model.h"
 
 namespace tideline {
 

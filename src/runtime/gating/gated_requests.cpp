@@ -1,10 +1,10 @@
-#include "session/gated_requests.h"
+#include "runtime/gating/gated_requests.h"
 
 #include <utility>
 
-#include "session/gated_exits.h"
-#include "session/node_caches.h"
-#include "session/result_origin.h"
+#include "planning/choose/gated_exits.h"
+#include "planning/choose/node_caches.h"
+#include "runtime/gating/result_origin.h"
 
 namespace tideline {
 

@@ -1,10 +1,10 @@
-#include "session/result_origin.h"
+#include "runtime/gating/result_origin.h"
 
 #include <cmath>
 
 #include <nlohmann/json.hpp>
 
-#include "client/stage_cache.h"
+#include "net/client/stage_cache.h"
 
 namespace tideline {
 

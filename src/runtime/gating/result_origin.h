@@ -7,9 +7,9 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "client/report.h"
-#include "plan/program.h"
-#include "session/load.h"
+#include "models/load/load.h"
+#include "net/client/report.h"
+#include "planning/plan/program.h"
 
 namespace tideline {
 

@@ -1,15 +1,15 @@
-#include "session/source_gates.h"
+#include "runtime/gating/source_gates.h"
 
 #include <algorithm>
 #include <chrono>
 
 #include <fmt/format.h>
 
-#include "client/stage_cache.h"
-#include "output/same_answer.h"
-#include "platform/host.h"
-#include "session/gated_reference.h"
-#include "session/inputs.h"
+#include "core/platform/host.h"
+#include "models/load/inputs.h"
+#include "models/output/same_answer.h"
+#include "net/client/stage_cache.h"
+#include "runtime/gating/gated_reference.h"
 
 namespace tideline {
 namespace {

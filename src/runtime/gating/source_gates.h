@@ -1,6 +1,6 @@
 // SourceGates: the gates that stand in front of a run, where its pictures come from: a filter that leaves out pictures in which
 // nothing has moved, small models that answer easy pictures by themselves, and a cache of what was found for others that looked
-// the same. gates/picture_gates.h has the rule. Thread-safe.
+// the same. models/gates/picture_gates.h has the rule. Thread-safe.
 //
 // Requests pass in their order: each decides by what was sent before it, however many are under way at once. One that needs the
 // answer to an earlier one waits for it; where that fails, it is sent itself.
@@ -14,18 +14,18 @@
 #include <string>
 #include <vector>
 
-#include "base/mutex.h"
-#include "client/client.h"
-#include "gates/picture_gates.h"
-#include "session/filter_model.h"
-#include "session/gated_reference.h"
-#include "session/load.h"
+#include "core/base/mutex.h"
+#include "models/gates/picture_gates.h"
+#include "models/load/load.h"
+#include "net/client/client.h"
+#include "runtime/gating/filter_model.h"
+#include "runtime/gating/gated_reference.h"
 
 namespace tideline {
 
 // What a gate has done in a run.
 struct GateCount {
-  std::string gate;            // name_of() of model/gate_section.h
+  std::string gate;            // name_of() of models/model/gate_section.h
   std::uint64_t seen = 0;      // requests that came to it
   std::uint64_t answered = 0;  // ... and got their answer there
   std::uint64_t checked = 0;   // of its answers: those that were compared with what the whole model says

@@ -1,7 +1,7 @@
 // Goal: each picture is judged by what was sent before it, however many are under way and in whichever order answers come; a
 // failed request costs its followers nothing but their own. Method: requests that answer with their own number, on many threads
 // with delays, against the same rules in a plain loop.
-#include "session/source_gates.h"
+#include "runtime/gating/source_gates.h"
 
 #include <atomic>
 #include <cstring>
@@ -11,11 +11,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "image/encode.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
-#include "session/gate_counts.h"
-#include "zoo/zoo.h"
+#include "core/image/encode.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "models/zoo/zoo.h"
+#include "runtime/gating/gate_counts.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-#include "together/absent_devices.h"
+#include "runtime/multiview/absent_devices.h"
 
 #include <algorithm>
 #include <cstring>

@@ -8,10 +8,10 @@
 #include <cstdint>
 #include <vector>
 
-#include "session/control.h"
-#include "together/group_model.h"
-#include "train/data/data_set.h"
-#include "train/evaluate/evaluate.h"
+#include "core/base/control.h"
+#include "models/data/data_set.h"
+#include "models/evaluate/evaluate.h"
+#include "runtime/multiview/group_model.h"
 
 namespace tideline {
 

@@ -2,7 +2,7 @@
 // reached, by this process (GroupFromHere). Internal; used by one thread at a time.
 #pragma once
 
-#include "together/device_group.h"
+#include "runtime/multiview/device_group.h"
 
 namespace tideline {
 

@@ -1,6 +1,6 @@
-#include "together/copy_model.h"
+#include "runtime/multiview/copy_model.h"
 
-#include "model/onnx_nodes.h"
+#include "models/model/onnx_nodes.h"
 
 namespace tideline {
 namespace {

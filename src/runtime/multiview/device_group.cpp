@@ -1,4 +1,4 @@
-#include "together/device_group.h"
+#include "runtime/multiview/device_group.h"
 
 #include <algorithm>
 #include <random>
@@ -7,17 +7,17 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "base/log.h"
-#include "base/name.h"
-#include "base/text.h"
-#include "camera/camera_moment.h"
-#include "camera/limits.h"
-#include "session/gated_exits.h"
-#include "together/group_from_here.h"
-#include "together/group_part.h"
-#include "together/joined_group.h"
-#include "together/picture_copy.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "core/base/name.h"
+#include "core/base/text.h"
+#include "core/endpoints/camera_limits.h"
+#include "planning/choose/gated_exits.h"
+#include "runtime/camera/camera_moment.h"
+#include "runtime/multiview/group_from_here.h"
+#include "runtime/multiview/group_part.h"
+#include "runtime/multiview/joined_group.h"
+#include "runtime/multiview/picture_copy.h"
 
 namespace tideline {
 namespace {

@@ -2,9 +2,9 @@
 // own picture and sends its scores. When the first exit is sure of what they say together, that is the answer; otherwise the
 // devices' features follow, one bit each, and the nodes behind answer.
 //
-// The node at the source asks the devices and joins their answers, so that a question is one request (together/asked_group.h).
-// A device that does not answer in time is left out, and the answer names it. Where the nodes behind the first exit cannot be
-// reached, that exit answers. A resource; ask() is called from one thread at a time.
+// The node at the source asks the devices and joins their answers, so that a question is one request
+// (runtime/multiview/asked_group.h). A device that does not answer in time is left out, and the answer names it. Where the nodes
+// behind the first exit cannot be reached, that exit answers. A resource; ask() is called from one thread at a time.
 //
 //   TIDELINE_TRY(const auto group, DeviceGroup::open(model, cluster, *transport, {.patience = 200ms}, control));
 //   TIDELINE_TRY(const DeviceGroup::Answer answer, group->ask(std::move(pictures), deadline_in(10s), control.cancel));
@@ -20,11 +20,11 @@
 #include <string>
 #include <vector>
 
-#include "client/client.h"
-#include "client/fork.h"
-#include "cluster/cluster.h"
-#include "together/group_model.h"
-#include "together/group_part.h"
+#include "net/client/client.h"
+#include "net/client/fork.h"
+#include "planning/cluster/cluster.h"
+#include "runtime/multiview/group_model.h"
+#include "runtime/multiview/group_part.h"
 
 namespace tideline {
 

@@ -1,14 +1,14 @@
 // Goal: what devices send is what the paper says, 4 |C| bytes of scores and f o / 8 of features where the first exit is not sure,
 // and a group answers whatever its devices' releases are. Method: real nodes in one process; the payloads of all frames that
 // leave a device are counted on its connections.
-#include "together/device_group.h"
+#include "runtime/multiview/device_group.h"
 
 #include <algorithm>
 #include <atomic>
 #include <cstring>
 
-#include "together/group_fixture.h"
-#include "transport/wrapped_fixture.h"
+#include "net/transport/wrapped_fixture.h"
+#include "runtime/multiview/group_fixture.h"
 
 namespace tideline {
 namespace {

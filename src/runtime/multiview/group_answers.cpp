@@ -1,13 +1,13 @@
-#include "together/group_answers.h"
+#include "runtime/multiview/group_answers.h"
 
 #include <algorithm>
 #include <utility>
 #include <vector>
 
-#include "platform/files.h"
-#include "platform/temp_folder.h"
-#include "session/configured.h"
-#include "together/copy_model.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "models/load/configured.h"
+#include "runtime/multiview/copy_model.h"
 
 namespace tideline {
 

@@ -10,10 +10,10 @@
 #include <string>
 #include <vector>
 
-#include "client/report.h"
-#include "session/load.h"
-#include "session/unsplit.h"
-#include "together/device_group.h"
+#include "models/load/load.h"
+#include "models/load/unsplit.h"
+#include "net/client/report.h"
+#include "runtime/multiview/device_group.h"
 
 namespace tideline {
 

@@ -10,12 +10,12 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "node/node.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
-#include "together/device_group.h"
-#include "together/group_reference.h"
-#include "zoo/zoo.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "models/zoo/zoo.h"
+#include "node/daemon/node.h"
+#include "runtime/multiview/device_group.h"
+#include "runtime/multiview/group_reference.h"
 
 namespace tideline {
 

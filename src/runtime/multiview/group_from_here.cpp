@@ -1,13 +1,13 @@
-#include "together/group_from_here.h"
+#include "runtime/multiview/group_from_here.h"
 
 #include <algorithm>
 #include <cstring>
 #include <iterator>
 #include <utility>
 
-#include "client/absent.h"
-#include "session/gated_exits.h"
-#include "together/zero_features.h"
+#include "net/client/absent.h"
+#include "planning/choose/gated_exits.h"
+#include "runtime/multiview/zero_features.h"
 
 namespace tideline {
 namespace {

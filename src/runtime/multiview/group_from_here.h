@@ -5,9 +5,9 @@
 #include <memory>
 #include <vector>
 
-#include "client/fork.h"
-#include "together/asked_group.h"
-#include "together/group_part.h"
+#include "net/client/fork.h"
+#include "runtime/multiview/asked_group.h"
+#include "runtime/multiview/group_part.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "together/group_model.h"
+#include "runtime/multiview/group_model.h"
 
 #include <algorithm>
 #include <cstring>
@@ -8,12 +8,12 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/text.h"
-#include "model/logits.h"
-#include "model/model_config.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
-#include "together/zero_features.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "models/model/logits.h"
+#include "models/model/model_config.h"
+#include "runtime/multiview/zero_features.h"
 
 namespace tideline {
 namespace {

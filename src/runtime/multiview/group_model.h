@@ -9,11 +9,11 @@
 #include <string>
 #include <vector>
 
-#include "engine/engine.h"
-#include "model/exit_rule.h"
-#include "session/control.h"
-#include "session/load.h"
-#include "together/group_parts.h"
+#include "core/base/control.h"
+#include "models/engine/engine.h"
+#include "models/load/load.h"
+#include "models/model/exit_rule.h"
+#include "runtime/multiview/group_parts.h"
 
 namespace tideline {
 

@@ -1,13 +1,13 @@
-#include "together/group_part.h"
+#include "runtime/multiview/group_part.h"
 
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "codec/video.h"
-#include "plan/program.h"
-#include "session/gated_exits.h"
-#include "session/inputs.h"
+#include "core/codec/video.h"
+#include "models/load/inputs.h"
+#include "planning/choose/gated_exits.h"
+#include "planning/plan/program.h"
 
 namespace tideline {
 Plan whole_on(const Chain& chain, const std::string& node) {

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "client/client.h"
-#include "cluster/cluster.h"
-#include "plan/plan.h"
-#include "session/load.h"
+#include "models/load/load.h"
+#include "net/client/client.h"
+#include "planning/cluster/cluster.h"
+#include "planning/plan/plan.h"
 
 namespace tideline {
 
@@ -23,7 +23,7 @@ class GroupPart {
  public:
   struct Device {
     bool keeps_rest = false;    // of its outputs the first comes home, and the node keeps the others until they are asked for
-    bool reads_camera = false;  // what comes in names a camera of the node (camera/camera_moment.h)
+    bool reads_camera = false;  // what comes in names a camera of the node (runtime/camera/camera_moment.h)
   };
   // kInvalidArgument: no link leads from the source to the node.
   static Result<std::unique_ptr<GroupPart>> on_device(const LoadedModel& model, const std::string& node, const Device& device,

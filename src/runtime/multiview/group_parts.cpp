@@ -1,4 +1,4 @@
-#include "together/group_parts.h"
+#include "runtime/multiview/group_parts.h"
 
 #include <algorithm>
 #include <numeric>
@@ -9,10 +9,10 @@
 #include <fmt/format.h>
 #include <onnx/onnx_pb.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "model/onnx_nodes.h"
-#include "together/zero_features.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "models/model/onnx_nodes.h"
+#include "runtime/multiview/zero_features.h"
 
 namespace tideline {
 namespace {

@@ -1,6 +1,6 @@
 // Goal: the parts of a group's model make what the whole makes, whichever devices are missing, also where features do not fill
 // their last byte; what is no such model is refused by a sentence. Method: every part and the whole run in one engine.
-#include "together/group_parts.h"
+#include "runtime/multiview/group_parts.h"
 
 #include <algorithm>
 #include <cmath>
@@ -10,11 +10,11 @@
 #include <gtest/gtest.h>
 #include <onnx/onnx_pb.h>
 
-#include "engine/engine.h"
-#include "session/load.h"
-#include "together/zero_features.h"
-#include "zoo/onnx_builder.h"
-#include "zoo/zoo.h"
+#include "models/engine/engine.h"
+#include "models/load/load.h"
+#include "models/zoo/onnx_builder.h"
+#include "models/zoo/zoo.h"
+#include "runtime/multiview/zero_features.h"
 
 namespace tideline {
 namespace {

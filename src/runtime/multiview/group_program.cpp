@@ -1,4 +1,4 @@
-#include "together/group_program.h"
+#include "runtime/multiview/group_program.h"
 
 #include <algorithm>
 #include <future>
@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "codec/video.h"
-#include "model/segment.h"
-#include "session/gated_exits.h"
+#include "core/codec/video.h"
+#include "models/model/segment.h"
+#include "planning/choose/gated_exits.h"
 
 namespace tideline {
 namespace {

@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
-#include "client/client.h"
-#include "cluster/cluster.h"
-#include "session/control.h"
-#include "together/group_model.h"
+#include "core/base/control.h"
+#include "net/client/client.h"
+#include "planning/cluster/cluster.h"
+#include "runtime/multiview/group_model.h"
 
 namespace tideline {
 

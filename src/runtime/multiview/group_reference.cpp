@@ -1,11 +1,11 @@
-#include "together/group_reference.h"
+#include "runtime/multiview/group_reference.h"
 
 #include <algorithm>
 #include <cmath>
 #include <cstring>
 
-#include "model/segment.h"
-#include "session/inputs.h"
+#include "models/load/inputs.h"
+#include "models/model/segment.h"
 
 namespace tideline {
 namespace {

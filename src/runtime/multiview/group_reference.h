@@ -4,7 +4,7 @@
 #include <memory>
 #include <vector>
 
-#include "together/device_group.h"
+#include "runtime/multiview/device_group.h"
 
 namespace tideline {
 

@@ -1,13 +1,13 @@
-#include "together/joined_group.h"
+#include "runtime/multiview/joined_group.h"
 
 #include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "session/gated_exits.h"
-#include "together/group_part.h"
-#include "together/zero_features.h"
+#include "planning/choose/gated_exits.h"
+#include "runtime/multiview/group_part.h"
+#include "runtime/multiview/zero_features.h"
 
 namespace tideline {
 namespace {

@@ -1,4 +1,4 @@
-// JoinedGroup: a group that the node at the source asks and joins (together/group_program.h).
+// JoinedGroup: a group that the node at the source asks and joins (runtime/multiview/group_program.h).
 #pragma once
 
 #include <future>
@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "together/asked_group.h"
-#include "together/group_program.h"
+#include "runtime/multiview/asked_group.h"
+#include "runtime/multiview/group_program.h"
 
 namespace tideline {
 

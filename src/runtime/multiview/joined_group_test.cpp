@@ -1,6 +1,6 @@
 // Goal: the node at the source asks a group and joins its answers, while nodes go and come back. Method: real
 // nodes in one process; every answer is held against the whole model with the same devices missing.
-#include "together/joined_group.h"
+#include "runtime/multiview/joined_group.h"
 
 #include <cmath>
 #include <cstring>
@@ -8,7 +8,7 @@
 #include <gmock/gmock.h>
 #include <onnx/onnx_pb.h>
 
-#include "together/group_fixture.h"
+#include "runtime/multiview/group_fixture.h"
 
 namespace tideline {
 namespace {

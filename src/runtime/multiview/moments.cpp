@@ -1,4 +1,4 @@
-#include "together/moments.h"
+#include "runtime/multiview/moments.h"
 
 #include <filesystem>
 #include <map>
@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
+#include "core/base/text.h"
 
 namespace tideline {
 

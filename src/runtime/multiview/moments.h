@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "together/device_group.h"
+#include "core/base/result.h"
+#include "runtime/multiview/device_group.h"
 
 namespace tideline {
 

@@ -1,11 +1,11 @@
-#include "together/picture_copy.h"
+#include "runtime/multiview/picture_copy.h"
 
 #include <array>
 
-#include "platform/files.h"
-#include "platform/temp_folder.h"
-#include "tensor/npy.h"
-#include "together/copy_model.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "core/tensor/npy.h"
+#include "runtime/multiview/copy_model.h"
 
 namespace tideline {
 

@@ -1,8 +1,8 @@
 // A model that gives a picture's file back as it came: how the picture of a node's own camera is had from there.
 #pragma once
 
-#include "base/result.h"
-#include "session/load.h"
+#include "core/base/result.h"
+#include "models/load/load.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "together/zero_features.h"
+#include "runtime/multiview/zero_features.h"
 
 #include <algorithm>
 #include <array>

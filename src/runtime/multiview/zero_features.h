@@ -3,9 +3,9 @@
 
 #include <string>
 
-#include "base/result.h"
-#include "engine/engine.h"
-#include "model/graph.h"
+#include "core/base/result.h"
+#include "models/engine/engine.h"
+#include "models/model/graph.h"
 
 namespace tideline {
 

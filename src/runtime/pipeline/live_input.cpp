@@ -1,12 +1,12 @@
-#include "session/live_input.h"
+#include "runtime/pipeline/live_input.h"
 
 #include <filesystem>
 
 #include <fmt/format.h>
 
-#include "base/address_parts.h"
-#include "image/image.h"
-#include "platform/files.h"
+#include "core/base/address_parts.h"
+#include "core/image/image.h"
+#include "core/platform/files.h"
 
 namespace tideline {
 namespace {

@@ -12,12 +12,12 @@
 #include <string_view>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "camera/camera.h"
-#include "platform/temp_folder.h"
-#include "session/control.h"
-#include "session/load.h"
+#include "core/base/cancel.h"
+#include "core/base/control.h"
+#include "core/base/result.h"
+#include "core/platform/temp_folder.h"
+#include "models/load/load.h"
+#include "runtime/camera/camera.h"
 
 namespace tideline {
 
@@ -30,7 +30,7 @@ Result<std::vector<Tensor>> read_frame(const LoadedModel& loaded, std::string_vi
 class LiveInput {
  public:
   // Waits for the first picture, four timeouts at most: kDisconnected says why none has come. `input` may have ${NAME} in it
-  // (platform/environment.h). `rate_hz`: pictures that are wanted per second; 0: all of them.
+  // (core/platform/environment.h). `rate_hz`: pictures that are wanted per second; 0: all of them.
   static Result<std::unique_ptr<LiveInput>> open(const std::string& input, double rate_hz, std::chrono::milliseconds timeout,
                                                  const Control& control);
 

@@ -1,4 +1,4 @@
-#include "session/stream.h"
+#include "runtime/pipeline/stream.h"
 
 #include <algorithm>
 #include <cmath>
@@ -8,7 +8,7 @@
 #include <system_error>
 #include <thread>
 
-#include "base/guard.h"
+#include "core/base/guard.h"
 
 namespace tideline {
 namespace {

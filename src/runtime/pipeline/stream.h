@@ -16,10 +16,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "base/units.h"
-#include "client/client.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "net/client/client.h"
 
 namespace tideline {
 

@@ -7,8 +7,8 @@
 
 #include <gtest/gtest.h>
 
-#include "platform/no_threads.h"
-#include "session/stream.h"
+#include "core/platform/no_threads.h"
+#include "runtime/pipeline/stream.h"
 
 namespace tideline {
 namespace {

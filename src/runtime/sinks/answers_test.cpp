@@ -1,7 +1,7 @@
 // Goal: a sink's entry is read as it was meant, and shows no secret. Method: entries and command lines as people write them.
 #include <gmock/gmock.h>
 
-#include "answers/answer_sink.h"
+#include "core/endpoints/answer_sink.h"
 
 namespace tideline::answers {
 namespace {

@@ -10,8 +10,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "answers/sink.h"
-#include "platform/process.h"
+#include "core/platform/process.h"
+#include "runtime/sinks/sink.h"
 
 namespace tideline::answers {
 namespace {

@@ -1,11 +1,11 @@
-#include "answers/delivery.h"
+#include "runtime/sinks/delivery.h"
 
 #include <algorithm>
 #include <csignal>
 
 #include <pthread.h>
 
-#include "base/guard.h"
+#include "core/base/guard.h"
 
 namespace tideline::answers {
 namespace {

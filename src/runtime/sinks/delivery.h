@@ -15,11 +15,11 @@
 #include <string>
 #include <thread>
 
-#include "answers/event_queue.h"
-#include "answers/sink.h"
-#include "answers/sink_health.h"
-#include "base/backoff.h"
-#include "base/cancel.h"
+#include "core/base/backoff.h"
+#include "core/base/cancel.h"
+#include "runtime/sinks/event_queue.h"
+#include "runtime/sinks/sink.h"
+#include "runtime/sinks/sink_health.h"
 
 namespace tideline::answers {
 

@@ -12,9 +12,9 @@
 #include <gmock/gmock.h>
 #include <sys/resource.h>
 
-#include "answers/outlet.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "runtime/sinks/outlet.h"
 
 namespace tideline::answers {
 

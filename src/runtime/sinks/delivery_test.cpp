@@ -1,13 +1,13 @@
 // Goal: every event is delivered in order or counted as lost, whatever the destination and the disk do. Method: Delivery with a
 // real spool, and a sink whose replies the test decides.
-#include "answers/delivery.h"
+#include "runtime/sinks/delivery.h"
 
 #include <atomic>
 #include <fstream>
 #include <numeric>
 #include <random>
 
-#include "answers/delivery_fixture.h"
+#include "runtime/sinks/delivery_fixture.h"
 
 namespace tideline::answers {
 namespace {

@@ -1,4 +1,4 @@
-#include "answers/destination.h"
+#include "runtime/sinks/destination.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -9,9 +9,9 @@
 #include <curl/curl.h>
 #include <fmt/format.h>
 
-#include "base/address.h"
-#include "base/hash.h"
-#include "base/text.h"
+#include "core/base/address.h"
+#include "core/base/hash.h"
+#include "core/base/text.h"
 
 namespace tideline::answers {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "answers/answer_sink.h"
+#include "core/endpoints/answer_sink.h"
 
 namespace tideline::answers {
 

@@ -1,8 +1,8 @@
-#include "answers/event_filter.h"
+#include "runtime/sinks/event_filter.h"
 
 #include <algorithm>
 
-#include "answers/event_json.h"
+#include "runtime/sinks/event_json.h"
 
 namespace tideline::answers {
 namespace {

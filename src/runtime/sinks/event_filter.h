@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
-#include "answers/answer_sink.h"
-#include "answers/event.h"
-#include "base/units.h"
+#include "core/base/units.h"
+#include "core/endpoints/answer_sink.h"
+#include "runtime/sinks/event.h"
 
 namespace tideline::answers {
 

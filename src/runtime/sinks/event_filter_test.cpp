@@ -1,5 +1,5 @@
 // Goal: people are told of what they asked for, once. Method: events as the fleet writes them, with times of the test's own.
-#include "answers/event_filter.h"
+#include "runtime/sinks/event_filter.h"
 
 #include <gmock/gmock.h>
 #include <nlohmann/json.hpp>

@@ -1,4 +1,4 @@
-#include "answers/event_queue.h"
+#include "runtime/sinks/event_queue.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "base/guard.h"
-#include "base/text.h"
-#include "sqlite/database.h"
+#include "core/base/guard.h"
+#include "core/base/text.h"
+#include "core/sqlite/database.h"
 
 namespace tideline::answers {
 namespace {

@@ -18,11 +18,11 @@
 #include <thread>
 #include <vector>
 
-#include "answers/event.h"
-#include "answers/sink_health.h"
-#include "answers/spool.h"
-#include "base/backoff.h"
-#include "base/units.h"
+#include "core/base/backoff.h"
+#include "core/base/units.h"
+#include "runtime/sinks/event.h"
+#include "runtime/sinks/sink_health.h"
+#include "runtime/sinks/spool.h"
 
 namespace tideline::answers {
 

@@ -10,9 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "answers/sink.h"
-#include "base/text.h"
-#include "platform/descriptor.h"
+#include "core/base/text.h"
+#include "core/platform/descriptor.h"
+#include "runtime/sinks/sink.h"
 
 namespace tideline::answers {
 namespace {

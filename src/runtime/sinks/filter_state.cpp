@@ -1,11 +1,11 @@
-#include "answers/filter_state.h"
+#include "runtime/sinks/filter_state.h"
 
 #include <filesystem>
 
-#include "answers/event_json.h"
-#include "base/guard.h"
-#include "base/log.h"
-#include "platform/files.h"
+#include "core/base/guard.h"
+#include "core/base/log.h"
+#include "core/platform/files.h"
+#include "runtime/sinks/event_json.h"
 
 namespace tideline::answers {
 namespace {

@@ -10,8 +10,8 @@
 #include <string>
 #include <thread>
 
-#include "answers/event_filter.h"
-#include "base/cancel.h"
+#include "core/base/cancel.h"
+#include "runtime/sinks/event_filter.h"
 
 namespace tideline::answers {
 

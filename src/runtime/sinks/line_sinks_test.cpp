@@ -1,7 +1,7 @@
 // Goal: files and commands get every line once and in order, whatever happens to them meanwhile. Method: real files and shells.
 #include <fstream>
 
-#include "answers/delivery_fixture.h"
+#include "runtime/sinks/delivery_fixture.h"
 
 namespace tideline::answers {
 namespace {

@@ -1,14 +1,14 @@
-#include "answers/marked_picture.h"
+#include "runtime/sinks/marked_picture.h"
 
 #include <algorithm>
 #include <vector>
 
 #include <fmt/format.h>
 
-#include "answers/event_json.h"
-#include "image/draw.h"
-#include "image/encode.h"
-#include "image/image.h"
+#include "core/image/draw.h"
+#include "core/image/encode.h"
+#include "core/image/image.h"
+#include "runtime/sinks/event_json.h"
 
 namespace tideline::answers {
 namespace {

@@ -4,8 +4,8 @@
 #include <limits>
 #include <string>
 
-#include "answers/event.h"
-#include "base/result.h"
+#include "core/base/result.h"
+#include "runtime/sinks/event.h"
 
 namespace tideline::answers {
 

@@ -1,4 +1,4 @@
-#include "answers/mqtt_connection.h"
+#include "runtime/sinks/mqtt_connection.h"
 
 #include <algorithm>
 #include <array>
@@ -14,9 +14,9 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#include "base/address.h"
-#include "base/guard.h"
-#include "base/text.h"
+#include "core/base/address.h"
+#include "core/base/guard.h"
+#include "core/base/text.h"
 
 namespace tideline::answers {
 namespace {

@@ -13,11 +13,11 @@
 #include <utility>
 #include <vector>
 
-#include "answers/answer_sink.h"
-#include "answers/sink.h"
-#include "base/cancel.h"
-#include "base/result.h"
-#include "base/units.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "core/endpoints/answer_sink.h"
+#include "runtime/sinks/sink.h"
 
 struct mosquitto;
 

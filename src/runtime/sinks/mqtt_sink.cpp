@@ -3,7 +3,7 @@
 //
 // A broker of MQTT 3.1.1 refuses a message, usually for its size, by closing the connection. So after a close messages are sent
 // singly, which shows the one that causes it.
-#include "answers/mqtt_sink.h"
+#include "runtime/sinks/mqtt_sink.h"
 
 #include <algorithm>
 #include <deque>
@@ -14,9 +14,9 @@
 
 #include <fmt/format.h>
 
-#include "answers/marked_picture.h"
-#include "answers/mqtt_connection.h"
-#include "base/text.h"
+#include "core/base/text.h"
+#include "runtime/sinks/marked_picture.h"
+#include "runtime/sinks/mqtt_connection.h"
 
 namespace tideline::answers {
 namespace {

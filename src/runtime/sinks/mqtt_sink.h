@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "answers/route.h"
-#include "answers/sink.h"
-#include "answers/task_states.h"
+#include "runtime/sinks/route.h"
+#include "runtime/sinks/sink.h"
+#include "runtime/sinks/task_states.h"
 
 namespace tideline::answers {
 

@@ -15,9 +15,9 @@
 #include <gmock/gmock.h>
 #include <nlohmann/json.hpp>
 
-#include "answers/delivery_fixture.h"
-#include "answers/task_states.h"
-#include "image/encode.h"
+#include "core/image/encode.h"
+#include "runtime/sinks/delivery_fixture.h"
+#include "runtime/sinks/task_states.h"
 
 namespace tideline::answers {
 namespace {

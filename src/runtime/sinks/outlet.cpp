@@ -1,4 +1,4 @@
-#include "answers/outlet.h"
+#include "runtime/sinks/outlet.h"
 
 #include <algorithm>
 #include <atomic>
@@ -9,14 +9,14 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "answers/delivery.h"
-#include "answers/destination.h"
-#include "answers/event_filter.h"
-#include "answers/filter_state.h"
-#include "answers/mqtt_sink.h"
-#include "answers/spool_migration.h"
-#include "base/guard.h"
-#include "base/log.h"
+#include "core/base/guard.h"
+#include "core/base/log.h"
+#include "runtime/sinks/delivery.h"
+#include "runtime/sinks/destination.h"
+#include "runtime/sinks/event_filter.h"
+#include "runtime/sinks/filter_state.h"
+#include "runtime/sinks/mqtt_sink.h"
+#include "runtime/sinks/spool_migration.h"
 
 namespace tideline::answers {
 namespace {

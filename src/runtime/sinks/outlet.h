@@ -12,11 +12,11 @@
 #include <string>
 #include <vector>
 
-#include "answers/answer_sink.h"
-#include "answers/event.h"
-#include "answers/route.h"
-#include "answers/sink_status.h"
-#include "base/result.h"
+#include "core/base/result.h"
+#include "core/endpoints/answer_sink.h"
+#include "runtime/sinks/event.h"
+#include "runtime/sinks/route.h"
+#include "runtime/sinks/sink_status.h"
 
 namespace tideline::answers {
 

@@ -8,12 +8,12 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
-#include "answers/event_json.h"
-#include "answers/marked_picture.h"
-#include "answers/sink.h"
-#include "base/name.h"
-#include "base/text.h"
-#include "platform/files.h"
+#include "core/base/name.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "runtime/sinks/event_json.h"
+#include "runtime/sinks/marked_picture.h"
+#include "runtime/sinks/sink.h"
 
 namespace tideline::answers {
 namespace {

@@ -4,9 +4,9 @@
 
 #include <gmock/gmock.h>
 
-#include "answers/delivery_fixture.h"
-#include "answers/marked_picture.h"
-#include "image/encode.h"
+#include "core/image/encode.h"
+#include "runtime/sinks/delivery_fixture.h"
+#include "runtime/sinks/marked_picture.h"
 
 namespace tideline::answers {
 namespace {

@@ -6,9 +6,9 @@
 #include <curl/curl.h>
 #include <fmt/format.h>
 
-#include "answers/destination.h"
-#include "answers/sink.h"
-#include "base/address.h"
+#include "core/base/address.h"
+#include "runtime/sinks/destination.h"
+#include "runtime/sinks/sink.h"
 
 namespace tideline::answers {
 namespace {

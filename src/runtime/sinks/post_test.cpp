@@ -10,8 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "answers/delivery_fixture.h"
-#include "answers/sink.h"
+#include "runtime/sinks/delivery_fixture.h"
+#include "runtime/sinks/sink.h"
 
 namespace tideline::answers {
 namespace {

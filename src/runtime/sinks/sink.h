@@ -12,11 +12,11 @@
 #include <utility>
 #include <vector>
 
-#include "answers/answer_sink.h"
-#include "answers/event.h"
-#include "answers/sink_health.h"
-#include "base/cancel.h"
-#include "base/result.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "core/endpoints/answer_sink.h"
+#include "runtime/sinks/event.h"
+#include "runtime/sinks/sink_health.h"
 
 namespace tideline::answers {
 

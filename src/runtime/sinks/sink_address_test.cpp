@@ -5,9 +5,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "answers/answer_sink.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
+#include "core/endpoints/answer_sink.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
 
 namespace tideline::answers {
 namespace {

@@ -1,4 +1,4 @@
-#include "answers/sink_health.h"
+#include "runtime/sinks/sink_health.h"
 
 #include <utility>
 

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "answers/sink_status.h"
-#include "base/units.h"
+#include "core/base/units.h"
+#include "runtime/sinks/sink_status.h"
 
 namespace tideline::answers {
 

@@ -1,11 +1,11 @@
-#include "answers/spool.h"
+#include "runtime/sinks/spool.h"
 
 #include <algorithm>
 #include <filesystem>
 
 #include <fmt/format.h>
 
-#include "sqlite/database.h"
+#include "core/sqlite/database.h"
 
 namespace tideline::answers {
 namespace {

@@ -1,5 +1,5 @@
 // Spool: undelivered events of one destination, in order, in one SQLite file. Not thread-safe. The file is locked while it is
-// open. Errors are those of sqlite/database.h.
+// open. Errors are those of core/sqlite/database.h.
 //
 // Version 1 stored an MQTT topic or "TASK/SOURCE" with each line, and nothing about the destination. It is read as it is and
 // upgraded by the first commit that adds events.
@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "answers/event.h"
-#include "base/result.h"
+#include "core/base/result.h"
+#include "runtime/sinks/event.h"
 
 namespace tideline::sqlite {
 class Database;

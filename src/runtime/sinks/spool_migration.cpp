@@ -1,4 +1,4 @@
-#include "answers/spool_migration.h"
+#include "runtime/sinks/spool_migration.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -11,11 +11,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "answers/destination.h"
-#include "answers/spool.h"
-#include "base/text.h"
-#include "platform/files.h"
-#include "sqlite/database.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/sqlite/database.h"
+#include "runtime/sinks/destination.h"
+#include "runtime/sinks/spool.h"
 
 namespace tideline::answers {
 namespace {

@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "answers/answer_sink.h"
-#include "answers/route.h"
-#include "answers/sink_status.h"
+#include "core/endpoints/answer_sink.h"
+#include "runtime/sinks/route.h"
+#include "runtime/sinks/sink_status.h"
 
 namespace tideline::answers {
 

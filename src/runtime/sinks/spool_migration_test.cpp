@@ -1,16 +1,16 @@
 // Goal: queued events reach their own destination after any edit, and never another. Method: spools as both versions write them,
 // and a look at the files after migration.
-#include "answers/spool_migration.h"
+#include "runtime/sinks/spool_migration.h"
 
 #include <fstream>
 
 #include <fmt/format.h>
 
-#include "answers/delivery_fixture.h"
-#include "answers/destination.h"
-#include "answers/filter_state.h"
-#include "answers/spool.h"
-#include "sqlite/database.h"
+#include "core/sqlite/database.h"
+#include "runtime/sinks/delivery_fixture.h"
+#include "runtime/sinks/destination.h"
+#include "runtime/sinks/filter_state.h"
+#include "runtime/sinks/spool.h"
 
 namespace tideline::answers {
 namespace {

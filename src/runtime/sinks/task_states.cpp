@@ -1,12 +1,12 @@
-#include "answers/task_states.h"
+#include "runtime/sinks/task_states.h"
 
 #include <algorithm>
 #include <tuple>
 
 #include <fmt/format.h>
 
-#include "answers/event_json.h"
-#include "base/hash.h"
+#include "core/base/hash.h"
+#include "runtime/sinks/event_json.h"
 
 namespace tideline::answers {
 namespace {

@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "answers/answer_sink.h"
-#include "answers/event.h"
-#include "answers/event_filter.h"
+#include "core/endpoints/answer_sink.h"
+#include "runtime/sinks/event.h"
+#include "runtime/sinks/event_filter.h"
 
 namespace tideline::answers {
 

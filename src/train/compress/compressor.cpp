@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "base/check.h"
-#include "base/limits.h"
+#include "core/base/check.h"
+#include "core/base/limits.h"
 #include "train/compress/bytes.h"
 
 namespace tideline::compress {

@@ -23,7 +23,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline::compress {
 

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 #include "train/compress/bytes.h"
 #include "train/compress/compress_fixture.h"
 

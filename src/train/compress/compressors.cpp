@@ -8,8 +8,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "base/text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
 #include "train/compress/make.h"
 
 namespace tideline::compress {

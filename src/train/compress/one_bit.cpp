@@ -11,7 +11,7 @@
 #include <bit>
 #include <cmath>
 
-#include "tensor/half.h"
+#include "core/tensor/half.h"
 #include "train/compress/bytes.h"
 #include "train/compress/make.h"
 

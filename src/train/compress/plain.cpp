@@ -3,7 +3,7 @@
 #include <array>
 #include <cmath>
 
-#include "codec/kernels.h"
+#include "core/codec/kernels.h"
 #include "train/compress/bytes.h"
 #include "train/compress/make.h"
 

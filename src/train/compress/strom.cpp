@@ -9,7 +9,7 @@
 #include <bit>
 #include <cmath>
 
-#include "tensor/half.h"
+#include "core/tensor/half.h"
 #include "train/compress/bits.h"
 #include "train/compress/bytes.h"
 #include "train/compress/make.h"

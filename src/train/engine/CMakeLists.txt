@@ -13,7 +13,7 @@ tideline_library(train_engine
   PRIVATE fmt::fmt torch)
 # As one test: each start loads libtorch for half a second.
 tideline_test(train_engine_test WHOLE SOURCES gradients_test.cpp net_test.cpp
-              DEPENDS tideline_train_engine tideline_train_data tideline_engine tideline_model tideline_zoo onnx_proto torch)
+              DEPENDS tideline_train_engine tideline_data tideline_engine tideline_model tideline_zoo onnx_proto torch)
 if(TIDELINE_TESTS)
   set_source_files_properties(gradients_test.cpp net_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()

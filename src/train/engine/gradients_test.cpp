@@ -3,7 +3,7 @@
 #include <c10/core/GradMode.h>
 #include <gtest/gtest.h>
 
-#include "model/test_models.h"
+#include "models/model/test_models.h"
 #include "train/engine/operators.h"
 
 namespace tideline::train {

@@ -14,7 +14,7 @@
 #include <c10/core/GradMode.h>
 #include <fmt/format.h>
 
-#include "base/text.h"
+#include "core/base/text.h"
 #include "train/engine/operators.h"
 #include "train/engine/weights_file.h"
 

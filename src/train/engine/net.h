@@ -9,7 +9,7 @@
 //   TIDELINE_TRY(const std::unique_ptr<Net> net, Net::load(file, "lenet5.onnx"));
 //   net->clear_gradients();
 //   TIDELINE_TRY(auto pass, net->forward(net->to_logits(), inputs, {.training = true}));
-//   TIDELINE_TRY(const Loss loss, cross_entropy(pass->outputs().front(), labels));      // train/data/loss.h
+//   TIDELINE_TRY(const Loss loss, cross_entropy(pass->outputs().front(), labels));      // models/data/loss.h
 //   TIDELINE_TRY(auto unused, pass->backward({view(loss.gradient)}));
 //   for (std::size_t i = 0; i < net->parameters().size(); ++i) net->parameters()[i] -= 0.1f * net->gradients()[i];
 //   TIDELINE_TRY(const std::string trained, net->onnx_file());
@@ -22,8 +22,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline::train {
 
@@ -80,7 +80,7 @@ class Net {
   virtual void keep_only(NodeRange range) = 0;
 
   virtual NodeRange whole() const = 0;
-  // Whole, but without what makes an answer of the scores (model/logits.h): what cross_entropy() takes.
+  // Whole, but without what makes an answer of the scores (models/model/logits.h): what cross_entropy() takes.
   virtual NodeRange to_logits() const = 0;
   // What a range reads from outside it (no weights), and what it makes that is read after it or is the model's answer.
   virtual std::vector<std::string> inputs_of(NodeRange range) const = 0;

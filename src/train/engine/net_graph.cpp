@@ -10,9 +10,9 @@
 #include <fmt/format.h>
 #include <onnx/onnx_pb.h>
 
-#include "base/text.h"
-#include "model/logits.h"
-#include "model/model.h"
+#include "core/base/text.h"
+#include "models/model/logits.h"
+#include "models/model/model.h"
 
 namespace tideline::train {
 namespace {

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline::train {
 
@@ -66,7 +66,7 @@ struct NetGraph {
   int output = kNoTensor;  // the one that is trained
   std::int64_t opset = 0;
   std::int64_t declared_batch = -1;  // of the first input; -1 where the file leaves it open
-  int logits = kNoTensor;            // model/logits.h
+  int logits = kNoTensor;            // models/model/logits.h
   std::size_t logits_end = 0;        // behind the node that makes them
 
   // Whether node k runs in a range that ends before node `last`.
@@ -85,8 +85,8 @@ Result<std::vector<std::string>> output_names(std::string_view onnx, std::string
 // The same file with that output as its first one. REQUIRES: it has it.
 std::string with_first_output(std::string_view onnx, std::string_view output);
 
-// The same model with one output: for each sample the scores (model/logits.h) of all these outputs side by side. What a joint
-// loss is taken of. Errors as read_net_graph().
+// The same model with one output: for each sample the scores (models/model/logits.h) of all these outputs side by side. What a
+// joint loss is taken of. Errors as read_net_graph().
 Result<std::string> with_joined_scores(std::string_view onnx, std::string_view name, const std::vector<std::string>& outputs);
 
 // The same model without the numbers of its parameters and buffers: an ONNX file of a few kilobytes, in which they are sparse

@@ -13,12 +13,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "engine/engine.h"
-#include "model/test_models.h"
-#include "train/data/loss.h"
+#include "models/data/loss.h"
+#include "models/engine/engine.h"
+#include "models/model/test_models.h"
+#include "models/zoo/zoo.h"
 #include "train/engine/net_graph.h"
 #include "train/engine/weights_file.h"
-#include "zoo/zoo.h"
 
 namespace tideline::train {
 namespace {

@@ -7,8 +7,8 @@
 #include <c10/core/GradMode.h>
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
 
 namespace tideline::train {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <ATen/ATen.h>
 
-#include "base/result.h"
+#include "core/base/result.h"
 #include "train/engine/net.h"
 #include "train/engine/net_graph.h"
 

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
+#include "core/base/text.h"
 
 namespace tideline::train {
 namespace {

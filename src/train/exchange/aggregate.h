@@ -12,7 +12,7 @@
 #include <span>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
 #include "train/job/job.h"
 
 namespace tideline::train {

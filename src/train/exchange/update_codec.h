@@ -15,7 +15,7 @@
 #include <span>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
 #include "train/compress/compressor.h"
 
 namespace tideline::train {

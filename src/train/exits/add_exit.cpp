@@ -9,16 +9,16 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "base/units.h"
-#include "engine/probe.h"
-#include "model/chain.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
-#include "tensor/npy.h"
-#include "train/data/class_folders.h"
-#include "train/data/data_set.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "core/tensor/npy.h"
+#include "models/data/class_folders.h"
+#include "models/data/data_set.h"
+#include "models/engine/probe.h"
+#include "models/model/chain.h"
 #include "train/exits/head.h"
 
 namespace tideline::train {

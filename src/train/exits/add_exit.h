@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "train/evaluate/evaluate.h"
+#include "core/base/result.h"
+#include "models/evaluate/evaluate.h"
 #include "train/job/job.h"
 
 namespace tideline::train {

@@ -5,9 +5,9 @@
 #include <fmt/format.h>
 #include <onnx/onnx_pb.h>
 
-#include "base/text.h"
-#include "tensor/tensor.h"
-#include "zoo/onnx_builder.h"
+#include "core/base/text.h"
+#include "core/tensor/tensor.h"
+#include "models/zoo/onnx_builder.h"
 
 namespace tideline::train {
 namespace {

@@ -10,9 +10,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "train/evaluate/evaluate.h"
+#include "models/evaluate/evaluate.h"
+#include "models/zoo/zoo.h"
 #include "train/learn/net_learner.h"
-#include "zoo/zoo.h"
 
 namespace tideline::train {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 #include "train/protocol/guarded.h"
 
 namespace tideline::train {

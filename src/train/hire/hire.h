@@ -11,11 +11,11 @@
 #include <string>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "cluster/cluster.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "net/transport/channel.h"
+#include "planning/cluster/cluster.h"
 #include "train/job/job.h"
-#include "transport/channel.h"
 
 namespace tideline::train {
 

@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "cluster/routes.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "planning/cluster/routes.h"
 #include "train/hire/hire.h"
 
 namespace tideline::train {

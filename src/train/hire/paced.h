@@ -9,10 +9,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/result.h"
-#include "cluster/cluster.h"
+#include "core/base/result.h"
+#include "net/transport/transport.h"
+#include "planning/cluster/cluster.h"
 #include "train/job/job.h"
-#include "transport/transport.h"
 
 namespace tideline::train {
 

@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "platform/host.h"
+#include "core/platform/host.h"
 #include "train/strategy/slow_learner.h"
 
 namespace tideline::train {

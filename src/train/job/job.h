@@ -18,11 +18,11 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "base/units.h"
-#include "input/input_section.h"
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "models/data/divide.h"
+#include "models/input/input_section.h"
 #include "train/compress/compressor.h"
-#include "train/data/divide.h"
 
 namespace tideline::train {
 
@@ -117,7 +117,7 @@ struct DeadlineSettings {
   bool operator==(const DeadlineSettings&) const = default;
 };
 
-// A trained model that workers learn from beside their labels (train/data/distil.h).
+// A trained model that workers learn from beside their labels (models/data/distil.h).
 struct TeacherSettings {
   std::string model;       // an .onnx file; the coordinator sends it to the workers
   double temperature = 4;  // of both models' answers

@@ -7,12 +7,12 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/name.h"
-#include "base/text.h"
-#include "base/yaml.h"
-#include "input/normalisation.h"
-#include "platform/files.h"
+#include "core/base/limits.h"
+#include "core/base/name.h"
+#include "core/base/text.h"
+#include "core/base/yaml.h"
+#include "core/platform/files.h"
+#include "models/input/normalisation.h"
 #include "train/job/job.h"
 #include "train/job/stage_keys.h"
 

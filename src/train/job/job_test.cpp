@@ -7,8 +7,8 @@
 
 #include <fmt/format.h>
 
-#include "platform/files.h"
-#include "platform/temp_folder.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
 
 namespace tideline::train {
 namespace {

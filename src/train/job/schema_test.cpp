@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "platform/files.h"
+#include "core/platform/files.h"
 #include "train/job/job.h"
 
 namespace tideline::train {

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "codec/codec.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/codec/codec.h"
 
 namespace tideline::train {
 namespace {

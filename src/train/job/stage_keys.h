@@ -4,7 +4,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "base/yaml.h"
+#include "core/base/yaml.h"
 #include "train/job/job.h"
 
 namespace tideline::train {

@@ -1,7 +1,7 @@
 // What job.yaml may say of each strategy, in the order of docs/algorithms/strategies.md.
 #include <algorithm>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 #include "train/job/job.h"
 
 namespace tideline::train {

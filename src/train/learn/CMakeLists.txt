@@ -3,7 +3,7 @@ if(NOT TIDELINE_TRAIN)
 endif()
 tideline_library(train_learn LOOPS
   SOURCES net_blocks.cpp net_learner.cpp
-  DEPENDS tideline_base tideline_train_data tideline_train_engine tideline_train_run
+  DEPENDS tideline_base tideline_data tideline_train_engine tideline_train_run
   PRIVATE tideline_model fmt::fmt)
 tideline_test(train_learn_test WHOLE SOURCES joint_loss_test.cpp net_learner_test.cpp secrecy_test.cpp
               DEPENDS tideline_train_learn tideline_zoo tideline_model tideline_platform onnx_proto)

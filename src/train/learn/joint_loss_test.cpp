@@ -7,7 +7,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "model/test_models.h"
+#include "models/model/test_models.h"
 #include "train/learn/net_learner.h"
 
 namespace tideline::train {

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
 
 namespace tideline::train {
 namespace {

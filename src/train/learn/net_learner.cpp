@@ -7,8 +7,8 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "model/model.h"
+#include "core/base/text.h"
+#include "models/model/model.h"
 #include "train/engine/net_graph.h"
 #include "train/engine/weights_file.h"
 #include "train/learn/net_blocks.h"

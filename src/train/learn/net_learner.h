@@ -12,10 +12,10 @@
 #include <string>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "train/data/data_set.h"
-#include "train/data/loss.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "models/data/data_set.h"
+#include "models/data/loss.h"
 #include "train/engine/net.h"
 #include "train/run/coordinator.h"
 #include "train/strategy/learner.h"

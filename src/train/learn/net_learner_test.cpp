@@ -12,7 +12,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "model/test_models.h"
+#include "models/model/test_models.h"
 #include "train/engine/net_graph.h"
 #include "train/run/worker.h"
 #include "train/strategy/batches.h"

@@ -12,14 +12,14 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "model/test_models.h"
-#include "platform/files.h"
-#include "platform/temp_folder.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "models/model/test_models.h"
+#include "net/transport/wrapped_fixture.h"
 #include "train/learn/net_blocks.h"
 #include "train/run/worker.h"
 #include "train/strategy/stage.h"
 #include "train/strategy/stage_state.h"
-#include "transport/wrapped_fixture.h"
 
 namespace tideline::train {
 namespace {

@@ -11,15 +11,15 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "platform/files.h"
-#include "platform/temp_folder.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "models/zoo/zoo.h"
 #include "train/engine/net_graph.h"
 #include "train/learn/net_blocks.h"
 #include "train/pipeline/schedule.h"
 #include "train/run/older_checkpoint.h"
 #include "train/run/worker.h"
 #include "train/strategy/optimiser.h"
-#include "zoo/zoo.h"
 
 namespace tideline::train {
 namespace {

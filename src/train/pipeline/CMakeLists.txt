@@ -5,5 +5,5 @@ tideline_library(train_pipeline
 tideline_test(train_pipeline_test SOURCES partition_test.cpp schedule_test.cpp DEPENDS tideline_train_pipeline tideline_planner)
 if(TIDELINE_TRAIN)
   tideline_test(train_pipeline_nets_test WHOLE SOURCES orders_on_nets_test.cpp
-                DEPENDS tideline_train_pipeline tideline_train_data tideline_train_engine tideline_zoo)
+                DEPENDS tideline_train_pipeline tideline_data tideline_train_engine tideline_zoo)
 endif()

@@ -7,10 +7,10 @@
 
 #include <gtest/gtest.h>
 
-#include "train/data/loss.h"
+#include "models/data/loss.h"
+#include "models/zoo/zoo.h"
 #include "train/engine/net.h"
 #include "train/pipeline/schedule.h"
-#include "zoo/zoo.h"
 
 namespace tideline::train {
 namespace {

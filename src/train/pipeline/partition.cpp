@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 
 namespace tideline::train {
 namespace {

@@ -19,7 +19,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline::train {
 

@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "planner/search/graph_period.h"
+#include "planning/planner/search/graph_period.h"
 #include "train/pipeline/partition.h"
 
 namespace tideline::train {

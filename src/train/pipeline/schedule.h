@@ -18,7 +18,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline::train {
 

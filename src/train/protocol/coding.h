@@ -1,6 +1,6 @@
 // How a message of training becomes bytes and is read again: the bodies of what messages.h declares. For the files that define
-// messages. Each message has, in this namespace, a visit() that both writes and reads it, as in wire/messages.cpp, and a fits()
-// that says whether its payload may be so long.
+// messages. Each message has, in this namespace, a visit() that both writes and reads it, as in net/wire/messages.cpp, and a
+// fits() that says whether its payload may be so long.
 #pragma once
 
 #include <bit>
@@ -8,9 +8,9 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
+#include "net/wire/codec.h"
 #include "train/protocol/messages.h"
-#include "wire/codec.h"
 
 namespace tideline::train {
 

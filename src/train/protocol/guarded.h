@@ -5,7 +5,7 @@
 #include <new>
 #include <string>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline::train {
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "net/transport/transport.h"
 #include "train/protocol/messages.h"
-#include "transport/transport.h"
 
 namespace tideline::train {
 

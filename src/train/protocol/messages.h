@@ -1,8 +1,8 @@
 // The messages between a coordinator of training and its workers, and among workers, as plain structs, and their bytes. They are
-// frames of the wire protocol (wire/protocol.md, section Training); src/train/run moves them.
+// frames of the wire protocol (net/wire/protocol.md, section Training); src/train/run moves them.
 //
-// Values; functions without state: thread-safe. As in wire/messages.h: a decoder reads what a stranger sent, every length is held
-// against base/limits.h before anything is allocated, and anything wrong is kCorrupt.
+// Values; functions without state: thread-safe. As in net/wire/messages.h: a decoder reads what a stranger sent, every length is
+// held against core/base/limits.h before anything is allocated, and anything wrong is kCorrupt.
 //
 //   TIDELINE_CHECK_OK(send(channel, round, TrainWork{.round = round, .model_bytes = bytes.size()}, {&bytes, 1}, deadline));
 //   TIDELINE_TRY(const TrainUpdate update, decode_train<TrainUpdate>(frame));
@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
-#include "transport/channel.h"
-#include "wire/messages.h"
+#include "core/base/result.h"
+#include "net/transport/channel.h"
+#include "net/wire/messages.h"
 
 namespace tideline::train {
 

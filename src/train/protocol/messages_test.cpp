@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 
 namespace tideline::train {
 namespace {

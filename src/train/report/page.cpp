@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "base/units.h"
-#include "report/svg.h"
+#include "core/base/units.h"
+#include "core/report/svg.h"
 
 namespace tideline::train {
 

@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "report/page.h"
+#include "core/report/page.h"
 #include "train/report/report.h"
 
 namespace tideline::train {

@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
-#include "base/limits.h"
-#include "report/svg.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "core/report/svg.h"
 #include "train/privacy/accountant.h"
 #include "train/privacy/private_round.h"
 

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/result.h"
-#include "report/table.h"
+#include "core/base/result.h"
+#include "core/report/table.h"
 #include "train/job/job.h"
 #include "train/run/coordinator.h"
 

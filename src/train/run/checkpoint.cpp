@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "platform/files.h"
-#include "wire/messages.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "net/wire/messages.h"
 
 namespace tideline::train {
 namespace {

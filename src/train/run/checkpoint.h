@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
 #include "train/job/job.h"
 #include "train/run/record.h"
 

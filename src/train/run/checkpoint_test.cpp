@@ -5,8 +5,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "platform/files.h"
-#include "platform/temp_folder.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
 #include "train/run/older_checkpoint.h"
 #include "train/run/test_run.h"
 

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "platform/temp_folder.h"
+#include "core/platform/temp_folder.h"
 #include "train/run/fake_worker.h"
 #include "train/run/test_run.h"
 

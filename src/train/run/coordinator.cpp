@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "platform/writable.h"
+#include "core/platform/writable.h"
 #include "train/run/rounds.h"
 #include "train/strategy/epochs.h"
 

@@ -16,14 +16,14 @@
 #include <string>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "net/transport/transport.h"
 #include "train/job/job.h"
 #include "train/run/checkpoint.h"
 #include "train/run/record.h"
 #include "train/run/stage_report.h"
 #include "train/strategy/strategy.h"
-#include "transport/transport.h"
 
 namespace tideline::train {
 

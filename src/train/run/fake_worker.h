@@ -9,9 +9,9 @@
 
 #include <gtest/gtest.h>
 
+#include "net/transport/channel.h"
 #include "train/protocol/messages.h"
 #include "train/run/peers.h"
-#include "transport/channel.h"
 
 namespace tideline::train {
 

@@ -10,10 +10,10 @@
 #include <mutex>
 #include <random>
 
+#include "net/transport/channel.h"
 #include "train/run/arrivals.h"
 #include "train/run/staleness.h"
 #include "train/run/test_run.h"
-#include "transport/channel.h"
 
 namespace tideline::train {
 namespace {

@@ -12,7 +12,7 @@
 #include <limits>
 #include <new>
 
-#include "platform/temp_folder.h"
+#include "core/platform/temp_folder.h"
 #include "train/run/fake_worker.h"
 #include "train/run/stage_answers.h"
 #include "train/run/test_run.h"

@@ -5,11 +5,11 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
+#include "net/transport/wait.h"
 #include "train/exchange/aggregate.h"
 #include "train/protocol/guarded.h"
 #include "train/run/peers.h"
-#include "transport/wait.h"
 
 namespace tideline::train {
 

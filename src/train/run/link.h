@@ -12,11 +12,11 @@
 #include <thread>
 #include <vector>
 
-#include "base/cancel.h"
+#include "core/base/cancel.h"
+#include "net/transport/channel.h"
 #include "train/exchange/update_codec.h"
 #include "train/protocol/stage_messages.h"
 #include "train/strategy/strategy.h"
-#include "transport/channel.h"
 
 namespace tideline::train {
 

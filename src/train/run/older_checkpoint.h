@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "wire/messages.h"
+#include "net/wire/messages.h"
 
 namespace tideline::train {
 

@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
+#include "net/transport/wait.h"
 #include "train/protocol/guarded.h"
-#include "transport/wait.h"
 
 namespace tideline::train {
 namespace {

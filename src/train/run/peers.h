@@ -20,10 +20,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/buffer.h"
+#include "core/base/buffer.h"
+#include "net/transport/transport.h"
 #include "train/exchange/peer_group.h"
 #include "train/protocol/members.h"
-#include "transport/transport.h"
 
 namespace tideline::train {
 

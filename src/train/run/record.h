@@ -6,7 +6,7 @@
 #include <span>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
 #include "train/strategy/state.h"
 
 namespace tideline::train {

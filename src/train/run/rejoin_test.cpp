@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "platform/temp_folder.h"
+#include "core/platform/temp_folder.h"
 #include "train/run/test_run.h"
 
 namespace tideline::train {

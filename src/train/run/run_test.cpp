@@ -6,7 +6,7 @@
 #include <cmath>
 #include <cstring>
 
-#include "platform/temp_folder.h"
+#include "core/platform/temp_folder.h"
 #include "train/run/test_run.h"
 #include "train/strategy/batches.h"
 #include "train/strategy/optimiser.h"

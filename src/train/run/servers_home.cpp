@@ -10,7 +10,7 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 #include "train/run/model_home.h"
 #include "train/server/range_server.h"
 #include "train/server/server_calls.h"

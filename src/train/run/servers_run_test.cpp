@@ -3,7 +3,7 @@
 // process, servers cut off at every kind of moment.
 #include <gmock/gmock.h>
 
-#include "platform/temp_folder.h"
+#include "core/platform/temp_folder.h"
 #include "train/run/test_run.h"
 
 namespace tideline::train {

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "codec/codec.h"
+#include "core/codec/codec.h"
 #include "train/run/peers.h"
 #include "train/strategy/stage.h"
 

@@ -7,7 +7,7 @@
 #include <span>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
 #include "train/job/job.h"
 #include "train/pipeline/schedule.h"
 #include "train/strategy/blocks.h"

@@ -9,11 +9,12 @@
 
 #include <fmt/format.h>
 
-#include "base/buffer.h"
-#include "base/hash.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "platform/host.h"
+#include "core/base/buffer.h"
+#include "core/base/hash.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/host.h"
+#include "net/transport/wait.h"
 #include "train/exchange/ranged_codec.h"
 #include "train/exchange/weighted.h"
 #include "train/protocol/guarded.h"
@@ -24,7 +25,6 @@
 #include "train/server/server_calls.h"
 #include "train/strategy/draw.h"
 #include "train/strategy/strategy.h"
-#include "transport/wait.h"
 
 namespace tideline::train {
 namespace {

@@ -11,11 +11,11 @@
 #include <memory>
 #include <string>
 
-#include "base/cancel.h"
-#include "base/result.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "net/transport/transport.h"
 #include "train/job/job.h"
 #include "train/strategy/learner.h"
-#include "transport/transport.h"
 
 namespace tideline::train {
 

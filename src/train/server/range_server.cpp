@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "base/buffer.h"
-#include "base/limits.h"
+#include "core/base/buffer.h"
+#include "core/base/limits.h"
 #include "train/exchange/aggregate.h"
 #include "train/protocol/guarded.h"
 #include "train/protocol/members.h"

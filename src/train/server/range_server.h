@@ -14,10 +14,10 @@
 #include <thread>
 #include <vector>
 
+#include "net/transport/transport.h"
 #include "train/exchange/ranges.h"
 #include "train/protocol/server_messages.h"
 #include "train/server/shard.h"
-#include "transport/transport.h"
 
 namespace tideline::train {
 

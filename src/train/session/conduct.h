@@ -9,8 +9,8 @@
 #include <optional>
 #include <string>
 
-#include "base/cancel.h"
-#include "base/result.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
 #include "train/job/job.h"
 #include "train/run/coordinator.h"
 #include "train/session/serve.h"

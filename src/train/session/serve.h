@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "base/address.h"
-#include "base/cancel.h"
-#include "base/result.h"
+#include "core/base/address.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
 
 namespace tideline::train {
 

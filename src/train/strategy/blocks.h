@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
 
 namespace tideline::train {
 

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <span>
 
-#include "base/result.h"
+#include "core/base/result.h"
 #include "train/job/job.h"
 
 namespace tideline::train {

@@ -8,9 +8,9 @@
 #include <span>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
+#include "models/data/distil.h"
 #include "train/compress/compressor.h"
-#include "train/data/distil.h"
 #include "train/strategy/blocks.h"
 
 namespace tideline::train {

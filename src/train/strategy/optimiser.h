@@ -10,7 +10,7 @@
 #include <span>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
 #include "train/job/job.h"
 #include "train/strategy/state.h"
 

@@ -3,7 +3,7 @@
 #include <optional>
 #include <thread>
 
-#include "platform/host.h"
+#include "core/platform/host.h"
 
 namespace tideline::train {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "train/data/loss.h"
+#include "models/data/loss.h"
 #include "train/strategy/draw.h"
 
 namespace tideline::train {

@@ -8,8 +8,8 @@
 #include <span>
 #include <vector>
 
-#include "base/result.h"
-#include "wire/codec.h"
+#include "core/base/result.h"
+#include "net/wire/codec.h"
 
 namespace tideline::train {
 

@@ -15,7 +15,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
+#include "core/base/result.h"
 #include "train/exchange/all_reduce.h"
 #include "train/exchange/ranged_codec.h"
 #include "train/job/job.h"

@@ -1,4 +1,4 @@
-#include "engine/onnxruntime/arena.h"
+#include "models/engine/onnxruntime/arena.h"
 
 #include <algorithm>
 #include <bit>

@@ -8,8 +8,8 @@
 #include <memory>
 #include <mutex>
 
-#include "base/memory_budget.h"
-#include "engine/onnxruntime/ort.h"
+#include "core/base/memory_budget.h"
+#include "models/engine/onnxruntime/ort.h"
 
 namespace tideline::ort {
 

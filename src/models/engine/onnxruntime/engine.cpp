@@ -1,6 +1,6 @@
-#include "engine/onnxruntime/environment.h"
-#include "engine/onnxruntime/graph_session.h"
-#include "engine/segment_session.h"
+#include "models/engine/onnxruntime/environment.h"
+#include "models/engine/onnxruntime/graph_session.h"
+#include "models/engine/segment_session.h"
 
 namespace tideline {
 namespace ort {

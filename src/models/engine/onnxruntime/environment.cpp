@@ -1,7 +1,7 @@
-#include "engine/onnxruntime/environment.h"
+#include "models/engine/onnxruntime/environment.h"
 
-#include "engine/onnxruntime/telemetry.h"
-#include "platform/host.h"
+#include "core/platform/host.h"
+#include "models/engine/onnxruntime/telemetry.h"
 
 namespace tideline::ort {
 namespace {

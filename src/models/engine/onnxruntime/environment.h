@@ -5,10 +5,10 @@
 #include <memory>
 #include <mutex>
 
-#include "engine/engine.h"
-#include "engine/onnxruntime/arena.h"
-#include "engine/onnxruntime/ort.h"
-#include "engine/watchdog.h"
+#include "models/engine/engine.h"
+#include "models/engine/onnxruntime/arena.h"
+#include "models/engine/onnxruntime/ort.h"
+#include "models/engine/watchdog.h"
 
 namespace tideline::ort {
 

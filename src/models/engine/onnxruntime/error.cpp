@@ -1,8 +1,8 @@
 #include <array>
 #include <string>
 
-#include "base/text.h"
-#include "engine/onnxruntime/ort.h"
+#include "core/base/text.h"
+#include "models/engine/onnxruntime/ort.h"
 
 namespace tideline::ort {
 namespace {

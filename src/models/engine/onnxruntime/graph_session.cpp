@@ -1,14 +1,14 @@
-#include "engine/onnxruntime/graph_session.h"
+#include "models/engine/onnxruntime/graph_session.h"
 
 #include <algorithm>
 #include <cstring>
 #include <functional>
 
-#include "base/guard.h"
-#include "base/limits.h"
-#include "base/text.h"
-#include "engine/onnxruntime/kernel_profile.h"
-#include "engine/onnxruntime/safe_names.h"
+#include "core/base/guard.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "models/engine/onnxruntime/kernel_profile.h"
+#include "models/engine/onnxruntime/safe_names.h"
 
 namespace tideline::ort {
 namespace {

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "engine/onnxruntime/environment.h"
-#include "platform/temp_folder.h"
+#include "core/platform/temp_folder.h"
+#include "models/engine/onnxruntime/environment.h"
 
 namespace tideline::ort {
 

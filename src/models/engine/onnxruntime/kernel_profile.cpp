@@ -1,4 +1,4 @@
-#include "engine/onnxruntime/kernel_profile.h"
+#include "models/engine/onnxruntime/kernel_profile.h"
 
 #include <algorithm>
 #include <cmath>
@@ -7,8 +7,8 @@
 #include <onnx/onnx_pb.h>
 #include <nlohmann/json.hpp>
 
-#include "base/limits.h"
-#include "platform/files.h"
+#include "core/base/limits.h"
+#include "core/platform/files.h"
 
 namespace tideline::ort {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "engine/engine.h"
+#include "models/engine/engine.h"
 
 namespace tideline::ort {
 

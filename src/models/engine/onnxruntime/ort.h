@@ -9,8 +9,8 @@
 
 #include <onnxruntime_cxx_api.h>
 
-#include "base/result.h"
-#include "tensor/tensor.h"
+#include "core/base/result.h"
+#include "core/tensor/tensor.h"
 
 namespace tideline::ort {
 

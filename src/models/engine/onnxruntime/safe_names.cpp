@@ -1,4 +1,4 @@
-#include "engine/onnxruntime/safe_names.h"
+#include "models/engine/onnxruntime/safe_names.h"
 
 #include <algorithm>
 #include <functional>

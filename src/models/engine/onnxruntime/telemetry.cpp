@@ -1,4 +1,4 @@
-#include "engine/onnxruntime/telemetry.h"
+#include "models/engine/onnxruntime/telemetry.h"
 
 #include <cstdlib>
 #include <cstring>

@@ -8,9 +8,9 @@
 #include <mutex>
 #include <vector>
 
-#include "transport/receive_parts.h"
-#include "transport/transport.h"
-#include "transport/wait.h"
+#include "net/transport/receive_parts.h"
+#include "net/transport/transport.h"
+#include "net/transport/wait.h"
 
 namespace tideline {
 namespace {

@@ -1,9 +1,9 @@
-#include "transport/shaped/link.h"
+#include "net/transport/shaped/link.h"
 
 #include <algorithm>
 #include <cstring>
 
-#include "transport/wait.h"
+#include "net/transport/wait.h"
 
 namespace tideline::shaped {
 namespace {

@@ -8,8 +8,8 @@
 #include <optional>
 #include <span>
 
-#include "base/buffer.h"
-#include "transport/transport.h"
+#include "core/base/buffer.h"
+#include "net/transport/transport.h"
 
 namespace tideline::shaped {
 

@@ -11,9 +11,9 @@
 #include <thread>
 #include <vector>
 
-#include "transport/receive_parts.h"
-#include "transport/shaped/link.h"
-#include "transport/wait.h"
+#include "net/transport/receive_parts.h"
+#include "net/transport/shaped/link.h"
+#include "net/transport/wait.h"
 
 namespace tideline {
 namespace {

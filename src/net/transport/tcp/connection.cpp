@@ -14,7 +14,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "transport/tcp/socket.h"
+#include "net/transport/tcp/socket.h"
 
 namespace tideline::tcp {
 namespace {

@@ -1,4 +1,4 @@
-#include "transport/tcp/dial.h"
+#include "net/transport/tcp/dial.h"
 
 #include <netdb.h>
 #include <poll.h>
@@ -11,7 +11,7 @@
 #include <optional>
 #include <utility>
 
-#include "transport/tcp/socket.h"
+#include "net/transport/tcp/socket.h"
 
 namespace tideline::tcp {
 namespace {

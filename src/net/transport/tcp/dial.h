@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "base/cancel.h"
-#include "platform/descriptor.h"
-#include "transport/tcp/resolver.h"
+#include "core/base/cancel.h"
+#include "core/platform/descriptor.h"
+#include "net/transport/tcp/resolver.h"
 
 namespace tideline::tcp {
 

@@ -1,4 +1,4 @@
-#include "transport/tcp/resolver.h"
+#include "net/transport/tcp/resolver.h"
 
 #include <atomic>
 #include <condition_variable>
@@ -9,7 +9,7 @@
 #include <system_error>
 #include <thread>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 
 namespace tideline::tcp {
 namespace {

@@ -8,9 +8,9 @@
 #include <netdb.h>
 #include <sys/socket.h>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "transport/transport.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "net/transport/transport.h"
 
 namespace tideline::tcp {
 

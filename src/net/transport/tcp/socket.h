@@ -6,9 +6,9 @@
 #include <memory>
 #include <string>
 
-#include "base/result.h"
-#include "platform/descriptor.h"
-#include "transport/transport.h"
+#include "core/base/result.h"
+#include "core/platform/descriptor.h"
+#include "net/transport/transport.h"
 
 namespace tideline::tcp {
 

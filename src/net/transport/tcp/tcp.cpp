@@ -11,9 +11,9 @@
 #include <optional>
 #include <vector>
 
-#include "transport/tcp/dial.h"
-#include "transport/tcp/resolver.h"
-#include "transport/tcp/socket.h"
+#include "net/transport/tcp/dial.h"
+#include "net/transport/tcp/resolver.h"
+#include "net/transport/tcp/socket.h"
 
 namespace tideline {
 namespace {

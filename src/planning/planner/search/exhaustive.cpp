@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "planner/search/problem.h"
+#include "core/base/limits.h"
+#include "planning/planner/search/problem.h"
 
 namespace tideline {
 namespace {

@@ -1,8 +1,8 @@
-#include "planner/search/graph_exits.h"
+#include "planning/planner/search/graph_exits.h"
 
 #include <algorithm>
 
-#include "planner/search/graph_walks.h"
+#include "planning/planner/search/graph_walks.h"
 
 namespace tideline {
 namespace {

@@ -1,13 +1,13 @@
 // Ops that are a graph and may be left early. To leave by an exit is to plan the ops that it needs as a table of their own, with
-// its head as one more: planner/search/graph_walks.h searches each way to leave, and the best of them is the answer.
-// Internal to src/planner; pure functions.
+// its head as one more: planning/planner/search/graph_walks.h searches each way to leave, and the best of them is the answer.
+// Internal to src/planning/planner; pure functions.
 #pragma once
 
 #include <string_view>
 #include <vector>
 
-#include "base/cancel.h"
-#include "planner/table_walks.h"
+#include "core/base/cancel.h"
+#include "planning/planner/table_walks.h"
 
 namespace tideline {
 

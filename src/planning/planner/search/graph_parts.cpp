@@ -1,9 +1,9 @@
-#include "planner/search/graph_parts.h"
+#include "planning/planner/search/graph_parts.h"
 
 #include <algorithm>
 #include <bit>
 
-#include "base/check.h"
+#include "core/base/check.h"
 
 namespace tideline {
 

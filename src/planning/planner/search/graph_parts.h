@@ -1,5 +1,5 @@
 // Contiguous parts of a graph of ops: everything between two down-sets (sets that hold, with an op, all that it needs), each
-// once, with what crosses their borders. Internal to src/planner.
+// once, with what crosses their borders. Internal to src/planning/planner.
 //
 // A down-set is `words()` words of bits. The walk is a binary tree over "the next op that could run is in" and "it is not, and so
 // is nothing that needs it"; each leaf is one down-set, so no part is met twice and nothing is stored. Branches that are too much

@@ -1,4 +1,4 @@
-#include "planner/search/graph_period.h"
+#include "planning/planner/search/graph_period.h"
 
 #include <algorithm>
 #include <bit>
@@ -7,8 +7,8 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "planner/search/graph_reduce.h"
+#include "core/base/limits.h"
+#include "planning/planner/search/graph_reduce.h"
 
 namespace tideline {
 namespace {

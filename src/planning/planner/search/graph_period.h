@@ -1,5 +1,6 @@
 // The least period of a graph of ops: contiguous parts, one for each device, such that the busiest one is as little busy as can
-// be. Never an answer without its bound. docs/algorithms/graph-period.md. Pure functions; internal to src/planner and to bench/.
+// be. Never an answer without its bound. docs/algorithms/graph-period.md. Pure functions; internal to src/planning/planner and to
+// bench/.
 //
 // Two kinds of problems, one search. On a line the devices stand in the order of a route, each with its own times, and what
 // crosses from one to the next loads the link between them. In a pool (Tarnawski et al., "Efficient Algorithms for Device
@@ -16,9 +17,9 @@
 #include <optional>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "planner/search/graph_parts.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "planning/planner/search/graph_parts.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "planner/search/graph_reduce.h"
+#include "planning/planner/search/graph_reduce.h"
 
 #include <algorithm>
 #include <numeric>

@@ -1,11 +1,11 @@
 // Ops that cost nothing wherever they run, put with a neighbour before a search: what they do there can only make less cross.
-// Internal to src/planner.
+// Internal to src/planning/planner.
 #pragma once
 
 #include <cstdint>
 #include <vector>
 
-#include "planner/search/graph_parts.h"
+#include "planning/planner/search/graph_parts.h"
 
 namespace tideline {
 

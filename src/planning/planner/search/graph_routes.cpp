@@ -1,4 +1,4 @@
-#include "planner/search/graph_routes.h"
+#include "planning/planner/search/graph_routes.h"
 
 #include <algorithm>
 

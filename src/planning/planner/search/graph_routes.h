@@ -1,13 +1,13 @@
 // The routes of a graph of ops: which devices a request may go up through, and in which codecs what crosses on the way may be
-// written. Internal to src/planner; pure functions.
+// written. Internal to src/planning/planner; pure functions.
 #pragma once
 
 #include <cstdint>
 #include <utility>
 #include <vector>
 
-#include "planner/table.h"
-#include "planner/walk.h"
+#include "planning/planner/table.h"
+#include "planning/planner/walk.h"
 
 namespace tideline {
 

@@ -1,13 +1,13 @@
-#include "planner/search/graph_sums.h"
+#include "planning/planner/search/graph_sums.h"
 
 #include <algorithm>
 #include <map>
 #include <numeric>
 #include <set>
 
-#include "base/limits.h"
-#include "planner/search/problem.h"
-#include "planner/search/walk_problem.h"
+#include "core/base/limits.h"
+#include "planning/planner/search/problem.h"
+#include "planning/planner/search/walk_problem.h"
 
 namespace tideline {
 namespace {

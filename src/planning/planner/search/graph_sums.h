@@ -1,10 +1,10 @@
 // The placement of a graph of ops on one route that takes the least time, energy or upload: sums over its ops and crossings, so a
-// minimum cut (docs/algorithms/min-cut.md), and a few of them where codecs may cost accuracy. Internal to src/planner.
+// minimum cut (docs/algorithms/min-cut.md), and a few of them where codecs may cost accuracy. Internal to src/planning/planner.
 #pragma once
 
-#include "base/cancel.h"
-#include "planner/search/graph_routes.h"
-#include "planner/table_walks.h"
+#include "core/base/cancel.h"
+#include "planning/planner/search/graph_routes.h"
+#include "planning/planner/table_walks.h"
 
 namespace tideline {
 

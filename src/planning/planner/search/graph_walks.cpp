@@ -1,4 +1,4 @@
-#include "planner/search/graph_walks.h"
+#include "planning/planner/search/graph_walks.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,13 +6,13 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
-#include "planner/search/graph_period.h"
-#include "planner/search/graph_routes.h"
-#include "planner/search/graph_sums.h"
-#include "planner/search/problem.h"
-#include "planner/search/walks.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "planning/planner/search/graph_period.h"
+#include "planning/planner/search/graph_routes.h"
+#include "planning/planner/search/graph_sums.h"
+#include "planning/planner/search/problem.h"
+#include "planning/planner/search/walks.h"
 
 namespace tideline {
 namespace {

@@ -1,19 +1,19 @@
 // Questions about tables whose ops are a graph. A request goes up one route that visits no device twice, each op at or beyond
 // those that it needs, what crosses a hop in one codec, and the result comes back the same way, raw. For the latency, energy and
 // upload the best placement on a route is a minimum cut (docs/algorithms/min-cut.md), for the period a search over down-sets
-// (docs/algorithms/graph-period.md). Internal to src/planner; pure functions.
+// (docs/algorithms/graph-period.md). Internal to src/planning/planner; pure functions.
 #pragma once
 
 #include <string_view>
 #include <vector>
 
-#include "base/cancel.h"
-#include "planner/table_walks.h"
+#include "core/base/cancel.h"
+#include "planning/planner/table_walks.h"
 
 namespace tideline {
 
 // "auto", "min-cut" (not for the period), "down-sets" (for it), "exhaustive". REQUIRES of all: a table of version 2, checked,
-// without exits: planner/search/graph_exits.h makes such tables of others.
+// without exits: planning/planner/search/graph_exits.h makes such tables of others.
 Result<WalkPlan> plan_graph(const Table& table, const Question& question, std::string_view planner, const CancelToken& cancel);
 // Everything on each device that a route leads to.
 Result<std::vector<WalkCandidate>> graph_candidates(const Table& table, const Question& question, const CancelToken& cancel);

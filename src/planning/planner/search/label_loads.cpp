@@ -1,4 +1,4 @@
-#include "planner/search/label_loads.h"
+#include "planning/planner/search/label_loads.h"
 
 #include <algorithm>
 #include <cmath>

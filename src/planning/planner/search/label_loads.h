@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "planner/search/walk_problem.h"
+#include "planning/planner/search/walk_problem.h"
 
 namespace tideline {
 

@@ -9,15 +9,15 @@
 // Bounds (ToGo: the least that is still to come, of each amount alone) cut off what cannot keep a limit or, with one thing to
 // minimise, cannot beat a walk that is already known. Loads and memory that can break no limit any more count as nothing. Neither
 // changes the answer.
-#include "planner/search/labels.h"
+#include "planning/planner/search/labels.h"
 
 #include <algorithm>
 #include <cmath>
 #include <memory>
 
-#include "base/check.h"
-#include "base/limits.h"
-#include "planner/search/label_loads.h"
+#include "core/base/check.h"
+#include "core/base/limits.h"
+#include "planning/planner/search/label_loads.h"
 
 namespace tideline {
 namespace {

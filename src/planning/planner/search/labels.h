@@ -1,5 +1,5 @@
 // The exact search over walks: a shortest path with labels over (blocks done, station), docs/algorithms/labels.md. Internal to
-// src/planner.
+// src/planning/planner.
 #pragma once
 
 #include <array>
@@ -7,9 +7,9 @@
 #include <optional>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "planner/search/walk_problem.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "planning/planner/search/walk_problem.h"
 
 namespace tideline {
 

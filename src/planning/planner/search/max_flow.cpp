@@ -1,4 +1,4 @@
-#include "planner/search/max_flow.h"
+#include "planning/planner/search/max_flow.h"
 
 #include <algorithm>
 #include <limits>

@@ -1,6 +1,6 @@
 // MaxFlow: a maximum flow and its minimum cut by Dinic's method; capacities are non-negative doubles. O(V^2 E) at worst, far less
 // on planning networks. No recursion. Written here because nothing else of the product needs a graph library. Not thread-safe.
-// Internal to src/planner.
+// Internal to src/planning/planner.
 #pragma once
 
 #include <cstddef>

@@ -5,9 +5,9 @@
 // One yes-or-no variable for each op and link: is the op beyond the link? "No" is the source's side of the cut.
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "planner/search/max_flow.h"
-#include "planner/search/problem.h"
+#include "core/base/limits.h"
+#include "planning/planner/search/max_flow.h"
+#include "planning/planner/search/problem.h"
 
 namespace tideline {
 namespace {

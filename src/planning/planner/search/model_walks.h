@@ -1,11 +1,11 @@
-// A model on a cluster as a WalkProblem (model_walks.cpp). Internal to src/planner.
+// A model on a cluster as a WalkProblem (model_walks.cpp). Internal to src/planning/planner.
 #pragma once
 
 #include <string>
 #include <vector>
 
-#include "planner/search/problem.h"
-#include "planner/search/walk_problem.h"
+#include "planning/planner/search/problem.h"
+#include "planning/planner/search/walk_problem.h"
 
 namespace tideline {
 

@@ -1,13 +1,13 @@
 // How a request gets from where a segment has ended to where the next one begins: down towards the source, then up. Never
 // straight back up to where it came down from: for each place the best and the second best child are kept, so that the way up to
 // a child can leave out what came down from it. What route.cpp and segments.cpp have in common. Internal to
-// src/planner.
+// src/planning/planner.
 #pragma once
 
 #include <cstdint>
 #include <vector>
 
-#include "planner/search/problem.h"
+#include "planning/planner/search/problem.h"
 
 namespace tideline {
 

@@ -1,5 +1,5 @@
 // Everything at the one best place: what a split has to beat. O(places x blocks), exact among these.
-#include "planner/search/problem.h"
+#include "planning/planner/search/problem.h"
 
 namespace tideline {
 

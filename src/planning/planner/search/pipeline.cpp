@@ -2,14 +2,14 @@
 // blocks a device takes is a window: from the cut at which the request came to it, as far as its time allows. So the cuts at
 // which a set of devices can hand over are a set of bits; a hop keeps those whose bytes are quick enough on the link. O(2^m m (n
 // + m n/64)) for m devices and n blocks; then one pass of the same kind with latencies in place of bits.
-#include "planner/search/pipeline.h"
+#include "planning/planner/search/pipeline.h"
 
 #include <algorithm>
 #include <bit>
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "core/base/limits.h"
 
 namespace tideline {
 namespace {

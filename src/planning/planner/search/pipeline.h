@@ -1,12 +1,12 @@
 // The least period over routes that visit no device twice, without codecs and other limits: a dynamic programme over (set of
 // devices visited, device, blocks done), docs/algorithms/labels.md. Much faster than labels where it applies: pipelines over some
-// ten devices that are all joined. Internal to src/planner.
+// ten devices that are all joined. Internal to src/planning/planner.
 #pragma once
 
 #include <optional>
 
-#include "base/cancel.h"
-#include "planner/search/labels.h"
+#include "core/base/cancel.h"
+#include "planning/planner/search/labels.h"
 
 namespace tideline {
 

@@ -1,4 +1,4 @@
-#include "planner/search/problem.h"
+#include "planning/planner/search/problem.h"
 
 #include <algorithm>
 #include <limits>

@@ -1,9 +1,9 @@
 // Problem: what every planner searches, made from profiled models on a cluster or from a table of measured times. A value.
-// Internal to src/planner; the arithmetic is cost/cost.h's, laid out for planners that look at every state.
+// Internal to src/planning/planner; the arithmetic is planning/cost/cost.h's, laid out for planners that look at every state.
 //
-// Blocks 0..n-1 run one after the other, each at one place (cluster/routes.h). The first block may begin where the request is, at
-// place 0; between two blocks at different places the request goes down to the last place that both have in common and up again;
-// in the end it returns to place 0. Neighbouring blocks at one place are one segment.
+// Blocks 0..n-1 run one after the other, each at one place (planning/cluster/routes.h). The first block may begin where the
+// request is, at place 0; between two blocks at different places the request goes down to the last place that both have in common
+// and up again; in the end it returns to place 0. Neighbouring blocks at one place are one segment.
 #pragma once
 
 #include <algorithm>
@@ -16,13 +16,13 @@
 #include <utility>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "cluster/routes.h"
-#include "cost/cost.h"
-#include "planner/planner.h"
-#include "planner/table.h"
-#include "profile/gates.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "planning/cluster/routes.h"
+#include "planning/cost/cost.h"
+#include "planning/planner/planner.h"
+#include "planning/planner/table.h"
+#include "planning/profile/gates.h"
 
 namespace tideline {
 

@@ -24,8 +24,8 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "planner/search/move_search.h"
+#include "core/base/limits.h"
+#include "planning/planner/search/move_search.h"
 
 namespace tideline {
 namespace {

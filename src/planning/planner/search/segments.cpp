@@ -14,7 +14,7 @@
 
 #include <fmt/format.h>
 
-#include "planner/search/move_search.h"
+#include "planning/planner/search/move_search.h"
 
 namespace tideline {
 namespace {

@@ -1,10 +1,10 @@
-#include "planner/search/walk_problem.h"
+#include "planning/planner/search/walk_problem.h"
 
 #include <algorithm>
 #include <cmath>
 
-#include "base/check.h"
-#include "cost/cost.h"
+#include "core/base/check.h"
+#include "planning/cost/cost.h"
 
 namespace tideline {
 namespace {

@@ -1,5 +1,6 @@
 // WalkProblem: what the walk searches look at, made from a table of version 2 (or from a model on a cluster). A value. Internal
-// to src/planner; the arithmetic is the definition's (walk.h, cost/cost.h), laid out for searches that look at every state.
+// to src/planning/planner; the arithmetic is the definition's (walk.h, planning/cost/cost.h), laid out for searches that look at
+// every state.
 //
 // With k blocks done a request stands at a *station*: a device, for tables; for models also how it came there, so that a walk
 // never comes straight back to where its last segment ended. From there it makes a hop over a link, in a codec, or computes block
@@ -14,9 +15,9 @@
 #include <string>
 #include <vector>
 
-#include "planner/question.h"
-#include "planner/walk.h"
-#include "profile/gates.h"
+#include "planning/planner/question.h"
+#include "planning/planner/walk.h"
+#include "planning/profile/gates.h"
 
 namespace tideline {
 

@@ -3,8 +3,8 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "planner/table_walks.h"
+#include "core/base/limits.h"
+#include "planning/planner/table_walks.h"
 
 namespace tideline {
 namespace {

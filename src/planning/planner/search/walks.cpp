@@ -1,4 +1,4 @@
-#include "planner/search/walks.h"
+#include "planning/planner/search/walks.h"
 
 #include <algorithm>
 #include <cmath>
@@ -8,8 +8,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "planner/search/pipeline.h"
+#include "core/base/limits.h"
+#include "planning/planner/search/pipeline.h"
 
 namespace tideline {
 namespace {

@@ -1,5 +1,5 @@
 // Answers to questions over walks, for tables and models alike: what search_labels() finds, asked for in the right way. Internal
-// to src/planner.
+// to src/planning/planner.
 #pragma once
 
 #include <string>
@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "planner/search/labels.h"
+#include "planning/planner/search/labels.h"
 
 namespace tideline {
 

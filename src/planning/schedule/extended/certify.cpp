@@ -3,7 +3,7 @@
 #include <cmath>
 #include <limits>
 
-#include "schedule/extended/extended.h"
+#include "planning/schedule/extended/extended.h"
 
 namespace tideline::schedule {
 namespace {

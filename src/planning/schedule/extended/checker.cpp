@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "schedule/extended/extended.h"
+#include "planning/schedule/extended/extended.h"
 
 namespace tideline::schedule {
 namespace {

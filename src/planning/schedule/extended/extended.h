@@ -21,9 +21,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "schedule/certify.h"
-#include "schedule/instance.h"
+#include "core/base/result.h"
+#include "planning/schedule/certify.h"
+#include "planning/schedule/instance.h"
 
 namespace tideline::schedule {
 

@@ -1,13 +1,13 @@
 // Goal: the extended model is what its header says, and its reduction is exact.
 // Method: hand-worked tasks, the independent checker on every policy, and mutations that it must refuse.
-#include "schedule/extended/extended.h"
+#include "planning/schedule/extended/extended.h"
 
 #include <gtest/gtest.h>
 
-#include "schedule/generator.h"
-#include "schedule/online/run.h"
-#include "schedule/policy.h"
-#include "schedule/random.h"
+#include "planning/schedule/generator.h"
+#include "planning/schedule/online/run.h"
+#include "planning/schedule/policy.h"
+#include "planning/schedule/random.h"
 
 namespace tideline::schedule {
 namespace {

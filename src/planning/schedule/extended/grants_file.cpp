@@ -1,10 +1,10 @@
-#include "schedule/extended/grants_file.h"
+#include "planning/schedule/extended/grants_file.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
-#include "schedule/result_file.h"
+#include "core/base/limits.h"
+#include "planning/schedule/result_file.h"
 
 namespace tideline::schedule {
 

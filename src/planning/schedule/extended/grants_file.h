@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "base/json.h"
-#include "schedule/extended/extended.h"
+#include "core/base/json.h"
+#include "planning/schedule/extended/extended.h"
 
 namespace tideline::schedule {
 

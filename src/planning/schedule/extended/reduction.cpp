@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "schedule/extended/extended.h"
+#include "core/base/limits.h"
+#include "planning/schedule/extended/extended.h"
 
 namespace tideline::schedule {
 namespace {

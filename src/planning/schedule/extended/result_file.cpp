@@ -1,8 +1,8 @@
 #include <fmt/format.h>
 
-#include "base/json.h"
-#include "schedule/extended/extended.h"
-#include "schedule/extended/grants_file.h"
+#include "core/base/json.h"
+#include "planning/schedule/extended/extended.h"
+#include "planning/schedule/extended/grants_file.h"
 
 namespace tideline::schedule {
 

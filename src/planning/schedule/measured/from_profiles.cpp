@@ -1,11 +1,11 @@
-#include "schedule/measured/from_profiles.h"
+#include "planning/schedule/measured/from_profiles.h"
 
 #include <algorithm>
 #include <numeric>
 
 #include <fmt/format.h>
 
-#include "schedule/random.h"
+#include "planning/schedule/random.h"
 
 namespace tideline::schedule {
 namespace {

@@ -9,10 +9,10 @@
 #include <cstdint>
 #include <span>
 
-#include "base/result.h"
-#include "cluster/cluster.h"
-#include "profile/profile.h"
-#include "schedule/instance.h"
+#include "core/base/result.h"
+#include "planning/cluster/cluster.h"
+#include "planning/profile/profile.h"
+#include "planning/schedule/instance.h"
 
 namespace tideline::schedule {
 

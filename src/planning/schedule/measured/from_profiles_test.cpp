@@ -1,5 +1,5 @@
 // Goal: measurements become the instance that the header says. Method: a profile and a chain small enough to work out by hand.
-#include "schedule/measured/from_profiles.h"
+#include "planning/schedule/measured/from_profiles.h"
 
 #include <gtest/gtest.h>
 

@@ -6,8 +6,8 @@
 // history is unlike what comes.
 #include <numeric>
 
-#include "schedule/online/families.h"
-#include "schedule/online/run.h"
+#include "planning/schedule/online/families.h"
+#include "planning/schedule/online/run.h"
 
 namespace tideline::schedule {
 namespace {

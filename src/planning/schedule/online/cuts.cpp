@@ -1,4 +1,4 @@
-#include "schedule/online/cuts.h"
+#include "planning/schedule/online/cuts.h"
 
 #include <algorithm>
 #include <cstdlib>

@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "schedule/online/deployment.h"
+#include "planning/schedule/online/deployment.h"
 
 namespace tideline::schedule {
 

@@ -1,4 +1,4 @@
-#include "schedule/online/deployment.h"
+#include "planning/schedule/online/deployment.h"
 
 #include <algorithm>
 #include <limits>

@@ -1,7 +1,7 @@
 #include <fmt/format.h>
 
-#include "base/json.h"
-#include "schedule/online/run.h"
+#include "core/base/json.h"
+#include "planning/schedule/online/run.h"
 
 namespace tideline::schedule {
 

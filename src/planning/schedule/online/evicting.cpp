@@ -10,8 +10,8 @@
 #include <algorithm>
 #include <set>
 
-#include "schedule/online/cuts.h"
-#include "schedule/online/families.h"
+#include "planning/schedule/online/cuts.h"
+#include "planning/schedule/online/families.h"
 
 namespace tideline::schedule {
 namespace {

@@ -1,7 +1,7 @@
 // The makers of every family of online policies; what online_policies.cpp lists. Internal to online/.
 #pragma once
 
-#include "schedule/online/online_policy.h"
+#include "planning/schedule/online/online_policy.h"
 
 namespace tideline::schedule {
 

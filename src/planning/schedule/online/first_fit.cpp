@@ -2,8 +2,8 @@
 //
 // first-fit tries the paper's k and then the nearest others; balanced takes the k that leaves the fullest touched server
 // least full. Both lose when the tasks that come first are dear ones; balanced is the better of the two on all our families.
-#include "schedule/online/cuts.h"
-#include "schedule/online/families.h"
+#include "planning/schedule/online/cuts.h"
+#include "planning/schedule/online/families.h"
 
 namespace tideline::schedule {
 namespace {

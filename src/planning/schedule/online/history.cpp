@@ -1,9 +1,9 @@
-#include "schedule/online/history.h"
+#include "planning/schedule/online/history.h"
 
 #include <algorithm>
 
-#include "base/limits.h"
-#include "schedule/online/prices.h"
+#include "core/base/limits.h"
+#include "planning/schedule/online/prices.h"
 
 namespace tideline::schedule {
 namespace {

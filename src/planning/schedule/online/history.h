@@ -8,8 +8,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "schedule/instance.h"
-#include "schedule/online/online_policy.h"
+#include "planning/schedule/instance.h"
+#include "planning/schedule/online/online_policy.h"
 
 namespace tideline::schedule {
 

@@ -3,8 +3,8 @@
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "schedule/online/families.h"
+#include "core/base/text.h"
+#include "planning/schedule/online/families.h"
 
 namespace tideline::schedule {
 namespace {

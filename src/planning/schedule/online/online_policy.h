@@ -16,9 +16,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/cancel.h"
-#include "base/result.h"
-#include "schedule/instance.h"
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "planning/schedule/instance.h"
 
 namespace tideline::schedule {
 

@@ -9,12 +9,12 @@
 
 #include <gtest/gtest.h>
 
-#include "schedule/checker.h"
-#include "schedule/generator.h"
-#include "schedule/online/cuts.h"
-#include "schedule/online/run.h"
-#include "schedule/online/threshold.h"
-#include "schedule/random.h"
+#include "planning/schedule/checker.h"
+#include "planning/schedule/generator.h"
+#include "planning/schedule/online/cuts.h"
+#include "planning/schedule/online/run.h"
+#include "planning/schedule/online/threshold.h"
+#include "planning/schedule/random.h"
 
 namespace tideline::schedule {
 namespace {

@@ -1,4 +1,4 @@
-#include "schedule/online/partners.h"
+#include "planning/schedule/online/partners.h"
 
 #include <algorithm>
 

@@ -11,7 +11,7 @@
 #include <span>
 #include <vector>
 
-#include "schedule/online/deployment.h"
+#include "planning/schedule/online/deployment.h"
 
 namespace tideline::schedule {
 

@@ -1,13 +1,13 @@
 // Deployment and the search for partners against their definitions, on random lives of a tight instance.
-#include "schedule/online/partners.h"
+#include "planning/schedule/online/partners.h"
 
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <map>
 
-#include "schedule/random.h"
-#include "schedule/test_instances.h"
+#include "planning/schedule/random.h"
+#include "planning/schedule/test_instances.h"
 
 namespace tideline::schedule {
 namespace {

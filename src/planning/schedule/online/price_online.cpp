@@ -8,9 +8,9 @@
 // One decision: O(servers + layers). Loses when the history is unlike what comes; docs/algorithms/online.md.
 #include <algorithm>
 
-#include "schedule/online/families.h"
-#include "schedule/online/history.h"
-#include "schedule/online/prices.h"
+#include "planning/schedule/online/families.h"
+#include "planning/schedule/online/history.h"
+#include "planning/schedule/online/prices.h"
 
 namespace tideline::schedule {
 namespace {

@@ -13,12 +13,12 @@
 #include <compare>
 #include <limits>
 
-#include "base/limits.h"
-#include "schedule/online/families.h"
-#include "schedule/online/history.h"
-#include "schedule/online/partners.h"
-#include "schedule/online/prices.h"
-#include "schedule/room.h"
+#include "core/base/limits.h"
+#include "planning/schedule/online/families.h"
+#include "planning/schedule/online/history.h"
+#include "planning/schedule/online/partners.h"
+#include "planning/schedule/online/prices.h"
+#include "planning/schedule/room.h"
 
 namespace tideline::schedule {
 namespace {

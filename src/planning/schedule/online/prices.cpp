@@ -1,8 +1,8 @@
-#include "schedule/online/prices.h"
+#include "planning/schedule/online/prices.h"
 
 #include <algorithm>
 
-#include "schedule/dual.h"
+#include "planning/schedule/dual.h"
 
 namespace tideline::schedule {
 namespace {

@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "base/result.h"
-#include "schedule/online/deployment.h"
+#include "core/base/result.h"
+#include "planning/schedule/online/deployment.h"
 
 namespace tideline::schedule {
 

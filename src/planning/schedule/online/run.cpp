@@ -1,4 +1,4 @@
-#include "schedule/online/run.h"
+#include "planning/schedule/online/run.h"
 
 #include <algorithm>
 #include <chrono>

@@ -11,9 +11,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "schedule/instance.h"
-#include "schedule/online/online_policy.h"
+#include "core/base/result.h"
+#include "planning/schedule/instance.h"
+#include "planning/schedule/online/online_policy.h"
 
 namespace tideline::schedule {
 

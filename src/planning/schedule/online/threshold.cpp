@@ -2,15 +2,15 @@
 //
 // All three take the paper's k (largest r * l) for the test, deploy with it or else with the nearest k that fits, never evict,
 // and learn two numbers from the history: the smallest and the largest demand of a task. O(servers + layers) per arrival.
-#include "schedule/online/threshold.h"
+#include "planning/schedule/online/threshold.h"
 
 #include <algorithm>
 #include <cmath>
 #include <limits>
 #include <numbers>
 
-#include "schedule/online/cuts.h"
-#include "schedule/online/families.h"
+#include "planning/schedule/online/cuts.h"
+#include "planning/schedule/online/families.h"
 
 namespace tideline::schedule {
 

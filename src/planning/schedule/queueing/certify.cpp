@@ -5,7 +5,7 @@
 #include <map>
 #include <tuple>
 
-#include "schedule/queueing/queueing.h"
+#include "planning/schedule/queueing/queueing.h"
 
 namespace tideline::schedule {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "schedule/queueing/queueing.h"
+#include "planning/schedule/queueing/queueing.h"
 
 namespace tideline::schedule {
 namespace {

@@ -20,11 +20,11 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "schedule/certify.h"
-#include "schedule/extended/extended.h"
-#include "schedule/instance.h"
-#include "schedule/queueing/wait.h"
+#include "core/base/result.h"
+#include "planning/schedule/certify.h"
+#include "planning/schedule/extended/extended.h"
+#include "planning/schedule/instance.h"
+#include "planning/schedule/queueing/wait.h"
 
 namespace tideline::schedule {
 

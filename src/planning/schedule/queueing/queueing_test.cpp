@@ -1,18 +1,18 @@
 // Goal: what the queueing model admits is in time when its requests queue, it admits nearly all that can be, and its proof holds.
 // Method: hand-worked tasks, the checker on every policy, the simulator on held-out seeds, a search over schedules that the
 // simulator judges, mutations.
-#include "schedule/queueing/queueing.h"
+#include "planning/schedule/queueing/queueing.h"
 
 #include <cmath>
 
 #include <gtest/gtest.h>
 
-#include "base/rounds_fixture.h"
-#include "schedule/generator.h"
-#include "schedule/online/run.h"
-#include "schedule/policy.h"
-#include "schedule/queueing/simulated_best_fixture.h"
-#include "schedule/random.h"
+#include "core/base/rounds_fixture.h"
+#include "planning/schedule/generator.h"
+#include "planning/schedule/online/run.h"
+#include "planning/schedule/policy.h"
+#include "planning/schedule/queueing/simulated_best_fixture.h"
+#include "planning/schedule/random.h"
 
 namespace tideline::schedule {
 namespace {

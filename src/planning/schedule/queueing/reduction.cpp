@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "schedule/queueing/queueing.h"
+#include "core/base/limits.h"
+#include "planning/schedule/queueing/queueing.h"
 
 namespace tideline::schedule {
 namespace {

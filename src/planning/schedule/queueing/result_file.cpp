@@ -1,8 +1,8 @@
 #include <fmt/format.h>
 
-#include "base/json.h"
-#include "schedule/extended/grants_file.h"
-#include "schedule/queueing/queueing.h"
+#include "core/base/json.h"
+#include "planning/schedule/extended/grants_file.h"
+#include "planning/schedule/queueing/queueing.h"
 
 namespace tideline::schedule {
 

@@ -14,11 +14,11 @@
 #include <cstdint>
 #include <vector>
 
-#include "schedule/exhaustive.h"
-#include "schedule/policy.h"
-#include "schedule/queueing/queueing.h"
-#include "schedule/random.h"
-#include "sim/edge_queues.h"
+#include "planning/schedule/exhaustive.h"
+#include "planning/schedule/policy.h"
+#include "planning/schedule/queueing/queueing.h"
+#include "planning/schedule/random.h"
+#include "planning/sim/edge_queues.h"
 
 namespace tideline::schedule {
 

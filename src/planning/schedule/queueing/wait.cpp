@@ -1,4 +1,4 @@
-#include "schedule/queueing/wait.h"
+#include "planning/schedule/queueing/wait.h"
 
 #include <algorithm>
 #include <cmath>

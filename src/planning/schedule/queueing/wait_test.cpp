@@ -1,13 +1,13 @@
 // Goal: the waits of the queueing model are those of queueing theory.
 // Method: closed forms and printed properties of M/D/1, Crommelin's alternating sum, and a stream through three stations by hand.
-#include "schedule/queueing/wait.h"
+#include "planning/schedule/queueing/wait.h"
 
 #include <algorithm>
 #include <cmath>
 
 #include <gtest/gtest.h>
 
-#include "schedule/random.h"
+#include "planning/schedule/random.h"
 
 namespace tideline::schedule {
 namespace {

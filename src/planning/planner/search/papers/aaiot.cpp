@@ -2,7 +2,7 @@
 // all is done, exact when no memory limit binds.
 //
 // The paper's table has one value for each (layer, device). A profile also knows what it costs to begin and to end a segment at a
-// cut (profile/profile.h), so there are two, with k blocks done and their cut on node j:
+// cut (planning/profile/profile.h), so there are two, with k blocks done and their cut on node j:
 //   waiting[k][j]    nothing has been computed on j yet
 //   running[k][j]    block k-1 was computed on j, and the segment may go on
 //   waiting[k][j]  = hop_j(k) + min(waiting[k][j-1], running[k][j-1] + end_{j-1}(k))
@@ -15,7 +15,7 @@
 // not add up block by block any more, and chain-exact takes over.
 #include <limits>
 
-#include "planner/search/problem.h"
+#include "planning/planner/search/problem.h"
 
 namespace tideline {
 namespace {

@@ -8,7 +8,7 @@
 
 #include <fmt/format.h>
 
-#include "planner/search/problem.h"
+#include "planning/planner/search/problem.h"
 
 namespace tideline {
 

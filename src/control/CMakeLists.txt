@@ -1,0 +1,5 @@
+add_subdirectory(local)
+add_subdirectory(tasks)
+add_subdirectory(coordinator)
+add_subdirectory(dashboard)
+add_subdirectory(api)

@@ -1,0 +1,8 @@
+add_subdirectory(base)
+add_subdirectory(platform)
+add_subdirectory(sqlite)
+add_subdirectory(tensor)
+add_subdirectory(codec)
+add_subdirectory(image)
+add_subdirectory(report)
+add_subdirectory(endpoints)

@@ -1,0 +1,5 @@
+add_subdirectory(wire)
+add_subdirectory(transport)
+add_subdirectory(client)
+add_subdirectory(http)
+add_subdirectory(health)

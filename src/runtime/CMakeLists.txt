@@ -1,0 +1,7 @@
+add_subdirectory(sinks)
+add_subdirectory(multiview)
+add_subdirectory(camera)
+add_subdirectory(pipeline)
+add_subdirectory(executors)
+add_subdirectory(gating)
+add_subdirectory(events)
