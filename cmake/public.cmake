@@ -86,7 +86,6 @@ write_basic_package_version_file("${PROJECT_BINARY_DIR}/tidelineConfigVersion.cm
 install(FILES cmake/tidelineConfig.cmake "${PROJECT_BINARY_DIR}/tidelineConfigVersion.cmake" DESTINATION lib/cmake/tideline)
 # The pages that help and errors name, and those that these lead to, in folders as here.
 install(FILES README.md LICENSE ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md DESTINATION share/doc/tideline)
-install(FILES src/net/wire/protocol.md DESTINATION share/doc/tideline/src/wire)
 install(DIRECTORY docs examples DESTINATION share/doc/tideline)
 foreach(shell IN ITEMS bash zsh fish)
   set(folder_bash share/bash-completion/completions/tideline)

@@ -187,7 +187,8 @@ Status run_calibrate(Context& context, const CalibrateArguments& arguments) {
 void add_calibrate_command(CLI::App& app, Context& context) {
   CLI::App* command = app.add_subcommand("calibrate", "Measure this host whatever the model: operators, memory, threads");
   const auto arguments = std::make_shared<CalibrateArguments>();
-  command->add_option("--out", arguments->out, "Where to write the calibration (docs/formats/calibration.md)")->type_name("FILE");
+  command->add_option("--out", arguments->out, "Where to write the calibration (docs/internals/formats/calibration.md)")
+      ->type_name("FILE");
   command
       ->add_option("--time", arguments->time,
                    "About how long to measure; memory, threads and one size of every kind of operator are measured however "

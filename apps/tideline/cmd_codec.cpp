@@ -188,7 +188,7 @@ void add_codec_command(CLI::App& app, Context& context) {
   command.add_flag("--list", arguments->list, "Show all codecs");
   add_output_option(command, context, true);
   command.footer(
-      "Rates are of the array's own bytes, with memcpy of the same array beside them; docs/algorithms/codecs.md has the "
+      "Rates are of the array's own bytes, with memcpy of the same array beside them; docs/internals/codecs.md has the "
       "formulas.\n"
       "Examples:\n"
       "  tideline codec --list\n"

@@ -182,7 +182,7 @@ void add_init_command(CLI::App& app, Context& context) {
       ->type_name("N");
   add_output_option(command, context);
   command.footer(
-      "Each setting is sure or guessed, and for a guessed one the file says how to check it (docs/init.md).\n"
+      "Each setting is sure or guessed, and for a guessed one the file says how to check it (docs/guides/prepare-a-model.md).\n"
       "Examples:\n"
       "  tideline init yolov8n.onnx --input street.jpg\n"
       "  tideline init classifier.onnx --out door.yaml --data door/   (door/open/1.jpg, door/shut/7.jpg)");

@@ -140,13 +140,15 @@ void add_plan_command(CLI::App& app, Context& context) {
       ->type_name("BYTES");
   add_result_option(*command, options->choice.result_to);
   command->add_option("--plan-out", options->plan_out, "Write the plan, for `tideline run --plan`")->type_name("FILE");
-  command->add_option("--table", options->table, "Plan a table of measured times instead of a model (docs/formats/table.md)")
+  command
+      ->add_option("--table", options->table,
+                   "Plan a table of measured times instead of a model (docs/internals/formats/table.md)")
       ->type_name("FILE");
   add_question_options(*command, options->question);
   add_front_options(*command, options->question);
   add_output_option(*command, context, true);
   command->footer(
-      "Every candidate is shown with its terms and with what would have to change for it to win (docs/algorithms/what-if.md); "
+      "Every candidate is shown with its terms and with what would have to change for it to win (docs/internals/what-if.md); "
       "the\n"
       "answer is \"do not split\" when one node running everything is best.\n"
       "MODEL may be left out when every node has a profile. No placement fits the memory limits: exit code 4.\n\n"

@@ -431,13 +431,14 @@ void add_profile_command(CLI::App& app, Context& context) {
   CLI::App* command = app.add_subcommand("profile", "Measure a model on this host: every block, any segment, memory");
   const auto arguments = std::make_shared<ProfileArguments>();
   add_model_options(*command, arguments->model);
-  command->add_option("--out", arguments->out, "Where to write the profile (docs/formats/profile.md)")->type_name("FILE");
+  command->add_option("--out", arguments->out, "Where to write the profile (docs/internals/formats/profile.md)")
+      ->type_name("FILE");
   command->add_option("--time", arguments->time, "About how long to measure")->capture_default_str()->type_name("DURATION");
   command->add_option("--seed", arguments->seed, "Which random segments are measured")->capture_default_str()->type_name("N");
   command
       ->add_option(
           "--codecs", arguments->codecs,
-          fmt::format("Codecs to measure at every cut, with what they do to the answer: none, all, or names (docs/algorithms/"
+          fmt::format("Codecs to measure at every cut, with what they do to the answer: none, all, or names (docs/internals/"
                       "codecs.md), however long that takes. Without it {} within --time, answers of the smallest cuts first",
                       fmt::join(measured_codecs(), ",")))
       ->delimiter(',')

@@ -523,7 +523,7 @@ void add_schedule_command(CLI::App& app, Context& context) {
   auto options = std::make_shared<ScheduleOptions>();
   CLI::App& command =
       *app.add_subcommand("schedule", "Many tasks on many edge servers: which fit, how deep, and how near to the best possible");
-  command.add_option("FILE", options->file, "An instance (docs/formats/instance.md)");
+  command.add_option("FILE", options->file, "An instance (docs/internals/formats/instance.md)");
   command.add_option("--policy", options->policy, "How to decide; see the list below")->capture_default_str();
   command.add_option("--seed", options->seed, "Of everything random")->capture_default_str();
   command.add_option("--time-limit", options->time_limit_s, "Seconds that a searching policy may take")
@@ -534,8 +534,8 @@ void add_schedule_command(CLI::App& app, Context& context) {
   command.add_flag("--bound", options->bound, "Compute an upper bound also for a policy that gives none");
   command
       .add_option("--model", options->model,
-                  "paper; extended: compute time counts, and so do raw uploads (docs/algorithms/extended.md); or queueing: so "
-                  "does waiting (docs/algorithms/queueing.md)")
+                  "paper; extended: compute time counts, and so do raw uploads (docs/internals/extended.md); or queueing: so "
+                  "does waiting (docs/internals/queueing.md)")
       ->check(CLI::IsMember({"paper", "extended", "queueing"}))
       ->type_name("paper|extended|queueing");
   command
@@ -561,7 +561,9 @@ void add_schedule_command(CLI::App& app, Context& context) {
   command
       .add_option("--history", options->history, "For online policies: an instance with tasks seen before on the same servers")
       ->type_name("FILE");
-  command.add_option("--events", options->events, "For online policies: who arrives and departs when (docs/formats/events.md)")
+  command
+      .add_option("--events", options->events,
+                  "For online policies: who arrives and departs when (docs/internals/formats/simulation-events.md)")
       ->type_name("FILE");
   command
       .add_option("--horizon", options->horizon,

@@ -242,7 +242,7 @@ void add_simulate_command(CLI::App& app, Context& context) {
   auto options = std::make_shared<SimulateArguments>();
   CLI::App& command =
       *app.add_subcommand("simulate", "A schedule in virtual time: the latency that each task really sees once requests queue");
-  command.add_option("FILE", options->file, "The instance (docs/formats/instance.md)")->required();
+  command.add_option("FILE", options->file, "The instance (docs/internals/formats/instance.md)")->required();
   command.add_option("--schedule", options->schedule, "A result of tideline schedule for it (--out)")
       ->type_name("RESULT")
       ->required();

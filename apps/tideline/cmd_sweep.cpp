@@ -262,7 +262,7 @@ void add_sweep_command(CLI::App& app, Context& context) {
                    "Size of what is sent when everything runs above, instead of the measured one")
       ->type_name("SIZE");
   add_profile_options(*command, options->inputs);
-  command->add_option("--table", options->table, "Sweep a table of measured times instead (docs/formats/table.md)")
+  command->add_option("--table", options->table, "Sweep a table of measured times instead (docs/internals/formats/table.md)")
       ->type_name("FILE");
   command->add_option("--planner", options->planner, "One of " + planner_names())->type_name("NAME");
   command->add_option("--from", options->from, "Lowest bandwidth")->type_name("RATE")->capture_default_str();

@@ -271,7 +271,7 @@ void add_tiles_command(CLI::App& app, Context& context) {
   command.footer(
       "A convolution looks at the neighbourhood of each point, so a tile needs only a region of the picture. A node that fails "
       "or\n"
-      "hangs is done without (docs/algorithms/tiles.md).\n"
+      "hangs is done without (docs/internals/tiles.md).\n"
       "Examples:\n"
       "  tideline tiles yolov2.onnx --grid 5x5\n"
       "  tideline tiles yolov2.onnx --cluster boards.yaml --grid 3x3 --verify\n"

@@ -282,7 +282,9 @@ void add_together_command(CLI::App& app, Context& context) {
   CLI::App& command = *app.add_subcommand(
       "together", "Have several devices that see the same thing answer one question, also when some of them are dead");
   const auto arguments = std::make_shared<TogetherArguments>();
-  command.add_option("model", arguments->model, "A model for several devices (docs/together.md)")->required()->type_name("MODEL");
+  command.add_option("model", arguments->model, "A model for several devices (docs/guides/multi-view.md)")
+      ->required()
+      ->type_name("MODEL");
   command
       .add_option("--config", arguments->config,
                   "model.yaml: `input` for the pictures of each device, `gates` for the exits that may answer")

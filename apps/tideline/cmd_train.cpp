@@ -120,7 +120,7 @@ constexpr const char* kExample =
     "Workers are processes on this machine or, with --cluster, on its nodes; each reads its data itself and sends updates only.\n"
     "Ctrl-C ends the run after the round under way, with a checkpoint where the job has a folder for it.\n"
     "JSON: rounds [{round, loss, accuracy, test_loss, bytes_up, bytes_down, seconds, workers, late, rejected}], final,\n"
-    "bytes_by_worker, model, weights_sha256 (docs/formats/train-report.md).\n"
+    "bytes_by_worker, model, weights_sha256 (docs/internals/formats/train-report.md).\n"
     "Example:\n"
     "  tideline train examples/train/fedavg.yaml --out trained\n"
     "  tideline train gateways.yaml --cluster site.yaml --out trained     (in it: workers: [gateway-1, gateway-2])\n"

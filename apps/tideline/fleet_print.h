@@ -21,7 +21,7 @@ struct FleetPlanArguments {
 void add_fleet_plan_options(CLI::App& command, FleetPlanArguments& arguments);
 fleet::FleetPlanOptions plan_options(const fleet::Fleet& fleet, const FleetPlanArguments& arguments, const CancelToken& cancel);
 
-// The keys of docs/commands/fleet.md.
+// The keys of docs/guides/fleets.md.
 nlohmann::ordered_json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan);
 void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan);
 

@@ -32,8 +32,9 @@ void add_model_options(CLI::App& command, ModelArguments& arguments) {
       ->take_all();
   arguments.cut_width.reset();
   command
-      .add_option("--cut-width", arguments.cut_width,
-                  "Most tensors that a cut may have; without: 1, or more where that gives few places to cut (docs/text.md)")
+      .add_option(
+          "--cut-width", arguments.cut_width,
+          "Most tensors that a cut may have; without: 1, or more where that gives few places to cut (docs/guides/text-models.md)")
       ->check(CLI::Range(1U, 64U))
       ->type_name("N");
   command

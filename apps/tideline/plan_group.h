@@ -1,5 +1,5 @@
-// `plan` of a model that several devices answer together (docs/together.md): what is behind the devices is planned as any other
-// model, and the devices' part of the time is measured on them.
+// `plan` of a model that several devices answer together (docs/guides/multi-view.md): what is behind the devices is planned as
+// any other model, and the devices' part of the time is measured on them.
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// `--answers` of `run` and `local run`: the places that are told of each answer (docs/formats/answers.md).
+// `--answers` of `run` and `local run`: the places that are told of each answer (docs/formats/events.md).
 #pragma once
 
 #include <memory>

@@ -1,4 +1,4 @@
-# Six cameras at home that tell what they see: docs/home.md has it step by step.
+# Six cameras at home that tell what they see: docs/start/first-camera.md has it step by step.
 #   CAMERA_PASSWORD=.. tideline fleet up home.yaml
 version: 1
 cluster: home-site.yaml

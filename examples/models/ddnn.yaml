@@ -1,4 +1,4 @@
-# How a picture becomes what one camera of `tideline zoo ddnn` reads, and how sure an exit must be to answer (docs/together.md).
+# How a picture becomes what one camera of `tideline zoo ddnn` reads, and how sure an exit must be to answer (docs/guides/multi-view.md).
 version: 1
 input:
   size: [16, 16]

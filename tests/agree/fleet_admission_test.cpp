@@ -1,6 +1,6 @@
 // Goal: a fleet's plan lets in nearly all that would be in time, and nobody who would not.
 // Method: random small sites against a referee that tries every choice and sends requests one by one (fleet_referee.h). More of
-// them, and the table of docs/algorithms/admission.md, with SITES=1000 in the environment.
+// them, and the table of docs/internals/admission.md, with SITES=1000 in the environment.
 #include <cstdlib>
 #include <map>
 #include <numeric>

@@ -12,7 +12,7 @@ import signal
 from deployment import DESTINATIONS, Task
 from frames import CAMERAS, FPS
 
-# What a killed process may lose: results of its last second at most (docs/formats/cameras.md, docs/formats/answers.md).
+# What a killed process may lose: results of its last second at most (docs/formats/cameras.md, docs/formats/events.md).
 UNSAVED_FRAMES = 1 * FPS
 TASKS_MAX = 6
 

@@ -188,8 +188,8 @@ TEST_F(Cameras, OneThatDiesStopsItsTaskAloneUntilItIsBack) {
   EXPECT_TRUE(up.wait(std::chrono::steady_clock::now() + std::chrono::seconds(30)));
 }
 
-// examples/fleets/home.yaml as docs/home.md has it: six cameras, nothing measured before, and a message from each at the broker.
-// Only addresses are others, and the model is a small one.
+// examples/fleets/home.yaml as docs/start/first-camera.md has it: six cameras, nothing measured before, and a message from each
+// at the broker. Only addresses are others, and the model is a small one.
 TEST_F(Cameras, TheExampleOfAHomeGetsToItsMessages) {
   start_site();
   std::string home = slurp(source_ + "/examples/fleets/home.yaml");

@@ -424,7 +424,7 @@ TEST_F(CoordinatorTest, WhatCannotBeStoredIsRefused) {
   EXPECT_THAT(run("fleet status " + file_).out, HasSubstr("not stored"));
 }
 
-// Every option of `fleet submit`, in every form that its help and docs/commands/fleet.md name.
+// Every option of `fleet submit`, in every form that its help and docs/guides/fleets.md name.
 TEST_F(CoordinatorTest, SubmitTakesWhatTheFileTakes) {
   ASSERT_EQ(
       run("profile " + path("lenet5.onnx") + " --time 0.2s --codecs int8c+zstd --out " + path("digits.profile.json")).exit_code,

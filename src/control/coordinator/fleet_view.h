@@ -70,7 +70,7 @@ struct FleetView {
   std::size_t running() const;
 };
 
-// The keys of docs/commands/fleet.md, as JSON.
+// The keys of docs/guides/fleets.md, as JSON.
 std::string status_json(const FleetView& view);
 
 }  // namespace tideline::fleet

@@ -1,4 +1,4 @@
-// AnswerTeller: tells the places that a fleet's tasks name of their answers (docs/formats/answers.md), and who looks on.
+// AnswerTeller: tells the places that a fleet's tasks name of their answers (docs/formats/events.md), and who looks on.
 // Thread-safe; never waits for a place.
 #pragma once
 

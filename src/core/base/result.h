@@ -17,7 +17,7 @@
 
 namespace tideline {
 
-// Says what the caller can do. The numbers travel on the wire (net/wire/protocol.md) and never change.
+// Says what the caller can do. The numbers travel on the wire (docs/internals/protocol.md) and never change.
 enum class ErrorCode : std::uint16_t {
   kInvalidArgument = 1,   // the request or file is wrong: correct it
   kNotFound = 2,          // the named thing does not exist: name another

@@ -1,5 +1,5 @@
 // Codecs: how a tensor is written on a link. A scheme turns numbers into fewer bytes, a packing squeezes those without loss; a
-// codec is one of each, and codecs() is the list of them. docs/algorithms/codecs.md has the formulas, their sources and what they
+// codec is one of each, and codecs() is the list of them. docs/internals/codecs.md has the formulas, their sources and what they
 // do to real models' answers.
 //
 //   TIDELINE_TRY(const Codec codec, find_codec("int8c+zstd"));

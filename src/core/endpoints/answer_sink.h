@@ -1,4 +1,4 @@
-// Where answers go: one entry of a list `answers:` (docs/formats/answers.md). A value.
+// Where answers go: one entry of a list `answers:` (docs/formats/events.md). A value.
 #pragma once
 
 #include <cstdint>

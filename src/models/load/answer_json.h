@@ -3,7 +3,7 @@
 //   const auto pictures = seen_pictures(loaded, inputs);
 //   if (const auto json = answer_json(loaded, answer.outputs, pictures)) TIDELINE_CHECK_OK(write_file_atomic(path, *json));
 //
-// docs/commands/run.md has the keys. Pure; thread-safe.
+// docs/reference/run.md has the keys. Pure; thread-safe.
 #pragma once
 
 #include <cstdint>

@@ -35,7 +35,7 @@ std::string too_much(const Graph& graph, const auto& ids) {
   for (const TensorId id : ids) {
     bytes += graph.tensor(id).bytes;
     names += graph.tensor(id).spec.name.size();
-    shapes += 13 + 8 * graph.tensor(id).measured_shape.size();  // in RUN and RESULT (net/wire/protocol.md)
+    shapes += 13 + 8 * graph.tensor(id).measured_shape.size();  // in RUN and RESULT (docs/internals/protocol.md)
   }
   if (ids.size() > limits::kFrameTensorsMax)
     return fmt::format("are {} tensors; at most {} travel together", ids.size(), limits::kFrameTensorsMax);

@@ -12,7 +12,7 @@ namespace tideline {
 
 // Puts Constant nodes in the place of the main graph's Shape and Size ops of tensors whose sizes follow from the (fixed) sizes of
 // the inputs alone: those that the engine inferred, and those of ops that are known not to look at values.
-// docs/algorithms/cuts.md. When some were folded, the graph must be built anew. REQUIRES: built was made from model and has
+// docs/internals/cuts.md. When some were folded, the graph must be built anew. REQUIRES: built was made from model and has
 // measured shapes.
 struct FoldedShapes {
   std::vector<std::pair<int, onnx::NodeProto>> folded;  // the nodes as they were, by their place in the graph

@@ -1,4 +1,4 @@
-// OverlapTiles: a part of a convolutional network in tiles that hand their overlaps on (DeepThings; docs/algorithms/tiles.md).
+// OverlapTiles: a part of a convolutional network in tiles that hand their overlaps on (DeepThings; docs/internals/tiles.md).
 //
 // Tiles are coloured as a chequerboard. Those of the first colour are computed whole, as those of tiles.h are, and hand on what
 // of their layers' results lies in the tiles beside them. A tile of the second colour takes that from its neighbours and computes

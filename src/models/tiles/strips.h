@@ -1,5 +1,5 @@
 // Strips: a part of a convolutional network on several nodes, layer by layer, with nothing computed twice (MoDNN;
-// docs/algorithms/tiles.md).
+// docs/internals/tiles.md).
 //
 // The longer side of the picture is cut: each node has some of its lines, which are rows or columns, and keeps those that it
 // makes of them. In front of an op that looks at a neighbourhood it gets the border lines that others have made. The part so

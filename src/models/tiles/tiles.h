@@ -1,7 +1,7 @@
 // Tiles: a part of a convolutional network, computed piece by piece with the memory of one piece, on one node or on many.
 //
 // A convolution or a pool looks at the neighbourhood of each point, so a tile of the part's result needs only a region of its
-// input (DeepThings' fused tile partitioning; docs/algorithms/tiles.md). Regions of neighbours overlap: what lies in both is
+// input (DeepThings' fused tile partitioning; docs/internals/tiles.md). Regions of neighbours overlap: what lies in both is
 // computed twice.
 //
 // All tiles of a part are one model, with one set of weights: regions have the same size, and two more inputs say where the tile

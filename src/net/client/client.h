@@ -118,7 +118,7 @@ class ClusterClient {
   Result<std::shared_ptr<Peer>> peer(std::size_t node, const Patience& patience = kNoDeadline);
   // The status of node i, by the way that deploy() takes to it.
   Result<wire::NodeStatus> status(std::size_t node, SteadyTime deadline);
-  // Models that node i measures (net/wire/protocol.md), by the same way. Errors as of Peer.
+  // Models that node i measures (docs/internals/protocol.md), by the same way. Errors as of Peer.
   Result<Peer::Measured> measure(std::size_t node, const wire::MeasureModel& question, const Patience& patience);
   Result<Peer::Measured> profile(std::size_t node, const wire::GetProfile& question, const Patience& patience);
   // Brings it bytes that it has not got, as segments come.

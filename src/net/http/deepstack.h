@@ -1,4 +1,4 @@
-// DeepStack: answers pictures as a DeepStack server does, for the recorders and scripts that know one (docs/recorders.md):
+// DeepStack: answers pictures as a DeepStack server does, for the recorders and scripts that know one (docs/guides/recorders.md):
 //   POST /v1/vision/detection       the first detector among the tasks
 //   POST /v1/vision/scene           the first classifier
 //   POST /v1/vision/custom/NAME     the task of that name
@@ -29,7 +29,7 @@ namespace tideline::http {
 struct VisionTask {
   std::string name;
   bool is_classifier = false;
-  // A picture's file -> its answer, as answer.json has it (docs/commands/run.md): `boxes` or `classes`. Waits for it, on several
+  // A picture's file -> its answer, as answer.json has it (docs/reference/run.md): `boxes` or `classes`. Waits for it, on several
   // threads at once.
   std::function<Result<std::string>(std::string picture)> ask;
 };

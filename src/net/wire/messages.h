@@ -1,4 +1,4 @@
-// The messages of the wire protocol as plain structs, and their bytes. The specification is net/wire/protocol.md.
+// The messages of the wire protocol as plain structs, and their bytes. The specification is docs/internals/protocol.md.
 //
 // Values; functions without state: thread-safe. No sockets, no threads: net/transport/channel.h moves the bytes.
 // A decoder reads what a stranger sent: every length is checked against core/base/limits.h before anything is allocated, every

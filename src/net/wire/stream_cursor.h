@@ -1,4 +1,4 @@
-// Reading a stream ahead of what is acknowledged: net/wire/protocol.md, READ_STREAMS.
+// Reading a stream ahead of what is acknowledged: docs/internals/protocol.md, READ_STREAMS.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // The messages of streams: a node reads a camera of its own, has the pictures answered under a plan, and keeps the answers until
-// the coordinator that wanted them has them. net/wire/protocol.md, section Streams. Only for peers with kCapStreams.
+// the coordinator that wanted them has them. docs/internals/protocol.md, section Streams. Only for peers with kCapStreams.
 //
 // As in net/wire/messages.h: values; a decoder reads what a stranger sent.
 #pragma once

@@ -1,4 +1,4 @@
-// Goal: sentences of net/wire/protocol.md about one connection, held against a node. Method: a caller that speaks by hand.
+// Goal: sentences of docs/internals/protocol.md about one connection, held against a node. Method: a caller that speaks by hand.
 #include <atomic>
 
 #include "node/daemon/faults_fixture.h"

@@ -1,5 +1,5 @@
 // StreamGates: a stream's motion filter and picture cache, by the rule of models/gates/picture_gates.h, and what its answers
-// report of them. (docs/gates.md)
+// report of them. (docs/guides/gates.md)
 //
 // Pictures are looked at by one thread, in the order in which they came, and their answers settled by another, in the same order.
 //

@@ -16,7 +16,7 @@
 namespace tideline {
 
 struct PlanQuery {
-  std::string table = {};                  // docs/formats/table.md; or
+  std::string table = {};                  // docs/internals/formats/table.md; or
   std::string cluster = {};                // docs/formats/cluster.md, with
   std::string model = {};                  // an .onnx file, which may stay empty where profiles say all,
   std::string config = {};                 // its model.yaml

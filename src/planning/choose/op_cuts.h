@@ -1,4 +1,4 @@
-// Cuts inside blocks, for plans that place single ops (docs/algorithms/min-cut.md). A model's own cuts are those that one tensor
+// Cuts inside blocks, for plans that place single ops (docs/internals/min-cut.md). A model's own cuts are those that one tensor
 // crosses; where branches run side by side, the best place to cut may lie between them. It is looked for among the model's ops,
 // becomes a cut like any other, and whoever plans for blocks decides what it is worth.
 #pragma once

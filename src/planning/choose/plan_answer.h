@@ -83,9 +83,9 @@ std::string slower_text(const PlanAnswer& answer);
 // "In 4x1 tiles on gateway, left, right it takes about 120 ms, 80 ms less than this plan, ..."; empty without an offer.
 std::string tiles_text(const PlanAnswer& answer);
 
-// docs/commands/plan.md has the keys: of one plan, of a trade-off, and of limits that clash.
+// docs/reference/plan.md has the keys: of one plan, of a trade-off, and of limits that clash.
 std::string plan_json(const PlanAnswer& answer);
-// Keys that plan and run answer with alike: `hosts` and `corrected_plan` (docs/commands/run.md).
+// Keys that plan and run answer with alike: `hosts` and `corrected_plan` (docs/reference/run.md).
 nlohmann::ordered_json correction_json(const std::vector<HostFactor>& hosts, const std::optional<Correction>& correction);
 
 }  // namespace tideline

@@ -1,5 +1,5 @@
 // TileOffer: the tiles in which several nodes of a site would run a model together, by profiles and arithmetic alone: fast enough
-// to be asked beside every plan. (docs/algorithms/tiles.md)
+// to be asked beside every plan. (docs/internals/tiles.md)
 //
 //   if (const auto offer = offer_tiles(cost); offer && offer->latency < plan.latency) show(in_words(*offer));
 #pragma once

@@ -1,5 +1,5 @@
 // TileShape: what a tile of a model takes, as shares of the whole, by the arithmetic of its profile alone.
-// (docs/algorithms/tiles.md)
+// (docs/internals/tiles.md)
 #pragma once
 
 #include <array>

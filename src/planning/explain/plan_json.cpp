@@ -1,4 +1,4 @@
-// PlanAnswer for programs: docs/commands/plan.md has the keys. Those of models, and of tables of either version, are what they
+// PlanAnswer for programs: docs/reference/plan.md has the keys. Those of models, and of tables of either version, are what they
 // always were.
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-// Which tasks of a site are in time together: the judge of every plan of the queueing model (docs/algorithms/admission.md).
+// Which tasks of a site are in time together: the judge of every plan of the queueing model (docs/internals/admission.md).
 //
 // It looks at a request of each task at some hundred moments. Every other task's last request came a while before, as long as
 // chance has it, and a request waits at each place, an engine or a direction of a link, for what is there of it: on an engine for

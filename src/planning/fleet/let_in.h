@@ -1,4 +1,4 @@
-// Lets tasks in: keeps a plan in which all are in time, and makes it larger (docs/algorithms/admission.md).
+// Lets tasks in: keeps a plan in which all are in time, and makes it larger (docs/internals/admission.md).
 //
 // By falling priority; what runs of a higher one stays, though perhaps with another cut. First each task, the lightest first,
 // with the cut that leaves the most room. Then, where tasks are left out: a dozen that meet are tried in every way, so that no

@@ -1,7 +1,7 @@
 // The plan of a fleet: which tasks run, where each is cut, what each has of links and processors, and what holds the others back.
 //
 // In the queueing model a plan lets in whom in_time.h finds in time beside those that run, and let_in.h looks for the most of
-// them (docs/algorithms/admission.md); a policy other than `price` and `exhaustive` says first which tasks are to run, and only
+// them (docs/internals/admission.md); a policy other than `price` and `exhaustive` says first which tasks are to run, and only
 // those do. In the paper's and the extended model the policies of schedule/ decide alone, on the instance of site.h.
 //
 // Pure functions; thread-safe.

@@ -1,4 +1,4 @@
-// Calibrates this host: what `tideline calibrate` does. docs/algorithms/calibration.md explains the method.
+// Calibrates this host: what `tideline calibrate` does. docs/internals/calibration.md explains the method.
 #pragma once
 
 #include <functional>

@@ -1,5 +1,5 @@
 // What codecs make of every cut of a model: bytes, times at both ends, and what becomes of the model's answer. For profiles.
-// docs/algorithms/codecs.md explains the method.
+// docs/internals/codecs.md explains the method.
 #pragma once
 
 #include <functional>

@@ -1,4 +1,4 @@
-// Measures a model on this host: what `tideline profile` does. docs/algorithms/profile.md explains the method.
+// Measures a model on this host: what `tideline profile` does. docs/internals/profile.md explains the method.
 #pragma once
 
 #include <functional>

@@ -1,4 +1,4 @@
-// Measures what an early output alone needs, for the profile of a model that has been measured. docs/algorithms/edgent.md.
+// Measures what an early output alone needs, for the profile of a model that has been measured. docs/internals/edgent.md.
 #pragma once
 
 #include <vector>

@@ -44,6 +44,21 @@ inline const ResultTo ResultTo::kNowhere{"nowhere"};
 // says: result_to_in() of planning/plan/program.h.
 Result<ResultTo> result_to_from(std::string_view word);
 
+// The first blocks of the model run on several nodes at once, each on a part of the image (docs/internals/tiles.md).
+struct PlanTiling {
+  enum class Kind : std::uint8_t {
+    kTiles,   // a grid of tiles, each computed through all these blocks by one node
+    kStrips,  // one strip for each node, layer by layer
+  };
+  Kind kind = Kind::kTiles;
+  std::uint32_t rows = 1;  // of tiles
+  std::uint32_t columns = 1;
+  bool reuse = false;                                      // tiles pass their overlaps on
+  std::optional<std::uint32_t> last_block = std::nullopt;  // that is divided; nothing: the executor chooses
+  std::vector<std::string> nodes = {};                     // that compute the parts; empty: all of the cluster
+  bool operator==(const PlanTiling&) const = default;
+};
+
 struct Plan {
   std::string planner;
   Sha256 model_sha256;
@@ -64,6 +79,8 @@ struct Plan {
   // Cuts inside blocks of the model's own chain, each by the tensors that cross it; blocks are then those of the chain that
   // with_cuts() of models/model/chain.h makes of it.
   std::vector<std::vector<std::string>> inner_cuts = {};
+  // With it, `segments` has all blocks on the source.
+  std::optional<PlanTiling> tiling = std::nullopt;
   bool operator==(const Plan&) const = default;
 };
 

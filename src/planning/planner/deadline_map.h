@@ -2,7 +2,7 @@
 //
 // Edgent's maps: the most accurate exit that is in time, by its fastest plan; where none is in time, the fastest of all. Of one
 // plan latency is a straight line in 1/bandwidth, so the bandwidths at which another plan takes over are meetings of lines, and
-// exact. docs/algorithms/edgent.md. A value; choose() costs a few additions for each plan.
+// exact. docs/internals/edgent.md. A value; choose() costs a few additions for each plan.
 //
 //   TIDELINE_TRY(const DeadlineMap map, make_deadline_map(request, 100));
 //   const std::size_t now = map.choose({0.25}, 100);   // the only link has a quarter of its bandwidth

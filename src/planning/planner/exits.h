@@ -2,7 +2,7 @@
 //
 // Each *ending*, the model's end or an exit, has its own chain of blocks and so a profile of its own (profile.h, at_exit()):
 // planning for an ending is planning a model. A question is answered by the best of its endings, the most accurate one first, as
-// Edgent has it: with accuracy as the objective the first that keeps the limits is the answer. docs/algorithms/edgent.md.
+// Edgent has it: with accuracy as the objective the first that keeps the limits is the answer. docs/internals/edgent.md.
 #pragma once
 
 #include <deque>

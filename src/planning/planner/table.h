@@ -1,5 +1,5 @@
-// Table: the abstract planning instance (docs/formats/table.md): measured times, no model. What P4's tables are, and anyone's
-// own measurements. A value.
+// Table: the abstract planning instance (docs/internals/formats/table.md): measured times, no model. What P4's tables are, and
+// anyone's own measurements. A value.
 //
 //   { "devices": ["pi", "pc", "server"],
 //     "links": [ {"bytes_per_s": 1.25e6, "rtt_ms": 0}, {"bytes_per_s": 1.25e7, "rtt_ms": 0} ],

@@ -1,5 +1,5 @@
-// Walks over a table (docs/formats/table.md): the definition of what a request does and costs. Every search over tables is judged
-// by it; planning/cost/bill.h adds up.
+// Walks over a table (docs/internals/formats/table.md): the definition of what a request does and costs. Every search over tables
+// is judged by it; planning/cost/bill.h adds up.
 //
 // A walk begins at the source with the input, computes the ops of a chain in order, and may cross any link either way at any
 // time. Crossing from device i to j with s bytes in codec c:

@@ -1,4 +1,5 @@
-// Goal: the definition of walks is what docs/formats/table.md says, questions are read strictly, and what cannot be is explained.
+// Goal: the definition of walks is what docs/internals/formats/table.md says, questions are read strictly, and what cannot be is
+// explained.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

@@ -6,7 +6,7 @@
 // Newton's method on lines that are plans' own terms: exact, in as many steps as plans take over from each other on the way. The
 // period, and questions with limits on what the parameter changes, have no such shape: there a grid of values is planned one by
 // one and the first that flips is narrowed down by bisection (`is_exact` is then false: a narrower range before it may have been
-// stepped over). Every answer is planned again on both sides of the threshold before it is given. docs/algorithms/what-if.md.
+// stepped over). Every answer is planned again on both sides of the threshold before it is given. docs/internals/what-if.md.
 //
 //   TIDELINE_TRY(const WhatIf what_if, would_win(request, {}, chosen, candidates));
 //   for (const WouldWin& change : what_if.changes[1]) fmt::print("{}\n", change.text);   // "a link of 34 Mbit/s instead of ..."

@@ -165,7 +165,7 @@ Status check_order(const JsonMap& map, const Calibration& calibration) {
     if (calibration.memory[i].bytes <= calibration.memory[i - 1].bytes)
       return map.error("memory", "must have ascending bytes, each once");
   if (calibration.caches != cache_steps(calibration.memory))
-    return map.error("caches", "must be the steps of latency_ns in memory (docs/formats/calibration.md)");
+    return map.error("caches", "must be the steps of latency_ns in memory (docs/internals/formats/calibration.md)");
   return {};
 }
 

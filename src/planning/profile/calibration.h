@@ -1,5 +1,5 @@
 // Calibration: what one host does with operators of many kinds and sizes, and with its memory, whatever the model. A value, saved
-// as *.calibration.json (docs/formats/calibration.md); docs/algorithms/calibration.md says how it is measured.
+// as *.calibration.json (docs/internals/formats/calibration.md); docs/internals/calibration.md says how it is measured.
 #pragma once
 
 #include <cstdint>

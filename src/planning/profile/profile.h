@@ -1,4 +1,4 @@
-// Profile: what was measured of one model on one host. A value, saved as *.profile.json (docs/formats/profile.md).
+// Profile: what was measured of one model on one host. A value, saved as *.profile.json (docs/internals/formats/profile.md).
 //
 // The time of the segment of blocks i..j is
 //   segment_overhead + sum_{k=i..j} blocks[k].time + cuts[i].start + cuts[j+1].end
@@ -88,7 +88,8 @@ struct ExitProfile {
   bool operator==(const ExitProfile&) const = default;
 };
 
-// An exit by which some requests leave, each as its answer says (docs/gates.md), as planners count it: planning/profile/gates.h.
+// An exit by which some requests leave, each as its answer says (docs/guides/gates.md), as planners count it:
+// planning/profile/gates.h.
 struct GateProfile {
   std::string exit;
   std::uint32_t after = 0;  // blocks that are done when its head runs

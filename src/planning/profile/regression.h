@@ -1,5 +1,5 @@
 // How long a kernel takes, from kernels that were measured: a roofline for all of them, and what their neighbours differ from it
-// by. docs/algorithms/calibration.md explains it.
+// by. docs/internals/calibration.md explains it.
 //
 //   ln t(x) = ln r(x) + g(x),   r = a + b * flops + c * memory   (a, b, c not negative)
 //

@@ -1,5 +1,5 @@
-// The result of `tideline schedule`: what -o json prints and --certify and `simulate` read. docs/formats/instance.md has the
-// keys. Pure functions; thread-safe.
+// The result of `tideline schedule`: what -o json prints and --certify and `simulate` read. docs/internals/formats/instance.md
+// has the keys. Pure functions; thread-safe.
 #pragma once
 
 #include <string>

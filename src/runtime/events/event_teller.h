@@ -1,4 +1,4 @@
-// EventTeller: makes an event of an answer and hands it to the places that want it (docs/formats/answers.md). What `run`,
+// EventTeller: makes an event of an answer and hands it to the places that want it (docs/formats/events.md). What `run`,
 // `local run` and fleets have in common. Thread-safe; never waits for a place.
 //
 //   TIDELINE_TRY(const auto teller, EventTeller::open(places, "run.answers"));

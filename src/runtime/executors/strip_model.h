@@ -1,7 +1,7 @@
 // StripModel: a model whose first convolutions run in strips on the nodes of a cluster, each layer on all of them at once, while
 // the rest runs in this process. Strips stay on their nodes from layer to layer; border lines travel by this process, which leads
 // the group. For a network that is too slow for one node, on links that are fast beside the nodes. (MoDNN;
-// docs/algorithms/tiles.md)
+// docs/internals/tiles.md)
 //
 // Strips are as high as their nodes are fast: by the profiles of the cluster file for the first two pictures, and then by what
 // the later ones before have taken. A picture of which a node is lost begins again on the others, and its answer names the node,

@@ -1,5 +1,5 @@
 // TiledModel: a model whose first convolutions run in tiles on the nodes of a cluster, several at once, while the rest runs in
-// this process. For networks that are too large or too slow for any one of the nodes. (DeepThings; docs/algorithms/tiles.md)
+// this process. For networks that are too large or too slow for any one of the nodes. (DeepThings; docs/internals/tiles.md)
 //
 //   TIDELINE_TRY(const auto tiled, TiledModel::open(loaded, cluster, *transport, {.grid = {.rows = 2, .columns = 2}}, control));
 //   TIDELINE_TRY(const TiledModel::Answer answer, tiled->run(loaded.sample, deadline_in(30s), {}));

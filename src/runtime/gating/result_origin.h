@@ -1,4 +1,5 @@
-// Which gate a result comes from, and how events, answer.json and HTTP responses say so (docs/gates.md). Pure; thread-safe.
+// Which gate a result comes from, and how events, answer.json and HTTP responses say so (docs/guides/gates.md). Pure;
+// thread-safe.
 #pragma once
 
 #include <cstddef>

@@ -1,6 +1,6 @@
-// DeviceGroup: several devices answer one question together (DDNN; docs/together.md). Each computes its part of the model on its
-// own picture and sends its scores. When the first exit is sure of what they say together, that is the answer; otherwise the
-// devices' features follow, one bit each, and the nodes behind answer.
+// DeviceGroup: several devices answer one question together (DDNN; docs/guides/multi-view.md). Each computes its part of the
+// model on its own picture and sends its scores. When the first exit is sure of what they say together, that is the answer;
+// otherwise the devices' features follow, one bit each, and the nodes behind answer.
 //
 // The node at the source asks the devices and joins their answers, so that a question is one request
 // (runtime/multiview/asked_group.h). A device that does not answer in time is left out, and the answer names it. Where the nodes

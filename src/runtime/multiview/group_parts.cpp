@@ -139,7 +139,7 @@ class Group {
   Result<TensorSpec> tensor(const std::string& name) const {
     const auto found = tensors_.find(name);
     if (found == tensors_.end())
-      return group_error(fmt::format("'{}' is no model for several devices: it has no tensor '{}' (docs/together.md)",
+      return group_error(fmt::format("'{}' is no model for several devices: it has no tensor '{}' (docs/guides/multi-view.md)",
                                      printable(graph_.name), name));
     const GraphTensor& known = *found->second;
     return TensorSpec{name, known.spec.dtype, known.is_measured ? known.measured_shape : known.spec.shape};
@@ -194,7 +194,7 @@ class Group {
     if (!skipped_answer.empty())
       return group_error(
           fmt::format("the model's answer '{}' does not read 'present', so it cannot leave out a missing device: "
-                      "multiply each device's features by its entry of 'present' (docs/together.md)",
+                      "multiply each device's features by its entry of 'present' (docs/guides/multi-view.md)",
                       printable(skipped_answer)));
     if (parts.local_output.empty()) return group_error("no output is made of the devices' scores and 'present'");
     if (parts.outputs_behind.empty()) return group_error("no output is made of the devices' features and 'present'");

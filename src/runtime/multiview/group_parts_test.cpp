@@ -181,7 +181,7 @@ TEST(GroupPartsTest, AZeroThatNoProbeFoundFailsTheRequestByName) {
   // 8 x 101 + 92 - 900 = 0, in the last feature alone.
   const Status refused = run_with_corner(92);
   ASSERT_FALSE(refused);
-  const std::string cause = "a feature is 0, which one bit cannot carry (docs/together.md)";
+  const std::string cause = "a feature is 0, which one bit cannot carry (docs/guides/multi-view.md)";
   EXPECT_EQ(explain_zero_features("a: " + refused.error().message + "; b: " + refused.error().message + "; c: gone"),
             "a: " + cause + "; b: " + cause + "; c: gone");
   EXPECT_TRUE(run_with_corner(91));

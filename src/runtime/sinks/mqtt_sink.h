@@ -1,4 +1,4 @@
-// The sink for an MQTT broker: events with QoS 1, and beside them the retained messages of docs/formats/answers.md.
+// The sink for an MQTT broker: events with QoS 1, and beside them the retained messages of docs/formats/events.md.
 #pragma once
 
 #include <memory>

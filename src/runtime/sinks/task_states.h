@@ -1,7 +1,7 @@
 // TaskStates: what stands retained at a broker about the tasks of one place, for Home Assistant and everybody who comes later:
 // what each task sees now, whether its answers come, and the messages by which Home Assistant finds it.
 //
-// Pure: time is what the caller says it is. Not thread-safe. docs/formats/answers.md has the topics.
+// Pure: time is what the caller says it is. Not thread-safe. docs/formats/events.md has the topics.
 #pragma once
 
 #include <chrono>

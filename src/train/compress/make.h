@@ -1,4 +1,4 @@
-// How compressors() makes each of its entries; the numbers are those of bytes (docs/algorithms/compression.md) and never change.
+// How compressors() makes each of its entries; the numbers are those of bytes (docs/internals/compression.md) and never change.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // The messages between a coordinator of training and its workers, and among workers, as plain structs, and their bytes. They are
-// frames of the wire protocol (net/wire/protocol.md, section Training); src/train/run moves them.
+// frames of the wire protocol (docs/internals/protocol.md, section Training); src/train/run moves them.
 //
 // Values; functions without state: thread-safe. As in net/wire/messages.h: a decoder reads what a stranger sent, every length is
 // held against core/base/limits.h before anything is allocated, and anything wrong is kCorrupt.

@@ -1,4 +1,4 @@
-// The site as the server tells it (docs/page.md): one document, and then what changes in it.
+// The site as the server tells it (docs/operate/dashboard.md): one document, and then what changes in it.
 
 /**
  * @typedef {{since_ms: number, tasks: string[]}} Silence

@@ -1,5 +1,5 @@
 // The least period of a graph of ops: contiguous parts, one for each device, such that the busiest one is as little busy as can
-// be. Never an answer without its bound. docs/algorithms/graph-period.md. Pure functions; internal to src/planning/planner and to
+// be. Never an answer without its bound. docs/internals/graph-period.md. Pure functions; internal to src/planning/planner and to
 // bench/.
 //
 // Two kinds of problems, one search. On a line the devices stand in the order of a route, each with its own times, and what

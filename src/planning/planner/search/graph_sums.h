@@ -1,5 +1,5 @@
 // The placement of a graph of ops on one route that takes the least time, energy or upload: sums over its ops and crossings, so a
-// minimum cut (docs/algorithms/min-cut.md), and a few of them where codecs may cost accuracy. Internal to src/planning/planner.
+// minimum cut (docs/internals/min-cut.md), and a few of them where codecs may cost accuracy. Internal to src/planning/planner.
 #pragma once
 
 #include "core/base/cancel.h"

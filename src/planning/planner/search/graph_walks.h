@@ -1,7 +1,7 @@
 // Questions about tables whose ops are a graph. A request goes up one route that visits no device twice, each op at or beyond
 // those that it needs, what crosses a hop in one codec, and the result comes back the same way, raw. For the latency, energy and
-// upload the best placement on a route is a minimum cut (docs/algorithms/min-cut.md), for the period a search over down-sets
-// (docs/algorithms/graph-period.md). Internal to src/planning/planner; pure functions.
+// upload the best placement on a route is a minimum cut (docs/internals/min-cut.md), for the period a search over down-sets
+// (docs/internals/graph-period.md). Internal to src/planning/planner; pure functions.
 #pragma once
 
 #include <string_view>

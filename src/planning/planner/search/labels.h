@@ -1,4 +1,4 @@
-// The exact search over walks: a shortest path with labels over (blocks done, station), docs/algorithms/labels.md. Internal to
+// The exact search over walks: a shortest path with labels over (blocks done, station), docs/internals/labels.md. Internal to
 // src/planning/planner.
 #pragma once
 

@@ -1,4 +1,4 @@
-// The best placement of any graph, not only of a chain, as one minimum s-t cut (docs/algorithms/min-cut.md). Exact. Polynomial;
+// The best placement of any graph, not only of a chain, as one minimum s-t cut (docs/internals/min-cut.md). Exact. Polynomial;
 // in practice some milliseconds for a hundred ops on four devices. Gives up beyond limits::kMinCutVariablesMax with kUnsupported.
 //
 // For walks that come home when all is done, over places that are a chain, and without corrections at the cuts: tables.

@@ -1,5 +1,5 @@
 // The least period over routes that visit no device twice, without codecs and other limits: a dynamic programme over (set of
-// devices visited, device, blocks done), docs/algorithms/labels.md. Much faster than labels where it applies: pipelines over some
+// devices visited, device, blocks done), docs/internals/labels.md. Much faster than labels where it applies: pipelines over some
 // ten devices that are all joined. Internal to src/planning/planner.
 #pragma once
 

@@ -11,7 +11,7 @@
 //   running[k+1][p] = time_p(k) + min(running[k][p], start_p(k) + min(down[k][p], up[k][p]))
 // with up[0][0] = 0, and the answer is min(running[n][0] + end_0(n), down[n][0]), or where it is wanted elsewhere the least
 // running[n][p] + end_p(n) + the way there and home (Problem::home_ms). So a request never comes back to where it is without a
-// block having run (move_search.h). See docs/algorithms/route.md. AAIoT is the case of a chain without `down`.
+// block having run (move_search.h). See docs/internals/route.md. AAIoT is the case of a chain without `down`.
 //
 // Ties go to the lower place: of the walks with the least latency, the one whose last block runs at the lowest place, then the
 // block before it, and so on. With each value goes the place of the block before, and equal values compare by it.

@@ -8,7 +8,7 @@
 //   waiting[k][j]  = hop_j(k) + min(waiting[k][j-1], running[k][j-1] + end_{j-1}(k))
 //   running[k+1][j] = time_j(k) + min(running[k][j], waiting[k][j] + start_j(k))
 // and the answer is the least running[n][j] + end_j(n). A table has no corrections, and there the two are the paper's one: see
-// docs/algorithms/aaiot.md. Corrections to the letter: choices are stored instead of found again by comparing floating-point
+// docs/internals/aaiot.md. Corrections to the letter: choices are stored instead of found again by comparing floating-point
 // sums, a hop has a round trip, and the bytes on a hop are the input of the next block.
 //
 // When the plan found breaks a memory limit, or when corrections are so large that a segment's time is cut off at zero, times do

@@ -3,7 +3,7 @@
 // the deadline is asked of that one alone. Exits are the caller's loop (exits.cpp). O(blocks).
 //
 // What differs is the arithmetic: the problem's own, with round trips and what it costs to begin and end at a cut, so that it is
-// judged like every other planner. docs/algorithms/edgent.md.
+// judged like every other planner. docs/internals/edgent.md.
 #include <algorithm>
 
 #include <fmt/format.h>
