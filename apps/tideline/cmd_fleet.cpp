@@ -69,24 +69,24 @@ Status plan(Context& context, const FleetArguments& arguments) {
 }  // namespace
 
 void add_fleet_command(CLI::App& app, Context& context) {
-  CLI::App* command =
-      app.add_subcommand("fleet", "Many tasks on one site: which of them fit, how deep each goes, and why not; and keep them up");
+  CLI::App* command = app.add_subcommand("fleet", "Plan, deploy and supervise many inference tasks");
   command->require_subcommand(1);
   const auto arguments = std::make_shared<FleetArguments>();
   const auto add = [&](const char* name, const char* help) {
     CLI::App* each = command->add_subcommand(name, help);
-    each->add_option("FILE", arguments->file, "The fleet (docs/formats/fleet.md)")->required()->type_name("FLEET");
+    each->add_option("FILE", arguments->file, "Fleet file (docs/formats/fleet.md)")->required()->type_name("FLEET");
     add_output_option(*each, context);
     return each;
   };
-  CLI::App* plan_command = add("plan", "Decide which tasks run, where each is cut, and what each has of links and processors");
+  CLI::App* plan_command =
+      add("plan", "Decide which tasks are admitted, where each runs, and how much link and CPU capacity it reserves");
   add_fleet_plan_options(*plan_command, arguments->plan);
   plan_command->footer(
       "Examples:\n  tideline fleet plan site/fleet.yaml\n  tideline fleet plan site/fleet.yaml --model paper --policy fixed:2 -o "
       "json");
   on_run(*plan_command, context, [arguments, &context] { return plan(context, *arguments); });
-  CLI::App* instance_command = add("instance", "Write the fleet as an instance of `tideline schedule`, with its names");
-  instance_command->add_option("--out", arguments->out, "Write it to this file")->type_name("FILE");
+  CLI::App* instance_command = add("instance", "Export the fleet as an instance file for `tideline schedule`");
+  instance_command->add_option("--out", arguments->out, "Output file")->type_name("FILE");
   instance_command->footer(
       "Example:\n  tideline fleet instance fleet.yaml --out city.json\n  tideline schedule city.json --model queueing --arrivals "
       "periodic --cloud-gflops 1000");

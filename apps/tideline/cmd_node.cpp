@@ -78,7 +78,7 @@ Result<std::pair<std::string, LinkShape>> named_link_shape(const std::string& te
   };
   const auto equals = text.find('=');
   const std::string name = text.substr(0, equals);
-  if (equals == std::string::npos || !is_node_name(name)) return wrong("there is no node's name before a '='");
+  if (equals == std::string::npos || !is_node_name(name)) return wrong("expected a node name before '='");
   NodeArguments of_link;
   for (const std::string& part : split(std::string_view(text).substr(equals + 1), ',')) {
     const auto colon = part.find(':');
@@ -172,7 +172,7 @@ Status run_node(const NodeArguments& options, Context& context) {
   auto opened = streams::Streams::open(std::move(streams_options), *tcp);
   if (!opened && !options.cameras.empty()) return opened.error();
   // Without cameras of its own it may ask those of other nodes, and does without that where another node has the folder.
-  if (!opened) log(LogLevel::kInfo, fmt::format("this node keeps no group of devices up: {}", opened.error().message));
+  if (!opened) log(LogLevel::kInfo, fmt::format("multi-view groups are disabled on this node: {}", opened.error().message));
   const std::unique_ptr<streams::Streams> cameras = opened ? std::move(*opened) : nullptr;
   node_options.streams = cameras.get();
   streams::VideoDecoders video(pictures ? &*pictures : nullptr);
@@ -185,7 +185,7 @@ Status run_node(const NodeArguments& options, Context& context) {
   fmt::print("listening on {}\n", to_string(node->address()));
   std::fflush(stdout);
   if (!is_loopback(node_options.listen))
-    log(LogLevel::kWarning, "listening beyond loopback without authentication: only on a network that you trust");
+    log(LogLevel::kWarning, "listening on a non-loopback address without authentication: use only on a trusted network");
   log(LogLevel::kInfo, fmt::format("node '{}' is ready: {}, {} thread(s), slowdown {}", options.name, engine->version(),
                                    options.threads, options.slowdown));
 
@@ -200,58 +200,59 @@ Status run_node(const NodeArguments& options, Context& context) {
 }  // namespace
 
 void add_node_command(CLI::App& app, Context& context) {
-  auto* command = app.add_subcommand("node", "Run the daemon of one host");
+  auto* command = app.add_subcommand("node", "Run the node daemon on this host");
   const auto options = std::make_shared<NodeArguments>();
   command->add_option("--name", options->name, "This node's name in the cluster file")->capture_default_str();
-  command->add_option("--listen", options->listen, "Address to listen on; beyond loopback only on a network that you trust")
+  command->add_option("--listen", options->listen, "Address to listen on; use a non-loopback address only on a trusted network")
       ->capture_default_str();
-  command->add_option("--threads", options->threads, "Threads of one engine run")
+  command->add_option("--threads", options->threads, "Threads per inference run")
       ->check(CLI::Range(1, limits::kEngineThreadsMax))
       ->capture_default_str();
   command
       ->add_option("--connections", options->connections,
-                   "Most callers' connections at a time; each task of a fleet that goes on from a gateway to here takes three")
+                   "Maximum number of client connections; each fleet task that a gateway forwards to this node uses three")
       ->check(CLI::Range(std::size_t{16}, kConnectionsMost))
       ->capture_default_str();
-  command->add_option("--store", options->store, "Folder for segments; kept between runs")->capture_default_str();
-  command->add_option("--store-bytes", options->store_bytes, "Most that the folder may hold")->capture_default_str();
+  command->add_option("--store", options->store, "Folder for model segments; kept between runs")->capture_default_str();
+  command->add_option("--store-bytes", options->store_bytes, "Maximum size of that folder")->capture_default_str();
+  command->add_option("--memory", options->memory,
+                      "Memory limit for loaded segments and the engine (default: three quarters of the host's memory)");
   command->add_option(
-      "--memory", options->memory,
-      "Most that loaded segments and the engine may take together (default: three quarters of the host's memory)");
-  command->add_option("--request-bytes", options->request_bytes,
-                      "Most that one request's or result's tensors may take (default: 1GB, and an eighth of the host's memory)");
+      "--request-bytes", options->request_bytes,
+      "Maximum size of the tensors of one request or result (default: 1GB, at most an eighth of the host's memory)");
   command
-      ->add_option(
-          "--answers", options->answers,
-          "Folder for answers that are wanted here (--result-to): each is a folder of its own with output0.npy and so on, "
-          "which appears whole; without it they stay in memory")
+      ->add_option("--results,--answers", options->answers,
+                   "Folder for results delivered to this node (--result-to). Each result is a subfolder with output0.npy and so "
+                   "on, created atomically (default: keep results in memory)")
       ->type_name("DIR");
-  command->add_option("--answers-bytes", options->answers_bytes, "Most that the answers there may take: the oldest go")
+  command
+      ->add_option("--results-bytes,--answers-bytes", options->answers_bytes,
+                   "Maximum size of the stored results; the oldest are deleted first")
       ->capture_default_str();
   command->add_option("--slowdown", options->slowdown, "Emulate a slower host: stretch measured compute time by this factor")
       ->check(CLI::Range(1.0, limits::kNodeSlowdownMax))
       ->capture_default_str();
-  command->add_option(
-      "--allow-next", options->allow_next,
-      "Only this HOST or HOST:PORT may be a next node; may be given several times (default: any that a plan names)");
+  command->add_option("--allow-next", options->allow_next,
+                      "Forward only to this HOST or HOST:PORT (repeatable; default: any node that a plan names)");
   command->add_option("--next-rtt", options->next_rtt, "Emulate this round-trip time to the next node")->capture_default_str();
-  command->add_option("--next-bandwidth", options->next_bandwidth, "Emulate this bandwidth to the next node (default: as it is)");
-  command->add_option("--next-bandwidth-back", options->next_bandwidth_back, "... and this one back (default: the same)");
+  command->add_option("--next-bandwidth", options->next_bandwidth,
+                      "Emulate this bandwidth to the next node (default: unlimited)");
+  command->add_option("--next-bandwidth-back", options->next_bandwidth_back,
+                      "Emulate this bandwidth from the next node (default: the same)");
   command
       ->add_option("--link", options->links,
                    "Emulate one link: NAME=rtt:4ms,bandwidth:20Mbit/s,back:5Mbit/s for the next node NAME (repeatable)")
       ->type_name("NAME=...")
       ->take_all();
   command
-      ->add_option(
-          "--train", options->train,
-          "Folder of data for training: a coordinator (tideline train --cluster) may have workers started here, which read "
-          "in it and nowhere else")
+      ->add_option("--train", options->train,
+                   "Folder of training data. Allows `tideline train --cluster` to launch workers on this node; they can read "
+                   "only this folder")
       ->type_name("DIR");
   command
       ->add_option("--cameras", options->cameras,
-                   "Cameras that this node reads, and nobody else's, as NAME: ADDRESS (docs/formats/cameras.md): fleets say "
-                   "{camera: NAME}; answers wait in the folder of segments, as many as --answers-bytes lets")
+                   "File of the cameras that this node may read, as NAME: ADDRESS (docs/formats/cameras.md). Fleets refer to "
+                   "them as {camera: NAME}. Their results are queued in the --store folder, up to --results-bytes")
       ->type_name("FILE");
   command->add_option("--drain", options->drain, "On SIGTERM, time for running requests to finish")->capture_default_str();
   command->add_option("--log-level", options->log_level, "debug, info, warning or error")
@@ -260,8 +261,8 @@ void add_node_command(CLI::App& app, Context& context) {
       "Examples:\n"
       "  tideline node --name gateway --listen 127.0.0.1:7412\n"
       "  tideline node --name camera --listen 192.0.2.10:7411 --threads 4 --memory 512MB --store /var/lib/tideline\n"
-      "  tideline node --name gateway --listen 192.0.2.20:7411 --train /srv/pictures\n"
-      "  tideline node --name gateway --listen 192.0.2.20:7411 --answers /run/detections\n"
+      "  tideline node --name gateway --listen 192.0.2.20:7411 --train /srv/images\n"
+      "  tideline node --name gateway --listen 192.0.2.20:7411 --results /run/detections\n"
       "  tideline node --name gateway --listen 192.0.2.20:7411 --cameras /etc/tideline/cameras.yaml\n"
       "SIGTERM, SIGHUP or Ctrl-C drains: running requests finish, new ones are refused.");
   on_run(*command, context, [options, &context] { return run_node(*options, context); });

@@ -43,12 +43,12 @@ Status run(RunArguments arguments, Context& context) {
 }  // namespace
 
 void add_run_command(CLI::App& app, Context& context) {
-  auto* command = app.add_subcommand("run", "Run a model over a cluster whose nodes are up, and say where the time went");
+  auto* command = app.add_subcommand("run", "Run a model on a running cluster and show a latency breakdown");
   const auto arguments = std::make_shared<RunArguments>();
   const auto beside = std::make_shared<std::string>();
   add_model_options(*command, arguments->inputs.model);
-  command->add_option("cluster-file", *beside, "The cluster file, where --cluster does not name it")->type_name("CLUSTER");
-  command->add_option("--cluster", arguments->cluster, "The cluster file (docs/formats/cluster.md)")->type_name("FILE");
+  command->add_option("cluster-file", *beside, "Cluster file, as an alternative to --cluster")->type_name("CLUSTER");
+  command->add_option("--cluster", arguments->cluster, "Cluster file (docs/formats/cluster.md)")->type_name("FILE");
   add_run_options(*command, *arguments);
   add_output_option(*command, context, true);
   command->footer(

@@ -76,7 +76,7 @@ Status print_grids(const Context& context, const TilesArguments& arguments, cons
   report::Table table({{"grid", "grid", report::Table::kLeft},
                        {"blocks", "blocks", report::Table::kLeft},
                        {"weights", "parameter_bytes"},
-                       {"a tile", "tile_bytes"},
+                       {"per tile", "tile_bytes"},
                        {"whole", "whole_bytes"},
                        {"saved", "saved"},
                        {"work", "work"}});
@@ -107,8 +107,10 @@ Status print_grids(const Context& context, const TilesArguments& arguments, cons
   print_table(context, table);
   if (is_prose(context))
     fmt::print(
-        "\n\"a tile\" and \"whole\" are the most that an op reads and writes. \"work\": what all tiles compute, beside the "
-        "whole;\ntheir borders overlap. Run it over nodes with --cluster FILE.\n");
+        "\n"
+        "\"per tile\" and \"whole\": peak memory of one op (inputs and outputs). \"work\": total computation relative to the "
+        "untiled model;\n"
+        "tile borders overlap. To run on nodes, add --cluster FILE.\n");
   return {};
 }
 
@@ -170,8 +172,10 @@ void print_run(Context& context, const TileGrid& grid, const Tiling& tiling, con
   if (is_prose(context))
     fmt::print("{}: {}, {} of it in {} tiles (blocks {}-{})\n\n", loaded.chain.model_name, format_millis(Millis(latency)),
                format_millis(Millis(in_tiles)), run.tiles, tiling.first_block, tiling.last_block);
-  report::Table table(
-      {{"node", "node", report::Table::kLeft}, {"tiles", "tiles"}, {"a tile", "tile_ms"}, {"", "failure", report::Table::kLeft}});
+  report::Table table({{"node", "node", report::Table::kLeft},
+                       {"tiles", "tiles"},
+                       {"per tile", "tile_ms"},
+                       {"", "failure", report::Table::kLeft}});
   for (const TileCrew::Share& share : run.shares) {
     const Millis each = share.busy / static_cast<double>(std::max<std::size_t>(share.tiles, 1));
     table.add({share.worker, std::to_string(share.tiles), {format_millis(each), each.count()}, printable(share.failure, 200)});
@@ -193,18 +197,18 @@ Result<LoadedModel> load_for_tiles(const Context& context, ModelArguments argume
     // A pipe cannot be read twice.
     if (!ends_wide || !std::filesystem::is_regular_file(arguments.model, unreadable)) return loaded;
   }
-  print_note(context, "tiles end with one tensor, so the model is cut and its blocks are numbered as with --cut-width 1");
+  print_note(context, "a tiled section must end in one tensor, so blocks are numbered as with --cut-width 1");
   arguments.cut_width = 1;
   return load_model(arguments, StepBar(context).control());
 }
 
 Status run(Context& context, const TilesArguments& arguments) {
   if (arguments.strips && arguments.reuse == "yes")
-    return Error{ErrorCode::kInvalidArgument, "--strips computes nothing twice, and takes no --reuse"};
+    return Error{ErrorCode::kInvalidArgument, "--reuse does not apply to --strips, which computes nothing twice"};
   if (arguments.strips && (arguments.cluster.empty() || !arguments.grid.empty()))
     return Error{ErrorCode::kInvalidArgument, arguments.cluster.empty()
                                                   ? "--strips runs on nodes: name them with --cluster FILE"
-                                                  : "--strips cuts one strip for each node, and takes no --grid"};
+                                                  : "--grid does not apply to --strips, which uses one strip per node"};
   TilingChoice choice{.grid = {}, .nodes = arguments.nodes, .reuse = arguments.reuse == "yes"};
   if (arguments.last_block >= 0) choice.last_block = static_cast<std::uint32_t>(arguments.last_block);
   if (!arguments.grid.empty()) {
@@ -236,42 +240,42 @@ Status run(Context& context, const TilesArguments& arguments) {
 }  // namespace
 
 void add_tiles_command(CLI::App& app, Context& context) {
-  CLI::App& command =
-      *app.add_subcommand("tiles", "Cut a picture into tiles that several nodes compute at once, with less memory each");
+  CLI::App& command = *app.add_subcommand(
+      "tiles", "Split an image into tiles and run them on several nodes in parallel, with less memory per node");
   const auto arguments = std::make_shared<TilesArguments>();
   add_model_options(command, arguments->model);
   command
-      .add_option("--cluster", arguments->cluster, "Run the tiles on its nodes, which are up; without, show what each grid takes")
+      .add_option("--cluster", arguments->cluster,
+                  "Run the tiles on this cluster's nodes (default: only show the cost of each grid)")
       ->type_name("FILE");
-  command.add_option("--grid", arguments->grid, "Rows and columns of tiles; without, a tile for each node")
+  command.add_option("--grid", arguments->grid, "Rows and columns of tiles (default: one tile per node)")
       ->type_name("ROWSxCOLUMNS");
-  command.add_flag(
-      "--strips", arguments->strips,
-      "Cut every layer into one strip for each node instead; the nodes exchange border lines, and compute nothing twice");
+  command.add_flag("--strips", arguments->strips,
+                   "Split every layer into one strip per node instead; nodes exchange border rows and compute nothing twice");
   command
       .add_option("--last-block", arguments->last_block,
-                  "The last block in tiles (`tideline inspect` lists them); without, the one "
-                  "with which that many nodes take least, in strips the last that can be cut")
+                  "Last tiled block, as listed by `tideline inspect` (default: the fastest choice for the number of nodes; with "
+                  "--strips, the last block that can be split)")
       ->check(CLI::Range(0, 1'000'000))
       ->type_name("N");
-  command.add_option("--nodes", arguments->nodes, "The nodes that compute them; without, all")
+  command.add_option("--nodes", arguments->nodes, "Nodes that compute the tiles (default: all)")
       ->delimiter(',')
       ->type_name("NAME,..");
-  command.add_option("-n,--requests", arguments->runs.requests, "How many pictures")
+  command.add_option("-n,--requests", arguments->runs.requests, "Number of images")
       ->check(CLI::Range(1, 1'000'000))
       ->capture_default_str();
-  command.add_option("--timeout", arguments->runs.timeout, "Of one picture")->type_name("TIME")->capture_default_str();
+  command.add_option("--timeout", arguments->runs.timeout, "Timeout per image")->type_name("TIME")->capture_default_str();
   command
       .add_option("--reuse", arguments->reuse,
-                  "Whether tiles hand what they share with their neighbours on to them: less work, more bytes on the links")
+                  "Whether tiles share overlapping results with their neighbours: less computation, more network traffic")
       ->check(CLI::IsMember({"yes", "no"}))
       ->capture_default_str();
-  command.add_flag("--verify", arguments->runs.verify, "Compare every answer with the whole model's, run in this process");
+  command.add_flag("--verify", arguments->runs.verify, "Compare every result with the unsplit model, run in this process");
   add_output_option(command, context, true);
   command.footer(
-      "A convolution looks at the neighbourhood of each point, so a tile needs only a region of the picture. A node that fails "
-      "or\n"
-      "hangs is done without (docs/internals/tiles.md).\n"
+      "Convolutions are local, so a tile needs only a region of the image. If a node fails or hangs, the other nodes take over "
+      "its\n"
+      "tiles (docs/internals/tiles.md).\n"
       "Examples:\n"
       "  tideline tiles yolov2.onnx --grid 5x5\n"
       "  tideline tiles yolov2.onnx --cluster boards.yaml --grid 3x3 --verify\n"

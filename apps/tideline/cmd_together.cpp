@@ -100,7 +100,7 @@ class MissingNews {
       names += one.node + " ";
       lines += fmt::format("{}without {}: {}", lines.empty() ? "" : "\n  ", one.node, printable(one.why, 200));
     }
-    say(names, lines.empty() ? "all devices answer" : lines);
+    say(names, lines.empty() ? "all devices online" : lines);
   }
   void say(const std::string& key, const std::string& line) {
     if (is_shown_ && key != last_) fmt::print(stderr, "{}  {}\n", time_text(wall_ms()), line);
@@ -195,11 +195,11 @@ Status print_absent(const Context& context, const TogetherArguments& arguments, 
                     {"exits", std::move(exits)}});
   }
   if (!arguments.svg.empty()) {
-    report::LineChart chart{.title = "Accuracy with dead devices",
+    report::LineChart chart{.title = "Accuracy with failed devices",
                             .subtitle = printable(arguments.model),
-                            .x = {.label = "dead devices", .min = 0, .max = static_cast<double>(rows.size() - 1), .ticks = {}},
+                            .x = {.label = "failed devices", .min = 0, .max = static_cast<double>(rows.size() - 1), .ticks = {}},
                             .y = {.label = "accuracy (%)", .min = 0, .max = 100, .ticks = {}},
-                            .note = fmt::format("{} samples; means over the choices of dead devices", data.size())};
+                            .note = fmt::format("{} samples; mean over the combinations of failed devices", data.size())};
     for (std::size_t i = 0; i < rows.size(); ++i) chart.x.ticks.push_back(static_cast<double>(i));
     chart.lines = std::move(lines);
     TIDELINE_CHECK_OK(write_file_atomic(arguments.svg, render(chart)));
@@ -210,7 +210,7 @@ Status print_absent(const Context& context, const TogetherArguments& arguments, 
   }
   print_table(context, table);
   if (is_prose(context))
-    fmt::print("\nAccuracy on {} samples: mean over the choices of dead devices, and the worst choice.\n", data.size());
+    fmt::print("\nAccuracy on {} samples: mean and worst case over the combinations of failed devices.\n", data.size());
   return {};
 }
 
@@ -262,15 +262,15 @@ Status run_on_cluster(Context& context, const TogetherArguments& arguments) {
 Status run(Context& context, const TogetherArguments& arguments) {
   if (!arguments.cluster.empty()) {
     if (arguments.input.empty() == arguments.cameras.empty())
-      return Error{
-          ErrorCode::kInvalidArgument,
-          "--cluster: give the devices' pictures with --input FOLDER, a folder in it for each, or name their own cameras "
-          "with --cameras"};
+      return Error{ErrorCode::kInvalidArgument,
+                   "--cluster needs images: give --input FOLDER with one subfolder per device, or name the devices' cameras with "
+                   "--cameras"};
     return run_on_cluster(context, arguments);
   }
   if (arguments.data.empty())
-    return Error{ErrorCode::kInvalidArgument,
-                 "give --cluster FILE and --input FOLDER to ask devices, or --data DATA to see what dead devices cost"};
+    return Error{
+        ErrorCode::kInvalidArgument,
+        "give --cluster FILE and --input FOLDER to run on devices, or --data DATA to measure accuracy with failed devices"};
   TIDELINE_TRY(const GroupModel model, GroupModel::load({.model = arguments.model, .config = arguments.config, .pictures = {}},
                                                         StepBar(context).control()));
   return print_absent(context, arguments, model);
@@ -280,58 +280,59 @@ Status run(Context& context, const TogetherArguments& arguments) {
 
 void add_together_command(CLI::App& app, Context& context) {
   CLI::App& command = *app.add_subcommand(
-      "together", "Have several devices that see the same thing answer one question, also when some of them are dead");
+      "multiview", "Run multi-view inference: combine several devices' views of one scene, even if some devices fail");
+  command.alias("together");
   const auto arguments = std::make_shared<TogetherArguments>();
-  command.add_option("model", arguments->model, "A model for several devices (docs/guides/multi-view.md)")
-      ->required()
-      ->type_name("MODEL");
+  command.add_option("model", arguments->model, "A multi-view model (docs/guides/multi-view.md)")->required()->type_name("MODEL");
   command
       .add_option("--config", arguments->config,
-                  "model.yaml: `input` for the pictures of each device, `gates` for the exits that may answer")
+                  "model.yaml: `input` for each device's preprocessing, `gates` for the early exits")
       ->type_name("FILE");
-  command.add_option("--cluster", arguments->cluster, "The devices and what is behind them, which are up")->type_name("FILE");
-  command.add_option("--input", arguments->input, "A folder with a folder of pictures for each device, called like its node")
+  command
+      .add_option("--cluster", arguments->cluster,
+                  "Cluster file with the devices and their upstream nodes, which must be running")
+      ->type_name("FILE");
+  command.add_option("--input", arguments->input, "Folder with one subfolder of images per device, named after its node")
       ->type_name("FOLDER");
   command
-      .add_option("--cameras", arguments->cameras,
-                  "Ask the devices' own cameras again and again: their name in the file of `tideline node --cameras`, or one for "
-                  "each device")
+      .add_option(
+          "--cameras", arguments->cameras,
+          "Read the devices' own cameras continuously: a camera name from `tideline node --cameras`, or one name per device")
       ->delimiter(',')
       ->type_name("NAME,..");
-  command.add_option("--rate", arguments->rate, "Questions a second to cameras")
+  command.add_option("--rate", arguments->rate, "Requests per second, with --cameras")
       ->check(CLI::Range(1e-3, 1e3))
       ->capture_default_str();
-  command.add_option("--recent", arguments->recent, "How old a camera's picture may be")
-      ->type_name("TIME")
-      ->capture_default_str();
+  command.add_option("--recent", arguments->recent, "Maximum age of a camera frame")->type_name("TIME")->capture_default_str();
   add_answers_option(command, arguments->answers);
   command
       .add_option("--devices", arguments->devices,
-                  "The devices in the order of the model; without, all nodes of the tier `device`")
+                  "Devices in the order of the model's inputs (default: all nodes of tier `device`)")
       ->delimiter(',')
       ->type_name("NAME,..");
-  command.add_option("--plan", arguments->plan, "Where the parts behind the devices run, as `plan MODEL --plan-out FILE` says")
+  command.add_option("--plan", arguments->plan, "Placement of the upstream parts, as written by `plan MODEL --plan-out FILE`")
       ->type_name("FILE");
-  command.add_option("--patience", arguments->patience, "How long the answer of a device is waited for")
+  command.add_option("--device-timeout,--patience", arguments->patience, "How long to wait for a device's response")
       ->type_name("TIME")
       ->capture_default_str();
-  command.add_option("--timeout", arguments->timeout, "Of one question")->type_name("TIME")->capture_default_str();
+  command.add_option("--timeout", arguments->timeout, "Timeout per request")->type_name("TIME")->capture_default_str();
   command
       .add_option("-n,--requests", arguments->requests,
-                  "How many questions; without, one for each moment, and to cameras without end")
+                  "Number of requests (default: one per frame set; unlimited with --cameras)")
       ->check(CLI::Range(1, 1'000'000));
-  command.add_flag("--verify", arguments->verify, "Compare every answer with the whole model's, run in this process");
+  command.add_flag("--verify", arguments->verify, "Compare every result with the unsplit model, run in this process");
   command
-      .add_option("--data", arguments->data, "Without a cluster: labelled samples to be answered with more and more dead devices")
+      .add_option("--data", arguments->data,
+                  "Without a cluster: evaluate these labelled samples with an increasing number of failed devices")
       ->type_name("DATA");
-  command.add_option("--svg", arguments->svg, "Draw that")->type_name("FILE");
+  command.add_option("--svg", arguments->svg, "Write that evaluation as an SVG figure")->type_name("FILE");
   add_output_option(command, context, true);
   command.footer(
-      "Each device sends scores of classes. Where they are not sure enough together, its features follow, a bit each.\n"
+      "Each device sends class scores. If the combined result is not confident enough, the devices also send 1-bit features.\n"
       "Examples:\n"
-      "  tideline together ddnn.onnx --config ddnn.yaml --cluster site.yaml --input views/\n"
-      "  tideline together ddnn.onnx --config ddnn.yaml --cluster site.yaml --cameras door --rate 2 --answers seen.jsonl\n"
-      "  tideline together ddnn.onnx --config ddnn.yaml --data npy:views/test --svg dead.svg");
+      "  tideline multiview ddnn.onnx --config ddnn.yaml --cluster site.yaml --input views/\n"
+      "  tideline multiview ddnn.onnx --config ddnn.yaml --cluster site.yaml --cameras door --rate 2 --events seen.jsonl\n"
+      "  tideline multiview ddnn.onnx --config ddnn.yaml --data npy:views/test --svg dead.svg");
   on_run(command, context, [&context, arguments] { return run(context, *arguments); });
 }
 

@@ -172,7 +172,8 @@ class FreeWords {
       }
       if (!is_option(word)) {
         const auto& below = commands_.back()->subcommands_;
-        const auto next = std::find_if(below.begin(), below.end(), [&](const auto& each) { return each->get_name() == word; });
+        const auto next =
+            std::find_if(below.begin(), below.end(), [&](const auto& each) { return each->app_->check_name(word); });
         if (next != below.end())
           commands_.push_back(next->get());
         else
@@ -229,6 +230,15 @@ Option* App::get_option(const std::string& name) {
   return &*std::find_if(options_.begin(), options_.end(), [&](const Option& option) { return option.option_ == found; });
 }
 
+App* App::alias(const std::string& name) {
+  app_->alias(name);
+  return this;
+}
+void App::group_subcommands(const std::string& heading) {
+  // A subcommand starts in its parent's group.
+  for (const auto& command : subcommands_)
+    if (command->app_->get_group() == app_->get_group()) command->app_->group(heading);
+}
 App* App::footer(const std::string& text) {
   app_->footer(text);
   return this;
@@ -247,14 +257,6 @@ App* App::fallthrough() {
 }
 void App::set_version_flag(const std::string& names, const std::string& version) { app_->set_version_flag(names, version); }
 void App::set_help_all_flag(const std::string& names, const std::string& help) { app_->set_help_all_flag(names, help); }
-std::string App::get_name() const { return app_->get_name(); }
-
-std::vector<const App*> App::get_subcommands(const std::function<bool(const App*)>& wanted) const {
-  std::vector<const App*> all;
-  for (const auto& command : subcommands_)
-    if (wanted(command.get())) all.push_back(command.get());
-  return all;
-}
 
 void App::parse(int argc, char** argv) {
   std::vector<std::string> words = FreeWords(*this, {argv + std::min(argc, 1), argv + argc}).take();

@@ -96,16 +96,18 @@ class App {
   Option* add_flag(const std::string& names, bool& target, const std::string& help);
   // REQUIRES: the option is there.
   Option* get_option(const std::string& name);
+  // Another name for this subcommand.
+  App* alias(const std::string& name);
+  // In the help, lists the subcommands that were added since the last call under this heading.
+  void group_subcommands(const std::string& heading);
   App* footer(const std::string& text);
   App* callback(std::function<void()> run);
   App* require_subcommand(int count);
   App* fallthrough();
   void set_version_flag(const std::string& names, const std::string& version);
   void set_help_all_flag(const std::string& names, const std::string& help);
-  std::string get_name() const;
   // CLI11's own tree, for who describes it.
   const ::CLI::App& tree() const { return *app_; }
-  std::vector<const App*> get_subcommands(const std::function<bool(const App*)>& wanted) const;
 
   // Throws ParseError.
   // An option with several values leaves the last free word to an argument of the command that has none.

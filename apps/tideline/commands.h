@@ -1,11 +1,11 @@
-// Every subcommand, in the order in which --help shows them.
+// Every subcommand.
 #pragma once
 
 #include "command.h"
 
 namespace tideline::app {
 
-// One line per file cmd_NAME.cpp; main.cpp calls them in this order.
+// One line per file cmd_NAME.cpp; main.cpp orders and groups them for --help.
 void add_inspect_command(CLI::App& app, Context& context);
 void add_init_command(CLI::App& app, Context& context);
 void add_zoo_command(CLI::App& app, Context& context);

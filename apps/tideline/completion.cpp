@@ -26,6 +26,7 @@ struct CommandWords {
   std::vector<std::string> commands;
   std::vector<std::string> operands;  // the values of a positional argument that has a list of them
   std::vector<OptionWords> options;
+  bool takes_operands = false;
 
   std::vector<std::string> flags() const {
     std::vector<std::string> all;
@@ -46,10 +47,18 @@ std::vector<std::string> values_of(const ::CLI::Option& option) {
   return split(type.substr(open + 1, close - open - 1), ',');
 }
 
+// The command's name, then its aliases.
+std::vector<std::string> command_names(const ::CLI::App& command) {
+  std::vector<std::string> names = command.get_aliases();
+  names.insert(names.begin(), command.get_name());
+  return names;
+}
+
 void collect(const ::CLI::App& app, const std::string& path, std::vector<CommandWords>& all) {
   CommandWords words{.path = path, .summary = app.get_description()};
   for (const ::CLI::Option* option : app.get_options([](const ::CLI::Option*) { return true; })) {
     if (option->get_lnames().empty() && option->get_snames().empty()) {
+      words.takes_operands = true;
       for (std::string& value : values_of(*option)) words.operands.push_back(std::move(value));
       continue;
     }
@@ -57,10 +66,11 @@ void collect(const ::CLI::App& app, const std::string& path, std::vector<Command
                              option->get_description()});
   }
   const auto commands = app.get_subcommands([](const ::CLI::App* command) { return !command->get_name().empty(); });
-  for (const ::CLI::App* command : commands) words.commands.push_back(command->get_name());
+  for (const ::CLI::App* command : commands)
+    for (std::string& name : command_names(*command)) words.commands.push_back(std::move(name));
   all.push_back(std::move(words));
   for (const ::CLI::App* command : commands)
-    collect(*command, path.empty() ? command->get_name() : path + " " + command->get_name(), all);
+    for (const std::string& name : command_names(*command)) collect(*command, path.empty() ? name : path + " " + name, all);
 }
 
 std::vector<CommandWords> words_of(const ::CLI::App& app) {
@@ -182,6 +192,25 @@ std::string fish_completion(const ::CLI::App& app) {
     }
   }
   return script;
+}
+
+std::string unknown_command(const ::CLI::App& app, const std::vector<std::string>& arguments) {
+  const std::vector<CommandWords> all = words_of(app);
+  const CommandWords* parent = &all.front();
+  for (const std::string& word : arguments) {
+    if (word.starts_with('-') || parent->commands.empty() || parent->takes_operands) break;
+    const std::string prefix = parent->path.empty() ? "" : parent->path + " ";
+    const auto found =
+        std::find_if(all.begin(), all.end(), [&](const CommandWords& words) { return words.path == prefix + word; });
+    if (found == all.end()) {
+      const std::vector<std::string_view> candidates(parent->commands.begin(), parent->commands.end());
+      const std::string_view near = nearest(word, candidates);
+      return fmt::format("there is no command '{}{}'{}; see tideline {}--help", prefix, printable(word),
+                         near.empty() ? "" : fmt::format("; did you mean '{}{}'?", prefix, near), prefix);
+    }
+    parent = &*found;
+  }
+  return "";
 }
 
 std::string unknown_option(const ::CLI::App& app, const std::vector<std::string>& arguments) {

@@ -18,9 +18,8 @@ Status read_cameras_here(fleet::Fleet& fleet, const std::string& file) {
     if (found == cameras.end()) {
       std::vector<std::string_view> names;
       for (const auto& [name, settings] : cameras) names.push_back(name);
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("task '{}': {} names no camera '{}'{}", task.name, printable(file, 400), task.frames.text,
-                               instead_of(task.frames.text, names))};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("task '{}': {} has no camera '{}'{}", task.name, printable(file, 400),
+                                                            task.frames.text, instead_of(task.frames.text, names))};
     }
     task.frames = {.kind = fleet::FrameOrigin::Kind::kAddress, .text = found->second.address, .timeout = found->second.timeout};
   }

@@ -36,7 +36,7 @@ void print_delivery_summary(const nlohmann::ordered_json& status) {
   const std::uint64_t results = lost_of(status);
   if (results > of_tasks) tasks.emplace_back("tasks that no longer exist");
   if (results > 0) fmt::print("lost        {} results that nodes had stored, of {}\n", results, fmt::join(tasks, ", "));
-  if (events > 0) fmt::print("lost        {} events on the way to sinks\n", events);
+  if (events > 0) fmt::print("lost        {} events before delivery to sinks\n", events);
   if (failing > 0) fmt::print("sinks       {} with an error\n", failing);
   if (const auto errors = status.value("internal_errors", std::uint64_t{0}); errors > 0)
     fmt::print("errors      {} internal; see the log of `fleet up`\n", errors);

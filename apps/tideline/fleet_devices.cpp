@@ -34,7 +34,8 @@ Result<std::vector<Millis>> measure_devices(const Context& context, const fleet:
   std::vector<Millis> busy(fleet.cluster.nodes.size(), Millis(0));
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     if (found[i].error) {
-      print_note(context, fmt::format("{}; its group does without it until it answers", printable(found[i].error->message, 800)));
+      print_note(context,
+                 fmt::format("{}; its group continues without it until it responds", printable(found[i].error->message, 800)));
       continue;
     }
     TIDELINE_TRY(const std::string text, read_file(found[i].file, limits::kConfigFileBytesMax));
@@ -68,8 +69,7 @@ Result<fleet::FleetGroups> take_groups(const Context& context, fleet::Fleet& fle
         load[device] += busy[device].count() / 1e3 * task.rate_hz;
         if (load[device] > 1)
           return Error{ErrorCode::kInfeasible,
-                       fmt::format("[fleet] '{}' computes its part of task '{}' in {}, and would have to do more than it can: "
-                                   "lower the rate",
+                       fmt::format("[fleet] '{}' is overloaded: its part of task '{}' takes {} per request; lower the rate",
                                    fleet.cluster.nodes[device].name, task.name, format_millis(busy[device]))};
       }
       if (task.time_left().count() <= 0)

@@ -14,13 +14,12 @@ namespace tideline::app {
 void add_page_option(CLI::App& command, PageArguments& arguments) {
   command
       .add_option(
-          "--page", arguments.address,
-          fmt::format("Where a page in the browser shows the site; off: nowhere (default: 127.0.0.1:{}, or the next free port)",
-                      page::kDefaultPort))
+          "--dashboard,--page", arguments.address,
+          fmt::format("Address of the web dashboard, or off (default: 127.0.0.1:{}, or the next free port)", page::kDefaultPort))
       ->type_name("ADDRESS|off");
   command
-      .add_option("--page-url", arguments.url,
-                  "The page's public address behind a reverse proxy, such as https://site.example.org")
+      .add_option("--dashboard-url,--page-url", arguments.url,
+                  "Public URL of the dashboard behind a reverse proxy, such as https://site.example.org")
       ->type_name("URL");
 }
 
@@ -29,7 +28,9 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
   const std::string& address = arguments.address;
   page::PublicUrl proxy;
   if (!arguments.url.empty()) {
-    if (address == "off") return Error{ErrorCode::kInvalidArgument, "[page] --page-url needs a page: leave out --page off"};
+    if (address == "off")
+      return Error{ErrorCode::kInvalidArgument,
+                   "[page] --dashboard-url (--page-url) needs the dashboard: remove --dashboard off"};
     TIDELINE_TRY(proxy, page::parse_public_url(arguments.url));
   }
   if (address == "off") return std::unique_ptr<page::SitePage>();
@@ -41,14 +42,14 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
       std::move(proxy));
   if (!page && !(address.empty() && arguments.url.empty())) return page;
   if (!page) {
-    log(LogLevel::kWarning, fmt::format("there is no page: {}", page.error().message));
+    log(LogLevel::kWarning, fmt::format("the dashboard is not available: {}", page.error().message));
     return std::unique_ptr<page::SitePage>();
   }
   if (!is_loopback((*page)->address()))
     log(LogLevel::kWarning,
-        fmt::format("the page at {} is open beyond loopback and has no password: only on a network that you trust",
+        fmt::format("the dashboard at {} listens on a non-loopback address and has no password: use only on a trusted network",
                     (*page)->url()));
-  if (!context.quiet) fmt::print(stderr, "page at {}\n", (*page)->url());
+  if (!context.quiet) fmt::print(stderr, "dashboard at {}\n", (*page)->url());
   return page;
 }
 

@@ -70,31 +70,39 @@ void print_carriages(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
       text +=
           fmt::format("  {:<12} {:<22} {:>10} {:>10}\n", way.what, way.what == "tensors" ? "after " + printable(way.cut, 16) : "",
                       format_bytes(static_cast<Bytes>(way.bytes)), format_millis(way.predicted));
-    if (shown.insert(text).second) fmt::print("\n{}: to the cloud as\n{}", fleet.tasks[j].name, text);
+    if (shown.insert(text).second) fmt::print("\n{}: transfer formats to the cloud\n{}", fleet.tasks[j].name, text);
   }
 }
 
 }  // namespace
 
+std::string placement_text(const std::string& cut) {
+  if (cut == "the output") return "runs on gateway";
+  if (cut == "the input") return "runs on server";
+  return cut.empty() ? "-" : "split after " + cut;
+}
+
+report::Table::Cell placement_cell(const std::string& cut) { return {placement_text(cut), cut}; }
+
 void add_fleet_plan_options(CLI::App& command, FleetPlanArguments& arguments) {
   command
       .add_option("--policy", arguments.policy,
-                  "Instead of the file's: a policy of tideline schedule (price, li2018, fixed:K ..), all-edge or all-cloud")
+                  "Override the file's policy: a policy of tideline schedule (price, li2018, fixed:K ..), all-edge or all-cloud")
       ->type_name("POLICY");
-  command.add_option("--model", arguments.model, "Instead of the file's: what a task's latency is taken to be")
+  command.add_option("--model", arguments.model, "Override the file's latency model")
       ->check(CLI::IsMember({"paper", "extended", "queueing"}))
       ->type_name("paper|extended|queueing");
-  command.add_option("--seed", arguments.seed, "Of the policies that search")->capture_default_str();
-  command.add_option("--time-limit", arguments.time_limit_s, "Seconds for each search of a policy")
+  command.add_option("--seed", arguments.seed, "Random seed for search policies")->capture_default_str();
+  command.add_option("--time-limit", arguments.time_limit_s, "Time limit per search, in seconds")
       ->check(CLI::Range(0.001, 86400.0))
       ->capture_default_str();
   command
       .add_option("--profile-time", arguments.profile_seconds,
-                  "About how long a node measures a model that has no profile for it, in seconds")
+                  "Approximate time for profiling a model on a node that has no profile, in seconds")
       ->check(CLI::Range(0.1, 3600.0))
       ->capture_default_str()
       ->type_name("SECONDS");
-  command.add_option("--steps", arguments.steps, "End each search after so many steps instead, for a result that repeats");
+  command.add_option("--steps", arguments.steps, "Stop each search after this many steps instead, for reproducible results");
 }
 
 fleet::FleetPlanOptions plan_options(const fleet::Fleet& fleet, const FleetPlanArguments& arguments, const CancelToken& cancel) {
@@ -155,11 +163,11 @@ Json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
 void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
   fmt::print("policy      {} ({} model{})\n", plan.policy, to_string(plan.model),
              plan.model == fleet::FleetModelKind::kQueueing ? fleet.periodic ? ", periodic arrivals" : ", poisson arrivals"
-             : plan.model == fleet::FleetModelKind::kPaper  ? ": only the transfer counts"
-                                                            : ": requests are taken never to wait");
+             : plan.model == fleet::FleetModelKind::kPaper  ? ": transfer time only"
+                                                            : ": no queueing delay");
   fmt::print("admitted    {} of {} tasks", plan.admitted(), plan.tasks.size());
-  if (plan.upper_bound) fmt::print("; no schedule admits more than {:.2f}", *plan.upper_bound);
-  fmt::print("\n\n{:<24} {:<22} {:<24} {:>10} {:>10} {:>9} {:>7}\n", "task", "cut after", "on", "predicted", "bound", "Mbit/s",
+  if (plan.upper_bound && plan.admitted() < plan.tasks.size()) fmt::print("; upper bound {:.2f}", *plan.upper_bound);
+  fmt::print("\n\n{:<24} {:<28} {:<24} {:>10} {:>10} {:>9} {:>7}\n", "task", "placement", "nodes", "predicted", "bound", "Mbit/s",
              "cores");
   std::vector<Line> lines;
   std::map<std::string, std::size_t> known;
@@ -171,7 +179,7 @@ void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
       mbit_s += share.mbit_s;
       cores += share.cores;
     }
-    std::string rest = fmt::format(" {:<22} {:<24} {:>10} {:>10} {:>9.3f} {:>7.3f}", printable(task.cut, 22),
+    std::string rest = fmt::format(" {:<28} {:<24} {:>10} {:>10} {:>9.3f} {:>7.3f}", printable(placement_text(task.cut), 28),
                                    fmt::format("{}", fmt::join(names_of(fleet, task.nodes), ", ")),
                                    format_millis(*task.predicted), task.bound ? format_millis(*task.bound) : "-", mbit_s, cores);
     const std::string key = fmt::format("{} {}", fleet.tasks[j].model, rest);
@@ -181,7 +189,7 @@ void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
   }
   for (std::size_t n = 0; n < lines.size() && n < kLinesShown; ++n)
     fmt::print("{:<24}{}\n",
-               lines[n].count == 1 ? lines[n].first : fmt::format("{} and {} like it", lines[n].first, lines[n].count - 1),
+               lines[n].count == 1 ? lines[n].first : fmt::format("{} and {} similar", lines[n].first, lines[n].count - 1),
                lines[n].key);
   print_carriages(fleet, plan);
   if (lines.size() > kLinesShown) fmt::print("and {} more lines (-o json has all tasks)\n", lines.size() - kLinesShown);
@@ -192,15 +200,16 @@ void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
   }
   if (const std::size_t refused = plan.tasks.size() - plan.admitted(); refused > shown)
     fmt::print("and {} more (-o json has all tasks)\n", refused - shown);
-  fmt::print("\n{:<32} {:>10} {:>12}   {}\n", "link or node", "reserved", "of", "one more would bring");
+  fmt::print("\n{:<32} {:>10} {:>12}   {}\n", "link or node", "reserved", "capacity", "gain from more capacity");
   std::size_t resources = 0;
   for (const fleet::FleetResource* resource : by_scarcity(plan)) {
     if (resources++ == kResourcesShown) break;
     const char* unit = resource->is_link ? "Mbit/s" : resource->capacity == 1 ? "core" : "cores";
     fmt::print("{:<32} {:>9.1f}% {:>12}   {}\n", resource->name, 100 * used(*resource),
                fmt::format("{:g} {}", resource->capacity, unit),
-               resource->price > 1e-9 ? fmt::format("{:.3g} tasks per {}", resource->price, resource->is_link ? "Mbit/s" : "core")
-                                      : "-");
+               resource->price * resource->capacity > 1e-3
+                   ? fmt::format("{:.3g} tasks per {}", resource->price, resource->is_link ? "Mbit/s" : "core")
+                   : "-");
   }
 }
 
@@ -211,8 +220,7 @@ void warn_of_listeners(const fleet::Fleet& fleet) {
       if (const auto address = parse_address(task.frames.text); address && !is_loopback(*address)) open.insert(task.frames.text);
   for (const std::string& address : open)
     log(LogLevel::kWarning,
-        fmt::format("taking pictures at {}, beyond loopback and without authentication: only on a network that "
-                    "you trust",
+        fmt::format("accepting images at {}, a non-loopback address, without authentication: use only on a trusted network",
                     address));
 }
 

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "command.h"
+#include "core/report/table.h"
 #include "planning/fleet/plan_fleet.h"
 
 namespace tideline::app {
@@ -24,6 +25,10 @@ fleet::FleetPlanOptions plan_options(const fleet::Fleet& fleet, const FleetPlanA
 // The keys of docs/guides/fleets.md.
 nlohmann::ordered_json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan);
 void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan);
+
+// A task's `cut` as tables show it: "runs on gateway", "runs on server" or "split after BLOCK". CSV keeps the `cut` itself.
+std::string placement_text(const std::string& cut);
+report::Table::Cell placement_cell(const std::string& cut);
 
 // Of tasks that listen for pictures beyond loopback, in the log.
 void warn_of_listeners(const fleet::Fleet& fleet);

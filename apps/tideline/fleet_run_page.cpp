@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "fleet_print.h"
 #include "page_file.h"
 #include "planning/explain/plan_figures.h"
 
@@ -21,8 +22,8 @@ std::string count_text(std::size_t count, std::string_view what) {
 report::SiteFigure load_figure(const FleetRunFacts& facts) {
   const Cluster& cluster = facts.fleet.cluster;
   report::SiteFigure figure = site_frame(cluster);
-  figure.title = "What was used of nodes and links";
-  figure.subtitle = "links upwards";
+  figure.title = "Usage of nodes and links";
+  figure.subtitle = "uplinks";
   figure.height = 240;
   // There are many sources: devices stand first, and clouds last.
   for (std::size_t i = 0; i < cluster.nodes.size(); ++i)
@@ -52,8 +53,8 @@ report::SiteFigure load_figure(const FleetRunFacts& facts) {
 
 report::BarChart latency_chart(const FleetRunFacts& facts) {
   report::BarChart chart{.title = "Latency of each task, as a share of its deadline",
-                         .subtitle = "predicted: of a request that meets no other",
-                         .series = {{"predicted", {}}, {"measured, median", {}}, {"measured, 95 % of requests", {}}},
+                         .subtitle = "predicted, without queueing",
+                         .series = {{"predicted", {}}, {"measured, median", {}}, {"measured, p95", {}}},
                          .y = {.label = "latency / deadline (%)", .min = 0, .max = 100},
                          .width = 1280};
   std::size_t left_out = 0;
@@ -76,14 +77,14 @@ report::BarChart latency_chart(const FleetRunFacts& facts) {
     }
   }
   chart.values_shown = chart.categories.size() <= 12 && !is_cut;
-  if (is_cut) chart.note = "Bars end at twice the deadline. ";
+  if (is_cut) chart.note = "Bars are clipped at twice the deadline. ";
   if (left_out > 0) chart.note += fmt::format("{} more in the table.", count_text(left_out, "task"));
   return chart;
 }
 
 report::Table fleet_table(const FleetRunFacts& facts) {
   std::vector<report::Table::Column> columns{{"task", "task", report::Table::kLeft},
-                                             {"cut after", "cut", report::Table::kLeft},
+                                             {"placement", "cut", report::Table::kLeft},
                                              {"requests", "requests"},
                                              {"late", "late"},
                                              {"dropped", "dropped"},
@@ -107,7 +108,7 @@ report::Table fleet_table(const FleetRunFacts& facts) {
     }
     const fleet::TaskFigures& seen = facts.run.tasks[j].figures;
     std::vector<report::Table::Cell> cells{name,
-                                           task.cut,
+                                           placement_cell(task.cut),
                                            seen.requests,
                                            seen.late,
                                            seen.dropped,
@@ -128,14 +129,13 @@ report::Table fleet_table(const FleetRunFacts& facts) {
 Status write_fleet_page(const Context& context, const std::string& file, const std::string& of, const FleetRunFacts& facts) {
   if (file.empty()) return {};
   report::Page page(fmt::format("A run of {}", std::filesystem::path(of).filename().string()));
-  page.lead(fmt::format("{} of {} were let in, and {} of them were in time.", facts.plan.admitted(),
+  page.lead(fmt::format("{} of {} were admitted, and {} of them were on time.", facts.plan.admitted(),
                         count_text(facts.plan.tasks.size(), "task"), facts.run.on_time));
-  page.paragraph(fmt::format("In time: at most 1 % of the requests late or dropped, in {:.0f} s. Planned by {}, {} model.",
+  page.paragraph(fmt::format("On time: at most 1 % of the requests late or dropped, in {:.0f} s. Planned by {}, {} model.",
                              facts.run.seconds, facts.plan.policy, to_string(facts.plan.model)));
   if (facts.time_scale != 1)
-    page.paragraph(
-        fmt::format("The run was stretched {:g} times in time; the figures are in the fleet's own.", facts.time_scale));
-  page.heading("What was used");
+    page.paragraph(fmt::format("Time was scaled by {:g}; the figures are converted back to unscaled time.", facts.time_scale));
+  page.heading("Resource usage");
   page.figure(render(load_figure(facts)));
   page.heading("Predicted and measured");
   if (facts.plan.admitted() > 0) page.figure(render(latency_chart(facts)));

@@ -116,7 +116,7 @@ Status up(Context& context, const UpArguments& arguments) {
     for (const std::string& news : events) log(LogLevel::kInfo, printable(news, kNewsBytesMax));
     if (page && !events.empty()) page->tell(events);
     if (listener->is_short() && !was_short)
-      log(LogLevel::kWarning, "no more descriptors: new connections wait until some are free (ulimit -n)");
+      log(LogLevel::kWarning, "out of file descriptors: new connections wait until some are free (see ulimit -n)");
     was_short = listener->is_short();
   }
   if (is_ended_by_hand()) coordinator->take_down();
@@ -127,8 +127,9 @@ Result<UpJson> ask(const UpArguments& arguments, const fleet::ControlRequest& re
   const auto answer = ask_local(socket_of(arguments), fleet::write_control(request), limits::kControlAnswerBytesMax,
                                 deadline_in(kControlTimeout));
   if (!answer && answer.error().code == ErrorCode::kDisconnected)
-    return Error{ErrorCode::kDisconnected, fmt::format("no coordinator of {0} runs here: start one with `tideline fleet up {0}`",
-                                                       printable(arguments.file))};
+    return Error{
+        ErrorCode::kDisconnected,
+        fmt::format("no coordinator is running for {0}: start one with `tideline fleet up {0}`", printable(arguments.file))};
   if (!answer) return answer.error();
   TIDELINE_TRY(const std::string result, fleet::parse_answer(*answer));
   return UpJson::parse(result, nullptr, false);
@@ -163,7 +164,7 @@ void add_to(Group& group, const UpJson& task) {
   const bool is_first = group.count++ == 0;
   std::vector<std::string> nodes;
   for (const UpJson& node : task["nodes"]) nodes.push_back(node);
-  merge(group.cut, group.runs() ? task["cut"].get<std::string>() : "-", is_first);
+  merge(group.cut, group.runs() ? placement_text(task["cut"].get<std::string>()) : "-", is_first);
   merge(group.nodes, group.runs() ? fmt::format("{}", fmt::join(nodes, ", ")) : "-", is_first);
   merge(group.deadline, time_of(task["deadline_ms"]), is_first);
   group.requests += task["requests"].get<std::uint64_t>();
@@ -202,7 +203,7 @@ void print_uses(const UpJson& status) {
   for (const UpJson& node : status["nodes"])
     uses.push_back({node["name"], node["used_cores"], node["reserved_cores"], node["capacity_cores"], "cores"});
   std::stable_sort(uses.begin(), uses.end(), [](const Use& a, const Use& b) { return a.reserved / a.of > b.reserved / b.of; });
-  fmt::print("\n{:<32} {:>10} {:>10} {:>10}\n", "link or node", "used", "reserved", "of");
+  fmt::print("\n{:<32} {:>10} {:>10} {:>10}\n", "link or node", "used", "reserved", "capacity");
   for (std::size_t n = 0; n < std::min(uses.size(), kUsesShown); ++n)
     fmt::print("{:<32} {:>10.3f} {:>10.3f} {:>10.3f} {}\n", uses[n].name, uses[n].used, uses[n].reserved, uses[n].of,
                uses[n].unit);
@@ -218,7 +219,7 @@ std::string silent_nodes(const UpJson& status) {
   }
   for (const UpJson& node : status["silent"])
     shown.push_back(fmt::format("{} (for {:.0f} s{})", node["node"].get<std::string>(), node["for_s"].get<double>(),
-                                node["tasks"].empty() ? "" : fmt::format("; {} tasks were there", node["tasks"].size())));
+                                node["tasks"].empty() ? "" : fmt::format("; had {} tasks", node["tasks"].size())));
   return fmt::format("{}", fmt::join(shown, ", "));
 }
 
@@ -239,29 +240,29 @@ void print_status(const UpJson& status) {
   const std::size_t failing = count("failing"), away = count("away"), ended = count("ended");
   if (status.contains("recent_on_time"))
     fmt::print(
-        "running     {} tasks, {} of them in time in the last {} minutes (at most 1 % of their requests late or dropped)\n",
+        "running     {} tasks, {} of them on time in the last {} minutes (at most 1 % of their requests late or dropped)\n",
         count("admitted") - failing - away - ended, count("recent_on_time"), count("recent_s") / 60);
   else
-    fmt::print("running     {} tasks, {} of them in time (at most 1 % of their requests late or dropped)\n", count("admitted"),
+    fmt::print("running     {} tasks, {} of them on time (at most 1 % of their requests late or dropped)\n", count("admitted"),
                count("on_time"));
-  if (failing > 0) fmt::print("failing     {}: nothing is answered\n", failing);
-  if (away > 0) fmt::print("away        {}: their cameras send nothing\n", away);
+  if (failing > 0) fmt::print("failing     {}: no request succeeds\n", failing);
+  if (away > 0) fmt::print("away        {}: cameras offline\n", away);
   if (ended > 0) fmt::print("ended       {}\n", ended);
   fmt::print("refused     {}\ndown        {}\nup          {:.0f} s\n", count("refused"), count("down"),
              status["up_s"].get<double>());
-  if (const std::string silent = silent_nodes(status); !silent.empty()) fmt::print("silent      {}\n", silent);
+  if (const std::string silent = silent_nodes(status); !silent.empty()) fmt::print("unreachable {}\n", silent);
   if (status.contains("state_error") && status["state_error"].is_string())
-    fmt::print("not stored  {}\n", printable(status["state_error"].get_ref<const std::string&>(), 400));
+    fmt::print("state error {}\n", printable(status["state_error"].get_ref<const std::string&>(), 400));
   print_delivery_summary(status);
-  fmt::print("\n{:<28} {:<8} {:<14} {:<16} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9}\n", "tasks", "state", "model", "cut after",
-             "on", "deadline", "requests", "late", "dropped", "median", "p99");
+  fmt::print("\n{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9}\n", "tasks", "state", "model", "placement",
+             "nodes", "deadline", "requests", "late", "dropped", "median", "p99");
   const std::vector<Group> groups = groups_of(status["tasks"]);
   for (std::size_t n = 0; n < std::min(groups.size(), kGroupsShown); ++n) {
     const Group& group = groups[n];
     const std::string name = group.name.substr(0, 18);
-    fmt::print("{:<28} {:<8} {:<14} {:<16} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9}\n",
+    fmt::print("{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9}\n",
                group.count == 1 ? name : fmt::format("{} ({} tasks)", name, group.count), group.state, group.model.substr(0, 14),
-               group.cut.substr(0, 16), group.nodes.substr(0, 22), group.deadline, group.requests, group.late, group.dropped,
+               group.cut.substr(0, 24), group.nodes.substr(0, 22), group.deadline, group.requests, group.late, group.dropped,
                time_of(group.median_ms), time_of(group.p99_ms));
   }
   if (groups.size() > kGroupsShown) {
@@ -278,7 +279,7 @@ report::Table report_table(const UpJson& status) {
   using report::Table;
   Table table({{"task", "task", Table::kLeft},
                {"state", "state", Table::kLeft},
-               {"cut after", "cut", Table::kLeft},
+               {"placement", "cut", Table::kLeft},
                {"requests", "requests"},
                {"late", "late"},
                {"dropped", "dropped"},
@@ -295,9 +296,10 @@ report::Table report_table(const UpJson& status) {
     const UpJson& seen = task["latency_ms"];
     const auto latency = [&](const char* key) { return cell(seen.is_null() ? UpJson(nullptr) : seen[key]); };
     table.add({task["name"].get<std::string>(), task["state"].get<std::string>(),
-               task["cut"].is_string() ? task["cut"].get<std::string>() : std::string("-"), task["requests"].get<std::uint64_t>(),
-               task["late"].get<std::uint64_t>(), task["dropped"].get<std::uint64_t>(), cell(task["predicted_ms"]),
-               latency("median"), latency("p95"), latency("p99"), cell(task["bound_ms"]), cell(task["deadline_ms"])});
+               task["cut"].is_string() ? placement_cell(task["cut"].get<std::string>()) : Table::Cell(std::string("-")),
+               task["requests"].get<std::uint64_t>(), task["late"].get<std::uint64_t>(), task["dropped"].get<std::uint64_t>(),
+               cell(task["predicted_ms"]), latency("median"), latency("p95"), latency("p99"), cell(task["bound_ms"]),
+               cell(task["deadline_ms"])});
   }
   return table;
 }
@@ -306,11 +308,11 @@ report::Table report_table(const UpJson& status) {
 std::string report_figure(const UpJson& status) {
   report::BarChart chart{
       .title = "Latency of each task, as a share of its deadline",
-      .subtitle = fmt::format("{} tasks run, {} of them in time, after {:.0f} s", status["admitted"].get<std::size_t>(),
+      .subtitle = fmt::format("{} tasks run, {} of them on time, after {:.0f} s", status["admitted"].get<std::size_t>(),
                               status["on_time"].get<std::size_t>(), status["up_s"].get<double>()),
       .y = {.label = "share of the deadline", .min = 0},
       .values_shown = false};
-  chart.series = {{"predicted, alone", {}}, {"median", {}}, {"p99", {}}, {"promised", {}}};
+  chart.series = {{"predicted, without queueing", {}}, {"median", {}}, {"p99", {}}, {"guaranteed", {}}};
   std::size_t left = 0;
   for (const UpJson& task : status["tasks"]) {
     if (task["latency_ms"].is_null() || !task["predicted_ms"].is_number()) continue;
@@ -377,7 +379,7 @@ Status submit(Context& context, const UpArguments& arguments) {
     if (!value.empty()) task[key] = value;
   TIDELINE_TRY(task["source"], source_of(arguments.task.at("source")));
   if (!arguments.camera.empty() && !arguments.task.at("frames").empty())
-    return Error{ErrorCode::kInvalidArgument, "--camera and --frames both say where the frames come from: leave out one"};
+    return Error{ErrorCode::kInvalidArgument, "--camera and --frames both set the frame source: give only one"};
   if (!arguments.camera.empty()) task["frames"] = {{"camera", arguments.camera}};
   if (arguments.tolerance != 0) task["tolerance"] = arguments.tolerance;
   if (arguments.count != 0) task["count"] = arguments.count;
@@ -393,11 +395,11 @@ Status submit(Context& context, const UpArguments& arguments) {
     if (!admitted) context.exit_code = kExitInfeasible;
     if (context.output == Output::kJson) continue;
     fmt::print("{}: {}\n", each["name"].get<std::string>(),
-               admitted ? fmt::format("runs, cut after {}", each["cut"].get<std::string>())
+               admitted ? fmt::format("admitted, {}", placement_text(each["cut"].get<std::string>()))
                         : fmt::format("refused: {}", each["why"].get<std::string>()));
     for (const char* kind : {"moved", "evicted"})
       for (const UpJson& other : each[kind])
-        fmt::print("  {} {}\n", kind == std::string_view("moved") ? "cut anew:" : "put off:", other.get<std::string>());
+        fmt::print("  {} {}\n", kind == std::string_view("moved") ? "re-planned:" : "preempted:", other.get<std::string>());
   }
   return {};
 }
@@ -417,83 +419,86 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
   const auto arguments = std::make_shared<UpArguments>();
   const auto add = [&](const char* name, const char* help, bool has_table = false) {
     CLI::App* each = fleet_command.add_subcommand(name, help);
-    each->add_option("FILE", arguments->file, "The fleet (docs/formats/fleet.md)")->required()->type_name("FLEET");
+    each->add_option("FILE", arguments->file, "Fleet file (docs/formats/fleet.md)")->required()->type_name("FLEET");
     each->add_option("--socket", arguments->socket, "The coordinator's control socket (default: FLEET.sock)")->type_name("PATH");
     if (std::string_view(name) != "up") add_output_option(*each, context, has_table);
     return each;
   };
   const auto add_limits = [&](CLI::App& each, const std::string& whom) {
-    each.add_option("--moves", arguments->moves, "Other tasks that may be cut anew for " + whom)
+    each.add_option("--moves", arguments->moves, "Maximum number of other tasks to re-plan for " + whom)
         ->check(CLI::Range(0u, limits::kFleetMovesMax))
         ->capture_default_str();
-    each.add_option("--evictions", arguments->evictions, "Tasks of a lower priority that may be put off for " + whom)
+    each.add_option("--evictions", arguments->evictions, "Maximum number of lower-priority tasks to preempt for " + whom)
         ->check(CLI::Range(0u, limits::kFleetMovesMax))
         ->capture_default_str();
   };
 
-  CLI::App* up_command = add("up", "Keep a fleet up: plan, deploy, send, and keep the promises until `fleet down` or Ctrl-C");
-  up_command->add_option("--state", arguments->state, "What must not be forgotten (default: FLEET.state)")->type_name("PATH");
-  add_limits(*up_command, "one that comes back");
+  CLI::App* up_command = add("up", "Plan, deploy and supervise a fleet until `fleet down` or Ctrl-C");
+  up_command->add_option("--state", arguments->state, "Coordinator state file (default: FLEET.state)")->type_name("PATH");
+  add_limits(*up_command, "a recovered task");
   add_page_option(*up_command, arguments->page);
   add_fleet_plan_options(*up_command, arguments->plan);
   up_command->footer(
-      "Examples:\n  tideline fleet up site/fleet.yaml &\n  tideline fleet status site/fleet.yaml\nWith a model of frames: "
-      "stdin:\n  ffmpeg -loglevel error "
-      "-f v4l2 -i /dev/video0 -vf fps=5 -f image2pipe -c:v mjpeg - | tideline fleet up site/fleet.yaml");
+      "Examples:\n"
+      "  tideline fleet up site/fleet.yaml &\n"
+      "  tideline fleet status site/fleet.yaml\n"
+      "For a task with `frames: stdin`:\n"
+      "  ffmpeg -loglevel error -f v4l2 -i /dev/video0 -vf fps=5 -f image2pipe -c:v mjpeg - | tideline fleet up site/fleet.yaml");
   on_run(*up_command, context, [arguments, &context] { return up(context, *arguments); });
 
-  CLI::App* status_command = add("status", "What runs, what does not and why, on one screen");
+  CLI::App* status_command = add("status", "Show which tasks run, and why the others do not");
   status_command->footer("Example:\n  tideline fleet status site/fleet.yaml");
   on_run(*status_command, context, [arguments, &context] { return status(context, *arguments); });
 
   CLI::App* report_command =
-      add("report", "Every task: predicted, measured and promised; links and nodes, used and reserved", true);
+      add("report", "Show predicted, measured and guaranteed latency per task, and the usage of links and nodes", true);
   report_command->add_option("--svg", arguments->svg, "Also write a figure")->type_name("FILE");
   report_command->footer("Example:\n  tideline fleet report site/fleet.yaml --svg latency.svg");
   on_run(*report_command, context, [arguments, &context] { return report_of(context, *arguments); });
 
   CLI::App* submit_command =
-      add("submit", "Ask for one more task, or a group: it runs from now on, or is refused with the reason");
-  submit_command->add_option("NAME", arguments->name, "Its name")->required();
+      add("submit", "Add a task or a group of tasks to a running fleet; prints the reason if it is refused");
+  submit_command->add_option("NAME", arguments->name, "Task name")->required();
   for (const auto& [key, help] : {std::pair{"model", "One of the fleet's models"},
                                   {"source", "A node, or NODE=SHARE,NODE=SHARE"},
-                                  {"rate", "Of its requests, such as 5/s"},
-                                  {"deadline", "From a request to its answer, such as 200ms"}})
+                                  {"rate", "Request rate, such as 5/s"},
+                                  {"deadline", "Latency limit from request to result, such as 200ms"}})
     submit_command->add_option(std::string("--") + key, arguments->task[key], help)->required();
-  submit_command->add_option("--drop", arguments->task["drop"], "Of requests that wait at the source")
+  submit_command->add_option("--drop", arguments->task["drop"], "What to drop when requests queue at the source")
       ->check(CLI::IsMember({"none", "oldest", "newest"}));
-  submit_command->add_option("--camera", arguments->camera, "A camera that its node knows by this name sends the frames")
+  submit_command->add_option("--camera", arguments->camera, "Read frames from the node's camera with this name")
       ->type_name("NAME");
   submit_command->add_option("--frames", arguments->task["frames"],
-                             "The address of a camera that a task of the fleet has already, without user and password");
-  submit_command->add_option("--codec", arguments->task["codec"], "In which the gateway sends on what it has computed");
+                             "Read frames from a camera that another task already uses: its address, without user and password");
+  submit_command->add_option("--codec", arguments->task["codec"], "Codec for the tensors that the gateway forwards");
   submit_command
       ->add_option("--tolerance", arguments->tolerance,
-                   "How far answers may be off for a codec that loses something, as a share of their largest number")
+                   "Error allowed for a lossy codec, as a fraction of the largest output value")
       ->check(CLI::Range(0.0, 1.0));
-  submit_command->add_option("--count", arguments->count, "So many of them, NAME-1 .. NAME-N")
+  submit_command->add_option("--count", arguments->count, "Number of tasks to add, named NAME-1 .. NAME-N")
       ->check(CLI::Range(1, static_cast<int>(limits::kControlTasksMax)));
-  submit_command->add_option("--priority", arguments->priority, "Higher ones first")->check(CLI::Range(-1000, 1000));
-  submit_command->add_option("--keep-on-source", arguments->keep_on_source, "Blocks that stay at the source")
+  submit_command->add_option("--priority", arguments->priority, "Tasks with a higher priority are admitted first")
+      ->check(CLI::Range(-1000, 1000));
+  submit_command->add_option("--keep-on-source", arguments->keep_on_source, "Number of blocks that run on the source node")
       ->check(CLI::Range(0, static_cast<int>(limits::kInstanceLayersMax)));
-  add_limits(*submit_command, "it");
+  add_limits(*submit_command, "the new task");
   submit_command->footer(
       "Example:\n  tideline fleet submit site/fleet.yaml gate --model objects --source cam3 --rate 1/s --deadline 400ms --moves "
       "2");
   on_run(*submit_command, context, [arguments, &context] { return submit(context, *arguments); });
 
-  CLI::App* remove_command = add("remove", "End a task; what it had is free");
-  remove_command->add_option("NAME", arguments->name, "The task")->required();
+  CLI::App* remove_command = add("remove", "Stop a task and release its capacity");
+  remove_command->add_option("NAME", arguments->name, "Task name")->required();
   remove_command->footer("Example:\n  tideline fleet remove site/fleet.yaml gate");
   on_run(*remove_command, context, [arguments, &context] {
     return simple(context, *arguments, {.command = fleet::ControlCommand::kRemove, .name = arguments->name},
-                  fmt::format("{} has ended", arguments->name));
+                  fmt::format("{} removed", arguments->name));
   });
 
-  CLI::App* down_command = add("down", "End the coordinator; its state stays, and `fleet up` goes on with it");
+  CLI::App* down_command = add("down", "Stop the coordinator; the next `fleet up` resumes from its state file");
   down_command->footer("Example:\n  tideline fleet down site/fleet.yaml");
   on_run(*down_command, context, [arguments, &context] {
-    return simple(context, *arguments, {.command = fleet::ControlCommand::kDown}, "the coordinator ends");
+    return simple(context, *arguments, {.command = fleet::ControlCommand::kDown}, "the coordinator is stopping");
   });
 }
 

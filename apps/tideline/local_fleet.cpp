@@ -125,18 +125,18 @@ std::optional<Error> nothing_in_time(const fleet::Fleet& fleet, const fleet::Fle
                    fmt::format("task '{}' had no frame to send: {}", fleet.tasks[j].name,
                                !task.frames->why.empty()                                        ? printable(task.frames->why, 400)
                                : fleet.tasks[j].frames.kind == fleet::FrameOrigin::Kind::kModel ? "standard input was empty"
-                                                                                                : "its video has none")};
+                                                                                                : "its video has no frames")};
     if (requests == 0 && task.frames && task.frames->is_away)
       return Error{ErrorCode::kDisconnected,
                    fmt::format("task '{}' had no frame to send: {}", fleet.tasks[j].name, printable(task.frames->why, 400))};
     if (answered == 0 && !task.first_failure.empty())
-      return Error{ErrorCode::kDisconnected, fmt::format("no request was answered; the first of '{}': {}", fleet.tasks[j].name,
+      return Error{ErrorCode::kDisconnected, fmt::format("no request succeeded; first error of '{}': {}", fleet.tasks[j].name,
                                                          printable(task.first_failure, 400))};
   }
   // Other models let in what will be late.
   if (requests == 0 || !is_promised) return std::nullopt;
   return Error{ErrorCode::kDeadlineExceeded,
-               "no request was answered in time: this machine may be too small for the fleet, see --time-scale"};
+               "no request met its deadline: this machine may be too slow for the fleet, see --time-scale"};
 }
 
 // Everything in the time of the fleet file, whatever the run was stretched by.
@@ -211,7 +211,7 @@ void print_fleet_run(const fleet::Fleet& fleet, const fleet::FleetPlan& plan, co
   const double scale = arguments.time_scale;
   const auto shown = [scale](double ms) { return format_millis(Millis(ms / scale)); };
   if (scale != 1)
-    fmt::print("time        stretched by {:g}: rates, deadlines, links and nodes; the figures are in the fleet's own time\n",
+    fmt::print("time        scaled by {:g} (rates, deadlines, links and nodes); figures are converted back to unscaled time\n",
                scale);
   fmt::print("admitted    {} of {} tasks ({}, {} model)\n", plan.admitted(), plan.tasks.size(), plan.policy,
              to_string(plan.model));
@@ -219,11 +219,11 @@ void print_fleet_run(const fleet::Fleet& fleet, const fleet::FleetPlan& plan, co
   if (!simulated.empty()) {
     const SimulatedDifference difference = difference_of(plan, run, simulated);
     fmt::print(
-        "simulated   shares of late requests differ by at most {:.1f} points; medians by {:.1f} % (half of the tasks), {:.1f} % "
+        "simulated   late-request rates differ by at most {:.1f} points; median latencies by {:.1f} % (typical task), {:.1f} % "
         "at most\n\n",
         difference.late_points_max, 100 * difference.median_error, 100 * difference.median_error_max);
   }
-  fmt::print("{:<20} {:<14} {:>8} {:>6} {:>7} {:>10} {:>10} {:>10} {:>10} {:>10} {}\n", "task", "cut after", "requests", "late",
+  fmt::print("{:<20} {:<24} {:>8} {:>6} {:>7} {:>10} {:>10} {:>10} {:>10} {:>10} {}\n", "task", "placement", "requests", "late",
              "dropped", "predicted", "median", "p95", "p99", "deadline",
              std::string(simulated.empty() ? "" : " simulated") + (arguments.verify ? " verified" : ""));
   std::size_t lines = 0;
@@ -231,9 +231,10 @@ void print_fleet_run(const fleet::Fleet& fleet, const fleet::FleetPlan& plan, co
     if (!plan.tasks[j].admitted) continue;
     ++lines;
     const fleet::TaskFigures& seen = run.tasks[j].figures;
-    fmt::print("{:<20} {:<14} {:>8} {:>6} {:>7} {:>10} {:>10} {:>10} {:>10} {:>10} {}\n", fleet.tasks[j].name,
-               plan.tasks[j].cut.substr(0, 14), seen.requests, seen.late, seen.dropped, shown(plan.tasks[j].predicted->count()),
-               shown(seen.median_ms), shown(seen.p95_ms), shown(seen.p99_ms), shown(fleet.tasks[j].deadline.count()),
+    fmt::print("{:<20} {:<24} {:>8} {:>6} {:>7} {:>10} {:>10} {:>10} {:>10} {:>10} {}\n", fleet.tasks[j].name,
+               placement_text(plan.tasks[j].cut).substr(0, 24), seen.requests, seen.late, seen.dropped,
+               shown(plan.tasks[j].predicted->count()), shown(seen.median_ms), shown(seen.p95_ms), shown(seen.p99_ms),
+               shown(fleet.tasks[j].deadline.count()),
                (simulated.empty() ? std::string() : fmt::format("{:>10}", shown(simulated[j].median_ms))) +
                    (!arguments.verify       ? ""
                     : run.tasks[j].verified ? " yes"
@@ -242,13 +243,13 @@ void print_fleet_run(const fleet::Fleet& fleet, const fleet::FleetPlan& plan, co
   if (lines < plan.admitted()) fmt::print("and {} more (-o json has all tasks)\n", plan.admitted() - lines);
   for (std::size_t j = 0; j < plan.tasks.size(); ++j)
     if (const auto& frames = run.tasks[j].frames)
-      fmt::print("\n{}: {} frames came{}{}, {} of them bad{}{}\n", fleet.tasks[j].name, frames->read,
+      fmt::print("\n{}: {} frames received{}{}, {} of them bad{}{}\n", fleet.tasks[j].name, frames->read,
                  fleet.tasks[j].frames.kind == fleet::FrameOrigin::Kind::kModel ? " on standard input" : "",
                  frames->ended ? ", which has ended" : "", frames->bad, frames->why.empty() ? "" : ": ",
                  printable(frames->why, 400));
   for (std::size_t j = 0; j < plan.tasks.size(); ++j)
     for (const GateCount& gate : run.tasks[j].gates) fmt::print("\n{}: {}", fleet.tasks[j].name, gate_text(gate));
-  fmt::print("\n{:<32} {:>10} {:>10} {:>10}\n", "link or node", "used", "reserved", "of");
+  fmt::print("\n{:<32} {:>10} {:>10} {:>10}\n", "link or node", "used", "reserved", "capacity");
   for (std::size_t r = 0; r < plan.resources.size(); ++r) {
     const fleet::FleetResource& resource = plan.resources[r];
     const double factor = resource.is_link ? scale : 1;
@@ -343,7 +344,7 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
   if (!context.quiet)
     for (const std::string& line : run.left_out) fmt::print(stderr, "note: {}\n", printable(line, kMessageBytesMax));
   if (!context.quiet)
-    for (const std::string& line : run.answers) fmt::print(stderr, "answers to {}\n", printable(line, kMessageBytesMax));
+    for (const std::string& line : run.answers) fmt::print(stderr, "events to {}\n", printable(line, kMessageBytesMax));
   for (const std::string& news : local->news()) {
     fmt::print(stderr, "tideline: {}\n", news);
     context.exit_code = kExitUnreachable;
@@ -357,38 +358,38 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
 }  // namespace
 
 void add_local_fleet_command(CLI::App& local, Context& context) {
-  auto* command =
-      local.add_subcommand("fleet", "Start the nodes, plan a fleet, run its tasks at their rates, and say which were in time");
+  auto* command = local.add_subcommand(
+      "fleet", "Start local nodes, plan a fleet, run its tasks at their rates, and report which met their deadlines");
   const auto arguments = std::make_shared<LocalFleetArguments>();
-  command->add_option("FILE", arguments->file, "The fleet (docs/formats/fleet.md)")->required()->type_name("FLEET");
-  command->add_option("--duration", arguments->duration, "How long the sources send, by the clock")
+  command->add_option("FILE", arguments->file, "Fleet file (docs/formats/fleet.md)")->required()->type_name("FLEET");
+  command->add_option("--duration", arguments->duration, "How long the sources send, in wall-clock time")
       ->type_name("DURATION")
       ->capture_default_str();
   command
       ->add_option(
           "--time-scale", arguments->time_scale,
-          "Let everything take so many times as long (rates, deadlines, links and nodes alike), for a machine that is too "
-          "small for the fleet")
+          "Slow everything down by this factor (rates, deadlines, links and nodes), for a machine that is too slow for the fleet")
       ->check(CLI::Range(1.0, 1e4))
       ->capture_default_str();
-  command->add_flag("--verify", arguments->verify, "Hold every answer against the unsplit model");
+  command->add_flag("--verify", arguments->verify, "Compare every result with the unsplit model");
   command
       ->add_option("--overdrive", arguments->overdrive,
-                   "Let this task send so many times as often as it has said, to see that the others do not suffer")
+                   "Make a task send at a multiple of its declared rate, to check that other tasks are isolated from it")
       ->type_name("TASK=TIMES");
   command->add_flag("--simulate", arguments->simulate,
-                    "Beside what was measured, what a simulation of the same run shows (times of the profiles, stated links)");
+                    "Also show a simulation of the same run (profiled times, configured links)");
   command->add_flag("--no-shares", arguments->no_shares,
-                    "Do not let the nodes keep what the plan reserves: requests go by their deadlines alone");
-  command->add_option("--links", arguments->links, "How to emulate the links, as of local run")
+                    "Do not enforce the plan's reservations on the nodes: schedule requests by deadline only");
+  command->add_option("--links", arguments->links, "How to emulate the links, as in `local run`")
       ->check(CLI::IsMember({"auto", "namespaces", "transport", "none"}))
       ->capture_default_str();
   command->add_option("--logs", arguments->logs, "Folder for the nodes' logs (default: a temporary one)")->type_name("DIR");
   add_page_option(*command, arguments->page);
-  add_report_option(*command, arguments->report, "which tasks were in time, predicted beside measured, what was used");
+  add_report_option(*command, arguments->report, "deadlines met per task, predicted and measured latency, resource usage");
   command
-      ->add_option("--cameras", arguments->cameras,
-                   "The file of `tideline node --cameras`, for tasks of {camera: NAME}; the cameras are read here")
+      ->add_option(
+          "--cameras", arguments->cameras,
+          "Camera file as for `tideline node --cameras`, for tasks with {camera: NAME}; the cameras are read on this machine")
       ->type_name("FILE");
   add_fleet_plan_options(*command, arguments->plan);
   add_output_option(*command, context);

@@ -1,5 +1,4 @@
 // The tideline binary: builds the command line, runs one subcommand, returns its exit code.
-#include <algorithm>
 #include <cstdio>
 #include <exception>
 #include <system_error>
@@ -8,7 +7,6 @@
 
 #include "commands.h"
 #include "completion.h"
-#include "core/base/text.h"
 #include "output.h"
 #include "signals.h"
 #include "usage_secrets.h"
@@ -36,19 +34,6 @@ int reads_standard_input(int argc, char** argv) {
   return count;
 }
 
-// "there is no command 'plna'; did you mean 'plan'?", or nothing when the first word is a command.
-std::string unknown_command(const CLI::App& app, int argc, char** argv) {
-  if (argc < 2 || argv[1][0] == '-') return "";
-  const std::string word = argv[1];
-  std::vector<std::string> names;
-  for (const CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) names.push_back(command->get_name());
-  if (std::find(names.begin(), names.end(), word) != names.end()) return "";
-  const std::vector<std::string_view> candidates(names.begin(), names.end());
-  const std::string_view near = nearest(word, candidates);
-  return fmt::format("there is no command '{}'{}; see tideline --help", printable(word),
-                     near.empty() ? "" : fmt::format("; did you mean '{}'?", near));
-}
-
 int run(int argc, char** argv) {
   // Outlives this function: what is printed is written out after it.
   static Context context;
@@ -64,28 +49,35 @@ int run(int argc, char** argv) {
 
   // COMMANDS
   add_init_command(app, context);
+  add_plan_command(app, context);
+  add_run_command(app, context);
+  add_local_command(app, context);
+  app.group_subcommands("Get started");
+  add_node_command(app, context);
+  add_fleet_command(app, context);
+  add_status_command(app, context);
+  add_config_command(app, context);
+  app.group_subcommands("Operate");
   add_inspect_command(app, context);
+  add_profile_command(app, context);
+  add_evaluate_command(app, context);
+  add_train_command(app, context);
   add_zoo_command(app, context);
+  app.group_subcommands("Models");
+  add_tiles_command(app, context);
+  add_together_command(app, context);
+  app.group_subcommands("Several devices");
+  add_sweep_command(app, context);
+  add_calibrate_command(app, context);
+  add_codec_command(app, context);
+  app.group_subcommands("Analyse");
   add_schedule_command(app, context);
   add_simulate_command(app, context);
   add_reproduce_command(app, context);
-  add_fleet_command(app, context);
-  add_plan_command(app, context);
-  add_sweep_command(app, context);
-  add_profile_command(app, context);
-  add_calibrate_command(app, context);
-  add_codec_command(app, context);
-  add_config_command(app, context);
-  add_evaluate_command(app, context);
-  add_train_command(app, context);
-  add_run_command(app, context);
-  add_local_command(app, context);
-  add_tiles_command(app, context);
-  add_together_command(app, context);
-  add_node_command(app, context);
-  add_status_command(app, context);
+  app.group_subcommands("Research");
   add_completion_command(app, context);
   add_manual_command(app, context);
+  app.group_subcommands("Shell");
 
   if (reads_standard_input(argc, argv) > 1) {
     constexpr std::string_view kOnce = "only one file can be - (standard input)";
@@ -97,7 +89,7 @@ int run(int argc, char** argv) {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() == 0) return app.exit(error);
-    std::string word = unknown_command(app, argc, argv);
+    std::string word = unknown_command(app.tree(), {argv + 1, argv + argc});
     if (word.empty()) word = unknown_option(app.tree(), {argv + 1, argv + argc});
     word = without_secrets(std::move(word), {argv, argv + argc});
     if (wants_json(argc, argv)) print_error_json("USAGE", word.empty() ? error.what() : word);

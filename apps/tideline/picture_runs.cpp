@@ -34,10 +34,10 @@ Result<Verification> run_pictures(const PictureRuns& runs, const LoadedModel& lo
 
 std::string verdict_of(const Verification& verification) {
   const Difference& difference = verification.difference;
-  if (difference.is_identical) return "The answers are those of the whole model, bit for bit.";
+  if (difference.is_identical) return "The results match the unsplit model bit for bit.";
   if (verification.holds())
-    return fmt::format("The answers are those of the whole model, within {:.2g} of the largest number.", difference.relative);
-  return fmt::format("The answers DIFFER from the whole model's, by {:.2g} of the largest number.", difference.relative);
+    return fmt::format("The results match the unsplit model within {:.2g} of the largest value.", difference.relative);
+  return fmt::format("The results DIFFER from the unsplit model by {:.2g} of the largest value.", difference.relative);
 }
 
 }  // namespace tideline::app

@@ -26,10 +26,10 @@ std::string task_of(const std::string& model) {
 
 void add_answers_option(CLI::App& command, std::vector<std::string>& answers) {
   command
-      .add_option("--answers", answers,
-                  "Tell this place of each answer, as one line of JSON (repeatable): a file, - for standard output, "
-                  "mqtt://HOST:PORT/TOPIC, http://.., or an entry of `answers:` such as '{pictures: seen, classes: [person]}'")
-      ->type_name("PLACE")
+      .add_option("--events,--answers", answers,
+                  "Publish each result as a JSON event to this sink (repeatable): a file, - for standard output, "
+                  "mqtt://HOST:PORT/TOPIC, http://.., or a sink as in fleet.yaml, such as '{pictures: seen, classes: [person]}'")
+      ->type_name("SINK")
       ->further([](const std::string&) { return false; })
       ->take_all();
 }
@@ -39,7 +39,7 @@ Result<RunAnswers> RunAnswers::open(const Context& context, const std::vector<st
   RunAnswers opened;
   if (answers.empty()) return opened;
   if (answers.size() > limits::kAnswerSinksMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("--answers: at most {} places", limits::kAnswerSinksMax)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("--events (--answers): at most {} sinks", limits::kAnswerSinksMax)};
   std::vector<answers::AnswerSink> places;
   for (const std::string& text : answers) {
     TIDELINE_TRY(answers::AnswerSink place, answers::parse_answer_sink(text));
@@ -49,7 +49,7 @@ Result<RunAnswers> RunAnswers::open(const Context& context, const std::vector<st
     return place.kind == answers::AnswerSink::Kind::kFile && place.target == "-";
   });
   if (is_on_output && !is_prose(context))
-    return Error{ErrorCode::kInvalidArgument, "--answers - and -o both want standard output: write the answers into a file"};
+    return Error{ErrorCode::kInvalidArgument, "--events - and -o both write to standard output: send the events to a file"};
   settings.task = task_of(model);
   TIDELINE_TRY(opened.teller_, EventTeller::open(std::move(places), settings.task + ".answers"));
   settings.teller = opened.teller_.get();
@@ -65,7 +65,7 @@ void RunAnswers::finish(const Context& context) const {
   const std::vector<std::string> lines = teller_->finish();
   if (context.quiet) return;  // errors and losses still go to the log
   for (const std::string& line : teller_->take_news()) fmt::print(stderr, "note: {}\n", printable(line, kMessageBytesMax));
-  for (const std::string& line : lines) fmt::print(stderr, "answers to {}\n", printable(line, kMessageBytesMax));
+  for (const std::string& line : lines) fmt::print(stderr, "events to {}\n", printable(line, kMessageBytesMax));
 }
 
 }  // namespace tideline::app

@@ -49,7 +49,7 @@ std::vector<Seen> seen_in(const std::string& input, const std::string& answers) 
 Result<Json> read_answer(const std::string& path) {
   TIDELINE_TRY(const std::string text, read_file(path, limits::kConfigFileBytesMax));
   Json json = Json::parse(text, nullptr, false);
-  if (json.is_discarded() || !json.is_object()) return Error{ErrorCode::kInternal, "the answer in " + path + " is not JSON"};
+  if (json.is_discarded() || !json.is_object()) return Error{ErrorCode::kInternal, "the result in " + path + " is not JSON"};
   return json;
 }
 
@@ -155,10 +155,10 @@ Status read_texts(const Context& context, const RunArguments& arguments, const s
     TIDELINE_CHECK_OK(write_file_atomic(seen.answer, answer.dump(2, ' ', false, Json::error_handler_t::replace) + "\n"));
   }
   if (read.empty() && !context.quiet)
-    fmt::print(stderr, "note: nothing to read: --reader reads text boxes, and the answer has none\n");
+    fmt::print(stderr, "note: nothing to read: --reader needs text boxes, and the result has none\n");
   if (read.empty() || !is_prose(context)) return {};
   std::stable_sort(read.begin(), read.end(), [](const auto& left, const auto& right) { return left.first < right.first; });
-  fmt::print("\nread in the picture:\n");
+  fmt::print("\ntext in the image:\n");
   for (const auto& [top, text] : read) fmt::print("  {}\n", printable(text, kMessageBytesMax));
   return {};
 }
@@ -173,13 +173,13 @@ Status write_run_page(const Context& context, const RunArguments& arguments, con
   report::Page page(fmt::format("{} on {}", model, fmt::join(nodes, ", ")));
   if (!plan.candidates.empty()) page.lead(verdict_of(plan));
   const std::vector<Seen> pictures = seen_in(arguments.inputs.model.input, answers);
-  if (!pictures.empty()) page.heading("What was found");
+  if (!pictures.empty()) page.heading("Results");
   for (std::size_t i = 0; i < pictures.size() && i < kPicturesShown; ++i) TIDELINE_CHECK_OK(add_picture(pictures[i], page));
   if (pictures.size() > kPicturesShown)
-    page.paragraph(fmt::format("The first {} of {} pictures.", kPicturesShown, pictures.size()));
+    page.paragraph(fmt::format("The first {} of {} images.", kPicturesShown, pictures.size()));
   if (plan.is_predicted) add_site(plan, page);
-  page.heading("Where the time went");
-  page.figure(render(time_figure(report)), "Measured, and what was predicted; hatched parts are on links");
+  page.heading("Latency breakdown");
+  page.figure(render(time_figure(report)), "Measured and predicted; hatched parts are network transfers");
   page.table(time_table(report));
   if (std::string verified = verification_text(report); !verified.empty()) {
     verified[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(verified[0])));

@@ -207,7 +207,7 @@ std::vector<TimeRow> time_rows(const RunReport& report) {
   std::vector<TimeRow> rows;
   double accounted = 0;
   if (const double wait = typical.wait(); wait > 0.05) {
-    rows.push_back({"waits at the source", wait});
+    rows.push_back({"source queue", wait});
     accounted += wait;
   }
   for (std::size_t i = 0; i < shape.size(); ++i) {
@@ -224,7 +224,7 @@ std::vector<TimeRow> time_rows(const RunReport& report) {
     std::string what = fmt::format("{} computes", shape[i].node);
     if (stage != nullptr)
       what = stage->has_segment ? fmt::format("{} computes blocks {}..{}", shape[i].node, stage->first_block, stage->last_block)
-                                : fmt::format("{} passes on", shape[i].node);
+                                : fmt::format("{} forwards", shape[i].node);
     const double compute = typical.mean(i, &StageReport::compute);
     accounted += compute;
     rows.push_back({what, compute, stage != nullptr ? std::optional(stage->compute.count()) : std::nullopt});
@@ -249,7 +249,7 @@ std::vector<TimeRow> time_rows(const RunReport& report) {
 
 report::Table time_table(const RunReport& report, bool is_csv) {
   std::vector<report::Table::Column> columns{
-      {fmt::format("where the time went ({} requests)", report.answered), "what", report::Table::kLeft},
+      {fmt::format("latency breakdown ({} requests)", report.answered), "what", report::Table::kLeft},
       {"measured", "measured_ms"},
       {"predicted", "predicted_ms"}};
   // Programs that read csv may know the ratio by its first name, the other way round: both are there.
@@ -284,10 +284,10 @@ std::string verification_text(const RunReport& report) {
   if (!report.verification.done) return "";
   const Verification& v = report.verification;
   // Those of the warm-up are compared too, and are no part of the run.
-  const std::string answers = fmt::format("{} answer{}", report.answered, report.answered == 1 ? "" : "s");
+  const std::string answers = fmt::format("{} result{}", report.answered, report.answered == 1 ? "" : "s");
   if (!v.random_ops.empty())
     return fmt::format(
-        "not compared with the unsplit model: the model draws random numbers ({}), so that two runs of it give two answers",
+        "not compared with the unsplit model: the model uses random numbers ({}), so its results differ between runs",
         fmt::join(v.random_ops, ", "));
   if (v.allowed)
     return fmt::format("{} the unsplit model: largest difference {:.3g}, {:.3g} of the largest magnitude{} (allowed: {:g})",
@@ -295,12 +295,13 @@ std::string verification_text(const RunReport& report) {
                        v.lossy_codecs.empty() ? "" : fmt::format(", in {}", fmt::join(v.lossy_codecs, ", ")), *v.allowed);
   if (v.is_unjudged())
     return fmt::format(
-        "differs from the unsplit model by {:.3g}, {:.3g} of the largest magnitude, as {} does; give --tolerance to judge",
+        "differs from the unsplit model by {:.3g}, {:.3g} of the largest magnitude, as {} does; set --tolerance for a pass or "
+        "fail",
         v.difference.absolute, v.difference.relative, fmt::join(v.lossy_codecs, " and "));
   if (v.is_engines)
     return fmt::format(
-        "different from the unsplit model (largest difference {:.3g}), and not by the split: without the engine's optimiser the "
-        "unsplit model differs from itself as much ({:.3g})",
+        "different from the unsplit model (largest difference {:.3g}), but not because of the split: turning off the engine's "
+        "optimiser changes the unsplit model's result as much ({:.3g})",
         v.difference.absolute, v.engine_difference.absolute);
   if (v.difference.is_identical) return fmt::format("identical to the unsplit model: every bit of {}", answers);
   if (v.difference.is_within_tolerance)
@@ -312,10 +313,8 @@ std::string verification_text(const RunReport& report) {
 }
 
 report::BarsFigure time_figure(const RunReport& report) {
-  report::BarsFigure figure{.title = "Where the time went",
-                            .subtitle = fmt::format("of one request in the middle of {}", report.answered),
-                            .unit = "ms",
-                            .height = 0};
+  report::BarsFigure figure{
+      .title = "Time per stage", .subtitle = fmt::format("median request of {}", report.answered), .unit = "ms", .height = 0};
   report::Bar measured{.name = "measured"};
   report::Bar predicted{.name = "predicted"};
   for (const TimeRow& row : time_rows(report)) {
@@ -351,11 +350,11 @@ void print_gates(const RunReport& report) {
 
 void print_deadline(const Context& context, const RunReport& report) {
   const DeadlineReport& deadline = *report.deadline;
-  fmt::print("\n{} of {} answers within {}\n", deadline.in_time(), deadline.answered(), format_millis(deadline.deadline));
+  fmt::print("\n{} of {} results within {}\n", deadline.in_time(), deadline.answered(), format_millis(deadline.deadline));
   report::Table table({{"answered by", "plan", report::Table::kLeft},
                        {"accuracy", "accuracy"},
-                       {"answers", "answered"},
-                       {"in time", "in_time"},
+                       {"results", "answered"},
+                       {"on time", "in_time"},
                        {"median", "latency_ms"}});
   for (std::uint32_t i = 0; i < deadline.plans.size(); ++i) {
     const DeadlineCount& count = deadline.plans[i];
@@ -388,12 +387,12 @@ namespace {
 
 void print_run(const Context& context, const RunReport& report, const std::string& emulation, const Advice& advice) {
   if (report.ended)
-    fmt::print(stderr, "tideline: ended after {}; the figures are of those: {}\n", progress_of(report),
+    fmt::print(stderr, "tideline: stopped after {}; the figures cover only those: {}\n", progress_of(report),
                printable(report.ended->message, kMessageBytesMax));
   for (const UnreadFile& file : report.unread)
-    fmt::print(stderr, "tideline: left out {}\n", printable(file.why, kMessageBytesMax));
+    fmt::print(stderr, "tideline: skipped {}\n", printable(file.why, kMessageBytesMax));
   if (!report.unread.empty())
-    fmt::print(stderr, "tideline: {} input{} cannot be read; the run is of the others\n", report.unread.size(),
+    fmt::print(stderr, "tideline: {} input{} cannot be read; continuing with the others\n", report.unread.size(),
                report.unread.size() == 1 ? "" : "s");
   if (!context.quiet)
     for (const std::string& note : report.notes) fmt::print(stderr, "note: {}\n", printable(note, kMessageBytesMax));
@@ -410,13 +409,13 @@ void print_run(const Context& context, const RunReport& report, const std::strin
   if (report.deadline) print_deadline(context, report);
   if (!emulation.empty()) fmt::print("links: {}\n", emulation);
   if (const auto& receipt = report.answers.front().receipt)
-    fmt::print("the answers are at {}, {}\n", report.result_to.place,
-               receipt->is_written ? "in its folder of answers"
-                                   : "in memory alone: `tideline node --answers DIR` writes them for a program there");
+    fmt::print("the results are on {}, {}\n", report.result_to.place,
+               receipt->is_written ? "in its results folder"
+                                   : "in memory only: start it with `tideline node --results DIR` to write them to disk");
   if (const std::string verified = verification_text(report); !verified.empty()) fmt::print("\n{}\n", verified);
   if (!advice.sentences.empty()) fmt::print("\n");
   for (const std::string& sentence : advice.sentences) fmt::print("{}\n", printable(sentence, kMessageBytesMax));
-  if (report.ended) fmt::print("\nended after {}: the figures are of those\n", progress_of(report));
+  if (report.ended) fmt::print("\nstopped after {}: the figures cover only those\n", progress_of(report));
 }
 
 int exit_code_after(const RunReport& report) {

@@ -64,12 +64,12 @@ void print_strips_json(const StripModel& strips, const LoadedModel& loaded, cons
 void print_strips(const Context& context, const StripModel& strips, const LoadedModel& loaded, const StripRun& run) {
   const StripPart& part = strips.part();
   if (is_prose(context))
-    fmt::print("{}: {}, {} of it in strips (blocks {}-{}); {} of border lines in {} exchanges\n\n", loaded.chain.model_name,
+    fmt::print("{}: {}, {} of it in strips (blocks {}-{}); {} of border rows in {} exchanges\n\n", loaded.chain.model_name,
                format_millis(Millis(median(run.latencies_ms))), format_millis(Millis(median(run.in_strips_ms))),
                strips.first_block(), strips.last_block(), format_bytes(run.border_bytes), part.steps.size() - 1);
   report::Table table({{"node", "node", report::Table::kLeft},
                        {part.axis == 2 ? "rows" : "columns", "lines"},
-                       {"a picture", "picture_ms"},
+                       {"per image", "picture_ms"},
                        {"", "failure", report::Table::kLeft}});
   for (const StripModel::Share& share : run.shares) {
     const Millis each = share.busy / static_cast<double>(std::max<std::size_t>(run.latencies_ms.size(), 1));

@@ -67,7 +67,7 @@ void GroupRun::print(Context& context) const {
   const double latency_ms = latencies_ms.empty() ? 0 : median(latencies_ms);
   if (context.output == Output::kJson) return print_json(latency_ms);
   if (is_prose(context)) {
-    fmt::print("{} moments, {} each; from the devices came {} of scores and {} of features\n", count_,
+    fmt::print("{} frame sets, {} each; the devices sent {} of scores and {} of features\n", count_,
                format_millis(Millis(latency_ms)), format_bytes(score_bytes_), format_bytes(feature_bytes_));
     for (std::size_t i = 0; i < model_.exits.size(); ++i)
       fmt::print("  {} answered {}\n", printable(model_.exits[i].output), left_[i]);
@@ -79,11 +79,11 @@ void GroupRun::print(Context& context) const {
   print_table(context, table);
   if (!is_prose(context)) return;
   if (!behind_failure_.empty())
-    fmt::print("\n{} answered for the nodes behind it: {}\n", printable(model_.exits.front().output),
+    fmt::print("\n{} answered in place of its upstream nodes: {}\n", printable(model_.exits.front().output),
                printable(behind_failure_, 300));
   if (is_verified_ && wrong_ == 0)
-    fmt::print("\nThe answers are those of the whole model without the missing devices, within {:.2g}.\n", difference_);
-  if (wrong_ > 0) fmt::print("\n{} answers DIFFER from the whole model's, by up to {:.2g}.\n", wrong_, difference_);
+    fmt::print("\nThe results match the unsplit model without the missing devices, within {:.2g}.\n", difference_);
+  if (wrong_ > 0) fmt::print("\n{} results DIFFER from the unsplit model by up to {:.2g}.\n", wrong_, difference_);
 }
 
 void GroupRun::print_json(double latency_ms) const {
