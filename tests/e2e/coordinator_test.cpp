@@ -162,7 +162,7 @@ TEST_F(CoordinatorTest, TasksComeAndGoWhileTheOthersRun) {
   // What could not run alone either is said at once, as are names that are taken and words that are none.
   const Outcome hurried = run("fleet submit " + file_ + " mad --model digits --source cam1 --rate 1/s --deadline 1ms");
   EXPECT_EQ(hurried.exit_code, 4);
-  EXPECT_THAT(hurried.err, HasSubstr("fastest way takes"));
+  EXPECT_THAT(hurried.err, HasSubstr("fastest placement takes"));
   EXPECT_EQ(run("fleet submit " + file_ + " door --model digits --source cam1 --rate 1/s --deadline 1s").exit_code, 3);
   EXPECT_EQ(run("fleet submit " + file_ + " x --model digitz --source cam1 --rate 1/s --deadline 1s").exit_code, 3);
   // What a removed task had is free.
@@ -214,7 +214,7 @@ TEST_F(CoordinatorTest, TheTasksOfADeadGatewayAreDownMovedAndBack) {
   nodes_.at("gw1").signal(SIGKILL);
   // Its own source's task is down; the camera has a link to the other gateway.
   EXPECT_TRUE(eventually([&] { return state_of("yard") == "down"; }));
-  EXPECT_THAT(task(status(), "yard")["why"].get<std::string>(), HasSubstr("'gw1' does not answer"));
+  EXPECT_THAT(task(status(), "yard")["why"].get<std::string>(), HasSubstr("'gw1' cannot be reached"));
   // The camera's way to it is asked by itself, and may be heard from a moment later.
   EXPECT_TRUE(eventually([&] { return status()["silent_nodes"] == json::array({"gw1"}); })) << status().dump();
   EXPECT_TRUE(eventually([&] { return state_of("door") == "running"; }));
@@ -269,9 +269,9 @@ TEST_F(CoordinatorTest, TheTasksOfADeadCloudRunOnTheirGatewaysOrAreDown) {
   EXPECT_TRUE(grows("yard"));
   EXPECT_TRUE(grows("hall"));
   EXPECT_EQ(state_of("door"), "down");
-  EXPECT_THAT(task(status(), "door")["why"].get<std::string>(), HasSubstr("'cloud' does not answer"));
+  EXPECT_THAT(task(status(), "door")["why"].get<std::string>(), HasSubstr("'cloud' cannot be reached"));
   EXPECT_THAT(run("fleet status " + file_).out, HasSubstr("silent      cloud (for "));
-  EXPECT_THAT(slurp(path("up.err")), HasSubstr("node cloud does not answer"));
+  EXPECT_THAT(slurp(path("up.err")), HasSubstr("node cloud cannot be reached"));
   start_node("cloud", 0);
   for (const char* name : {"door", "hall", "yard"}) {
     EXPECT_TRUE(eventually([&] {
@@ -629,7 +629,7 @@ TEST_F(CoordinatorTest, FramesComeOnStandardInput) {
   EXPECT_EQ(door["frames"]["ended"], true);
   EXPECT_THAT(door["why"].get<std::string>(), HasSubstr("ended after 6 frames"));
   EXPECT_EQ(status()["ended"], 1);
-  EXPECT_TRUE(eventually([&] { return slurp(path("up.err")).find("sends nothing more") != std::string::npos; }));
+  EXPECT_TRUE(eventually([&] { return slurp(path("up.err")).find("no more requests are sent") != std::string::npos; }));
   EXPECT_TRUE(grows("yard"));
   EXPECT_EQ(requests_of("door"), 4u);
   // One task for one standard input.

@@ -90,7 +90,7 @@ TEST_F(FleetCommand, BadInputEndsWithItsExitCode) {
   EXPECT_EQ(code("name: a, model: digits, source: {gw1: 0.5, gw2: 0.4}, rate: 1/s, deadline: 1s").exit_code, 3);
   const Outcome soon = code("name: a, model: digits, source: cam1, rate: 1/s, deadline: 1ms");
   EXPECT_EQ(soon.exit_code, 4);
-  EXPECT_THAT(soon.err, testing::HasSubstr("fastest way takes"));
+  EXPECT_THAT(soon.err, testing::HasSubstr("fastest placement takes"));
   EXPECT_EQ(code("name: a, model: digits, source: gw1, rate: 100000/s, deadline: 1s").exit_code, 4);
 }
 
@@ -180,7 +180,7 @@ TEST_F(FleetCommand, ALocalFleetRefusesWhatItCannotRun) {
   ASSERT_EQ(run("zoo lenet5 --seed 2 -o " + path("lenet5.onnx")).exit_code, 0);
   const Outcome other = run("local fleet " + file + " --duration 1s --links none");
   EXPECT_EQ(other.exit_code, 3);
-  EXPECT_THAT(other.err, testing::HasSubstr("a profile of model 'digits' is of another file"));
+  EXPECT_THAT(other.err, testing::HasSubstr("a profile of model 'digits' was measured with a different file"));
 }
 
 // Frames of a camera with a glitch: all but the damaged one are answered. A stream without a frame is an error.
@@ -258,7 +258,8 @@ TEST_F(FleetCommand, FramesOnStandardInputAreOneTasks) {
   };
   const std::string one = "  - {name: door, model: other, source: cam1, rate: 5/s, deadline: 1s}\n";
   EXPECT_THAT(run("config validate " + fleet("camera", one)).err, testing::HasSubstr("expected stdin"));
-  EXPECT_THAT(run("config validate " + fleet("stdin", one)).err, testing::HasSubstr("come on standard input already"));
+  EXPECT_THAT(run("config validate " + fleet("stdin", one)).err,
+              testing::HasSubstr("already reads its frames from standard input"));
   for (const std::string task : {"  - {name: door, model: live, source: cam1, rate: 5/s, deadline: 1s, count: 2}\n",
                                  "  - {name: door, model: live, source: {gw1: 0.5, gw2: 0.5}, rate: 5/s, deadline: 1s}\n",
                                  "  - {name: door, model: live, source: cam1, rate: 5/s, deadline: 1s}\n  - {name: hall, model: "

@@ -166,7 +166,7 @@ TEST_F(LocalTest, ADeadDaemonIsReported) {
   ASSERT_EQ(daemons.size(), 3u);
   ::kill(daemons[1], SIGKILL);
   const SteadyTime until = soon();
-  const std::string expected = "node 'gateway' has ended: signal 9";
+  const std::string expected = "node 'gateway' exited: signal 9";
   while (text_of(folder_.path() + "/err").find(expected) == std::string::npos && std::chrono::steady_clock::now() < until)
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   EXPECT_NE(text_of(folder_.path() + "/err").find(expected), std::string::npos);

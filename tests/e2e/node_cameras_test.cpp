@@ -290,7 +290,7 @@ TEST_F(NodeCameras, VideoTravelsToWhereItIsDecoded) {
   start_node("cloud", {}, path("alone"));
   start_coordinator();
   EXPECT_TRUE(grows_by(10)) << slurp(path("up.err")) << slurp(path("cloud.err"));
-  EXPECT_THAT(slurp(path("up.err")), HasSubstr("task 'gate': its pictures travel as JPEGs"));
+  EXPECT_THAT(slurp(path("up.err")), HasSubstr("task 'gate': its frames are sent as JPEG"));
 }
 
 // The camera sees the same picture for ever. Only one is computed, by the exit on the gateway, and the cloud is not needed.
@@ -350,7 +350,7 @@ TEST_F(NodeCameras, WhatTheOperatorHasNotNamedIsOneSentence) {
   write_fleet("dor");
   start_coordinator();
   ASSERT_TRUE(eventually([&] { return gate()["state"] == "down"; }));
-  EXPECT_THAT(gate()["why"].get<std::string>(), HasSubstr("names no camera 'dor'; did you mean 'door'?"));
+  EXPECT_THAT(gate()["why"].get<std::string>(), HasSubstr("has no camera 'dor'; did you mean 'door'?"));
   end(coordinator_, SIGTERM);
   start_node("gw1", {});
   start_coordinator();
@@ -360,7 +360,7 @@ TEST_F(NodeCameras, WhatTheOperatorHasNotNamedIsOneSentence) {
   // On one machine the file is named, and this process reads it.
   const std::string local = "local fleet " + file_ + " --links none --duration 1s -o json";
   EXPECT_THAT(run(local).err, HasSubstr("--cameras cameras.yaml"));
-  EXPECT_THAT(run(local + " --cameras " + path("cameras.yaml")).err, HasSubstr("names no camera 'dor'; did you mean 'door'?"));
+  EXPECT_THAT(run(local + " --cameras " + path("cameras.yaml")).err, HasSubstr("has no camera 'dor'; did you mean 'door'?"));
   write_fleet("door");
   const Outcome ran = run(local + " --cameras " + path("cameras.yaml"));
   ASSERT_EQ(ran.exit_code, 0) << ran.err;

@@ -83,11 +83,11 @@ TEST_F(SiteProfiles, AFleetIsPlannedWithWhatItsNodesMeasure) {
   nodes_.clear();
   const Outcome down = run(plan);
   EXPECT_EQ(down.exit_code, 0) << down.err;
-  EXPECT_THAT(down.err, HasSubstr("node 'gw1' does not answer: its last profile is used"));
+  EXPECT_THAT(down.err, HasSubstr("node 'gw1' is unreachable: using its last profile"));
   ASSERT_EQ(run("zoo lenet5 --seed 3 -o " + path("lenet5.onnx")).exit_code, 0);
   const Outcome unknown = run(plan);
   EXPECT_EQ(unknown.exit_code, 5);
-  EXPECT_THAT(unknown.err, HasSubstr("nobody has measured lenet5 on node 'gw1', which does not answer"));
+  EXPECT_THAT(unknown.err, HasSubstr("there is no profile of lenet5 for node 'gw1', which is unreachable"));
   EXPECT_THAT(unknown.err, HasSubstr("tideline profile lenet5.onnx --out FILE"));
 }
 

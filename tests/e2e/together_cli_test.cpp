@@ -198,8 +198,8 @@ TEST_F(TogetherCli, DevicesAnswerFromTheirOwnCameras) {
   // A run ends with the last video.
   const Outcome over = together("--cameras clip --patience 2s --rate 2");
   EXPECT_EQ(over.exit_code, 0) << over.err;
-  EXPECT_THAT(over.err, HasSubstr("the video of camera 'clip' is over"));
-  EXPECT_THAT(together("--cameras vew -n 1").err, HasSubstr("names no camera 'vew'; did you mean 'view'?"));
+  EXPECT_THAT(over.err, HasSubstr("the video of camera 'clip' has ended"));
+  EXPECT_THAT(together("--cameras vew -n 1").err, HasSubstr("has no camera 'vew'; did you mean 'view'?"));
   EXPECT_THAT(together("--cameras view,clip -n 1").err, HasSubstr("2 cameras for 6 devices"));
 }
 
@@ -228,7 +228,7 @@ TEST_F(TogetherCli, AFleetKeepsAGroupUp) {
                              source_, of, deadline));
   };
   EXPECT_THAT(run("fleet plan --profile-time 0.1 " + write_fleet("[camera-1, camera-2]", "10s")).err,
-              HasSubstr("task 'hall' has 2 devices, and model 'views' is made for 6"));
+              HasSubstr("task 'hall' has 2 devices, but model 'views' expects 6"));
   EXPECT_THAT(run("fleet plan --profile-time 0.1 " + write_fleet(devices, "1us")).err, HasSubstr("its devices alone take"));
   const std::string file = write_fleet(devices, "10s");
   const Outcome planned = run("fleet plan --profile-time 0.1 -o json " + file);
@@ -310,17 +310,17 @@ TEST_F(TogetherCli, BadInputIsASentence) {
   };
   EXPECT_THAT(refused(together("--devices camera-1,camera-2")),
               HasSubstr("the model is made for 6 devices, not for 2 (camera-1, camera-2)"));
-  EXPECT_THAT(refused(together("--devices camera-1,other")), HasSubstr("has no folder 'other' with the pictures of that device"));
+  EXPECT_THAT(refused(together("--devices camera-1,other")), HasSubstr("has no folder 'other' with that device's images"));
   // A camera of another size.
   write_view(path("views/camera-2/0.npy"), 1, 20);
   EXPECT_THAT(refused(together("")), HasSubstr("float32[1,1,20,20]"));
   write_view(path("views/camera-2/0.npy"), 1);
   const std::string gate = write("gate.yaml", "gates:\n  - {exit: device1, entropy: 0.9}\n");
   EXPECT_THAT(refused(together("--config " + gate)),
-              HasSubstr("the gate 'device1' is no exit of the group; these are: local, edge"));
+              HasSubstr("the gate 'device1' is not an exit of the group; its exits are: local, edge"));
   ASSERT_EQ(run("zoo lenet5 -o " + path("digits.onnx")).exit_code, 0);
   EXPECT_THAT(refused("together " + path("digits.onnx") + " --data npy:nowhere"),
-              HasSubstr("'digits' is no model for several devices: it has no tensor 'present'"));
+              HasSubstr("'digits' is not a multi-view model: it has no tensor 'present'"));
   EXPECT_THAT(refused("together " + path("ddnn.onnx")),
               HasSubstr("give --cluster FILE and --input FOLDER to ask devices, or --data DATA"));
 }

@@ -129,8 +129,8 @@ TEST_F(TrainCluster, WorkersReadNothingOutsideTheirFolder) {
   std::filesystem::create_directory_symlink(path("gw1/good"), path("gw1/inner"));
   node("gw1");
   if (HasFailure()) return;
-  for (const auto& [data, why] : {std::pair{"npy:../secret", "lead out of the folder"},
-                                  {"npy:/etc", "lead out of the folder"},
+  for (const auto& [data, why] : {std::pair{"npy:../secret", "are outside the data folder"},
+                                  {"npy:/etc", "are outside the data folder"},
                                   {"npy:folder", "leads out of this worker's folder"},
                                   {"npy:files", "leads out of this worker's folder"}}) {
     SCOPED_TRACE(data);
@@ -153,7 +153,7 @@ TEST_F(TrainCluster, WhoCannotTrainIsOneSentence) {
     EXPECT_THAT(outcome.err, HasSubstr(why));
   };
   refused(job_of("a.yaml", "npy:site", "[plain]", 2) + " --cluster " + cluster(),
-          "node 'plain' does not train: start it with --train DIR");
+          "training is disabled on node 'plain': start it with --train DIR");
   refused(job_of("b.yaml", "npy:site", "[other]", 2) + " --cluster " + cluster(), "no such node");
   refused(job_of("c.yaml", "npy:site", "[plain]", 2), "give their cluster file with --cluster");
   daemons_[0].end(std::chrono::seconds(10));

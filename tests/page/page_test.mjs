@@ -218,7 +218,7 @@ async function test() {
     // A gateway dies, and its tasks have another one.
     nodes.gw1.child.kill('SIGKILL');
     await shows('#notes li', /gw1 has been silent since .+: its 1 task runs on gw2\./);
-    await shows('#events li', 'gw1 does not answer');
+    await shows('#events li', 'gw1 cannot be reached');
     assert.deepEqual(errors, []);
 
     up.child.kill('SIGINT');

@@ -25,7 +25,7 @@ class Collecting {
 
   Result<ModelFiles> collect() {
     if (arguments_.model == "-" || arguments_.config == "-")
-      return Error{ErrorCode::kUnsupported, "what comes on standard input is read once and cannot be sent to nodes"};
+      return Error{ErrorCode::kUnsupported, "standard input can be read only once and cannot be sent to nodes"};
     files_.question.shapes = arguments_.shapes;
     add_open_shapes();
     files_.question.cut_width = loaded_.cut_width;

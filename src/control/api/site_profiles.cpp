@@ -117,7 +117,7 @@ class Asking {
     } catch (const std::system_error&) {
       report_exception("starting a profiling thread");
       // Those that there are do the others' work.
-      if (threads.empty()) return Error{ErrorCode::kOverloaded, "[profiles] the system gives no thread to ask nodes with"};
+      if (threads.empty()) return Error{ErrorCode::kOverloaded, "[profiles] cannot start a thread to profile the nodes"};
     }
     while (done < threads.size()) {
       report(control);
@@ -188,7 +188,7 @@ class Asking {
     TIDELINE_TRY(const std::string text, measure(i));
     auto profile = parse_profile(text, node(i).name);
     if (!profile || !fits(*profile, loaded_, {}))
-      return Error{ErrorCode::kCorrupt, fmt::format("node '{}' has measured another model than {}{}", node(i).name,
+      return Error{ErrorCode::kCorrupt, fmt::format("node '{}' profiled a different model than {}{}", node(i).name,
                                                     loaded_.model.graph().name, profile ? "" : ": " + profile.error().message)};
     // Nodes do not say it: callers of earlier releases would refuse the file.
     add_reach(loaded_, *profile);
@@ -229,7 +229,7 @@ class Asking {
       }
       TIDELINE_TRY(part, go_on(i, {.number = part.piece.number, .offset = text.size()}));
       if (part.piece.offset != text.size() || (part.piece.bytes > 0 && part.bytes.empty()))
-        return Error{ErrorCode::kCorrupt, fmt::format("node '{}' gives its profile in the wrong order", node(i).name)};
+        return Error{ErrorCode::kCorrupt, fmt::format("node '{}' sent its profile out of order", node(i).name)};
       text.append(reinterpret_cast<const char*>(part.bytes.data()), part.bytes.size());
     }
     return text;
@@ -249,19 +249,19 @@ class Asking {
         newest = time;
         found.file = file;
       }
-      found.note = fmt::format("node '{}' {}: its last profile is used", node(i).name,
-                               is_old ? "does not say what it is" : "does not answer");
+      found.note = fmt::format("node '{}' {}: using its last profile", node(i).name,
+                               is_old ? "does not report its hardware" : "is unreachable");
       if (!found.file.empty()) return found;
     }
     const std::string by_hand = fmt::format(
-        "type there `tideline profile {} --out FILE`, and give the file with --profile {}=FILE, or in a fleet with "
-        "profiles: {{{}: FILE}}",
+        "run `tideline profile {} --out FILE` on it and pass the file with --profile {}=FILE, or in a fleet with profiles: {{{}: "
+        "FILE}}",
         files_.question.files.front().name, node(i).name, node(i).name);
     if (is_old)
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("node '{}' is of an earlier release and does not measure models by itself: update it, or {}",
+                   fmt::format("node '{}' runs an earlier release that cannot profile models remotely: update it, or {}",
                                node(i).name, by_hand)};
-    return Error{why.code, fmt::format("nobody has measured {} on node '{}', which does not answer: start it, or {} ({})",
+    return Error{why.code, fmt::format("there is no profile of {} for node '{}', which is unreachable: start it, or {} ({})",
                                        loaded_.model.graph().name, node(i).name, by_hand, why.message)};
   }
 

@@ -22,9 +22,9 @@ constexpr const char* kWhere = "the request";
 Result<ControlRequest> parse_control(std::string_view line) {
   if (line.size() > limits::kControlLineBytesMax)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] a request of {} bytes; at most {}", line.size(), limits::kControlLineBytesMax)};
+                 fmt::format("[fleet] the request has {} bytes; the limit is {}", line.size(), limits::kControlLineBytesMax)};
   TIDELINE_TRY(const nlohmann::json document, parse_json(line, kWhere));
-  if (!document.is_object()) return Error{ErrorCode::kInvalidArgument, "[fleet] a request is a JSON object"};
+  if (!document.is_object()) return Error{ErrorCode::kInvalidArgument, "[fleet] a request must be a JSON object"};
   JsonMap map(document, kWhere, "");
   TIDELINE_TRY(const std::string command, map.text("command"));
   const auto known = std::find(kCommandNames.begin(), kCommandNames.end(), command);
@@ -42,7 +42,7 @@ Result<ControlRequest> parse_control(std::string_view line) {
   }
   if (request.command == ControlCommand::kRemove) {
     TIDELINE_TRY(request.name, map.text("name"));
-    if (!is_name(request.name)) return map.error("name", fmt::format("a name is {}", kNameRule));
+    if (!is_name(request.name)) return map.error("name", fmt::format("a name must be {}", kNameRule));
   }
   TIDELINE_CHECK_OK(map.finish());
   return request;
@@ -67,7 +67,7 @@ std::string write_answer(const Result<std::string>& result) {
 }
 
 Result<std::string> parse_answer(std::string_view line) {
-  const Error wrong{ErrorCode::kCorrupt, "[fleet] what answers at the control socket is no coordinator of this version"};
+  const Error wrong{ErrorCode::kCorrupt, "[fleet] the process at the control socket is not a coordinator of this version"};
   const auto document = nlohmann::ordered_json::parse(line, nullptr, false);
   if (!document.is_object() || !document.contains("ok") || !document["ok"].is_boolean()) return wrong;
   if (document["ok"].get<bool>()) {

@@ -39,7 +39,7 @@ TEST(Control, WrongLinesSayWhatIsWrong) {
   EXPECT_THAT(refusal(R"({"command":"stop"})"), HasSubstr("status, submit, remove, down"));
   EXPECT_THAT(refusal(R"({"command":"status","name":"x"})"), HasSubstr("name"));
   EXPECT_THAT(refusal(R"({"command":"remove"})"), HasSubstr("name"));
-  EXPECT_THAT(refusal(R"({"command":"remove","name":"a b"})"), HasSubstr("a name is"));
+  EXPECT_THAT(refusal(R"({"command":"remove","name":"a b"})"), HasSubstr("a name must be"));
   EXPECT_THAT(refusal(R"({"command":"submit"})"), HasSubstr("task"));
   EXPECT_THAT(refusal(R"({"command":"submit","task":"door"})"), HasSubstr("task"));
   EXPECT_THAT(refusal(R"({"command":"submit","task":{},"moves":-1})"), HasSubstr("moves"));

@@ -35,7 +35,7 @@ constexpr std::chrono::seconds kRoomPatience{4};
 // For nodes to hear that their cameras are wanted no more.
 constexpr std::chrono::seconds kLetGoTime{5};
 
-const Error kShort{ErrorCode::kOverloaded, "[fleet] out of memory or threads; it is tried again"};
+const Error kShort{ErrorCode::kOverloaded, "[fleet] out of memory or threads; retrying"};
 
 }  // namespace
 
@@ -51,14 +51,15 @@ Coordinator::Coordinator(CoordinatorSetup setup, Transport& transport, const Con
 Result<std::unique_ptr<Coordinator>> Coordinator::start(CoordinatorSetup setup, Transport& transport, const Control& control) {
   if (setup.plan.model != FleetModelKind::kQueueing || setup.plan.policy == kAllEdge || setup.plan.policy == kAllCloud)
     return Error{ErrorCode::kInvalidArgument,
-                 "[fleet] a fleet that is kept up needs promises that hold: write model: queueing and a policy that keeps to it"};
+                 "[fleet] `fleet up` requires `model: queueing` and a policy other than all-edge and all-cloud, which are for "
+                 "comparisons only"};
   std::unique_ptr<Coordinator> coordinator(new Coordinator(std::move(setup), transport, control));
   TIDELINE_CHECK_OK(coordinator->open());
   TIDELINE_CHECK_OK(control.check());
   try {
     coordinator->thread_ = std::thread([raw = coordinator.get()] { raw->work(); });
   } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, "[fleet] the system gives no thread for a coordinator"};
+    return Error{ErrorCode::kOverloaded, "[fleet] cannot start a thread for the coordinator"};
   }
   return coordinator;
 }
@@ -171,9 +172,8 @@ Status Coordinator::feed(Task& task) {
   if (!task.task.devices.empty()) {
     const auto group = setup_.groups.find(task.task.model);
     if (group == setup_.groups.end() || group->second.model->devices.size() != task.task.devices.size())
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[fleet] no task of the fleet's file has model '{}' answer for {} devices",
-                               setup_.fleet.models[task.task.model].name, task.task.devices.size())};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] no task in the fleet file uses model '{}' with {} devices",
+                                                            setup_.fleet.models[task.task.model].name, task.task.devices.size())};
     TIDELINE_TRY(task.cameras, GroupCameras::make({.task = task.task,
                                                    .is_model_unchanged = is_model_unchanged_[task.task.model],
                                                    .group = group->second,
@@ -227,8 +227,8 @@ Status Coordinator::adopt_stored(StoredFleet stored) {
     if (task.spec.empty() || (!is_same_file && is_in_file(task.name))) continue;
     const auto parsed = parse_tasks(task.spec, "the submitted task", all);
     if (!parsed) {
-      unfit_.push_back(
-          {task, fmt::format("{}; it runs again when the fleet's file has that, or remove it", parsed.error().message)});
+      unfit_.push_back({task, fmt::format("{}; restore that in the fleet file to run the task again, or remove the task",
+                                          parsed.error().message)});
       continue;
     }
     if (const Status adopted = adopt(parsed->front(), task.spec, &task, is_same_file); !adopted) {
@@ -240,7 +240,7 @@ Status Coordinator::adopt_stored(StoredFleet stored) {
   if (tasks_.size() + unfit_.size() > limits::kCoordinatedTasksMax)
     return Error{
         ErrorCode::kInvalidArgument,
-        fmt::format("[fleet] one coordinator keeps up to {} tasks up, and these are {}: give each part of the site its own",
+        fmt::format("[fleet] one coordinator supervises at most {} tasks, found {}: split the site between several coordinators",
                     limits::kCoordinatedTasksMax, tasks_.size())};
   return {};
 }
@@ -384,7 +384,7 @@ void Coordinator::begin(Task& task) {
                                 .use = use_};
   if (!task.runner) {
     task.state = TaskState::kDown;
-    if (!task.without_room_since) task.why = "it is being started";
+    if (!task.without_room_since) task.why = "starting";
   }
   const bool anew = std::exchange(task.is_lost, false);
   const bool is_taken = deploying_->take([this, deployment, setup, anew] {

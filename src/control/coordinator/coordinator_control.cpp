@@ -93,10 +93,9 @@ Status Coordinator::begin_submission(Asked& asked) {
     if (!task->removed) all.tasks.push_back(task->task);
   TIDELINE_TRY(std::vector<FleetTask> tasks, parse_tasks(asked.request.task, "the task", all));
   if (tasks.size() > limits::kControlTasksMax || tasks_.size() + tasks.size() > limits::kCoordinatedTasksMax)
-    return Error{
-        ErrorCode::kInvalidArgument,
-        fmt::format("[fleet] at most {} tasks at once and {} in all: give each part of the site a coordinator of its own",
-                    limits::kControlTasksMax, limits::kCoordinatedTasksMax)};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("[fleet] at most {} tasks per request and {} in total: split the site between several coordinators",
+                             limits::kControlTasksMax, limits::kCoordinatedTasksMax)};
   for (const FleetTask& task : tasks) TIDELINE_CHECK_OK(watch(task));
   // Whether its frames can be had at all.
   if (tasks.front().frames.kind != FrameOrigin::Kind::kCamera) {
@@ -112,7 +111,7 @@ Result<nlohmann::json> Coordinator::submit(Asked& asked) {
   for (const FleetTask& each : asked.tasks)
     for (const auto& task : tasks_)
       if (!task->removed && task->task.name == each.name)
-        return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] there is a task '{}' already", each.name)};
+        return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] task '{}' already exists", each.name)};
   const ReadmitLimits limits{.moves = asked.request.moves, .evictions = asked.request.evictions};
   Reachable now = reachable();
   Placement placement = placement_now(now);
@@ -196,7 +195,7 @@ Result<nlohmann::json> Coordinator::submit(Asked& asked) {
   for (const auto& [e, whom] : put_off) {
     Task& task = *tasks_[now.tasks[e]];
     task.place.reset();
-    task.why = fmt::format("put off for '{}'", whom);
+    task.why = fmt::format("preempted by '{}'", whom);
   }
   apply(now, *plan);
   return answers;

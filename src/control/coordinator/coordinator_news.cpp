@@ -32,8 +32,8 @@ std::string names(const std::vector<std::string>& all) {
 std::string fate(const TaskView& task) {
   switch (task.state) {
     case TaskState::kRunning:
-      return fmt::format("running by way of {} on {}", fmt::join(task.gateways, ", "), fmt::join(task.nodes, ", "));
-    case TaskState::kEnded: return fmt::format("ended: {}; it sends nothing more", task.why);
+      return fmt::format("running via {} on {}", fmt::join(task.gateways, ", "), fmt::join(task.nodes, ", "));
+    case TaskState::kEnded: return fmt::format("ended: {}; no more requests are sent", task.why);
     default: return fmt::format("{}: {}", to_string(task.state), task.why);
   }
 }
@@ -51,13 +51,13 @@ std::vector<std::string> changes_around(const FleetView& before, const FleetView
   };
   for (const SilentNode& node : now.silent)
     if (!is_in(before.silent, node.name))
-      lines.push_back(fmt::format("node {} does not answer{}", node.name,
-                                  node.tasks.empty() ? "" : fmt::format("; {} tasks are there", node.tasks.size())));
+      lines.push_back(fmt::format("node {} cannot be reached{}", node.name,
+                                  node.tasks.empty() ? "" : fmt::format("; it has {} tasks", node.tasks.size())));
   for (const SilentNode& node : before.silent)
-    if (!is_in(now.silent, node.name)) lines.push_back(fmt::format("node {} answers again", node.name));
+    if (!is_in(now.silent, node.name)) lines.push_back(fmt::format("node {} is reachable again", node.name));
   if (now.state_error != before.state_error)
-    lines.push_back(now.state_error.empty() ? "the state is written again"
-                                            : fmt::format("{}; going on, and trying again", now.state_error));
+    lines.push_back(now.state_error.empty() ? "the state file is writable again"
+                                            : fmt::format("{}; continuing and retrying", now.state_error));
   return lines;
 }
 

@@ -93,16 +93,17 @@ std::string Coordinator::what_stops(const Reachable& now, const FleetTask& task)
     const std::string& name = whole.nodes[source.node].name;
     const auto planned = site_path_of(whole, source.node);
     if (seen_.broken.contains({.source = source.node, .node = source.node}))
-      return fmt::format("node '{}' does not answer", name);
+      return fmt::format("node '{}' cannot be reached", name);
     const auto way = site_path_of(now.fleet.cluster, source.node);
     const std::string& gateway = whole.nodes[planned->gateway].name;
-    std::string silent = seen_.dead.contains(planned->gateway) ? fmt::format("node '{}' does not answer", gateway)
-                                                               : fmt::format("node '{}' does not answer to '{}'", gateway, name);
+    std::string silent = seen_.dead.contains(planned->gateway)
+                             ? fmt::format("node '{}' cannot be reached", gateway)
+                             : fmt::format("node '{}' cannot be reached from '{}'", gateway, name);
     if (!way) return silent;
     if (way->gateway != planned->gateway) elsewhere = silent;
   }
   if (const std::string cloud = silent_cloud(now, task); !cloud.empty())
-    elsewhere = fmt::format("node '{}' does not answer", cloud);
+    elsewhere = fmt::format("node '{}' cannot be reached", cloud);
   // Another gateway than the one it had may never have been measured.
   if (const Status measured = check_profiles(now.fleet, setup_.profiles, task); !measured) return measured.error().message;
   if (elsewhere.empty()) return "";
@@ -257,7 +258,7 @@ void Coordinator::place_others(const Reachable& now, Placement& placement, const
     if (in && in->admitted) {
       placement = in->placement;
       for (const std::size_t put_off : in->evicted)
-        tasks_[now.tasks[put_off]]->why = fmt::format("put off for '{}'", task.task.name);
+        tasks_[now.tasks[put_off]]->why = fmt::format("preempted by '{}'", task.task.name);
       continue;
     }
     task.why = in ? in->why : in.error().message;
@@ -301,7 +302,7 @@ void Coordinator::apply(const Reachable& now, const FleetPlan& plan) {
       task.state = TaskState::kRefused;
       if (!silent.empty()) {
         task.state = TaskState::kDown;
-        task.why = fmt::format("node '{}' does not answer, and without it: {}", silent, plan.tasks[e].why);
+        task.why = fmt::format("node '{}' cannot be reached, and without it: {}", silent, plan.tasks[e].why);
       }
       task.place.reset();
       advance(task);

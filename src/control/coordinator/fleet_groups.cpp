@@ -41,13 +41,13 @@ Result<FleetGroups> take_groups_apart(Fleet& fleet, const std::string& folder, c
     }
     const std::size_t made_for = groups.at(task.model).model->devices.size();
     if (made_for != task.devices.size())
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] task '{}' has {} devices, and model '{}' is made for {}",
+      return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] task '{}' has {} devices, but model '{}' expects {}",
                                                             task.name, task.devices.size(), model.name, made_for)};
   }
   for (const FleetTask& task : fleet.tasks)
     if (task.devices.empty() && groups.contains(task.model))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[fleet] model '{}' is made for several devices, and task '{}' names none: write devices: [..]",
+                   fmt::format("[fleet] model '{}' is a multi-view model, but task '{}' lists no devices: add devices: [..]",
                                fleet.models[task.model].name, task.name)};
   return groups;
 }

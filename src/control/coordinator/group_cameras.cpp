@@ -69,7 +69,8 @@ Status GroupCameras::deploy(std::size_t /*source*/, const Plan& plan, const Node
   if (kept_up || cancel.cancelled()) return kept_up;
   // An older node does not learn it; a site of which nothing answers may do so soon.
   is_passing_ = kept_up.error().code == ErrorCode::kDisconnected || kept_up.error().code == ErrorCode::kDeadlineExceeded;
-  log(LogLevel::kInfo, fmt::format("task '{}': its devices are asked from here: {}", setup_.task.name, kept_up.error().message));
+  log(LogLevel::kInfo,
+      fmt::format("task '{}': the coordinator queries its devices directly: {}", setup_.task.name, kept_up.error().message));
   setup_.streams.rest(node_, id_);
   GroupChoice chosen = choice();
   chosen.behind = GroupChoice::Behind{.model = &setup_.behind, .plan = plan, .shares = shares};
@@ -159,7 +160,7 @@ void GroupCameras::work(const GroupChoice& choice, const Cluster& cluster, const
       ask(*group, stop);
       backoff.reset();
     } catch (const std::exception&) {
-      report_exception("asking a group of devices");
+      report_exception("querying a group of devices");
       (void)stop.wait_for(backoff.next());
     }
   }

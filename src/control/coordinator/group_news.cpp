@@ -20,7 +20,7 @@ std::string who_is_missing(const DeviceGroup::Answer& answer) {
   for (const DeviceGroup::Missing& one : answer.missing)
     text += fmt::format("{}without {}: {}", text.empty() ? "" : "; ", one.node, one.why);
   if (!answer.behind_failure.empty())
-    text += fmt::format("{}the first exit answers alone: {}", text.empty() ? "" : "; ", answer.behind_failure);
+    text += fmt::format("{}only the first exit is used: {}", text.empty() ? "" : "; ", answer.behind_failure);
   return text;
 }
 

@@ -109,11 +109,10 @@ NodeCameras::NodeCameras(Setup setup) : setup_(std::move(setup)), picture_(*pict
 Result<std::shared_ptr<NodeCameras>> NodeCameras::make(Setup setup) {
   const Chain& chain = setup.loaded.chain;
   const auto wrong = [&](std::string_view why) {
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] task '{}' has a camera's pictures, and {}", setup.task.name, why)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] task '{}' reads camera frames, but {}", setup.task.name, why)};
   };
-  if (!picture_tensor(chain)) return wrong("its model takes none: give that a `config` with an input section");
-  if (chain.input->batch > 1) return wrong(fmt::format("its model takes {} at a time: write batch: 1", chain.input->batch));
+  if (!picture_tensor(chain)) return wrong("its model does not accept images: give the model a `config` with an input section");
+  if (chain.input->batch > 1) return wrong(fmt::format("its model takes {} at a time: set batch: 1", chain.input->batch));
   std::shared_ptr<NodeCameras> cameras(new NodeCameras(std::move(setup)));
   for (std::size_t i = 0; i < cameras->setup_.task.sources.size(); ++i) {
     const LoadedModel& loaded = cameras->setup_.loaded;
@@ -166,10 +165,10 @@ Status NodeCameras::deploy(std::size_t source, const Plan& plan, const NodeShare
           fmt::format("task '{}': results are repeated for identical features only, and no frame is filtered: {}",
                       setup_.task.name, no_gates));
     if (started && gates != nullptr && way.gates == kNone)
-      log(LogLevel::kWarning, fmt::format("task '{}': its gates answer nothing, every picture runs through the whole model: {}",
+      log(LogLevel::kWarning, fmt::format("task '{}': its gates are disabled, so every frame runs through the whole model: {}",
                                           setup_.task.name, no_gates));
     if (started && !way.with_video && !no_video.empty())
-      log(LogLevel::kWarning, fmt::format("task '{}': its pictures travel as JPEGs, which are larger than the plan counts: {}",
+      log(LogLevel::kWarning, fmt::format("task '{}': its frames are sent as JPEG, which takes more bandwidth than planned: {}",
                                           setup_.task.name, no_video));
     if (started || started.error().code != ErrorCode::kUnsupported) return started;
     if (way.gates == kAll) no_gates = started.error().message;

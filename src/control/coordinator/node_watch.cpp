@@ -61,7 +61,7 @@ Status NodeWatch::add(const WatchedWay& way) {
     watched->thread = std::thread([this, &one = *watched, way] { watch(one, way); });
   } catch (const std::system_error&) {
     watched_.erase(way);
-    return Error{ErrorCode::kOverloaded, "[fleet] the system gives no more threads to watch nodes with"};
+    return Error{ErrorCode::kOverloaded, "[fleet] cannot start a thread to monitor the nodes"};
   }
   return {};
 }

@@ -52,11 +52,11 @@ Error state_error(const std::string& path, const Error& error) {
   switch (error.code) {
     case ErrorCode::kOverloaded:
       return {error.code,
-              fmt::format("[fleet] another coordinator has the state file {}: end it with `tideline fleet down`", path)};
+              fmt::format("[fleet] another coordinator is using the state file {}: stop it with `tideline fleet down`", path)};
     case ErrorCode::kNotFound: return error;
     default:
       return {ErrorCode::kInvalidArgument,
-              fmt::format("{}; it is no state of a fleet: name another file with --state", error.message)};
+              fmt::format("{}; it is not a fleet state file: choose another file with --state", error.message)};
   }
 }
 
@@ -339,11 +339,9 @@ Status FleetStore::save(const StoredFleet& fleet) {
   if (!database_ || !database_->is_in_place()) {
     std::error_code unknown;
     if (database_ && std::filesystem::exists(std::filesystem::symlink_status(path_, unknown)))
-      return Error{
-          ErrorCode::kInvalidArgument,
-          fmt::format("[fleet] another file is at {} than the one that this coordinator keeps its state in: put that back, or "
-                      "delete the new one",
-                      path_)};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] the state file {} was replaced while the coordinator was "
+                                                            "running: restore the original, or delete the new file",
+                                                            path_)};
     if (const Status connected = connect(); !connected) return state_error(path_, connected.error());
     // The file may be an old one on a disk that is writable again. Damage shows below.
     (void)read_state(*database_, written_);

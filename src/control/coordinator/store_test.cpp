@@ -180,7 +180,7 @@ TEST_F(StoreTest, AnotherProgramsDatabaseStaysAsItIs) {
     const auto store = FleetStore::open(path);
     ASSERT_FALSE(store);
     EXPECT_EQ(store.error().code, ErrorCode::kInvalidArgument);
-    EXPECT_THAT(store.error().message, HasSubstr("no state of a fleet: name another file with --state"));
+    EXPECT_THAT(store.error().message, HasSubstr("not a fleet state file: choose another file with --state"));
     EXPECT_EQ(read_file(path, 1 << 20).value(), before);
     EXPECT_EQ(list_files(folder_.path()).value(), std::vector<std::string>({"lock", "photos-" + std::string(journal) + ".db"}));
     std::filesystem::remove(path);
@@ -224,7 +224,7 @@ TEST_F(StoreTest, ADeletedFileIsMadeAnewWithAllThatIsKnown) {
   std::ofstream(path_) << "a letter";
   const Status lost = (*store)->save(some(11));
   ASSERT_FALSE(lost);
-  EXPECT_THAT(lost.error().message, HasSubstr("another file"));
+  EXPECT_THAT(lost.error().message, HasSubstr("was replaced"));
   std::filesystem::remove(path_);
   EXPECT_TRUE((*store)->save(some(12)));
   EXPECT_EQ(*(*store)->load(), some(12));

@@ -24,12 +24,12 @@ Result<Address> wait_until_ready(Process& daemon, const std::string& node, const
   const auto line = daemon.read_line(std::chrono::steady_clock::now() + kStartTimeout, cancel);
   if (!line && line.error().code == ErrorCode::kCancelled) return Error{ErrorCode::kCancelled, "[local] interrupted"};
   if (!line && line.error().code == ErrorCode::kDisconnected)
-    return Error{ErrorCode::kDisconnected, fmt::format("[local] the daemon of node '{}' ended before it was ready", node)};
+    return Error{ErrorCode::kDisconnected, fmt::format("[local] the daemon of node '{}' exited before it was ready", node)};
   const std::string said = line ? *line : "";
   auto address = parse_address(std::string_view(said).substr(std::min(said.size(), said.rfind(' ') + 1)));
   if (address && address->port != 0) return address;
   return Error{ErrorCode::kDisconnected,
-               fmt::format("[local] the daemon of node '{}' did not come up in {} s", node, kStartTimeout.count())};
+               fmt::format("[local] the daemon of node '{}' did not start within {} s", node, kStartTimeout.count())};
 }
 
 }  // namespace
@@ -78,9 +78,9 @@ Result<std::unique_ptr<LocalCluster>> LocalCluster::start(const Cluster& cluster
     return Error{ErrorCode::kInvalidArgument, fmt::format("[local] at most {} nodes on one machine", limits::kLocalNodesMax)};
   for (const Node& node : cluster.nodes)
     if (!is_node_name(node.name))
-      return Error{
-          ErrorCode::kInvalidArgument,
-          fmt::format("[local] node '{}' can be planned with, not called: its name may be {}", node.name, kNodeNameRule)};
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("[local] node '{}' can be used for planning but cannot be started: its name must be {}", node.name,
+                               kNodeNameRule)};
   std::unique_ptr<LocalCluster> local(new LocalCluster());
   local->cluster_ = cluster;
   for (Link& link : local->cluster_.links) link.host.clear();
@@ -120,7 +120,7 @@ std::vector<std::string> LocalCluster::news() {
     const auto end = processes_[i].ended();
     if (!end || reported_[i]) continue;
     reported_[i] = true;
-    said.push_back(fmt::format("node '{}' has ended: {}", cluster_.nodes[i].name, to_string(*end)));
+    said.push_back(fmt::format("node '{}' exited: {}", cluster_.nodes[i].name, to_string(*end)));
   }
   return said;
 }

@@ -45,7 +45,7 @@ Result<std::shared_ptr<AnswerTeller>> AnswerTeller::open(const Fleet& fleet, con
   if (!places.empty() && fleet.cluster.result_to == "nowhere")
     return Error{
         ErrorCode::kInvalidArgument,
-        "[fleet] `answers` name places, and `result_to: nowhere` of the cluster file throws answers away: leave one out"};
+        "[fleet] `answers` lists sinks, but `result_to: nowhere` in the cluster file discards results: remove one of the two"};
   std::shared_ptr<AnswerTeller> teller(new AnswerTeller);
   for (const Node& node : fleet.cluster.nodes) teller->nodes_.push_back(node.name);
   teller->watcher_ = std::move(watcher);

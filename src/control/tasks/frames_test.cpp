@@ -92,7 +92,7 @@ TEST_F(FramePipeTest, BadFramesGoAndTheStreamGoesOn) {
   write("what is this? \x80\x81" + npy(4));
   ASSERT_TRUE(soon([](const FrameCounts& counts) { return counts.read == 4; }));
   EXPECT_EQ(pipe_->counts().bad, 2u);
-  EXPECT_THAT(pipe_->counts().why, HasSubstr("something else begins here"));
+  EXPECT_THAT(pipe_->counts().why, HasSubstr("found other data"));
   EXPECT_EQ(take(), 4);
   EXPECT_FALSE(pipe_->counts().ended);
   write(npy(5).substr(0, 70));

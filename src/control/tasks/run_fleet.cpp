@@ -327,11 +327,9 @@ Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProf
     TIDELINE_TRY(LoadedModel loaded, load_model_of(fleet, models.size(), control, profiles.of[models.size()]));
     for (const Profile* profile : profiles.of[models.size()])
       if (profile != nullptr && profile->chain_sha256 != loaded.chain.sha256)
-        return Error{
-            ErrorCode::kInvalidArgument,
-            fmt::format("[fleet] a profile of model '{}' is of another file, configuration or cut than {}: measure it again "
-                        "with `tideline profile`",
-                        model.name, model.file)};
+        return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] a profile of model '{}' was measured with a different "
+                                                              "file, configuration or cuts than {}: run `tideline profile` again",
+                                                              model.name, model.file)};
     models.push_back(std::move(loaded));
   }
   return models;
@@ -357,13 +355,12 @@ Result<FleetRun> run_fleet(const Fleet& fleet, const FleetProfiles& profiles, co
     if (!task.devices.empty())
       return Error{
           ErrorCode::kUnsupported,
-          fmt::format("[fleet] the devices of task '{}' are asked by `tideline fleet up`, over nodes that are up", task.name)};
+          fmt::format("[fleet] task '{}' is a multi-view task, which needs `tideline fleet up` and running nodes", task.name)};
   for (const FleetTask& task : fleet.tasks)
     if (settings.verify && task.frames.kind != FrameOrigin::Kind::kModel)
       return Error{
           ErrorCode::kInvalidArgument,
-          fmt::format("[fleet] the frames of task '{}' come once, and cannot be run a second time to verify their answers: "
-                      "leave --verify out",
+          fmt::format("[fleet] the frames of task '{}' can be read only once, so their results cannot be verified: omit --verify",
                       task.name)};
   Running running(fleet, plan, models, settings, control);
   TIDELINE_CHECK_OK(running.deploy(profiles, cluster, transport));

@@ -37,7 +37,7 @@ Error nobody_answers(const std::vector<wire::Absent>& absent) {
   const bool is_for_ever = last != absent.end() && std::none_of(absent.begin(), absent.end(), [](const wire::Absent& one) {
                              return one.code == ErrorCode::kOverloaded;
                            });
-  return {is_for_ever ? last->code : ErrorCode::kDisconnected, fmt::format("nobody answers: {}", fmt::join(lines, "; "))};
+  return {is_for_ever ? last->code : ErrorCode::kDisconnected, fmt::format("no node responded: {}", fmt::join(lines, "; "))};
 }
 
 }  // namespace tideline

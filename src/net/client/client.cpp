@@ -41,14 +41,14 @@ Status check_outputs(const std::optional<OutputKind>& answers, const std::vector
 }  // namespace
 
 Status ClusterClient::Deployed::settle(RunAnswer& came) const {
-  if (came.ending > endings.size()) return Error{ErrorCode::kCorrupt, "[client] the result came by a gate that the plan has not"};
+  if (came.ending > endings.size()) return Error{ErrorCode::kCorrupt, "[client] the result names a gate that is not in the plan"};
   const std::vector<TensorSpec>& expected = came.ending == 0 ? outputs : endings[came.ending - 1U];
   bool is_answer = came.outputs.size() == expected.size();
   for (std::size_t i = 0; is_answer && i < expected.size(); ++i) {
     is_answer = fits(came.outputs[i].spec, expected[i]);
     came.outputs[i].spec.name = expected[i].name;
   }
-  return is_answer ? Status() : Error{ErrorCode::kCorrupt, "[client] the result is not that of the gate by which it came"};
+  return is_answer ? Status() : Error{ErrorCode::kCorrupt, "[client] the result does not match the gate that produced it"};
 }
 
 ClusterClient::Ticket::Ticket(ClusterClient& client, std::shared_ptr<Deployed> plan, const CancelToken& cancel)
@@ -72,12 +72,12 @@ Result<std::span<std::byte>> ClusterClient::Ticket::buffer_for(std::size_t posit
     if (early != plan_->endings.end()) expected = &*early;
   }
   if (tensor.index != position || position >= expected->size() || position != answer_.outputs.size())
-    return Error{ErrorCode::kCorrupt, "[client] the result's tensors are not those of the plan"};
+    return Error{ErrorCode::kCorrupt, "[client] the result's tensors do not match the plan"};
   if (tensor.encoding != wire::Encoding::kRaw)
-    return Error{ErrorCode::kCorrupt, "[client] the result comes encoded, but results come raw"};
+    return Error{ErrorCode::kCorrupt, "[client] the result is encoded, but results must be raw"};
   const TensorSpec found{(*expected)[position].name, tensor.dtype, tensor.shape};
   if (!fits(found, (*expected)[position]))
-    return Error{ErrorCode::kCorrupt, fmt::format("[client] the result is {}, the plan ends with {}", describe(found),
+    return Error{ErrorCode::kCorrupt, fmt::format("[client] the result is {}, but the plan expects {}", describe(found),
                                                   describe((*expected)[position]))};
   answer_.outputs.push_back({found, Buffer(tensor.bytes)});
   return answer_.outputs.back().data.span();
@@ -175,7 +175,7 @@ Result<std::vector<Tensor>> ClusterClient::fetch(const RunAnswer& answer, std::c
     const MutexLock lock(mutex_);
     plan = deployed_;
   }
-  if (!answer.receipt || !plan || !plan->keeper) return Error{ErrorCode::kInvalidArgument, "[client] no node keeps this answer"};
+  if (!answer.receipt || !plan || !plan->keeper) return Error{ErrorCode::kInvalidArgument, "[client] no node stores this result"};
   const Patience patience = deadline_in(timeout);
   TIDELINE_TRY(std::vector<Tensor> tensors, reach(*plan->keeper, patience, [&](Peer& target, const Peer::Path& via) {
                  return target.answer(answer.receipt->number, patience, via);
@@ -186,7 +186,7 @@ Result<std::vector<Tensor>> ClusterClient::fetch(const RunAnswer& answer, std::c
     tensors[i].spec.name = plan->answer[i].name;
   }
   if (!is_answer)
-    return Error{ErrorCode::kCorrupt, fmt::format("[client] node '{}' keeps something else than the plan's answer",
+    return Error{ErrorCode::kCorrupt, fmt::format("[client] the result stored on node '{}' does not match the plan",
                                                   cluster_.nodes[*plan->keeper].name)};
   TIDELINE_CHECK_OK(check_outputs(plan->answers, tensors));
   return tensors;

@@ -80,8 +80,8 @@ Error explain_old_steps(Error error) {
       (error.message.find("[output] ") != std::string::npos && error.message.find(" read from ") != std::string::npos);
   if (error.code != ErrorCode::kInvalidArgument || !is_about_steps) return error;
   error.message +=
-      "; if tideline on that node is older than here, it does not know this setting of the output section: update it "
-      "there, or let another node run the last blocks";
+      "; if that node runs an older tideline, it does not support this setting of the output section: update it, or let another "
+      "node run the last blocks";
   return error;
 }
 
@@ -97,10 +97,10 @@ Status ClusterClient::install_part(const Peer::Path& via, Peer& target, const De
   const bool has_many = any(has_many_tensors);
   Error too_many =
       too_old(fmt::format("for more than {} tensors at once; update it, or cut where fewer cross", limits::kFrameTensorsAlways));
-  Error no_gates = too_old("to let requests leave early; update it, or leave the gates out of model.yaml");
-  Error no_parts = too_old("to keep a part of an answer; update it");
-  Error no_recalls = too_old("to keep tensors from one request to the next; update it");
-  Error no_caches = too_old("for a cache of features; update it, or leave the cache out of model.yaml");
+  Error no_gates = too_old("for early exits; update it, or remove the gates from model.yaml");
+  Error no_parts = too_old("to store part of a result; update it");
+  Error no_recalls = too_old("to retain tensors between requests; update it");
+  Error no_caches = too_old("for a feature cache; update it, or remove the cache from model.yaml");
   Error no_expiry = too_old("to expire cached results; update it");
   // An old node behind others cannot read the message. This program wrote the packages: a key that a node does not know there is
   // younger than the node.
@@ -119,14 +119,14 @@ Status ClusterClient::install_part(const Peer::Path& via, Peer& target, const De
   if (via.empty()) {
     if (has_many && !target.takes_many_tensors()) return too_many;
     if (!target.knows_codecs() && any(uses_codecs)) return too_old("for codecs; update it, or plan without");
-    if (!target.knows_shares() && any(has_share)) return too_old("to keep shares; update it");
-    if (!target.keeps_answers() && any(keeps_answer)) return too_old("to keep answers; update it");
+    if (!target.knows_shares() && any(has_share)) return too_old("to reserve capacity; update it");
+    if (!target.keeps_answers() && any(keeps_answer)) return too_old("to store results; update it");
     if (!target.knows_gates() && any(has_gates)) return no_gates;
     if (!target.keeps_parts() && any(keeps_part)) return no_parts;
     if (!target.knows_caches() && any(has_caches)) return no_caches;
     if (!target.knows(wire::kCapExpiry) && any(needs_expiry)) return no_expiry;
     if (!target.recalls() && any(recalls)) return no_recalls;
-    if (!target.asks_others() && any(asks_others)) return too_old("to ask several nodes at once; update it");
+    if (!target.asks_others() && any(asks_others)) return too_old("to query several nodes at once; update it");
   }
   if (!via.empty() || !target.flows()) {
     // Every node knows INSTALL, and what a node behind others knows only that one can say.
@@ -192,7 +192,7 @@ class ClusterClient::Turn {
     while (in_time && plan_->is_in_turn && !patience.cancelled())
       in_time = client_.connected_.wait_until(lock, patience.deadline);
     if (!in_time && plan_->is_in_turn && !patience.cancelled())
-      return Error{ErrorCode::kDeadlineExceeded, "[client] a node has lost the plan, and it was not back before the deadline"};
+      return Error{ErrorCode::kDeadlineExceeded, "[client] a node lost the plan, and it was not reinstalled before the deadline"};
     if (plan_->is_in_turn) return Error{ErrorCode::kCancelled, "[client] interrupted"};
     if (installs && (plan_->retired || plan_->installs != *installs)) return false;
     is_mine_ = plan_->is_in_turn = true;
@@ -280,7 +280,7 @@ Result<PlanParts> ClusterClient::push(const Model& model, const Chain& chain, co
   DeployReport report;
   TIDELINE_TRY(const auto ready, prepare(model, chain, plan, exits, caches, cancel, {}, shares, report));
   if (ready->keeper || ready->outputs.empty())
-    return Error{ErrorCode::kUnsupported, "[client] the answers of this plan do not come back to its source"};
+    return Error{ErrorCode::kUnsupported, "[client] this plan does not return its results to its source"};
   PlanParts parts{.parts = {}, .roots = ready->roots, .outputs = ready->outputs, .endings = ready->endings};
   for (const Deployed::Part& part : ready->parts)
     parts.parts.push_back({.way = ways_[part.node].via, .program = {.epoch = 0, .stages = part.stages}});
@@ -293,7 +293,7 @@ Status ClusterClient::deploy(const PlanParts& plan, const CancelToken& cancel) {
     const std::size_t node =
         part.way.empty() ? static_cast<std::size_t>(cluster_.source) : node_index(cluster_, part.way.back().node);
     if (node == cluster_.nodes.size())
-      return Error{ErrorCode::kInvalidArgument, "[client] the plan has a node that the cluster has not"};
+      return Error{ErrorCode::kInvalidArgument, "[client] the plan uses a node that is not in the cluster"};
     next->parts.push_back({node, part.program.stages});
   }
   if (next->parts.empty()) return Error{ErrorCode::kInvalidArgument, "[client] the plan has no stages"};

@@ -28,13 +28,13 @@ Error interrupted() { return {ErrorCode::kCancelled, "[peer] interrupted"}; }
 // What a peer that does not know the type cannot be used for.
 std::string_view what_for(wire::FrameType type) {
   switch (type) {
-    case wire::FrameType::kForward: return "to pass messages on to the nodes behind it";
-    case wire::FrameType::kGetAnswer: return "to keep answers";
+    case wire::FrameType::kForward: return "to forward messages to other nodes";
+    case wire::FrameType::kGetAnswer: return "to store results";
     case wire::FrameType::kMeasureModel:
     case wire::FrameType::kGetProfile: return "to measure models";
     case wire::FrameType::kStartStream:
     case wire::FrameType::kEndStream:
-    case wire::FrameType::kReadStreams: return "to read cameras by itself";
+    case wire::FrameType::kReadStreams: return "to read cameras";
     default: return "for this plan";
   }
 }
@@ -84,8 +84,7 @@ Result<std::unique_ptr<Peer>> Peer::connect(const PeerOptions& options, const Pa
   try {
     peer->heartbeat_thread_ = std::thread([raw = peer.get()] { raw->heartbeat(); });
   } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded,
-                 fmt::format("[peer] the system gives no thread for heartbeats to node '{}'", peer->name_)};
+    return Error{ErrorCode::kOverloaded, fmt::format("[peer] cannot start a heartbeat thread for node '{}'", peer->name_)};
   }
   return peer;
 }
@@ -104,9 +103,9 @@ Error Peer::explain(Error error) const {
   if (error.message.starts_with("[peer] node '")) return error;  // it was already
   if (options_.hide_address) {
     if (error.code == ErrorCode::kDisconnected)
-      return Error{error.code, fmt::format("[peer] node '{}' is gone or does not answer", name_)};
+      return Error{error.code, fmt::format("[peer] node '{}' is offline or cannot be reached", name_)};
     if (error.code == ErrorCode::kDeadlineExceeded)
-      return Error{error.code, fmt::format("[peer] node '{}' did not answer before the deadline", name_)};
+      return Error{error.code, fmt::format("[peer] node '{}' did not respond before the deadline", name_)};
     return error;
   }
   if (error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded)
@@ -135,7 +134,7 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
 }
 
 Result<std::unique_ptr<Peer::Lease>> Peer::lease(const Patience& patience, bool fresh) {
-  const Error dead{ErrorCode::kDisconnected, "it has stopped answering"};
+  const Error dead{ErrorCode::kDisconnected, "it stopped responding"};
   {
     const std::lock_guard lock(mutex_);
     if (!alive()) return explain(dead);
@@ -252,7 +251,7 @@ Result<Peer::Answer> Peer::relay(wire::FrameType type, std::span<const std::byte
     }
     Answer made{frame->header.type, {frame->meta.begin(), frame->meta.end()}, {}};
     if (frame->header.payload_bytes > limits::kPingPayloadBytesMax)
-      return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' answered with more than was asked for", name_)};
+      return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' sent more data than requested", name_)};
     if (frame->header.payload_bytes > 0) {
       made.payload = Buffer(frame->header.payload_bytes);
       const std::span<std::byte> pieces[] = {made.payload.span()};
@@ -261,7 +260,7 @@ Result<Peer::Answer> Peer::relay(wire::FrameType type, std::span<const std::byte
     // An ERROR with id 0 is about the connection, and ends it.
     if (frame->header.request_id != id && made.type == wire::FrameType::kError) return made;
     if (frame->header.request_id != id)
-      return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' answered a request that was not asked", name_)};
+      return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' responded to an unknown request", name_)};
     connection.broken = false;
     return made;
   });
@@ -318,7 +317,7 @@ Status Peer::push_segment(const Sha256& hash, std::string_view bytes, std::uint6
   while (true) {
     if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[peer] interrupted"};
     if (offset >= bytes.size())
-      return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' claims more of a segment than there is", name_)};
+      return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' reports more bytes than the segment has", name_)};
     const std::string_view piece = bytes.substr(offset, limits::kSegmentPieceBytes);
     const std::span<const std::byte> payload[] = {std::as_bytes(std::span(piece.data(), piece.size()))};
     auto answer = ask<wire::SegmentProgress>(wire::PutSegment{hash, bytes.size(), offset}, payload,
@@ -330,7 +329,7 @@ Status Peer::push_segment(const Sha256& hash, std::string_view bytes, std::uint6
     }
     // A peer that keeps sending us back would never let this end.
     if (answer->have_bytes <= offset && ++restarts > 3)
-      return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' does not keep the pieces of a segment", name_)};
+      return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' does not store the chunks of a segment", name_)};
     offset = answer->have_bytes;
     if (progress) progress(offset);
   }
@@ -359,7 +358,8 @@ Result<std::vector<Tensor>> Peer::answer(std::uint64_t receipt, const Patience& 
   do {
     Buffer piece;
     TIDELINE_TRY(const auto told, ask<wire::AnswerPiece>(wire::GetAnswer{receipt, done}, {}, patience, via, &piece));
-    const Error strange{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' sends another answer than it began with", name_)};
+    const Error strange{ErrorCode::kCorrupt,
+                        fmt::format("[peer] node '{}' switched to a different result during the transfer", name_)};
     if (told.offset != done) return strange;
     if (done == 0) {
       for (const wire::WireTensor& tensor : told.tensors) {
@@ -387,12 +387,12 @@ Result<std::vector<Tensor>> Peer::answer(std::uint64_t receipt, const Patience& 
 
 Status Peer::start_stream(const wire::StartStream& stream, ConstPieces inputs, const Patience& patience) {
   if (!(stream.endings.empty() && stream.gates.empty()) && !knows(wire::kCapStreamGates))
-    return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old for gates in front of its cameras", name_)};
+    return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old to apply gates to its cameras", name_)};
   if (needs_expiry(stream) && !knows(wire::kCapExpiry))
     return Error{ErrorCode::kUnsupported,
                  fmt::format("[peer] node '{}' is too old to expire repeated results; update it", name_)};
   if (stream.moment_age_ms > 0 && !asks_others())
-    return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old to keep a group of devices up", name_)};
+    return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old to supervise a group of devices", name_)};
   const auto started = ask<wire::StreamNews>(stream, inputs, patience, {});
   return started ? Status() : started.error();
 }
@@ -435,11 +435,11 @@ Peer::Pending::~Pending() {
 }
 
 Result<Peer::Line> Peer::open_line(SteadyTime deadline) {
-  if (!still_there()) return explain(Error{ErrorCode::kDisconnected, "it has stopped answering"});
+  if (!still_there()) return explain(Error{ErrorCode::kDisconnected, "it stopped responding"});
   auto opened = open(wire::ConnectionKind::kData, deadline);
   if (!opened) return explain(std::move(opened).error());
   const std::lock_guard lock(mutex_);
-  if (!alive()) return explain(Error{ErrorCode::kDisconnected, "it has stopped answering"});
+  if (!alive()) return explain(Error{ErrorCode::kDisconnected, "it stopped responding"});
   open_.push_back(opened->get());
   return Line{std::move(*opened), flows()};
 }
@@ -458,7 +458,7 @@ Result<Peer::Runs> Peer::run_line(SteadyTime deadline, const RunLine* not_this) 
   const std::lock_guard opening(line_mutex_);
   {
     const std::lock_guard lock(mutex_);
-    if (!alive()) return explain(Error{ErrorCode::kDisconnected, "it has stopped answering"});
+    if (!alive()) return explain(Error{ErrorCode::kDisconnected, "it stopped responding"});
     if (run_line_ && run_line_.get() != not_this && !run_line_->ended()) return Runs{run_line_, true};
   }
   TIDELINE_TRY(Line line, open_line(deadline));
@@ -476,7 +476,7 @@ Result<Peer::Runs> Peer::run_line(SteadyTime deadline, const RunLine* not_this) 
 
 Result<std::unique_ptr<Peer::Pending>> Peer::start(const wire::Run& run, ConstPieces payload, TensorBuffer buffer_for,
                                                    SteadyTime deadline, const CancelToken& cancel) {
-  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[peer] the caller gave up"};
+  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[peer] the client cancelled the request"};
   const RunLine* stale = nullptr;
   while (true) {
     TIDELINE_TRY(const Runs runs, run_line(deadline, stale));

@@ -100,7 +100,7 @@ Result<std::shared_ptr<Peer>> ClusterClient::peer(std::size_t node, const Patien
   soon.deadline = std::min(patience.deadline, deadline_in(std::min<Nanos>(timeout_, limits::kConnectTimeout)));
   while (slot.connecting && connected_.wait_until(lock, soon.deadline)) continue;
   if (slot.connecting)
-    return Error{ErrorCode::kDeadlineExceeded, fmt::format("[client] node '{}' did not answer before the deadline", entry.name)};
+    return Error{ErrorCode::kDeadlineExceeded, fmt::format("[client] node '{}' did not respond before the deadline", entry.name)};
   if (slot.peer && slot.peer->alive()) return slot.peer;
   slot.connecting = true;
   // A dead peer goes without the lock.
@@ -178,7 +178,7 @@ Result<Bytes> ClusterClient::bring(std::size_t node, const Sha256& hash, std::st
     return target.missing_segments({hash}, {deadline_in(timeout_), cancel}, via);
   });
   if (!missing && is_behind_others && missing.error().code == ErrorCode::kDeadlineExceeded)
-    return with_context(missing.error(), fmt::format("node '{}' is silent, or one on the way to it", name));
+    return with_context(missing.error(), fmt::format("node '{}', or a node on the route to it, cannot be reached", name));
   TIDELINE_CHECK_OK(missing);
   if (missing->empty()) return Bytes{0};
   std::function<void(std::uint64_t)> pushed;

@@ -68,7 +68,7 @@ bool RunLine::read_one(SteadyTime deadline) {
     if (!done) end(done.error());
   } catch (const std::exception&) {
     report_exception("reading a response");
-    end(Error{ErrorCode::kOverloaded, "[peer] out of memory while an answer was read"});
+    end(Error{ErrorCode::kOverloaded, "[peer] out of memory while reading a response"});
   }
   return true;
 }
@@ -99,7 +99,7 @@ Status RunLine::dispatch(const Frame& frame) {
     }
     case wire::FrameType::kResult:
     case wire::FrameType::kError: break;
-    default: return strange(fmt::format("answered with {}", wire::to_string(frame.header.type)));
+    default: return strange(fmt::format("responded with {}", wire::to_string(frame.header.type)));
   }
   std::shared_ptr<Call> call;
   {
@@ -118,9 +118,9 @@ Status RunLine::dispatch(const Frame& frame) {
     if (frame.header.type == wire::FrameType::kError && id == 0) {
       // The last word about the connection.
       const auto reason = decode<wire::RunResult>(frame);
-      return reason ? strange("ended the connection") : reason.error();
+      return reason ? strange("closed the connection") : reason.error();
     }
-    if (id == 0) return strange("answered a request that was not asked");
+    if (id == 0) return strange("responded to an unknown request");
     // An answer that comes too late.
     return channel_->skip_payload(frame, deadline_in(limits::kRequestDeadlineDefault));
   }
@@ -128,7 +128,7 @@ Status RunLine::dispatch(const Frame& frame) {
   auto received = [&]() -> Result<wire::RunResult> {
     auto result = decode<wire::RunResult>(frame);
     if (result && result->epoch != call->epoch)
-      result = strange(fmt::format("answered for plan {} instead of {}", result->epoch, call->epoch));
+      result = strange(fmt::format("responded for plan {} instead of {}", result->epoch, call->epoch));
     if (!result) {
       if (channel_->owes_payload()) connection = channel_->skip_payload(frame, call->deadline);
       return result;
@@ -170,9 +170,9 @@ Status RunLine::send(const std::shared_ptr<Call>& call, const wire::Run& run, Co
       serve(lock, std::min(call->deadline, deadline_in(kAnswerGrace / 5)),
             [&]() TIDELINE_REQUIRES(mutex_) { return has_room(call->bytes); });
     if (ended_) return *ended_;
-    if (call->cancel.cancelled()) return Error{ErrorCode::kCancelled, "[peer] the caller gave up"};
+    if (call->cancel.cancelled()) return Error{ErrorCode::kCancelled, "[peer] the client cancelled the request"};
     if (!has_room(call->bytes))
-      return Error{ErrorCode::kDeadlineExceeded, "the node had no room for the request before the deadline"};
+      return Error{ErrorCode::kDeadlineExceeded, "the node had no capacity for the request before the deadline"};
     used_ = call->began;
     --credit_requests_;
     credit_bytes_ -= std::min(call->bytes, credit_bytes_);
@@ -220,8 +220,8 @@ Result<wire::RunResult> RunLine::wait(const std::shared_ptr<Call>& call) {
       calls_.erase(call->id);
       if (!call->credited) abandoned_[call->id] = call->bytes;
       if (abandoned_.size() > limits::kAbandonedCallsMax) abandoned_.erase(abandoned_.begin());
-      call->result = call->cancel.cancelled() ? Error{ErrorCode::kCancelled, "[peer] the caller gave up"}
-                                              : Error{ErrorCode::kDeadlineExceeded, "it did not answer before the deadline"};
+      call->result = call->cancel.cancelled() ? Error{ErrorCode::kCancelled, "[peer] the client cancelled the request"}
+                                              : Error{ErrorCode::kDeadlineExceeded, "it did not respond before the deadline"};
     }
   }
   return std::move(*call->result);

@@ -15,14 +15,14 @@ RunStream::~RunStream() = default;
 Status RunStream::submit(const std::vector<TensorView>& inputs) {
   if (full())
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[client] {} requests are under way; take an answer first", tickets_.size())};
+                 fmt::format("[client] {} requests are in flight; receive a result first", tickets_.size())};
   TIDELINE_TRY(auto ticket, client_.start(inputs, options_.request));
   tickets_.push_back(std::move(ticket));
   return {};
 }
 
 Result<RunAnswer> RunStream::next() {
-  if (tickets_.empty()) return Error{ErrorCode::kNotFound, "[client] no request is under way"};
+  if (tickets_.empty()) return Error{ErrorCode::kNotFound, "[client] no request is in flight"};
   const auto ticket = std::move(tickets_.front());
   tickets_.pop_front();
   return client_.finish(*ticket);

@@ -118,7 +118,7 @@ class Session : public std::enable_shared_from_this<Session> {
     if (bytes <= room_) return true;
     const std::uint64_t more = bytes - std::exchange(room_, bytes);
     if (shared_.body_bytes.fetch_add(more) + more <= limits::kHttpBodiesBytesMax) return true;
-    fail(503, "too much is being received; ask again");
+    fail(503, "too many uploads in progress; try again");
     return false;
   }
 
@@ -145,18 +145,18 @@ class Session : public std::enable_shared_from_this<Session> {
       const auto executor = stays.get_executor();
       asio::post(executor, [self = std::move(self), response] { self->write(std::move(*response), self->keeps_alive_); });
     });
-    if (!runs) fail(503, "no thread is free; ask again");
+    if (!runs) fail(503, "no worker thread is free; try again");
   }
 
   // What the caller did wrong, if it is still there to hear it.
   void refuse(Failure failure) {
     if (failure == bhttp::error::body_limit)
-      return fail(413, fmt::format("a request may have {} bytes", shared_.settings.body_bytes_max));
+      return fail(413, fmt::format("a request may have at most {} bytes", shared_.settings.body_bytes_max));
     if (failure == bhttp::error::header_limit || failure == bhttp::error::buffer_overflow)
-      return fail(431, fmt::format("a request's head may have {} bytes", limits::kHttpHeadBytesMax));
+      return fail(431, fmt::format("request headers may have at most {} bytes", limits::kHttpHeadBytesMax));
     const bool is_gone = failure == bhttp::error::end_of_stream || failure == bhttp::error::partial_message;
     if (!is_gone && failure.category() == make_error_code(bhttp::error::bad_method).category())
-      return fail(400, "this is no HTTP request");
+      return fail(400, "not a valid HTTP request");
     stream_.close();
   }
 
@@ -304,7 +304,7 @@ class BeastServer final : public Server {
     try {
       thread_ = std::thread([this] { move_bytes(); });
     } catch (const std::system_error& thrown) {
-      return Error{ErrorCode::kOverloaded, fmt::format("[http] the system gives no thread to listen with: {}", thrown.what())};
+      return Error{ErrorCode::kOverloaded, fmt::format("[http] cannot start a listener thread: {}", thrown.what())};
     }
     return {};
   }

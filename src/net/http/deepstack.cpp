@@ -128,7 +128,7 @@ Result<Question> question_of(const Request& request) {
   TIDELINE_TRY(const std::vector<FormPart> parts, parse_form(request.header("content-type"), request.body));
   const FormPart* const image = find_part(parts, "image");
   if (image == nullptr || image->content.empty())
-    return Error{ErrorCode::kInvalidArgument, "[http] the form has no picture: send its file as the field 'image'"};
+    return Error{ErrorCode::kInvalidArgument, "[http] the form has no image: send the file in the field 'image'"};
   Question question{.picture = std::string(image->content)};
   if (const FormPart* const field = find_part(parts, "min_confidence"); field != nullptr && !field->content.empty()) {
     // Recorders format the number in the user's locale.
@@ -136,13 +136,13 @@ Result<Question> question_of(const Request& request) {
     std::replace(text.begin(), text.end(), ',', '.');
     if (!read_number(text, question.least) || !(question.least >= 0 && question.least <= 1))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[http] min_confidence is a number from 0 to 1, not '{}'", printable(field->content, 40))};
+                   fmt::format("[http] min_confidence must be a number from 0 to 1, not '{}'", printable(field->content, 40))};
   }
   if (is_from_frigate(request, parts)) question.predictions_max = kFrigatePredictionsMax;
   if (const auto limit = query_value(request.query, "max_predictions"))
     if (!read_number(*limit, question.predictions_max) || question.predictions_max == 0)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[http] max_predictions is a whole number from 1 on, not '{}'", printable(*limit, 40))};
+                   fmt::format("[http] max_predictions must be an integer of at least 1, not '{}'", printable(*limit, 40))};
   return question;
 }
 
@@ -168,7 +168,7 @@ Response answer(const VisionTask& task, const Request& request) {
                                     {"duration", duration}});
   const auto classes = seen.find("classes");
   if (classes == seen.end() || !classes->is_array() || classes->empty())
-    return refuse(500, fmt::format("[http] task '{}' answered with neither boxes nor classes", task.name));
+    return refuse(500, fmt::format("[http] task '{}' returned neither boxes nor classes", task.name));
   return reply_with_origin(seen, {{"success", true},
                                   {"label", label_of(classes->front())},
                                   {"confidence", number_of(classes->front(), "score")},
@@ -199,7 +199,7 @@ Response DeepStack::error_reply(int status, std::string_view message) {
 
 Response DeepStack::handle(const Request& request) const {
   // Any web page can make a browser post a form to this address.
-  if (request.is_cross_origin()) return refuse(403, "[http] requests from web pages of other sites are refused");
+  if (request.is_cross_origin()) return refuse(403, "[http] cross-origin requests are refused");
   std::string_view path = request.path;
   if (path.ends_with('/')) path.remove_suffix(1);
   const auto all = tasks();
@@ -213,9 +213,10 @@ Response DeepStack::handle(const Request& request) const {
   const bool is_custom = path.starts_with(kCustom);
   if (!is_scene && !is_custom && path != "/v1/vision/detection")
     return refuse(request.path.starts_with(kVision) ? 403 : 404,
-                  "[http] there are /v1/vision/detection, /v1/vision/scene, /v1/vision/custom/TASK and /v1/vision/custom/list");
+                  "[http] unknown route; the routes are /v1/vision/detection, /v1/vision/scene, /v1/vision/custom/TASK and "
+                  "/v1/vision/custom/list");
   if (request.method != "POST") {
-    Response response = refuse(405, "[http] send the picture with POST, as a form with the file 'image'");
+    Response response = refuse(405, "[http] send the image with POST, as a form with the file 'image'");
     response.headers.emplace_back("Allow", "POST");
     return response;
   }
@@ -226,8 +227,8 @@ Response DeepStack::handle(const Request& request) const {
   if (is_custom)
     return refuse(404, fmt::format("[http] no task here is named '{}'; /v1/vision/custom/list has the names",
                                    printable(path.substr(kCustom.size()))));
-  return refuse(403, is_scene ? "[http] no task here has a model that classifies pictures"
-                              : "[http] no task here has a model that finds objects");
+  return refuse(403, is_scene ? "[http] no task here has an image classification model"
+                              : "[http] no task here has an object detection model");
 }
 
 }  // namespace tideline::http

@@ -146,7 +146,7 @@ TEST_F(DeepStackTest, FaultsAreSaidAsDeepStackSaysThem) {
   const auto why = [](const Reply& reply) { return reply.body.at("error").get<std::string>(); };
   EXPECT_THAT(why(ask("/v1/vision/detection", "1.5")), HasSubstr("a number from 0 to 1, not '1.5'"));
   EXPECT_EQ(ask("/v1/vision/detection", "much").status, 400);
-  EXPECT_THAT(why(ask("/v1/vision/detection", "", "")), HasSubstr("no picture"));
+  EXPECT_THAT(why(ask("/v1/vision/detection", "", "")), HasSubstr("no image"));
   const Reply plain = reply_to({.method = "POST", .path = "/v1/vision/detection", .query = "", .headers = {}, .body = "x"});
   EXPECT_EQ(plain.status, 400);
   EXPECT_EQ(plain.body["success"], false);

@@ -78,10 +78,10 @@ Result<std::vector<FormPart>> parse_form(std::string_view content_type, std::str
   const std::string_view type = trimmed(content_type.substr(0, content_type.find(';')));
   if (!is_same_word(type, "multipart/form-data"))
     return bad_form(fmt::format("expected a form with a file (multipart/form-data), got {}",
-                                type.empty() ? "a request without a type" : "'" + printable(type) + "'"));
+                                type.empty() ? "a request without a Content-Type" : "'" + printable(type) + "'"));
   const auto boundary = parameter_of(content_type, "boundary");
   if (!boundary || boundary->empty() || boundary->size() > limits::kFormBoundaryBytesMax)
-    return bad_form(fmt::format("the form's type names no boundary of 1 to {} characters", limits::kFormBoundaryBytesMax));
+    return bad_form(fmt::format("the Content-Type has no boundary of 1 to {} characters", limits::kFormBoundaryBytesMax));
   // The first one may stand at the very beginning.
   const std::string mark = "\r\n--" + *boundary;
   std::size_t at = 0;
@@ -89,7 +89,7 @@ Result<std::vector<FormPart>> parse_form(std::string_view content_type, std::str
     at = mark.size() - kLineEnd.size();
   } else {
     at = body.find(mark);
-    if (at == std::string_view::npos) return bad_form("the form does not hold the boundary that its type names");
+    if (at == std::string_view::npos) return bad_form("the form does not contain the boundary given in its Content-Type");
     at += mark.size();
   }
   std::vector<FormPart> parts;
@@ -101,7 +101,8 @@ Result<std::vector<FormPart>> parse_form(std::string_view content_type, std::str
     // A part without a head begins with an empty line.
     const std::size_t head_end = body.substr(at, limits::kFormHeadBytesMax).find("\r\n\r\n");
     if (head_end == std::string_view::npos)
-      return bad_form(fmt::format("a part of the form has no head of at most {} bytes", limits::kFormHeadBytesMax));
+      return bad_form(
+          fmt::format("a part of the form has missing headers, or more than {} bytes of them", limits::kFormHeadBytesMax));
     const std::string_view head = body.substr(at, head_end);
     TIDELINE_TRY(FormPart part, read_head(head.substr(std::min(kLineEnd.size(), head.size()))));
     at += head_end + 2 * kLineEnd.size();

@@ -61,14 +61,14 @@ TEST(Form, WhatIsNoneIsRefused) {
   constexpr std::string_view kType = "multipart/form-data; boundary=b";
   const std::string part = "--b\r\nContent-Disposition: form-data; name=\"a\"\r\n\r\nx\r\n";
   EXPECT_THAT(why("application/x-www-form-urlencoded", "a=b"), HasSubstr("expected a form with a file"));
-  EXPECT_THAT(why("", ""), HasSubstr("without a type"));
-  EXPECT_THAT(why("multipart/form-data", part), HasSubstr("names no boundary"));
-  EXPECT_THAT(why(kType, "x"), HasSubstr("does not hold the boundary"));
+  EXPECT_THAT(why("", ""), HasSubstr("without a Content-Type"));
+  EXPECT_THAT(why("multipart/form-data", part), HasSubstr("the Content-Type has no boundary"));
+  EXPECT_THAT(why(kType, "x"), HasSubstr("does not contain the boundary"));
   EXPECT_THAT(why(kType, part), HasSubstr("ends within 'a'"));
   EXPECT_THAT(why(kType, part + "--b"), HasSubstr("ends too early"));
   EXPECT_THAT(why(kType, "--b\r\n\r\nx\r\n--b--"), HasSubstr("has no name"));
   EXPECT_THAT(why(kType, "--b\r\n" + std::string(limits::kFormHeadBytesMax, 'x') + "\r\n\r\n--b--"),
-              HasSubstr("no head of at most"));
+              HasSubstr("missing headers, or more than"));
   std::string many;
   for (std::size_t i = 0; i <= limits::kFormPartsMax; ++i) many += part;
   EXPECT_THAT(why(kType, many + "--b--"), HasSubstr("more than 64 fields"));

@@ -105,7 +105,7 @@ TEST(HttpServer, WhatIsTooLargeIsRefusedBeforeItIsRead) {
   const auto server = serve({.listen = {}, .body_bytes_max = 1000}, echo);
   const Caller large(*server);
   large.send("POST / HTTP/1.1\r\nContent-Length: 1001\r\n\r\n");
-  EXPECT_THAT(large.hear("bytes\n"), AllOf(StartsWith("HTTP/1.1 413"), HasSubstr("a request may have 1000 bytes")));
+  EXPECT_THAT(large.hear("bytes\n"), AllOf(StartsWith("HTTP/1.1 413"), HasSubstr("a request may have at most 1000 bytes")));
   const Caller chunked(*server);
   chunked.send("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n");
   for (int i = 0; i < 20; ++i) chunked.send("40\r\n" + std::string(64, 'x') + "\r\n");

@@ -110,7 +110,7 @@ Status Channel::send_frame(std::uint64_t request_id, wire::FrameType type, std::
   wire::FrameHeader header{.type = type, .request_id = request_id};
   for (const auto& piece : payload) header.payload_bytes += piece.size();
   if (meta.size() > limits::kFrameMetaBytesMax || header.payload_bytes > limits::kFramePayloadBytesMax)
-    return Error{ErrorCode::kInvalidArgument, "[wire] a frame is over its limits"};
+    return Error{ErrorCode::kInvalidArgument, "[wire] a frame exceeds the size limits"};
   head_.resize(wire::kFrameHeaderBytes);
   head_.insert(head_.end(), meta.begin(), meta.end());
   return send_encoded(header, payload, deadline, nullptr);
@@ -189,7 +189,7 @@ Result<Frame> Channel::receive(SteadyTime deadline) {
   const auto padding = rest.subspan(header.meta_bytes);
   if (wire::crc32c(rest) != header.meta_crc32c || std::ranges::any_of(padding, [](std::byte b) { return b != std::byte{0}; })) {
     corrupt_ = true;
-    return Error{ErrorCode::kCorrupt, "[wire] the meta of a frame has a wrong checksum"};
+    return Error{ErrorCode::kCorrupt, "[wire] a frame's metadata has a wrong checksum"};
   }
   begin_ += head_bytes;
   payload_left_ = header.payload_bytes;

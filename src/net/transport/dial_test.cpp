@@ -93,7 +93,7 @@ TEST(Dial, ErrorsNameEveryAddressThatWasTried) {
   ASSERT_FALSE(both);
   EXPECT_EQ(both.error().code, ErrorCode::kDeadlineExceeded);
   EXPECT_THAT(both.error().message, HasSubstr("gateway.example:7411"));
-  EXPECT_THAT(both.error().message, HasSubstr(to_string(tcp::numeric(silent.address)) + ": no answer"));
+  EXPECT_THAT(both.error().message, HasSubstr(to_string(tcp::numeric(silent.address)) + ": no response"));
   EXPECT_THAT(both.error().message, HasSubstr("127.0.0.1:1: Connection refused"));
   const auto refused = tcp::dial({at("127.0.0.1", 1), at("127.0.0.2", 1)}, host, soon(), nullptr);
   ASSERT_FALSE(refused);
@@ -214,7 +214,7 @@ TEST(PeerTimeout, AHostThatAnswersNothingIsGone) {
   const auto got = caller->receive_some({&answer, 1}, soon());
   ASSERT_FALSE(got);
   EXPECT_EQ(got.error().code, ErrorCode::kDisconnected) << got.error().message;
-  EXPECT_THAT(got.error().message, HasSubstr("does not answer any more"));
+  EXPECT_THAT(got.error().message, HasSubstr("stopped responding"));
 }
 
 }  // namespace

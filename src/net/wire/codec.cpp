@@ -20,7 +20,7 @@ void Writer::name(std::string_view value, bool may_be_empty) {
 }
 
 void Writer::text(std::string_view value, std::size_t max) {
-  require(value.size() <= max && value.size() <= std::numeric_limits<std::uint16_t>::max(), "has too long a text");
+  require(value.size() <= max && value.size() <= std::numeric_limits<std::uint16_t>::max(), "has a text that is too long");
   if (problem_ != nullptr) return;
   number(static_cast<std::uint16_t>(value.size()));
   raw(std::as_bytes(std::span(value)));
@@ -61,13 +61,13 @@ void Reader::name(std::string& value, bool may_be_empty) {
   number(size);
   const auto bytes = take(size);
   value.assign(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-  require(is_node_name(value) || (may_be_empty && value.empty()), "has a name that is none: 1 to 63 of A-Z a-z 0-9 . _ -");
+  require(is_node_name(value) || (may_be_empty && value.empty()), "has an invalid name: expected 1 to 63 of A-Z a-z 0-9 . _ -");
 }
 
 void Reader::text(std::string& value, std::size_t max) {
   std::uint16_t size = 0;
   number(size);
-  require(size <= max, "has too long a text");
+  require(size <= max, "has a text that is too long");
   const auto bytes = take(size);
   value.assign(reinterpret_cast<const char*>(bytes.data()), bytes.size());
 }

@@ -78,7 +78,7 @@ Result<std::array<std::byte, kHelloBytes>> encode_hello(const Hello& hello) {
 
 Result<Hello> decode_hello(std::span<const std::byte, kHelloBytes> bytes) {
   if (std::memcmp(bytes.data(), kHelloMagic.data(), kHelloMagic.size()) != 0) {
-    return corrupt("the peer does not speak Tideline's protocol: its first bytes are others than TIDELINE");
+    return corrupt("the peer does not speak Tideline's protocol: its first bytes are not TIDELINE");
   }
   if (load_le<std::uint32_t>(bytes.data() + kHelloCrcAt) != crc32c(bytes.first(kHelloCrcAt))) {
     return corrupt("HELLO has a wrong checksum");
@@ -198,7 +198,7 @@ Result<FrameHeader> decode_frame_header(std::span<const std::byte, kFrameHeaderB
   if (to_string(header.type) == "UNKNOWN") return corrupt("a frame has an unknown type");
   if ((header.flags & ~kFlagPayloadChecksum) != 0) return corrupt("a frame has an unknown flag");
   if (header.flags == 0 && header.payload_crc32c != 0) return corrupt("a frame has a payload checksum without its flag");
-  if (header.meta_bytes > limits::kFrameMetaBytesMax) return corrupt("a frame announces more meta than is allowed");
+  if (header.meta_bytes > limits::kFrameMetaBytesMax) return corrupt("a frame announces more metadata than is allowed");
   if (header.payload_bytes > limits::kFramePayloadBytesMax) return corrupt("a frame announces more payload than is allowed");
   return header;
 }

@@ -48,7 +48,7 @@ void visit(Codec& codec, Ref<Codec, PutSegment> message) {
   codec.number(message.offset);
   codec.require(message.total_bytes >= 1 && message.total_bytes <= limits::kSegmentBytesMax,
                 "announces an empty or too large segment");
-  codec.require(message.offset < message.total_bytes, "has an offset behind the segment's end");
+  codec.require(message.offset < message.total_bytes, "has an offset past the segment's end");
 }
 
 template <class Codec>
@@ -75,7 +75,7 @@ void visit(Codec& codec, Ref<Codec, Install> message) {
   const auto name = [](Codec& c, auto& text) { c.text(text, limits::kWireTextBytesMax); };
   codec.list(message.inputs, limits::kFrameTensorsMax, name);
   codec.list(message.outputs, limits::kFrameTensorsMax, name);
-  codec.require(has_segment || message.inputs == message.outputs, "passes on other tensors than it gets");
+  codec.require(has_segment || message.inputs == message.outputs, "forwards different tensors than it receives");
   codec.name(message.next_node, true);
   codec.message(message.next_address, limits::kWireMessageBytesMax);
   const bool last = message.stage + 1 == message.stages;
@@ -112,9 +112,9 @@ void visit(Codec& codec, Ref<Codec, Forward> message) {
     c.name(hop.node);
     c.message(hop.address, limits::kWireMessageBytesMax);
   });
-  codec.require(!message.path.empty(), "goes nowhere");
+  codec.require(!message.path.empty(), "has no destination");
   codec.number(message.inner);
-  codec.require(is_forwardable(message.inner), "carries what may not be forwarded");
+  codec.require(is_forwardable(message.inner), "carries a message that cannot be forwarded");
   codec.blob(message.meta);
 }
 
@@ -148,7 +148,7 @@ template <class Codec>
 void visit(Codec& codec, Ref<Codec, Run> message) {
   codec.number(message.epoch);
   codec.number(message.stage);
-  codec.require(message.stage < limits::kPlanStagesMax, "has a stage that no plan has");
+  codec.require(message.stage < limits::kPlanStagesMax, "has an invalid stage number");
   codec.number(message.deadline_us);
   visit_tensors(codec, message.tensors);
   if constexpr (Codec::kReading) {
@@ -185,8 +185,8 @@ void visit(Codec& codec, Ref<Codec, RunResult> message) {
     codec.require(!codings.empty() || !codec.at_end(), "has an empty list of codings");
     int previous = -1;
     for (const StageCoding& coding : codings) {
-      codec.require(coding.index > previous && coding.index < message.stages.size(), "times the codings of no stage");
-      codec.require(coding.decode_ns > 0 || coding.encode_ns > 0, "times codings that there were not");
+      codec.require(coding.index > previous && coding.index < message.stages.size(), "has coding times without a stage");
+      codec.require(coding.decode_ns > 0 || coding.encode_ns > 0, "has times for codings that did not occur");
       previous = coding.index;
       if (coding.index >= message.stages.size()) return;
       message.stages[coding.index].decode_ns = coding.decode_ns;
@@ -199,9 +199,9 @@ void visit(Codec& codec, Ref<Codec, RunResult> message) {
     if (!has_more) return;
   }
   codec.number(message.ending);
-  codec.require(message.ending <= limits::kExitsMax, "came early by no gate");
+  codec.require(message.ending <= limits::kExitsMax, "reports an early exit without a gate");
   if constexpr (Codec::kReading) {
-    codec.require(message.ending >= 1 || !codec.at_end(), "came early by no gate");
+    codec.require(message.ending >= 1 || !codec.at_end(), "reports an early exit without a gate");
     if (codec.at_end()) return;
   } else {
     if (message.caches.empty() && message.absent.empty()) return;
@@ -252,12 +252,12 @@ void visit(Codec& codec, Ref<Codec, NodeStatus> message) {
   if (ends_before(1))
     return codec.require(message.segments_dropped > 0 || message.segments_reloaded > 0, "counts segments that were not dropped");
   codec.number(message.load_ppm);
-  codec.require(message.load_ppm <= limits::kShareMax, "has a load that is none");
-  if (ends_before(2)) return codec.require(message.load_ppm > 0, "has a load that is none");
+  codec.require(message.load_ppm <= limits::kShareMax, "has an invalid load");
+  if (ends_before(2)) return codec.require(message.load_ppm > 0, "has an invalid load");
   codec.number(message.memory_max_bytes);
-  if (ends_before(3)) return codec.require(message.memory_max_bytes > 0, "has a memory limit that is none");
+  if (ends_before(3)) return codec.require(message.memory_max_bytes > 0, "has an invalid memory limit");
   codec.number(message.streams);
-  codec.require(message.streams > 0, "counts streams that there are not");
+  codec.require(message.streams > 0, "has an invalid stream count");
   codec.list(message.cameras_away, limits::kNodeConnectionsMax, [](Codec& c, auto& away) {
     c.name(away.camera);
     c.message(away.trouble, limits::kWireMessageBytesMax);
@@ -299,7 +299,7 @@ void visit(Codec& codec, Ref<Codec, MeasureModel> message) {
     c.require(file.kind <= Kind::kValue, "has a file of an unknown kind");
     c.text(file.name, limits::kNameBytesMax);
     const bool is_named = file.kind == Kind::kModel || file.kind == Kind::kData || file.kind == Kind::kValue;
-    c.require(file.name.empty() != is_named, "has a file without its name, or a name too many");
+    c.require(file.name.empty() != is_named, "has a missing or unexpected file name");
     c.hash(file.hash);
     models += file.kind == Kind::kModel ? 1 : 0;
     configs += file.kind == Kind::kConfig ? 1 : 0;
@@ -313,7 +313,7 @@ void visit(Codec& codec, Ref<Codec, MeasureModel> message) {
     c.require(!name.empty(), "has a codec without a name");
   });
   codec.number(message.time_ms);
-  codec.require(message.time_ms >= 1 && message.time_ms <= kMeasureTimeMsMax, "has a time that is none");
+  codec.require(message.time_ms >= 1 && message.time_ms <= kMeasureTimeMsMax, "has an invalid time");
 }
 
 template <class Codec>
@@ -326,12 +326,12 @@ template <class Codec>
 void visit(Codec& codec, Ref<Codec, ProfilePiece> message) {
   codec.number(message.number);
   codec.number(message.done_ppm);
-  codec.require(message.done_ppm <= limits::kShareMax, "is done with more than everything");
+  codec.require(message.done_ppm <= limits::kShareMax, "reports progress above 100 %");
   codec.message(message.what, limits::kWireMessageBytesMax);
   codec.number(message.bytes);
   codec.number(message.offset);
   codec.require(message.bytes <= limits::kConfigFileBytesMax && message.offset <= message.bytes,
-                "has a profile that is too long, or begins behind its end");
+                "has a profile that is too long, or an offset past its end");
   codec.hash(message.machine);
   codec.number(message.threads);
   codec.message(message.engine, limits::kWireMessageBytesMax);

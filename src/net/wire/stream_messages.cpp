@@ -23,7 +23,7 @@ void visit_motion_gate(Codec& codec, Ref<Codec, PictureGate> gate, bool is_plain
   codec.number(gate.cells);
   codec.number(gate.threshold);
   codec.require(gate.cells == 0 ? has_least : gate.cells <= kMotionGridSide * kMotionGridSide && gate.threshold > 0,
-                "has a motion filter with an impossible measure");
+                "has a motion filter with an invalid measure");
   visit_max_age<Codec>(codec, gate.max_age_ms);
 }
 
@@ -36,7 +36,7 @@ void visit_picture_gate(Codec& codec, Ref<Codec, PictureGate> gate) {
   if (kind != kCache) return visit_motion_gate<Codec>(codec, gate, kind == kPlainMotion);
   if constexpr (Codec::kReading) gate.cache.emplace();
   visit_cache<Codec>(codec, *gate.cache);
-  codec.require(gate.cache->distance <= 64, "has a cache with an impossible distance");
+  codec.require(gate.cache->distance <= 64, "has a cache with an invalid distance");
 }
 
 template <class Codec>
@@ -47,7 +47,7 @@ void visit(Codec& codec, Ref<Codec, StartStream> message) {
   codec.number(message.interval_us);
   codec.number(message.patience_us);
   codec.number(message.in_flight);
-  codec.require(message.interval_us >= 1 && message.patience_us >= 1, "has a stream without time");
+  codec.require(message.interval_us >= 1 && message.patience_us >= 1, "has a stream with an invalid period or timeout");
   codec.require(message.in_flight >= 1 && message.in_flight <= limits::kStreamInFlightMax,
                 "has too many requests at once, or none");
   const bool has_gates = !message.endings.empty() || !message.gates.empty();
@@ -57,7 +57,7 @@ void visit(Codec& codec, Ref<Codec, StartStream> message) {
   codec.require(flags <= 7, "has unknown flags");
   if constexpr (Codec::kReading) message.wants_pictures = (flags & 1) != 0;
   codec.number(message.picture);
-  codec.require(message.picture < limits::kFrameTensorsMax, "has its picture at no input");
+  codec.require(message.picture < limits::kFrameTensorsMax, "has an invalid input index for its image");
   visit_tensors<Codec>(codec, message.tensors);
   codec.list(message.parts, limits::kPlanHopsMax, [](Codec& c, auto& part) {
     c.list(part.way, limits::kForwardHopsMax, [](Codec& each, auto& hop) {
@@ -69,22 +69,22 @@ void visit(Codec& codec, Ref<Codec, StartStream> message) {
   codec.require(!message.parts.empty() && message.parts.front().way.empty(), "has a plan that does not begin at its node");
   codec.list(message.roots, limits::kPlanStagesMax, [](Codec& c, auto& root) { c.number(root); });
   codec.list(message.outputs, limits::kFrameTensorsMax, [](Codec& c, auto& spec) { visit_spec<Codec>(c, spec); });
-  codec.require(!message.outputs.empty(), "has a plan without an answer");
+  codec.require(!message.outputs.empty(), "has a plan without a result");
   if ((flags & 4) != 0) {
     codec.number(message.moment_age_ms);
     codec.require(message.moment_age_ms > 0 && !message.wants_pictures && message.gates.empty(),
-                  "asks cameras of other nodes for what only its own has");
+                  "has an invalid frame age, image request or gate for a multi-view stream");
   }
   if ((flags & 2) == 0) return;
   codec.list(message.endings, limits::kExitsMax, [](Codec& c, auto& ending) {
     c.list(ending, limits::kFrameTensorsMax, [](Codec& each, auto& spec) { visit_spec<Codec>(each, spec); });
-    c.require(!ending.empty(), "has an ending without an answer");
+    c.require(!ending.empty(), "has an ending without a result");
   });
   codec.list(message.gates, kPictureGatesMax, visit_picture_gate<Codec>);
   codec.require(!message.endings.empty() || !message.gates.empty(), "says that it has gates, and has none");
   const auto caches =
       std::count_if(message.gates.begin(), message.gates.end(), [](const PictureGate& gate) { return gate.cache.has_value(); });
-  codec.require(caches <= 1 && message.gates.size() - static_cast<std::size_t>(caches) <= 1, "has two gates of a kind");
+  codec.require(caches <= 1 && message.gates.size() - static_cast<std::size_t>(caches) <= 1, "has two gates of the same kind");
 }
 
 template <class Codec>
@@ -113,10 +113,11 @@ void visit_answer(Codec& codec, Ref<Codec, StreamAnswer> answer, bool with_gates
   codec.require(answer.number > 0 && answer.failed <= answer.number, "has a request without a number");
   if (answer.failed > 0) {
     visit(codec, answer.why);
-    codec.require(answer.tensors.empty() && answer.stages.empty() && answer.picture_bytes == 0, "answers what has failed");
+    codec.require(answer.tensors.empty() && answer.stages.empty() && answer.picture_bytes == 0,
+                  "has a result for a failed request");
     return;
   }
-  codec.require(answer.why == ErrorMessage{}, "says why nothing has failed");
+  codec.require(answer.why == ErrorMessage{}, "has an error for a successful request");
   codec.list(answer.stages, limits::kPlanStagesMax, [](Codec& c, auto& stage) {
     c.name(stage.node);
     c.number(stage.compute_ns);
@@ -124,12 +125,12 @@ void visit_answer(Codec& codec, Ref<Codec, StreamAnswer> answer, bool with_gates
     c.number(stage.bytes);
   });
   visit_tensors<Codec>(codec, answer.tensors);
-  for (const WireTensor& tensor : answer.tensors) codec.require(tensor.encoding == Encoding::kRaw, "has an encoded answer");
+  for (const WireTensor& tensor : answer.tensors) codec.require(tensor.encoding == Encoding::kRaw, "has an encoded result");
   codec.number(answer.picture_bytes);
   if (with_absent) visit_absent<Codec>(codec, answer.absent);
   if (!with_gates) return;
   codec.number(answer.ending);
-  codec.require(answer.ending <= limits::kExitsMax, "came early by no gate");
+  codec.require(answer.ending <= limits::kExitsMax, "reports an early exit without a gate");
   visit_cache_words<Codec>(codec, answer.caches);
   visit_cache_words<Codec>(codec, answer.gates);
 }
@@ -166,9 +167,9 @@ void visit(Codec& codec, Ref<Codec, StreamNews> message) {
     c.list(stream.answers, limits::kAnswersKeptPerSession,
            [flags](Codec& each, auto& answer) { visit_answer<Codec>(each, answer, (flags & 16) != 0, (flags & 32) != 0); });
     c.require((flags & 16) == 0 || std::any_of(stream.answers.begin(), stream.answers.end(), says_gates),
-              "says that gates have answered, and none has");
+              "has the gate flag but no gate result");
     c.require((flags & 32) == 0 || std::any_of(stream.answers.begin(), stream.answers.end(), says_absent),
-              "says that somebody was missing, and nobody was");
+              "has the flag for missing nodes but lists none");
   });
 }
 

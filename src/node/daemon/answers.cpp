@@ -59,7 +59,7 @@ Result<std::unique_ptr<KeptAnswers>> KeptAnswers::open(const std::string& folder
     answers->written_.push_back({number, folder_size(entry->path())});
     answers->written_bytes_ += answers->written_.back().bytes;
   }
-  if (error) return Error{ErrorCode::kInvalidArgument, fmt::format("the folder of answers '{}': {}", folder, error.message())};
+  if (error) return Error{ErrorCode::kInvalidArgument, fmt::format("the result folder '{}': {}", folder, error.message())};
   std::sort(answers->written_.begin(), answers->written_.end(),
             [](const Written& left, const Written& right) { return left.number < right.number; });
   return answers;
@@ -71,7 +71,7 @@ Status KeptAnswers::write(std::uint64_t number, const TensorSet& answer) {
   const auto failed = [&](const std::string& why) {
     std::error_code ignored;
     fs::remove_all(part, ignored);
-    return Error{ErrorCode::kOverloaded, "[node] the answer could not be written into the node's folder of answers: " + why};
+    return Error{ErrorCode::kOverloaded, "[node] cannot write the result to the node's result folder: " + why};
   };
   std::error_code error;
   fs::remove_all(part, error);  // of a node that was killed while it wrote
@@ -86,11 +86,11 @@ Status KeptAnswers::write(std::uint64_t number, const TensorSet& answer) {
     return !out.fail();
   };
   const std::string event = kept_event_json(fmt::format("{:x}-{:x}", start_ms_, number), node_, number, wall_ms(), answer);
-  if (!add("event.json", event)) return failed("no room, or no right to write");
+  if (!add("event.json", event)) return failed("disk full or permission denied");
   for (std::size_t i = 0; i < answer.size(); ++i) {
     const auto file = write_npy({&answer.about[i].spec, answer.bytes[i]});
     if (!file) return failed(file.error().message);
-    if (!add(fmt::format("output{}.npy", i), *file)) return failed("no room, or no right to write");
+    if (!add(fmt::format("output{}.npy", i), *file)) return failed("disk full or permission denied");
   }
   fs::rename(part, path, error);
   if (error) return failed(error.message());

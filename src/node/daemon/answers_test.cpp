@@ -118,7 +118,7 @@ TEST_F(KeptAnswersTest, AFullDiskIsTheRequestsError) {
   std::filesystem::remove_all(folder_ + "/gone");
   const auto receipt = (*answers)->keep(session_, answer_of(pool_, 1, 0));
   ASSERT_FALSE(receipt);
-  EXPECT_NE(receipt.error().message.find("folder of answers"), std::string::npos);
+  EXPECT_NE(receipt.error().message.find("result folder"), std::string::npos);
 }
 
 class NodesWithFolders : public NodesTest {
@@ -147,7 +147,7 @@ TEST_F(NodesWithFolders, TheAnswerIsThereWhenItsReceiptIs) {
   std::filesystem::remove_all(folder_ + "/answers-of-gateway");
   const auto lost = client.run(views(), {});
   ASSERT_FALSE(lost);
-  EXPECT_NE(lost.error().message.find("folder of answers"), std::string::npos) << lost.error().message;
+  EXPECT_NE(lost.error().message.find("result folder"), std::string::npos) << lost.error().message;
   std::filesystem::create_directory(folder_ + "/answers-of-gateway");
   EXPECT_TRUE(client.run(views(), {}));
 }

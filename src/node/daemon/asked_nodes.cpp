@@ -18,7 +18,7 @@ using Clock = std::chrono::steady_clock;
 constexpr std::size_t kReceiptNumbers = 2;
 
 Error ill_fitting(const std::string& name) {
-  return {ErrorCode::kInvalidArgument, fmt::format("[node] the nodes' answers of '{}' do not fit together", printable(name))};
+  return {ErrorCode::kInvalidArgument, fmt::format("[node] the nodes' results for '{}' are incompatible", printable(name))};
 }
 
 // The last dimension grows; there is one row.
@@ -47,7 +47,7 @@ Result<std::unique_ptr<AskedNodes>> AskedNodes::make(const wire::StageAsk& told,
   std::unique_ptr<AskedNodes> nodes(new AskedNodes(told, place));
   if (place.asked > limits::kNodeAskedMax)
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[node] stages here ask {} nodes at once already", place.asked - told.branches.size())};
+                 fmt::format("[node] this node is already querying {} nodes at once", place.asked - told.branches.size())};
   TIDELINE_CHECK_OK(nodes->lay_out());
   std::vector<std::string> names;
   for (const wire::StageAsk::Branch& branch : told.branches) names.push_back(branch.node);
@@ -65,7 +65,7 @@ Status AskedNodes::lay_out() {
       all += bytes;
       if (all > place_.bytes_max)
         return Error{ErrorCode::kOverloaded,
-                     fmt::format("[node] the nodes' answers together are above the limit of {}", format_bytes(place_.bytes_max))};
+                     fmt::format("[node] the nodes' combined results exceed the limit of {}", format_bytes(place_.bytes_max))};
       const auto known =
           std::find_if(made_.begin(), made_.end(), [&](const Made& made) { return made.spec.name == answers[a].name; });
       if (known == made_.end()) {
@@ -127,13 +127,13 @@ Result<AskedNodes::Outcome> AskedNodes::ask(TensorSet there, BufferPool& buffers
     const MutexLock lock(mutex_);
     said = fork_->join(std::move(calls), until, cancel);
   }
-  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[node] the caller gave up"};
+  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[node] the client cancelled the request"};
   std::vector<wire::Absent> missing;
   for (std::size_t i = 0; i < said.size(); ++i)
     if (is_asked[i] && !said[i]) missing.push_back(absent_node(told_.branches[i].node, said[i].error()));
   absent.insert(absent.end(), missing.begin(), missing.end());
   if (missing.empty() && std::count(is_asked.begin(), is_asked.end(), true) == 0)
-    return Error{ErrorCode::kInvalidArgument, "[node] the request has nothing for any of the nodes that it asks"};
+    return Error{ErrorCode::kInvalidArgument, "[node] the request has no input for any of its target nodes"};
   if (std::none_of(said.begin(), said.end(), [](const Result<Said>& one) { return one.has_value(); }))
     return with_tag(nobody_answers(missing));
   return join(said, buffers);
@@ -156,7 +156,7 @@ Result<AskedNodes::Said> AskedNodes::call(std::size_t branch, const TensorSet& s
       return tensor.spec.dtype == spec.dtype && tensor.spec.shape == spec.shape;
     };
     if (!std::equal(said.tensors.begin(), said.tensors.end(), told.answers.begin(), told.answers.end(), is_awaited))
-      return Error{ErrorCode::kCorrupt, "[node] it has kept something else than the plan says"};
+      return Error{ErrorCode::kCorrupt, "[node] the result that it stored does not match the plan"};
     return said;
   }
   for (bool is_again = false;; is_again = true) {
@@ -188,14 +188,14 @@ Result<AskedNodes::Said> AskedNodes::run(std::size_t branch, Peer& peer, const T
                                             tensor.shape == told.answers[position].shape);
     if (tensor.index != position || position != said.tensors.size() || !is_awaited || bytes > place_.bytes_max ||
         tensor.encoding != wire::Encoding::kRaw)
-      return Error{ErrorCode::kCorrupt, "[node] its answer is not what the plan says"};
+      return Error{ErrorCode::kCorrupt, "[node] its result does not match the plan"};
     Buffer buffer(tensor.bytes);
     said.tensors.push_back({{"", tensor.dtype, tensor.shape}, std::move(buffer)});
     return said.tensors.back().data.span();
   };
   TIDELINE_TRY(wire::RunResult result, peer.run(run, sent.bytes, buffer_for, until, cancel, nullptr));
   if (result.ending > told_.endings || (!is_answer() && said.tensors.size() != told.answers.size()))
-    return Error{ErrorCode::kCorrupt, "[node] its answer is not what the plan says"};
+    return Error{ErrorCode::kCorrupt, "[node] its result does not match the plan"};
   said.ending = result.ending;
   said.timings = std::move(result.stages);
   return said;

@@ -109,7 +109,7 @@ TEST_F(AskedNodesTest, WhatTheySayTogetherIsThereAndWhoIsMissingIsNamed) {
   const auto nobody = ask(client);
   ASSERT_FALSE(nobody);
   EXPECT_EQ(nobody.error().code, ErrorCode::kDisconnected);
-  EXPECT_THAT(nobody.error().message, HasSubstr("nobody answers: gateway: "));
+  EXPECT_THAT(nobody.error().message, HasSubstr("no node responded: gateway: "));
 }
 
 TEST_F(AskedNodesTest, PartsOfOneNameStandBehindOneAnother) {
@@ -167,15 +167,15 @@ TEST_F(AskedNodesTest, PlansThatCannotWorkAreRefused) {
   };
   wire::StageGate wide = both("all", "all");
   wide.ask->branches[1].answers[0].shape = {2, 1};
-  refused({wide}, "do not fit together");
-  refused({both("present", "right")}, "do not fit together");
+  refused({wide}, "are incompatible");
+  refused({both("present", "right")}, "are incompatible");
   wire::StageGate last{.ending = wire::StageGate::kAsks, .tensors = {"x"}};
   last.ask = wire::StageAsk{.what = wire::StageAsk::What::kAnswer};
   last.ask->branches.push_back({.node = "server", .address = to_string(options_[2].listen), .stage = 5, .sends = {0}});
-  refused({last, both()}, "behind the answer");
+  refused({last, both()}, "continues after");
   wire::StageGate huge = both();
   huge.ask->branches[1].answers[0].shape = {1, static_cast<std::int64_t>(request_bytes_ / sizeof(float))};
-  refused({huge}, "above the limit");
+  refused({huge}, "exceed the limit");
 }
 
 TEST_F(AskedNodesTest, AnOldNodeIsNamed) {
@@ -184,7 +184,7 @@ TEST_F(AskedNodesTest, AnOldNodeIsNamed) {
   const Status deployed = deploy(client, {both()}, {"left"});
   ASSERT_FALSE(deployed);
   EXPECT_EQ(deployed.error().code, ErrorCode::kUnsupported);
-  EXPECT_THAT(deployed.error().message, HasSubstr("node 'old' is too old to ask several nodes"));
+  EXPECT_THAT(deployed.error().message, HasSubstr("node 'old' is too old to query several nodes"));
 }
 
 class AskedAtAllowed : public AskedNodesTest {

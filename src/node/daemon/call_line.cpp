@@ -73,7 +73,7 @@ class OutgoingCall final : public Outgoing {
   }
   void dropped(const Error& error) override { drop(error, false); }
   std::optional<Error> over(SteadyTime now) const override {
-    if (cancel_.cancelled()) return Error{ErrorCode::kCancelled, "[node] the caller gave up"};
+    if (cancel_.cancelled()) return Error{ErrorCode::kCancelled, "[node] the client cancelled the request"};
     if (now >= deadline_)
       return Error{ErrorCode::kDeadlineExceeded, "[node] the deadline passed before the next node was called"};
     return std::nullopt;
@@ -126,7 +126,7 @@ CallLine::CallLine(NodeCore& core, std::shared_ptr<Peer> peer, Peer::Line line)
 CallLine::~CallLine() {
   {
     const MutexLock lock(mutex_);
-    if (!broken_) broken_ = Error{ErrorCode::kDisconnected, "the connection has ended"};
+    if (!broken_) broken_ = Error{ErrorCode::kDisconnected, "the connection was closed"};
     changed_.notify_all();
   }
   shut_down();
@@ -170,7 +170,7 @@ void CallLine::call(std::unique_ptr<Request> request) {
     if (!ended) calls_.emplace(id, std::move(entry));
   }
   if (ended)
-    return Request::fail(std::move(entry.request), peer_->explain({ErrorCode::kDisconnected, "the connection has ended"}));
+    return Request::fail(std::move(entry.request), peer_->explain({ErrorCode::kDisconnected, "the connection was closed"}));
   outbox_.post(std::move(outgoing));
   linger();
 }
@@ -224,12 +224,10 @@ void CallLine::expire(SteadyTime now) {
       if (entry.request->cancel.cancelled()) {
         if (!entry.cancelled) entry.cancelled = now;
         if (now - *entry.cancelled > kCancelGrace)
-          over.emplace_back(id, Error{ErrorCode::kCancelled, "[node] the caller gave up"});
+          over.emplace_back(id, Error{ErrorCode::kCancelled, "[node] the client cancelled the request"});
       } else if (now > entry.request->deadline + kDeadlineGrace) {
-        over.emplace_back(id,
-                          Error{ErrorCode::kDeadlineExceeded, fmt::format("[node] the next node '{}' did not answer before the "
-                                                                          "deadline",
-                                                                          peer_->name())});
+        over.emplace_back(id, Error{ErrorCode::kDeadlineExceeded,
+                                    fmt::format("[node] the next node '{}' did not respond before the deadline", peer_->name())});
       }
     }
   }
@@ -280,7 +278,7 @@ Status CallLine::read_one(SteadyTime deadline, bool reader) {
     return frame.error().code == ErrorCode::kDeadlineExceeded ? Status() : Status(frame.error());
   } catch (const std::exception& error) {
     log(LogLevel::kError, fmt::format("the connection to next node '{}' ended: {}", peer_->name(), error.what()));
-    return Error{ErrorCode::kDisconnected, "the connection has ended"};
+    return Error{ErrorCode::kDisconnected, "the connection was closed"};
   }
 }
 
@@ -297,7 +295,7 @@ void CallLine::read() {
     if (!read && !broken_) broken_ = read.error();
   }
   const Error reason =
-      broken_->code == ErrorCode::kCorrupt ? *broken_ : Error{ErrorCode::kDisconnected, "the connection has ended"};
+      broken_->code == ErrorCode::kCorrupt ? *broken_ : Error{ErrorCode::kDisconnected, "the connection was closed"};
   lock.unlock();
   shut_down();
   end(peer_->explain(reason));
@@ -314,10 +312,10 @@ Status CallLine::handle(const Frame& frame, bool reader) {
     case wire::FrameType::kError: break;
     default:
       return Error{ErrorCode::kCorrupt,
-                   fmt::format("[node] node '{}' answered with {}", peer_->name(), wire::to_string(frame.header.type))};
+                   fmt::format("[node] node '{}' responded with {}", peer_->name(), wire::to_string(frame.header.type))};
   }
   auto entry = take(frame.header.request_id);
-  if (!entry && frame.header.request_id == 0) return Error{ErrorCode::kDisconnected, "the next node ended the connection"};
+  if (!entry && frame.header.request_id == 0) return Error{ErrorCode::kDisconnected, "the next node closed the connection"};
   if (!entry) {
     // Nobody waits for it any more.
     if (const auto bytes = forget(frame.header.request_id)) outbox_.give_back(*bytes);
@@ -364,21 +362,22 @@ Status CallLine::handle_result(const Frame& frame, Entry entry, SteadyTime arriv
   };
   auto result = decode<wire::RunResult>(frame);
   if (!result) return give_up(result.error());
-  if (result->epoch != request->epoch()) return give_up({ErrorCode::kCorrupt, "[node] the next node answered for another plan"});
+  if (result->epoch != request->epoch())
+    return give_up({ErrorCode::kCorrupt, "[node] the next node responded for a different plan"});
   if (result->stages.size() + request->timings.size() >= limits::kPlanHopsMax)
     return give_up({ErrorCode::kCorrupt, "[node] the next node reports too many stages"});
   if (result->ending > request->stage->early_answers())
-    return give_up({ErrorCode::kCorrupt, "[node] the next node answered by a gate that the plan has not"});
+    return give_up({ErrorCode::kCorrupt, "[node] the next node reports a gate that is not in the plan"});
   if (!result->caches.empty() && !request->stage->hears_caches())
-    return give_up({ErrorCode::kCorrupt, "[node] the next node speaks of caches that the plan has not"});
+    return give_up({ErrorCode::kCorrupt, "[node] the next node reports caches that are not in the plan"});
   if (!result->absent.empty())
-    return give_up({ErrorCode::kCorrupt, "[node] the next node misses others that the plan does not ask"});
+    return give_up({ErrorCode::kCorrupt, "[node] the next node reports missing nodes that are not in the plan"});
   // An early answer goes home as it is.
   const std::shared_ptr<Stage> then = result->ending == 0 ? request->stage->on_answer() : nullptr;
   if (then && result->tensors.size() != then->inputs().size())
-    return give_up({ErrorCode::kCorrupt, "[node] the next node's result is not what the next stage takes"});
+    return give_up({ErrorCode::kCorrupt, "[node] the next node's result does not match the next stage's input"});
   if (std::max(frame.header.payload_bytes, decoded_bytes(result->tensors)) > core_.options.request_bytes)
-    return give_up({ErrorCode::kOverloaded, "[node] the result is above --request-bytes"});
+    return give_up({ErrorCode::kOverloaded, "[node] the result exceeds --request-bytes"});
 
   const std::shared_ptr<Upstream> upstream = request->from();
   upstream->outbox().wait_below(limits::kAnswersWaitingMax);

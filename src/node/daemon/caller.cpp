@@ -58,13 +58,13 @@ Result<CancelToken> Caller::begin(const void* connection, std::uint64_t id) {
   const auto early = std::find_if(early_cancels_.begin(), early_cancels_.end(), [&](const auto& e) { return e.id == id; });
   if (early != early_cancels_.end()) {
     early_cancels_.erase(early);
-    return Error{ErrorCode::kCancelled, "[node] the caller gave the request up before it arrived"};
+    return Error{ErrorCode::kCancelled, "[node] the client cancelled the request before it arrived"};
   }
   if (running_.size() >= limits::kNodeRequestsPerCallerMax)
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[node] {} requests of this caller are under way, the most there may be", running_.size())};
+                 fmt::format("[node] this client has reached the limit of {} requests in flight", running_.size())};
   if (find_running(connection, id) != running_.end())
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[node] request {} of this connection is still under way", id)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[node] request {} of this connection is still in flight", id)};
   return running_.emplace_back(Running{connection, id, CancelToken()}).token;
 }
 
@@ -145,8 +145,9 @@ Result<std::shared_ptr<Caller>> Callers::join(const wire::Hello& hello) {
   if (hello.role == wire::Role::kNode)
     for (const auto& other : of_session(hello.session))
       if (other->ways()->lead_to(hello.name))
-        return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("[node] the way of this session leads from here to '{}' and back: a ring", hello.name)};
+        return Error{
+            ErrorCode::kInvalidArgument,
+            fmt::format("[node] the route of this session leads to '{}' and back to this node: routing loop", hello.name)};
   const std::lock_guard lock(mutex_);
   std::weak_ptr<Caller>& known = callers_[{hello.session, hello.role, hello.name}];
   auto caller = known.lock();

@@ -223,9 +223,9 @@ TEST_F(CodingTest, AWrongCodecFromAPeerIsATypedErrorAndTheConnectionGoesOn) {
   };
   const Buffer good = *encode(int8, view(inputs_[0]));
   refused(send(inputs_[0].data.span(), *wire::wire_tensor(0, spec.dtype, spec.shape)), ErrorCode::kInvalidArgument,
-          "comes raw, but the plan says int8");
+          "arrived raw, but the plan expects int8");
   refused(send_coded(encode({Scheme::kFloat16, Packing::kNone}, view(inputs_[0]))->span()), ErrorCode::kInvalidArgument,
-          "came as fp16, but the plan says int8");
+          "arrived as fp16, but the plan expects int8");
   // Another shape inside than outside.
   TensorSpec other = spec;
   std::swap(other.shape[1], other.shape[2]);
@@ -242,7 +242,7 @@ TEST_F(CodingTest, AWrongCodecFromAPeerIsATypedErrorAndTheConnectionGoesOn) {
   Tensor smooth{spec, Buffer(inputs_[0].data.size())};
   std::memset(smooth.data.data(), 0, smooth.data.size());
   refused(send_coded(encode({Scheme::kInt8, Packing::kZstd}, view(smooth))->span()), ErrorCode::kInvalidArgument,
-          "came as int8+zstd");
+          "arrived as int8+zstd");
   // The same connection still serves.
   EXPECT_TRUE(send_coded(good.span()));
 }
@@ -266,7 +266,7 @@ TEST_F(CodingTest, APeerThatKnowsNoCodecsIsAskedForNone) {
   const auto unshared = client.deploy(*model_, chain_, split, CancelToken(), {}, {{"old", {.compute_ppm = 1000}}});
   ASSERT_FALSE(unshared);
   EXPECT_EQ(unshared.error().code, ErrorCode::kUnsupported);
-  EXPECT_NE(unshared.error().message.find("too old to keep shares"), std::string::npos) << unshared.error().message;
+  EXPECT_NE(unshared.error().message.find("too old to reserve capacity"), std::string::npos) << unshared.error().message;
   split.codecs = {"fp16", "fp16", "raw", "raw"};
   const auto refused = deploy(client, split);
   ASSERT_FALSE(refused);

@@ -27,7 +27,7 @@ Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const Cancel
         place.beyond_share ? shared_->waiting.size() : static_cast<std::size_t>(std::distance(shared_->waiting.begin(), behind));
     if (ahead >= waiting_max)
       return Error{ErrorCode::kOverloaded,
-                   fmt::format("[node] {} requests are waiting already; send fewer at once", waiting_max)};
+                   fmt::format("[node] the queue is full ({} requests); send fewer at once", waiting_max)};
     place.ticket = shared_->next_ticket++;
     shared_->waiting.insert(place);
     if (!place.beyond_share) interrupted = shared_->wanted;
@@ -64,7 +64,7 @@ Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const Cancel
   // The turn may have been ours: pass it on.
   shared_->changed.notify_all();
   if (cancel.cancelled())
-    return Error{ErrorCode::kCancelled, "[node] the caller gave up while the request waited for the engine"};
+    return Error{ErrorCode::kCancelled, "[node] the client cancelled the request while it waited for the engine"};
   return Error{ErrorCode::kDeadlineExceeded, "[node] the deadline passed while the request waited for the engine"};
 }
 

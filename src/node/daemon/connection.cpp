@@ -194,7 +194,8 @@ void NodeConnection::serve_control() {
         continue;
       }
       if (silence && !silence->is_over(caller_->received_bytes())) continue;
-      log(LogLevel::kInfo, fmt::format("caller '{}' at {} has fallen silent", caller_->name(), channel_.connection().peer()));
+      log(LogLevel::kInfo,
+          fmt::format("client '{}' at {} stopped sending heartbeats", caller_->name(), channel_.connection().peer()));
       return;
     }
     heard(std::chrono::steady_clock::now());
@@ -211,8 +212,8 @@ Status NodeConnection::handle_control(const Frame& frame) {
       const auto ping = decode<wire::Ping>(frame);
       if (!ping) return refuse(frame, ping.error());
       if (frame.header.payload_bytes > 0 || ping->reply_bytes > 0)
-        return refuse(frame,
-                      Error{ErrorCode::kInvalidArgument, "[node] only heartbeats here: bulk belongs on a DATA connection"});
+        return refuse(frame, Error{ErrorCode::kInvalidArgument,
+                                   "[node] a CONTROL connection carries only heartbeats: send bulk data on a DATA connection"});
       caller_->has_beaten();
       return send(id, wire::Pong{}, {}, deadline);
     }
@@ -229,7 +230,7 @@ Status NodeConnection::handle_control(const Frame& frame) {
     }
     case wire::FrameType::kGoodbye: return channel_.skip_payload(frame, deadline);
     default:
-      return refuse(frame, Error{ErrorCode::kInvalidArgument, fmt::format("[node] {} does not belong on a CONTROL connection",
+      return refuse(frame, Error{ErrorCode::kInvalidArgument, fmt::format("[node] {} is not allowed on a CONTROL connection",
                                                                           wire::to_string(frame.header.type))});
   }
 }

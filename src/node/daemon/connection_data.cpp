@@ -115,8 +115,7 @@ Status NodeConnection::handle(const Frame& frame, SteadyTime arrived, bool pipel
       return send(id, wire::Uninstalled{static_cast<std::uint32_t>(caller_->uninstall(request->epoch))}, {}, deadline);
     }
     default:
-      return refuse(frame, Error{ErrorCode::kInvalidArgument, fmt::format("[node] {} is not for a node to receive on a DATA "
-                                                                          "connection",
+      return refuse(frame, Error{ErrorCode::kInvalidArgument, fmt::format("[node] a node does not accept {} on a DATA connection",
                                                                           wire::to_string(frame.header.type))});
   }
 }
@@ -142,11 +141,11 @@ Status NodeConnection::handle_get_answer(const Frame& frame) {
   const auto answer = core_.answers->find(caller_->session(), request->number);
   if (!answer)
     return refuse(id,
-                  Error{ErrorCode::kNotFound, "[node] this answer is not here any more: fetch answers soon after they are kept"});
+                  Error{ErrorCode::kNotFound, "[node] the stored result has expired: fetch results soon after they are stored"});
   auto tensors = announce(*answer);
   if (!tensors) return refuse(id, tensors.error());
   if (request->offset > answer->total_bytes())
-    return refuse(id, Error{ErrorCode::kInvalidArgument, "[node] an answer is asked for from behind its end"});
+    return refuse(id, Error{ErrorCode::kInvalidArgument, "[node] the requested offset is past the end of the result"});
   // One run of bytes through all tensors.
   std::vector<std::span<const std::byte>> pieces;
   std::uint64_t skip = request->offset;
@@ -164,13 +163,13 @@ Status NodeConnection::handle_hire(const Frame& frame) {
   const auto request = decode<wire::HireWorkers>(frame);
   if (!request) return refuse(frame, request.error());
   const std::uint64_t id = frame.header.request_id;
-  if (hired_) return refuse(id, Error{ErrorCode::kOverloaded, "[node] this connection has its workers already"});
+  if (hired_) return refuse(id, Error{ErrorCode::kOverloaded, "[node] this connection already has training workers"});
   auto hired = HiredWorkers::start(core_.options, *request, core_.worker_processes,
                                    [this] { return core_.stopping || channel_.connection().ended(); });
   if (!hired) return refuse(id, hired.error());
   hired_ = std::move(*hired);
   has_hired_ = true;
-  log(LogLevel::kInfo, fmt::format("{} worker(s) of training for {}", request->count, channel_.connection().peer()));
+  log(LogLevel::kInfo, fmt::format("{} training worker(s) for {}", request->count, channel_.connection().peer()));
   return send(id, wire::WorkersHired{hired_->ports()}, {}, transfer_deadline(0));
 }
 
@@ -251,8 +250,7 @@ Status NodeConnection::handle_forward(const Frame& frame) {
 }
 
 Status NodeConnection::check_video(const Codec& codec) const {
-  if (core_.options.video == nullptr)
-    return Error{ErrorCode::kUnsupported, "[node] this node makes no pictures of cameras' video"};
+  if (core_.options.video == nullptr) return Error{ErrorCode::kUnsupported, "[node] this node cannot decode camera video"};
   return core_.options.video->check(codec);
 }
 
@@ -272,8 +270,8 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
     for (const Codec& codec : {program.codec_in, program.codec_out})
       if (!is_known(codec) && !is_of_camera(codec))
         return Error{ErrorCode::kUnsupported,
-                     fmt::format("[node] stage {} wants a codec (scheme {}, packing {}) that this node does not know", program.id,
-                                 static_cast<int>(codec.scheme), static_cast<int>(codec.packing))};
+                     fmt::format("[node] stage {} requires a codec (scheme {}, packing {}) that this node does not support",
+                                 program.id, static_cast<int>(codec.scheme), static_cast<int>(codec.packing))};
     std::shared_ptr<LoadedSegment> segment;
     if (program.segment) {
       TIDELINE_TRY(segment, core_.segments.load(*program.segment));
@@ -310,9 +308,9 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
     if (program.on_answer) {
       const auto before = made.find(program.after);
       if (before == made.end() || before->second->next() == nullptr || before->second->on_answer())
-        return Error{
-            ErrorCode::kInvalidArgument,
-            fmt::format("[node] stage {} waits for the answer to stage {}, which calls nobody here", program.id, program.after)};
+        return Error{ErrorCode::kInvalidArgument,
+                     fmt::format("[node] stage {} waits for the response to stage {}, which calls no other node", program.id,
+                                 program.after)};
       before->second->set_on_answer(stage);
     }
     made[program.id] = std::move(stage);
@@ -321,7 +319,7 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
   for (const wire::ProgramStage& program : stages)
     log(LogLevel::kInfo, fmt::format("installed stage {} of plan {}: {}", program.id, epoch,
                                      program.segment         ? "segment " + program.segment->hex().substr(0, 12)
-                                     : program.gates.empty() ? std::string("passes on")
+                                     : program.gates.empty() ? std::string("forwards")
                                                              : std::string("gates")));
   return load_ns;
 }
@@ -344,29 +342,29 @@ Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool p
   if (!stage)
     return fail({ErrorCode::kNotFound, fmt::format("[node] plan {} is not installed here; install it again", run->epoch)});
   if (stage->fires_on_answer())
-    return fail({ErrorCode::kInvalidArgument, fmt::format("[node] stage {} takes answers and no requests", run->stage)});
+    return fail({ErrorCode::kInvalidArgument, fmt::format("[node] stage {} accepts responses, not requests", run->stage)});
   if (core_.draining) return fail({ErrorCode::kOverloaded, "[node] this node is shutting down"});
   // Also of what it becomes once it is decoded.
   const std::uint64_t bytes = std::max(frame.header.payload_bytes, decoded_bytes(run->tensors));
   if (bytes > core_.options.request_bytes)
-    return fail({ErrorCode::kOverloaded, fmt::format("[node] a request of {} is above the limit of {} (--request-bytes)",
+    return fail({ErrorCode::kOverloaded, fmt::format("[node] a request of {} exceeds the limit of {} (--request-bytes)",
                                                      format_bytes(bytes), format_bytes(core_.options.request_bytes))});
   if (run->tensors.size() != stage->inputs().size())
-    return fail({ErrorCode::kInvalidArgument, "[node] a request must bring each input of its stage once, in order"});
+    return fail({ErrorCode::kInvalidArgument, "[node] a request must contain each input of its stage once, in order"});
   if (run->deadline_us == 0) return fail({ErrorCode::kDeadlineExceeded, "[node] the deadline has passed already"});
 
   TensorSet& inputs = (*request)->tensors;
   const auto buffer_for = [&](std::size_t position, const wire::WireTensor& tensor) -> Result<std::span<std::byte>> {
     TIDELINE_CHECK_OK(stage->accepts(tensor));
     if (tensor.index != position)
-      return Error{ErrorCode::kInvalidArgument, "[node] a request must bring each input of its stage once, in order"};
+      return Error{ErrorCode::kInvalidArgument, "[node] a request must contain each input of its stage once, in order"};
     BufferPool::Lent lent;
     try {
       lent = core_.buffers.take(tensor.bytes);
     } catch (const std::bad_alloc&) {
-      return Error{
-          ErrorCode::kOverloaded,
-          fmt::format("[node] no memory left for a tensor of {}; try again later or ask for less", format_bytes(tensor.bytes))};
+      return Error{ErrorCode::kOverloaded,
+                   fmt::format("[node] out of memory for a tensor of {}; try again later or send a smaller request",
+                               format_bytes(tensor.bytes))};
     }
     inputs.add({stage->inputs()[position], tensor.dtype, tensor.shape}, lent.bytes, std::move(lent.owner), tensor.encoding);
     return lent.bytes;

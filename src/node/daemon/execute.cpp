@@ -59,7 +59,7 @@ Status recall(Request& request, const Stage& stage, NodeCore& core) {
     std::array<std::int64_t, 3> numbers{};
     const std::string& name = stage.inputs()[i];
     if (inputs.about[i].spec != wire::KeptInput::spec(name))
-      return Error{ErrorCode::kInvalidArgument, "[node] a request must name what it reads of this node by three numbers"};
+      return Error{ErrorCode::kInvalidArgument, "[node] a request must identify retained tensors by three numbers"};
     std::memcpy(numbers.data(), inputs.bytes[i].data(), sizeof(numbers));
     const auto number = static_cast<std::uint64_t>(numbers[0]);
     const auto place = static_cast<std::uint64_t>(numbers[1]);
@@ -74,7 +74,8 @@ Status recall(Request& request, const Stage& stage, NodeCore& core) {
     }
     const auto answer = core.answers->find(session, number);
     if (!answer || place >= answer->size())
-      return Error{ErrorCode::kInvalidArgument, "[node] what the request reads is not kept here any more; begin again"};
+      return Error{ErrorCode::kInvalidArgument,
+                   "[node] the retained tensors that the request reads have expired; restart the request"};
     inputs.about[i] = answer->about[place];
     inputs.about[i].spec.name = name;
     inputs.bytes[i] = answer->bytes[place];

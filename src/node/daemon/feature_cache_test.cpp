@@ -174,7 +174,7 @@ TEST_F(FeatureCacheTest, AnOldNodeOnTheWayHomeIsNamed) {
   const Status refused = deploy_cached(client, all_on("gateway"), {{.after = 1, .size = 10}});
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::kUnsupported);
-  EXPECT_THAT(refused.error().message, HasSubstr("too old for a cache of features"));
+  EXPECT_THAT(refused.error().message, HasSubstr("too old for a feature cache"));
 }
 
 class SmallMemory : public FeatureCacheTest {
@@ -187,7 +187,7 @@ TEST_F(SmallMemory, ACacheCountsAgainstTheNodesMemory) {
   const Status refused = deploy_cached(client, plan(), {{.after = 1, .size = 1'000'000}});
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::kOverloaded);
-  EXPECT_THAT(refused.error().message, HasSubstr("a cache of 1000000 answers needs"));
+  EXPECT_THAT(refused.error().message, HasSubstr("a cache of 1000000 results needs"));
   EXPECT_TRUE(deploy_cached(client, plan(), {{.after = 1, .size = 100}}));
 }
 

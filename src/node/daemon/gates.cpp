@@ -43,7 +43,7 @@ Result<std::shared_ptr<StageGates>> StageGates::make(const wire::ProgramStage& p
     gate.rule = {.measure = static_cast<ExitMeasure>(told.measure), .threshold = told.threshold};
     for (const auto& one : told.classes) gate.rule.classes.push_back({one.index, one.threshold});
     if (made->answers_last())
-      return Error{ErrorCode::kInvalidArgument, "[node] a stage goes on behind the answer to its request"};
+      return Error{ErrorCode::kInvalidArgument, "[node] a stage continues after its request's final result"};
     // The head reads plain numbers.
     if (told.before || !codec.is_raw() || made->gates_.empty() || (told.ask && there != told.tensors)) {
       TIDELINE_TRY(gate.before, piece(told.before, there, told.tensors, codec, {}));
@@ -58,7 +58,7 @@ Result<std::shared_ptr<StageGates>> StageGates::make(const wire::ProgramStage& p
     }
     if (told.cache) {
       const Bytes bytes = told.cache->size * FeatureCache::bytes_each(*told.cache);
-      TIDELINE_TRY(auto room, memory.set_aside(bytes, fmt::format("a cache of {} answers", told.cache->size)));
+      TIDELINE_TRY(auto room, memory.set_aside(bytes, fmt::format("a cache of {} results", told.cache->size)));
       gate.cache = std::make_shared<FeatureCache>(*told.cache, std::move(room));
       made->gates_.push_back(std::move(gate));
       continue;

@@ -203,7 +203,7 @@ TEST_F(GatesTest, AnOldNodeOnTheWayHomeIsNamed) {
   const Status refused = deploy_gated(client, plan, 1, 1);
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::kUnsupported);
-  EXPECT_THAT(refused.error().message, HasSubstr("node 'old' is too old to let requests leave early"));
+  EXPECT_THAT(refused.error().message, HasSubstr("node 'old' is too old for early exits"));
 }
 
 TEST_F(GatesTest, AnAnswerThatIsWantedElsewhereComesByNoGate) {

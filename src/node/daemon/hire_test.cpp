@@ -73,7 +73,7 @@ TEST_F(HireTest, ANodeWithoutDataOrWithABrokenProgramSaysSo) {
   RawCaller server = caller(2);
   const auto none = server.ask<wire::WorkersHired>(1, wire::HireWorkers{.data = "npy:digits"});
   EXPECT_EQ(none.error().code, ErrorCode::kUnsupported);
-  EXPECT_THAT(none.error().message, HasSubstr("node 'server' does not train: start it with --train DIR"));
+  EXPECT_THAT(none.error().message, HasSubstr("training is disabled on node 'server': start it with --train DIR"));
   RawCaller gateway = caller(1);
   EXPECT_EQ(gateway.ask<wire::WorkersHired>(1, wire::HireWorkers{.data = "npy:digits"}).error().code, ErrorCode::kDisconnected);
   EXPECT_TRUE(gateway.ask<wire::NodeStatus>(2, wire::GetStatus{}));

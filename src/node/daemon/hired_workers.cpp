@@ -25,11 +25,11 @@ Status check_data_name(const std::string& data) {
                  fmt::format("[node] the data '{}' {}; write idx:, npy: or images: and a name in the node's folder of data",
                              printable(data), why)};
   };
-  if (kind == kKinds.end()) return wrong("are of no kind that is known");
+  if (kind == kKinds.end()) return wrong("have an unknown format");
   const std::filesystem::path name(data.substr(kind->size()));
   if (name.empty() || data.find('\0') != std::string::npos) return wrong("have no name");
   if (name.is_absolute() || std::any_of(name.begin(), name.end(), [](const auto& part) { return part == ".."; }))
-    return wrong("lead out of the folder");
+    return wrong("are outside the data folder");
   return {};
 }
 
@@ -39,13 +39,15 @@ Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& opt
                                                           std::atomic<std::uint32_t>& running,
                                                           const std::function<bool()>& is_over) {
   if (options.train_folder.empty())
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("[node] node '{}' does not train: start it with --train DIR, the folder of its data", options.name)};
+    return Error{
+        ErrorCode::kUnsupported,
+        fmt::format("[node] training is disabled on node '{}': start it with --train DIR, its data folder", options.name)};
   TIDELINE_CHECK_OK(check_data_name(request.data));
   if (++running > limits::kNodeWorkerProcessesMax) {
     --running;
-    return Error{ErrorCode::kOverloaded, fmt::format("[node] {} runs are trained here already; wait until one has ended",
-                                                     limits::kNodeWorkerProcessesMax)};
+    return Error{ErrorCode::kOverloaded,
+                 fmt::format("[node] {} training runs are already active on this node; wait for one to finish",
+                             limits::kNodeWorkerProcessesMax)};
   }
   auto process = Process::start(
       {.words = {options.train_program, "worker", "--quiet", "--root", options.train_folder, "--data", request.data, "--listen",
@@ -63,11 +65,11 @@ Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& opt
       TIDELINE_TRY(const Address address, parse_address(std::string_view(*line).substr(line->rfind(' ') + 1)));
       workers->ports_.push_back(address.port);
     } else if (line.error().code != ErrorCode::kDeadlineExceeded) {
-      return Error{ErrorCode::kDisconnected, "[node] the workers ended before they listened; this node's log says why"};
+      return Error{ErrorCode::kDisconnected, "[node] the workers exited during start-up; see this node's log"};
     } else if (is_over()) {
-      return Error{ErrorCode::kCancelled, "[node] nobody waits for these workers any more"};
+      return Error{ErrorCode::kCancelled, "[node] the client no longer waits for these workers"};
     } else if (std::chrono::steady_clock::now() >= deadline) {
-      return Error{ErrorCode::kDeadlineExceeded, "[node] the workers did not come up in time"};
+      return Error{ErrorCode::kDeadlineExceeded, "[node] timed out waiting for the workers to start"};
     }
   }
   return workers;

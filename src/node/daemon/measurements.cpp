@@ -58,7 +58,7 @@ Status check_names(const wire::MeasureModel& question) {
     const bool is_file = file.kind == Kind::kModel || file.kind == Kind::kData;
     if (is_file && (!is_inside(file.name) || (file.kind == Kind::kModel && file.name.find('/') != std::string::npos)))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[node] '{}' is no name of a file in the model's folder", printable(file.name, 100))};
+                   fmt::format("[node] '{}' is not a valid file name in the model's folder", printable(file.name, 100))};
   }
   std::sort(places.begin(), places.end());
   if (std::adjacent_find(places.begin(), places.end()) != places.end())
@@ -132,7 +132,7 @@ struct Measurements::Job {
   // Guarded by the mutex:
   SteadyTime asked_at;
   std::uint32_t done_ppm = 0;
-  std::string what = "waiting for others";
+  std::string what = "waiting for other measurements";
   std::shared_ptr<const std::string> profile;
   std::optional<Error> failed;
   bool has_ended() const { return profile || failed; }
@@ -180,7 +180,7 @@ Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& questio
     job->kept.push_back(store_.keep(file.hash));
     if (!store_.has(file.hash))
       return Error{ErrorCode::kNotFound,
-                   fmt::format("[node] file '{}' of the model is not here; push it again", printable(file.name, 100))};
+                   fmt::format("[node] file '{}' of the model is not on this node; push it again", printable(file.name, 100))};
   }
   const std::lock_guard lock(mutex_);
   for (const auto& known : jobs_)
@@ -211,7 +211,7 @@ Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& questio
 Result<Measurements::Part> Measurements::part(std::uint64_t number, std::uint64_t offset) {
   const std::lock_guard lock(mutex_);
   const auto job = std::find_if(jobs_.begin(), jobs_.end(), [&](const auto& known) { return known->number == number; });
-  if (job == jobs_.end()) return Error{ErrorCode::kNotFound, "[node] this measurement is not here any more: ask for it again"};
+  if (job == jobs_.end()) return Error{ErrorCode::kNotFound, "[node] this measurement has expired: request it again"};
   (*job)->asked_at = Clock::now();
   if ((*job)->failed) return *(*job)->failed;
   return part_of(job->get(), offset);
@@ -239,7 +239,7 @@ void Measurements::work() {
       try {
         return measure(*job);
       } catch (const std::exception& error) {
-        return Error{ErrorCode::kOverloaded, fmt::format("[node] measuring ended: {}", error.what())};
+        return Error{ErrorCode::kOverloaded, fmt::format("[node] the measurement failed: {}", error.what())};
       }
     }();
     job->kept.clear();
@@ -289,7 +289,7 @@ Result<std::string> Measurements::measure(Job& job) {
     }
     if (is_over(job)) {
       process.end(kLastWord);
-      return Error{ErrorCode::kCancelled, "[node] nobody waits for this measurement any more, or the node ends"};
+      return Error{ErrorCode::kCancelled, "[node] the measurement was cancelled, or the node is shutting down"};
     }
   }
   const ProcessEnd end = process.wait(deadline_in(kLastWord)).value_or(ProcessEnd{.signal = 9});

@@ -184,11 +184,11 @@ Result<std::shared_ptr<NextNode>> NextWays::find(const std::string& name, const 
     if (const auto found = next_.find(key); found != next_.end())
       if (auto known = found->second.lock()) return known;
     if (next_.size() >= limits::kNodeNextPerCallerMax)
-      return Error{ErrorCode::kOverloaded, fmt::format("[node] the stages of this caller lead to {} nodes already; uninstall "
-                                                       "older plans",
-                                                       limits::kNodeNextPerCallerMax)};
+      return Error{ErrorCode::kOverloaded,
+                   fmt::format("[node] the stages of this client already lead to {} nodes; uninstall older plans",
+                               limits::kNodeNextPerCallerMax)};
     if (next_failed_.size() >= limits::kNodeNextFailuresMax && !next_failed_.contains(key))
-      return Error{ErrorCode::kOverloaded, "[node] too many next nodes of this caller could not be reached"};
+      return Error{ErrorCode::kOverloaded, "[node] too many next nodes of this client are unreachable"};
   }
   auto made = make();
   const std::lock_guard lock(mutex_);
@@ -219,7 +219,7 @@ Result<std::shared_ptr<NextNode>> reach_next_node(NodeCore& core, const wire::Se
                                                   const std::string& name, const std::string& address) {
   if (name == core.options.name || core.callers.has_caller(session, wire::Role::kNode, name))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[node] the stage leads back to '{}', which the request has passed: a ring", name)};
+                 fmt::format("[node] the stage leads back to '{}', which the request has already passed: routing loop", name)};
   return ways.find(name, address, [&]() -> Result<std::shared_ptr<NextNode>> {
     TIDELINE_CHECK_OK(may_call(core, name, address));
     TIDELINE_TRY(const Address where, parse_address(address));

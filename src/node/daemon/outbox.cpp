@@ -9,7 +9,7 @@
 namespace tideline {
 namespace {
 
-const Error kGone{ErrorCode::kDisconnected, "[node] the connection has ended"};
+const Error kGone{ErrorCode::kDisconnected, "[node] the connection was closed"};
 
 }  // namespace
 

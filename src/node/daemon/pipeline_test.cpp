@@ -321,7 +321,7 @@ TEST_F(PipelineTest, AStageGivesEachTensorOnce) {
   const auto twice = install({"x", "x"});
   ASSERT_FALSE(twice);
   EXPECT_EQ(twice.error().code, ErrorCode::kInvalidArgument);
-  EXPECT_NE(twice.error().message.find("'x' is to leave more than once"), std::string::npos) << twice.error().message;
+  EXPECT_NE(twice.error().message.find("'x' is listed as an output more than once"), std::string::npos) << twice.error().message;
 }
 
 TEST_F(PipelineTest, TwoCallersShareTheNodes) {

@@ -56,7 +56,7 @@ class OutgoingAnswer final : public Outgoing {
     // The last timing is this node's, where it has computed or passed on.
     const wire::StageTiming here = result.stages.empty() ? wire::StageTiming{} : result.stages.back();
     const auto millis = [](std::uint64_t ns) { return format_millis(Millis(static_cast<double>(ns) / 1e6)); };
-    return fmt::format("{}: {}, {} of it in the engine; {} back", whose, millis(here.total_ns), millis(here.compute_ns),
+    return fmt::format("{}: {}, {} of it in the engine; {} returned", whose, millis(here.total_ns), millis(here.compute_ns),
                        format_bytes(tensors.total_bytes()));
   }
   void leave() {
@@ -98,7 +98,7 @@ Request::~Request() {
 }
 
 std::optional<Error> Request::over(SteadyTime now) const {
-  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[node] the caller gave up"};
+  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[node] the client cancelled the request"};
   if (now > deadline) return Error{ErrorCode::kDeadlineExceeded, "[node] the deadline passed while the request waited here"};
   return std::nullopt;
 }

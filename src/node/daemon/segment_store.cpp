@@ -85,7 +85,7 @@ Descriptor create(const std::string& path) {
 std::chrono::seconds age_of(const struct stat& status) { return std::chrono::seconds(::time(nullptr) - status.st_mtim.tv_sec); }
 
 Error full(int reason) {
-  return {ErrorCode::kOverloaded, fmt::format("[store] the segment folder takes no more: {}", std::strerror(reason))};
+  return {ErrorCode::kOverloaded, fmt::format("[store] cannot add to the segment folder: {}", std::strerror(reason))};
 }
 
 // Adds the whole file to `stream`; says how many bytes that were.
@@ -363,7 +363,7 @@ Status SegmentStore::make_room(const wire::SessionId& session, Bytes total) {
     return Error{
         ErrorCode::kOverloaded,
         fmt::format(
-            "[store] the node holds {} segments, the most there may be, and none may go yet: delete some in its --store folder",
+            "[store] the node holds the maximum of {} segments and none can be evicted yet: delete some in its --store folder",
             use.segments)};
   const Error no_room{ErrorCode::kOverloaded,
                       fmt::format("[store] a segment of {} does not fit: the folder may hold {} (--store-bytes)",
@@ -410,7 +410,7 @@ Status SegmentStore::make_room(const wire::SessionId& session, Bytes total) {
     if (dropped) continue;
     if (!bytes_fit) return no_room;
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[store] {} uploads are under way, the most there may be: finish them or try later",
+                 fmt::format("[store] the limit of {} concurrent uploads is reached: finish them or try again later",
                              own_fit ? partials_.size() : own)};
   }
 }
@@ -461,7 +461,7 @@ Result<SegmentStore::Upload> SegmentStore::put(const wire::SessionId& session, c
     return Error{ErrorCode::kInvalidArgument, fmt::format("[store] a segment of {} is outside 1 B to {}", format_bytes(total),
                                                           format_bytes(limits::kSegmentBytesMax))};
   if (offset > total || piece.size() > total - offset)
-    return Error{ErrorCode::kCorrupt, "[store] a piece reaches past the end of its segment"};
+    return Error{ErrorCode::kCorrupt, "[store] a chunk extends past the end of its segment"};
 
   std::shared_ptr<Partial> partial;
   bool adopt = false;
@@ -483,7 +483,7 @@ Result<SegmentStore::Upload> SegmentStore::put(const wire::SessionId& session, c
       partial->session = session;
       partial->total = total;
     } else if (partial->total != total) {
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[store] a segment of {} was promised, now it is one of {}",
+      return Error{ErrorCode::kInvalidArgument, fmt::format("[store] the segment was announced as {}, but is now {}",
                                                             format_bytes(partial->total), format_bytes(total))};
     }
     partial->touched = clock_.now();
@@ -545,7 +545,7 @@ Result<SegmentStore::Upload> SegmentStore::finish(const std::shared_ptr<Partial>
     if (renamed != 0 && errno == ENOENT) {
       again = true;  // the folder was deleted meanwhile
     } else if (renamed != 0) {
-      stored = Error{ErrorCode::kOverloaded, fmt::format("[store] cannot name the finished segment: {}", std::strerror(errno))};
+      stored = Error{ErrorCode::kOverloaded, fmt::format("[store] cannot rename the finished segment: {}", std::strerror(errno))};
     } else {
       stored = sync_folder(folder_);
     }

@@ -101,10 +101,11 @@ Result<std::shared_ptr<void>> LoadedSegments::make_room(std::unique_lock<std::mu
                                                         const CancelToken* cancel) {
   const Bytes most = std::min(memory_max_ > 0 ? memory_max_ : ~Bytes{0}, budget_ ? budget_->limit() : ~Bytes{0});
   if (bytes > most)
-    return Error{ErrorCode::kOverloaded,
-                 fmt::format("[node] the segment needs {}, and all of them together may have {}; raise `memory` or place fewer "
-                             "blocks here",
-                             format_bytes(bytes), format_bytes(most))};
+    return Error{
+        ErrorCode::kOverloaded,
+        fmt::format(
+            "[node] the segment needs {}, but the limit for all segments is {}; raise `memory` or place fewer blocks here",
+            format_bytes(bytes), format_bytes(most))};
   while (true) {
     if (auto reserved = reserve(bytes)) return reserved;
     if (std::shared_ptr<SegmentInMemory> dropped; drop_one(dropped)) {
@@ -121,8 +122,8 @@ Result<std::shared_ptr<void>> LoadedSegments::make_room(std::unique_lock<std::mu
     --wait_for_room_;
     if (waited == std::cv_status::timeout)
       return Error{cancel == nullptr ? ErrorCode::kOverloaded : ErrorCode::kDeadlineExceeded,
-                   fmt::format("[node] the segment needs {}, and what is in use leaves no room for it in {}", format_bytes(bytes),
-                               format_bytes(most))};
+                   fmt::format("[node] the segment needs {}, which does not fit beside the segments in use within {}",
+                               format_bytes(bytes), format_bytes(most))};
   }
 }
 
@@ -190,7 +191,7 @@ Result<std::shared_ptr<void>> LoadedSegments::set_aside(Bytes bytes, std::string
   }
   const Bytes most = std::min(memory_max_ > 0 ? memory_max_ : ~Bytes{0}, budget_ ? budget_->limit() : ~Bytes{0});
   return Error{ErrorCode::kOverloaded,
-               fmt::format("[node] {} needs {}, and what is in use leaves no room for it in {}; keep fewer", what,
+               fmt::format("[node] {} needs {}, which does not fit beside the segments in use within {}; reduce its size", what,
                            format_bytes(bytes), format_bytes(most))};
 }
 

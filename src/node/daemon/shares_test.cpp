@@ -235,7 +235,7 @@ TEST_F(SharedNodesTest, APlanHasItsSharesUntilItsCallerGoes) {
   const auto refused = deploy_with(second, most);
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::kOverloaded);
-  EXPECT_NE(refused.error().message.find("given away"), std::string::npos) << refused.error().message;
+  EXPECT_NE(refused.error().message.find("already reserved"), std::string::npos) << refused.error().message;
   // Who has a share may change it, and everybody runs: with one, and without.
   ASSERT_TRUE(deploy_with(*first, most));
   ASSERT_TRUE(deploy_with(second, {}));

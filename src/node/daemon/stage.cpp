@@ -49,11 +49,10 @@ Result<std::shared_ptr<Stage>> Stage::make(const wire::ProgramStage& program, st
   }
   for (std::size_t kept = program.inputs.size() - program.kept_inputs; kept < program.inputs.size(); ++kept)
     if (std::find(stage->session_inputs_.begin(), stage->session_inputs_.end(), kept) == stage->session_inputs_.end())
-      return mismatch(
-          fmt::format("it does not read '{}', of which this node would have to keep something", program.inputs[kept]));
+      return mismatch(fmt::format("it does not read '{}', part of which this node must retain", program.inputs[kept]));
   for (const std::string& name : program.outputs) {
     if (std::count(program.outputs.begin(), program.outputs.end(), name) > 1)
-      return mismatch(fmt::format("'{}' is to leave more than once", name));
+      return mismatch(fmt::format("'{}' is listed as an output more than once", name));
     const std::size_t output = index_of(made, name);
     const std::size_t input = index_of(program.inputs, name);
     if (output < made.size())
@@ -61,7 +60,7 @@ Result<std::shared_ptr<Stage>> Stage::make(const wire::ProgramStage& program, st
     else if (input < program.inputs.size())
       stage->output_sources_.push_back(-1 - static_cast<int>(input));
     else
-      return mismatch(fmt::format("nothing makes '{}'", name));
+      return mismatch(fmt::format("nothing produces '{}'", name));
   }
   stage->to_decode_.assign(program.inputs.size(), program.codec_in != program.codec_out);
   for (const std::size_t input : stage->session_inputs_) stage->to_decode_[input] = true;
@@ -81,7 +80,7 @@ Status Stage::accepts(const wire::WireTensor& tensor) const {
   const auto expected = program_.codec_in.is_raw() ? wire::Encoding::kRaw : wire::Encoding::kCoded;
   if (tensor.encoding != expected)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[node] a tensor comes {}, but the plan says {}",
+                 fmt::format("[node] a tensor arrived {}, but the plan expects {}",
                              tensor.encoding == wire::Encoding::kRaw ? "raw" : "encoded", name_of(program_.codec_in))};
   return {};
 }

@@ -111,15 +111,15 @@ TEST_F(KeptInputs, AreReadByLaterRequestsOfTheSameCallerUntilTheLast) {
     const auto nothing = read(client, *reads, 0, 0, false);
     ASSERT_TRUE(nothing) << nothing.error().message;
     EXPECT_EQ(floats(nothing->outputs[0]), (std::vector<float>{9}));
-    EXPECT_THAT(read(client, *reads, number, 0, false).error().message, HasSubstr("not kept here any more"));
+    EXPECT_THAT(read(client, *reads, number, 0, false).error().message, HasSubstr("have expired"));
 
     const auto again = ask(client, *keeps, x);
     ASSERT_TRUE(again) << again.error().message;
-    EXPECT_THAT(read(client, *reads, again->receipt->number, 1, false).error().message, HasSubstr("not kept here any more"));
+    EXPECT_THAT(read(client, *reads, again->receipt->number, 1, false).error().message, HasSubstr("have expired"));
     ClusterClient other(*transport_, cluster_);
     const auto others = deploy_on(other, second(), node, {.inputs = 1});
     ASSERT_TRUE(others) << others.error().message;
-    EXPECT_THAT(read(other, *others, again->receipt->number, 0, false).error().message, HasSubstr("not kept here any more"));
+    EXPECT_THAT(read(other, *others, again->receipt->number, 0, false).error().message, HasSubstr("have expired"));
     EXPECT_THAT(ask(client, *reads, list_of(tensor_of("given", {9}), tensor_of("kept", {9}))).error().message,
                 HasSubstr("by three numbers"));
   }
@@ -155,7 +155,7 @@ TEST_F(KeptInputs, AnOldNodeIsNamed) {
   const auto refused = deploy_on(client, second(), "old", {.inputs = 1});
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::kUnsupported);
-  EXPECT_THAT(refused.error().message, HasSubstr("'old' is too old to keep tensors from one request to the next; update it"));
+  EXPECT_THAT(refused.error().message, HasSubstr("'old' is too old to retain tensors between requests; update it"));
 }
 
 class StripNodes : public NodesTest {

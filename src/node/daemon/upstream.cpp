@@ -43,8 +43,9 @@ Result<CancelToken> Upstream::begin(std::uint64_t id, std::uint64_t bytes, Stead
   {
     const MutexLock lock(mutex_);
     if (flow_ && !out_.empty() && (out_.size() >= wire::kCreditRequests || bytes > wire::kCreditBytes - out_bytes_))
-      return Error{ErrorCode::kOverloaded, fmt::format("[node] {} requests of {} are here already, all that was granted",
-                                                       out_.size(), format_bytes(out_bytes_))};
+      return Error{ErrorCode::kOverloaded,
+                   fmt::format("[node] {} requests of {} are already in flight, which uses all flow-control credit", out_.size(),
+                               format_bytes(out_bytes_))};
     TIDELINE_TRY(token, caller_->begin(this, id));
     latest_deadline_ = std::max(latest_deadline_.load(), deadline);
     ++core_.requests_running;
@@ -167,7 +168,7 @@ void Upstream::post(std::unique_ptr<Request> request, bool answered, bool may_ru
   }
   if (closed_) {
     lock.unlock();
-    return Request::fail(std::move(request), Error{ErrorCode::kDisconnected, "[node] the caller is gone"});
+    return Request::fail(std::move(request), Error{ErrorCode::kDisconnected, "[node] the client has disconnected"});
   }
   run_in_turn(std::move(request));
 }
@@ -231,7 +232,7 @@ void Upstream::close() {
     video_.reset();
   }
   for (Waiting& waiting : left)
-    Request::fail(std::move(waiting.request), Error{ErrorCode::kDisconnected, "[node] the caller is gone"});
+    Request::fail(std::move(waiting.request), Error{ErrorCode::kDisconnected, "[node] the client has disconnected"});
   outbox_.close();
 }
 

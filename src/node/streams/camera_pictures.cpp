@@ -55,20 +55,21 @@ class CameraPictures::Watch {
     const auto known = std::find_if(seen_.begin(), seen_.end(), [&](const Seen& one) { return one.number == moment.number; });
     if (known != seen_.end()) return known->picture;
     if (moment.age_max.count() == 0)
-      return Error{ErrorCode::kOverloaded, fmt::format("[streams] camera '{}' has nothing left of that moment", name_)};
+      return Error{ErrorCode::kOverloaded, fmt::format("[streams] camera '{}' no longer has the requested frame", name_)};
     const SteadyTime begin = Clock::now();
     const SteadyTime until = begin + (deadline - begin) / 2;
     while (!newest_ && !has_ended_ && !cancel.cancelled() && Clock::now() < until)
       (void)changed_.wait_until(lock, std::min<SteadyTime>(until, Clock::now() + kWatchLook));
-    if (has_ended_) return Error{ErrorCode::kUnsupported, fmt::format("[streams] the video of camera '{}' is over", name_)};
+    if (has_ended_) return Error{ErrorCode::kUnsupported, fmt::format("[streams] the video of camera '{}' has ended", name_)};
     if (newest_ && Clock::now() - arrived_ <= moment.age_max) {
       seen_.push_back({moment.number, newest_});
       if (seen_.size() > kMomentsKept) seen_.pop_front();
       return newest_;
     }
     const std::string why = trouble_.empty() ? "" : ": " + trouble_;
-    if (!newest_) return Error{ErrorCode::kOverloaded, fmt::format("[streams] camera '{}' has shown nothing yet{}", name_, why)};
-    return Error{ErrorCode::kOverloaded, fmt::format("[streams] the newest picture of camera '{}' is {:.1f} s old{}", name_,
+    if (!newest_)
+      return Error{ErrorCode::kOverloaded, fmt::format("[streams] camera '{}' has not delivered a frame yet{}", name_, why)};
+    return Error{ErrorCode::kOverloaded, fmt::format("[streams] the newest frame of camera '{}' is {:.1f} s old{}", name_,
                                                      std::chrono::duration<double>(Clock::now() - arrived_).count(), why)};
   }
 
@@ -134,7 +135,7 @@ Result<std::shared_ptr<CameraPictures::Watch>> CameraPictures::watch(const camer
     std::vector<std::string_view> names;
     for (const auto& [name, settings] : cameras_) names.push_back(name);
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[streams] the file of `tideline node --cameras` on that node names no camera '{}'{}", moment.camera,
+                 fmt::format("[streams] that node's cameras file (`tideline node --cameras`) has no camera '{}'{}", moment.camera,
                              instead_of(moment.camera, names))};
   }
   const std::lock_guard lock(mutex_);
@@ -149,7 +150,7 @@ Result<std::shared_ptr<CameraPictures::Watch>> CameraPictures::watch(const camer
   try {
     watch = std::make_shared<Watch>(moment.camera, age, std::move(source));
   } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, "[streams] the node's system gives no thread for a camera"};
+    return Error{ErrorCode::kOverloaded, "[streams] the node cannot start a thread for a camera"};
   }
   return watch;
 }

@@ -76,7 +76,7 @@ TEST_F(CameraPicturesTest, AMomentHasOnePicture) {
   }
   EXPECT_EQ(scene_.opened, 1);
   // Nobody has asked for that one.
-  EXPECT_THAT(ask(number + 1, milliseconds(0)).error().message, HasSubstr("has nothing left of that moment"));
+  EXPECT_THAT(ask(number + 1, milliseconds(0)).error().message, HasSubstr("no longer has the requested frame"));
 }
 
 TEST_F(CameraPicturesTest, APictureMayBeTooOld) {
@@ -97,17 +97,17 @@ TEST_F(CameraPicturesTest, APictureMayBeTooOld) {
 }
 
 TEST_F(CameraPicturesTest, WhatHasNoPictureIsOneSentence) {
-  EXPECT_THAT(ask(1, milliseconds(500), "dor").error().message, HasSubstr("names no camera 'dor'; did you mean 'door'?"));
+  EXPECT_THAT(ask(1, milliseconds(500), "dor").error().message, HasSubstr("has no camera 'dor'; did you mean 'door'?"));
   const Error none = ask(1, milliseconds(500), "door", milliseconds(20)).error();
   EXPECT_EQ(none.code, ErrorCode::kOverloaded);
-  EXPECT_THAT(none.message, HasSubstr("camera 'door' has shown nothing yet"));
+  EXPECT_THAT(none.message, HasSubstr("camera 'door' has not delivered a frame yet"));
   {
     const std::lock_guard lock(scene_.mutex);
     scene_.has_ended = true;
   }
   const Error over = ask(2).error();
   EXPECT_EQ(over.code, ErrorCode::kUnsupported);
-  EXPECT_THAT(over.message, HasSubstr("the video of camera 'door' is over"));
+  EXPECT_THAT(over.message, HasSubstr("the video of camera 'door' has ended"));
 }
 
 }  // namespace

@@ -46,7 +46,7 @@ Result<NamedCameras> parse_cameras(std::string_view yaml, const std::string& nam
   TIDELINE_TRY(const YamlMap map, root.map());
   NamedCameras cameras;
   for (const auto& [camera, node] : map.entries()) {
-    if (!is_name(camera)) return node.error(fmt::format("'{}': a camera's name is {}", shown_value(camera), kNameRule));
+    if (!is_name(camera)) return node.error(fmt::format("'{}': a camera name must be {}", shown_value(camera), kNameRule));
     if (cameras.size() == limits::kNodeConnectionsMax)
       return node.error(fmt::format("one node reads at most {} cameras", limits::kNodeConnectionsMax));
     TIDELINE_TRY(cameras[camera], read_camera(node));

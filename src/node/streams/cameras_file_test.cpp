@@ -39,7 +39,7 @@ TEST(CamerasFile, MistakesAreNamedWithoutPasswords) {
   };
   EXPECT_THAT(refusal("door: ftp://viewer:secret@host/x"),
               AllOf(HasSubstr("cameras.yaml:1"), HasSubstr("ftp://host"), Not(HasSubstr("secret"))));
-  EXPECT_THAT(refusal("'a/b': /dev/video0"), HasSubstr("a camera's name is"));
+  EXPECT_THAT(refusal("'a/b': /dev/video0"), HasSubstr("a camera name must be"));
   EXPECT_THAT(refusal("door: {adress: /dev/video0}"), HasSubstr("address"));
   EXPECT_THAT(refusal("{}"), HasSubstr("expected cameras"));
 }

@@ -105,7 +105,7 @@ Result<std::unique_ptr<StreamStore>> StreamStore::open(const std::string& path, 
   const Status attached = store->attach();
   if (attached) return store;
   if (attached.error().code == ErrorCode::kOverloaded)
-    return Error{ErrorCode::kOverloaded, "[streams] another node of that name keeps its streams in the same --store folder"};
+    return Error{ErrorCode::kOverloaded, "[streams] another node with the same name is using this --store folder"};
   if (attached.error().code != ErrorCode::kNotFound) return attached.error();
   store->on_write_error(attached.error());
   return store;
@@ -123,7 +123,7 @@ StreamStore::~StreamStore() {
     write(SteadyTime::max());
     for (const auto& [id, shelf] : shelves_) {
       if (shelf->fresh.empty()) continue;
-      log(LogLevel::kWarning, fmt::format("task '{}': {} results are lost: the node stops and cannot store them",
+      log(LogLevel::kWarning, fmt::format("task '{}': {} results are lost: the node is stopping and cannot store them",
                                           task_of(shelf->record), shelf->fresh.size()));
       shelf->record.lost += shelf->fresh.size();
       shelf->is_changed = true;
@@ -206,7 +206,7 @@ void StreamStore::recover(const Error& damage) {
     for (const auto& [id, shelf] : shelves_) streams.push_back({.record = shelf->record, .released = shelf->released});
   const auto aside = sqlite::set_aside(path_);
   log(LogLevel::kWarning,
-      fmt::format("{}; {}", damage.message, aside ? "it is set aside as " + printable(*aside, 400) : aside.error().message));
+      fmt::format("{}; {}", damage.message, aside ? "it was renamed to " + printable(*aside, 400) : aside.error().message));
   auto salvaged = aside ? StreamFile::salvage(path_, *aside, streams) : Result<std::unique_ptr<StreamFile>>(aside.error());
   std::vector<StreamRecord> records;
   for (StreamFile::Salvaged& stream : streams) {
@@ -234,7 +234,8 @@ void StreamStore::on_read_error(const Error& error) {
 }
 
 void StreamStore::on_write_error(const Error& error) {
-  if (!retry_at_) log(LogLevel::kWarning, fmt::format("{}; results are kept in memory until the disk takes them", error.message));
+  if (!retry_at_)
+    log(LogLevel::kWarning, fmt::format("{}; results are kept in memory until the disk is writable", error.message));
   retry_at_ = clock_.now() + backoff_.next();
 }
 
@@ -473,7 +474,7 @@ Status StreamStore::write_changes(SteadyTime until) {
     }
   }
   if (retry_at_ && until != SteadyTime::min()) {
-    log(LogLevel::kInfo, "the result store is written again");
+    log(LogLevel::kInfo, "the result store is writable again");
     retry_at_.reset();
     backoff_.reset();
   }
@@ -508,7 +509,7 @@ void StreamStore::make_room() {
   }
   while (Shelf* const shelf = retry_at_ ? over(kFreshBytesMax, [](const Shelf& one) { return one.in_memory.bytes; }) : nullptr) {
     shelf->pop_oldest();
-    note_dropped(*shelf, 1, "the disk takes none, and the memory for them is full");
+    note_dropped(*shelf, 1, "the disk is not writable and the memory buffer is full");
   }
 }
 

@@ -106,7 +106,7 @@ Status Streams::start(const wire::StartStream& stream, std::span<const std::byte
   bool had_answers = false;
   {
     const std::lock_guard lock(mutex_);
-    if (!place_ || stop_) return Error{ErrorCode::kOverloaded, "[streams] the node is starting, or ends; ask again"};
+    if (!place_ || stop_) return Error{ErrorCode::kOverloaded, "[streams] the node is starting or stopping; try again"};
     const auto found = streams_.find(stream.id);
     is_new = found == streams_.end();
     if (is_new && streams_.size() >= limits::kNodeConnectionsMax)
@@ -263,8 +263,9 @@ void Streams::work() {
 
 void Streams::end_forgotten() {
   for (const Sha256& id : store_->silent_for(kForgotten)) {
-    log(LogLevel::kWarning, fmt::format("no coordinator has read a stream for {} days: it ends, and its {} results are lost",
-                                        kForgotten / std::chrono::hours(24), store_->figures(id).waiting));
+    log(LogLevel::kWarning,
+        fmt::format("no coordinator has read a stream for {} days: it is removed, and its {} results are lost",
+                    kForgotten / std::chrono::hours(24), store_->figures(id).waiting));
     end({.id = id});
   }
 }

@@ -261,7 +261,7 @@ TEST_F(StreamsTest, GatesAnswerPicturesThatLookLikeEarlierOnes) {
 TEST_F(StreamsTest, WhatTheOperatorHasNotNamedIsRefused) {
   const Status other = begin(plan(), "dor");
   ASSERT_FALSE(other);
-  EXPECT_THAT(other.error().message, HasSubstr("names no camera 'dor'; did you mean 'door'?"));
+  EXPECT_THAT(other.error().message, HasSubstr("has no camera 'dor'; did you mean 'door'?"));
   EXPECT_EQ(status(0).streams, 0U);
   cluster_.source = NodeId{1};
   const Status elsewhere = begin(all_on("gateway"));

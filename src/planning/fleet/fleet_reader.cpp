@@ -41,7 +41,7 @@ Result<std::size_t> one_of(const YamlNode& yaml, const std::array<std::string_vi
 
 Result<std::string> read_name(const YamlNode& yaml) {
   TIDELINE_TRY(std::string name, yaml.text());
-  if (!is_name(name)) return yaml.error(fmt::format("a name is {}, found '{}'", kNameRule, printable(name)));
+  if (!is_name(name)) return yaml.error(fmt::format("a name must be {}, found '{}'", kNameRule, printable(name)));
   return name;
 }
 
@@ -70,9 +70,9 @@ Result<FleetModel> read_model(const YamlNode& yaml, const std::vector<FleetModel
   TIDELINE_TRY(model.input, map.optional("input").text_or(""));
   if (const YamlNode frames = map.optional("frames"); frames.present()) {
     TIDELINE_TRY(const std::string from, frames.text());
-    if (from != "stdin") return frames.error(fmt::format("expected stdin, or no such key, found '{}'", printable(from)));
+    if (from != "stdin") return frames.error(fmt::format("expected stdin (or omit the key), found '{}'", printable(from)));
     for (const FleetModel& other : before)
-      if (other.is_live) return frames.error(fmt::format("the frames of model '{}' come on standard input already", other.name));
+      if (other.is_live) return frames.error(fmt::format("model '{}' already reads its frames from standard input", other.name));
     model.is_live = true;
   }
   if (const YamlNode profiles = map.optional("profiles"); profiles.present()) {
@@ -113,7 +113,7 @@ Result<std::vector<FleetSource>> read_sources(const YamlNode& yaml, const Cluste
     TIDELINE_CHECK_OK(check_way(value, source.node));
     TIDELINE_TRY(source.share, value.number());
     if (!(source.share > 0 && source.share <= 1))
-      return value.error(fmt::format("a share is above 0 and at most 1, found {}", source.share));
+      return value.error(fmt::format("a share must be above 0 and at most 1, found {}", source.share));
     total += source.share;
     sources.push_back(source);
   }
@@ -137,19 +137,18 @@ Status read_codec(YamlMap& map, FleetTask& task) {
   if (!known) return codec.error(known.error().message);
   if (tolerance.present() && !(task.tolerance > 0 && task.tolerance <= 1))
     return tolerance.error(
-        fmt::format("expected how far an answer may be off, as a share of its largest number, above 0 and at most 1, found {}",
+        fmt::format("expected the allowed error as a fraction of the result's largest value, above 0 and at most 1, found {}",
                     task.tolerance));
   if (known->is_lossy() && task.tolerance == 0)
     return codec.error(fmt::format(
-        "codec '{}' changes answers a little: say how far they may be off, as a share of the largest number (tolerance: 0.05)",
-        task.codec));
+        "codec '{}' is lossy: set the allowed error as a fraction of the result's largest value (tolerance: 0.05)", task.codec));
   return {};
 }
 
 Result<std::vector<answers::AnswerSink>> read_answers(const YamlNode& yaml) {
   TIDELINE_TRY(const std::vector<YamlNode> list, yaml.list());
   if (list.size() > limits::kAnswerSinksMax)
-    return yaml.error(fmt::format("at most {} places for answers, found {}", limits::kAnswerSinksMax, list.size()));
+    return yaml.error(fmt::format("at most {} sinks, found {}", limits::kAnswerSinksMax, list.size()));
   std::vector<answers::AnswerSink> sinks;
   for (const YamlNode& entry : list) {
     TIDELINE_TRY(answers::AnswerSink sink, answers::read_answer_sink(entry));
@@ -172,10 +171,10 @@ Status read_devices(const YamlNode& yaml, const Cluster& cluster, FleetTask& tas
   TIDELINE_TRY(const std::vector<YamlNode> list, yaml.list());
   const std::size_t source = task.sources.front().node;
   if (task.sources.size() > 1 || cluster.nodes[source].tier != Tier::kEdge)
-    return yaml.error("one node of tier edge asks the devices: make it the source");
+    return yaml.error("the source must be the one node of tier edge that queries the devices");
   if (task.frames.kind != FrameOrigin::Kind::kCamera)
     return yaml.error(
-        "devices answer from their own cameras: write frames: {camera: NAME}, the name that each of their nodes has for it");
+        "devices read their own cameras: write frames: {camera: NAME}, with the camera's name on each of their nodes");
   if (list.empty() || list.size() > limits::kFleetSourcesMax)
     return yaml.error(fmt::format("expected 1 to {} devices, found {}", limits::kFleetSourcesMax, list.size()));
   for (const YamlNode& entry : list) {
@@ -202,7 +201,7 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   const auto found = std::find(names.begin(), names.end(), model_name);
   if (found == names.end()) {
     const std::string_view near = nearest(model_name, names);
-    return model.error(near.empty() ? fmt::format("no model is named '{}'; models lists those there are", printable(model_name))
+    return model.error(near.empty() ? fmt::format("no model is named '{}'; define it under `models`", printable(model_name))
                                     : fmt::format("no model is named '{}'; did you mean '{}'?", printable(model_name), near));
   }
   task.model = static_cast<std::size_t>(found - names.begin());
@@ -215,7 +214,7 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   const YamlNode frames = map.optional("frames");
   if (frames.present()) {
     if (fleet.models[task.model].is_live)
-      return frames.error(fmt::format("the frames of model '{}' come on standard input: leave out one of the two",
+      return frames.error(fmt::format("model '{}' reads its frames from standard input: remove one of the two settings",
                                       fleet.models[task.model].name));
     TIDELINE_TRY(task.frames, read_frame_origin(frames));
   }
@@ -226,12 +225,12 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   if (!limit) return deadline.error(limit.error().message);
   task.deadline = *limit;
   if (task.deadline.count() <= 0 || task.deadline > Millis(limits::kRequestDeadlineMax))
-    return deadline.error(fmt::format("a deadline is above 0 and at most {} s, found {}",
+    return deadline.error(fmt::format("a deadline must be above 0 and at most {} s, found {}",
                                       Millis(limits::kRequestDeadlineMax).count() / 1e3, printable(deadline_text)));
   const YamlNode priority = map.optional("priority");
   TIDELINE_TRY(task.priority, priority.integer_or(0));
   if (task.priority < -1000 || task.priority > 1000)
-    return priority.error(fmt::format("a priority is -1000 to 1000, higher ones first, found {}", task.priority));
+    return priority.error(fmt::format("a priority must be -1000 to 1000 (higher goes first), found {}", task.priority));
   const YamlNode keep = map.optional("keep_on_source");
   TIDELINE_TRY(const std::int64_t kept, keep.integer_or(0));
   if (kept < 0 || kept > static_cast<std::int64_t>(limits::kInstanceLayersMax))
@@ -240,8 +239,8 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   for (const FleetSource& source : task.sources)
     if (kept > 0 && fleet.cluster.nodes[source.node].tier == Tier::kDevice)
       return keep.error(
-          fmt::format("'{}' is a device, which only sends: blocks can stay at a source of tier edge; leave the key out, or make "
-                      "its gateway the source",
+          fmt::format("'{}' is a device, which only sends: blocks can stay only at a source of tier edge; remove the key, or "
+                      "make its gateway the source",
                       fleet.cluster.nodes[source.node].name));
   if (const YamlNode drop = map.optional("drop"); drop.present()) {
     TIDELINE_TRY(const std::size_t rule, one_of(drop, kDropNames));
@@ -271,14 +270,15 @@ Status read_entry(const YamlNode& entry, const Fleet& fleet, std::set<std::strin
   if (fleet.models[task.model].is_live &&
       (number > 1 || task.sources.size() > 1 || std::any_of(tasks.begin(), tasks.end(), sends_frames) ||
        std::any_of(fleet.tasks.begin(), fleet.tasks.end(), sends_frames)))
-    return entry.error(fmt::format("the frames of model '{}' come on standard input, so one task with one source sends them",
-                                   fleet.models[task.model].name));
+    return entry.error(
+        fmt::format("model '{}' reads its frames from standard input, so it can have only one task with one source",
+                    fleet.models[task.model].name));
   if (names.size() + static_cast<std::size_t>(number) > limits::kFleetTasksMax)
     return entry.error(fmt::format("at most {} tasks in one fleet", limits::kFleetTasksMax));
   for (std::int64_t n = 1; n <= number; ++n) {
     FleetTask each = task;
     if (count.present()) each.name = fmt::format("{}-{}", task.name, n);
-    if (!is_name(each.name)) return entry.error(fmt::format("a name is {}, found '{}'", kNameRule, each.name));
+    if (!is_name(each.name)) return entry.error(fmt::format("a name must be {}, found '{}'", kNameRule, each.name));
     if (!names.insert(each.name).second) return entry.error(fmt::format("the task '{}' appears twice", each.name));
     tasks.push_back(std::move(each));
   }
@@ -287,7 +287,7 @@ Status read_entry(const YamlNode& entry, const Fleet& fleet, std::set<std::strin
 
 Status read_tasks(const YamlNode& yaml, Fleet& fleet) {
   TIDELINE_TRY(const std::vector<YamlNode> list, yaml.list());
-  if (list.empty()) return yaml.error("a fleet has at least one task");
+  if (list.empty()) return yaml.error("a fleet needs at least one task");
   std::set<std::string, std::less<>> names;
   std::vector<FleetTask> tasks;
   for (const YamlNode& entry : list) TIDELINE_CHECK_OK(read_entry(entry, fleet, names, tasks));
@@ -313,7 +313,7 @@ Result<double> parse_rate_hz(std::string_view text) {
   const double seconds = is_per_second ? 1 : unit == "/min" ? 60 : unit == "/h" ? 3600 : 0;
   if (seconds == 0) return wrong();
   if (!(value / seconds >= limits::kFleetRateMin && value / seconds <= limits::kFleetRateMax))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("a rate is {:g}/s to {:g}/s, found '{}'", limits::kFleetRateMin,
+    return Error{ErrorCode::kInvalidArgument, fmt::format("a rate must be {:g}/s to {:g}/s, found '{}'", limits::kFleetRateMin,
                                                           limits::kFleetRateMax, printable(text))};
   return value / seconds;
 }
@@ -332,7 +332,7 @@ Result<SitePath> site_path_of(const Cluster& cluster, std::size_t source) {
   const auto none = [](std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; };
   SitePath way{.gateway = source};
   if (node.tier == Tier::kCloud)
-    return none(fmt::format("'{}' is of tier cloud: data arise at a node of tier device or edge", node.name));
+    return none(fmt::format("'{}' is of tier cloud: a source must be a node of tier device or edge", node.name));
   if (node.tier == Tier::kDevice) {
     way.access = widest(source, Tier::kEdge);
     if (way.access == SitePath::kNoLink)
@@ -398,7 +398,7 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   }
   TIDELINE_CHECK_OK(read_tasks(tasks, fleet));
   if (places_of(fleet).size() > limits::kAnswerSinksMax)
-    return tasks.error(fmt::format("at most {} different places for answers in one fleet", limits::kAnswerSinksMax));
+    return tasks.error(fmt::format("at most {} different sinks in one fleet", limits::kAnswerSinksMax));
   return fleet;
 }
 
@@ -413,7 +413,7 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
   for (const FleetTask& task : tasks)
     for (const answers::AnswerSink& sink : task.answers)
       if (std::find(places.begin(), places.end(), sink) == places.end())
-        return root.error("the answers of a submitted task go where the fleet's file says: leave `answers` out");
+        return root.error("a submitted task uses the sinks of the fleet file: remove `answers`");
   // The same holds for what is read here. A camera of a node is for its operator to allow.
   for (FleetTask& task : tasks) {
     if (task.frames.kind == FrameOrigin::Kind::kModel || task.frames.kind == FrameOrigin::Kind::kCamera) continue;
@@ -424,10 +424,10 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
     });
     if (known == fleet.tasks.end())
       return root.error(
-          "the frames of a submitted task come from a camera of its node, {camera: NAME}, or from what a task of the fleet reads "
-          "already, which is written without user and password");
+          "add new cameras to the fleet file: a submitted task can use only a camera of its node, {camera: NAME}, or a source "
+          "that another task already reads, written without user and password");
     if (task.frames.timeout != camera::kDefaultTimeout && task.frames.timeout != known->frames.timeout)
-      return root.error("a submitted task has the timeout that the fleet's file gives its frames: leave `timeout` out");
+      return root.error("a submitted task uses the frame timeout of the fleet file: remove `timeout`");
     task.frames = known->frames;
   }
   return tasks;

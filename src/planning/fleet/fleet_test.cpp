@@ -56,7 +56,8 @@ TEST(FleetFile, EveryWrongTaskNamesKeyAndRemedy) {
   EXPECT_THAT(refusal("name: a, model: net, source: cam9, rate: 1/s, deadline: 1s"),
               HasSubstr("tasks[0].source: no node of the cluster is named 'cam9'; did you mean 'cam1'?"));
   const std::string group = "name: a, model: net, rate: 1/s, deadline: 1s, devices: ";
-  EXPECT_THAT(refusal(group + "[cam1], source: cam1"), HasSubstr("one node of tier edge asks the devices: make it the source"));
+  EXPECT_THAT(refusal(group + "[cam1], source: cam1"),
+              HasSubstr("the source must be the one node of tier edge that queries the devices"));
   EXPECT_THAT(refusal(group + "[cam1], source: gw1"), HasSubstr("write frames: {camera: NAME}"));
   EXPECT_THAT(refusal(group + "[], source: gw1, frames: {camera: door}"), HasSubstr("expected 1 to 64 devices, found 0"));
   EXPECT_THAT(refusal(group + "[cam1], source: gw1, frames: {camera: door}"),
@@ -69,8 +70,8 @@ TEST(FleetFile, EveryWrongTaskNamesKeyAndRemedy) {
   EXPECT_THAT(refusal("name: a, model: net, source: {gw1: 0.5, cam1: 0.5}, rate: 1/s, deadline: 1s"), HasSubstr("same gateway"));
   EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 5, deadline: 1s"),
               HasSubstr("tasks[0].rate: expected a rate such as 5/s"));
-  EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 0/s, deadline: 1s"), HasSubstr("a rate is"));
-  EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 1/s, deadline: 0"), HasSubstr("a deadline is above 0"));
+  EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 0/s, deadline: 1s"), HasSubstr("a rate must be"));
+  EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 1/s, deadline: 0"), HasSubstr("a deadline must be above 0"));
   EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 1/s, deadline: 200"), HasSubstr("tasks[0].deadline:"));
   EXPECT_THAT(refusal(good + ", count: 0"), HasSubstr("tasks[0].count: expected 1 to"));
   EXPECT_THAT(refusal(good + ", drop: oldst"), HasSubstr("did you mean 'oldest'?"));
@@ -78,8 +79,8 @@ TEST(FleetFile, EveryWrongTaskNamesKeyAndRemedy) {
   EXPECT_EQ(refusal(good + ", codec: raw+zstd"), "accepted");
   EXPECT_EQ(refusal(good + ", codec: int8c+zstd, tolerance: 0.05"), "accepted");
   EXPECT_THAT(refusal(good + ", codec: int9"), HasSubstr("tasks[0].codec:"));
-  EXPECT_THAT(refusal(good + ", codec: int8c+zstd"), HasSubstr("tasks[0].codec: codec 'int8c+zstd' changes answers a little"));
-  EXPECT_THAT(refusal(good + ", tolerance: 2"), HasSubstr("tasks[0].tolerance: expected how far"));
+  EXPECT_THAT(refusal(good + ", codec: int8c+zstd"), HasSubstr("tasks[0].codec: codec 'int8c+zstd' is lossy"));
+  EXPECT_THAT(refusal(good + ", tolerance: 2"), HasSubstr("tasks[0].tolerance: expected the allowed error"));
   EXPECT_THAT(refusal(good + ", keep_on_source: 1"), HasSubstr("'cam1' is a device, which only sends"));
   EXPECT_THAT(refusal(good + "}\n  - {" + good), HasSubstr("the task 'a' appears twice"));
 }
@@ -110,7 +111,8 @@ TEST(FleetFile, FramesComeFromManyPlaces) {
   };
   EXPECT_THAT(refusal("door"), HasSubstr("tasks[0].frames: expected rtsp://.."));
   EXPECT_THAT(refusal("door"), HasSubstr("is written {camera: door}"));
-  EXPECT_THAT(refusal("\"ftp://a:secret@host/x\""), AllOf(HasSubstr("no camera is read by 'ftp'"), Not(HasSubstr("secret"))));
+  EXPECT_THAT(refusal("\"ftp://a:secret@host/x\""),
+              AllOf(HasSubstr("unsupported camera scheme 'ftp'"), Not(HasSubstr("secret"))));
   EXPECT_THAT(refusal("stdin"), HasSubstr("write `frames: stdin` in `models`"));
   EXPECT_THAT(refusal("\"\""), HasSubstr("expected rtsp://.."));
   EXPECT_THAT(refusal("{camera: a, timeout: 30s}"), HasSubstr("the node's cameras file"));
@@ -118,8 +120,8 @@ TEST(FleetFile, FramesComeFromManyPlaces) {
   EXPECT_THAT(refusal("{}"), HasSubstr("found 0 of the keys"));
   EXPECT_THAT(refusal("{camera: a, listen: \":1\"}"), HasSubstr("found 2 of the keys"));
   EXPECT_THAT(refusal("{camra: a}"), HasSubstr("did you mean 'camera'?"));
-  EXPECT_THAT(refusal("{camera: a/b}"), HasSubstr("the name of a camera of the node is"));
-  EXPECT_THAT(refusal("{command: \"\"}"), HasSubstr("that writes pictures on its standard output"));
+  EXPECT_THAT(refusal("{camera: a/b}"), HasSubstr("a node's camera name must be"));
+  EXPECT_THAT(refusal("{command: \"\"}"), HasSubstr("that writes images to its standard output"));
   EXPECT_THAT(refusal("{listen: here}"), HasSubstr("tasks[0].frames.listen:"));
 }
 
@@ -136,10 +138,10 @@ TEST(FleetFile, ASubmittedTaskOpensNothingNew) {
   EXPECT_EQ(submit("{camera: door}"), "accepted");
   EXPECT_EQ(submit("\"rtsp://cam/1\""), "accepted");
   EXPECT_THAT(submit("\"rtsp://a:secret@cam/1\""), HasSubstr("written without user and password")) << "it would be stored";
-  EXPECT_THAT(submit("\"rtsp://cam/${PATH}\""), HasSubstr("come from a camera of its node"));
+  EXPECT_THAT(submit("\"rtsp://cam/${PATH}\""), HasSubstr("can use only a camera of its node"));
   EXPECT_EQ(submit("\"${PATH}\""), submit("\"${TIDELINE_TEST_UNSET}\"")) << "it would learn which variables are set";
-  EXPECT_THAT(submit("/dev/video1"), HasSubstr("come from a camera of its node"));
-  EXPECT_THAT(submit("{command: ls}"), HasSubstr("come from a camera of its node"));
+  EXPECT_THAT(submit("/dev/video1"), HasSubstr("can use only a camera of its node"));
+  EXPECT_THAT(submit("{command: ls}"), HasSubstr("can use only a camera of its node"));
 }
 
 TEST(FleetFile, EveryWrongTopLevelKeyIsNamed) {
@@ -173,7 +175,7 @@ TEST(FleetProfiles, WhatIsMissingIsAskedForByName) {
   EXPECT_THAT(missing.error().message, HasSubstr("no profile of model 'net' for node 'gw1', which task 'door' needs"));
   const auto coded = fleet_with("  - {name: door, model: net, source: cam1, rate: 1/s, deadline: 1s, codec: raw+zstd}");
   EXPECT_THAT(check_profiles(*coded, everywhere(*coded, made_up_profile())).error().message,
-              HasSubstr("for node 'gw1' says nothing of codec 'raw+zstd', in which task 'door' sends"));
+              HasSubstr("for node 'gw1' has no data for codec 'raw+zstd', which task 'door' uses"));
   Profile other = made_up_profile();
   other.model_sha256 = sha256("other");
   profiles.owned.push_back(std::make_unique<Profile>(other));

@@ -26,7 +26,7 @@ constexpr std::string_view kExpectedOrigin =
 Status read_video(YamlMap& map, FrameOrigin& origin) {
   const YamlNode video = map.optional("video"), key_frames = map.optional("key_frames");
   if (video.present() && key_frames.present())
-    return key_frames.error("`video` sends all frames and `key_frames` those alone: leave one out");
+    return key_frames.error("`video` sends all frames and `key_frames` only key frames: remove one of the two");
   if (video.present()) {
     TIDELINE_TRY(const std::string text, video.text());
     const auto bytes_per_s = parse_bandwidth_bytes_per_s(text);
@@ -37,7 +37,7 @@ Status read_video(YamlMap& map, FrameOrigin& origin) {
     TIDELINE_TRY(const std::string text, key_frames.text());
     const auto bytes = parse_bytes(text);
     if (!bytes || *bytes == 0 || *bytes > limits::kImageFileBytesMax)
-      return key_frames.error("expected about how large one is, such as 60kB");
+      return key_frames.error("expected the approximate size of a key frame, such as 60kB");
     origin.key_frame_bytes = *bytes;
   }
   return {};
@@ -47,12 +47,11 @@ Result<FrameOrigin> read_address(const YamlNode& node) {
   TIDELINE_TRY(std::string text, node.text());
   // What is found is not repeated where it may have a password in it.
   if (text.empty() || text.size() > kOriginBytesMax || text.find('\0') != std::string::npos) return node.error(kExpectedOrigin);
-  if (text == "stdin")
-    return node.error("the frames of a whole model come on standard input: write `frames: stdin` in `models`, for one task");
+  if (text == "stdin") return node.error("standard input is set per model: write `frames: stdin` in `models`, for one task");
   if (const auto variables = variables_in(text); !variables) return node.error(variables.error().message);
   if (is_camera_address(text)) return FrameOrigin{.kind = FrameOrigin::Kind::kAddress, .text = std::move(text)};
   if (const std::string scheme = scheme_of(text); !scheme.empty())
-    return node.error(fmt::format("no camera is read by '{}': {}", printable(scheme, 40), kExpectedOrigin));
+    return node.error(fmt::format("unsupported camera scheme '{}': {}", printable(scheme, 40), kExpectedOrigin));
   if (text.find("://") != std::string::npos || (text.find_first_of("./") == std::string::npos && !is_name(text)))
     return node.error(fmt::format("{}; found '{}'", kExpectedOrigin, shown_address(text)));
   if (text.find_first_of("./") == std::string::npos)
@@ -72,7 +71,7 @@ Result<FrameOrigin> read_named_origin(const YamlNode& node, YamlMap& map) {
     return node.error(fmt::format("{}; found {} of the keys address, camera, command and listen", kExpectedOrigin, given));
   if (timeout.present() && !address.present() && !command.present())
     return timeout.error(
-        "only `address` and `command` have a timeout here; that of a node's camera is in the node's cameras file");
+        "`timeout` applies only to `address` and `command`; for a node's camera, set it in the node's cameras file");
   TIDELINE_TRY(const std::chrono::milliseconds limit, camera::read_timeout(timeout));
   if (address.present()) {
     TIDELINE_TRY(origin, read_address(address));
@@ -82,14 +81,14 @@ Result<FrameOrigin> read_named_origin(const YamlNode& node, YamlMap& map) {
   if (camera.present()) {
     TIDELINE_TRY(origin.text, camera.text());
     if (!is_name(origin.text))
-      return camera.error(fmt::format("the name of a camera of the node is {}, found '{}'", kNameRule, shown_value(origin.text)));
+      return camera.error(fmt::format("a node's camera name must be {}, found '{}'", kNameRule, shown_value(origin.text)));
     return origin;
   }
   if (command.present()) {
     TIDELINE_TRY(std::string text, command.text());
     if (text.empty() || text.size() > kOriginBytesMax || text.find('\0') != std::string::npos)
       return command.error(
-          fmt::format("expected a command of up to {} bytes that writes pictures on its standard output", kOriginBytesMax));
+          fmt::format("expected a command of up to {} bytes that writes images to its standard output", kOriginBytesMax));
     return FrameOrigin{.kind = FrameOrigin::Kind::kCommand, .text = std::move(text), .timeout = limit};
   }
   TIDELINE_TRY(std::string text, listen.text());

@@ -86,7 +86,7 @@ double Lacking::least(std::size_t task, std::vector<Part> parts, std::size_t whi
 
 Refusal Lacking::find(std::size_t task) {
   if (demands_.cuts(task).empty())
-    return {.why = "no cut with which it is in time from all of its sources, even alone", .needs = {}};
+    return {.why = "no cut meets its deadline from all of its sources, even without other tasks", .needs = {}};
   std::vector<Part> parts = parts_of(task);
   if (fleet_.tasks.size() > kExactMost) {
     if (known_.size() <= kKindsMost)
@@ -96,7 +96,7 @@ Refusal Lacking::find(std::size_t task) {
           if (const auto blocks = try_with(task, {part})) return say(task, {part}, *blocks);
           part.times = 1;
         }
-    return {.why = "no room beside the others on its gateway, its uplink or its cloud", .needs = {}};
+    return {.why = "not enough capacity left on its gateway, uplink or cloud node", .needs = {}};
   }
   std::size_t best = parts.size();
   double best_times = kOneMost;
@@ -118,7 +118,7 @@ Refusal Lacking::find(std::size_t task) {
     for (Part& part : parts) part.times = times;
     if (try_with(task, parts)) all_times = times;
   }
-  if (all_times == 0) return {.why = "no room beside the others, even on a much faster site", .needs = {}};
+  if (all_times == 0) return {.why = "not enough capacity left, even on a much faster site", .needs = {}};
   // Of those that must grow, as little as the others leave.
   for (std::size_t n = 0; n < parts.size(); ++n) {
     std::vector<Part> without = parts;
@@ -145,7 +145,8 @@ std::optional<Refusal> Lacking::with_more_time(std::size_t task) {
   const FleetNeed need{.what = "deadline", .unit = "ms", .needs = rounded(*best_ms * kNear, true), .free = deadline.count()};
   const auto way = site_path_of(fleet_.cluster, fleet_.tasks[task].sources.front().node);
   return Refusal{
-      .why = fmt::format("no time beside the others: cut at {} it would need a deadline of {:.4g} ms, and has one of {:.4g} ms",
+      .why = fmt::format("would miss its deadline beside the other tasks: cut at {} it would need a deadline of {:.4g} ms, and "
+                         "has one of {:.4g} ms",
                          cut_name(*profiles_.of[fleet_.tasks[task].model][way->gateway], blocks), need.needs, need.free),
       .needs = {need}};
 }

@@ -67,7 +67,7 @@ Shortage Shortages::of(std::size_t task) const {
 }
 
 std::string why_refused(const std::vector<FleetNeed>& needs, const std::string& cut) {
-  std::string text = fmt::format("no room: cut at {} it would need ", cut);
+  std::string text = fmt::format("not enough capacity: cut at {} it would need ", cut);
   const char* comma = "";
   for (const FleetNeed& need : needs) {
     text += fmt::format("{}{:.3g} {} of {}, where {:.3g} are free", comma, need.needs, need.unit, need.what, need.free);

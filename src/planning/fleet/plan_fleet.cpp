@@ -114,8 +114,7 @@ Result<FleetPlan> plan_fleet(const Fleet& fleet, const FleetProfiles& profiles, 
     return Error{known.error().code, "[fleet] " + known.error().message};
   if (options.model != FleetModelKind::kPaper && options.policy.starts_with("fixed"))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] policy '{}' is one of the paper's model: with it write model: paper (--model paper)",
-                             options.policy)};
+                 fmt::format("[fleet] policy '{}' requires `model: paper` (--model paper)", options.policy)};
   TIDELINE_TRY(const SiteInstance site, site_instance(fleet, profiles));
   const SitePolicies policies(fleet, options);
   if (options.model == FleetModelKind::kQueueing && !policies.is_everywhere())

@@ -151,13 +151,13 @@ class Report {
     const FleetTask& task = fleet_.tasks[j];
     const SitePath& way = *ways_[task.sources.front().node];
     if (schedule_.choices_of[j] == SiteSchedule::kNoChoice) {
-      plan.why = fmt::format("no cut with which this model has it in time within {}", format_millis(task.deadline));
+      plan.why = fmt::format("no cut meets the deadline of {} under this latency model", format_millis(task.deadline));
       return plan;
     }
     const Shortage shortage = shortages_.of(j);
     plan.needs = shortage.needs;
     plan.why = shortage.needs.empty()
-                   ? fmt::format("no room that policy '{}' found beside the others", options_.policy)
+                   ? fmt::format("policy '{}' found no capacity left for it", options_.policy)
                    : why_refused(shortage.needs, cut_name(*profiles_.of[task.model][way.gateway], shortage.blocks));
     return plan;
   }

@@ -38,8 +38,8 @@ Status check_profiles(const Fleet& fleet, const FleetProfiles& profiles, const F
                         model.name, name, task.name, model.file));
       if (task.codec != "raw" && codec_profile(*profile, task.codec) == nullptr)
         return asked(
-            fmt::format("the profile of model '{}' for node '{}' says nothing of codec '{}', in which task '{}' sends: measure "
-                        "it with `tideline profile {} --codecs {}`",
+            fmt::format("the profile of model '{}' for node '{}' has no data for codec '{}', which task '{}' uses: measure it "
+                        "with `tideline profile {} --codecs {}`",
                         model.name, name, task.codec, task.name, model.file, task.codec));
     }
   }

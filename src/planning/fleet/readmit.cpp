@@ -28,7 +28,7 @@ class Readmitting {
     for (std::size_t j = 0; j < before_.size(); ++j)
       if (before_[j]) cuts[j] = demands_.with_blocks(j, *before_[j]);
     now_.start(cuts);
-    if (!now_.holds()) return refused("what runs already does not fit together any more");
+    if (!now_.holds()) return refused("the running tasks no longer fit together");
     if (steps_.one_with_moves(task_, limits.moves) || put_others_off(limits.evictions)) return admitted();
     now_.start(cuts);
     Lacking lacking(fleet_, profiles_, demands_, now_, steps_);

@@ -128,7 +128,7 @@ TEST(Readmit, WhatCouldNotRunAloneSaysWhy) {
   const auto in = readmit(*fleet, everywhere(*fleet, made_up_profile()), {1u, std::nullopt}, 1, {}, quick());
   ASSERT_FALSE(in);
   EXPECT_EQ(in.error().code, ErrorCode::kInfeasible);
-  EXPECT_THAT(in.error().message, HasSubstr("fastest way takes"));
+  EXPECT_THAT(in.error().message, HasSubstr("fastest placement takes"));
 }
 
 }  // namespace

@@ -87,12 +87,12 @@ class SiteBuilder {
         rate_most = std::max(rate_most, kMsPerSecond / std::max(slowest, 1e-9));
       }
       if (!std::isfinite(best.count()))
-        return infeasible(fmt::format("task '{}': neither {} nor {} has the memory for any part of model '{}'", task.name,
+        return infeasible(fmt::format("task '{}': neither {} nor {} has enough memory for any part of model '{}'", task.name,
                                       gateway, cloud, fleet_.models[task.model].name));
       if (best > task.time_left())
         return infeasible(
-            fmt::format("task '{}' has a deadline of {}, and alone on the site its fastest way takes {} (model '{}' cut at {}, "
-                        "on {} and {}): give it a longer deadline",
+            fmt::format("task '{}' has a deadline of {}, but even without other tasks its fastest placement takes {} (model '{}' "
+                        "cut at {}, on {} and {}): give it a longer deadline",
                         task.name, format_millis(task.deadline), format_millis(best + task.devices_take),
                         fleet_.models[task.model].name, cut_name(*placed.profile, best_blocks), gateway, cloud));
       if (task.rate_hz * task.sources[i].share > rate_most)

@@ -55,7 +55,7 @@ Status check(const CameraSettings& settings, const std::string& shown) {
   if (std::filesystem::is_regular_file(settings.address, missing)) return {};
   return Error{ErrorCode::kNotFound,
                fmt::format("[camera] there is no video file '{}'{}", shown,
-                           looks_like_url(settings.address) ? "; a camera's address begins with rtsp:// or http://" : "")};
+                           looks_like_url(settings.address) ? "; a camera address begins with rtsp:// or http://" : "")};
 }
 
 }  // namespace
@@ -75,12 +75,12 @@ class Camera::Reader {
     TIDELINE_CHECK_OK(check(settings, shown));
     TIDELINE_TRY(std::string program, camera_program());
     Descriptor stop(::eventfd(0, EFD_CLOEXEC));
-    if (!stop) return Error{ErrorCode::kOverloaded, "[camera] the system gives no descriptor to read a camera with"};
+    if (!stop) return Error{ErrorCode::kOverloaded, "[camera] cannot open a file descriptor for the camera"};
     std::unique_ptr<Reader> reader(new Reader(std::move(settings), std::move(shown), std::move(program), std::move(stop)));
     try {
       reader->thread_ = std::thread([raw = reader.get()] { raw->run(); });
     } catch (const std::system_error&) {
-      return Error{ErrorCode::kOverloaded, "[camera] the system gives no thread to read a camera with"};
+      return Error{ErrorCode::kOverloaded, "[camera] cannot start a thread for the camera"};
     }
     return reader;
   }
@@ -167,7 +167,7 @@ class Camera::Reader {
     MessageReader reader;
     for (SteadyTime heard = std::chrono::steady_clock::now(); !has_stopped_; log_change()) {
       if (!is_readable(child->output(), kHealthCheckMs)) {
-        if (std::chrono::steady_clock::now() - heard > kProgramSilenceMax) return fail("the program that reads it hangs");
+        if (std::chrono::steady_clock::now() - heard > kProgramSilenceMax) return fail("the camera process hangs");
         continue;
       }
       heard = std::chrono::steady_clock::now();
@@ -179,7 +179,7 @@ class Camera::Reader {
         if (end.exit_code == kNoLibraries)
           fail(kNeedsLibraries);
         else if (!has_ended())
-          fail(fmt::format("the program that reads it has ended with {}", to_string(end)));
+          fail(fmt::format("the camera process ended with {}", to_string(end)));
         return;
       }
       auto message = reader.filled(static_cast<std::size_t>(got));

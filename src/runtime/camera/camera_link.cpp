@@ -28,7 +28,7 @@ std::uint64_t bytes_max(Message::Kind kind) {
   return 0;
 }
 
-Error damaged() { return {ErrorCode::kCorrupt, "[camera] the program that reads the camera says what makes no sense"}; }
+Error damaged() { return {ErrorCode::kCorrupt, "[camera] the camera process sent an invalid message"}; }
 
 template <typename T>
 bool take_number(std::string_view& line, T& value) {

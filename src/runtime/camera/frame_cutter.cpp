@@ -28,7 +28,7 @@ constexpr std::size_t kStrayMax = 32;
 // So many starts in the same bytes may turn out to be none before all of these are passed over: whatever a stream holds, a byte
 // of it is read a few times and no more.
 constexpr int kTriesMax = 16;
-constexpr const char* kBreaksOff = "a frame breaks off where the next one begins";
+constexpr const char* kBreaksOff = "a frame is truncated by the start of the next one";
 
 Error broken(std::string what) { return {ErrorCode::kCorrupt, "[frames] " + std::move(what)}; }
 
@@ -189,7 +189,7 @@ Status FrameCutter::find_start() {
   }
   if (kind_ == Kind::kUnknown) drop(at);
   if (is_clean) return {};
-  return broken("expected a JPEG, a PNG or an .npy array, and something else begins here");
+  return broken("expected a JPEG, a PNG or an .npy array, found other data");
 }
 
 Result<std::optional<std::size_t>> FrameCutter::find_end() {
@@ -214,12 +214,11 @@ Result<std::optional<std::size_t>> FrameCutter::end_of_jpeg() {
       ++at_;
       continue;
     }
-    if (!is_segment(code)) return broken("a JPEG has a marker that cannot be there");
+    if (!is_segment(code)) return broken("a JPEG has an invalid marker");
     if (!has(at_ + 4)) return std::optional<std::size_t>();
     const std::size_t length = std::size_t{byte(at_ + 2)} << 8 | byte(at_ + 3);
     if (length >= 2 && !has(at_ + 2 + length)) return std::optional<std::size_t>();
-    if (length < 2 || !is_sound(code, left().substr(at_ + 4, length - 2)))
-      return broken("a JPEG has a segment of a length that cannot be");
+    if (length < 2 || !is_sound(code, left().substr(at_ + 4, length - 2))) return broken("a JPEG has an invalid segment length");
     at_ += 2 + length;
     in_scan_ = code == kJpegScan;
   }
@@ -244,7 +243,7 @@ Result<std::optional<std::size_t>> FrameCutter::end_of_jpeg() {
     at_ = *other;
     return other;
   }
-  if (has_other_head) return broken("a JPEG has another one's head among its pixels");
+  if (has_other_head) return broken("a JPEG has the header of another JPEG in its pixel data");
   return end;
 }
 
@@ -253,7 +252,7 @@ Result<bool> FrameCutter::skip_stray_bytes() {
   if (stray == 0) return true;
   const bool has_marker = stray != std::string_view::npos;
   if (!has(at_ + (has_marker ? stray + 2 : kStrayMax + 1))) return false;
-  if (!has_marker || !is_segment(byte(at_ + stray + 1))) return broken("a JPEG has no marker where one belongs");
+  if (!has_marker || !is_segment(byte(at_ + stray + 1))) return broken("a JPEG is missing a marker");
   at_ += stray;
   return true;
 }
@@ -278,9 +277,9 @@ Result<std::optional<std::size_t>> FrameCutter::end_of_png() {
     for (std::size_t i = 0; i < 4; ++i) length = length << 8 | byte(at_ + i);
     const std::string_view type = left().substr(at_ + 4, 4);
     if (length > 0x7fffffff || !std::all_of(type.begin(), type.end(), [](unsigned char c) { return std::isalpha(c) != 0; }))
-      return broken("a PNG has a chunk that cannot be there");
+      return broken("a PNG has an invalid chunk");
     const bool is_last = type == "IEND";
-    if (is_last && length > 0) return broken("a PNG has a last chunk with something in it");
+    if (is_last && length > 0) return broken("a PNG has an end chunk that is not empty");
     if (is_last && !has(at_ + 12)) return std::optional<std::size_t>();
     at_ += 12 + length;
     if (is_last) return std::optional(at_);

@@ -76,7 +76,7 @@ TEST(FrameCutter, AStreamThatIsJoinedInItsMiddle) {
     for (const std::size_t lost : {std::size_t{1}, std::size_t{3}, std::size_t{20}, first.size() - 3}) {
       const auto cuts = cut(first.substr(lost) + first + jpeg(8, 5), 64);
       ASSERT_EQ(cuts.size(), 3u) << lost;
-      EXPECT_THAT(cuts[0], HasSubstr("something else begins here"));
+      EXPECT_THAT(cuts[0], HasSubstr("found other data"));
       EXPECT_EQ(cuts[1], first);
       EXPECT_EQ(cuts[2], jpeg(8, 5));
     }
@@ -91,13 +91,13 @@ TEST(FrameCutter, ItSaysWhatIsWrongAndGoesOn) {
     return cuts.front();
   };
   EXPECT_THAT(said("GIF89a\x80\x02\xe0"), HasSubstr("expected a JPEG, a PNG or an .npy array"));
-  EXPECT_THAT(said(std::string(5000, 'x')), HasSubstr("something else"));
-  EXPECT_THAT(said("\x89PNX"), HasSubstr("something else"));
-  EXPECT_THAT(said("\xff\xd8\xff\x12\x34"), HasSubstr("marker that cannot be there"));
-  EXPECT_THAT(said(std::string("\xff\xd8\xff\xe0\x00\x01", 6)), HasSubstr("cannot be"));
-  EXPECT_THAT(said(std::string("\xff\xd8\xff\xe0\x00\x04zz1", 9)), HasSubstr("no marker"));
-  EXPECT_THAT(said("\x89PNG\r\n\x1a\n" + chunk("ID1T", "")), HasSubstr("cannot be there"));
-  EXPECT_THAT(said("\x89PNG\r\n\x1a\n" + chunk("IEND", "ab")), HasSubstr("last chunk"));
+  EXPECT_THAT(said(std::string(5000, 'x')), HasSubstr("other data"));
+  EXPECT_THAT(said("\x89PNX"), HasSubstr("other data"));
+  EXPECT_THAT(said("\xff\xd8\xff\x12\x34"), HasSubstr("a JPEG has an invalid marker"));
+  EXPECT_THAT(said(std::string("\xff\xd8\xff\xe0\x00\x01", 6)), HasSubstr("invalid segment length"));
+  EXPECT_THAT(said(std::string("\xff\xd8\xff\xe0\x00\x04zz1", 9)), HasSubstr("is missing a marker"));
+  EXPECT_THAT(said("\x89PNG\r\n\x1a\n" + chunk("ID1T", "")), HasSubstr("invalid"));
+  EXPECT_THAT(said("\x89PNG\r\n\x1a\n" + chunk("IEND", "ab")), HasSubstr("an end chunk"));
   EXPECT_THAT(said("\x93NUMPY\x09..........."), HasSubstr("version 9"));
 }
 
@@ -175,7 +175,7 @@ TEST(FrameCutter, ATrailerBehindAJpegIsNoDamage) {
     for (const std::string& frame : frames) stream += frame + trailer + "\r\n--boundary\r\n\r\n";
     for (const std::size_t piece : {1, 4096}) EXPECT_EQ(cut(stream, piece), frames) << piece;
   }
-  EXPECT_THAT(cut(frames[0] + std::string(500, '\x80'), 64), testing::ElementsAre(frames[0], HasSubstr("something else")));
+  EXPECT_THAT(cut(frames[0] + std::string(500, '\x80'), 64), testing::ElementsAre(frames[0], HasSubstr("other data")));
 }
 
 TEST(FrameCutter, StrayBytesBetweenSegmentsStayInTheFrame) {

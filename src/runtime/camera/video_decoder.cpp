@@ -24,14 +24,15 @@ constexpr std::chrono::seconds kStart{10};
 // Until the descriptor can be read or written.
 Status await(int descriptor, short what, SteadyTime deadline, const CancelToken& cancel) {
   while (true) {
-    if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[camera] the caller gave up while video was decoded"};
+    if (cancel.cancelled())
+      return Error{ErrorCode::kCancelled, "[camera] the client cancelled the request during video decoding"};
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
     if (left.count() <= 0)
       return Error{ErrorCode::kDeadlineExceeded, "[camera] decoding the camera's video took longer than the deadline allows"};
     pollfd watched{descriptor, what, 0};
     const int ready = ::poll(&watched, 1, static_cast<int>(std::min(left, kAskWhetherOver).count()));
     if (ready > 0) return {};
-    if (ready < 0 && errno != EINTR) return Error{ErrorCode::kInternal, "[camera] the system does not let us wait"};
+    if (ready < 0 && errno != EINTR) return Error{ErrorCode::kInternal, "[camera] cannot wait for the video decoder"};
   }
 }
 
@@ -47,7 +48,7 @@ Status VideoDecoder::check() {
 Result<std::string> VideoDecoder::picture(std::string_view piece, SteadyTime deadline, const CancelToken& cancel) {
   // Before anything starts for it.
   TIDELINE_TRY(const VideoPiece checked, parse_video_piece(piece));
-  const Error lost{ErrorCode::kOverloaded, "[camera] frames before this one are not here: the video goes on from a key frame"};
+  const Error lost{ErrorCode::kOverloaded, "[camera] earlier frames are missing: decoding resumes at the next key frame"};
   if (!checked.begins_anew && next_ != checked.first) return lost;
   next_.reset();
   auto made = ask(piece, deadline, cancel);
@@ -63,7 +64,7 @@ Result<std::string> VideoDecoder::ask(std::string_view piece, SteadyTime deadlin
     TIDELINE_TRY(program_, Process::start({.words = {std::move(program), "--decode"}, .pipe_output = true, .pipe_input = true}));
     ::fcntl(program_->input(), F_SETFL, O_NONBLOCK);
   }
-  const Error ended{ErrorCode::kOverloaded, "[camera] the program that decodes video has ended"};
+  const Error ended{ErrorCode::kOverloaded, "[camera] the video decoder process has exited"};
   std::array<char, 4> length{};
   put(length.data(), static_cast<std::uint32_t>(piece.size()));
   for (std::string_view rest : {std::string_view(length.data(), length.size()), piece})

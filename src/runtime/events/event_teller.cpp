@@ -126,7 +126,7 @@ void EventTeller::check_classes(std::size_t place, const LoadedModel& loaded) {
     const bool is_number = name.find_first_not_of("0123456789") == std::string::npos;
     if (is_number || std::find(known.begin(), known.end(), name) != known.end()) continue;
     const std::string_view near = nearest(name, known);
-    notes_.push_back(fmt::format("answers to {} wait for the class '{}', which is no label of the model{}",
+    notes_.push_back(fmt::format("the sink {} filters on the class '{}', which is not a label of the model{}",
                                  answers::sink_name(places_[place]), printable(name),
                                  near.empty() ? "" : fmt::format(": did you mean '{}'?", printable(near))));
   }

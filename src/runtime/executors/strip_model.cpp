@@ -184,7 +184,7 @@ Result<std::vector<StripModel::StepModel>> StripModel::load_steps(const Control&
     const std::vector<TensorSpec>& taken = chain.cuts.front().tensors;
     const bool fits = std::equal(taken.begin(), taken.end(), inputs.begin(), inputs.end(),
                                  [](const TensorSpec& spec, const Tensor& input) { return spec.name == input.spec.name; });
-    if (!fits) return Error{ErrorCode::kInternal, "[strips] a step takes its inputs in another order"};
+    if (!fits) return Error{ErrorCode::kInternal, "[strips] a step takes its inputs in a different order"};
     steps.push_back({std::move(model), std::move(chain)});
   }
   return steps;
@@ -195,7 +195,7 @@ Result<std::unique_ptr<StripModel>> StripModel::open(const LoadedModel& loaded, 
   const Chain& chain = loaded.chain;
   const std::uint32_t first = chain.blocks.front().step ? kInputSteps : 0;
   if (choice.last_block && (*choice.last_block < first || *choice.last_block >= chain.output_cut()))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[strips] the last block in strips is one of {} to {}, not {}", first,
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[strips] the last block in strips must be {} to {}, not {}", first,
                                                           chain.output_cut() - 1, *choice.last_block)};
   const std::uint32_t last =
       choice.last_block ? *choice.last_block : last_tiled_block(loaded.model, chain, first).value_or(first);
@@ -203,7 +203,7 @@ Result<std::unique_ptr<StripModel>> StripModel::open(const LoadedModel& loaded, 
   if (part.steps.size() > limits::kNodeStagesPerCallerMax)
     return Error{
         ErrorCode::kUnsupported,
-        fmt::format("[strips] borders would travel {} times, and nodes take part in {} at most: choose an earlier last block",
+        fmt::format("[strips] the plan needs {} border exchanges, but nodes support at most {}: choose an earlier last block",
                     part.steps.size(), limits::kNodeStagesPerCallerMax)};
   std::unique_ptr<StripModel> strips(new StripModel(loaded, std::move(part), first, last));
   if (first > 0) {
@@ -321,8 +321,8 @@ Result<StripModel::Answer> StripModel::run(const std::vector<Tensor>& inputs, St
   const Tensor& picture = before_ ? prepared.front() : inputs.front();
   const TensorSpec& expected = part_.tensors.front().spec;
   if (picture.spec.shape != expected.shape)
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[strips] the picture is {}, the strips are of {}", describe(picture.spec), describe(expected))};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[strips] the image is {}, but the strips were planned for {}",
+                                                          describe(picture.spec), describe(expected))};
   look_for_lost(cancel);
   Answer answer;
   while (true) {

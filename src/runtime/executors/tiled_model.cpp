@@ -45,7 +45,7 @@ Result<Tiling> best_tiling(const LoadedModel& loaded, const TilingChoice& choice
   };
   if (choice.last_block) {
     if (*choice.last_block < first || *choice.last_block >= chain.output_cut())
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[tiles] the last block in tiles is one of {} to {}, not {}", first,
+      return Error{ErrorCode::kInvalidArgument, fmt::format("[tiles] the last block in tiles must be {} to {}, not {}", first,
                                                             chain.output_cut() - 1, *choice.last_block)};
     return tiling_to(*choice.last_block);
   }
@@ -145,8 +145,8 @@ Result<TiledModel::Answer> TiledModel::run(const std::vector<Tensor>& inputs, St
     picture.data = Buffer::copy_of(inputs[0].data.span());
   }
   if (picture.spec.shape != part_->input.shape)
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[tiles] the picture is {}, the tiles are of {}", describe(picture.spec), describe(part_->input))};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[tiles] the image is {}, but the tiles were planned for {}",
+                                                          describe(picture.spec), describe(part_->input))};
   TIDELINE_TRY(TileCrew::Answer merged, overlapping_ ? crew_->run(overlapping_, std::move(picture), deadline, cancel)
                                                      : crew_->run(part_, std::move(picture), deadline, cancel));
   Answer answer{.outputs = {},

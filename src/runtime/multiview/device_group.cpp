@@ -90,7 +90,7 @@ Result<std::unique_ptr<DeviceGroup>> DeviceGroup::open(const GroupModel& model, 
     return group;
   }
   // An older node, or one that cannot be reached now.
-  log(LogLevel::kDebug, fmt::format("[together] the devices are asked from here: {}", joined.error().message));
+  log(LogLevel::kDebug, fmt::format("[together] the devices are queried directly from this process: {}", joined.error().message));
   TIDELINE_TRY(group->asked_, GroupFromHere::open(model, behind, plan, cluster, transport, choice, control));
   return group;
 }
@@ -98,18 +98,18 @@ Result<std::unique_ptr<DeviceGroup>> DeviceGroup::open(const GroupModel& model, 
 Status DeviceGroup::check_cameras() const {
   if (!is_live()) return {};
   if (choice_.cameras.size() != names_.size())
-    return group_failure(
-        ErrorCode::kInvalidArgument,
-        fmt::format("{} cameras for {} devices: name one for each, or one that all have", choice_.cameras.size(), names_.size()));
+    return group_failure(ErrorCode::kInvalidArgument,
+                         fmt::format("{} cameras for {} devices: name one per device, or one name that all devices use",
+                                     choice_.cameras.size(), names_.size()));
   for (const std::string& camera : choice_.cameras)
     if (!is_name(camera))
-      return group_failure(ErrorCode::kInvalidArgument, fmt::format("'{}': a camera's name is {}", printable(camera), kNameRule));
+      return group_failure(ErrorCode::kInvalidArgument,
+                           fmt::format("'{}': a camera name must be {}", printable(camera), kNameRule));
   if (choice_.age_max <= Nanos(0) || choice_.age_max > limits::kPictureAgeMax)
-    return group_failure(ErrorCode::kInvalidArgument,
-                         fmt::format("a picture's age is above 0 and at most {} minutes", limits::kPictureAgeMax.count()));
+    return group_failure(ErrorCode::kInvalidArgument, fmt::format("the maximum frame age must be above 0 and at most {} minutes",
+                                                                  limits::kPictureAgeMax.count()));
   if (!model_.input)
-    return group_failure(ErrorCode::kInvalidArgument,
-                         "cameras send pictures: say in the model's configuration how they become its input (`input`)");
+    return group_failure(ErrorCode::kInvalidArgument, "cameras send images: add an `input` section to the model's configuration");
   return {};
 }
 
@@ -123,7 +123,7 @@ Moment DeviceGroup::moment_of_cameras(std::chrono::milliseconds age_max) const {
 
 Result<DeviceGroup::Answer> DeviceGroup::ask(Moment pictures, SteadyTime deadline, const CancelToken& cancel) {
   if (pictures.size() != names_.size())
-    return group_failure(ErrorCode::kInvalidArgument, fmt::format("{} pictures for {} devices", pictures.size(), names_.size()));
+    return group_failure(ErrorCode::kInvalidArgument, fmt::format("{} images for {} devices", pictures.size(), names_.size()));
   return asked_->ask(std::move(pictures), deadline, cancel);
 }
 
@@ -147,7 +147,7 @@ Result<Moment> DeviceGroup::last_pictures(const Answer& answer, SteadyTime deadl
   std::vector<Result<RunAnswer>> joined = picture_fork_->join(std::move(calls), deadline, cancel);
   for (std::size_t i = 0; i < names_.size(); ++i) {
     if (answer.heard[i] == 0) continue;
-    if (!joined[i]) return with_context(joined[i].error(), fmt::format("the picture of '{}'", names_[i]));
+    if (!joined[i]) return with_context(joined[i].error(), fmt::format("the image of '{}'", names_[i]));
     pictures[i] = std::move(joined[i]->outputs);
   }
   return pictures;

@@ -44,7 +44,7 @@ GroupFromHere::GroupFromHere(const GroupModel& model, const GroupChoice& choice)
       names_(choice.devices),
       patience_(choice.patience),
       device_fork_(names_),
-      behind_fork_({"the nodes behind the devices"}, true) {}
+      behind_fork_({"the upstream nodes"}, true) {}
 
 Result<std::unique_ptr<GroupFromHere>> GroupFromHere::open(const GroupModel& model, const LoadedModel& behind, const Plan& plan,
                                                            const Cluster& cluster, Transport& transport,
@@ -65,14 +65,14 @@ Result<std::unique_ptr<GroupFromHere>> GroupFromHere::open(const GroupModel& mod
   }
   TIDELINE_TRY(group->behind_,
                GroupPart::make(behind, plan, cluster, transport, choice.behind ? choice.behind->shares : NodeShares{}));
-  control.report({"Bringing the parts to the devices", 0, 2, ""});
+  control.report({"Deploying to the devices", 0, 2, ""});
   const Joined deployed = group->device_fork_.join(std::move(calls), deadline_in(kDeployTime), control.cancel);
   TIDELINE_CHECK_OK(control.check());
   std::vector<Missing> missing;
   for (std::size_t i = 0; i < deployed.size(); ++i)
     if (!deployed[i]) missing.push_back(group->missing(i, deployed[i].error()));
   if (missing.size() == deployed.size()) return nobody(missing);
-  control.report({"Bringing the parts to the devices", 1, 2, "behind them"});
+  control.report({"Deploying to the devices", 1, 2, "upstream nodes"});
   static_cast<void>(group->behind_fork_.join({deploy(*group->behind_)}, deadline_in(kDeployTime), control.cancel));
   TIDELINE_CHECK_OK(control.check());
   return group;

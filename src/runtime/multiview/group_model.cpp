@@ -58,13 +58,13 @@ Result<std::vector<GroupExit>> find_exits(const Graph& graph, const GroupParts& 
   }
   for (const GateSection& gate : gates) {
     const auto* const exit = std::get_if<ExitGate>(&gate);
-    if (exit == nullptr) return model_error(fmt::format("a group has no gate '{}': leave it out", name_of(gate)));
+    if (exit == nullptr) return model_error(fmt::format("a group does not support the gate '{}': remove it", name_of(gate)));
     const auto found =
         std::find_if(exits.begin(), exits.end() - 1, [&](const GroupExit& known) { return known.output == exit->output; });
     if (found == exits.end() - 1) {
       std::vector<std::string> names;
       for (std::size_t i = 0; i + 1 < exits.size(); ++i) names.push_back(exits[i].output);
-      return model_error(fmt::format("the gate '{}' is no exit of the group; these are: {}", printable(exit->output),
+      return model_error(fmt::format("the gate '{}' is not an exit of the group; its exits are: {}", printable(exit->output),
                                      printable(fmt::format("{}", fmt::join(names, ", ")), 400)));
     }
     found->rule = exit->rule;
@@ -85,8 +85,8 @@ Status check_pictures(const GroupParts& parts) {
 
 Result<std::vector<double>> class_probabilities(const GroupExit& exit, const TensorView& output) {
   if (output.spec->dtype != DType::kFloat32 || output.bytes.empty())
-    return Error{ErrorCode::kCorrupt,
-                 fmt::format("[together] '{}' is {}, no row of classes", printable(output.spec->name), describe(*output.spec))};
+    return Error{ErrorCode::kCorrupt, fmt::format("[together] '{}' is {}, not a row of class scores",
+                                                  printable(output.spec->name), describe(*output.spec))};
   std::vector<float> row(output.bytes.size() / sizeof(float));
   std::memcpy(row.data(), output.bytes.data(), row.size() * sizeof(float));
   if (!exit.has_softmax) return probabilities_of(row);

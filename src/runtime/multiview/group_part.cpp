@@ -38,8 +38,8 @@ Result<std::unique_ptr<GroupPart>> GroupPart::on_device(const LoadedModel& model
   const std::uint32_t moves_there = complete.segments.front().at;
   if (moves_there == 0)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[together] '{}' is the cluster's source, and a camera is asked for its picture over a link: name "
-                             "another source, or read that camera at another node",
+                 fmt::format("[together] '{}' is the cluster's source, but camera frames must be requested over a link: choose "
+                             "another source, or read that camera on another node",
                              node)};
   complete.codecs.assign(complete.route.size() - 1, "raw");
   for (std::uint32_t i = 0; i < moves_there; ++i) complete.codecs[i] = name_of(kOwnCamera);

@@ -108,8 +108,8 @@ class Group {
     if (parts.devices.empty()) TIDELINE_CHECK_OK(tensor(of_device(0, "picture")));
     const auto devices = static_cast<std::int64_t>(parts.devices.size());
     if (parts.present.dtype != DType::kFloat32 || numbers_of(parts.present) != devices)
-      return group_error(
-          fmt::format("'present' is {}; it has one float32 number for each of the {} devices", describe(parts.present), devices));
+      return group_error(fmt::format("'present' is {}; expected one float32 value for each of the {} devices",
+                                     describe(parts.present), devices));
     TIDELINE_CHECK_OK(find_outputs(parts));
     std::vector<std::string> scores{"present"}, features{"present"}, pictures{"present"};
     for (std::size_t i = 0; i < parts.devices.size(); ++i) {
@@ -139,7 +139,7 @@ class Group {
   Result<TensorSpec> tensor(const std::string& name) const {
     const auto found = tensors_.find(name);
     if (found == tensors_.end())
-      return group_error(fmt::format("'{}' is no model for several devices: it has no tensor '{}' (docs/guides/multi-view.md)",
+      return group_error(fmt::format("'{}' is not a multi-view model: it has no tensor '{}' (docs/guides/multi-view.md)",
                                      printable(graph_.name), name));
     const GraphTensor& known = *found->second;
     return TensorSpec{name, known.spec.dtype, known.is_measured ? known.measured_shape : known.spec.shape};
@@ -152,7 +152,7 @@ class Group {
     TIDELINE_TRY(const TensorSpec features, tensor(of_device(i, "features")));
     const auto made = made_by_.find(features.name);
     if (made == made_by_.end() || made->second->op_type() != "Sign")
-      return group_error(fmt::format("'{}' is not made by Sign: features travel as one bit each", features.name));
+      return group_error(fmt::format("'{}' is not produced by Sign: features are sent as one bit each", features.name));
     if (device.scores.dtype != DType::kFloat32 || features.dtype != DType::kFloat32)
       return group_error(fmt::format("'{}' and '{}' must be float32", device.scores.name, features.name));
     TIDELINE_TRY(onnx::ModelProto part, between({device.picture.name}, {device.scores.name, features.name}));
@@ -188,16 +188,16 @@ class Group {
       else if (parts.local_output.empty())
         parts.local_output = output;
       else
-        return group_error(fmt::format("'{}' and '{}' are both made of scores alone; one output may be",
+        return group_error(fmt::format("'{}' and '{}' both depend only on scores; at most one output may",
                                        printable(parts.local_output), printable(output)));
     }
     if (!skipped_answer.empty())
       return group_error(
-          fmt::format("the model's answer '{}' does not read 'present', so it cannot leave out a missing device: "
-                      "multiply each device's features by its entry of 'present' (docs/guides/multi-view.md)",
+          fmt::format("the model's output '{}' does not read 'present', so it cannot ignore a missing device: multiply each "
+                      "device's features by its entry of 'present' (docs/guides/multi-view.md)",
                       printable(skipped_answer)));
-    if (parts.local_output.empty()) return group_error("no output is made of the devices' scores and 'present'");
-    if (parts.outputs_behind.empty()) return group_error("no output is made of the devices' features and 'present'");
+    if (parts.local_output.empty()) return group_error("no output is computed from the devices' scores and 'present'");
+    if (parts.outputs_behind.empty()) return group_error("no output is computed from the devices' features and 'present'");
     return {};
   }
 

@@ -196,7 +196,7 @@ TEST(GroupPartsTest, OtherModelsAreRefused) {
     return parts ? std::string() : parts.error().message;
   };
   EXPECT_NE(refusal(*zoo_model("lenet5", 1)).find("has no tensor 'present'"), std::string::npos);
-  EXPECT_NE(refusal(small_group({.binary = "Sigmoid"})).find("'device1.features' is not made by Sign"), std::string::npos);
+  EXPECT_NE(refusal(small_group({.binary = "Sigmoid"})).find("'device1.features' is not produced by Sign"), std::string::npos);
   EXPECT_NE(refusal(small_group({.answer_reads_present = false})).find("'answer' does not read 'present'"), std::string::npos);
 }
 

@@ -156,7 +156,7 @@ Result<PlanParts> push_group(ClusterClient& client, const GroupProgram& program,
   const GroupParts& parts = program.model.parts;
   const std::size_t count = parts.devices.size();
   if (program.devices.size() != count || count >= limits::kNodeNextPerCallerMax)
-    return cannot(fmt::format("one node asks at most {} devices", limits::kNodeNextPerCallerMax - 1));
+    return cannot(fmt::format("one node queries at most {} devices", limits::kNodeNextPerCallerMax - 1));
   using Brings = GroupProgram::Brings;
   const auto patience_ms = static_cast<std::uint32_t>(
       std::clamp<std::int64_t>(std::chrono::ceil<std::chrono::milliseconds>(program.patience).count(), 1, kPatienceMsMax));
@@ -192,7 +192,7 @@ Result<PlanParts> push_group(ClusterClient& client, const GroupProgram& program,
   TIDELINE_TRY(PlanParts plan, client.push(program.behind.model, program.behind.chain, program.plan, control.cancel,
                                            program.shares, gated_exits(program.behind)));
   std::vector<wire::ProgramStage>& at_source = plan.parts.front().program.stages;
-  if (at_source.size() != 1) return cannot("blocks behind the devices come back to the source");
+  if (at_source.size() != 1) return cannot("the plan routes later blocks back to the source");
   plan.endings.push_back(std::move(exit_outputs));
   exit.ending = static_cast<std::uint8_t>(plan.endings.size());
   stage.gates = {gate_that_asks(stage.inputs, std::move(scores)), std::move(exit),

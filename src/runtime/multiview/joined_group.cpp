@@ -73,7 +73,7 @@ Result<std::unique_ptr<JoinedGroup>> JoinedGroup::open(const GroupModel& model, 
                                                        const Cluster& cluster, Transport& transport, const GroupChoice& choice,
                                                        const Control& control) {
   std::unique_ptr<JoinedGroup> group(new JoinedGroup(model, behind, plan, cluster, transport, choice));
-  control.report({"Bringing the parts to the nodes", 0, 1, ""});
+  control.report({"Deploying to the nodes", 0, 1, ""});
   TIDELINE_CHECK_OK(group->deploy(control));
   return group;
 }

@@ -16,8 +16,8 @@ Result<std::vector<std::string>> device_folders(const std::string& folder, const
     folders.push_back(folder + "/" + device);
     std::error_code unread;
     if (!std::filesystem::is_directory(folders.back(), unread))
-      return Error{ErrorCode::kNotFound, fmt::format("[together] {} has no folder '{}' with the pictures of that device",
-                                                     printable(folder, 400), device)};
+      return Error{ErrorCode::kNotFound,
+                   fmt::format("[together] {} has no folder '{}' with that device's images", printable(folder, 400), device)};
   }
   return folders;
 }

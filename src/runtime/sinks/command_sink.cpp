@@ -38,7 +38,7 @@ class CommandSink : public Sink {
       const ProcessEnd end = reap();
       const std::string ended = fmt::format("[answers] the command {} ended with {}", health_.name(), to_string(end));
       if (is_fresh) return {{end.good() ? Reply::Kind::kRejected : Reply::Kind::kRetry, ended + " without reading the event"}};
-      if (!end.good()) health_.warn(ended + " and was started again");
+      if (!end.good()) health_.warn(ended + " and was restarted");
     }
   }
 

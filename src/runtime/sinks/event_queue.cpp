@@ -265,7 +265,7 @@ void EventQueue::replace_spool(const std::optional<Error>& damage) {
   std::vector<SpooledEvent> salvaged = was_open ? spool_->salvage(cursor_) : std::vector<SpooledEvent>();
   spool_.reset();
   may_have_backlog_ = false;
-  std::string reason = fmt::format("the event spool {} was deleted, and is written again", printable(spool_path_, 400));
+  std::string reason = fmt::format("the event spool {} was deleted and is being recreated", printable(spool_path_, 400));
   if (damage) {
     const Result<std::string> aside = sqlite::set_aside(spool_path_);
     reason = damage->message + "; " + (aside ? "it was renamed to " + printable(*aside, 400) : aside.error().message);

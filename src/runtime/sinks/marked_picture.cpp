@@ -66,7 +66,7 @@ std::vector<PictureMark> marks_of(const Event& event) {
 }  // namespace
 
 Result<std::string> marked_picture(const Event& event, std::size_t bytes_max) {
-  if (!event.picture) return Error{ErrorCode::kInvalidArgument, "[answers] there is no picture to this answer"};
+  if (!event.picture) return Error{ErrorCode::kInvalidArgument, "[answers] this result has no image"};
   TIDELINE_TRY(Image picture, decode_image(std::as_bytes(std::span(*event.picture)), PixelOrder::kRgb));
   if (event.orientation > 1 && event.orientation <= 8) picture = orient_image(std::move(picture), event.orientation);
   draw_marks(picture, marks_of(event));

@@ -210,7 +210,7 @@ void MqttConnection::fail_with(int code, int error_number) {
     return fail("closed the connection without accepting it: check the port, `ca` (TLS) and `version`", true);
   }
   if (!tls_error_.empty()) return fail("has a TLS error; check its certificate and `ca`: " + tls_error_, false);
-  if (code == MOSQ_ERR_KEEPALIVE) return fail("does not reply", false);
+  if (code == MOSQ_ERR_KEEPALIVE) return fail("does not respond", false);
   fail("is unreachable: " + (code == MOSQ_ERR_ERRNO ? std::generic_category().message(error_number) : mosquitto_strerror(code)),
        false);
 }
@@ -251,7 +251,7 @@ void MqttConnection::pump(int timeout_ms) {
 template <typename Done>
 void MqttConnection::wait_until(const Done& done, SteadyTime deadline, const CancelToken& cancel) {
   while (is_open() && !done()) {
-    if (cancel.cancelled() || std::chrono::steady_clock::now() >= deadline) return fail("does not reply", false);
+    if (cancel.cancelled() || std::chrono::steady_clock::now() >= deadline) return fail("does not respond", false);
     pump(kSocketPollMs);
   }
 }

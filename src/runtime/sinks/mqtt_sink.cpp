@@ -282,10 +282,9 @@ class MqttSink : public Sink {
   void blame(const std::string& topic, std::size_t bytes) {
     if (retained_[topic].picture) {
       picture_limit_.set(bytes / 2);
-      health_.warn(
-          fmt::format("[answers] the MQTT broker {} closes the connection over large pictures, so they are scaled down: "
-                      "raise its packet limit",
-                      health_.name()));
+      health_.warn(fmt::format(
+          "[answers] the MQTT broker {} closes the connection over large images, so they are scaled down: raise its packet limit",
+          health_.name()));
       return;
     }
     // It is tried again when it changes.

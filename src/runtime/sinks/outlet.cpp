@@ -53,7 +53,7 @@ class DeliveryOutlet final : public Outlet {
     std::vector<std::unique_ptr<Sink>> opened;
     for (const auto& lane : lanes_) {
       auto sink = open_sink(*lane, options, discovery_ids);
-      if (!sink) return with_context(sink.error(), "answers to " + lane->health.name());
+      if (!sink) return with_context(sink.error(), "sink " + lane->health.name());
       opened.push_back(std::move(*sink));
     }
     SpoolMigration migration = migrate_spools(store, sinks, options.routes, options.is_same_config);

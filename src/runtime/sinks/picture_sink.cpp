@@ -53,7 +53,7 @@ class PictureSink : public Sink {
 
   Error describe(const std::error_code& failure) const {
     return {ErrorCode::kInvalidArgument,
-            fmt::format("[answers] cannot write pictures into {}: {}", printable(folder_, 400), failure.message())};
+            fmt::format("[answers] cannot write images to {}: {}", printable(folder_, 400), failure.message())};
   }
 
   // Pictures are too large to spool, so one that cannot be written is not retried.
@@ -61,8 +61,8 @@ class PictureSink : public Sink {
     const Event& event = *events.front();
     if (!event.picture)
       return {
-          Reply::rejected("[answers] the event has no picture: no frame was kept, or the input is not a single image, or a node "
-                          "stored the result before a sink asked for pictures")};
+          Reply::rejected("[answers] the event has no image: no frame was kept, or the input is not a single image, or a node "
+                          "stored the result before a sink asked for images")};
     const auto picture = marked_picture(event);
     if (!picture) return {Reply::rejected(picture.error().message)};
     std::error_code failure;

@@ -89,7 +89,7 @@ TEST_F(PicturesTest, ADamagedOrMissingPictureIsCountedAsLost) {
   outlet->publish(0, {.task = "door", .source = "cam1", .line = "{}"});
   outlet->close();
   EXPECT_EQ(status(*outlet).lost, 2U);
-  EXPECT_THAT(status(*outlet).error, HasSubstr("no picture"));
+  EXPECT_THAT(status(*outlet).error, HasSubstr("no image"));
   EXPECT_EQ(there().size(), 0U);
 }
 

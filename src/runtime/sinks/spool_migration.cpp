@@ -177,7 +177,7 @@ class Migrator {
                          destination.empty() ? "" : " (" + printable(destination, 200) + ")");
     std::vector<std::string> choices;
     for (const std::string& path : options) choices.push_back(fmt::format("{} for {}", printable(path, 400), names_.at(path)));
-    return fmt::format("their sink is not certain; delete the file, or stop the program and rename it to {}",
+    return fmt::format("their sink is ambiguous; delete the file, or stop the program and rename it to {}",
                        fmt::join(choices, ", or "));
   }
 

@@ -19,7 +19,7 @@ constexpr std::size_t kPipeBytes = 256 * 1024;
 constexpr std::size_t kWaitingMax = 256;
 
 Error disconnected(const char* what) { return {ErrorCode::kDisconnected, std::string("[transport] loopback: ") + what}; }
-Error too_late() { return {ErrorCode::kDeadlineExceeded, "[transport] loopback: nothing happened before the deadline"}; }
+Error too_late() { return {ErrorCode::kDeadlineExceeded, "[transport] loopback: timed out"}; }
 
 // One direction. Thread-safe.
 class Pipe {
@@ -194,13 +194,14 @@ class LoopbackTransport final : public Transport {
     {
       const std::lock_guard lock(registry_->mutex);
       const auto found = registry_->listeners.find(to_string(address));
-      if (found == registry_->listeners.end()) return disconnected("nobody listens at that address");
+      if (found == registry_->listeners.end()) return disconnected("nothing is listening at that address");
       waiting = found->second;
     }
     auto up = std::make_shared<Pipe>();
     auto down = std::make_shared<Pipe>();
     const std::lock_guard lock(waiting->mutex);
-    if (waiting->shut_down || waiting->connections.size() >= kWaitingMax) return disconnected("nobody accepts at that address");
+    if (waiting->shut_down || waiting->connections.size() >= kWaitingMax)
+      return disconnected("no connection was accepted at that address");
     waiting->connections.push_back(std::make_unique<LoopbackConnection>(down, up, "loopback"));
     waiting->changed.notify_one();
     return std::unique_ptr<Connection>(std::make_unique<LoopbackConnection>(up, down, to_string(address)));

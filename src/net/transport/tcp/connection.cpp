@@ -191,12 +191,12 @@ class TcpConnection final : public Connection {
       may_block = false;  // a tick without a byte: from now on poll waits for as long as it takes
       const int timeout = poll_timeout(deadline);
       if (timeout == 0)
-        return Error{ErrorCode::kDeadlineExceeded, "[transport] " + peer_ + " did not answer before the deadline"};
+        return Error{ErrorCode::kDeadlineExceeded, "[transport] " + peer_ + " did not respond before the deadline"};
       pollfd wait{socket_.get(), events, 0};
       const int look_ms = static_cast<int>(std::max<std::int64_t>(1, peer_timeout_.count() / 4));
       if (::poll(&wait, 1, timeout < 0 ? look_ms : std::min(timeout, look_ms)) == 0 && host_is_gone()) {
         shutdown();
-        return Error{ErrorCode::kDisconnected, "[transport] the host of " + peer_ + " does not answer any more"};
+        return Error{ErrorCode::kDisconnected, "[transport] the host of " + peer_ + " stopped responding"};
       }
     }
   }

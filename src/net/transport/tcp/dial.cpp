@@ -57,7 +57,7 @@ Error failure(const std::vector<Attempt>& attempts, const Address& host, std::op
   std::string text = "[transport] " + what + ":";
   for (const Attempt& attempt : attempts)
     text += (&attempt == &attempts.front() ? " " : "; ") + to_string(numeric(*attempt.address)) + ": " +
-            (attempt.error ? std::strerror(*attempt.error) : "no answer");
+            (attempt.error ? std::strerror(*attempt.error) : "no response");
   return {reason->code, std::move(text)};
 }
 
@@ -100,7 +100,7 @@ Result<Descriptor> dial(const std::vector<SocketAddress>& addresses, const Addre
     }
     if (!any_tries) return failure(attempts, host, std::nullopt);
     if (now >= deadline)
-      return failure(attempts, host, Error{ErrorCode::kDeadlineExceeded, what + ": no answer before the deadline"});
+      return failure(attempts, host, Error{ErrorCode::kDeadlineExceeded, what + ": no response before the deadline"});
     SteadyTime until = has_next ? std::min(deadline, next_at) : deadline;
     if (cancel != nullptr) until = std::min(until, now + kCancelTick);
     const auto ready = wait(attempts, until);

@@ -67,8 +67,8 @@ Result<std::vector<SocketAddress>> resolve(const Address& address, bool passive,
   const std::string host = "the host of " + to_string(address);
   if (lookups_under_way.fetch_add(1) >= limits::kResolverThreadsMax) {
     --lookups_under_way;
-    return Error{ErrorCode::kOverloaded, "[transport] " + host + " cannot be asked for: " +
-                                             std::to_string(limits::kResolverThreadsMax) + " names are being asked for already"};
+    return Error{ErrorCode::kOverloaded, "[transport] " + host + " cannot be resolved: " +
+                                             std::to_string(limits::kResolverThreadsMax) + " lookups are already in progress"};
   }
   try {
     std::thread([question] {
@@ -80,7 +80,7 @@ Result<std::vector<SocketAddress>> resolve(const Address& address, bool passive,
     }).detach();
   } catch (const std::system_error&) {
     --lookups_under_way;
-    return Error{ErrorCode::kOverloaded, "[transport] no thread to be had to ask for " + host};
+    return Error{ErrorCode::kOverloaded, "[transport] cannot start a thread to resolve " + host};
   }
 
   std::optional<CancelToken::Watch> watch;
@@ -97,7 +97,7 @@ Result<std::vector<SocketAddress>> resolve(const Address& address, bool passive,
     question->changed.wait_until(lock, deadline, ready);
   if (!question->answer) {
     if (cancel != nullptr && cancel->cancelled()) return Error{ErrorCode::kCancelled, "[transport] interrupted"};
-    return Error{ErrorCode::kDeadlineExceeded, "[transport] no name server told " + host + " before the deadline"};
+    return Error{ErrorCode::kDeadlineExceeded, "[transport] could not resolve " + host + " before the deadline"};
   }
   if (question->answer->error != 0)
     return Error{ErrorCode::kNotFound, "[transport] " + host + " is not known: " + ::gai_strerror(question->answer->error)};

@@ -44,7 +44,7 @@ class TcpListener final : public Listener {
       const int timeout = tcp::poll_timeout(deadline);
       const int listening = wait_for_caller(timeout);
       if (listening < 0 && timeout == 0)
-        return Error{ErrorCode::kDeadlineExceeded, "[transport] nobody connected before the deadline"};
+        return Error{ErrorCode::kDeadlineExceeded, "[transport] no client connected before the deadline"};
       if (listening < 0) continue;
       SocketAddress from;
       from.size = sizeof(from.storage);
@@ -65,7 +65,7 @@ class TcpListener final : public Listener {
       // accept(2) also gives the network errors of the connection that it would have taken. Whatever it is, only shutdown() ends
       // a listener; and an error that stays must not make its owner spin.
       ::poll(nullptr, 0, kErrorPauseMs);
-      return Error{ErrorCode::kInternal, error_of(number, "accepting a caller at " + to_string(address_)).message};
+      return Error{ErrorCode::kInternal, error_of(number, "accepting a connection at " + to_string(address_)).message};
     }
   }
 
