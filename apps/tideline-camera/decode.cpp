@@ -29,7 +29,7 @@ class PieceDecoder {
     if (piece.begins_anew)
       TIDELINE_CHECK_OK(begin(piece));
     else if (!goes_on_)
-      return no_picture("the video goes on from a key frame");
+      return no_picture("waiting for the next key frame");
     goes_on_ = false;
     std::size_t shown = 0;
     for (const std::string_view frame : piece.frames) {
@@ -50,11 +50,11 @@ class PieceDecoder {
       shown += take_shown();
       goes_on_ = false;
     }
-    if (shown == 0) return no_picture("the video has no picture");
+    if (shown == 0) return no_picture("the video has no frames");
     if ((newest_->flags & AV_FRAME_FLAG_CORRUPT) != 0 || newest_->decode_error_flags != 0)
       return no_picture("a frame of the video is damaged");
     if (newest_->width != static_cast<int>(piece.width) || newest_->height != static_cast<int>(piece.height))
-      return no_picture("the pictures of the video have another size than was said");
+      return no_picture("the video's frame size differs from the announced size");
     // The sender maps results onto the size that it has named.
     return writer_.write(*newest_, Display{});
   }
@@ -70,7 +70,7 @@ class PieceDecoder {
     setup_ = piece.setup;
     const AVCodec* codec = avcodec_find_decoder(codec_ == VideoPiece::Codec::kH264 ? AV_CODEC_ID_H264 : AV_CODEC_ID_HEVC);
     decoder_.reset(codec == nullptr ? nullptr : avcodec_alloc_context3(codec));
-    if (!decoder_) return no_picture("nothing here decodes it");
+    if (!decoder_) return no_picture("no decoder is available for this video");
     decoder_->extradata = static_cast<std::uint8_t*>(av_mallocz(setup_.size() + AV_INPUT_BUFFER_PADDING_SIZE));
     if (decoder_->extradata == nullptr) return no_picture("out of memory");
     std::memcpy(decoder_->extradata, setup_.data(), setup_.size());
@@ -79,7 +79,7 @@ class PieceDecoder {
     decoder_->thread_count = 1;
     if (avcodec_open2(decoder_.get(), codec, nullptr) >= 0) return {};
     decoder_.reset();
-    return no_picture("the video begins with what no decoder understands");
+    return no_picture("the decoder cannot parse the start of the video");
   }
 
   // How many frames came out; keeps the last.

@@ -72,7 +72,8 @@ Opened probe(Session& session, int error, Owned<AVFormatContext> context) {
 
 Opened open_device(Session& session) {
   const AVInputFormat* format = device_format();
-  if (format == nullptr) return End{"a device is read with FFmpeg's libavdevice, which is not there: apt-get install ffmpeg"};
+  if (format == nullptr)
+    return End{"reading a device needs FFmpeg's libavdevice, which is not installed: apt-get install ffmpeg"};
   Owned<AVFormatContext> context;
   Options jpeg, any;
   jpeg.set("input_format", "mjpeg");

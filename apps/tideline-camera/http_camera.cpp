@@ -72,8 +72,7 @@ class HttpCamera {
     if (body == Body::kMotionJpeg) return read_motion_jpeg(request, start);
     if (body == Body::kSnapshot) return read_snapshot(request, start);
     const std::string why =
-        body == Body::kPage
-            ? "the camera answers with a page instead of pictures: is the path right, and does it want a user and a password?"
+        body == Body::kPage      ? "the camera returned a web page instead of images: check the path, user and password"
         : request.type().empty() ? std::string("expected a JPEG or a PNG, found other data without a Content-Type")
                                  : fmt::format("expected a JPEG or a PNG, found '{}'", printable(request.type()));
     // Among snapshots, one wrong answer costs that snapshot only.
@@ -128,8 +127,7 @@ class HttpCamera {
       return !deliver(std::move(cut), taken_ms);
     });
     if (!has_cut && !session_.timeout())
-      session_.reject(start.empty() ? "the camera answers with an empty body"
-                                    : "the camera answers with neither a JPEG nor a PNG");
+      session_.reject(start.empty() ? "the camera returned an empty body" : "the camera returned neither a JPEG nor a PNG");
     return session_.timeout();
   }
 

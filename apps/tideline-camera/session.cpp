@@ -38,11 +38,11 @@ bool Session::has_timed_out() {
   const SteadyTime now = std::chrono::steady_clock::now();
   const std::chrono::milliseconds limit = first_frame_ ? settings_.timeout : start_timeout_;
   if (now - progress_.value_or(started_) > limit)
-    timeout_ = {fmt::format("the camera {} for {} s", progress_ ? "has sent nothing" : "has not answered",
+    timeout_ = {fmt::format("the camera {} for {} s", progress_ ? "has sent nothing" : "has not responded",
                             std::chrono::duration<double>(limit).count()),
                 End::Kind::kTimedOut};
   else if (now - last_frame_ > frame_gap_max(settings_) + (kUselessTimeouts - 1) * limit)
-    timeout_ = {rejected_.empty() ? "the camera sends data, but no picture" : rejected_, End::Kind::kTimedOut};
+    timeout_ = {rejected_.empty() ? "the camera sends data, but no frames" : rejected_, End::Kind::kTimedOut};
   return timeout_.has_value();
 }
 

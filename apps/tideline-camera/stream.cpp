@@ -67,7 +67,7 @@ class Stream {
       if (is_still_) return {"", End::Kind::kStill};
       if (session_.has_timed_out()) return timed_out();
     }
-    return {"nothing that the camera sends makes sense"};
+    return {"the camera's stream cannot be parsed"};
   }
 
  private:
@@ -128,7 +128,7 @@ class Stream {
     if (!filter_.has_seen_key())
       session_.reject("the camera sends video, but no key frame yet: shorten its key frame (I-frame) interval", 0);
     else if (is_behind)
-      session_.reject("this machine cannot decode the video as fast as it comes: choose a smaller stream", 0);
+      session_.reject("this machine cannot decode the video in real time: choose a smaller stream", 0);
     if (use == GopFilter::Use::kSkip) return;
     if (hand_on_ && !is_display_known_ && (packet.flags & AV_PKT_FLAG_KEY) != 0) check_display(packet);
     if (use == GopFilter::Use::kCatchUp) catch_up();

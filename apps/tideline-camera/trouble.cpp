@@ -14,7 +14,7 @@ namespace {
 
 // A longer Retry-After would hide a camera that is back.
 constexpr std::chrono::seconds kRetryAfterMax{600};
-constexpr const char* kNoSuchHost = "there is no host of this name";
+constexpr const char* kNoSuchHost = "host name not found";
 constexpr const char* kStreamEnded = "the camera has ended the stream";
 
 // FFmpeg has one number for "no such host" and for what breaks later.
@@ -35,15 +35,15 @@ std::string status_sentence(const Session& session, int status) {
   switch (status) {
     case 401:
       return has_user(session) ? "the camera refuses this user and password"
-                               : "the camera wants a user and a password, before its name: USER:PASSWORD@HOST";
-    case 403: return "the camera does not allow this user to see it";
-    case 404: return "the camera has nothing at this path; its manual or its pages say which it has";
+                               : "the camera requires a user and a password: write USER:PASSWORD@HOST in its address";
+    case 403: return "the camera denies access to this user";
+    case 404: return "the camera has no stream at this path; see its manual or web interface";
     case 429: return "the camera gets too many requests (status 429): lower the rate";
     case 453:
     case 503: return fmt::format("the camera is busy or has too many clients (status {})", status);
     case 461: return "the camera sends its video neither over TCP nor over UDP (status 461)";
     default:
-      return fmt::format("the camera {} (status {})", status >= 500 ? "reports an error of its own" : "refuses the request",
+      return fmt::format("the camera {} (status {})", status >= 500 ? "reports an internal error" : "refuses the request",
                          status);
   }
 }
@@ -58,16 +58,16 @@ std::string ffmpeg_sentence(const Session& session, int error) {
     case AVERROR_HTTP_NOT_FOUND: return status_sentence(session, 404);
     case AVERROR_HTTP_BAD_REQUEST: return status_sentence(session, 400);
     case AVERROR_HTTP_OTHER_4XX: return "the camera refuses the request (status 4xx)";
-    case AVERROR_HTTP_SERVER_ERROR: return "the camera is busy or reports an error of its own (status 5xx)";
-    case AVERROR(ECONNREFUSED): return "nothing listens there: is the camera on, and the port right?";
+    case AVERROR_HTTP_SERVER_ERROR: return "the camera is busy or reports an internal error (status 5xx)";
+    case AVERROR(ECONNREFUSED): return "connection refused: check that the camera is on and the port is right";
     case AVERROR(EHOSTUNREACH):
-    case AVERROR(ENETUNREACH): return "no way leads there: is the camera on, and in this network?";
-    case AVERROR(ETIMEDOUT): return "the camera does not answer";
-    case AVERROR(ENOENT): return "there is no such device or file";
-    case AVERROR(EACCES): return "this user may not read it";
-    case AVERROR(EBUSY): return "another program has the device";
-    case AVERROR_DECODER_NOT_FOUND: return "nothing here decodes its video: let it send H.264";
-    case AVERROR_STREAM_NOT_FOUND: return "there is no video in what it sends";
+    case AVERROR(ENETUNREACH): return "no route to host: check that the camera is on and in this network";
+    case AVERROR(ETIMEDOUT): return "the camera does not respond";
+    case AVERROR(ENOENT): return "no such device or file";
+    case AVERROR(EACCES): return "permission denied";
+    case AVERROR(EBUSY): return "the device is in use by another program";
+    case AVERROR_DECODER_NOT_FOUND: return "no decoder is available for its video: set the camera to H.264";
+    case AVERROR_STREAM_NOT_FOUND: return "the stream contains no video";
     default: break;
   }
   if (session.first_frame()) return kStreamEnded;
@@ -75,7 +75,7 @@ std::string ffmpeg_sentence(const Session& session, int error) {
   if (error == AVERROR(EIO) && is_remote && !is_known_host(session.settings().address)) return kNoSuchHost;
   std::array<char, AV_ERROR_MAX_STRING_SIZE> said{};
   av_strerror(error, said.data(), said.size());
-  return fmt::format("expected a camera's video or pictures, found something else ({})", said.data());
+  return fmt::format("expected video or images from the camera, found something else ({})", said.data());
 }
 
 // libcurl's longer messages may repeat the address.
@@ -89,9 +89,9 @@ std::string curl_sentence(const Session& session, const HttpRequest& request) {
     case CURLE_TOO_MANY_REDIRECTS: return "the camera redirects in a loop";
     case CURLE_UNSUPPORTED_PROTOCOL:
       return request.status() / 100 == 3 ? "the camera redirects to an address that is neither http nor https"
-                                         : "the camera does not answer in HTTP: are the scheme and the port right?";
+                                         : "the camera's response is not HTTP: check the scheme and the port";
     case CURLE_SSL_CONNECT_ERROR: return "the TLS handshake failed: does the camera serve https on this port?";
-    case CURLE_GOT_NOTHING: return "the camera closes the connection without an answer";
+    case CURLE_GOT_NOTHING: return "the camera closed the connection without a response";
     default: return fmt::format("the request failed ({})", curl_easy_strerror(request.result()));
   }
 }
@@ -102,7 +102,7 @@ End end_of(const Session& session, int error, const RtspReply& reply) {
   if (const auto& timeout = session.timeout()) return *timeout;
   if (session.kind() == AddressKind::kFile) {
     if (session.first_frame()) return {"", End::Kind::kOver};
-    return {error == AVERROR_EOF ? "there are no pictures in this file" : ffmpeg_sentence(session, error), End::Kind::kOver};
+    return {error == AVERROR_EOF ? "this file contains no video frames" : ffmpeg_sentence(session, error), End::Kind::kOver};
   }
   if (reply.status == 401 && !reply.digest.empty() && has_user(session))
     return {
@@ -127,7 +127,7 @@ std::string unusable_picture(const Error& error) {
   std::string_view why = error.message;
   // Without the tag of the component.
   if (const std::size_t tag = why.find("] "); why.starts_with('[') && tag != std::string_view::npos) why.remove_prefix(tag + 2);
-  return fmt::format("the camera's pictures are unusable: {}", why);
+  return fmt::format("the camera's frames are unusable: {}", why);
 }
 
 }  // namespace tideline::camera

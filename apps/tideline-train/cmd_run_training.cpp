@@ -25,7 +25,7 @@ void print_stages(const train::StageReport& report) {
   for (const auto& stage : report.stages)
     fmt::print("worker {}: blocks {} to {}, computing {:.0f} % of the time\n", stage.worker, stage.first_block,
                stage.first_block + stage.blocks - 1, 100 * stage.busy_share);
-  fmt::print("the stages were idle {:.0f} % of the time; equal ones would be {:.0f} %\n", 100 * report.idle_share,
+  fmt::print("the stages were idle {:.0f} % of the time; balanced stages would be idle {:.0f} %\n", 100 * report.idle_share,
              100 * report.idle_share_of_equal_stages);
 }
 
@@ -46,8 +46,8 @@ void print_run(const Context& context, const train::TrainedRun& run) {
   fmt::print("\n{} by {} workers over {}: {} sent, {} received\n", job.strategy.name, job.workers, to_string(job.exchange),
              format_bytes(up), format_bytes(down));
   if (!epsilons.empty())
-    fmt::print("towards each worker the model is ({:.2f}, {:g})-differentially private{}\n", epsilons.back(), job.privacy->delta,
-               job.privacy->seed ? ", for whoever does not know the seed that the job names" : "");
+    fmt::print("the model is ({:.2f}, {:g})-differentially private with respect to each worker{}\n", epsilons.back(),
+               job.privacy->delta, job.privacy->seed ? ", provided that the job's seed stays secret" : "");
   if (report.stages) print_stages(*report.stages);
   for (const std::string& news : report.news) fmt::print("{}\n", news);
   fmt::print("{}\n", model);

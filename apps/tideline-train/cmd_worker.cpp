@@ -39,18 +39,20 @@ int run_copied_workers(Context& context, const train::ServeRequest& workers) {
 }
 
 void add_worker_command(CLI::App& app, Context& context) {
-  CLI::App& command = *app.add_subcommand("worker", "Workers of one run: they wait for its coordinator, and end with it");
+  CLI::App& command =
+      *app.add_subcommand("worker", "Start the workers of one run; they wait for the coordinator and exit with it");
   const auto arguments = std::make_shared<train::ServeRequest>();
   command
       .add_option("--data", arguments->data,
-                  "All that these workers read: idx:PREFIX, npy:FOLDER or images:FOLDER, with {worker} for the number of each")
+                  "The only data that these workers read: idx:PREFIX, npy:FOLDER or images:FOLDER; {worker} is replaced by the "
+                  "worker number")
       ->required()
       ->type_name("DATA");
-  command.add_option("--root", arguments->root, "Folder that the data are in, and that no link in it may lead out of")
+  command.add_option("--root", arguments->root, "Folder that contains the data; symbolic links may not point outside it")
       ->type_name("DIR");
-  command.add_option("--listen", arguments->listen, "Address of this host to be called at")->capture_default_str();
+  command.add_option("--listen", arguments->listen, "Address to listen on")->capture_default_str();
   command.add_option("--first", arguments->first, "Number of the first worker")->capture_default_str();
-  command.add_option("--count", arguments->count, "How many workers")
+  command.add_option("--count", arguments->count, "Number of workers")
       ->check(CLI::Range(std::size_t{1}, limits::kTrainWorkersMax))
       ->capture_default_str();
   command

@@ -19,7 +19,7 @@ int run(int argc, char** argv) {
   guard_output([] { return context.output == Output::kJson; });
   CLI::App app("Coordinator and workers of training; started by `tideline train`.", "tideline-train");
   app.set_version_flag("--version", "tideline-train 0.1.0");
-  app.add_flag("-q,--quiet", context.quiet, "No progress and no notes on standard error");
+  app.add_flag("-q,--quiet", context.quiet, "Print no progress or notes to standard error");
   app.require_subcommand(1);
   app.fallthrough();
   add_run_training_command(app, context);
@@ -46,7 +46,7 @@ int main(int argc, char** argv) {
     fmt::print(stderr, "tideline: out of memory\n");
     return tideline::app::kExitResourceLimit;
   } catch (const std::exception& error) {
-    fmt::print(stderr, "tideline: defect: {}\n", error.what());
+    fmt::print(stderr, "tideline: internal error: {}\n", error.what());
     return tideline::app::kExitFailure;
   }
 }

@@ -31,8 +31,9 @@ Result<std::string> train_job(const Context& context, const std::string& program
   }
   const auto end = training.wait(deadline_in(std::chrono::seconds(10)));
   if (!end || !end->good())
-    return Error{end && end->exit_code == kExitBadInput ? ErrorCode::kInvalidArgument : ErrorCode::kInternal,
-                 fmt::format("the exit was not trained: tideline-train ended with {}", end ? to_string(*end) : "no word")};
+    return Error{
+        end && end->exit_code == kExitBadInput ? ErrorCode::kInvalidArgument : ErrorCode::kInternal,
+        fmt::format("the exit was not trained: tideline-train ended with {}", end ? to_string(*end) : "an unknown status")};
   return read_file(out + "/trained.onnx", limits::kTrainModelBytesMax);
 }
 
@@ -40,15 +41,14 @@ Result<std::string> train_job(const Context& context, const std::string& program
 
 void add_exit_options(CLI::App& command, AddExitArguments& arguments) {
   command
-      .add_option(
-          "--add-exit", arguments.cut,
-          "Give the job's model an exit behind this block (a name or cut of `tideline inspect`), and train it alone: --out "
-          "gets model.onnx with one more output, and model.yaml")
+      .add_option("--add-exit", arguments.cut,
+                  "Add an early exit after this block (a name or cut from `tideline inspect`) and train only the exit; --out "
+                  "receives model.onnx with the extra output, and model.yaml")
       ->type_name("CUT");
   command
       .add_option(
           "--joint", arguments.joint,
-          "With --add-exit: train the whole model too; the loss of the exit has this weight, the whole model's 1 (BranchyNet)")
+          "With --add-exit: also train the whole model; the exit's loss gets this weight, the final output's loss 1 (BranchyNet)")
       ->check(CLI::Range(1e-6, 1e6))
       ->type_name("WEIGHT");
 }
@@ -76,8 +76,7 @@ Status run_add_exit(const Context& context, const AddExitArguments& arguments, c
   for (const auto& exit : added.exits) add(exit.output, exit.accuracy);
   add("the whole model", added.accuracy);
   print_table(context, table);
-  if (is_prose(context))
-    fmt::print("{} stands behind {}: {}, {}\n", added.exit, printable(added.block), added.model, added.config);
+  if (is_prose(context)) fmt::print("added {} after {}: {}, {}\n", added.exit, printable(added.block), added.model, added.config);
   return {};
 }
 

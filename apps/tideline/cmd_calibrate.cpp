@@ -79,7 +79,7 @@ report::Table kind_table(const Calibration& calibration) {
                        {"longest", "time_max_ms"},
                        {"GFLOP/s", "gflop_per_s"},
                        {"GB/s", "gbyte_per_s"},
-                       {"kernels of the engine", "kernels", report::Table::kLeft}});
+                       {"engine kernels", "kernels", report::Table::kLeft}});
   const auto cell = [](double ms) { return report::Table::Cell(format_millis(Millis(ms)), ms); };
   for (const std::string& name : order) {
     const KindSummary& kind = kinds.at(name);
@@ -109,10 +109,10 @@ void print_memory(const Calibration& calibration) {
   std::vector<std::string> steps;
   for (const Bytes bytes : calibration.caches) steps.push_back(format_bytes(bytes));
   if (steps.empty())
-    fmt::print("a load takes {:.3g} ns everywhere\n", first.latency_ns);
+    fmt::print("memory latency: {:.3g} ns at all sizes\n", first.latency_ns);
   else
-    fmt::print("a load takes {:.3g} ns at first and {:.3g} ns at last; it becomes slower above {}\n", first.latency_ns,
-               last.latency_ns, fmt::join(steps, ", "));
+    fmt::print("memory latency: {:.3g} ns for the smallest size and {:.3g} ns for the largest; it rises above {}\n",
+               first.latency_ns, last.latency_ns, fmt::join(steps, ", "));
 }
 
 void print_scaling(const Calibration& calibration) {
@@ -134,9 +134,10 @@ void print_calibration(const Context& context, const Calibration& calibration) {
   if (!is_prose(context)) return;
   print_memory(calibration);
   print_scaling(calibration);
-  fmt::print("{} ({} {}, {}): {} operators; the same convolution took {} +- {} all the while\n", printable(calibration.host),
-             calibration.threads, calibration.threads == 1 ? "thread" : "threads", printable(calibration.engine),
-             calibration.operators.size(), format_millis(calibration.reference), format_millis(calibration.reference_spread));
+  fmt::print("{} ({} {}, {}): {} operators; the reference convolution took {} +- {} during the run\n",
+             printable(calibration.host), calibration.threads, calibration.threads == 1 ? "thread" : "threads",
+             printable(calibration.engine), calibration.operators.size(), format_millis(calibration.reference),
+             format_millis(calibration.reference_spread));
 }
 
 // Minutes of measuring must not end at a folder that is not there.
@@ -147,9 +148,9 @@ Status check_out(const std::string& out) {
   std::error_code ignored;
   if (!std::filesystem::is_directory(folder, ignored))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("--out: '{}' is no folder; make it, or name another file", printable(folder))};
+                 fmt::format("--out: '{}' is not a folder; create it, or choose another path", printable(folder))};
   if (::access(folder.c_str(), W_OK) != 0 && ::access(out.c_str(), W_OK) != 0)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("--out: '{}' may not be written to", printable(folder))};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("--out: '{}' is not writable", printable(folder))};
   return {};
 }
 
@@ -176,7 +177,7 @@ Status run_calibrate(Context& context, const CalibrateArguments& arguments) {
   if (!arguments.out.empty() && !context.quiet) fmt::print(stderr, "wrote {}\n", printable(arguments.out, 400));
   if (!calibration.complete) {
     context.exit_code = kExitInterrupted;
-    fmt::print(stderr, "tideline: interrupted: the {} operators measured until then are kept; every kind is among them\n",
+    fmt::print(stderr, "tideline: interrupted: kept the {} operators measured so far, which cover every operator type\n",
                calibration.operators.size());
   }
   return {};
@@ -185,23 +186,23 @@ Status run_calibrate(Context& context, const CalibrateArguments& arguments) {
 }  // namespace
 
 void add_calibrate_command(CLI::App& app, Context& context) {
-  CLI::App* command = app.add_subcommand("calibrate", "Measure this host whatever the model: operators, memory, threads");
+  CLI::App* command =
+      app.add_subcommand("calibrate", "Benchmark this host independently of any model: operators, memory, threads");
   const auto arguments = std::make_shared<CalibrateArguments>();
   command->add_option("--out", arguments->out, "Where to write the calibration (docs/internals/formats/calibration.md)")
       ->type_name("FILE");
   command
       ->add_option("--time", arguments->time,
-                   "About how long to measure; memory, threads and one size of every kind of operator are measured however "
-                   "short it is")
+                   "Approximate measuring time; memory, threads and one size of every operator type are always measured")
       ->capture_default_str()
       ->type_name("DURATION");
-  command->add_option("--threads", arguments->threads, "Threads of one run of an operator")
+  command->add_option("--threads", arguments->threads, "Threads per operator run")
       ->check(CLI::Range(1, limits::kEngineThreadsMax))
       ->capture_default_str()
       ->type_name("N");
   add_output_option(*command, context, true);
   command->footer(
-      "Ctrl-C keeps what was measured as soon as every kind of operator was, and says so (exit code 130).\n"
+      "Ctrl-C keeps the partial results once every operator type has been measured (exit code 130).\n"
       "Examples:\n"
       "  tideline calibrate --out pi.calibration.json\n"
       "  tideline calibrate --time 30s --threads 4 --out gateway.calibration.json\n"

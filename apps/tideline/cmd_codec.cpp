@@ -131,10 +131,10 @@ void print_figures(const Context& context, const CodecArguments& arguments, cons
   print_table(context, table);
   const Codec asked = find_codec(arguments.name).value();
   if (is_prose(context) && figures.used.scheme != asked.scheme)
-    fmt::print("{} does not hold this array: it went as {} ({})\n", arguments.name, name_of(figures.used),
-               tensor.spec.dtype != DType::kFloat32  ? "its numbers are not float32"
-               : figures.used.scheme == Scheme::kRaw ? "it has numbers that are not finite, or is too small"
-                                                     : "its channels are too small for a scale of their own");
+    fmt::print("{} cannot encode this array: used {} instead ({})\n", arguments.name, name_of(figures.used),
+               tensor.spec.dtype != DType::kFloat32  ? "its values are not float32"
+               : figures.used.scheme == Scheme::kRaw ? "it has non-finite values, or is too small"
+                                                     : "its channels are too small for per-channel scales");
 }
 
 Status print_list(const Context& context) {
@@ -147,8 +147,8 @@ Status print_list(const Context& context) {
   report::Table table({{"codec", "codec", report::Table::kLeft},
                        {"numbers", "numbers", report::Table::kLeft},
                        {"then", "then", report::Table::kLeft}});
-  constexpr const char* kSchemes[] = {"as they are", "float16, half the bytes", "a byte each, one scale for the tensor",
-                                      "a byte each, one scale for each channel"};
+  constexpr const char* kSchemes[] = {"unchanged", "float16, half the bytes", "1 byte per value, one scale per tensor",
+                                      "1 byte per value, one scale per channel"};
   constexpr const char* kPackings[] = {"", "lz4", "zstd"};
   for (const NamedCodec& known : codecs())
     table.add({known.name, kSchemes[static_cast<std::size_t>(known.codec.scheme)],
@@ -180,16 +180,15 @@ Status run(const Context& context, const CodecArguments& arguments) {
 }  // namespace
 
 void add_codec_command(CLI::App& app, Context& context) {
-  CLI::App& command = *app.add_subcommand("codec", "Encode and decode one array: its bytes, its largest error, the speed here");
+  CLI::App& command = *app.add_subcommand("codec", "Encode and decode one array; show its size, largest error and codec speed");
   const auto arguments = std::make_shared<CodecArguments>();
   command.add_option("name", arguments->name, "The codec; see --list")->check(CLI::IsMember(codec_names({})))->type_name("NAME");
   command.add_option("file", arguments->file, "The array, as numpy.save writes it; \"-\": standard input")->type_name("FILE.npy");
-  command.add_option("--out", arguments->out, "Where to write what comes back (.npy)")->type_name("FILE");
+  command.add_option("--out", arguments->out, "Where to write the decoded array (.npy)")->type_name("FILE");
   command.add_flag("--list", arguments->list, "Show all codecs");
   add_output_option(command, context, true);
   command.footer(
-      "Rates are of the array's own bytes, with memcpy of the same array beside them; docs/internals/codecs.md has the "
-      "formulas.\n"
+      "Speeds refer to the unencoded size, with memcpy for comparison; docs/internals/codecs.md has the formulas.\n"
       "Examples:\n"
       "  tideline codec --list\n"
       "  tideline codec int8c activations.npy\n"

@@ -9,7 +9,7 @@
 namespace tideline::app {
 
 void add_completion_command(CLI::App& app, Context& context) {
-  CLI::App* command = app.add_subcommand("completion", "Print a script that completes this command line in a shell");
+  CLI::App* command = app.add_subcommand("completion", "Print a shell completion script");
   const auto shell = std::make_shared<std::string>();
   command->add_option("shell", *shell, "bash, zsh or fish")
       ->required()
@@ -17,7 +17,7 @@ void add_completion_command(CLI::App& app, Context& context) {
       ->type_name("SHELL");
   command->footer(
       "Examples:\n"
-      "  source <(tideline completion bash)          for this shell; put the line into ~/.bashrc for every one\n"
+      "  source <(tideline completion bash)          add this line to ~/.bashrc to make it permanent\n"
       "  source <(tideline completion zsh)\n"
       "  tideline completion fish | source");
   on_run(*command, context, [&app, shell]() -> Status {

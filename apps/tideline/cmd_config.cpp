@@ -82,7 +82,7 @@ Result<Validated> validated(const Cluster& cluster) {
   TIDELINE_TRY(const Routes routes, routes_of(cluster));
   Validated result{.kind = "cluster", .config = to_json(cluster)};
   const std::string& source = cluster.nodes[static_cast<std::size_t>(cluster.source)].name;
-  result.text = fmt::format("A request begins and ends at {}. It can go to:\n", source);
+  result.text = fmt::format("Requests start and end at {}. Possible routes:\n", source);
   Json list = Json::array();
   for (std::uint32_t place = 0; place < routes.places.size(); ++place) {
     const std::vector<std::string> names = names_along(cluster, routes, place);
@@ -259,9 +259,9 @@ bool names_a_camera(const YamlMap& map) {
 Error unknown_kind(const std::string& path) {
   return Error{ErrorCode::kInvalidArgument,
                path +
-                   ": not a kind of file that is known here: a cluster has the key nodes, a fleet tasks, a training job "
-                   "strategy, a model's configuration input, output or shapes, a node's cameras their addresses; in JSON a plan "
-                   "has segments, a profile blocks, a table ops, a scheduling instance servers, its result policy"};
+                   ": unknown file type. YAML files are recognised by their keys: nodes (cluster), tasks (fleet), strategy "
+                   "(training job), input, output or shapes (model), or camera addresses (cameras); JSON files by segments "
+                   "(plan), blocks (profile), ops (table), servers (scheduling instance) or policy (its result)"};
 }
 
 // The files that people write: their readers take YAML, and so JSON too. Nothing if it is none of them.
@@ -302,7 +302,7 @@ Result<std::optional<Validated>> validate_yaml(const std::string& text, const st
 
 // The files that programs write. Nothing if it is none of them.
 Result<std::optional<Validated>> validate_json(const nlohmann::json& document, const std::string& text, const std::string& path) {
-  if (!document.is_object()) return Error{ErrorCode::kInvalidArgument, path + ": expected an object of keys"};
+  if (!document.is_object()) return Error{ErrorCode::kInvalidArgument, path + ": expected a mapping"};
   if (has_any(document, {"tideline_calibration"})) {
     TIDELINE_TRY(const Calibration calibration, parse_calibration(text, path));
     return std::optional(Validated{.kind = "calibration", .config = to_json(calibration)});
@@ -367,7 +367,7 @@ Status validate(const Context& context, const std::string& path) {
         {"ok", true}, {"file", path}, {"kind", validated.kind}, {"config", validated.config}, {"notes", validated.notes}};
     fmt::print("{}\n", json.dump(2, ' ', false, Json::error_handler_t::replace));
   } else {
-    fmt::print("{}: a valid {} file. What it comes to, with the defaults filled in:\n{}\n", path, validated.kind,
+    fmt::print("{}: a valid {} file. Effective settings, including defaults:\n{}\n", path, validated.kind,
                validated.config.dump(2, ' ', false, Json::error_handler_t::replace));
     fmt::print("{}", validated.text);
     if (!context.quiet)
@@ -381,7 +381,7 @@ Status validate(const Context& context, const std::string& path) {
 void add_config_command(CLI::App& app, Context& context) {
   CLI::App* config = app.add_subcommand("config", "Check configuration files");
   config->require_subcommand(1);
-  CLI::App* command = config->add_subcommand("validate", "Check one file and print what it comes to");
+  CLI::App* command = config->add_subcommand("validate", "Validate one file and print its effective settings");
   const auto path = std::make_shared<std::string>();
   command
       ->add_option("file", *path,
@@ -391,8 +391,10 @@ void add_config_command(CLI::App& app, Context& context) {
       ->type_name("FILE");
   add_output_option(*command, context);
   command->footer(
-      "The kind is told by what the file holds. A wrong file ends with exit code 3 and one sentence.\n\n"
-      "Examples:\n  tideline config validate cluster.yaml\n  tideline config validate -o json ocr.plan.json");
+      "The file type is detected from its content. The exit code is 3 for an invalid file.\n\n"
+      "Examples:\n"
+      "  tideline config validate cluster.yaml\n"
+      "  tideline config validate -o json ocr.plan.json");
   on_run(*command, context, [&context, path] { return validate(context, *path); });
 }
 

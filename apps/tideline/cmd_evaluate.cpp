@@ -62,10 +62,9 @@ Result<ModelOptions> model_options(const EvaluateArguments& arguments, const Con
   ModelOptions options{.shapes = configured.shapes, .input = std::nullopt, .outputs = {}, .exits = configured.exit_names()};
   if (configured.output) options.outputs = configured.output->tensors;
   if (options.outputs.size() > 1)
-    return Error{
-        ErrorCode::kInvalidArgument,
-        fmt::format("{} names {} outputs; a classifier has its answer in one: write it as `tensor` of the output section",
-                    source_name(arguments.config), options.outputs.size())};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("{} names {} outputs, but a classifier has one: set it as `tensor` in the output section",
+                             source_name(arguments.config), options.outputs.size())};
   if (arguments.exit.empty()) return options;
   const std::vector<std::string> exits = std::exchange(options.exits, {});
   if (std::find(exits.begin(), exits.end(), arguments.exit) == exits.end())
@@ -84,10 +83,9 @@ void note_output(const Context& context, const Model& model, const Configured& c
   if (model.graph().outputs.size() < 2 || outputs < 2) return;
   std::vector<std::string_view> names;
   for (std::size_t i = 0; i < outputs; ++i) names.emplace_back(model.graph().tensor(model.graph().outputs[i]).spec.name);
-  print_note(context,
-             fmt::format("the model has {} outputs, and the first one is judged: {}; name another one as `tensor` of the output "
-                         "section (--config)",
-                         outputs, printable(fmt::format("{}", fmt::join(names, ", ")), 400)));
+  print_note(context, fmt::format("the model has {} outputs, and the first one is evaluated: {}; to choose another, set `tensor` "
+                                  "in the output section (--config)",
+                                  outputs, printable(fmt::format("{}", fmt::join(names, ", ")), 400)));
 }
 
 // What the bytes of samples become: by hand, or as the input section says.
@@ -100,7 +98,7 @@ Result<train::EvaluateOptions> options_of(const Context& context, const Evaluate
   if (is_by_hand && section)
     print_note(context, "--mean and --std have no effect: the input section of --config has its own");
   else if (is_by_hand && data.samples.spec.dtype != DType::kUint8)
-    print_note(context, "--mean and --std have no effect: the samples are floating-point numbers, which are taken as they are");
+    print_note(context, "--mean and --std have no effect: the samples are floating-point numbers, which are used unchanged");
   if (!section) return train::EvaluateOptions{.mean = mean, .std = std};
   if (section->channels != ChannelOrder::kGrey && data.classes.empty() && data.samples.spec.dtype == DType::kUint8)
     return Error{
@@ -135,7 +133,7 @@ ExitMeasure measure_named(const std::string& name) {
 Status run_evaluate(const Context& context, const EvaluateArguments& arguments) {
   if (!arguments.exits &&
       (!arguments.svg.empty() || !arguments.curve.empty() || measure_named(arguments.measure) != ExitMeasure::kEntropy))
-    return Error{ErrorCode::kInvalidArgument, "--by, --svg and --curve are of the exits: give --exits too"};
+    return Error{ErrorCode::kInvalidArgument, "--by, --svg and --curve need --exits"};
   ModelArguments given{.model = arguments.model, .config = arguments.config, .threads = arguments.threads};
   std::optional<FoundConfig> found;
   if (arguments.data.starts_with("images:")) {
@@ -177,11 +175,11 @@ Status run_evaluate(const Context& context, const EvaluateArguments& arguments) 
   TIDELINE_TRY(const train::Evaluation result, judge());
   for (const std::string& text : notes) print_note(context, text);
   if (!data.classes.empty() && labels.empty() && data.classes.size() != result.confusion.size())
-    print_note(context,
-               fmt::format("there are {} class folders, and the model has {} classes: the folders are numbered in the order of "
-                           "their names. Where some are missing, give the names of all classes as `labels` of the output section "
-                           "(--config)",
-                           data.classes.size(), result.confusion.size()));
+    print_note(
+        context,
+        fmt::format("there are {} class folders, and the model has {} classes: the folders are numbered in the order of their "
+                    "names. If some are missing, give the names of all classes as `labels` of the output section (--config)",
+                    data.classes.size(), result.confusion.size()));
   const std::vector<std::string>& classes = data.classes.empty() ? labels : data.classes;
   print_evaluation(context, result, classes);
   const std::string part = arguments.exit.empty() ? "" : " (exit " + arguments.exit + ")";
@@ -191,43 +189,43 @@ Status run_evaluate(const Context& context, const EvaluateArguments& arguments) 
 }  // namespace
 
 void add_evaluate_command(CLI::App& app, Context& context) {
-  CLI::App& command = *app.add_subcommand("evaluate", "How well a classifier answers on a data set");
+  CLI::App& command = *app.add_subcommand("evaluate", "Measure a classifier's accuracy on a data set");
   const auto arguments = std::make_shared<EvaluateArguments>();
   command.add_option("model", arguments->model, "The ONNX file; \"-\": standard input")->required()->type_name("MODEL");
   command.add_option("--data", arguments->data, "idx:PREFIX, npy:FOLDER, or images:FOLDER with --config")
       ->required()
       ->type_name("DATA");
-  command
-      .add_option("--config", arguments->config,
-                  "model.yaml: how pictures are prepared, which output is judged, the names of its classes")
+  command.add_option("--config", arguments->config, "model.yaml: preprocessing, the output to evaluate, class names")
       ->type_name("FILE");
-  command.add_option("--exit", arguments->exit, "Judge this exit of model.yaml (an output's name) instead of the whole model")
+  command
+      .add_option("--exit", arguments->exit, "Evaluate this early exit of model.yaml (an output name) instead of the whole model")
       ->type_name("NAME");
   command
       .add_flag("--exits", arguments->exits,
-                "Judge all exits of model.yaml together: accuracy, the share that leaves, bytes and time against their threshold")
+                "Evaluate all early exits of model.yaml: accuracy, exit rate, bytes and time at each threshold")
       ->excludes("--exit");
   std::vector<std::string> measures;
   for (const ExitMeasure each : kMeasures) measures.emplace_back(to_string(each));
-  command.add_option("--by", arguments->measure, "What the threshold is of, with --exits")
+  command.add_option("--by", arguments->measure, "With --exits: the confidence measure that the threshold applies to")
       ->check(CLI::IsMember(measures))
       ->capture_default_str();
   command.add_option("--svg", arguments->svg, "Also write a figure, with --exits")->type_name("FILE");
   command
       .add_option("--curve", arguments->curve,
-                  "Also write what each threshold gives, for exit_curve of model.yaml, with --exits: plans then choose it")
+                  "With --exits: write the results per threshold, for `exit_curve` in model.yaml, so that the planner can choose "
+                  "the threshold")
       ->type_name("FILE");
-  command.add_option("--mean", arguments->mean, "Of bytes, which become (byte / 255 - mean) / std (default: 0)");
+  command.add_option("--mean", arguments->mean,
+                     "Mean for byte samples, which are normalised as (byte / 255 - mean) / std (default: 0)");
   command.add_option("--std", arguments->std, "See --mean (default: 1)");
-  command.add_option("--threads", arguments->threads, "Threads of one run")->capture_default_str();
-  add_report_option(command, arguments->report, "accuracy by class, and which classes are taken for which");
+  command.add_option("--threads", arguments->threads, "Threads per inference run")->capture_default_str();
+  add_report_option(command, arguments->report, "accuracy by class and confusion matrix");
   add_output_option(command, context, true);
   command.footer(
-      "docs/formats/data.md says what data may be. JSON: accuracy (0 to 1), loss (mean cross-entropy; null without scores),\n"
-      "samples, confusion [label][answer], and classes, their names, where they are known.\n"
+      "Data formats: docs/formats/data.md. JSON: accuracy (0 to 1), loss (mean cross-entropy; null without scores),\n"
+      "samples, confusion [label][prediction], and classes, their names, where they are known.\n"
       "With --exits: samples, time_ms and flops (without exits), thresholds [{threshold, accuracy, exits [{output, left, "
-      "accuracy, "
-      "bytes}],\n"
+      "accuracy, bytes}],\n"
       "flops, time_ms, speed_up}], and gates, the same for the gates of model.yaml; shares are {value, low, high}.\n"
       "Examples:\n"
       "  tideline evaluate with-exit/model.onnx --config with-exit/model.yaml --data idx:build/third_party/fashion-mnist/t10k "

@@ -42,8 +42,8 @@ std::string beside(const std::string& path, std::string_view ending) { return fs
 Status check_free(const InitArguments& arguments, const std::string& path, std::string_view option) {
   std::error_code ignored;
   if (arguments.force || !fs::is_regular_file(path, ignored)) return {};
-  return Error{ErrorCode::kInvalidArgument,
-               fmt::format("{} is there already: --force writes over it, {} FILE names another", printable(path, 400), option)};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("{} already exists: --force overwrites it, {} FILE writes another file",
+                                                        printable(path, 400), option)};
 }
 
 void print_reading(const Context& context, const Reading& reading) {
@@ -60,13 +60,13 @@ void print_reading(const Context& context, const Reading& reading) {
     if (!remark.check.empty()) checks.push_back(fmt::format("  {}: {}\n", remark.setting, printable(remark.check, 400)));
   }
   print_table(context, table);
-  if (!checks.empty()) fmt::print("\nhow to check what is guessed:\n{}", fmt::join(checks, ""));
+  if (!checks.empty()) fmt::print("\nhow to check the guessed settings:\n{}", fmt::join(checks, ""));
   fmt::print("\n");
 }
 
 void print_trials(const Context& context, const std::vector<WayTrial>& trials, bool has_boxes) {
-  report::Table table({{"pictures prepared", "way", report::Table::kLeft},
-                       {"right", "right"},
+  report::Table table({{"preprocessing", "way", report::Table::kLeft},
+                       {"correct", "right"},
                        {"of", "of"},
                        {"wrong", "wrong"},
                        {has_boxes ? "F1" : "accuracy", "accuracy"},
@@ -98,11 +98,9 @@ Status run_init(const Context& context, InitArguments arguments) {
   if (arguments.out.empty()) arguments.out = arguments.model == "-" ? "model.yaml" : beside(arguments.model, ".yaml");
   std::error_code ignored;
   if (fs::is_directory(arguments.input, ignored))
-    return Error{
-        ErrorCode::kInvalidArgument,
-        fmt::format(
-            "{} is a folder: --input takes one photo, and --data a folder of pictures of which it is known what they show",
-            printable(arguments.input, 400))};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("{} is a folder: --input takes one photo; use --data for a folder of labelled images",
+                             printable(arguments.input, 400))};
   // A model is read several times, and standard input once.
   std::optional<TempFolder> piped;
   if (arguments.model == "-") {
@@ -146,7 +144,7 @@ Status run_init(const Context& context, InitArguments arguments) {
     json["answer"] = nlohmann::ordered_json::parse(answer.json, nullptr, false);
     json["picture"] = arguments.picture;
     if (is_prose(context))
-      fmt::print("in {}: {}\nwrote {}, the photo with the answer drawn on it\n", printable(arguments.input, 400),
+      fmt::print("in {}: {}\nwrote {}, the photo with the result drawn on it\n", printable(arguments.input, 400),
                  answer.found.empty() ? "nothing was found" : printable(fmt::format("{}", fmt::join(answer.found, ", ")), 400),
                  printable(arguments.picture, 400));
   }
@@ -157,32 +155,33 @@ Status run_init(const Context& context, InitArguments arguments) {
 }  // namespace
 
 void add_init_command(CLI::App& app, Context& context) {
-  CLI::App& command =
-      *app.add_subcommand("init", "Write the model.yaml of a model: how its pictures are prepared, what its answer means");
+  CLI::App& command = *app.add_subcommand("init", "Generate a model's model.yaml: its preprocessing and output format");
   const auto arguments = std::make_shared<InitArguments>();
   command.add_option("model", arguments->model, "The model: an .onnx file")->required()->type_name("MODEL");
-  command.add_option("--input", arguments->input, "A photo: runs the model on it and draws the answer")->type_name("FILE");
-  command.add_option("--out", arguments->out, "Where the model.yaml goes (default: beside the model, with its name)")
+  command.add_option("--input", arguments->input, "Run the model on this photo and draw the result")->type_name("FILE");
+  command.add_option("--out", arguments->out, "Where to write the model.yaml (default: next to the model, with the same name)")
       ->type_name("FILE");
-  command.add_option("--picture", arguments->picture, "Where the photo with the answer goes (default: NAME.found.jpg here)")
+  command
+      .add_option("--picture", arguments->picture,
+                  "Where to write the annotated photo (default: NAME.found.jpg in the current folder)")
       ->type_name("FILE");
   command
       .add_option("--data", arguments->data,
-                  "Labelled pictures: tries the likeliest ways to prepare them, and takes the best. A folder for each class, or "
-                  "boxes as YOLO's tools write them")
+                  "Labelled images, used to choose the best of the likely preprocessing variants: one subfolder per class, or "
+                  "boxes in YOLO format")
       ->type_name("DIR");
-  command.add_option("--shape", arguments->shapes, "Size of an input that the model leaves open: NAME=1,3,320,320 (repeatable)")
+  command.add_option("--shape", arguments->shapes, "Shape of a dynamic input: NAME=1,3,320,320 (repeatable)")
       ->type_name("NAME=DIMS")
       ->further(CLI::has_equals)
       ->take_all();
-  command.add_flag("--force", arguments->force, "Write over files that are there");
-  command.add_option("--threads", arguments->threads, "Threads of one run")
+  command.add_flag("--force", arguments->force, "Overwrite existing files");
+  command.add_option("--threads", arguments->threads, "Threads per inference run")
       ->check(CLI::Range(1, limits::kEngineThreadsMax))
       ->capture_default_str()
       ->type_name("N");
   add_output_option(command, context);
   command.footer(
-      "Each setting is sure or guessed, and for a guessed one the file says how to check it (docs/guides/prepare-a-model.md).\n"
+      "Each setting is marked sure or guessed; the file explains how to check a guess (docs/guides/prepare-a-model.md).\n"
       "Examples:\n"
       "  tideline init yolov8n.onnx --input street.jpg\n"
       "  tideline init classifier.onnx --out door.yaml --data door/   (door/open/1.jpg, door/shut/7.jpg)");

@@ -40,7 +40,7 @@ Result<Range> parse_range(const std::string& text) {
   const auto last = colon ? std::from_chars(first.ptr + 1, end, range.last) : first;
   if (!colon || last.ec != std::errc() || last.ptr != end)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("--extract is FIRST:LAST, two numbers of blocks such as 0:4, not {}", printable(text))};
+                 fmt::format("--extract expects FIRST:LAST, two block numbers such as 0:4, found {}", printable(text))};
   return range;
 }
 
@@ -75,7 +75,7 @@ Result<std::optional<Extracted>> extract(LoadedModel& loaded, const InspectArgum
     if (auto open = open_part(loaded, range))
       bytes = std::move(*open);
     else
-      extracted.fixed = "the part has the sizes of this run, because it uses sizes that blocks before it compute";
+      extracted.fixed = "the extracted model has fixed shapes, because it depends on shapes that earlier blocks compute";
   }
   TIDELINE_CHECK_OK(write_file_atomic(arguments.out, bytes));
   extracted.bytes = bytes.size();
@@ -235,7 +235,7 @@ nlohmann::json to_json(const LoadedModel& loaded, const std::optional<Extracted>
 
 std::string cut_text(const LoadedModel& loaded, std::size_t k) {
   const Cut& cut = loaded.chain.cuts[k];
-  if (is_open(loaded, k)) return fmt::format("{} (size of the picture)", printable(cut.tensors.front().name, 40));
+  if (is_open(loaded, k)) return fmt::format("{} (image size)", printable(cut.tensors.front().name, 40));
   std::string text = printable(describe(cut.tensors.front()), 40);
   if (cut.tensors.size() > 1) text += fmt::format(" and {} more", cut.tensors.size() - 1);
   return text;
@@ -248,8 +248,8 @@ report::Table block_table(const LoadedModel& loaded) {
                {"ops", "ops"},
                {"FLOPs", "flops"},
                {"weights", "parameter_bytes"},
-               {"cut after", "cut_after_bytes"},
-               {"tensors of the cut", "tensors", Table::kLeft},
+               {"cut size", "cut_after_bytes"},
+               {"tensors at the cut", "tensors", Table::kLeft},
                {"name", "name", Table::kLeft}});
   const auto bytes = [](Bytes count) { return Table::Cell(format_bytes(count), std::to_string(count)); };
   const auto cut = [&](std::size_t k) {
@@ -289,13 +289,13 @@ void print_model(const Context& context, const LoadedModel& loaded) {
     fmt::print("exit        {} after {} block{}, head {} FLOPs, accuracy {}\n", printable(exit.chain.exit->output, 60),
                exit.chain.exit->after, exit.chain.exit->after == 1 ? "" : "s",
                format_count(static_cast<double>(head_flops(exit.chain))), exit.accuracy);
-  for (const std::string& op : random_ops(loaded.model)) fmt::print("random      {}: every run gives another answer\n", op);
+  for (const std::string& op : random_ops(loaded.model)) fmt::print("random      {}: results differ between runs\n", op);
   fmt::print("\n");
   print_table(context, block_table(loaded));
   std::size_t wide = 0;
   for (std::size_t k = 1; k < chain.blocks.size(); ++k) wide += chain.cuts[k].tensors.size() > 1 ? 1 : 0;
-  fmt::print("\n{} blocks; between them {} places to cut: {} with one tensor, {} with more\n", chain.blocks.size(),
-             chain.blocks.size() - 1, chain.blocks.size() - 1 - wide, wide);
+  fmt::print("\n{} blocks, {} cut points: {} with one tensor, {} with more\n", chain.blocks.size(), chain.blocks.size() - 1,
+             chain.blocks.size() - 1 - wide, wide);
 }
 
 // Whatever a model does while it runs once is a property of the model here: a bad input, not a resource of this host.
@@ -310,7 +310,7 @@ Status run_inspect(const Context& context, InspectArguments arguments) {
   if (!arguments.extract.empty()) TIDELINE_CHECK_OK(parse_range(arguments.extract));
   std::error_code is_new;
   if (!arguments.out.empty() && std::filesystem::equivalent(arguments.out, arguments.model.model, is_new))
-    return Error{ErrorCode::kInvalidArgument, "--out is the model itself; give the part a name of its own"};
+    return Error{ErrorCode::kInvalidArgument, "--out would overwrite the model; choose another file name"};
   TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, arguments.model));
   auto loaded = load_model(arguments.model, StepBar(context).control());
   if (!loaded) return as_bad_input(std::move(loaded).error());
@@ -335,15 +335,15 @@ Status run_inspect(const Context& context, InspectArguments arguments) {
 }  // namespace
 
 void add_inspect_command(CLI::App& app, Context& context) {
-  CLI::App* command = app.add_subcommand("inspect", "Show a model's blocks, their FLOPs and weights, and where it can be cut");
+  CLI::App* command = app.add_subcommand("inspect", "Show a model's blocks, FLOPs, weights and cut points");
   auto arguments = std::make_shared<InspectArguments>();
   arguments->model.needs_sample = false;
   add_model_options(*command, arguments->model);
   // Scripts know its blocks by their numbers.
   arguments->model.cut_width = 1;
-  command->add_option("--extract", arguments->extract, "Write blocks FIRST to LAST as an ONNX model of their own")
+  command->add_option("--extract", arguments->extract, "Write blocks FIRST to LAST as a separate ONNX model")
       ->type_name("FIRST:LAST");
-  command->add_option("--out", arguments->out, "Where --extract writes")->type_name("FILE");
+  command->add_option("--out", arguments->out, "Output file for --extract")->type_name("FILE");
   add_output_option(*command, context, true);
   command->footer(
       "Examples:\n"

@@ -89,7 +89,7 @@ TEST_F(Inspect, ExtractsAModelThatCanBeInspected) {
 TEST_F(Inspect, DoesNotWriteAPartOverItsModel) {
   const Answer answer = run_model(diamond_model(), "--extract 0:0 --out " + path("m.onnx"));
   EXPECT_EQ(answer.exit_code, 3);
-  EXPECT_NE(answer.err.find("a name of its own"), std::string::npos) << answer.err;
+  EXPECT_NE(answer.err.find("would overwrite the model"), std::string::npos) << answer.err;
   EXPECT_EQ(read(path("m.onnx")), diamond_model().SerializeAsString());
 }
 
@@ -228,7 +228,7 @@ TEST_F(Inspect, TakesTheValuesOfAnInput) {
   EXPECT_EQ(named.exit_code, 0) << named.err;
   const Answer nothing = run_model(diamond_model());
   EXPECT_EQ(nlohmann::json::parse(nothing.out)["made_up_inputs"], nlohmann::json::parse("[\"x\"]"));
-  EXPECT_NE(nothing.err.find("made-up numbers"), std::string::npos);
+  EXPECT_NE(nothing.err.find("synthetic data"), std::string::npos);
   EXPECT_EQ(run_model(diamond_model(), "-q").err, "");
   EXPECT_EQ(run_model(diamond_model(), "--input a.npy --input b.npy").exit_code, 2);
 }

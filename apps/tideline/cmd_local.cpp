@@ -76,7 +76,7 @@ Status up(const LocalArguments& arguments, Context& context) {
   if (!arguments.out.empty()) TIDELINE_CHECK_OK(write_file_atomic(arguments.out, yaml));
   fmt::print("{}", yaml);
   std::fflush(stdout);
-  if (!context.quiet) fmt::print(stderr, "Ctrl-C ends them\n");
+  if (!context.quiet) fmt::print(stderr, "Ctrl-C stops them\n");
   // The others go on: who kills a node on purpose wants to see what they do.
   constexpr std::chrono::milliseconds kLook{200};
   while (!context.interrupted.wait_for(kLook))
@@ -129,8 +129,8 @@ void add_local_options(CLI::App& command, LocalArguments& arguments) {
       ->capture_default_str();
   command
       .add_option("--reach", arguments.reach,
-                  "In namespaces, what this process reaches: all nodes (deployment does not load the links), or the source alone "
-                  "(segments and installation travel along the links, as to machines behind a gateway)")
+                  "With namespaces, which nodes this process can reach: all (deployment bypasses the emulated links), or only "
+                  "the source (deployment uses the links, as for machines behind a gateway)")
       ->check(CLI::IsMember({"all", "source"}))
       ->capture_default_str();
   command.add_option("--store", arguments.store, "Folder for the nodes' segments (default: a temporary one)")->type_name("DIR");
@@ -140,28 +140,29 @@ void add_local_options(CLI::App& command, LocalArguments& arguments) {
 }  // namespace
 
 void add_local_command(CLI::App& app, Context& context) {
-  auto* local = app.add_subcommand("local", "A whole cluster on this machine: one daemon for each node of a cluster file");
+  auto* local = app.add_subcommand("local", "Emulate a cluster on this machine, with one daemon per node");
   local->require_subcommand(1);
 
   auto* up_command =
       local->add_subcommand("up", "Start the nodes, print the cluster file with their addresses, run until Ctrl-C");
   const auto up_arguments = std::make_shared<LocalArguments>();
   add_local_options(*up_command, *up_arguments);
-  up_command->add_option("--cameras", up_arguments->cameras, "Cameras that every node knows, as of `tideline node --cameras`")
+  up_command->add_option("--cameras", up_arguments->cameras, "Camera file for every node, as for `tideline node --cameras`")
       ->type_name("FILE");
   up_command->add_option("--out", up_arguments->out, "Also write that cluster file here")->type_name("FILE");
   up_command->footer(
       "Example:\n  tideline local up cluster.yaml --out /tmp/local.yaml &\n  tideline run model.onnx --cluster /tmp/local.yaml");
   on_run(*up_command, context, [up_arguments, &context] { return up(*up_arguments, context); });
 
-  auto* run_command = local->add_subcommand("run", "Start the nodes, run a model over them as `tideline run` does, and end them");
+  auto* run_command = local->add_subcommand("run", "Start the nodes, run a model on them as `tideline run` does, and stop them");
   const auto run_arguments = std::make_shared<LocalArguments>();
   add_local_options(*run_command, *run_arguments);
   add_model_options(*run_command, run_arguments->run.inputs.model);
   // `local run MODEL --cluster FILE`, as `run` has it, has one word.
   run_command->get_option("cluster-file")->required(false);
   run_command->get_option("model")->required(false);
-  run_command->add_option("--cluster", run_arguments->run.cluster, "The cluster file, where it does not stand before the model")
+  run_command
+      ->add_option("--cluster", run_arguments->run.cluster, "Cluster file, as an alternative to the argument before the model")
       ->type_name("FILE");
   add_run_options(*run_command, run_arguments->run);
   add_output_option(*run_command, context, true);

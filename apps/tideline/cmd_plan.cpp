@@ -42,17 +42,17 @@ Status print_notes(const Context& context, const Options& options, const PlanAns
 }
 
 Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoice choice) {
-  if (options.cluster.empty()) CLI::refuse("--cluster", "say where the model can run: --cluster FILE (docs/formats/cluster.md)");
+  if (options.cluster.empty()) CLI::refuse("--cluster", "no cluster given: add --cluster FILE (docs/formats/cluster.md)");
   const bool is_front = !choice.question.pareto.empty();
   if (is_front && (choice.with_pairs || !options.plan_out.empty()))
     CLI::refuse("--pareto",
-                "gives many plans: leave --pairs and --plan-out out, and write the one you choose with its values as "
-                "limits");
+                "produces several plans, so --pairs and --plan-out do not apply; to write one of them, plan again with its "
+                "values as --limit");
   if (!options.video.empty()) {
     const auto bytes = parse_bytes(options.video);
     if (!bytes || *bytes == 0)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("--video '{}': expected bytes for each picture, such as 20kB", printable(options.video))};
+                   fmt::format("--video '{}': expected bytes per frame, such as 20kB", printable(options.video))};
     choice.video_bytes = *bytes;
   }
   TIDELINE_TRY(Cluster idle, read_cluster(options.cluster));
@@ -71,8 +71,8 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
   }
   std::optional<LoadedModel> loaded;
   if (choice.planner == "min-cut") {
-    if (is_front) CLI::refuse("--planner", "min-cut answers one --objective: leave --pareto out");
-    if (arguments.model.model.empty()) CLI::refuse("--planner", "min-cut places the ops of a MODEL: name it too");
+    if (is_front) CLI::refuse("--planner", "min-cut optimises one --objective: remove --pareto");
+    if (arguments.model.model.empty()) CLI::refuse("--planner", "min-cut needs a MODEL");
     arguments.model.known_chains = known_chains(idle, arguments.profiles, "");
     TIDELINE_TRY(loaded, load_model(arguments.model, StepBar(context).control()));
   }
@@ -93,12 +93,12 @@ Status plan(Context& context, const Options& options) {
   choice.question = options.question.question;
   choice.keep_on_source = options.question.keep_on_source;
   if (!choice.compare.empty() && !choice.question.pareto.empty())
-    CLI::refuse("--compare", "holds a plan against one answer: leave --pareto out");
+    CLI::refuse("--compare", "needs a single plan to compare with: remove --pareto");
   const bool is_table = !options.table.empty();
   const bool has_model = !options.inputs.model.model.empty() || !options.inputs.profiles.empty() || !options.cluster.empty();
   if (is_table && has_model) CLI::refuse("--table", "plan either a MODEL or a --table, not both");
   if (is_table && choice.question.tolerance)
-    CLI::refuse("--tolerance", "needs a MODEL: a table says of its codecs how much accuracy they lose");
+    CLI::refuse("--tolerance", "needs a MODEL: a table states the accuracy loss of its own codecs");
   if (is_table && !options.video.empty()) CLI::refuse("--video", "needs a MODEL: a table has its input_bytes");
   if (is_table && !choice.result_to.empty())
     CLI::refuse("--result-to", "needs a MODEL: a table has its result_bytes, which may be 0");
@@ -118,25 +118,26 @@ Status plan(Context& context, const Options& options) {
 }  // namespace
 
 void add_plan_command(CLI::App& app, Context& context) {
-  CLI::App* command = app.add_subcommand("plan", "Find where each part of a model should run, and say why");
+  CLI::App* command = app.add_subcommand("plan", "Find the best placement for each part of a model, and explain it");
   const auto options = std::make_shared<Options>();
   add_model_options(*command, options->inputs.model);
   command->get_option("model")->required(false);
-  command->add_option("--cluster", options->cluster, "The nodes and links (docs/formats/cluster.md)")->type_name("FILE");
+  command->add_option("--cluster", options->cluster, "Cluster file with the nodes and links (docs/formats/cluster.md)")
+      ->type_name("FILE");
   add_profile_options(*command, options->inputs);
   command->add_option("--planner", options->choice.planner, "One of " + planner_names())->type_name("NAME");
-  command->add_flag("--pairs,--all", options->choice.with_pairs, "Also list the best cut for each two nodes");
+  command->add_flag("--pairs,--all", options->choice.with_pairs, "Also list the best cut for each pair of nodes");
   command
-      ->add_option("--compare", options->choice.compare,
-                   "A plan of your own to show beside the answer, judged by the same model (repeatable): a plan file, or of a "
-                   "--table an answer of -o json")
+      ->add_option(
+          "--compare", options->choice.compare,
+          "Evaluate your own plan with the same cost model (repeatable): a plan file or, with --table, the output of -o json")
       ->type_name("FILE")
       ->further([](const std::string& word) { return word.ends_with(".json"); })
       ->take_all();
   command
       ->add_option("--video", options->video,
-                   "What a picture takes as its camera's own video, to weigh that as well: the bit rate divided by the pictures "
-                   "that are wanted, such as 20kB")
+                   "Also consider sending the camera's compressed video, at this size per frame (bit rate divided by the "
+                   "analysed frame rate), such as 20kB")
       ->type_name("BYTES");
   add_result_option(*command, options->choice.result_to);
   command->add_option("--plan-out", options->plan_out, "Write the plan, for `tideline run --plan`")->type_name("FILE");
@@ -148,10 +149,9 @@ void add_plan_command(CLI::App& app, Context& context) {
   add_front_options(*command, options->question);
   add_output_option(*command, context, true);
   command->footer(
-      "Every candidate is shown with its terms and with what would have to change for it to win (docs/internals/what-if.md); "
-      "the\n"
-      "answer is \"do not split\" when one node running everything is best.\n"
-      "MODEL may be left out when every node has a profile. No placement fits the memory limits: exit code 4.\n\n"
+      "Each candidate is shown with its cost breakdown and the change that would make it win (docs/internals/what-if.md).\n"
+      "The verdict is \"do not split\" when running everything on one node is best.\n"
+      "MODEL is optional when every node has a profile. The exit code is 4 if no placement fits the memory limits.\n\n"
       "Examples:\n"
       "  tideline plan det.onnx --config ocr.yaml --input photo.jpg --cluster home.yaml --plan-out det.plan.json\n"
       "  tideline plan --profile det.profile.json --cluster home.yaml -o json\n"

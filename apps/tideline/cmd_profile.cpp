@@ -62,7 +62,7 @@ Result<std::vector<std::string>> codecs_of(const ProfileArguments& arguments) {
     return std::find(arguments.codecs.begin(), arguments.codecs.end(), word) != arguments.codecs.end();
   };
   if ((has("none") || has("all")) && arguments.codecs.size() > 1)
-    return Error{ErrorCode::kInvalidArgument, "--codecs: none and all stand alone"};
+    return Error{ErrorCode::kInvalidArgument, "--codecs: none and all cannot be combined with other names"};
   if (has("none")) return std::vector<std::string>();
   return has("all") ? codec_names({}) : arguments.codecs;
 }
@@ -73,7 +73,7 @@ report::Table block_table(const Profile& profile) {
                        {"+-", "spread_ms"},
                        {"share", "share"},
                        {"weights", "parameter_bytes"},
-                       {"cut after", "cut_after_bytes"},
+                       {"cut size", "cut_after_bytes"},
                        {"name", "name", report::Table::kLeft}});
   const auto time = [](Millis ms) { return report::Table::Cell(format_millis(ms), ms.count()); };
   const auto bytes = [](Bytes count) { return report::Table::Cell(format_bytes(count), std::to_string(count)); };
@@ -129,13 +129,13 @@ std::size_t unknown_answers(const Profile& profile) {
 
 void print_codecs(const Context& context, const Profile& profile, bool chosen) {
   if (profile.codecs.empty()) return;
-  fmt::print("\nwhat codecs make of the cuts (time: encode and decode; error: of the answer, over its largest number)\n");
+  fmt::print("\ncodecs at each cut (time: encode and decode; error: relative to the largest output value)\n");
   print_table(context, codec_table(profile));
   const std::size_t unknown = unknown_answers(profile);
   if (unknown == 0) return;
-  fmt::print("?: no plan uses the codec at that cut ({} of {} cuts), because it spoils the result there", unknown,
+  fmt::print("?: no plan uses the codec at that cut ({} of {} cuts), because its error is too large there", unknown,
              profile.cuts.size());
-  if (!chosen) fmt::print(" or was not measured for want of time; --codecs {} measures all", fmt::join(measured_codecs(), ","));
+  if (!chosen) fmt::print(" or time ran out before it was measured; --codecs {} measures all", fmt::join(measured_codecs(), ","));
   fmt::print("\n");
 }
 
@@ -146,7 +146,7 @@ report::Table exit_table(const Profile& profile) {
                        {"after block", "after"},
                        {"head and steps", "tail_ms"},
                        {"all", "whole_ms"},
-                       {"answer", "result_bytes"}});
+                       {"result", "result_bytes"}});
   for (const ExitProfile& exit : profile.exits) {
     Millis tail(0);
     for (const BlockProfile& block : exit.blocks) tail += block.time;
@@ -162,7 +162,7 @@ report::Table exit_table(const Profile& profile) {
 
 void print_exits(const Context& context, const Profile& profile) {
   if (profile.exits.empty()) return;
-  fmt::print("\nearly outputs\n");
+  fmt::print("\nearly exits\n");
   print_table(context, exit_table(profile));
 }
 
@@ -173,13 +173,13 @@ void print_prediction(const Profile& profile) {
              printable(profile.host), profile.threads, profile.threads == 1 ? "thread" : "threads", printable(profile.engine),
              format_millis(profile.whole), format_bytes(profile.whole_memory_bytes), profile.blocks.size());
   fmt::print(
-      "predicted, not measured: by {} from the calibration of {}; of networks it had not seen, half were within {:.1f} % and "
-      "nine of ten within {:.1f} %\n",
+      "predicted, not measured: by {} from the calibration of {}; error on unseen networks: median {:.1f} %, p90 {:.1f} %\n",
       prediction.by, printable(prediction.calibrated), 100 * prediction.expected_error, 100 * prediction.expected_error_p90);
   if (prediction.unknown_share > kUnknownShare)
-    fmt::print("{:.0f} % of the time are kernels of kinds that the calibration does not have: taken for elementwise ones\n",
+    fmt::print("{:.0f} % of the time is in kernel types that the calibration lacks; they are treated as elementwise\n",
                100 * prediction.unknown_share);
-  fmt::print("codecs are not predicted, since no calibration measures them: plans send the cuts of this profile as they are\n");
+  fmt::print(
+      "codecs are not predicted, because calibrations do not measure them: plans with this profile send uncompressed tensors\n");
 }
 
 void print_summary(const Profile& profile) {
@@ -190,8 +190,9 @@ void print_summary(const Profile& profile) {
              profile.blocks.size());
   // Times are of the processor: the clock says what else was going on.
   if (profile.whole_wall > profile.whole * kBusy)
-    fmt::print("by the clock {}: the host is {:.1f} times slower than it is alone, and so will be what is measured on it\n",
-               format_millis(profile.whole_wall), profile.whole_wall / profile.whole);
+    fmt::print(
+        "wall-clock time {}: other load makes this host {:.1f} times slower, which also affects other measurements on it\n",
+        format_millis(profile.whole_wall), profile.whole_wall / profile.whole);
 }
 
 nlohmann::json check_json(const ProfileCheck& check) {
@@ -217,8 +218,9 @@ void print_check(const ProfileCheck& check) {
                format_millis(segment.predicted), format_millis(segment.measured), 100 * segment.error);
   }
   fmt::print(
-      "\nmedian error of {} random segments: {:.1f} % (the host now takes {:.2f} times what it took for the profile; without "
-      "allowing for that {:.1f} %)\n",
+      "\n"
+      "median error of {} random segments: {:.1f} % (the host now takes {:.2f} times as long as during profiling; uncorrected "
+      "error {:.1f} %)\n",
       check.segments.size(), 100 * check.median_error, check.drift, 100 * check.median_error_without_drift);
 }
 
@@ -290,7 +292,7 @@ Status add_power(Context& context, const LoadedModel& loaded, Millis time, Profi
 
 void print_power(const Profile& profile) {
   if (!profile.power) return;
-  fmt::print("power by {}: {:.2f} W idle, {:.2f} W while it computes\n", printable(profile.power->method), profile.power->idle_w,
+  fmt::print("power by {}: {:.2f} W idle, {:.2f} W under load\n", printable(profile.power->method), profile.power->idle_w,
              profile.power->compute_w);
 }
 
@@ -308,15 +310,16 @@ Result<Calibration> read_calibration(const ProfileArguments& arguments) {
   TIDELINE_TRY(const std::string text, read_source(arguments.predict, limits::kConfigFileBytesMax));
   TIDELINE_TRY(Calibration calibration, parse_calibration(text, source_name(arguments.predict)));
   if (arguments.model.threads != 1 && arguments.model.threads != calibration.threads)
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("--threads {}: {} is of {} threads; calibrate that host with --threads {}", arguments.model.threads,
-                             printable(arguments.predict, 400), calibration.threads, arguments.model.threads)};
+    return Error{
+        ErrorCode::kInvalidArgument,
+        fmt::format("--threads {}: {} was calibrated with {} threads; calibrate that host with --threads {}",
+                    arguments.model.threads, printable(arguments.predict, 400), calibration.threads, arguments.model.threads)};
   return calibration;
 }
 
 Status profile_in_background(Context& context, ProfileArguments arguments, Millis time, const std::vector<std::string>& codecs) {
-  if (arguments.out.empty()) CLI::refuse("--background", "prints no profile: say where it goes with --out FILE");
-  if (arguments.check || !arguments.predict.empty()) CLI::refuse("--background", "measures, and neither checks nor predicts");
+  if (arguments.out.empty()) CLI::refuse("--background", "does not print the profile: add --out FILE");
+  if (arguments.check || !arguments.predict.empty()) CLI::refuse("--background", "cannot be combined with --check or --predict");
   give_way();
   arguments.model.needs_labels = false;
   TIDELINE_TRY(const LoadedModel loaded, load_model(arguments.model, {.cancel = context.interrupted}));
@@ -331,10 +334,10 @@ Status profile_in_background(Context& context, ProfileArguments arguments, Milli
 Status profile_on_nodes(Context& context, const ProfileArguments& arguments, Millis time) {
   if (!arguments.out.empty() || arguments.check || arguments.background || !arguments.predict.empty())
     CLI::refuse("--cluster",
-                "has the nodes measure, and keeps their profiles beside the cluster file: leave --out, --check, "
-                "--predict and --background out");
+                "profiles on the nodes and stores the profiles next to the cluster file: remove --out, --check, --predict and "
+                "--background");
   TIDELINE_TRY(std::vector<std::string> codecs, codecs_of(arguments));
-  if (codecs.empty()) CLI::refuse("--codecs", "nodes measure the usual ones at least: leave none out");
+  if (codecs.empty()) CLI::refuse("--codecs", "nodes always measure the default codecs: `none` cannot be used with --cluster");
   return profile_nodes(context, {.model = arguments.model,
                                  .cluster = arguments.cluster,
                                  .nodes = arguments.nodes,
@@ -346,12 +349,11 @@ Status profile(Context& context, ProfileArguments arguments) {
   TIDELINE_TRY(const Millis time, parse_duration(arguments.time));
   TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, arguments.model));
   if (!arguments.cluster.empty()) return profile_on_nodes(context, arguments, time);
-  if (!arguments.nodes.empty()) CLI::refuse("--node", "names nodes of a cluster: give it with --cluster FILE");
+  if (!arguments.nodes.empty()) CLI::refuse("--node", "needs --cluster FILE");
   TIDELINE_TRY(const std::vector<std::string> codecs, codecs_of(arguments));
   if (arguments.background) return profile_in_background(context, arguments, time, codecs);
   if (arguments.predict.empty() && !arguments.predictor.empty())
-    return Error{ErrorCode::kInvalidArgument,
-                 "--predictor says what predicts: give it the host's calibration with --predict FILE"};
+    return Error{ErrorCode::kInvalidArgument, "--predictor needs the host's calibration: add --predict FILE"};
   std::optional<Calibration> calibration;
   if (!arguments.predict.empty()) {
     TIDELINE_TRY(calibration, read_calibration(arguments));
@@ -362,7 +364,7 @@ Status profile(Context& context, ProfileArguments arguments) {
     TIDELINE_TRY(result, predicted_profile(context, arguments, loaded, time, *calibration));
     result.made_up_inputs = loaded.made_up_inputs;
     if (calibration->engine != loaded.engine->version() && !context.quiet)
-      fmt::print(stderr, "note: calibrated with {}, and {} said what it fuses: other versions may fuse otherwise\n",
+      fmt::print(stderr, "note: calibrated with {}, but the operator fusion is that of {}: versions may fuse differently\n",
                  printable(calibration->engine), loaded.engine->version());
   } else {
     Progress progress(context, "Measuring", 100);
@@ -417,7 +419,7 @@ Status profile(Context& context, ProfileArguments arguments) {
                  100 * kPredictedErrorMax);
     } else if (!result.prediction && worst > kErrorMax) {
       context.exit_code = kExitThresholdMissed;
-      fmt::print(stderr, "tideline: the median error is over {:.0f} %: give --time more, or a quieter machine\n",
+      fmt::print(stderr, "tideline: the median error is over {:.0f} %: increase --time, or use a less busy machine\n",
                  100 * kErrorMax);
     }
   }
@@ -428,18 +430,20 @@ Status profile(Context& context, ProfileArguments arguments) {
 }  // namespace
 
 void add_profile_command(CLI::App& app, Context& context) {
-  CLI::App* command = app.add_subcommand("profile", "Measure a model on this host: every block, any segment, memory");
+  CLI::App* command = app.add_subcommand("profile", "Profile a model on this host: time per block and segment, and memory");
   const auto arguments = std::make_shared<ProfileArguments>();
   add_model_options(*command, arguments->model);
   command->add_option("--out", arguments->out, "Where to write the profile (docs/internals/formats/profile.md)")
       ->type_name("FILE");
-  command->add_option("--time", arguments->time, "About how long to measure")->capture_default_str()->type_name("DURATION");
-  command->add_option("--seed", arguments->seed, "Which random segments are measured")->capture_default_str()->type_name("N");
+  command->add_option("--time", arguments->time, "Approximate profiling time")->capture_default_str()->type_name("DURATION");
+  command->add_option("--seed", arguments->seed, "Random seed for the segments to measure")
+      ->capture_default_str()
+      ->type_name("N");
   command
       ->add_option(
           "--codecs", arguments->codecs,
-          fmt::format("Codecs to measure at every cut, with what they do to the answer: none, all, or names (docs/internals/"
-                      "codecs.md), however long that takes. Without it {} within --time, answers of the smallest cuts first",
+          fmt::format("Codecs to measure at every cut, including their effect on the result: none, all, or names "
+                      "(docs/internals/codecs.md); not limited by --time. Default: {} within --time, smallest cuts first",
                       fmt::join(measured_codecs(), ",")))
       ->delimiter(',')
       ->check(CLI::IsMember(codec_names({"none", "all"})))
@@ -449,27 +453,24 @@ void add_profile_command(CLI::App& app, Context& context) {
       fmt::format("Measure {} random segments afterwards and compare; exit code {} when the median error is over {:.0f} %",
                   kCheckSegments, kExitThresholdMissed, 100 * kErrorMax));
   command
-      ->add_option(
-          "--predict", arguments->predict,
-          "Do not measure: predict the times on the host of this calibration (tideline calibrate), which need never have "
-          "run the model; without codecs and power; --check then compares with this host")
+      ->add_option("--predict", arguments->predict,
+                   "Predict the times from this host calibration (tideline calibrate) instead of measuring them; the host need "
+                   "not have run the model. Omits codecs and power; --check then compares with this host")
       ->type_name("FILE")
       ->excludes("--codecs");
   command
-      ->add_option(
-          "--cluster", arguments->cluster,
-          "Have the nodes of this cluster file measure the model, each beside its other work, and keep their profiles in "
-          "FILE.profiles, where run, plan and fleets find them")
+      ->add_option("--cluster", arguments->cluster,
+                   "Profile on the nodes of this cluster, alongside their other work, and store the profiles in FILE.profiles, "
+                   "where run, plan and fleet find them")
       ->type_name("FILE");
   command->add_option("--node", arguments->nodes, "With --cluster: only this node (repeatable)")->type_name("NAME")->take_all();
   command->add_flag("--background", arguments->background,
-                    "At the lowest priority, so that everything else on this host goes first; prints how far it is in lines, and "
-                    "no tables");
+                    "Run at the lowest CPU priority; print progress lines instead of tables");
   std::vector<std::string> predictors;
   for (const std::string_view name : predictor_names()) predictors.emplace_back(name);
   command
       ->add_option("--predictor", arguments->predictor,
-                   "What predicts: kernels (unless said otherwise), or the regressions of the Neurosurgeon paper to compare with")
+                   "Prediction method: kernels (the default), or the regressions of the Neurosurgeon paper for comparison")
       ->check(CLI::IsMember(predictors));
   add_output_option(*command, context, true);
   command->footer(

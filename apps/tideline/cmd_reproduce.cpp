@@ -42,7 +42,7 @@ void print_neurosurgeon(const Context& context, const sim::Neurosurgeon& result,
     table.add({row.model, row.network, time(row.phone_ms), time(row.server_ms), time(row.best_ms), row.cut, energy(row.phone_j),
                energy(row.server_j), energy(row.best_j), row.energy_cut});
   print_table(context, table);
-  fmt::print("what is found\n");
+  fmt::print("findings\n");
   for (const sim::Finding& finding : result.findings)
     fmt::print("  {} {}\n      {}\n", finding.holds ? "[yes]" : "[no] ", finding.statement, finding.measured);
   fmt::print("wrote {0}/neurosurgeon.csv, {0}/neurosurgeon.json, and .svg and .csv of {1} sweeps\n", folder,
@@ -85,7 +85,7 @@ void print_table(const sim::Figure& figure, const std::string& folder) {
       if (shown(i)) fmt::print(" {:>6.1f}", mean[i]);
     fmt::print("\n");
   }
-  fmt::print("what the held-out seeds say\n");
+  fmt::print("findings on the held-out seeds\n");
   for (const sim::Finding& finding : figure.findings)
     fmt::print("  {} {}\n      {}\n", finding.holds ? "[yes]" : "[no] ", finding.statement, finding.measured);
   fmt::print("wrote {0}/{1}.svg, {0}/{1}.csv, {0}/{1}.json\n", folder, figure.name);
@@ -93,7 +93,7 @@ void print_table(const sim::Figure& figure, const std::string& folder) {
 
 Status run(Context& context, const ReproduceOptions& options) {
   if (options.name == kNeurosurgeon) return run_neurosurgeon(context, options);
-  if (!options.models.empty()) return Error{ErrorCode::kInvalidArgument, "--models is of neurosurgeon: leave it out here"};
+  if (!options.models.empty()) return Error{ErrorCode::kInvalidArgument, "--models applies only to neurosurgeon"};
   sim::Figure figure;
   {
     Progress progress(context, options.name, 1000);
@@ -121,9 +121,9 @@ Status run(Context& context, const ReproduceOptions& options) {
 std::string reproduce_footer() {
   std::string text = "Figures:\n";
   for (const sim::FigureEntry& figure : sim::figures()) text += fmt::format("  {:<14} {}\n", figure.name, figure.summary);
-  text += fmt::format("  {:<14} {}\n", kNeurosurgeon, "Where the cut moves as the server's load and as the bandwidth grow");
+  text += fmt::format("  {:<14} {}\n", kNeurosurgeon, "Best cut by server load and bandwidth");
   return text +
-         "Seeds 1-10 were used for tuning, 101-120 had no part in it; the figure shows the latter.\n"
+         "Seeds 1-10 were used for tuning, 101-120 were held out; the figure shows the latter.\n"
          "Examples:\n"
          "  tideline reproduce li2018-fig4a --out figures\n"
          "  tideline reproduce li2018-fig4b --out figures --seeds 5\n"
@@ -136,17 +136,16 @@ std::string reproduce_footer() {
 void add_reproduce_command(CLI::App& app, Context& context) {
   auto options = std::make_shared<ReproduceOptions>();
   CLI::App& command =
-      *app.add_subcommand("reproduce", "A figure of a paper, on stated seeds, with ours beside it: CSV, JSON and SVG");
+      *app.add_subcommand("reproduce", "Reproduce a paper's figure and compare it with Tideline's algorithms: CSV, JSON and SVG");
   command.add_option("NAME", options->name, "Which figure; see the list below")->required();
   command.add_option("--out", options->out, "The folder to write to")->required();
-  command.add_option("--seeds", options->seeds, "How many held-out seeds, and as many tuning seeds (at most 10)")
+  command.add_option("--seeds", options->seeds, "Number of held-out seeds, and of tuning seeds (at most 10)")
       ->check(CLI::Range(1u, sim::kHeldOutSeedsMax))
       ->capture_default_str();
-  command.add_option("--profile-seed", options->profile_seed, "Of the ten models")->capture_default_str();
+  command.add_option("--profile-seed", options->profile_seed, "Random seed for the ten models")->capture_default_str();
   command
       .add_option("--models", options->models,
-                  "Of neurosurgeon: networks of `tideline zoo`; without: alexnet, vgg16, squeezenet, "
-                  "mobilenet-v1")
+                  "For neurosurgeon: networks from `tideline zoo` (default: alexnet, vgg16, squeezenet, mobilenet-v1)")
       ->delimiter(',')
       ->type_name("NAME,...");
   add_output_option(command, context);

@@ -130,7 +130,7 @@ void print_utilisation(const CheckReport& report, const std::vector<std::string>
   const auto fullness = [&](std::size_t i) { return std::max(report.bandwidth_utilisation[i], report.compute_utilisation[i]); };
   std::stable_sort(fullest.begin(), fullest.end(), [&](std::size_t a, std::size_t b) { return fullness(a) > fullness(b); });
   const std::size_t shown = std::min(kServersShown, fullest.size());
-  if (shown < fullest.size()) fmt::print("  the {} fullest of {}\n", shown, fullest.size());
+  if (shown < fullest.size()) fmt::print("  the {} busiest of {}\n", shown, fullest.size());
   const auto name = [&](std::size_t i) { return names.empty() ? fmt::format("server {}", i) : printable(names[i]); };
   for (std::size_t n = 0; n < shown; ++n) {
     const std::size_t i = fullest[n];
@@ -193,7 +193,7 @@ void print_answer(const Context& context, const CheckedSchedule& answer, const I
              std::chrono::duration<double>(answer.elapsed).count());
   if (!schedule.chosen.empty()) fmt::print("chosen      {}\n", schedule.chosen);
   if (!schedule.curve.empty())
-    fmt::print("on the way  {} evicted, {} times a deployed task changed its k, at most {} deployed at once\n", schedule.evicted,
+    fmt::print("during run  {} evicted, {} changes of a deployed task's k, at most {} deployed at once\n", schedule.evicted,
                schedule.recut, *std::max_element(schedule.curve.begin(), schedule.curve.end()));
   if (schedule.multipliers.bandwidth.empty()) {
     fmt::print("bound       none: this policy gives none; add --bound\n");
@@ -201,7 +201,7 @@ void print_answer(const Context& context, const CheckedSchedule& answer, const I
     fmt::print("bound       {:.3f}; in whole tasks no schedule deploys more than {}\n", schedule.upper_bound, schedule.tasks_max);
     fmt::print("of bound    {}\n",
                schedule.deployed() == schedule.tasks_max
-                   ? "all of it: proven optimal"
+                   ? "100 %: proven optimal"
                    : fmt::format("{:.2f} %", 100 * schedule.deployed() / std::max(schedule.upper_bound, 1e-9)));
   }
   print_utilisation(answer.report, instance.server_names);
@@ -241,7 +241,7 @@ Result<CheckedSchedule> decide_online(Context& context, const ScheduleOptions& o
   auto report = check_schedule(instance, answer.schedule.layers);
   if (!report)
     return Error{ErrorCode::kInternal,
-                 fmt::format("[schedule] the answer of {} is wrong: {}", options.policy, report.error().message)};
+                 fmt::format("[schedule] the result of {} is invalid: {}", options.policy, report.error().message)};
   answer.report = std::move(report).value();
   return answer;
 }
@@ -250,7 +250,7 @@ Result<CheckedSchedule> decide_offline(Context& context, const ScheduleOptions& 
   for (const std::string* given : {&options.history, &options.events})
     if (!given->empty())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[schedule] --history and --events are for online policies; {} is none", options.policy)};
+                   fmt::format("[schedule] --history and --events are for online policies; {} is not one", options.policy)};
   PolicyOptions policy{
       .seed = options.seed, .search_steps = options.steps, .threads = options.threads, .cancel = context.interrupted};
   policy.time_limit = std::chrono::duration_cast<std::chrono::nanoseconds>(std::chrono::duration<double>(options.time_limit_s));
@@ -280,7 +280,7 @@ void print_admitted(const ExtendedReport& report, std::size_t tasks, std::chrono
   if (upper_bound > 0)
     fmt::print("bound       {:.3f}: no schedule admits more ({:.2f} % reached)\n", upper_bound,
                100 * report.admitted / upper_bound);
-  fmt::print("fullest     bandwidth {:.1f} %, compute {:.1f} %\n", 100 * report.bandwidth_utilisation_max,
+  fmt::print("busiest     bandwidth {:.1f} %, compute {:.1f} %\n", 100 * report.bandwidth_utilisation_max,
              100 * report.compute_utilisation_max);
 }
 
@@ -300,7 +300,7 @@ Status run_extended(Context& context, const ScheduleOptions& options, const Inst
   const auto report = check_extended(instance, schedule);
   if (!report)
     return Error{ErrorCode::kInternal,
-                 fmt::format("[schedule] the answer of {} is wrong: {}", options.policy, report.error().message)};
+                 fmt::format("[schedule] the result of {} is invalid: {}", options.policy, report.error().message)};
   if (!options.out.empty()) TIDELINE_CHECK_OK(write_file_atomic(options.out, write_extended(schedule, instance.task_names)));
   if (context.output == Output::kJson) {
     fmt::print("{}", write_extended(schedule, instance.task_names));
@@ -320,7 +320,7 @@ Status run_queueing(Context& context, const ScheduleOptions& options, const Inst
     return Error{ErrorCode::kInvalidArgument, "[schedule] --model queueing has no fixed k: its choices differ from task to task"};
   if (!options.events.empty())
     return Error{ErrorCode::kInvalidArgument,
-                 "[schedule] --events belongs to the paper's and the extended model: leave it out with --model queueing"};
+                 "[schedule] --events works with --model paper and extended, not with --model queueing"};
   const QueueingOptions queueing{
       .arrivals = options.arrivals == "periodic" ? RequestArrivals::kPeriodic : RequestArrivals::kPoisson,
       .cloud_gflop_s = options.cloud_gflop_s,
@@ -339,7 +339,7 @@ Status run_queueing(Context& context, const ScheduleOptions& options, const Inst
   const auto report = check_queueing(instance, schedule);
   if (!report)
     return Error{ErrorCode::kInternal,
-                 fmt::format("[schedule] the answer of {} is wrong: {}", options.policy, report.error().message)};
+                 fmt::format("[schedule] the result of {} is invalid: {}", options.policy, report.error().message)};
   if (!options.out.empty()) TIDELINE_CHECK_OK(write_file_atomic(options.out, write_queueing(schedule, instance.task_names)));
   if (context.output == Output::kJson) {
     fmt::print("{}", write_queueing(schedule, instance.task_names));
@@ -380,9 +380,9 @@ Status run_generate(Context& context, const ScheduleOptions& options) {
   generator.kind = options.generate;
   generator.seed = options.seed;
   if (!options.models.empty() && generator.kind != "real")
-    return Error{ErrorCode::kInvalidArgument, "[schedule] --models belongs to --generate real"};
+    return Error{ErrorCode::kInvalidArgument, "[schedule] --models needs --generate real"};
   if (options.models.empty() && options.compression != 1)
-    return Error{ErrorCode::kInvalidArgument, "[schedule] --compression is about the models of --models"};
+    return Error{ErrorCode::kInvalidArgument, "[schedule] --compression needs --models"};
   for (const std::string& path : options.models) {
     TIDELINE_TRY(const std::string text, read_source(path, limits::kConfigFileBytesMax));
     TIDELINE_TRY(TaskModel model, parse_inspected_model(text, source_name(path), options.compression));
@@ -441,7 +441,7 @@ Status print_certificate(Context& context, const std::string& policy, std::strin
   }
   fmt::print("certified   {} tasks are {} and every constraint holds\n", count, what);
   fmt::print("bound       U(lambda) = {:.6f}: no schedule has more than {} tasks\n", bound.upper_bound, bound.tasks_max);
-  fmt::print("so          {}\n", is_optimal ? "the schedule is optimal"
+  fmt::print("verdict     {}\n", is_optimal ? "the schedule is optimal"
                                             : fmt::format("the schedule is within {:.2f} % of the best possible",
                                                           100 * (1 - count / std::max(bound.upper_bound, 1e-9))));
   return {};
@@ -473,8 +473,7 @@ Status run_certify(Context& context, const ScheduleOptions& options) {
 
 Status run(Context& context, const ScheduleOptions& options) {
   if (is_csv(context) && options.file.empty())
-    return Error{ErrorCode::kInvalidArgument,
-                 "[schedule] -o csv is the table of a schedule's tasks: give an instance FILE to schedule"};
+    return Error{ErrorCode::kInvalidArgument, "[schedule] -o csv prints a schedule's tasks: give an instance FILE to schedule"};
   const unsigned asked =
       (options.file.empty() ? 0u : unsigned{kSchedules}) | (options.generate.empty() ? 0u : unsigned{kGenerates}) |
       (options.profiles.empty() ? 0u : unsigned{kMeasured}) | (options.certify.empty() ? 0u : unsigned{kCertifies});
@@ -522,20 +521,20 @@ std::string schedule_footer() {
 void add_schedule_command(CLI::App& app, Context& context) {
   auto options = std::make_shared<ScheduleOptions>();
   CLI::App& command =
-      *app.add_subcommand("schedule", "Many tasks on many edge servers: which fit, how deep, and how near to the best possible");
+      *app.add_subcommand("schedule", "Schedule many tasks on many edge servers: admission, split depth and optimality bound");
   command.add_option("FILE", options->file, "An instance (docs/internals/formats/instance.md)");
-  command.add_option("--policy", options->policy, "How to decide; see the list below")->capture_default_str();
-  command.add_option("--seed", options->seed, "Of everything random")->capture_default_str();
-  command.add_option("--time-limit", options->time_limit_s, "Seconds that a searching policy may take")
+  command.add_option("--policy", options->policy, "Scheduling policy; see the list below")->capture_default_str();
+  command.add_option("--seed", options->seed, "Random seed")->capture_default_str();
+  command.add_option("--time-limit", options->time_limit_s, "Time limit for search policies, in seconds")
       ->check(CLI::Range(0.0, limits::kScheduleSecondsMax))
       ->capture_default_str();
-  command.add_option("--steps", options->steps, "End the search after so many steps of each thread: a result that repeats");
-  command.add_option("--threads", options->threads, "0: as many as there are cores")->capture_default_str();
+  command.add_option("--steps", options->steps, "Stop the search after this many steps per thread, for reproducible results");
+  command.add_option("--threads", options->threads, "Number of threads; 0: one per core")->capture_default_str();
   command.add_flag("--bound", options->bound, "Compute an upper bound also for a policy that gives none");
   command
       .add_option("--model", options->model,
-                  "paper; extended: compute time counts, and so do raw uploads (docs/internals/extended.md); or queueing: so "
-                  "does waiting (docs/internals/queueing.md)")
+                  "Latency model: paper; extended, which adds compute time and raw uploads (docs/internals/extended.md); or "
+                  "queueing, which also adds queueing delay (docs/internals/queueing.md)")
       ->check(CLI::IsMember({"paper", "extended", "queueing"}))
       ->type_name("paper|extended|queueing");
   command
@@ -543,18 +542,17 @@ void add_schedule_command(CLI::App& app, Context& context) {
                   "For --model extended and queueing: GFLOP/s that each task gets in the cloud")
       ->check(CLI::Range(1e-3, 1e12))
       ->capture_default_str();
-  command.add_option("--arrivals", options->arrivals, "For --model queueing: when each task's requests come")
+  command.add_option("--arrivals", options->arrivals, "For --model queueing: the arrival process of each task's requests")
       ->check(CLI::IsMember({"poisson", "periodic"}))
       ->type_name("poisson|periodic")
       ->capture_default_str();
   command
       .add_option("--late-share", options->late_share,
-                  "For --model queueing with poisson arrivals: the share of a task's requests that may be late by the formula")
+                  "For --model queueing with poisson arrivals: the predicted fraction of a task's requests that may be late")
       ->check(CLI::Range(1e-6, 0.5))
       ->capture_default_str();
   command
-      .add_option("--from-profiles", options->profiles,
-                  "Make an instance of measured models instead: *.profile.json files of one host")
+      .add_option("--from-profiles", options->profiles, "Build an instance from these *.profile.json files of one host instead")
       ->type_name("FILE...");
   command.add_option("--cluster", options->cluster, "For --from-profiles: the cluster file whose edge nodes are the servers")
       ->type_name("FILE");
@@ -563,34 +561,39 @@ void add_schedule_command(CLI::App& app, Context& context) {
       ->type_name("FILE");
   command
       .add_option("--events", options->events,
-                  "For online policies: who arrives and departs when (docs/internals/formats/simulation-events.md)")
+                  "For online policies: task arrivals and departures (docs/internals/formats/simulation-events.md)")
       ->type_name("FILE");
   command
       .add_option("--horizon", options->horizon,
                   "For online policies: how many arrivals to expect (0: as many as the history has)")
       ->capture_default_str();
   command.add_option("--evictions-max", options->evictions_max,
-                     "For online policies: the most tasks that may lose their place for one arrival (default: no limit)");
+                     "For online policies: maximum number of tasks to preempt for one arrival (default: no limit)");
   command.add_option("--out", options->out, "Write the result, or the generated instance, to this file");
-  command.add_option("--generate", options->generate, "Make an instance of this kind instead")->type_name("KIND");
-  command.add_option("--servers", options->generator.servers, "Of the generated instance (--from-profiles: the edge nodes)")
+  command.add_option("--generate", options->generate, "Generate an instance of this kind instead")->type_name("KIND");
+  command
+      .add_option("--servers", options->generator.servers,
+                  "Number of servers in the generated instance (--from-profiles: the edge nodes)")
       ->capture_default_str();
-  command.add_option("--tasks", options->generator.tasks, "Of the generated instance")->capture_default_str();
+  command.add_option("--tasks", options->generator.tasks, "Number of tasks in the generated instance")->capture_default_str();
   command
       .add_option("--skip-tasks", options->skip_tasks,
-                  "Leave out so many tasks first: a history for an instance of the same seed")
+                  "Skip this many tasks first, to generate a history for an instance with the same seed")
       ->capture_default_str();
-  command.add_option("--profile-seed", options->generator.profile_seed, "Of the ten generated models")->capture_default_str();
+  command.add_option("--profile-seed", options->generator.profile_seed, "Random seed for the ten generated models")
+      ->capture_default_str();
   command.add_option("--servers-per-task", options->generator.servers_per_task, "How many servers a task has data on (c2, real)")
       ->capture_default_str();
   command.add_option("--models", options->models, "For --generate real: files of tideline inspect -o json")->type_name("FILE...");
   command
-      .add_option("--compression", options->compression,
-                  "For --models: bytes of a model's input in a byte of the tasks' data (float32 from a camera's JPEG: about 40)")
+      .add_option(
+          "--compression", options->compression,
+          "For --models: ratio of a model's input size to the size of the tasks' data (float32 from a camera's JPEG: about 40)")
       ->check(CLI::Range(1.0, 1e4))
       ->capture_default_str();
-  command.add_option("--certify", options->certify, "Recompute the proof in this result, in separate code")->type_name("RESULT");
-  command.add_option("--instance", options->instance, "The instance of --certify");
+  command.add_option("--certify", options->certify, "Independently verify the certificate in this result file")
+      ->type_name("RESULT");
+  command.add_option("--instance", options->instance, "The instance for --certify");
   constexpr unsigned kMakes = kGenerates | kMeasured;
   for (const auto& [names, modes] : std::initializer_list<std::pair<std::vector<std::string>, unsigned>>{
            {{"--policy", "--time-limit", "--steps", "--threads", "--bound", "--model", "--cloud-gflops", "--arrivals",

@@ -94,9 +94,8 @@ std::string verdict(const SimulatedLatencies& seen, const Served& served) {
   // Its promise is about the requests: of a few hundred of one task, more than a hundredth may be late by chance.
   if (served.model == "queueing" && seen.tasks_over_limit > 0 && !too_soft(seen, served))
     return fmt::format(
-        "the queueing latency constraint holds: {:.2f} % of the requests are over their limit, of at most 1 % (in this sample of "
-        "{} "
-        "requests per task and server {} of {} tasks have more)",
+        "the queueing latency constraint holds: {:.2f} % of the requests are over their limit, with 1 % allowed (in this sample "
+        "of {} requests per task and server, {} of {} tasks exceed that)",
         100 * seen.over_limit_share, seen.requests, seen.tasks_over_limit, seen.tasks.size());
   if (seen.tasks_over_limit == 0)
     return fmt::format("the {} latency constraint holds: no task has more than 1 % of its requests over its limit",
@@ -109,11 +108,10 @@ std::string verdict(const SimulatedLatencies& seen, const Served& served) {
     total += task.mean_s;
   }
   return fmt::format(
-      "the {} latency constraint is too soft: {} of {} tasks have more than 1 % of their requests over their limit. Of the mean "
-      "latency {:.0f} % "
-      "is waiting for the processor, {:.0f} % computing and {:.0f} % waiting for the link{}",
+      "the {} latency constraint is too weak: {} of {} tasks have more than 1 % of their requests over their limit. Of the mean "
+      "latency {:.0f} % is waiting for the processor, {:.0f} % computing and {:.0f} % waiting for the link{}",
       served.adjective(), seen.tasks_over_limit, seen.tasks.size(), 100 * wait / total, 100 * compute / total, 100 * link / total,
-      served.has_slices() ? "" : ", none of which it counts");
+      served.has_slices() ? "" : ", none of which the constraint models");
 }
 
 void print_json(const SimulatedLatencies& seen, const Served& served, const SimulateArguments& options) {
@@ -193,16 +191,16 @@ void print_answer(const Context& context, const SimulatedLatencies& seen, const 
   fmt::print("requests    {} ({} per task and server)\n", seen.samples, seen.requests);
   fmt::print("latency     median {:.1f} ms, 99 % within {:.1f} ms\n", milliseconds(seen.median_s), milliseconds(seen.p99_s));
   fmt::print("over limit  {:.2f} % of the requests\n", 100 * seen.over_limit_share);
-  fmt::print("load        fullest processor {:.1f} %, fullest link {:.1f} %\n", 100 * seen.compute_load_max,
+  fmt::print("load        busiest processor {:.1f} %, busiest link {:.1f} %\n", 100 * seen.compute_load_max,
              100 * seen.link_load_max);
   if (seen.compute_load_max >= 1 || seen.link_load_max >= 1)
-    fmt::print("            a load of 100 % or more has no steady state: its queue grows as long as the run\n");
+    fmt::print("            a load of 100 % or more has no steady state: the queue grows without bound\n");
   fmt::print("verdict     {}\n", verdict(seen, served));
   if (worst.empty()) return;
   std::stable_sort(worst.begin(), worst.end(),
                    [](const TaskLatency* a, const TaskLatency* b) { return a->p99_s / a->limit_s > b->p99_s / b->limit_s; });
   worst.resize(std::min(kTasksShown, worst.size()));
-  fmt::print("the {} slowest against their limits (ms)\n", worst.size());
+  fmt::print("the {} slowest tasks relative to their limits (ms)\n", worst.size());
   if (context.output == Output::kMarkdown) fmt::print("\n");
   print_table(context, task_table(worst), "  ");
 }
@@ -241,7 +239,7 @@ Status run(Context& context, SimulateArguments options) {
 void add_simulate_command(CLI::App& app, Context& context) {
   auto options = std::make_shared<SimulateArguments>();
   CLI::App& command =
-      *app.add_subcommand("simulate", "A schedule in virtual time: the latency that each task really sees once requests queue");
+      *app.add_subcommand("simulate", "Simulate a schedule in virtual time to get each task's latency, including queueing");
   command.add_option("FILE", options->file, "The instance (docs/internals/formats/instance.md)")->required();
   command.add_option("--schedule", options->schedule, "A result of tideline schedule for it (--out)")
       ->type_name("RESULT")
@@ -249,25 +247,25 @@ void add_simulate_command(CLI::App& app, Context& context) {
   const auto choice = [&](const char* flag, std::string& target, const char* help, std::vector<std::string> values) {
     command.add_option(flag, target, help)->check(CLI::IsMember(values))->type_name(values[0] + "|" + values[1]);
   };
-  choice("--arrivals", options->arrivals, "When each task's requests come (default: as the schedule's model counts on; poisson)",
-         {"poisson", "periodic"});
-  choice("--sizes", options->sizes, "How much data a request has (default: fixed)", {"fixed", "exponential"});
-  choice("--link", options->link, "One queue per uplink, or a slice per task (default: as the schedule's model says)",
+  choice("--arrivals", options->arrivals,
+         "Arrival process of each task's requests (default: as the schedule's model assumes; poisson)", {"poisson", "periodic"});
+  choice("--sizes", options->sizes, "Distribution of request sizes (default: fixed)", {"fixed", "exponential"});
+  choice("--link", options->link, "One queue per uplink, or a slice per task (default: as in the schedule's model)",
          {"shared", "reserved"});
-  choice("--compute", options->compute, "The same for the processors; equal: all batches there at once, at equal shares",
+  choice("--compute", options->compute, "The same for processors; equal: all waiting batches share the processor equally",
          {"shared", "reserved", "equal"});
   choice("--undeployed", options->undeployed, "What tasks that are not deployed do: nothing, or send their raw data",
          {"drop", "upload"});
-  command.add_option("--period", options->simulate.period_s, "Seconds between two requests of a task on a server, on average")
+  command.add_option("--period", options->simulate.period_s, "Mean time between two requests of a task on a server, in seconds")
       ->check(CLI::Range(1e-6, 1e6))
       ->capture_default_str();
-  command.add_option("--requests", options->simulate.requests, "Per task and server")
+  command.add_option("--requests", options->simulate.requests, "Number of requests per task and server")
       ->check(CLI::Range(1u, 10'000'000u))
       ->capture_default_str();
-  command.add_option("--warm-up", options->simulate.warm_up, "Requests before them that do not count")
+  command.add_option("--warm-up", options->simulate.warm_up, "Warm-up requests, which are not counted")
       ->check(CLI::Range(0u, 1'000'000u))
       ->capture_default_str();
-  command.add_option("--seed", options->simulate.seed, "Of everything random")->capture_default_str();
+  command.add_option("--seed", options->simulate.seed, "Random seed")->capture_default_str();
   add_output_option(command, context, true);
   command.footer(
       "Examples:\n"

@@ -55,7 +55,7 @@ nlohmann::json bits_of(double bytes_per_s) {
   return std::isfinite(bytes_per_s) ? nlohmann::json(8 * bytes_per_s) : nlohmann::json();
 }
 report::Table::Cell bandwidth(double bytes_per_s) {
-  return {std::isfinite(bytes_per_s) ? format_bandwidth(bytes_per_s) : "not seen", 8 * bytes_per_s};
+  return {std::isfinite(bytes_per_s) ? format_bandwidth(bytes_per_s) : "unknown", 8 * bytes_per_s};
 }
 
 class SiteStatus {
@@ -176,18 +176,17 @@ class SiteStatus {
   void tell(std::size_t i) {
     const std::string& name = cluster_.nodes[i].name;
     const auto& status = seen_[i].status;
-    Error error = seen_[i].error.value_or(Error{ErrorCode::kDisconnected, "it was not asked"});
+    Error error = seen_[i].error.value_or(Error{ErrorCode::kDisconnected, "not queried"});
     // Nobody knows whether a node is down that only a node which is down could ask.
     if (!seen_[i].unknown.empty())
-      error.message =
-          fmt::format("not known: {} is down, and {} does not answer at its own address from here", seen_[i].unknown, name);
+      error.message = fmt::format("unknown: {} is down, and {} is not directly reachable from here", seen_[i].unknown, name);
     nlohmann::json json = status ? to_json(*status) : nlohmann::json{{"error", error_json(error)}};
     json["name"] = name;
     json["up"] = status.has_value();
     json["known"] = seen_[i].unknown.empty();
     nodes_.push_back(std::move(json));
     if (!status) {
-      node_table_.add({name, seen_[i].unknown.empty() ? "no" : "not known"});
+      node_table_.add({name, seen_[i].unknown.empty() ? "no" : "unknown"});
       node_table_.add_note("  " + printable(error.message, kMessageBytesMax));
       if (!failed_) failed_ = error;
       return;
@@ -248,11 +247,11 @@ Status show(const StatusArguments& arguments, Context& context) {
 }  // namespace
 
 void add_status_command(CLI::App& app, Context& context) {
-  auto* command = app.add_subcommand("status", "Show which nodes of a cluster are up and what they do; measure its links");
+  auto* command = app.add_subcommand("status", "Show the state of a cluster's nodes and measure its links");
   const auto arguments = std::make_shared<StatusArguments>();
-  command->add_option("cluster", arguments->cluster, "The cluster file (docs/formats/cluster.md)")->required()->type_name("FILE");
+  command->add_option("cluster", arguments->cluster, "Cluster file (docs/formats/cluster.md)")->required()->type_name("FILE");
   command->add_flag("--links", arguments->links,
-                    "Measure every link between its nodes, beside what the file says: sends up to 16 MB at a time over each");
+                    "Measure every link and compare it with the cluster file; sends up to 16 MB at a time over each link");
   add_output_option(*command, context, true);
   command->footer(
       "The exit code is 5 when a node cannot be reached.\n"

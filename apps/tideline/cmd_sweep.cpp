@@ -116,8 +116,8 @@ std::string model_note(const Cluster& cluster, const PlanInputs& inputs) {
     is_zero = is_zero && link.rtt.count() == 0;
   }
   return fmt::format(
-      "{} measured on {} with {} thread{}: {}. Its times stretched: {}.\n"
-      "Sends {} ({}); {}; every link has the bandwidth of the axis, both ways.",
+      "{} measured on {} with {} thread{}: {}. Times scaled by: {}.\n"
+      "Sends {} ({}); {}; all links have the swept bandwidth in both directions.",
       profile.model_name, profile.host, profile.threads, profile.threads == 1 ? "" : "s", format_millis(profile.whole), factors,
       inputs.input_name, format_bytes(profile.cuts[0].bytes), is_zero ? "no round-trip times" : "round trips of " + rtt + " ms");
 }
@@ -143,8 +143,8 @@ Status write_sweep_page(const Context& context, const std::string& file, report:
   // What the page says already.
   figure.title.clear();
   figure.subtitle.clear();
-  page.figure(render(figure), "Where each layer runs, and what a request takes; shaded where a split is best");
-  page.heading("Which plan is best where");
+  page.figure(render(figure), "Placement and latency per request; shaded where a split is best");
+  page.heading("Best plan by range");
   page.table(variation_table(variation));
   return write_page(context, file, std::move(page));
 }
@@ -190,8 +190,7 @@ Status sweep_model(const Context& context, const SweepOptions& options, PlanChoi
     for (const std::string& note : ready.inputs.notes) fmt::print(stderr, "note: {}\n", note);
   const Profile& profile = ready.profile();
   if (vary.is_sweep)
-    return print_variation(context, options, variation,
-                           fmt::format("{}: where the layers run, against bandwidth", profile.model_name),
+    return print_variation(context, options, variation, fmt::format("{}: placement by bandwidth", profile.model_name),
                            model_note(idle, ready.inputs));
   return print_variation(context, options, variation, "",
                          fmt::format("{}, measured on {}: {}. Everything else as in {}.", profile.model_name, profile.host,
@@ -202,15 +201,14 @@ Status sweep_table(const Context& context, const SweepOptions& options, PlanChoi
   TIDELINE_TRY(const Table table, read_table(options.table));
   TIDELINE_TRY(vary.range, range_of(options, names_of(table)));
   TIDELINE_TRY(const std::vector<double> loads, loads_of(options.question, table.devices));
-  if (choice.question.tolerance)
-    CLI::refuse("--tolerance", "needs a MODEL: a table says of its codecs how much accuracy they lose");
+  if (choice.question.tolerance) CLI::refuse("--tolerance", "needs a MODEL: a table states the accuracy loss of its own codecs");
   TIDELINE_CHECK_OK(keep_blocks(choice.keep_on_source, ops_of(table), choice.question));
   TIDELINE_TRY(const Variation variation,
                vary_table(table, loads, choice.question, vary, choice.planner, StepBar(context).control()));
   const std::string file = std::filesystem::path(options.table).filename().string();
   const std::string note =
       vary.is_sweep
-          ? fmt::format("Times of {}. Every link has the bandwidth of the axis; the result returns over the same links.", file)
+          ? fmt::format("Times of {}. All links have the swept bandwidth; the result returns over the same links.", file)
           : fmt::format("Everything else as in {}.", file);
   return print_variation(context, options, variation, "", note);
 }
@@ -224,11 +222,11 @@ Status sweep(const Context& context, const SweepOptions& options) {
     CLI::refuse("--result-to", "needs a MODEL: a table has its result_bytes, which may be 0");
   const VaryOptions vary{.range = {}, .points = options.points, .is_sweep = options.vary.empty()};
   if (!vary.is_sweep && !is_table && options.cluster.empty())
-    CLI::refuse("--vary", "changes one number of a site: say which with --cluster FILE, or give a --table");
+    CLI::refuse("--vary", "needs --cluster FILE or --table, whose parameter it varies");
   if (vary.is_sweep && (options.question.is_given || options.question.has_loads()))
     CLI::refuse("--vary",
-                "the sweep over the bandwidth of every link is planned for latency: with --objective, --limit, --keep-on-source "
-                "or --load say what to change, as in --vary links:bandwidth=1..100Mbit/s");
+                "the default bandwidth sweep optimises latency only: with --objective, --limit, --keep-on-source or --load, add "
+                "--vary, as in --vary links:bandwidth=1..100Mbit/s");
   PlanChoice choice{.planner = options.planner, .result_to = options.result_to, .question = options.question.question};
   choice.keep_on_source = options.question.keep_on_source;
   choice.counts_energy = !vary.is_sweep;
@@ -239,27 +237,25 @@ Status sweep(const Context& context, const SweepOptions& options) {
 
 void add_sweep_command(CLI::App& app, Context& context) {
   CLI::App* command =
-      app.add_subcommand("sweep", "Show where the layers run and what that costs, against bandwidth or any other number");
+      app.add_subcommand("sweep", "Show how the best placement and its cost change with bandwidth or another parameter");
   const auto options = std::make_shared<SweepOptions>();
   add_model_options(*command, options->inputs.model);
-  command->get_option("model")->required(false)->description(
-      "An .onnx file or a network of `tideline zoo`; alexnet when left out");
+  command->get_option("model")->required(false)->description("An .onnx file or a network from `tideline zoo` (default: alexnet)");
   command->add_option("--cluster", options->cluster, "Nodes with their slowdown, and round-trip times; bandwidths are swept")
       ->type_name("FILE");
   command
-      ->add_option(
-          "--slowdown", options->slowdown,
-          "Devices as factors on the measured times, from the sensor up; without: 40,2.67,1,0.0267, the paper's four devices")
+      ->add_option("--slowdown", options->slowdown,
+                   "Slowdown factor of each device, from the sensor up (default: 40,2.67,1,0.0267, the paper's four devices)")
       ->type_name("F,F,..")
       ->excludes("--cluster");
-  command->add_option("--devices", options->devices, "Their names")->type_name("NAME,..")->excludes("--cluster");
+  command->add_option("--devices", options->devices, "Device names")->type_name("NAME,..")->excludes("--cluster");
   command->add_option("--rtt", options->rtt, "Round-trip time of every link")
       ->capture_default_str()
       ->type_name("TIME")
       ->excludes("--cluster");
   command
       ->add_option("--input-bytes", options->input_bytes,
-                   "Size of what is sent when everything runs above, instead of the measured one")
+                   "Override the size of the input that is sent when everything is offloaded")
       ->type_name("SIZE");
   add_profile_options(*command, options->inputs);
   command->add_option("--table", options->table, "Sweep a table of measured times instead (docs/internals/formats/table.md)")
@@ -268,20 +264,19 @@ void add_sweep_command(CLI::App& app, Context& context) {
   command->add_option("--from", options->from, "Lowest bandwidth")->type_name("RATE")->capture_default_str();
   command->add_option("--to", options->to, "Highest bandwidth")->type_name("RATE")->capture_default_str();
   command
-      ->add_option(
-          "--vary", options->vary,
-          "Instead of the bandwidth of every link, one number of --cluster or --table, and how the plan of now would fare: "
-          "link:A-B:bandwidth, link:A-B:rtt, links:bandwidth, node:N:slowdown, load:N, deadline, limit:energy, ...")
+      ->add_option("--vary", options->vary,
+                   "Sweep this parameter of --cluster or --table instead of all bandwidths, and compare with the current plan: "
+                   "link:A-B:bandwidth, link:A-B:rtt, links:bandwidth, node:N:slowdown, load:N, deadline, limit:energy, ...")
       ->type_name("WHAT=FROM..TO")
       ->excludes("--from")
       ->excludes("--to");
   add_result_option(*command, options->result_to);
   add_question_options(*command, options->question);
-  command->add_option("--points", options->points, "Values between them, evenly on a logarithmic axis")
+  command->add_option("--points", options->points, "Number of points, evenly spaced on a logarithmic axis")
       ->check(CLI::Range(2, static_cast<int>(limits::kSweepPointsMax)))
       ->capture_default_str();
   command->add_option("--out", options->out, "Folder for sweep.svg, sweep.csv and sweep.json")->type_name("DIR");
-  add_report_option(*command, options->question.report, "where the layers run and what that costs, against the number");
+  add_report_option(*command, options->question.report, "placement and cost over the swept parameter");
   command->add_option("--title", options->title, "Title of the figure");
   add_output_option(*command, context, true);
   command->footer(

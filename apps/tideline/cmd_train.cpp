@@ -101,24 +101,24 @@ Status compare_runs(const Context& context, const TrainCommandArguments& argumen
 
 Status run_train(Context& context, const TrainCommandArguments& arguments) {
   if (arguments.compare.empty() == arguments.train.job.empty())
-    return Error{ErrorCode::kInvalidArgument, "give a job file, or runs with --compare, and not both"};
-  if (arguments.exit.joint && arguments.exit.cut.empty())
-    return Error{ErrorCode::kInvalidArgument, "--joint says how an exit is trained: give --add-exit too"};
+    return Error{ErrorCode::kInvalidArgument, "give either a job file or --compare with runs, not both"};
+  if (arguments.exit.joint && arguments.exit.cut.empty()) return Error{ErrorCode::kInvalidArgument, "--joint needs --add-exit"};
   if (!arguments.exit.cut.empty()) {
     if (arguments.train.job.empty() || !arguments.train.cluster.empty() || !arguments.train.report.empty() ||
         arguments.train.resume)
-      return Error{ErrorCode::kInvalidArgument, "--add-exit takes a job and --out, but no --cluster, --report and --resume"};
+      return Error{ErrorCode::kInvalidArgument,
+                   "--add-exit needs a job and --out, and cannot be combined with --cluster, --report or --resume"};
     return run_add_exit(context, arguments.exit, arguments.train.job, arguments.train.out);
   }
   if (arguments.compare.empty()) return become_trainer(context, arguments.train);
   if (context.output == Output::kJson)
-    return Error{ErrorCode::kInvalidArgument, "--compare prints a table: write -o csv for a program to read"};
+    return Error{ErrorCode::kInvalidArgument, "--compare prints a table: use -o csv for machine-readable output"};
   return compare_runs(context, arguments);
 }
 
 constexpr const char* kExample =
     "Workers are processes on this machine or, with --cluster, on its nodes; each reads its data itself and sends updates only.\n"
-    "Ctrl-C ends the run after the round under way, with a checkpoint where the job has a folder for it.\n"
+    "Ctrl-C stops after the current round and writes a checkpoint if the job has a checkpoint folder.\n"
     "JSON: rounds [{round, loss, accuracy, test_loss, bytes_up, bytes_down, seconds, workers, late, rejected}], final,\n"
     "bytes_by_worker, model, weights_sha256 (docs/internals/formats/train-report.md).\n"
     "Example:\n"
@@ -130,11 +130,12 @@ constexpr const char* kExample =
 }  // namespace
 
 void add_train_command(CLI::App& app, Context& context) {
-  CLI::App& command = *app.add_subcommand("train", "Train a model over workers that keep their data; compare such runs");
+  CLI::App& command =
+      *app.add_subcommand("train", "Train a model on distributed workers that keep their data local, or compare training runs");
   const auto arguments = std::make_shared<TrainCommandArguments>();
   add_train_options(command, arguments->train, context);
   add_cluster_option(command, arguments->train);
-  command.add_option("--compare", arguments->compare, "Draw these runs (report.json of each) over each other instead")
+  command.add_option("--compare", arguments->compare, "Plot these runs (the report.json of each) together instead of training")
       ->type_name("REPORT");
   add_exit_options(command, arguments->exit);
   command.footer(kExample);

@@ -91,7 +91,7 @@ Status write_network(const Context& context, const ZooArguments& arguments) {
     fmt::print(
         stderr, "{}: {}, {} parameters, {} multiply-accumulates, {}\n", file, format_bytes(onnx.size()), counts.parameters,
         counts.macs,
-        is_trained ? fmt::format("weights of {}", arguments.weights) : fmt::format("random weights of seed {}", arguments.seed));
+        is_trained ? fmt::format("weights of {}", arguments.weights) : fmt::format("random weights, seed {}", arguments.seed));
   }
   return {};
 }
@@ -104,16 +104,16 @@ void add_zoo_command(CLI::App& app, Context& context) {
   auto arguments = std::make_shared<ZooArguments>();
   command.add_option("name", arguments->name, "The network; see --list")->type_name("NAME");
   command.add_option("-o,--output", arguments->file, "The file to write (default: NAME.onnx)")->type_name("FILE");
-  command.add_option("--weights", arguments->weights, "Trained weights, a safetensors file; of resnet50")->type_name("FILE");
+  command.add_option("--weights", arguments->weights, "Trained weights as a safetensors file (resnet50 only)")->type_name("FILE");
   command.add_option("--seed", arguments->seed, "Seed of the weights: the same seed gives the same bytes everywhere")
       ->type_name("N")
       ->excludes("--weights")
       ->capture_default_str();
   command.add_flag("--list", arguments->list, "Show all networks with their parameters and multiply-accumulates");
-  command.add_flag("--json", arguments->json, "Print the list, or what was written, as JSON");
+  command.add_flag("--json", arguments->json, "Print the list or the summary as JSON");
   command.footer(
-      "The layers and counts are those of the published networks. Random weights are for timing, splitting and planning,\n"
-      "not for answers; trained ones, by the names of torchvision and timm, are for all. For ResNet-50 for example\n"
+      "The layers and counts are those of the published networks. Random weights are enough for timing, splitting and planning.\n"
+      "Meaningful results need trained weights with torchvision or timm tensor names, for ResNet-50 for example:\n"
       "  https://huggingface.co/timm/resnet50.a1_in1k/resolve/main/model.safetensors\n\n"
       "Examples:\n"
       "  tideline zoo --list\n"

@@ -59,8 +59,7 @@ void add_output_option(CLI::App& command, Context& context, bool has_table) {
   command
       .add_option_function<std::string>(
           "-o,--output", [&context, known](const std::string& value) { context.output = known.at(value); },
-          has_table ? "What to print: table (for people), json (for programs), csv or markdown (the table)"
-                    : "What to print: table (for people) or json (for programs)")
+          has_table ? "Output format; csv and markdown print the table only" : "Output format")
       ->check(CLI::IsMember(has_table ? std::vector<std::string>{"table", "json", "csv", "markdown"}
                                       : std::vector<std::string>{"table", "json"}))
       ->type_name(has_table ? "table|json|csv|markdown" : "table|json");

@@ -162,7 +162,7 @@ std::string gates_text(const Measured& measured, const train::DataSet& data, con
     if (!row.threshold || (row.leaving.accuracy.value >= whole && (chosen == nullptr || chosen->threshold))) chosen = &row;
   if (chosen == nullptr) return "";
   const auto rules = rules_of(gates, measured.exits);
-  std::string text = fmt::format("accuracy {:.4g} with these gates in model.yaml, whose shares plans count with:\ngates:\n",
+  std::string text = fmt::format("accuracy {:.4g} with these gates in model.yaml (the planner uses their shares):\ngates:\n",
                                  chosen->leaving.accuracy.value);
   for (std::size_t k = 0; k < measured.exits.size(); ++k) {
     const ExitRule rule = rules ? (*rules)[k] : ExitRule{.measure = by, .threshold = *chosen->threshold};
@@ -183,8 +183,8 @@ report::Table table_of(const Measured& measured, const std::vector<Row>& rows, E
   std::vector<report::Table::Column> columns{
       {std::string(to_string(by)), "threshold"}, {"accuracy", "accuracy"}, {"from", "accuracy_low"}, {"to", "accuracy_high"}};
   for (const Exit& exit : measured.exits) {
-    columns.push_back({"leave at " + exit.output, "left_" + exit.output});
-    columns.push_back({"sent behind it", "bytes_" + exit.output});
+    columns.push_back({"exit rate at " + exit.output, "left_" + exit.output});
+    columns.push_back({"bytes forwarded", "bytes_" + exit.output});
   }
   columns.push_back({"FLOPs", "flops"});
   columns.push_back({"time", "time_ms"});
@@ -243,7 +243,7 @@ std::string json_text(const Measured& measured, const std::vector<Row>& rows, Ex
 
 report::LineChart chart_of(const Measured& measured, const std::vector<Row>& rows, const ExitsQuestion& question,
                            std::size_t samples) {
-  report::LineChart chart{.title = "What leaves early, and what it costs",
+  report::LineChart chart{.title = "Early-exit rate and cost",
                           .subtitle = question.title,
                           .x = {.label = fmt::format("threshold ({})", to_string(question.measure)), .min = 0, .max = 1},
                           .y = {.label = "%", .min = 0, .max = 100},
@@ -251,7 +251,7 @@ report::LineChart chart_of(const Measured& measured, const std::vector<Row>& row
   report::Line accuracy{.name = "accuracy", .emphasis = report::Emphasis::kStrong};
   report::Line time{.name = "time of the model without exits"};
   std::vector<report::Line> left;
-  for (const Exit& exit : measured.exits) left.push_back({.name = "leave at " + printable(exit.output)});
+  for (const Exit& exit : measured.exits) left.push_back({.name = "exit at " + printable(exit.output)});
   std::vector<const Row*> sorted;
   for (const Row& row : rows)
     if (row.threshold) sorted.push_back(&row);
@@ -278,7 +278,7 @@ Status evaluate_exits(const Context& context, const ExitsQuestion& question, con
     return Error{ErrorCode::kInvalidArgument,
                  "--exits: give the model's exits with --config model.yaml (exits: [{output: .., accuracy: ..}])"};
   if (question.model == "-")
-    return Error{ErrorCode::kInvalidArgument, "--exits goes through the model several times: give a file, not standard input"};
+    return Error{ErrorCode::kInvalidArgument, "--exits reads the model several times: give a file, not standard input"};
   TIDELINE_TRY(const std::string yaml, read_file(question.config, limits::kConfigFileBytesMax));
   TIDELINE_TRY(const ModelConfig config, parse_model_config(yaml, question.config));
   TIDELINE_TRY(const Measured measured, measure(context, question, configured, data, options));
@@ -290,8 +290,8 @@ Status evaluate_exits(const Context& context, const ExitsQuestion& question, con
   } else {
     print_table(context, table_of(measured, rows, question.measure));
     if (is_prose(context))
-      fmt::print("the model without exits takes {}; {} samples, intervals of 95 %\n", format_millis(measured.without_exits),
-                 data.size());
+      fmt::print("the model without exits takes {}; {} samples, 95 % confidence intervals\n",
+                 format_millis(measured.without_exits), data.size());
     if (is_prose(context)) fmt::print("{}", gates_text(measured, data, rows, config.gates, question.measure));
   }
   if (question.svg.empty() && question.report.empty()) return {};

@@ -44,8 +44,11 @@ std::vector<std::size_t> classes_to_draw(const train::Evaluation& result) {
 }  // namespace
 
 report::Table evaluation_table(const train::Evaluation& result, const std::vector<std::string>& classes) {
-  std::vector<report::Table::Column> columns{
-      {"class", "class"}, {"samples", "samples"}, {"right", "right"}, {"most often taken for", "taken_for"}, {"times", "times"}};
+  std::vector<report::Table::Column> columns{{"class", "class"},
+                                             {"samples", "samples"},
+                                             {"right", "right"},
+                                             {"most often confused with", "taken_for"},
+                                             {"times", "times"}};
   if (!classes.empty()) columns.push_back({"name", "name", report::Table::kLeft});
   report::Table table(std::move(columns));
   for (std::size_t label = 0; label < result.confusion.size(); ++label) {
@@ -72,7 +75,7 @@ report::Table evaluation_table(const train::Evaluation& result, const std::vecto
 
 std::string evaluation_text(const train::Evaluation& result) {
   return fmt::format("accuracy {:.2f} % ({} of {}), {}", 100 * result.accuracy(), result.correct, result.samples,
-                     result.loss ? fmt::format("loss {:.4f}", *result.loss) : "no loss: the model answers without scores");
+                     result.loss ? fmt::format("loss {:.4f}", *result.loss) : "no loss: the model outputs no scores");
 }
 
 Status write_evaluation_page(const Context& context, const std::string& file, const std::string& title,
@@ -80,16 +83,16 @@ Status write_evaluation_page(const Context& context, const std::string& file, co
   if (file.empty()) return {};
   const std::vector<std::size_t> drawn = classes_to_draw(result);
   const bool has_all = drawn.size() == result.confusion.size();
-  const std::string which = has_all ? "" : fmt::format(" of the {} classes that are answered worst", drawn.size());
+  const std::string which = has_all ? "" : fmt::format(" of the {} least accurate classes", drawn.size());
   report::BarChart chart{.title = "Accuracy by class" + which,
-                         .series = {{"right answers", {}}},
-                         .y = {.label = "right answers (%)", .min = 0, .max = 100},
+                         .series = {{"correct predictions", {}}},
+                         .y = {.label = "correct predictions (%)", .min = 0, .max = 100},
                          .width = 1280};
   chart.values_shown = drawn.size() <= 20;
   report::MatrixFigure matrix{.title = "Confusion" + which,
-                              .subtitle = "how many samples of each class got each answer; darker: a larger share of the class",
+                              .subtitle = "samples per true and predicted class; darker cells are a larger share of the class",
                               .row_label = "class",
-                              .column_label = "answer"};
+                              .column_label = "prediction"};
   for (const std::size_t label : drawn) {
     const std::string name = label < classes.size() ? beginning_of(classes[label]) : std::to_string(label);
     chart.categories.push_back(name);
@@ -99,11 +102,11 @@ Status write_evaluation_page(const Context& context, const std::string& file, co
     for (const std::size_t answer : drawn) matrix.counts.back().push_back(result.confusion[label][answer]);
   }
   report::Page page(title);
-  page.lead("On these data: " + evaluation_text(result) + ".");
+  page.lead("On this data set: " + evaluation_text(result) + ".");
   page.heading("By class");
   page.figure(render(chart));
   page.table(evaluation_table(result, classes));
-  page.heading("What is taken for what");
+  page.heading("Confusion matrix");
   page.figure(render(matrix));
   return write_page(context, file, std::move(page));
 }

@@ -49,7 +49,7 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
     log(LogLevel::kWarning,
         fmt::format("the dashboard at {} listens on a non-loopback address and has no password: use only on a trusted network",
                     (*page)->url()));
-  if (!context.quiet) fmt::print(stderr, "dashboard at {}\n", (*page)->url());
+  if (!context.quiet) fmt::print(stderr, "dashboard page at {}\n", (*page)->url());
   return page;
 }
 

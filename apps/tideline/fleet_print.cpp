@@ -57,7 +57,13 @@ bool is_bottleneck(const fleet::FleetResource& resource) {
 struct Line {
   std::string key;
   std::string first;
+  std::string second = {};
   std::size_t count = 0;
+
+  std::string names() const {
+    if (count <= 2) return count == 1 ? first : first + ", " + second;
+    return fmt::format("{} and {} more", first, count - 1);
+  }
 };
 
 // Of tasks whose camera's video may travel: what the plan has weighed. Tasks of one group have the same.
@@ -184,13 +190,10 @@ void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
                                    format_millis(*task.predicted), task.bound ? format_millis(*task.bound) : "-", mbit_s, cores);
     const std::string key = fmt::format("{} {}", fleet.tasks[j].model, rest);
     const auto [at, is_new] = known.try_emplace(key, lines.size());
-    if (is_new) lines.push_back({std::move(rest), fleet.tasks[j].name, 0});
-    ++lines[at->second].count;
+    if (is_new) lines.push_back({.key = std::move(rest), .first = fleet.tasks[j].name});
+    if (++lines[at->second].count == 2) lines[at->second].second = fleet.tasks[j].name;
   }
-  for (std::size_t n = 0; n < lines.size() && n < kLinesShown; ++n)
-    fmt::print("{:<24}{}\n",
-               lines[n].count == 1 ? lines[n].first : fmt::format("{} and {} similar", lines[n].first, lines[n].count - 1),
-               lines[n].key);
+  for (std::size_t n = 0; n < lines.size() && n < kLinesShown; ++n) fmt::print("{:<24}{}\n", lines[n].names(), lines[n].key);
   print_carriages(fleet, plan);
   if (lines.size() > kLinesShown) fmt::print("and {} more lines (-o json has all tasks)\n", lines.size() - kLinesShown);
   std::size_t shown = 0;

@@ -218,7 +218,7 @@ std::string silent_nodes(const UpJson& status) {
     return fmt::format("{}", fmt::join(shown, ", "));
   }
   for (const UpJson& node : status["silent"])
-    shown.push_back(fmt::format("{} (for {:.0f} s{})", node["node"].get<std::string>(), node["for_s"].get<double>(),
+    shown.push_back(fmt::format("{} (silent for {:.0f} s{})", node["node"].get<std::string>(), node["for_s"].get<double>(),
                                 node["tasks"].empty() ? "" : fmt::format("; had {} tasks", node["tasks"].size())));
   return fmt::format("{}", fmt::join(shown, ", "));
 }
@@ -248,8 +248,8 @@ void print_status(const UpJson& status) {
   if (failing > 0) fmt::print("failing     {}: no request succeeds\n", failing);
   if (away > 0) fmt::print("away        {}: cameras offline\n", away);
   if (ended > 0) fmt::print("ended       {}\n", ended);
-  fmt::print("refused     {}\ndown        {}\nup          {:.0f} s\n", count("refused"), count("down"),
-             status["up_s"].get<double>());
+  fmt::print("refused     {}\ndown        {}\nup          {:.0f} s (total of all runs with this state file)\n", count("refused"),
+             count("down"), status["up_s"].get<double>());
   if (const std::string silent = silent_nodes(status); !silent.empty()) fmt::print("unreachable {}\n", silent);
   if (status.contains("state_error") && status["state_error"].is_string())
     fmt::print("state error {}\n", printable(status["state_error"].get_ref<const std::string&>(), 400));

@@ -42,15 +42,17 @@ Status FoundConfig::add(const Context& context, const ModelArguments& arguments,
   auto reading = read_a_model(
       arguments.model, {.photo = photo, .shapes = given.shapes, .threads = arguments.threads, .needs_fixed_size = photo.empty()},
       context.interrupted);
-  if (!reading) return with_context(std::move(reading).error(), "pictures need a model.yaml (--config), and none could be made");
+  if (!reading)
+    return with_context(std::move(reading).error(), "image input needs a model.yaml (--config), and none could be generated");
   if (!folder_) {
     TIDELINE_TRY(folder_, TempFolder::make("tideline-model"));
   }
   const std::string path = fmt::format("{}/{}.yaml", folder_->path(), ++files_);
   TIDELINE_CHECK_OK(write_file_atomic(path, write_model_yaml(*reading)));
   config = path;
-  print_note(context, fmt::format("without a model.yaml {} is read as {}; `tideline init` writes that down to be checked",
-                                  printable(reading->model, 200), printable(summary(*reading), 400)));
+  print_note(context,
+             fmt::format("no model.yaml given: treating {} as {}; `tideline init` writes these settings to a file for review",
+                         printable(reading->model, 200), printable(summary(*reading), 400)));
   return {};
 }
 

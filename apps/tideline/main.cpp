@@ -42,7 +42,7 @@ int run(int argc, char** argv) {
 
   CLI::App app("Finds where each layer of a neural network should run (device, edge or cloud), and runs it there.", "tideline");
   app.set_version_flag("--version", "tideline 0.1.0");
-  app.add_flag("-q,--quiet", context.quiet, "No progress and no notes on standard error");
+  app.add_flag("-q,--quiet", context.quiet, "Print no progress or notes to standard error");
   app.require_subcommand(1);
   app.set_help_all_flag("--help-all", "Help for every subcommand");
   app.fallthrough();
@@ -125,7 +125,7 @@ int main(int argc, char** argv) {
     fmt::print(stderr, "tideline: {}\n", failed.empty() ? error.what() : "cannot write to standard output: " + failed);
     return tideline::app::kExitFailure;
   } catch (const std::exception& error) {
-    fmt::print(stderr, "tideline: defect: {}\n", error.what());
+    fmt::print(stderr, "tideline: internal error: {}\n", error.what());
     return tideline::app::kExitFailure;
   }
 }

@@ -6,6 +6,8 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "core/base/text.h"
+
 namespace tideline::app {
 namespace {
 
@@ -26,35 +28,115 @@ std::string roff_escaped(std::string_view text) {
   return escaped;
 }
 
-// "-o, --output TEXT:{table,json} [table]"
-std::string option_heading(const ::CLI::Option& option) {
-  std::string heading;
-  for (const std::string& name : option.get_snames()) heading += (heading.empty() ? "-" : ", -") + name;
-  for (const std::string& name : option.get_lnames()) heading += (heading.empty() ? "--" : ", --") + name;
-  if (heading.empty()) heading = option.get_name();
-  heading = "\\fB" + roff_escaped(heading) + "\\fR";
-  if (option.get_items_expected_max() > 0 && !option.get_type_name().empty())
-    heading += " " + roff_escaped(option.get_type_name());
-  if (!option.get_default_str().empty()) heading += " [" + roff_escaped(option.get_default_str()) + "]";
-  return heading;
+constexpr std::string_view kExitCodesText =
+    "0 success, 1 failure, 2 usage error, 3 bad input, 4 no feasible plan, 5 unreachable or timed out, 7 resource limit,\n"
+    "8 a measurement missed its threshold, 130 interrupted.\n";
+
+// "-o, --output"
+std::string option_names(const ::CLI::Option& option) {
+  std::string names;
+  for (const std::string& name : option.get_snames()) names += (names.empty() ? "-" : ", -") + name;
+  for (const std::string& name : option.get_lnames()) names += (names.empty() ? "--" : ", --") + name;
+  return names.empty() ? option.get_name() : names;
+}
+
+// " TEXT:{table,json}", or nothing for a flag.
+std::string option_value(const ::CLI::Option& option) {
+  return option.get_items_expected_max() > 0 && !option.get_type_name().empty() ? " " + option.get_type_name() : "";
+}
+
+std::vector<const ::CLI::Option*> documented_options(const ::CLI::App& app) {
+  return app.get_options(
+      [](const ::CLI::Option* option) { return !option->check_lname("help") && !option->check_lname("help-all"); });
+}
+
+std::vector<const ::CLI::App*> documented_commands(const ::CLI::App& app) {
+  return app.get_subcommands([](const ::CLI::App* command) { return !command->get_name().empty(); });
+}
+
+// The description as a sentence, followed by the command's aliases.
+std::string command_summary(const ::CLI::App& command, const std::string& parent) {
+  std::string text = command.get_description() + ".";
+  for (const std::string& alias : command.get_aliases()) text += fmt::format("\nAlias: `{} {}`.", parent, alias);
+  return text;
 }
 
 std::string options_of(const ::CLI::App& app) {
   std::string text;
-  for (const ::CLI::Option* option : app.get_options([](const ::CLI::Option*) { return true; })) {
-    if (option->check_lname("help") || option->check_lname("help-all")) continue;
-    text += ".TP\n" + option_heading(*option) + "\n" + roff_escaped(option->get_description()) + "\n";
+  for (const ::CLI::Option* option : documented_options(app)) {
+    text += ".TP\n\\fB" + roff_escaped(option_names(*option)) + "\\fR" + roff_escaped(option_value(*option));
+    if (!option->get_default_str().empty()) text += " [" + roff_escaped(option->get_default_str()) + "]";
+    text += "\n" + roff_escaped(option->get_description()) + "\n";
   }
   return text;
 }
 
 void describe(const ::CLI::App& app, const std::string& path, std::string& page) {
-  for (const ::CLI::App* command : app.get_subcommands([](const ::CLI::App* one) { return !one->get_name().empty(); })) {
+  for (const ::CLI::App* command : documented_commands(app)) {
     const std::string name = path + " " + command->get_name();
-    page += ".SS \"" + roff_escaped(name) + "\"\n" + roff_escaped(command->get_description()) + "\n" + options_of(*command);
+    page += ".SS \"" + roff_escaped(name) + "\"\n" + roff_escaped(command_summary(*command, path)) + "\n" + options_of(*command);
     if (!command->get_footer().empty()) page += ".PP\n.nf\n" + roff_escaped(command->get_footer()) + "\n.fi\n";
     describe(*command, name, page);
   }
+}
+
+// A bar would end the table cell, even inside backticks.
+std::string markdown_cell(std::string_view text) {
+  std::string cell;
+  for (const char c : text) {
+    if (c == '|') cell += '\\';
+    cell += c == '\n' ? ' ' : c;
+  }
+  return cell;
+}
+
+// Breaks lines that are too long for the docs; an example command stays valid shell.
+std::string wrapped_lines(const std::string& text) {
+  constexpr std::size_t kColumns = 130;
+  std::string wrapped;
+  for (std::string line : split(text.substr(0, text.find_last_not_of('\n') + 1), '\n')) {
+    const bool is_command = line.starts_with("  tideline ") || line.starts_with("  ffmpeg ");
+    while (line.size() > kColumns) {
+      const std::size_t space = line.rfind(' ', kColumns - 2);
+      if (space == std::string::npos || space <= line.find_first_not_of(' ')) break;
+      wrapped += line.substr(0, space) + (is_command ? " \\\n" : "\n");
+      line.replace(0, space + 1, is_command ? "    " : "");
+    }
+    wrapped += line + "\n";
+  }
+  return wrapped;
+}
+
+std::string markdown_options(const ::CLI::App& app) {
+  std::string rows;
+  for (const ::CLI::Option* option : documented_options(app)) {
+    const std::string fallback = option->get_required() ? "required" : option->get_default_str();
+    rows += fmt::format("| `{}` | {} | {} |\n", markdown_cell(option_names(*option) + option_value(*option)),
+                        markdown_cell(fallback), markdown_cell(option->get_description()));
+  }
+  return rows.empty() ? "" : "\n| argument | default | description |\n|---|---|---|\n" + rows;
+}
+
+void describe_in_markdown(const ::CLI::App& app, const std::string& path, std::string& page) {
+  for (const ::CLI::App* command : documented_commands(app)) {
+    const std::string name = path + " " + command->get_name();
+    page += fmt::format("\n{} {}\n\n{}{}", app.get_parent() == nullptr ? "##" : "###", name,
+                        wrapped_lines(command_summary(*command, path)), markdown_options(*command));
+    if (!command->get_footer().empty()) page += "\n```text\n" + wrapped_lines(command->get_footer()) + "```\n";
+    describe_in_markdown(*command, name, page);
+  }
+}
+
+// One row of links for each group of --help.
+std::string markdown_index(const ::CLI::App& app) {
+  std::string table = "| group | commands |\n|---|---";
+  std::string group;
+  for (const ::CLI::App* command : documented_commands(app)) {
+    table += command->get_group() == group ? ", " : fmt::format("{}|\n| {} | ", group.empty() ? "" : " ", command->get_group());
+    table += fmt::format("[{0}](#tideline-{0})", command->get_name());
+    group = command->get_group();
+  }
+  return table + " |\n";
 }
 
 }  // namespace
@@ -66,11 +148,18 @@ std::string manual_page(const ::CLI::App& app) {
       roff_escaped(app.version()), roff_escaped(app.get_description()));
   page += ".SH OPTIONS\n" + options_of(app) + ".SH COMMANDS\n";
   describe(app, "tideline", page);
-  page +=
-      ".SH EXIT STATUS\n0 ok, 1 failure, 2 usage, 3 bad input, 4 no feasible plan, 5 unreachable or timed out, 7 resource limit, "
-      "8 "
-      "measured but a threshold missed, 130 interrupted.\n"
-      ".SH FILES\nFiles that are named docs/.. and examples/.. lie beside the program, in ../share/doc/tideline.\n";
+  return page + fmt::format(
+                    ".SH EXIT STATUS\n{}.SH FILES\n"
+                    "Paths that start with docs/ or examples/ are in ../share/doc/tideline, relative to the program.\n",
+                    kExitCodesText);
+}
+
+std::string manual_markdown(const ::CLI::App& app) {
+  std::string page = fmt::format(
+      "# Commands\n\nGenerated by `tideline manual --markdown`; do not edit. `tideline COMMAND --help` shows the same text.\n"
+      "Where an option has two long names, both work.\n\n{}\n## Global options\n{}\n## Exit codes\n\n{}",
+      markdown_index(app), markdown_options(app), kExitCodesText);
+  describe_in_markdown(app, "tideline", page);
   return page;
 }
 

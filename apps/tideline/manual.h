@@ -12,5 +12,7 @@ namespace tideline::app {
 
 // tideline(1) as roff for `man`: every command with its options and examples.
 std::string manual_page(const ::CLI::App& app);
+// The same in Markdown: docs/reference/commands.md.
+std::string manual_markdown(const ::CLI::App& app);
 
 }  // namespace tideline::app

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -18,10 +19,19 @@ namespace {
 void say_where(const Context& context, const std::vector<SiteProfile>& found, const std::string& folder, std::string_view model) {
   const auto is_new = [](const SiteProfile& profile) { return !profile.error && profile.is_new; };
   const auto count = std::count_if(found.begin(), found.end(), is_new);
-  if (count > 0) print_note(context, fmt::format("measured {} just now; kept in {}", printable(model), printable(folder, 400)));
+  if (count > 0) print_note(context, fmt::format("profiled {}; saved in {}", printable(model), printable(folder, 400)));
   std::set<std::string> notes;
   for (const SiteProfile& profile : found)
     if (!profile.error && !profile.note.empty() && notes.insert(profile.note).second) print_note(context, profile.note);
+}
+
+// Without a progress bar, a note at the first step explains the wait.
+Control announced(const Context& context, Control control, const std::string& model) {
+  if (shows_progress(context)) return control;
+  control.on_progress = [&context, model, is_announced = false](const Step&) mutable {
+    if (!std::exchange(is_announced, true)) print_note(context, fmt::format("profiling model '{}'...", printable(model)));
+  };
+  return control;
 }
 
 FindProfiles finder(const Context& context, const std::string& cluster_file, bool is_local) {
@@ -38,7 +48,7 @@ FindProfiles finder(const Context& context, const std::string& cluster_file, boo
     std::vector<std::string> files(nodes.size());
     if (!found && found.error().code == ErrorCode::kCancelled) return found.error();
     if (!found) {
-      print_note(context, fmt::format("{}; this host is measured in their place", printable(found.error().message, 400)));
+      print_note(context, fmt::format("{}; profiling this host instead", printable(found.error().message, 400)));
       return files;
     }
     say_where(context, *found, folder, loaded.model.graph().name);
@@ -46,7 +56,7 @@ FindProfiles finder(const Context& context, const std::string& cluster_file, boo
       files[i] = (*found)[i].file;
       if (!(*found)[i].error) continue;
       files[i].clear();
-      print_note(context, fmt::format("{}; this host is measured in its place", printable((*found)[i].error->message, 800)));
+      print_note(context, fmt::format("{}; profiling this host instead", printable((*found)[i].error->message, 800)));
     }
     return files;
   };
@@ -114,9 +124,10 @@ Status add_missing_profiles(const Context& context, fleet::Fleet& fleet, bool is
     const SiteProfileOptions options{
         .folder = folder, .time = Millis{seconds * 1e3}, .codecs = {missing.codecs.begin(), missing.codecs.end()}};
     TIDELINE_TRY(const std::vector<SiteProfile> found,
-                 is_local
-                     ? local_profiles(fleet.cluster, nodes, loaded, options, StepBar(context).control())
-                     : site_profiles(fleet.cluster, nodes, arguments, loaded, *transport, options, StepBar(context).control()));
+                 is_local ? local_profiles(fleet.cluster, nodes, loaded, options,
+                                           announced(context, StepBar(context).control(), model.name))
+                          : site_profiles(fleet.cluster, nodes, arguments, loaded, *transport, options,
+                                          announced(context, StepBar(context).control(), model.name)));
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       if (found[i].error && missing.needed.contains(nodes[i])) return *found[i].error;
       if (found[i].error) {

@@ -24,17 +24,16 @@ void add_model_options(CLI::App& command, ModelArguments& arguments) {
       .add_option("--config", arguments.config, "model.yaml: input section, output section and shapes (docs/formats/model.md)")
       ->type_name("FILE");
   command
-      .add_option(
-          "--shape", arguments.shapes,
-          "Size of an input that the model leaves open: NAME=1,3,224,224 (repeatable); ? for what differs between requests")
+      .add_option("--shape", arguments.shapes,
+                  "Shape of a dynamic input: NAME=1,3,224,224 (repeatable); use ? for a dimension that varies between requests")
       ->type_name("NAME=DIMS")
       ->further(CLI::has_equals)
       ->take_all();
   arguments.cut_width.reset();
   command
-      .add_option(
-          "--cut-width", arguments.cut_width,
-          "Most tensors that a cut may have; without: 1, or more where that gives few places to cut (docs/guides/text-models.md)")
+      .add_option("--cut-width", arguments.cut_width,
+                  "Maximum number of tensors in a cut (default: 1, or more if that leaves few cut points; see "
+                  "docs/guides/text-models.md)")
       ->check(CLI::Range(1U, 64U))
       ->type_name("N");
   command
@@ -48,18 +47,16 @@ void add_model_options(CLI::App& command, ModelArguments& arguments) {
               else if (arguments.input.empty())
                 arguments.input = text;
               else
-                CLI::refuse("--input", "only one FILE or DIR may stand without a name: write NAME=FILE for the others");
+                CLI::refuse("--input", "only one FILE or DIR may be given without a name: write NAME=FILE for the others");
             }
           },
           "Input values: an image (with an input section) or .npy, a folder of either with NAME.npy for other inputs, or "
-          "NAME=FILE "
-          "(repeatable); without: made-up numbers. `run` and `local run` also take a camera (rtsp://.., http://.., /dev/video0) "
-          "or "
-          "a video")
+          "NAME=FILE (repeatable); the default is synthetic data. `run` and `local run` also take a camera (rtsp://.., "
+          "http://.., /dev/video0) or a video")
       ->type_name("FILE|DIR|NAME=FILE")
       ->further(CLI::has_equals)
       ->take_all();
-  command.add_option("--threads", arguments.threads, "Threads of one run")
+  command.add_option("--threads", arguments.threads, "Threads per inference run")
       ->check(CLI::Range(1, limits::kEngineThreadsMax))
       ->capture_default_str()
       ->type_name("N");
@@ -67,13 +64,13 @@ void add_model_options(CLI::App& command, ModelArguments& arguments) {
 
 void settle_words(const std::string& first, const std::string& second, bool cluster_first, std::string& model,
                   std::string& cluster) {
-  if (first.empty()) CLI::refuse("MODEL", "name the model: an .onnx file");
+  if (first.empty()) CLI::refuse("MODEL", "no model given: expected an .onnx file");
   if (!cluster.empty()) {
-    if (!second.empty()) CLI::refuse("--cluster", "the cluster file is given twice: beside the model, and with --cluster");
+    if (!second.empty()) CLI::refuse("--cluster", "the cluster file is given twice: as an argument and with --cluster");
     model = first;
     return;
   }
-  if (second.empty()) CLI::refuse("--cluster", "say where the model can run: --cluster FILE (docs/formats/cluster.md)");
+  if (second.empty()) CLI::refuse("--cluster", "no cluster given: add --cluster FILE (docs/formats/cluster.md)");
   const auto is_model = [](const std::string& word) { return word.ends_with(".onnx"); };
   if (is_model(first) != is_model(second)) cluster_first = is_model(second);
   cluster = cluster_first ? first : second;
@@ -84,7 +81,7 @@ void note_made_up(const Context& context, const std::vector<std::string>& inputs
   if (inputs.empty() || context.quiet) return;
   std::vector<std::string> names;
   for (const std::string& name : inputs) names.push_back(printable(name, 60));
-  fmt::print(stderr, "note: nobody gave values for {}: made-up numbers are used; give real ones with --input NAME=FILE.npy\n",
+  fmt::print(stderr, "note: no values given for {}: using synthetic data; give real values with --input NAME=FILE.npy\n",
              fmt::join(names, ", "));
 }
 
@@ -101,19 +98,18 @@ void note_left_out(const Context& context, const LoadedModel& loaded, const std:
 void add_profile_options(CLI::App& command, PlanInputArguments& arguments) {
   command
       .add_option("--profile", arguments.profiles,
-                  "Measured times: one *.profile.json for all nodes, or NODE=FILE (repeatable); without, the nodes measure "
-                  "themselves, and "
-                  "this host stands in for those that cannot")
+                  "Measured times: one *.profile.json for all nodes, or NODE=FILE (repeatable). By default each node profiles "
+                  "the model, and this host is profiled for nodes that cannot")
       ->type_name("FILE")
       ->further(CLI::has_equals)
       ->take_all();
   command.add_flag("--measure-here", arguments.measures_here,
-                   "Ask no node: measure this host in place of those without a profile");
+                   "Do not contact the nodes: profile this host for nodes without a profile");
   command
       .add_option("--profile-out", arguments.profile_out,
-                  "Measure this host in place of nodes without a profile, and keep that one here")
+                  "Profile this host for nodes without a profile, and save the profile to this file")
       ->type_name("FILE");
-  command.add_option("--profile-time", arguments.profile_seconds, "About how long to measure, in seconds")
+  command.add_option("--profile-time", arguments.profile_seconds, "Approximate profiling time, in seconds")
       ->check(CLI::Range(0.1, 3600.0))
       ->capture_default_str()
       ->type_name("SECONDS");
@@ -136,96 +132,99 @@ std::vector<std::string> codec_names(std::vector<std::string> before) {
 void add_result_option(CLI::App& command, std::string& result_to) {
   command
       .add_option("--result-to", result_to,
-                  "Where the answer is wanted: source, nowhere (only word that a request is done comes back) or a node, which "
-                  "keeps it (tideline node --answers DIR); default: what the cluster file says, else source")
+                  "Where to deliver the result: source, nowhere (only an acknowledgement returns) or a node, which stores it "
+                  "(tideline node --results DIR); default: as in the cluster file, else source")
       ->type_name("NODE|source|nowhere");
 }
 
 void add_run_options(CLI::App& command, RunArguments& arguments) {
-  command.add_option("--plan", arguments.choice.plan, "A plan file of `tideline plan --plan-out`; without it, plans now")
+  command.add_option("--plan", arguments.choice.plan, "Plan file from `tideline plan --plan-out` (default: plan now)")
       ->type_name("FILE");
   add_profile_options(command, arguments.inputs);
-  command.add_option("--planner", arguments.choice.planner, "Only this planner (see `tideline plan --help`)")->type_name("NAME");
+  command.add_option("--planner", arguments.choice.planner, "Use only this planner (see `tideline plan --help`)")
+      ->type_name("NAME");
   command
-      .add_option(
-          "--cuts", arguments.choice.cuts,
-          "Place by hand: the first block of each next node. 3,40 gives blocks 0..2 to the first node, 3..39 to the second")
+      .add_option("--cuts", arguments.choice.cuts,
+                  "Manual placement: the first block of each following node. 3,40 puts blocks 0..2 on the first node and 3..39 "
+                  "on the second")
       ->delimiter(',')
       ->type_name("K,K,...")
       ->excludes("--plan");
   command
       .add_option("--exit", arguments.choice.exit,
-                  "Leave the model by this exit of its model.yaml (an output's name), planned now or placed by --cuts")
+                  "Stop at this early exit of model.yaml (an output name); works with automatic planning and with --cuts")
       ->type_name("NAME")
       ->excludes("--plan");
   add_limit_option(command, arguments.choice.question.limits);
   command.get_option("--limit")->excludes("--plan")->excludes("--cuts");
   add_result_option(command, arguments.choice.result_to);
-  command.add_flag("--split", arguments.choice.split, "The best plan over two nodes or more, even where not splitting is better");
+  command.add_flag("--split", arguments.choice.split,
+                   "Use the best plan with two or more nodes, even if not splitting is better");
   command
       .add_option("-n,--requests", arguments.settings.requests, "Requests to measure (default: 20, or until --duration is over)")
       ->check(CLI::Range(1U, 10'000'000U))
       ->type_name("N");
-  command.add_option("--warmup", arguments.settings.warmup, "Requests before those")->capture_default_str()->type_name("N");
-  command.add_option("--timeout", arguments.timeout, "How long a request may take before it has failed")
+  command.add_option("--warmup", arguments.settings.warmup, "Warm-up requests, which are not measured")
       ->capture_default_str()
-      ->type_name("DURATION");
+      ->type_name("N");
+  command.add_option("--timeout", arguments.timeout, "Timeout per request")->capture_default_str()->type_name("DURATION");
   command
-      .add_option("--in-flight", arguments.settings.in_flight,
-                  "Requests under way at once: while one node computes, others do too (default: 1, or as many as --rate needs)")
+      .add_option(
+          "--in-flight", arguments.settings.in_flight,
+          "Maximum number of requests in flight, so that nodes compute in parallel (default: 1, or as many as --rate needs)")
       ->check(CLI::Range(1U, limits::kStreamInFlightMax))
       ->type_name("K");
   command
-      .add_option("--rate", arguments.settings.rate_per_s, "Frames a second of the source (default: as fast as they are taken)")
+      .add_option("--rate", arguments.settings.rate_per_s,
+                  "Source frame rate, per second (default: as fast as frames are processed)")
       ->check(CLI::Range(1e-3, 1e6))
       ->type_name("PER_S");
-  command.add_option("--camera-timeout", arguments.camera_timeout, "How long a camera may send no usable frame (default: 10s)")
+  command
+      .add_option("--camera-timeout", arguments.camera_timeout, "Timeout for a camera that sends no usable frame (default: 10s)")
       ->type_name("DURATION");
-  command.add_option("--duration", arguments.duration, "End after this time")->type_name("DURATION");
+  command.add_option("--duration", arguments.duration, "Stop after this time")->type_name("DURATION");
   command
       .add_option("--drop", arguments.drop,
-                  "When the source is too fast: none (frames wait), oldest (keep the freshest) or newest (serve what waits)")
+                  "Which frames to drop when the source is too fast: none (frames wait), oldest (keep the latest) or newest "
+                  "(keep the queue)")
       ->check(CLI::IsMember({"none", "oldest", "newest"}))
       ->capture_default_str()
       ->type_name("RULE");
   command
       .add_option("--corrected-plan", arguments.corrected_plan,
-                  "Where to write the plan that the times of this run would have given, when it is another one")
+                  "If the times measured in this run lead to a different plan, write it to this file")
       ->type_name("FILE");
   command
       .add_option("--codec", arguments.choice.codecs,
-                  "Codecs by hand (`tideline codec --list`): one for every hop up to the last block, or one for each move")
+                  "Set the codecs manually (`tideline codec --list`): one for all hops up to the last block, or one per hop")
       ->delimiter(',')
       ->check(CLI::IsMember(codec_names({})))
       ->type_name("NAME,...");
   command
-      .add_option(
-          "--tolerance", arguments.tolerance,
-          "With --verify: how much an output may differ, as a share of its largest number (default: what rounding may do)")
+      .add_option("--tolerance", arguments.tolerance,
+                  "With --verify: allowed difference, as a fraction of the output's largest value (default: rounding error)")
       ->check(CLI::Range(0.0, 1e9))
       ->type_name("SHARE");
   command.add_flag("--verify", arguments.settings.verify, "Compare every output with the unsplit model's, run in this process");
   command
       .add_option(
           "--save-output", arguments.settings.save_output,
-          "Folder for the answers (.npy; boxes and classes as JSON too); of a folder of inputs, a folder in it for each file")
+          "Folder for the results (.npy; boxes and classes also as JSON); with a folder of inputs, one subfolder per file")
       ->type_name("DIR");
-  add_report_option(command, arguments.report,
-                    "the pictures with what was found, what runs where, where the time went, what each cut would cost");
+  add_report_option(command, arguments.report, "annotated images, placement, latency breakdown, cost of each cut");
   add_answers_option(command, arguments.answers);
   command
-      .add_option("--characters", arguments.characters, "The reader's characters, one a line, where its file does not list them")
+      .add_option("--characters", arguments.characters, "Character list for --reader, one per line, if its model file has none")
       ->type_name("FILE");
   command
       .add_option("--reader", arguments.reader,
                   "Read the text in each text box with this recogniser (ONNX, of the PP-OCR family), in this process")
       ->type_name("FILE");
-  auto* deadline =
-      command
-          .add_option("--deadline", arguments.deadline,
-                      "From a request to its answer, such as 200ms: each leaves by the most accurate exit of model.yaml that is "
-                      "predicted to keep it, over the links as they are then")
-          ->type_name("DURATION");
+  auto* deadline = command
+                       .add_option("--deadline", arguments.deadline,
+                                   "Latency limit per request, such as 200ms. Each request takes the most accurate exit of "
+                                   "model.yaml that is predicted to meet it on the current links")
+                       ->type_name("DURATION");
   for (const char* other : {"--plan", "--cuts", "--exit", "--planner", "--split", "--codec", "--corrected-plan"})
     deadline->excludes(other);
 }
@@ -263,17 +262,16 @@ Result<std::unique_ptr<LiveInput>> open_live_input(RunArguments& arguments, cons
 
 Result<RunSettings> settings_of(const RunArguments& arguments) {
   if (arguments.reader.empty() && !arguments.characters.empty())
-    return Error{ErrorCode::kInvalidArgument, "--reader and --characters go together: a network and the list of its characters"};
+    return Error{ErrorCode::kInvalidArgument, "--characters needs --reader: it is the character list of that model"};
   if (!arguments.reader.empty() && arguments.characters.empty()) {
     const auto characters = characters_in(arguments.reader);
     if (!characters || characters->empty())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("{} lists no characters itself: give them with --characters FILE, one a line",
+                   fmt::format("{} has no character list: give one with --characters FILE, one character per line",
                                printable(arguments.reader, 400))};
   }
   if (is_live_input(arguments.inputs.model.input) && !(arguments.report.empty() && arguments.reader.empty()))
-    return Error{ErrorCode::kInvalidArgument,
-                 "--report and --reader are for pictures in files: leave them out with a camera or a video"};
+    return Error{ErrorCode::kInvalidArgument, "--report and --reader need image files: remove them for a camera or a video"};
   RunSettings settings = arguments.settings;
   TIDELINE_TRY(settings.timeout, parse_duration(arguments.timeout));
   if (settings.timeout.count() <= 0) return Error{ErrorCode::kInvalidArgument, "--timeout must be above 0"};

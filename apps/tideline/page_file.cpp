@@ -30,7 +30,7 @@ void add_report_option(CLI::App& command, std::string& file, const std::string& 
             if (const std::string why = why_no_page(name); !why.empty()) CLI::refuse("--report", why);
             file = name;
           },
-          "Write one HTML page that can be mailed: " + what)
+          "Write a self-contained HTML report: " + what)
       ->type_name("FILE.html");
 }
 

@@ -72,7 +72,7 @@ Result<std::optional<GroupInPlan>> find_group(const Context& context, PlanInputA
   GroupInPlan seen{.devices = group.model->devices.size(), .slowest = {}};
   if (nodes.size() < seen.devices)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("the model is made for {} devices, and links lead from the source '{}' to {} nodes of tier device",
+                 fmt::format("the model is built for {} devices, but the source '{}' has links to {} nodes of tier device",
                              seen.devices, cluster.nodes[static_cast<std::size_t>(cluster.source)].name, nodes.size())};
   std::vector<std::string> found(nodes.size());
   if (arguments.find_profiles) {
@@ -103,8 +103,8 @@ Result<std::optional<GroupInPlan>> find_group(const Context& context, PlanInputA
 
 std::string GroupInPlan::text(const PlanAnswer& answer) const {
   return fmt::format(
-      "{} devices answer together; this plan is of what is behind them. Their part takes up to {} (on {}), so the first exit "
-      "answers after about {}, and what is behind it after about {}",
+      "multi-view model with {} devices; this plan covers the upstream part. The device part takes up to {} (on {}), so the "
+      "first exit responds after about {} and the upstream part after about {}",
       devices, format_millis(slowest_takes), slowest, format_millis(scores_after),
       format_millis(scores_after + features_take + answer.estimate.latency));
 }

@@ -66,7 +66,7 @@ report::FrontFigure figure_of(const PlanAnswer& answer) {
   for (const Objective objective : question.pareto) quantities.push_back(to_string(objective));
   report::FrontFigure figure{
       .title = answer.is_of_table() ? "Trade-off" : answer.profile().model_name,
-      .subtitle = fmt::format("{} plan{} that no other beats in {}; {}", values.size(), values.size() == 1 ? "" : "s",
+      .subtitle = fmt::format("{} Pareto-optimal plan{} for {}; {}", values.size(), values.size() == 1 ? "" : "s",
                               fmt::join(quantities, ", "), better(question)),
       .x = {.label = x.label},
       .y = {.label = y.label}};
@@ -94,7 +94,7 @@ Result<std::filesystem::path> made_folder(const std::string& folder) {
   std::error_code failed;
   std::filesystem::create_directories(folder, failed);
   if (failed)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("--out: cannot make the folder '{}': {}", folder, failed.message())};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("--out: cannot create the folder '{}': {}", folder, failed.message())};
   return std::filesystem::path(folder);
 }
 
@@ -147,35 +147,34 @@ const Plan* split_to_show(const PlanAnswer& answer) {
 }  // namespace
 
 void add_site(const PlanAnswer& answer, report::Page& page) {
-  page.heading("What runs where");
+  page.heading("Placement");
   report::SiteFigure site = site_of(answer);
   site.height = 240;
-  page.figure(render(site), "Nodes with the blocks that they run, links with what they carry");
+  page.figure(render(site), "Nodes with their blocks, links with their traffic");
 }
 
 Status add_rivals(const PlanAnswer& answer, report::Page& page) {
   const std::vector<std::string> changes = changes_of(answer);
-  if (!changes.empty()) page.heading("What would change it");
+  if (!changes.empty()) page.heading("What would change the plan");
   page.list(changes);
   std::vector<MovedCut> cuts;
   if (const Plan* split = split_to_show(answer)) {
     TIDELINE_TRY(cuts, cut_costs(answer.inputs.cost(answer.cluster), *split));
   }
-  if (!cuts.empty()) page.heading("What each cut would cost");
+  if (!cuts.empty()) page.heading("Cost of each cut");
   for (const MovedCut& cut : cuts) {
     if (cut.costs.size() > 1)
-      page.figure(
-          render(cuts_chart(answer.cluster, cut, answer.splits() ? "the cut that was planned" : "the cut of the best split")),
-          "The network from its first block to its last");
+      page.figure(render(cuts_chart(answer.cluster, cut, answer.splits() ? "the planned cut" : "the cut of the best split")),
+                  "The network from its first block to its last");
     page.table(cuts_table(cut));
   }
   report::BarsFigure bars = bars_of(answer);
   if (bars.bars.size() > 1) {
-    page.heading("What else there is");
+    page.heading("Alternatives");
     bars.height = 0;
-    page.figure(render(bars), "Each plan with its parts; hatched parts are on links");
+    page.figure(render(bars), "Breakdown of each plan; hatched parts are network transfers");
   }
-  if (!answer.given.empty()) page.heading("Plans of your own");
+  if (!answer.given.empty()) page.heading("Your plans");
   page.list(compared_lines(answer));
   return {};
 }
@@ -209,7 +208,7 @@ Status write_front_files(const Context& context, const QuestionArguments& argume
     if (!context.quiet) fmt::print(stderr, "wrote front.csv, front.json and front.svg to {}\n", arguments.out);
   }
   if (arguments.report.empty()) return {};
-  report::Page page("Plans that no other beats");
+  report::Page page("Pareto-optimal plans");
   page.figure(svg, "Each point is a plan");
   page.table(table);
   return write_page(context, arguments.report, std::move(page));

@@ -94,7 +94,7 @@ void print_stages(const PlanAnswer& answer) {
     for (const HopEstimate& hop : estimate.hops)
       if (hop.at + 1 == stage.at) print_hop(answer, hop);
     if (!stage.has_segment) {
-      fmt::print("  {:<16} passes it on\n", stage.node);
+      fmt::print("  {:<16} forwards\n", stage.node);
       continue;
     }
     const std::string names = stage.first_block == stage.last_block
@@ -173,7 +173,7 @@ void print_plan(const Context& context, const PlanAnswer& answer, bool with_chan
   print_candidates(context, answer, answer.pairs,
                    answer.is_of_table() ? "best cut per pair of devices" : "best cut per pair of nodes");
   const std::vector<std::string> changes = with_changes ? changes_of(answer) : std::vector<std::string>{};
-  if (!changes.empty()) fmt::print("\nwhat would change it\n");
+  if (!changes.empty()) fmt::print("\nwhat would change the plan\n");
   for (const std::string& line : changes) fmt::print("  {}\n", line);
   fmt::print("\n{}\n", verdict_of(answer));
   if (const std::string tiles = tiles_text(answer); !tiles.empty()) fmt::print("{}\n", tiles);
@@ -208,7 +208,7 @@ Status print_front(const Context& context, const QuestionArguments& arguments, c
   std::vector<std::string_view> names;
   for (const Objective objective : answer.question.pareto) names.push_back(to_string(objective));
   const std::size_t count = answer.front.size();
-  fmt::print("\n{} plan{} that no other beats in {}\n", count, count == 1 ? "" : "s", fmt::join(names, ", "));
+  fmt::print("\n{} Pareto-optimal plan{} for {}\n", count, count == 1 ? "" : "s", fmt::join(names, ", "));
   if (!answer.stats.note.empty()) fmt::print("({})\n", answer.stats.note);
   return {};
 }

@@ -47,7 +47,7 @@ double read_share(const std::string& text) {
   const auto [stop, error] = std::from_chars(text.data(), end, share);
   if (error != std::errc{} || stop != end || !(share >= 0 && share <= 1e9))
     CLI::refuse("--tolerance",
-                fmt::format("expected a share of the answer's largest number, as in 0.01, found '{}'", printable(text)));
+                fmt::format("expected a fraction of the largest output value, as in 0.01, found '{}'", printable(text)));
   return share;
 }
 
@@ -62,7 +62,7 @@ void add_limit_option(CLI::App& command, Limits& limits, const std::function<voi
               if (const Status status = add_limit(text, limits); !status) CLI::refuse("--limit", status.error().message);
             when_given();
           },
-          "What a plan must keep (repeatable): latency=200ms, energy=0.5J, period=50ms, upload=20kB, accuracy=0.85, memory")
+          "Constraint on the plan (repeatable): latency=200ms, energy=0.5J, period=50ms, upload=20kB, accuracy=0.85, memory")
       ->type_name("LIMIT")
       ->further([](const std::string& word) { return CLI::has_equals(word) || word == "memory"; })
       ->take_all();
@@ -79,7 +79,7 @@ void add_question_options(CLI::App& command, QuestionArguments& arguments) {
             question.objective = *objective;
             arguments.is_given = true;
           },
-          "What to plan for: latency (the default), energy, period (the time between the results of a stream), upload, accuracy")
+          "What to optimise: latency (the default), energy, period (the time between results of a stream), upload, accuracy")
       ->type_name("QUANTITY");
   add_limit_option(command, question.limits, [&arguments] { arguments.is_given = true; });
   command
@@ -89,8 +89,8 @@ void add_question_options(CLI::App& command, QuestionArguments& arguments) {
             question.tolerance = read_share(text);
             arguments.is_given = true;
           },
-          "How much codecs that lose something may change a model's answer, as a share of its largest number, by what the "
-          "profiles measured; without it, and without asking for accuracy, only lossless ones are used")
+          "Error allowed for lossy codecs, as a fraction of the largest output value (as profiled). Without this option or an "
+          "accuracy objective or limit, only lossless codecs are used")
       ->type_name("SHARE");
   command
       .add_option_function<std::string>(
@@ -99,13 +99,14 @@ void add_question_options(CLI::App& command, QuestionArguments& arguments) {
             arguments.keep_on_source = text;
             arguments.is_given = true;
           },
-          "What must run where the input is: that many first blocks, `input` for the first, or up to the block of that name")
+          "Blocks that must run on the source node: a number of leading blocks, `input` for the first, or the name of the last "
+          "one")
       ->type_name("N|input|NAME");
   command
       .add_option_function<std::vector<std::string>>(
           "--load", [&](const std::vector<std::string>& list) { read_loads(list, arguments); },
-          "How busy a node is with other work (repeatable), as in server=0.7: its times are divided by 1 - 0.7; "
-          "server=measured asks the node, and `measured` every node")
+          "Background load of a node (repeatable). With server=0.7 its times are divided by 1 - 0.7; server=measured queries "
+          "that node, and `measured` queries every node")
       ->type_name("NODE=SHARE|measured")
       ->further([](const std::string& word) { return CLI::has_equals(word) || word == "measured"; })
       ->take_all();
@@ -122,26 +123,25 @@ void add_front_options(CLI::App& command, QuestionArguments& arguments) {
             question.pareto = std::move(*objectives);
             arguments.is_given = true;
           },
-          "Instead of one answer, all plans that no other beats in each of two or three quantities, as in latency,energy")
+          "List all Pareto-optimal plans for two or three quantities, as in latency,energy")
       ->type_name("A,B[,C]");
   command
       .add_option("--out", arguments.out,
-                  "Folder for figures: site.svg (what runs where) and bars.svg (where the time or energy goes); with --pareto "
-                  "front.csv, front.json and front.svg")
+                  "Folder for figures: site.svg (placement) and bars.svg (time or energy breakdown); with --pareto: front.csv, "
+                  "front.json and front.svg")
       ->type_name("DIR");
-  add_report_option(command, arguments.report,
-                    "what runs where, what each cut would cost, what else there is and what would have to change for it to win");
+  add_report_option(command, arguments.report, "placement, cost of each cut, alternatives and when they would win");
 }
 
 Result<std::vector<double>> loads_of(const QuestionArguments& arguments, std::span<const std::string> names) {
   std::vector<double> shares(arguments.loads.empty() ? 0 : names.size());
   if (arguments.loads_are_measured)
-    return Error{ErrorCode::kInvalidArgument, "--load measured: nodes are asked, and a table has none; write NODE=SHARE"};
+    return Error{ErrorCode::kInvalidArgument, "--load measured needs running nodes, and a table has none; write NODE=SHARE"};
   for (const QuestionArguments::Load& load : arguments.loads) {
     if (load.is_measured)
-      return Error{ErrorCode::kInvalidArgument, fmt::format("--load {0}=measured: nodes are asked, and a table has none; write "
-                                                            "{0}=SHARE",
-                                                            printable(load.node))};
+      return Error{
+          ErrorCode::kInvalidArgument,
+          fmt::format("--load {0}=measured needs running nodes, and a table has none; write {0}=SHARE", printable(load.node))};
     const auto found = std::find(names.begin(), names.end(), load.node);
     if (found == names.end())
       return Error{ErrorCode::kInvalidArgument,
@@ -168,13 +168,13 @@ Result<std::vector<double>> loads_of(const Context& context, const QuestionArgum
   for (std::size_t node = 0; node < names.size(); ++node) {
     if (!is_asked[node]) continue;
     if (!measured[node])
-      return Error{ErrorCode::kDisconnected,
-                   fmt::format("--load: node '{0}' does not say how busy it is: start `tideline node --name {0}` there, or write "
-                               "{0}=SHARE",
-                               names[node])};
+      return Error{
+          ErrorCode::kDisconnected,
+          fmt::format("--load: node '{0}' does not report its load: start `tideline node --name {0}` there, or write {0}=SHARE",
+                      names[node])};
     shares[node] = std::min(*measured[node], limits::kLoadMax);
     if (!context.quiet)
-      fmt::print(stderr, "note: {} computed {:.0f} % of the last seconds\n", names[node], 100 * *measured[node]);
+      fmt::print(stderr, "note: {} was {:.0f} % busy in the last few seconds\n", names[node], 100 * *measured[node]);
   }
   return shares;
 }

@@ -95,9 +95,9 @@ Result<std::vector<TruePicture>> read_truth(const std::string& folder) {
     pictures.push_back(std::move(picture));
   }
   if (pictures.empty())
-    return Error{ErrorCode::kNotFound,
-                 fmt::format("{} has no pictures with a .txt of their boxes (images/door.jpg and labels/door.txt)",
-                             printable(folder, 400))};
+    return Error{
+        ErrorCode::kNotFound,
+        fmt::format("{} has no images with a .txt label file (images/door.jpg and labels/door.txt)", printable(folder, 400))};
   return pictures;
 }
 
@@ -181,7 +181,7 @@ bool is_better(const WayTrial& one, const WayTrial& other) {
 }
 
 std::string seen_of(const WayTrial& trial) {
-  return fmt::format("{:.0f} % right{}", 100 * trial.accuracy(), trial.loss ? fmt::format(", loss {:.2f}", *trial.loss) : "");
+  return fmt::format("{:.0f} % correct{}", 100 * trial.accuracy(), trial.loss ? fmt::format(", loss {:.2f}", *trial.loss) : "");
 }
 
 }  // namespace
@@ -195,16 +195,16 @@ Result<std::vector<WayTrial>> try_ways(const Context& context, const std::string
                                        const std::string& folder, int threads) {
   if (!reading.config.input || !reading.config.output)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("{} takes no pictures: `tideline evaluate` judges it on arrays", printable(reading.model))};
+                 fmt::format("{} does not take images: use `tideline evaluate` with arrays", printable(reading.model))};
   const OutputKind last = reading.config.output->steps.back().kind;
   const bool has_boxes = last == OutputKind::kBoxes || last == OutputKind::kNms;
   if (!has_boxes && last != OutputKind::kTopk)
-    return Error{ErrorCode::kUnsupported, "a labelled folder judges classes and boxes, and this model answers with neither"};
+    return Error{ErrorCode::kUnsupported, "labelled images can only evaluate classes and boxes, and this model outputs neither"};
   std::vector<TruePicture> pictures;
   if (has_boxes) {
     TIDELINE_TRY(pictures, read_truth(folder));
   }
-  std::vector<WayTrial> trials{{"as it was read", *reading.config.input}};
+  std::vector<WayTrial> trials{{"as detected", *reading.config.input}};
   for (const OtherWay& way : reading.others) trials.push_back({way.name, way.input});
   for (WayTrial& trial : trials)
     TIDELINE_CHECK_OK(has_boxes ? try_boxes(context, model, reading, pictures, threads, trial)
@@ -223,8 +223,7 @@ void settle_way(Reading& reading, const std::vector<WayTrial>& trials, const std
   reading.config.input = chosen->input;
   for (Remark& remark : reading.remarks) {
     if (remark.setting != "mean" && remark.setting != "channels") continue;
-    remark.why =
-        fmt::format("{} in {}{}", seen_of(*chosen), folder, next == nullptr ? "" : "; the next best way: " + seen_of(*next));
+    remark.why = fmt::format("{} in {}{}", seen_of(*chosen), folder, next == nullptr ? "" : "; second best: " + seen_of(*next));
     if (!is_clear) continue;
     remark.certainty = Certainty::kSure;
     remark.check.clear();

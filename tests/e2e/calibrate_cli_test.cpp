@@ -31,7 +31,7 @@ TEST_F(CalibrateCli, PrintsATableForPeopleAndForSpreadsheets) {
   const Outcome people = run("calibrate --time 0.1s --threads 2");
   ASSERT_EQ(people.exit_code, 0) << people.err;
   for (const char* words :
-       {"conv-depthwise", "GFLOP/s", "memory, one thread", "(2 threads, ONNX Runtime", "the same convolution"})
+       {"conv-depthwise", "GFLOP/s", "memory, one thread", "(2 threads, ONNX Runtime", "the reference convolution"})
     EXPECT_THAT(people.out, HasSubstr(words));
   const Outcome csv = run("calibrate --time 0.1s -o csv --quiet");
   EXPECT_EQ(csv.exit_code, 0);
@@ -64,7 +64,7 @@ TEST_F(CalibrateCli, InterruptedLateItKeepsWhatItHasAndSaysSo) {
     if (std::filesystem::exists(path("c.json"))) break;
     EXPECT_THAT(outcome.err, HasSubstr("nothing was written"));
   }
-  EXPECT_THAT(outcome.err, HasSubstr("are kept; every kind is among them"));
+  EXPECT_THAT(outcome.err, HasSubstr("which cover every operator type"));
   const auto calibration = parse_calibration(slurp(path("c.json")), "c.json");
   ASSERT_TRUE(calibration) << calibration.error().message;
   EXPECT_FALSE(calibration->complete);
@@ -117,7 +117,7 @@ TEST_F(CalibrateCli, ItsFileIsAllAProfileNeedsAndThePlanSaysSo) {
 TEST_F(CalibrateCli, PredictionsFromTheWrongFilesAreRefusedInOneSentence) {
   ASSERT_EQ(run("zoo lenet5 -o " + path("lenet5.onnx")).exit_code, 0);
   const std::string profile = "profile " + path("lenet5.onnx");
-  EXPECT_THAT(run(profile + " --predictor kernels").err, HasSubstr("with --predict FILE"));
+  EXPECT_THAT(run(profile + " --predictor kernels").err, HasSubstr("add --predict FILE"));
   EXPECT_EQ(run(profile + " --predict x.json --predictor tarot").exit_code, 2);
   EXPECT_EQ(run(profile + " --predict " + path("none.json")).exit_code, 3);
   // A calibration of a build that kept no shapes of kernels.

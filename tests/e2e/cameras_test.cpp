@@ -300,7 +300,7 @@ TEST_F(Cameras, ASourceWithoutUsableFramesIsAwayAndSaysWhy) {
   header.resize(117, ' ');
   write("array.npy", std::string("\x93NUMPY\x01\x00\x76\x00", 10) + header + "\n1234");
   const std::map<std::string, std::pair<std::string, std::string>> sources{
-      {"mute", {"address: \"" + first_line("mute") + "/\"", "has not answered"}},
+      {"mute", {"address: \"" + first_line("mute") + "/\"", "has not responded"}},
       {"text", {"command: \"while echo 1,2,3; do sleep 0.2; done\"", "the command writes no frame"}},
       {"arrays", {"command: \"while cat " + path("array.npy") + "; do sleep 0.1; done\"", "the model cannot use its frames"}}};
   std::string tasks;

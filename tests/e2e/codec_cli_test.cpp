@@ -104,7 +104,7 @@ TEST_F(CodecCli, ARunInACodecSaysWhatItLoses) {
   EXPECT_GT(json["stages"][0]["encode_ms"], 0);
   EXPECT_GT(json["stages"][1]["decode_ms"], 0);
   EXPECT_EQ(json["stages"][2]["encode_ms"], 0);  // the result comes home raw
-  EXPECT_THAT(run(local_run("--codec int8c --verify")).out, HasSubstr("give --tolerance to judge"));
+  EXPECT_THAT(run(local_run("--codec int8c --verify")).out, HasSubstr("set --tolerance for a pass or fail"));
 
   const Outcome allowed = run(local_run("--codec int8c --verify --tolerance 0.1 -o json"));
   EXPECT_EQ(allowed.exit_code, 0);

@@ -270,7 +270,7 @@ TEST_F(CoordinatorTest, TheTasksOfADeadCloudRunOnTheirGatewaysOrAreDown) {
   EXPECT_TRUE(grows("hall"));
   EXPECT_EQ(state_of("door"), "down");
   EXPECT_THAT(task(status(), "door")["why"].get<std::string>(), HasSubstr("'cloud' cannot be reached"));
-  EXPECT_THAT(run("fleet status " + file_).out, HasSubstr("silent      cloud (for "));
+  EXPECT_THAT(run("fleet status " + file_).out, HasSubstr("unreachable cloud (silent for "));
   EXPECT_THAT(slurp(path("up.err")), HasSubstr("node cloud cannot be reached"));
   start_node("cloud", 0);
   for (const char* name : {"door", "hall", "yard"}) {
@@ -421,7 +421,7 @@ TEST_F(CoordinatorTest, WhatCannotBeStoredIsRefused) {
   EXPECT_EQ(state_of("gate"), "none");
   EXPECT_EQ(status()["tasks"].size(), 3u);
   EXPECT_TRUE(grows("yard"));
-  EXPECT_THAT(run("fleet status " + file_).out, HasSubstr("not stored"));
+  EXPECT_THAT(run("fleet status " + file_).out, HasSubstr("state error"));
 }
 
 // Every option of `fleet submit`, in every form that its help and docs/guides/fleets.md name.

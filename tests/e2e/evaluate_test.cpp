@@ -178,7 +178,7 @@ TEST_F(Evaluate, JudgesTheOutputThatTheConfigurationNames) {
   const Outcome first = run(base), named = run(base + "--config " + path("model.yaml"));
   ASSERT_EQ(first.exit_code, 0) << first.err;
   EXPECT_DOUBLE_EQ(first.json()["accuracy"].get<double>(), 0.6);
-  EXPECT_THAT(first.err, HasSubstr("the first one is judged: features, logits"));
+  EXPECT_THAT(first.err, HasSubstr("the first one is evaluated: features, logits"));
   ASSERT_EQ(named.exit_code, 0) << named.err;
   EXPECT_DOUBLE_EQ(named.json()["accuracy"].get<double>(), 0.2);
   EXPECT_EQ(named.json()["classes"], nlohmann::json::parse(R"(["a","b","c"])"));

@@ -57,7 +57,7 @@ TEST_F(FleetCommand, PlansInEveryModel) {
     EXPECT_TRUE(json["tasks"][0]["why"].is_null());
     EXPECT_TRUE(json["bottlenecks"].is_array());
   }
-  EXPECT_THAT(run("fleet plan " + file).out, testing::HasSubstr("hall-1 and 1 like it"));
+  EXPECT_THAT(run("fleet plan " + file).out, testing::HasSubstr("hall-1, hall-2"));
 }
 
 TEST_F(FleetCommand, TheInstanceIsScheduledAndMapsBackByName) {
@@ -105,7 +105,7 @@ TEST_F(FleetCommand, ALocalFleetRunsWhatWasPlanned) {
     const Outcome ran = run("local fleet " + file + " --links transport --duration 3s --verify --simulate -o json --report " +
                             path("page.html") + more);
     ASSERT_EQ(ran.exit_code, 0) << ran.err;
-    EXPECT_THAT(text_of_page(path("page.html")), testing::AllOf(HasSubstr("4 tasks were let in"), HasSubstr("door")));
+    EXPECT_THAT(text_of_page(path("page.html")), testing::AllOf(HasSubstr("4 tasks were admitted"), HasSubstr("door")));
     const auto json = ran.json();
     EXPECT_EQ(json["admitted"], 4);
     EXPECT_GE(json["simulated"]["median_error_max"].get<double>(), json["simulated"]["median_error"].get<double>());
@@ -219,7 +219,7 @@ TEST_F(FleetCommand, ALocalFleetInWhichNothingIsInTimeIsAnError) {
   const std::string late = fleet("  - {name: door, model: digits, source: gw1, rate: 2/s, deadline: 6ms, keep_on_source: 2}\n");
   const Outcome ran = run("local fleet " + late + " --links none --duration 2s -o json");
   EXPECT_EQ(ran.exit_code, 8) << ran.err;
-  EXPECT_THAT(ran.err, testing::HasSubstr("no request was answered in time"));
+  EXPECT_THAT(ran.err, testing::HasSubstr("no request met its deadline"));
   EXPECT_GT(ran.json()["tasks"][0]["requests"].get<int>(), 0);
   // Nothing was promised there.
   EXPECT_EQ(run("local fleet " + late + " --links none --duration 2s --policy all-edge --model paper").exit_code, 0);

@@ -421,7 +421,7 @@ TEST_F(GatesCli, OneSentenceSaysWhatIsWrong) {
   refused(input + "gates: [{exit: exit1, entropy: 1.5}]\n", "a threshold is 0 to 1, found 1.5");
   refused(input + "gates: [{exit: exit9, entropy: 0.5}]\n", "an exit is 'exit9', but the outputs are: exit1, exit2, prob");
   refused(input + "gates: [{cache: picture, size: 1000000000}]\n", "a cache has 1 to 1000000 answers");
-  refused(input + "gates: [{cache: features, at: nowhere}]\n", "there is no such cut; a cache may stand behind: decode, resize");
+  refused(input + "gates: [{cache: features, at: nowhere}]\n", "no such cut; a cache can be placed after: decode, resize");
   refused(input + "gates: [{cache: features, at: 8}]\n", "leave out --result-to", "--result-to gateway");
   refused(input + "gates: [{exit: exit1, entropy: 0.5}]\n", "leave out --result-to", "--result-to gateway");
   refused(input + "gates: [{cache: picture}]\n", "leave out --result-to", "--result-to gateway");

@@ -64,7 +64,7 @@ TEST_F(Init, RunNeedsNoConfigurationForPictures) {
       run("local run " + source_ + "/examples/clusters/demo.yaml " + path("yard.onnx") + " --input " + path("photo.jpg") +
           " --links none -n 1 --warmup 0 --profile-time 0.1 --save-output " + path("answers"));
   ASSERT_EQ(outcome.exit_code, 0) << outcome.err;
-  EXPECT_THAT(outcome.err, HasSubstr("without a model.yaml yard.onnx is read as a detector of 2 classes"));
+  EXPECT_THAT(outcome.err, HasSubstr("no model.yaml given: treating yard.onnx as a detector of 2 classes"));
   EXPECT_THAT(slurp(path("answers/answer.json")), HasSubstr("\"dog\""));
   // What needs none goes on without.
   EXPECT_THAT(run("inspect " + path("yard.onnx")).err, Not(HasSubstr("model.yaml")));

@@ -87,7 +87,7 @@ TEST_F(Extract, APartThatNeedsEarlierSizesSaysThatItHasThoseOfThisRun) {
   write("m.onnx", model_.SerializeAsString());
   const std::string said = extract("2:3");
   EXPECT_EQ(input_of("part.onnx"), "1,3,32,48");
-  EXPECT_THAT(said, HasSubstr("has the sizes of this run"));
+  EXPECT_THAT(said, HasSubstr("has fixed shapes"));
 }
 
 TEST_F(Extract, StepsOfThePictureAreNotInItAndItSaysSo) {

@@ -102,7 +102,7 @@ TEST_F(PlanCli, AnOwnPlanIsHeldAgainstTheAnswer) {
   EXPECT_EQ(native["segments"][0]["node"], "server");
   EXPECT_EQ(json["compared"][1]["latency_ms"], native["latency_ms"]);
   EXPECT_NEAR(json["compared"][1]["difference"], native["latency_ms"].get<double>() - json["latency_ms"].get<double>(), 1e-9);
-  EXPECT_THAT(run(question + " --compare " + mine).out, HasSubstr("more than the answer (everything on server"));
+  EXPECT_THAT(run(question + " --compare " + mine).out, HasSubstr("more than the chosen plan (everything on server"));
   plan.chain_sha256 = sha256("another");
   const Outcome other = run(question + " --compare " + write("other.plan.json", write_plan(plan)));
   EXPECT_EQ(other.exit_code, 3);
@@ -163,7 +163,7 @@ TEST_F(PlanCli, LabelsSayWhatIsSent) {
   };
   EXPECT_THAT(labels(""), testing::Contains("everything on camera: sends nothing"));
   const auto there = labels(" --result-to server");
-  EXPECT_THAT(there, testing::Contains("everything on camera: sends the answer (1 kB)"));
+  EXPECT_THAT(there, testing::Contains("everything on camera: sends the result (1 kB)"));
   EXPECT_THAT(there, testing::Contains("everything on server: sends the input (1 MB)"));
   EXPECT_THAT(there, testing::Not(testing::Contains("everything on camera: sends nothing")));
 }
@@ -278,7 +278,7 @@ TEST_F(PlanCli, WhatWouldChangeItReallyDoes) {
   EXPECT_EQ(planned("89Mbit/s")["segments"][0]["node"], "server");
   EXPECT_EQ(planned("88.7Mbit/s")["segments"].size(), 2u);
   const Outcome text = run("plan --profile " + profile_file + " --cluster " + site("8Mbit/s"));
-  EXPECT_THAT(text.out, HasSubstr("what would change it\n"));
+  EXPECT_THAT(text.out, HasSubstr("what would change the plan\n"));
   EXPECT_THAT(
       text.out,
       HasSubstr("everything on server would win with camera 11 times as slow, or with a link of 89 Mbit/s instead of 8 Mbit/s"));
@@ -298,7 +298,7 @@ TEST_F(PlanCli, FiguresOfAPlan) {
       run("plan --profile " + profile_file + " --cluster " + cluster() + " --out " + out + " --report " + page);
   ASSERT_EQ(outcome.exit_code, 0) << outcome.err;
   EXPECT_THAT(outcome.err, HasSubstr("wrote site.svg and bars.svg"));
-  // Split, with the cut that it has among all cuts, and what would change it.
+  // Split, with the cut that it has among all cuts, and what would change the plan.
   const std::string text_of_plan = text_of_page(page);
   for (const char* text :
        {"Where <b>toy</b> should run", "Split: ", "Each cut between camera and server", "* 0", "would win with"})
@@ -307,18 +307,18 @@ TEST_F(PlanCli, FiguresOfAPlan) {
   for (const char* text : {"camera", "server", "blocks 1-3", "up 1 kB: 1.00 ms", "8 Mbit/s, rtt 5.00 ms"})
     EXPECT_THAT(site, HasSubstr(text));
   const std::string bars = slurp(out + "/bars.svg");
-  for (const char* text : {"Where the time goes", "camera - server", "everything on camera", ">137 ms<"})
+  for (const char* text : {"Latency breakdown", "camera - server", "everything on camera", ">137 ms<"})
     EXPECT_THAT(bars, HasSubstr(text));
   for (const char* name : {"alexnet.json", "site.json", "diamond.json"}) {
     const std::string folder = (folder_ / name).string();
     const Outcome of_table = run("plan --table " + table(name) + " --out " + folder + " --report " + page);
     ASSERT_EQ(of_table.exit_code, 0) << of_table.err;
-    EXPECT_THAT(text_of_page(page), HasSubstr("Where the time goes"));
+    EXPECT_THAT(text_of_page(page), HasSubstr("Latency breakdown"));
     EXPECT_THAT(slurp(folder + "/site.svg"), HasSubstr("class=\"node\""));
     EXPECT_THAT(slurp(folder + "/bars.svg"), HasSubstr("* "));
   }
   ASSERT_EQ(run("plan --table " + table("site.json") + " --objective energy --out " + out).exit_code, 0);
-  EXPECT_THAT(slurp(out + "/bars.svg"), HasSubstr("Where the energy goes"));
+  EXPECT_THAT(slurp(out + "/bars.svg"), HasSubstr("Energy breakdown"));
 }
 
 // On a graph the best plan along each route is a candidate of its own.
@@ -349,12 +349,12 @@ TEST_F(PlanCli, SweepsOverAnyNumber) {
   const std::string csv = slurp(out + "/sweep.csv");
   EXPECT_THAT(csv, HasSubstr("value_bit_s,best_latency_ms,nominal_latency_ms,regret_latency_ms,plan"));
   EXPECT_EQ(std::count(csv.begin(), csv.end(), '\n'), 8);
-  EXPECT_THAT(slurp(out + "/sweep.svg"), HasSubstr("the plan of now"));
+  EXPECT_THAT(slurp(out + "/sweep.svg"), HasSubstr("current plan"));
   EXPECT_THAT(run(model + " --vary load:server=0..0.9 --points 5").out,
-              HasSubstr("The plan of now (0: camera 0-0 | server 1-3)"));
+              HasSubstr("The current plan (0: camera 0-0 | server 1-3)"));
   const Outcome deadline =
       run("sweep --table " + table("site.json") + " --vary deadline=50..500ms --objective energy --points 5 -o csv");
-  EXPECT_THAT(deadline.out, HasSubstr("none keeps the limits"));
+  EXPECT_THAT(deadline.out, HasSubstr("no plan meets the limits"));
   EXPECT_EQ(run(model + " --vary load:server=0..2").exit_code, 3);
   EXPECT_THAT(run(model + " --vary link:server-camera:bandwidth=1..2Mbit/s").err, HasSubstr("there are camera-server"));
   EXPECT_EQ(run(model + " --vary deadline=1..2ms --from 1Mbit/s").exit_code, 2);
@@ -370,21 +370,21 @@ TEST_F(PlanCli, MeasuredPowerCountsWhereTheClusterHasNone) {
       "plan --profile " + write("p.json", write_profile(measured)) + " --objective energy -o json --cluster ";
   const Outcome outcome = run(arguments + cluster());
   ASSERT_EQ(outcome.exit_code, 0) << outcome.err;
-  for (const char* note :
-       {"power of camera is the profile's, measured by RAPL (package-0): 12.00 W computing, 2.00 W idle", "power of server"})
+  for (const char* note : {"power of camera comes from the profile, measured by RAPL (package-0): 12.00 W computing, 2.00 W idle",
+                           "power of server"})
     EXPECT_THAT(outcome.err, HasSubstr(note));
   const auto json = outcome.json();
   // Both idle all the time; what computes takes 10 W more meanwhile.
   EXPECT_NEAR(json["energy_j"].get<double>(),
               2 * 2 * json["latency_ms"].get<double>() / 1000 + 10 * json["estimate"]["compute_ms"].get<double>() / 1000, 1e-6);
   const Outcome own = run(arguments + cluster(", power: {compute: 5W}"));
-  EXPECT_EQ(own.err.find("is the profile's"), std::string::npos);
+  EXPECT_EQ(own.err.find("comes from the profile"), std::string::npos);
   // A sweep of energies stands on the same power: without any it would have none to show.
   const std::string sweep = "sweep --profile " + write("q.json", write_profile(measured)) +
                             " --objective energy --vary links:bandwidth=1..100Mbit/s --points 3 --cluster ";
   const Outcome varied = run(sweep + cluster());
   ASSERT_EQ(varied.exit_code, 0) << varied.err;
-  EXPECT_THAT(varied.err, HasSubstr("power of camera is the profile's"));
+  EXPECT_THAT(varied.err, HasSubstr("power of camera comes from the profile"));
   Profile unmeasured = profile();
   const Outcome none = run("sweep --profile " + write("r.json", write_profile(unmeasured)) +
                            " --objective energy --vary links:bandwidth=1..100Mbit/s --points 3 --cluster " + cluster());
@@ -428,7 +428,7 @@ TEST_F(PlanCli, WrongInputsEndWithOneSentence) {
       {"plan --table " + write("bad.json", "{\"devices\": [\"a\"], \"ops\": [], \"input_bytes\": 1}"), 3, "at least one op"},
       {"plan --table " + table("alexnet.json") + " --cluster " + yaml, 2, "not both"},
       {"plan --table " + table("alexnet.json") + " --planner aiot", 3, "did you mean 'aaiot'"},
-      {"plan --cluster " + yaml, 3, "name the MODEL"},
+      {"plan --cluster " + yaml, 3, "give the MODEL"},
       {"plan --cluster /nonexistent.yaml --profile " + good, 3, "/nonexistent.yaml"},
       {"plan --cluster " + yaml + " --profile /nonexistent.json", 3, "/nonexistent.json"},
       {"plan --cluster " + yaml + " --profile " + yaml, 3, "cluster.yaml"},
@@ -444,8 +444,8 @@ TEST_F(PlanCli, WrongInputsEndWithOneSentence) {
       {"sweep --profile " + good + " --slowdown 1,2 --devices a", 2, "--devices"},
       {"sweep no-such-network", 3, "no-such-network"},
       {"config validate /nonexistent", 3, "/nonexistent"},
-      {"config validate " + write("x.yaml", "a: 1\n"), 3, "not a kind of file"},
-      {"config validate " + write("x.json", "{\"a\": 1}"), 3, "not a kind of file"},
+      {"config validate " + write("x.yaml", "a: 1\n"), 3, "unknown file type"},
+      {"config validate " + write("x.json", "{\"a\": 1}"), 3, "unknown file type"},
       {"config validate " + write("y.json", "[1"), 3, "y.json"},
       {"config validate " + write("z.yaml", "nodes:\n  - {name: a, tier: edge, address: 'h:1', thread: 1}\n"), 3, "z.yaml:2:"},
   };
@@ -571,7 +571,7 @@ TEST_F(PlanCli, WritesATradeOffAndKnowsLoad) {
   const Outcome front = run("plan --table " + table("site.json") + " --pareto latency,energy,accuracy --out " + folder);
   ASSERT_EQ(front.exit_code, 0) << front.err;
   EXPECT_THAT(slurp(folder + "/front.csv"), HasSubstr("latency_ms,energy_j"));
-  EXPECT_THAT(slurp(folder + "/front.svg"), HasSubstr("that no other beats in latency, energy, accuracy"));
+  EXPECT_THAT(slurp(folder + "/front.svg"), HasSubstr("for latency, energy, accuracy"));
   EXPECT_GT(nlohmann::json::parse(slurp(folder + "/front.json"))["front"].size(), 2u);
   const std::string site = "plan --table " + table("site.json") + " -o json ";
   EXPECT_EQ(run(site).json()["device"][0], 1);

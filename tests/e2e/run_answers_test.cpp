@@ -92,7 +92,7 @@ TEST_F(RunAnswersTest, StandardOutputHasTheEventsAlone) {
   EXPECT_THAT(outcome.err, HasSubstr("camera"));
   const Outcome both = run(command + "-o json");
   EXPECT_EQ(both.exit_code, 3);
-  EXPECT_THAT(both.err, HasSubstr("both want standard output"));
+  EXPECT_THAT(both.err, HasSubstr("both write to standard output"));
 }
 
 }  // namespace

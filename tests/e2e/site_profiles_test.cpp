@@ -65,7 +65,7 @@ TEST_F(SiteProfiles, AFleetIsPlannedWithWhatItsNodesMeasure) {
   const Outcome planned = run(plan);
   ASSERT_EQ(planned.exit_code, 0) << planned.err;
   EXPECT_EQ(planned.json()["admitted"], 1);
-  EXPECT_THAT(planned.err, HasSubstr("measured digits just now"));
+  EXPECT_THAT(planned.err, HasSubstr("profiled digits; saved in"));
   const auto first = kept();
   EXPECT_EQ(first.size(), 2u);
 
@@ -76,7 +76,7 @@ TEST_F(SiteProfiles, AFleetIsPlannedWithWhatItsNodesMeasure) {
 
   // Other weights are another model.
   ASSERT_EQ(run("zoo lenet5 --seed 2 -o " + path("lenet5.onnx")).exit_code, 0);
-  EXPECT_THAT(run(plan).err, HasSubstr("measured digits just now"));
+  EXPECT_THAT(run(plan).err, HasSubstr("profiled digits; saved in"));
   EXPECT_EQ(kept().size(), 4u);
 
   // A site that is down is planned with what is known of it, and a model that it never saw is refused by the node's name.

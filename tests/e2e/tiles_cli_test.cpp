@@ -155,7 +155,7 @@ TEST_F(TilesCli, BadInputIsASentence) {
               HasSubstr("take a coarser grid, an earlier --last-block, or leave --reuse out"));
   EXPECT_THAT(refused("--nodes nobody"), HasSubstr("nobody"));
   EXPECT_THAT(refused("--strips --nodes nobody"), HasSubstr("nobody"));
-  EXPECT_THAT(refused("--strips --grid 2x2"), HasSubstr("--strips cuts one strip for each node, and takes no --grid"));
+  EXPECT_THAT(refused("--strips --grid 2x2"), HasSubstr("--grid does not apply to --strips"));
   EXPECT_THAT(refused("--strips --last-block 500"), HasSubstr("the last block in strips must be 0 to"));
   EXPECT_THAT(refused("--strips --last-block 82"), HasSubstr("'flatten' is float32[1,1024], not one picture of float32 numbers"));
   EXPECT_THAT(run("tiles " + path("model.onnx") + " --strips").err,

@@ -295,7 +295,7 @@ TEST_F(TogetherCli, PlanSaysWhatAQuestionTakesAndWhereTheRestRuns) {
   const Outcome planned = run("plan " + path("ddnn.onnx") + config + " --cluster " + path("up.yaml") +
                               " --profile-time 0.1 --plan-out " + path("behind.plan.json"));
   ASSERT_EQ(planned.exit_code, 0) << planned.err;
-  EXPECT_THAT(planned.err, HasSubstr("6 devices answer together; this plan is of what is behind them"));
+  EXPECT_THAT(planned.err, HasSubstr("multi-view model with 6 devices; this plan covers the upstream part"));
   const Outcome asked = run(together("--patience 20s --plan " + path("behind.plan.json")));
   ASSERT_EQ(asked.exit_code, 0) << asked.err;
   EXPECT_EQ(asked.json()["verified"], true) << asked.out;
@@ -322,7 +322,7 @@ TEST_F(TogetherCli, BadInputIsASentence) {
   EXPECT_THAT(refused("together " + path("digits.onnx") + " --data npy:nowhere"),
               HasSubstr("'digits' is not a multi-view model: it has no tensor 'present'"));
   EXPECT_THAT(refused("together " + path("ddnn.onnx")),
-              HasSubstr("give --cluster FILE and --input FOLDER to ask devices, or --data DATA"));
+              HasSubstr("give --cluster FILE and --input FOLDER to run on devices, or --data DATA"));
 }
 
 }  // namespace

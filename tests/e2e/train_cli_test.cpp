@@ -248,7 +248,7 @@ TEST_F(Train, SlipsAreOneSentenceAndExitCode3) {
     EXPECT_EQ(outcome.exit_code, 3) << outcome.err;
     EXPECT_THAT(outcome.err, HasSubstr(why));
   };
-  refused("", "give a job file");
+  refused("", "give either a job file");
   refused(path("none.yaml"), "none.yaml");
   refused(job("a.yaml", "{name: zero-3}", 2, 3), "this build has no strategy 'zero-3'");
   refused(job("b.yaml", "{name: fedavg}", 2, 3, "exchange: ring\n"), "not over ring");

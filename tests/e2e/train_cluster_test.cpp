@@ -167,7 +167,7 @@ TEST_F(TrainCluster, WhoCannotTrainIsOneSentence) {
   binary_ = path("alone/tideline");
   const Outcome alone = run("node --listen 127.0.0.1:0 --store " + path("s") + " --train " + path("data"));
   EXPECT_EQ(alone.exit_code, 3);
-  EXPECT_THAT(alone.err, HasSubstr("this installation does not train"));
+  EXPECT_THAT(alone.err, HasSubstr("training is not installed"));
 }
 
 }  // namespace

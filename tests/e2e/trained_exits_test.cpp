@@ -118,9 +118,9 @@ TEST_F(TrainedExits, TheyLetOutWhatTheRuleLetsOutOfSavedOutputs) {
   }
   const Outcome page = run(evaluate + "--svg " + path("exits.svg") + " --report " + path("exits.html"));
   EXPECT_EQ(page.exit_code, 0) << page.err;
-  EXPECT_THAT(page.out, HasSubstr("leave at exit1"));
+  EXPECT_THAT(page.out, HasSubstr("exit rate at exit1"));
   EXPECT_THAT(slurp(path("exits.svg")), HasSubstr("<svg"));
-  EXPECT_THAT(text_of_page(path("exits.html")), HasSubstr("leave at exit1"));
+  EXPECT_THAT(text_of_page(path("exits.html")), HasSubstr("exit rate at exit1"));
 }
 
 TEST_F(TrainedExits, SlipsAreOneSentence) {
@@ -132,9 +132,9 @@ TEST_F(TrainedExits, SlipsAreOneSentence) {
     EXPECT_EQ(std::count(outcome.err.begin(), outcome.err.end(), '\n'), 1) << outcome.err;
   };
   says("train " + file + " --add-exit nowhere --out " + path("out"), "no cut 'nowhere'; an exit may stand behind: ");
-  says("train " + file + " --joint 1 --out " + path("out"), "give --add-exit too");
+  says("train " + file + " --joint 1 --out " + path("out"), "--joint needs --add-exit");
   says("evaluate " + path("m.onnx") + " --data npy:" + path("data") + " --exits", "with --config model.yaml");
-  says("evaluate " + path("m.onnx") + " --data npy:" + path("data") + " --svg x.svg", "give --exits too");
+  says("evaluate " + path("m.onnx") + " --data npy:" + path("data") + " --svg x.svg", "need --exits");
 }
 
 }  // namespace

@@ -207,7 +207,7 @@ async function test() {
     await page.getByLabel('Rate of').selectOption('door');
     await page.getByLabel('Rate', { exact: true }).focus();
     await page.keyboard.press('End');
-    await shows('#verdict', /of 5 tasks would fit, and 5 as it is/);
+    await shows('#verdict', /of 5 tasks would fit \(now: 5\)/);
 
     await findsNothingSerious(page, 'light');
     await page.emulateMedia({ colorScheme: 'dark' });
@@ -217,18 +217,18 @@ async function test() {
 
     // A gateway dies, and its tasks have another one.
     nodes.gw1.child.kill('SIGKILL');
-    await shows('#notes li', /gw1 has been silent since .+: its 1 task runs on gw2\./);
+    await shows('#notes li', /gw1 has been unreachable since .+: its 1 task runs on gw2\./);
     await shows('#events li', 'gw1 cannot be reached');
     assert.deepEqual(errors, []);
 
     up.child.kill('SIGINT');
-    await shows('#connection', 'No word from the site');
+    await shows('#connection', 'Disconnected');
   } finally {
     await browser.close();
   }
   const refused = await taken.ended;
   assert.notEqual(refused.code, 0);
-  assert.match(refused.text, /--page: .*cannot listen/);
+  assert.match(refused.text, /--dashboard: .*cannot listen/);
   const off = await without.ended;
   assert.doesNotMatch(off.text, /page at/);
   assert.equal((await up.ended).code, 0);

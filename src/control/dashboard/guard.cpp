@@ -34,16 +34,16 @@ http::Response refuse(std::string why) { return {.status = 403, .type = "text/pl
 
 Result<PublicUrl> parse_public_url(std::string_view text) {
   const auto invalid = [&](std::string_view why) {
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[page] --page-url '{}' {}", printable(text, 100), why)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[page] --dashboard-url '{}' {}", printable(text, 100), why)};
   };
   if (text.find('@') != std::string_view::npos)
-    return Error{ErrorCode::kInvalidArgument, "[page] --page-url takes no user or password: set these in the proxy"};
+    return Error{ErrorCode::kInvalidArgument, "[page] --dashboard-url takes no user or password: set these in the proxy"};
   const bool is_secure = is_same_word(text.substr(0, 8), "https://");
   if (!is_secure && !is_same_word(text.substr(0, 7), "http://")) return invalid("must start with https:// or http://");
   std::string_view authority = text.substr(is_secure ? 8 : 7);
   if (authority.ends_with('/')) authority.remove_suffix(1);
   if (authority.find_first_of("/?#") != std::string_view::npos)
-    return invalid("has a path: the page must be at the root of its own host name or port");
+    return invalid("has a path: the dashboard must be at the root of its own host name or port");
   const std::string_view host = host_of(authority);
   const std::uint16_t usual_port = is_secure ? 443 : 80;
   const auto address = parse_address(host == authority ? fmt::format("{}:{}", host, usual_port) : std::string(authority));
@@ -59,14 +59,14 @@ std::optional<http::Response> refuse_stranger(const http::Request& request, std:
                         (!name.empty() && (is_same_word(name, own_name) || is_same_word(name, proxy.host)));
   if (request.header_count("host") != 1 || !is_known)
     return refuse(
-        fmt::format("this page is not known as '{}': open it by its address in numbers, or start it with that name "
-                    "(--page NAME:PORT, or --page-url URL behind a reverse proxy)\n",
+        fmt::format("unknown host name '{}': open the dashboard by its IP address, or start it with that name (--dashboard "
+                    "NAME:PORT, or --dashboard-url URL behind a reverse proxy)\n",
                     printable(name, 100)));
   // A proxy may replace `Host` with the address that it connects to.
   const bool is_public_origin =
       !proxy.origin.empty() && request.header_count("origin") == 1 && is_same_word(request.header("origin"), proxy.origin);
   if (request.is_cross_origin() && !is_public_origin)
-    return refuse("pages of other sites are not answered; behind a reverse proxy, give its address with --page-url\n");
+    return refuse("cross-origin requests are refused; behind a reverse proxy, give the public address with --dashboard-url\n");
   return std::nullopt;
 }
 

@@ -64,7 +64,7 @@ Result<std::unique_ptr<SitePage>> SitePage::open(const std::string& address, Sho
         return page;
       }
       if (!address.empty() || server.error().code != ErrorCode::kOverloaded || wanted.port == 0)
-        return with_context(server.error(), "[page] --page");
+        return with_context(server.error(), "[page] --dashboard");
     }
     wanted.port = tried < kPortsTried ? static_cast<std::uint16_t>(wanted.port + 1) : 0;
   }
@@ -172,7 +172,7 @@ Response SitePage::answer_known(const http::Request& request) {
   const std::string_view path = request.path == "/" ? "/index.html" : std::string_view(request.path);
   const bool is_question = path == "/what-if";
   if (request.method != (is_question ? "POST" : "GET") && (is_question || request.method != "HEAD")) {
-    Response response = refuse(405, is_question ? "ask with POST" : "this can only be read");
+    Response response = refuse(405, is_question ? "method not allowed: use POST" : "method not allowed: this path is read-only");
     response.headers.emplace_back("Allow", is_question ? "POST" : "GET, HEAD");
     return response;
   }
@@ -192,7 +192,7 @@ Response SitePage::answer_known(const http::Request& request) {
     return {.type = picture->starts_with("\x89") ? "image/png" : "image/jpeg", .body = *picture};
   }
   if (const PageFile* const file = page_file(path)) return {.type = std::string(file->type), .body = std::string(file->content)};
-  return refuse(404, "there are /, /state, /events and /what-if");
+  return refuse(404, "not found; the paths are /, /state, /events and /what-if");
 }
 
 Response SitePage::follow() {
@@ -200,7 +200,8 @@ Response SitePage::follow() {
   const auto page = std::make_shared<http::Feed>(kWaitingBytesMax);
   const std::lock_guard lock(mutex_);
   std::erase_if(pages_, [](const auto& one) { return one->is_over(); });
-  if (pages_.size() >= kPagesMax) return refuse(503, fmt::format("{} pages are open already: close one", kPagesMax));
+  if (pages_.size() >= kPagesMax)
+    return refuse(503, fmt::format("the dashboard is already open in {} browser tabs: close one", kPagesMax));
   for (const SharedText& piece : {kBegin, whole(), kEnd}) (void)page->send(piece);
   pages_.push_back(page);
   answers_->set_open(true);
@@ -213,7 +214,7 @@ Response SitePage::what_if(const std::string& question) {
   std::vector<fleet::FleetTask> tasks;
   {
     const std::lock_guard lock(mutex_);
-    if (!view_) return refuse(503, "the site is being started; ask again");
+    if (!view_) return refuse(503, "the fleet is starting; retry shortly");
     what_if = what_if_;
     const auto view = view_();
     // Those that were submitted and fit no model any more have no source.

@@ -34,16 +34,16 @@ Status each_value(JsonMap& question, const char* key, double most, const Set& se
     const std::string& name = entry.key();
     const double value = entry->is_number() ? static_cast<double>(*entry) : 0;
     if (!(value > 0 && value <= most))
-      return question.error(key, fmt::format("'{}' is no number above 0 and up to {:g}", printable(name), most));
+      return question.error(key, fmt::format("'{}' must be a number above 0 and at most {:g}", printable(name), most));
     if (!set(name, value)) return question.error(key, fmt::format("there is no '{}'", printable(name)));
   }
   return {};
 }
 
 Status change(fleet::Fleet& fleet, std::string_view text) {
-  TIDELINE_TRY(const Json json, parse_json(text, "the question"));
-  if (!json.is_object()) return wrong("a question is a JSON object");
-  JsonMap question(json, "the question", "");
+  TIDELINE_TRY(const Json json, parse_json(text, "the request"));
+  if (!json.is_object()) return wrong("the request must be a JSON object");
+  JsonMap question(json, "the request", "");
   std::map<std::string, std::size_t> links, tasks;
   for (std::size_t link = 0; link < fleet.cluster.links.size(); ++link) links[fleet::link_name(fleet.cluster, link)] = link;
   for (std::size_t task = 0; task < fleet.tasks.size(); ++task) tasks[fleet.tasks[task].name] = task;
@@ -124,12 +124,12 @@ Result<std::string> WhatIf::ask(std::string_view question, std::vector<fleet::Fl
   options.cancel = CancelToken();
   {
     const std::lock_guard lock(cancel_mutex_);
-    if (is_over_) return Error{ErrorCode::kCancelled, "[page] the site is no longer up"};
+    if (is_over_) return Error{ErrorCode::kCancelled, "[page] the fleet has stopped"};
     newest_.cancel();
     newest_ = options.cancel;
   }
   const std::lock_guard lock(mutex_);
-  if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[page] a newer question has come"};
+  if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[page] superseded by a newer request"};
   const auto begin = std::chrono::steady_clock::now();
   fleet::Fleet changed = site_;
   changed.tasks = tasks;

@@ -147,7 +147,7 @@ Result<std::string> entry_of(const std::string& text) {
   const std::string_view expected = scheme == "mqtts"  ? "for a broker with TLS write '{mqtt: \"HOST:PORT\", ca: FILE}'"
                                     : scheme == "mqtt" ? "write 'mqtt://${HOST}:PORT/TOPIC' or '{mqtt: \"${BROKER}\"}'"
                                                        : "expected a file, mqtt://HOST:PORT/TOPIC, http://.. or https://..";
-  return Error{ErrorCode::kInvalidArgument, fmt::format("--answers '{}': {}", shown_host(text), expected)};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("--events '{}': {}", shown_host(text), expected)};
 }
 
 }  // namespace
@@ -183,7 +183,7 @@ Result<AnswerSink> read_answer_sink(const YamlNode& node) {
 
 Result<AnswerSink> parse_answer_sink(const std::string& text) {
   TIDELINE_TRY(const std::string entry, entry_of(text));
-  TIDELINE_TRY(const YamlNode yaml, parse_yaml(entry, "--answers"));
+  TIDELINE_TRY(const YamlNode yaml, parse_yaml(entry, "--events"));
   return read_answer_sink(yaml);
 }
 

@@ -39,7 +39,7 @@ class SceneCamera final : public PictureSource {
   }
   camera::CameraState state() const override {
     const std::lock_guard lock(scene_.mutex);
-    return {.has_ended = scene_.has_ended, .trouble = "nothing listens there"};
+    return {.has_ended = scene_.has_ended, .trouble = "connection refused"};
   }
 
  private:
@@ -93,7 +93,7 @@ TEST_F(CameraPicturesTest, APictureMayBeTooOld) {
       if (const auto picture = ask(number, milliseconds(1)); !picture) return picture.error().message;
     }
   };
-  EXPECT_THAT(is_old(), HasSubstr("s old: nothing listens there"));
+  EXPECT_THAT(is_old(), HasSubstr("s old: connection refused"));
 }
 
 TEST_F(CameraPicturesTest, WhatHasNoPictureIsOneSentence) {

@@ -30,9 +30,9 @@ Result<PlanAnswer> answer_of(const PlanQuery& query, const Control& control) {
 
 Result<PlanReply> ask_plan(const PlanQuery& query, const Control& control) {
   if (query.table.empty() == query.cluster.empty())
-    return Error{ErrorCode::kInvalidArgument, "[plan] a question names either a table or a cluster"};
+    return Error{ErrorCode::kInvalidArgument, "[plan] give either a table or a cluster"};
   if (!query.question.pareto.empty())
-    return Error{ErrorCode::kUnsupported, "[plan] a program is told one plan: name an objective instead of a trade-off"};
+    return Error{ErrorCode::kUnsupported, "[plan] the API returns one plan: give an objective instead of a trade-off"};
   TIDELINE_TRY(const PlanAnswer answer, answer_of(query, control));
   if (!answer.why_not.empty()) return Error{ErrorCode::kInfeasible, describe(answer.why_not)};
   PlanReply reply{site_path_of(answer), {}, verdict_of(answer), changes_of(answer), plan_json(answer)};

@@ -51,7 +51,8 @@ void note_unknown_shares(PlanInputs& inputs) {
   const std::vector<GateProfile>& gates = inputs.by_node[0]->gates;
   if (gates.empty() || std::any_of(gates.begin(), gates.end(), [](const GateProfile& gate) { return gate.share > 0; })) return;
   inputs.notes.emplace_back(
-      "plans count every request to the end: give the gates of model.yaml the `share` that `tideline evaluate --exits` prints");
+      "the plan assumes that no request exits early: add the `share` from `tideline evaluate --exits` to the gates of "
+      "model.yaml");
 }
 
 // The plan that was given, if any.
@@ -64,7 +65,7 @@ Result<std::optional<Plan>> given_plan(const PlanChoice& choice, const LoadedMod
   }
   if (choice.plan.empty()) return std::optional<Plan>();
   if (!choice.exit.empty())
-    return Error{ErrorCode::kInvalidArgument, "--exit: a plan file says itself by which exit it leaves; give one of the two"};
+    return Error{ErrorCode::kInvalidArgument, "--exit cannot be combined with a plan file, which already names its exit"};
   TIDELINE_TRY(const std::string json, read_source(choice.plan, limits::kConfigFileBytesMax));
   TIDELINE_TRY(Plan plan, parse_plan(json, source_name(choice.plan)));
   return std::optional(std::move(plan));
@@ -86,11 +87,9 @@ Status put_codecs(const std::vector<std::string>& names, Plan& plan) {
   } else if (names.size() == up || names.size() == moves) {
     std::copy(names.begin(), names.end(), plan.codecs.begin());
   } else {
-    return Error{
-        ErrorCode::kInvalidArgument,
-        fmt::format("--codec: {} codecs, but the plan moves {} times until its last block runs, and {} times in all; give "
-                    "one for all, or as many as that",
-                    names.size(), up, moves)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("--codec: {} codecs given, but the plan has {} hops up to its last "
+                                                          "block and {} in total; give one codec for all, or one per hop",
+                                                          names.size(), up, moves)};
   }
   return {};
 }
@@ -109,7 +108,7 @@ Status estimate_given(PlanAnswer& answer) {
   answer.is_predicted = !codec;
   if (codec) {
     answer.inputs.notes.push_back(
-        fmt::format("no prediction: a profile says nothing of codec {0}; `tideline profile --codecs {0}` measures it", *codec));
+        fmt::format("no prediction: a profile has no data for codec {0}; `tideline profile --codecs {0}` measures it", *codec));
     return {};
   }
   TIDELINE_TRY(answer.estimate, estimate(answer.inputs.cost(answer.cluster), answer.plan));
@@ -129,9 +128,10 @@ Status end_and_cut(const Plan& plan, LoadedModel& loaded, PlanInputs& inputs) {
 // Pictures may then travel in the codec "video" too.
 Status add_video(Bytes bytes, PlanInputs& inputs) {
   if (inputs.by_node[0]->blocks.front().name != to_string(InputStep::kDecode))
-    return Error{ErrorCode::kInvalidArgument, "--video: the model takes no pictures; give it a --config with an input section"};
+    return Error{ErrorCode::kInvalidArgument,
+                 "--video: the model does not take images; give it a --config with an input section"};
   for (const auto& profile : inputs.profiles) add_input_codec(*profile, std::string(name_of(kVideo)), bytes);
-  inputs.notes.push_back("`video` is what fleets send (docs/formats/fleet.md); `tideline run` sends the pictures themselves");
+  inputs.notes.push_back("only fleets send `video` (docs/formats/fleet.md); `tideline run` sends individual images");
   return {};
 }
 
@@ -143,7 +143,7 @@ Result<PlanResult> split_by(const PlanRequest& request, const std::string& plann
   PlanRequest of_splits = request;
   if (planner == "aaiot") of_splits.walks = Walks::kUpOnly;
   TIDELINE_TRY(PlanResult split, plan_best_split(of_splits));
-  split.stats.note = fmt::format("not splitting is best: {} handed over to {}", planner, split.plan.planner);
+  split.stats.note = fmt::format("not splitting is best: {} fell back to {}", planner, split.plan.planner);
   split.plan.planner = planner;
   return split;
 }
@@ -163,9 +163,9 @@ Result<PlanResult> keep_up(const PlanRequest& request, PlanResult fastest, doubl
     result = run_planner(of_stream, "auto");
   }
   if (!result || !(result->values.period_ms < fastest.values.period_ms)) return fastest;
-  notes.push_back(fmt::format("planned for {:g} frames a second: this plan takes {:.3g}, the one with the least latency {:.3g}{}",
+  notes.push_back(fmt::format("planned for {:g} frames per second: this plan handles {:.3g}, the lowest-latency plan {:.3g}{}",
                               rate_per_s, 1e3 / result->values.period_ms, 1e3 / fastest.values.period_ms,
-                              is_too_much ? "; none takes as many" : ""));
+                              is_too_much ? "; no plan reaches that rate" : ""));
   return result;
 }
 

@@ -56,10 +56,10 @@ Candidate named(const Table& table, Candidate one) {
   one.where = describe_walk(table, one.walk->walk);
   switch (one.kind) {
     case Kind::kNative: one.name = "everything on " + one.plan.segments[0].node; break;
-    case Kind::kRoute: one.name = fmt::format("the way {}", fmt::join(one.via, " > ")); break;
+    case Kind::kRoute: one.name = fmt::format("the route {}", fmt::join(one.via, " > ")); break;
     case Kind::kExit: {
       const std::uint32_t exit = *one.walk->walk.exit;
-      one.name = fmt::format("leave by exit {} after {}", exit, table.op_names[table.exits[exit].after_op]);
+      one.name = fmt::format("take exit {} after {}", exit, table.op_names[table.exits[exit].after_op]);
       break;
     }
     default: one.name = "best split";
@@ -116,7 +116,8 @@ Result<std::vector<std::uint32_t>> read_of_ops(const nlohmann::json& json, const
   std::vector<std::uint32_t> of_ops;
   for (const std::uint32_t step : steps) {
     const std::uint32_t op = table.order[step];
-    if (op >= list.size() || !list[op]) return wrong(fmt::format("{} says nothing of op {}", key, printable(table.op_names[op])));
+    if (op >= list.size() || !list[op])
+      return wrong(fmt::format("{} has no entry for op {}", key, printable(table.op_names[op])));
     of_ops.push_back(*list[op]);
   }
   return of_ops;
@@ -126,7 +127,7 @@ Result<std::vector<std::uint32_t>> read_codecs(const nlohmann::json& json, const
   std::vector<std::uint32_t> codecs(crossings, kRawCodec);
   if (!json.contains("codec")) return codecs;
   if (!json["codec"].is_array() || json["codec"].size() != crossings)
-    return wrong(fmt::format("expected as many codecs as the route has crossings: {}", crossings));
+    return wrong(fmt::format("expected one codec per hop of the route: {}", crossings));
   for (std::size_t i = 0; i < crossings; ++i) {
     const nlohmann::json& name = json["codec"][i];
     if (name == "raw") continue;
@@ -243,8 +244,7 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const Table& given, con
     TIDELINE_CHECK_OK(choose_placement(choice, given, answer));
   } else {
     if (choice.with_pairs)
-      return Error{ErrorCode::kUnsupported,
-                   "--pairs lists the best cuts of a table of version 1, planned for latency; leave it out here"};
+      return Error{ErrorCode::kUnsupported, "--pairs works only with a version 1 table and the latency objective"};
     const auto no_plan = [&](const Error& error) -> Result<PlanAnswer> {
       if (error.code != ErrorCode::kInfeasible) return error;
       TIDELINE_TRY(answer.why_not, why_not(table, question, cancel));

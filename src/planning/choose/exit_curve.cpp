@@ -71,7 +71,7 @@ Result<ExitCurve> parse_exit_curve(std::string_view json, std::string_view name)
                         [](const auto& left, const auto& right) { return left.first == right.first; });
     };
     if (!curve.points.empty() && !has_same_exits(curve.points.front()))
-      return map.error(path, "it has other exits than the first threshold");
+      return map.error(path, "its exits differ from those of the first threshold");
     curve.points.push_back(std::move(point));
   }
   return curve;
@@ -107,19 +107,18 @@ Status choose_threshold(const ExitCurve& curve, double accuracy, LoadedModel* lo
     if (!is_same)
       return Error{
           ErrorCode::kInvalidArgument,
-          "the exit_curve of model.yaml is of other exits than its gates, or than the profiles know: measure both again"};
+          "the exits in the exit_curve of model.yaml differ from those of its gates or of the profiles: measure both again"};
     leave.clear();
     for (GateProfile& gate : profile->gates) {
       gate.share = point.share.at(gate.exit);
-      leave += fmt::format("{}{:.3g} % leave at {}", leave.empty() ? "" : ", ", 100 * gate.share, printable(gate.exit));
+      leave += fmt::format("{}{:.3g} % exit at {}", leave.empty() ? "" : ", ", 100 * gate.share, printable(gate.exit));
     }
     profile->accuracy = point.accuracy;
     // Whole answers of an exit are the curve's loosest end.
     profile->exits.clear();
   }
   inputs.notes.push_back(
-      fmt::format("the exits answer at {}: {:g}, the loosest threshold measured for accuracy {:g}; it gives "
-                  "{:.4g}, and {}",
+      fmt::format("early-exit threshold {}: {:g}, the loosest measured for accuracy {:g}; it gives {:.4g}, and {}",
                   to_string(curve.measure), point.threshold, accuracy, point.accuracy, leave));
   if (loaded == nullptr) return {};
   loaded->accuracy = point.accuracy;

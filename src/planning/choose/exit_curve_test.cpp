@@ -43,7 +43,7 @@ TEST(ExitCurve, DamageIsNamed) {
   };
   refused("margin", "width", "entropy, margin or probability");
   refused("0.8}, \"exits\"", "8}, \"exits\"", "thresholds[1].accuracy.value");
-  refused("\"b\"", "\"c\"", "other exits");
+  refused("\"b\"", "\"c\"", "exits differ");
   refused("\"left\": {\"value\": 0.5}", "\"left\": 0.5", "left");
 }
 

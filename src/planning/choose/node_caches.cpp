@@ -29,7 +29,7 @@ Result<std::vector<GatedCache>> gated_caches(const LoadedModel& loaded) {
       std::vector<std::string_view> names;
       for (std::uint32_t i = 0; i + 1 < chain.block_count(); ++i) names.emplace_back(chain.blocks[i].name);
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("the gate `{}`: there is no such cut; a cache may stand behind: {}", printable(name_of(gate)),
+                   fmt::format("gate `{}`: no such cut; a cache can be placed after: {}", printable(name_of(gate)),
                                printable(fmt::format("{}", fmt::join(names, ", ")), 1000))};
     }
     caches.push_back({.after = cut,

@@ -30,10 +30,11 @@ std::optional<std::vector<double>> shares_of(const Profile& profile, const Chain
 }
 
 Error says_no_shares(const Profile& profile) {
-  return Error{ErrorCode::kInvalidArgument,
-               fmt::format("the profile of {} on {} does not say how its blocks divide among their ops, which --planner min-cut "
-                           "needs: measure it again with `tideline profile`",
-                           printable(profile.model_name), printable(profile.host))};
+  return Error{
+      ErrorCode::kInvalidArgument,
+      fmt::format(
+          "the profile of {} on {} has no per-op times, which --planner min-cut needs: measure it again with `tideline profile`",
+          printable(profile.model_name), printable(profile.host))};
 }
 
 class TableMaker {

@@ -89,8 +89,8 @@ void note_gates(const std::vector<GateSection>& gates, PlanInputs& inputs) {
     if (unaware != inputs.profiles.end()) {
       for (const auto& profile : inputs.profiles) std::erase_if(profile->gates, is_it);
       inputs.notes.push_back(
-          fmt::format("the profile of {} says nothing of the exit '{}', so plans do not count that requests leave there: "
-                      "measure again with `tideline profile`",
+          fmt::format("the profile of {} has no data for the exit '{}', so plans ignore requests that take it: measure again "
+                      "with `tideline profile`",
                       printable((*unaware)->host), printable(exit->output)));
     }
   }
@@ -100,10 +100,9 @@ void note_gates(const std::vector<GateSection>& gates, PlanInputs& inputs) {
 void note_missing(const std::string& exit, PlanInputs& inputs) {
   for (const auto& profile : inputs.profiles)
     if (std::none_of(profile->exits.begin(), profile->exits.end(), [&](const auto& known) { return known.output == exit; }))
-      inputs.notes.push_back(
-          fmt::format("the profile of {} says nothing of the exit '{}', which no plan uses then: measure again "
-                      "with `tideline profile`",
-                      printable(profile->host), printable(exit)));
+      inputs.notes.push_back(fmt::format(
+          "the profile of {} has no data for the exit '{}', so no plan uses it: measure again with `tideline profile`",
+          printable(profile->host), printable(exit)));
 }
 
 // Those that the profile has among its exits.
@@ -161,8 +160,9 @@ Status check_chain(const PlanInputArguments& arguments, const LoadedModel& loade
                              : "are cut differently (shapes, input section or cut width)");
     // The same model differs only in how many boxes its sample had.
     if (chain.model_sha256 != profile->model_sha256)
-      inputs.notes.push_back(fmt::format("the profile ({}, {}) is of the same structure with other weights; its times are used",
-                                         printable(profile->model_name), printable(profile->date)));
+      inputs.notes.push_back(
+          fmt::format("the profile ({}, {}) is for the same architecture with different weights; using its times",
+                      printable(profile->model_name), printable(profile->date)));
     // From here on it is this model's.
     profile->model_sha256 = chain.model_sha256;
     profile->chain_sha256 = chain.sha256;
@@ -264,7 +264,7 @@ Status measure_missing(const Cluster& cluster, const PlanInputArguments& argumen
   }
   if (arguments.profile_out.empty()) {
     inputs.notes.push_back(
-        "measured on this host just now; keep it with --profile-out FILE and give it with --profile FILE next time");
+        "profiled on this host; to reuse the profile, save it with --profile-out FILE and pass it with --profile FILE");
     return {};
   }
   if (measured.size() > 1)
@@ -280,8 +280,7 @@ Status measure_missing(const Cluster& cluster, const PlanInputArguments& argumen
 void note_prediction(PlanInputs& inputs, const Profile& profile, const std::string& file) {
   if (!profile.prediction) return;
   inputs.notes.push_back(
-      fmt::format("{}: the times of {} on {} are predicted ({}), not measured: half of such are within {:.0f} %, nine of "
-                  "ten within {:.0f} %",
+      fmt::format("{}: the times of {} on {} are predicted ({}), not measured: typical error {:.0f} % (median), {:.0f} % (p90)",
                   printable(file, 400), printable(profile.model_name), printable(profile.host), printable(profile.prediction->by),
                   100 * profile.prediction->expected_error, 100 * profile.prediction->expected_error_p90));
 }
@@ -335,7 +334,7 @@ Result<PlanInputs> load_plan_inputs(const Cluster& cluster, const PlanInputArgum
   std::optional<LoadedModel> own;
   if (!is_complete()) {
     if (model == nullptr && arguments.model.model.empty())
-      return Error{ErrorCode::kInvalidArgument, "name the MODEL to measure, or give a --profile for every node"};
+      return Error{ErrorCode::kInvalidArgument, "give the MODEL to profile, or a --profile for every node"};
     if (model == nullptr) {
       TIDELINE_TRY(own, load_as_profiled(arguments.model, inputs, control));
       model = &*own;
@@ -388,8 +387,8 @@ void use_measured_power(Cluster& cluster, PlanInputs& inputs) {
                        .receive_w = measured->idle_w,
                        .idle_w = measured->idle_w};
     inputs.notes.push_back(
-        fmt::format("power of {} is the profile's, measured by {}: {:.2f} W computing, {:.2f} W idle and on links; "
-                    "give it `power` in the cluster file to say otherwise",
+        fmt::format("power of {} comes from the profile, measured by {}: {:.2f} W computing, {:.2f} W idle and transferring; set "
+                    "`power` in the cluster file to override it",
                     node.name, printable(measured->method), node.power->compute_w, measured->idle_w));
   }
 }

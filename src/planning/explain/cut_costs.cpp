@@ -56,13 +56,13 @@ Result<std::vector<MovedCut>> cut_costs(const CostInput& cost, const Plan& plan)
 
 report::BarChart cuts_chart(const Cluster& cluster, const MovedCut& cut, std::string_view marked) {
   report::BarChart chart{.title = fmt::format("Each cut between {} and {}", cut.from, cut.to),
-                         .subtitle = fmt::format("where the time of a request would go; * is {}", marked),
+                         .subtitle = fmt::format("predicted latency breakdown; * is {}", marked),
                          .stacked = true,
                          .x_label = "the last block before the cut",
                          .y = {.label = "latency (ms)", .min = 0},
                          .width = 1280};
   chart.values_shown = cut.costs.size() <= 20;
-  if (cut.left_out > 0) chart.note = fmt::format("{} cuts that take longer are left out", cut.left_out);
+  if (cut.left_out > 0) chart.note = fmt::format("{} slower cuts are not shown", cut.left_out);
   for (const CutCost& one : cut.costs) {
     const std::size_t category = chart.categories.size();
     chart.categories.push_back(fmt::format("{}{}", one.is_chosen ? "* " : "", one.after));
@@ -81,7 +81,7 @@ report::Table cuts_table(const MovedCut& cut) {
   report::Table table({{"", "mark", report::Table::kLeft},
                        {"block", "block"},
                        {"name", "name", report::Table::kLeft},
-                       {"crosses the cut", "bytes"},
+                       {"bytes at the cut", "bytes"},
                        {"latency", "latency_ms"},
                        {"compute", "compute_ms"},
                        {"transfer", "transfer_ms"},
@@ -98,7 +98,7 @@ report::Table cuts_table(const MovedCut& cut) {
                time(one.estimate.compute),
                time(one.estimate.transfer),
                one.estimate.infeasible.empty() ? "" : "not possible: " + one.estimate.infeasible});
-  if (left_out > 0) table.add_note(fmt::format("{} more take longer", left_out));
+  if (left_out > 0) table.add_note(fmt::format("{} slower cuts are not shown", left_out));
   return table;
 }
 

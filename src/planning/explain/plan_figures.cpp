@@ -160,8 +160,8 @@ report::SiteFigure site_figure(const Cluster& cluster, const Profile& of_model, 
   const auto of_exit = plan.exit && !of_model.exit ? at_exit(of_model, *plan.exit) : Result<Profile>(of_model);
   const Profile& profile = of_exit ? *of_exit : of_model;
   report::SiteFigure figure = site_frame(cluster);
-  figure.title = fmt::format("{}: {} for a request", profile.model_name, format_millis(estimate.latency));
-  figure.subtitle = fmt::format("{} computing, {} on the way; planned by {}", format_millis(estimate.compute),
+  figure.title = fmt::format("{}: {} per request", profile.model_name, format_millis(estimate.latency));
+  figure.subtitle = fmt::format("{} compute, {} transfer; planned by {}", format_millis(estimate.compute),
                                 format_millis(estimate.transfer), plan.planner);
   for (const std::string& name : plan.route)
     if (const std::size_t node = node_index(cluster, name); node < cluster.nodes.size()) figure.nodes[node].carries = true;
@@ -177,8 +177,8 @@ report::SiteFigure site_figure(const Cluster& cluster, const Profile& of_model, 
 report::SiteFigure site_figure(const Table& table, const TableWalk& walk) {
   const Bill bill = bill_of(table, walk);
   report::SiteFigure figure = frame_of(names_of(table), table.source);
-  figure.title = fmt::format("{} for a request", format_millis(Millis{bill.latency_ms()}));
-  figure.subtitle = "what runs where, and what the links carry";
+  figure.title = fmt::format("{} per request", format_millis(Millis{bill.latency_ms()}));
+  figure.subtitle = "placement and link traffic";
   for (const std::uint32_t device : walk.route) figure.nodes[device].carries = true;
   const std::vector<std::uint32_t> steps = steps_of(table, walk.exit);
   for (std::size_t i = 0; i < walk.devices.size();) {
@@ -222,8 +222,8 @@ Shares energy_shares(const Table& table, const TableWalk& walk) { return energy_
 
 report::BarsFigure bars_figure(Objective objective, std::vector<BarOf> bars) {
   const bool is_energy = objective == Objective::kEnergy;
-  report::BarsFigure figure{.title = is_energy ? "Where the energy goes" : "Where the time goes",
-                            .subtitle = "of one request, for each candidate; * is the plan that was chosen",
+  report::BarsFigure figure{.title = is_energy ? "Energy breakdown" : "Latency breakdown",
+                            .subtitle = "per request, for each candidate; * is the chosen plan",
                             .unit = is_energy ? "mJ" : "ms"};
   std::stable_sort(bars.begin(), bars.end(),
                    [](const BarOf& left, const BarOf& right) { return left.shares.sum() < right.shares.sum(); });

@@ -22,7 +22,7 @@ std::string by_way_of(const Cluster& cluster, const Plan& plan) {
     if (plan.route[at] == plan.route[0] || std::any_of(plan.segments.begin(), plan.segments.end(), computes)) continue;
     if (std::find(names.begin(), names.end(), plan.route[at]) == names.end()) names.push_back(plan.route[at]);
   }
-  return names.empty() ? "" : fmt::format(" by {}", fmt::join(names, ", "));
+  return names.empty() ? "" : fmt::format(" via {}", fmt::join(names, ", "));
 }
 
 // In which codec the move from there is.
@@ -82,13 +82,13 @@ std::string verdict_within(const PlanAnswer& answer) {
   if (const Candidate* better = better_than_chosen(answer))
     text = fmt::format("Not the best plan: {} has a better {}{}.", better->name, objective, within);
   else if (answer.splits())
-    text = fmt::format("Split: that has the best {}{}.", objective, within);
+    text = fmt::format("Split: this plan has the best {}{}.", objective, within);
   else
     text = fmt::format("Do not split: everything on {} has the best {}{}.", answer.plan.segments[0].node, objective, within);
   if (const Tied tied = tied_with(answer); !tied.names.empty())
     text += fmt::format("\n{} as good: {}.", tied.is_about ? "About" : "Just", tied.names);
   if (answer.plan.exit)
-    text += fmt::format("\nThe request leaves early, by the exit {}: accuracy {:.3g}, the whole model's is {:.3g}.",
+    text += fmt::format("\nRequests take the early exit {}: accuracy {:.3g}, against {:.3g} for the whole model.",
                         *answer.plan.exit, answer.estimate.accuracy, answer.profile().accuracy);
   return text;
 }
@@ -133,7 +133,7 @@ void name_plan(const PlanAnswer& answer, Candidate& candidate) {
   const Plan& plan = candidate.plan;
   const Profile profile = answer.profile_of(plan);
   if (candidate.kind == Kind::kRoute)
-    candidate.name = fmt::format("the way {}", fmt::join(candidate.via, " > "));
+    candidate.name = fmt::format("the route {}", fmt::join(candidate.via, " > "));
   else
     candidate.name = candidate.kind == Kind::kNative ? "everything on " + plan.segments[0].node : "the best split";
   // Along the route: the input, what crosses a cut, and the answer where another node than the source wants it.
@@ -150,7 +150,7 @@ void name_plan(const PlanAnswer& answer, Candidate& candidate) {
   }
   const PlanSegment& last = plan.segments.back();
   if (plan.result_to.is_node() && plan.result_to.place != last.node)
-    sent.push_back(fmt::format("the answer ({}){}", format_bytes(profile.cuts.back().bytes), in_codec(plan, last.at)));
+    sent.push_back(fmt::format("the result ({}){}", format_bytes(profile.cuts.back().bytes), in_codec(plan, last.at)));
   candidate.where += by_way_of(answer.cluster, plan) + (plan.exit ? fmt::format(" up to exit {}", *plan.exit) : "");
   candidate.sends = sent.empty() ? "sends nothing" : fmt::format("sends {}", fmt::join(sent, ", "));
 }
@@ -187,17 +187,16 @@ std::string verdict_of(const PlanAnswer& answer) {
     return format_value(objective, std::abs(other.values.of(objective) - answer.values.of(objective)));
   };
   const Tied tied = tied_with(answer);
-  const std::string as_good =
-      tied.names + (is_of_walks     ? " would be as good"
-                    : tied.is_about ? " would take about as long: requests differ by more among themselves"
-                                    : " would take as long");
+  const std::string as_good = tied.names + (is_of_walks     ? " would be as good"
+                                            : tied.is_about ? " would take about as long (within the measurement noise)"
+                                                            : " would take as long");
   const Candidate* better = is_of_walks ? nullptr : better_than_chosen(answer);
   if (better != nullptr) return fmt::format("Not the best plan: {} would be {} faster.", better->name, difference(*better));
   if (!answer.splits()) {
     const std::string node =
         answer.plan.segments[0].node + (answer.plan.exit && is_of_walks ? fmt::format(" (exit {})", *answer.plan.exit) : "");
     if (!tied.names.empty())
-      return fmt::format("Do not split: everything on {} is as {} as anything; {}.", node, is_of_walks ? "good" : "fast",
+      return fmt::format("Do not split: everything on {} is as {} as any other plan; {}.", node, is_of_walks ? "good" : "fast",
                          as_good);
     const Candidate* split = best_of(answer, Kind::kSplit);
     if (split == nullptr) return fmt::format("Do not split: everything on {} is best.", node);
@@ -208,7 +207,7 @@ std::string verdict_of(const PlanAnswer& answer) {
   if (native == nullptr)
     return fmt::format("Split: no {} can run everything{}.", is_of_walks ? "device" : "node",
                        answer.question.limits.any() ? " within the limits" : "");
-  if (native->is_tie) return fmt::format("Split, or do not: {}.", as_good);
+  if (native->is_tie) return fmt::format("Splitting is optional: {}.", as_good);
   return fmt::format("Split: {} {} than {}.", difference(*native), is_of_walks ? "better" : "faster", native->name);
 }
 
@@ -216,7 +215,7 @@ std::string leaving_text(const Estimate& estimate) {
   if (!estimate.to_the_end) return "";
   std::vector<std::string> parts;
   for (const GateEstimate& gate : estimate.gates)
-    parts.push_back(fmt::format("{:.3g} % leave at {} ({}) after {}", 100 * gate.share, printable(gate.exit), gate.node,
+    parts.push_back(fmt::format("{:.3g} % exit at {} ({}) after {}", 100 * gate.share, printable(gate.exit), gate.node,
                                 format_millis(gate.latency)));
   return fmt::format("{}; the others take {}", fmt::join(parts, ", "), format_millis(Millis{estimate.to_the_end->latency_ms()}));
 }
@@ -233,7 +232,7 @@ std::vector<std::string> changes_of(const PlanAnswer& answer) {
       lines.push_back(fmt::format("{}: no change of one link, node or limit would make it win", candidate.name));
   }
   if (!answer.what_if->is_complete)
-    lines.emplace_back("not all was looked for, which would take long; `tideline sweep --vary` does it for one number");
+    lines.emplace_back("the search was cut short; `tideline sweep --vary` explores one parameter fully");
   return lines;
 }
 
@@ -244,10 +243,10 @@ std::vector<std::string> compared_lines(const PlanAnswer& answer) {
   for (std::size_t i = 0; i < answer.given.size(); ++i) {
     const Candidate& one = answer.given[i];
     const double own = one.values.of(objective);
-    const std::string difference =
-        format_value(objective, own) == format_value(objective, ours)
-            ? "as good as the answer"
-            : fmt::format("{} {} than the answer", format_value(objective, std::abs(own - ours)), own > ours ? "more" : "less");
+    const std::string difference = format_value(objective, own) == format_value(objective, ours)
+                                       ? "as good as the chosen plan"
+                                       : fmt::format("{} {} than the chosen plan", format_value(objective, std::abs(own - ours)),
+                                                     own > ours ? "more" : "less");
     const std::string where = description_of(one);
     lines.push_back(fmt::format("{}: {} {}, {}{}{}", printable(answer.given_files[i], 200), to_string(objective),
                                 format_value(objective, own), difference, where.empty() ? "" : fmt::format(" ({})", where),
@@ -270,7 +269,7 @@ std::string slower_text(const PlanAnswer& answer) {
   if (answer.slower.empty()) return "";
   return fmt::format("This host is now {:.2g} times slower than in its profile; {}.", answer.slower[0].factor,
                      answer.correction          ? describe(*answer.correction)
-                     : answer.none_keeps_limits ? "with these times no plan keeps the limits"
+                     : answer.none_keeps_limits ? "with these times no plan meets the limits"
                                                 : "the best plan is the same");
 }
 

@@ -26,7 +26,7 @@ Result<std::vector<double>> vary_values(const VaryOptions& options) {
   const ParameterRange& range = options.range;
   if (options.points < 2 || options.points > limits::kSweepPointsMax)
     return Error{ErrorCode::kInvalidArgument, fmt::format("--points must be 2 to {}", limits::kSweepPointsMax)};
-  if (!(range.from < range.to)) return Error{ErrorCode::kInvalidArgument, "a sweep goes from a value to a higher one"};
+  if (!(range.from < range.to)) return Error{ErrorCode::kInvalidArgument, "the end of a sweep must be above its start"};
   const bool is_log = options.is_sweep || is_logarithmic(range);
   std::vector<double> values;
   for (int i = 0; i < options.points; ++i) {
@@ -201,16 +201,16 @@ std::string greatest_gain(const Variation& variation) {
 
 std::string summary_of(const Variation& variation) {
   if (variation.is_sweep) return greatest_gain(variation);
-  if (variation.nominal_plan.empty()) return "No plan keeps the limits as they are now.";
+  if (variation.nominal_plan.empty()) return "No plan meets the current limits.";
   const std::string now = variation.now ? format_value(variation.parameter, *variation.now) : "no such limit";
-  const std::string plan = fmt::format("The plan of now ({}: {})", now, variation.nominal_plan);
+  const std::string plan = fmt::format("The current plan ({}: {})", now, variation.nominal_plan);
   const auto broken = std::count_if(variation.points.begin(), variation.points.end(), [](const VariationPoint& point) {
     return std::isfinite(point.best) && !std::isfinite(point.nominal);
   });
   const std::string breaks =
-      broken > 0 ? fmt::format(" It breaks a limit at {} of {} values.", broken, variation.points.size()) : "";
+      broken > 0 ? fmt::format(" It exceeds a limit at {} of {} values.", broken, variation.points.size()) : "";
   const VariationPoint* worst = worst_point(variation);
-  if (worst == nullptr) return plan + " stays the best wherever it is possible." + breaks;
+  if (worst == nullptr) return plan + " stays the best wherever it is feasible." + breaks;
   return fmt::format("{} costs most at {}: {} instead of {} ({:.2f} times).{}", plan,
                      format_value(variation.parameter, worst->at), format_value(variation.objective, worst->nominal),
                      format_value(variation.objective, worst->best), worst->nominal / worst->best, breaks);
@@ -224,7 +224,7 @@ report::Table variation_table(const Variation& variation) {
                        {"to", "to" + unit},
                        {std::string(to_string(variation.objective)), key + "_from"},
                        {"", key + "_to"},
-                       {is_sweep ? "best single" : "the plan of now", is_sweep ? "best_single_ms" : "nominal_" + key + "_to"},
+                       {is_sweep ? "best single" : "current plan", is_sweep ? "best_single_ms" : "nominal_" + key + "_to"},
                        {is_sweep ? "placement" : "plan", is_sweep ? "placement" : "plan", report::Table::kLeft}});
   const auto at = [&](double value) {
     return report::Table::Cell(format_value(variation.parameter, value), unit_factor(variation.parameter) * value);
@@ -236,7 +236,7 @@ report::Table variation_table(const Variation& variation) {
     const VariationPoint& first = variation.points[stretch.first];
     const VariationPoint& last = variation.points[stretch.last];
     table.add({at(first.at), at(last.at), cost(first.best), cost(last.best), cost(is_sweep ? best_single(last) : last.nominal),
-               first.plan.empty() ? "none keeps the limits" : first.plan});
+               first.plan.empty() ? "no plan meets the limits" : first.plan});
   }
   return table;
 }
@@ -334,7 +334,7 @@ report::SweepFigure variation_figure(const Variation& variation) {
   const bool is_energy = variation.objective == Objective::kEnergy;
   const double scale = is_energy ? 1e3 : 1;
   report::SweepFigure figure{
-      .title = "Where the layers run, against " + (variation.is_sweep ? "bandwidth" : variation.name()),
+      .title = "Placement by " + (variation.is_sweep ? "bandwidth" : variation.name()),
       .subtitle = summary_of(variation),
       .devices = variation.names.nodes,
       .layers = variation.layers,

@@ -145,6 +145,14 @@ Status read_codec(YamlMap& map, FleetTask& task) {
   return {};
 }
 
+// The list of sinks, under either of its keys.
+Result<YamlNode> sinks_node(YamlMap& map) {
+  const YamlNode events = map.optional("events");
+  const YamlNode answers = map.optional("answers");
+  if (events.present() && answers.present()) return events.error("`events` is another name for `answers`: give only one");
+  return events.present() ? events : answers;
+}
+
 Result<std::vector<answers::AnswerSink>> read_answers(const YamlNode& yaml) {
   TIDELINE_TRY(const std::vector<YamlNode> list, yaml.list());
   if (list.size() > limits::kAnswerSinksMax)
@@ -250,7 +258,8 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   if (const YamlNode devices = map.optional("devices"); devices.present())
     TIDELINE_CHECK_OK(read_devices(devices, fleet.cluster, task));
   task.answers = fleet.answers;
-  if (const YamlNode answers = map.optional("answers"); answers.present()) {
+  TIDELINE_TRY(const YamlNode answers, sinks_node(map));
+  if (answers.present()) {
     TIDELINE_TRY(task.answers, read_answers(answers));
   }
   return task;
@@ -368,7 +377,7 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   const YamlNode policy = map.optional("policy");
   const YamlNode kind = map.optional("model");
   const YamlNode arrivals = map.optional("arrivals");
-  const YamlNode answers = map.optional("answers");
+  TIDELINE_TRY(const YamlNode answers, sinks_node(map));
   TIDELINE_CHECK_OK(map.finish());
   Fleet fleet;
   TIDELINE_TRY(fleet.cluster_file, cluster.text());
@@ -413,7 +422,7 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
   for (const FleetTask& task : tasks)
     for (const answers::AnswerSink& sink : task.answers)
       if (std::find(places.begin(), places.end(), sink) == places.end())
-        return root.error("a submitted task uses the sinks of the fleet file: remove `answers`");
+        return root.error("a submitted task uses the sinks of the fleet file: remove `answers` or `events`");
   // The same holds for what is read here. A camera of a node is for its operator to allow.
   for (FleetTask& task : tasks) {
     if (task.frames.kind == FrameOrigin::Kind::kModel || task.frames.kind == FrameOrigin::Kind::kCamera) continue;

@@ -62,9 +62,9 @@ TEST_F(HttpCameraReading, PngSnapshotsAndOtherVideoBecomeJpegs) {
 TEST_F(HttpCameraReading, SnapshotsThatBecomeUnusableAreAnOutage) {
   const auto camera = open({.address = serve("now", ok("image/jpeg", jpeg_)), .rate_hz = 10, .timeout = 300ms});
   for (const auto& [response, why] : std::vector<std::pair<std::string, std::string>>{
-           {ok("text/html", "<html>log in</html>"), "a page instead of pictures"},
+           {ok("text/html", "<html>log in</html>"), "a web page instead of images"},
            {ok("image/jpeg", ""), "an empty body"},
-           {ok("image/jpeg", jpeg_.substr(0, jpeg_.size() / 2)), "pictures are unusable: damaged JPEG"}}) {
+           {ok("image/jpeg", jpeg_.substr(0, jpeg_.size() / 2)), "frames are unusable: damaged JPEG"}}) {
     (void)camera->take();
     serve("now", ok("image/jpeg", jpeg_));
     ASSERT_EQ(next_size(*camera), "640x427");
@@ -114,7 +114,7 @@ TEST_F(HttpCameraReading, ThePasswordDoesNotFollowARedirectToAnotherServer) {
 }
 
 TEST_F(HttpCameraReading, SilenceIsAnOutage) {
-  EXPECT_TRUE(reports(*open({.address = server_.address + "/silent", .timeout = 200ms}), "has not answered for"));
+  EXPECT_TRUE(reports(*open({.address = server_.address + "/silent", .timeout = 200ms}), "has not responded for"));
 }
 
 TEST_F(HttpCameraReading, AStillPictureIsAReasonToReconnectButNoOutage) {

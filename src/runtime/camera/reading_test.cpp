@@ -42,7 +42,7 @@ TEST(CameraReading, RtspComesBackAfterItsCameraWasGone) {
 
 TEST(CameraReading, RtspWithAPasswordThatNobodySees) {
   const Server server("rtsp_camera.py", {"--user", "me", "--password", "se/cr@t"});
-  EXPECT_THAT(trouble_at(server.address), HasSubstr("wants a user and a password"));
+  EXPECT_THAT(trouble_at(server.address), HasSubstr("requires a user and a password"));
   const std::string refused = trouble_at(server.with("me:wr0ng"));
   EXPECT_THAT(refused, HasSubstr("refuses this user and password"));
   EXPECT_THAT(refused, Not(HasSubstr("wr0ng")));
@@ -97,7 +97,7 @@ TEST(CameraReading, VideoIsDecodedElsewhereAndGoesOnFromAKeyFrameAfterALoss) {
 
 TEST(CameraReading, ACodecThatNothingDecodes) {
   const Server server("rtsp_camera.py", {"--codec", "unknown"});
-  EXPECT_THAT(trouble_at(server.address), HasSubstr("let it send H.264"));
+  EXPECT_THAT(trouble_at(server.address), HasSubstr("set the camera to H.264"));
 }
 
 TEST(CameraReading, HttpGivesSnapshotsAndStreams) {
@@ -113,9 +113,9 @@ TEST(CameraReading, HttpGivesSnapshotsAndStreams) {
     EXPECT_EQ(first->bytes.substr(first->bytes.size() - 5000), bytes.substr(bytes.size() - 5000));
     EXPECT_EQ(next_size(*camera), "640x427");
   }
-  EXPECT_THAT(trouble_at(server.address + "/mjpeg"), HasSubstr("wants a user and a password"));
-  EXPECT_THAT(trouble_at(server.with("me:secret") + "/page"), HasSubstr("a page instead of pictures"));
-  EXPECT_THAT(trouble_at(server.with("me:secret") + "/nothing"), HasSubstr("nothing at this path"));
+  EXPECT_THAT(trouble_at(server.address + "/mjpeg"), HasSubstr("requires a user and a password"));
+  EXPECT_THAT(trouble_at(server.with("me:secret") + "/page"), HasSubstr("a web page instead of images"));
+  EXPECT_THAT(trouble_at(server.with("me:secret") + "/nothing"), HasSubstr("no stream at this path"));
 }
 
 TEST(CameraReading, ADamagedFrameCostsThatFrameOnly) {
@@ -207,8 +207,8 @@ TEST(CameraReading, H265IsReadAndTravelsToo) {
 }
 
 TEST(CameraReading, SaysWhatIsWrongWithAnAddress) {
-  EXPECT_THAT(trouble_at("rtsp://127.0.0.1:1/stream"), HasSubstr("nothing listens there"));
-  EXPECT_THAT(trouble_at("http://camera.invalid/snapshot.jpg"), HasSubstr("no host of this name"));
+  EXPECT_THAT(trouble_at("rtsp://127.0.0.1:1/stream"), HasSubstr("connection refused"));
+  EXPECT_THAT(trouble_at("http://camera.invalid/snapshot.jpg"), HasSubstr("host name not found"));
   for (const auto& [address, what, code] : std::vector<std::tuple<std::string, std::string, ErrorCode>>{
            {"ftp://me:secret@host/a.mp4", "expected rtsp://HOST/PATH", ErrorCode::kInvalidArgument},
            {"", "expected rtsp://HOST/PATH", ErrorCode::kInvalidArgument},

@@ -79,7 +79,7 @@ function update(figure, answer) {
   const key = `${answer.task} ${answer.time_ms}`;
   if (figure.getAttribute('data-newest') === key) return;
   figure.setAttribute('data-newest', key);
-  const image = el('img', { alt: `The picture of ${answer.task}`, class: answer.turned ? '' : 'as-stored' });
+  const image = el('img', { alt: `Latest frame of ${answer.task}`, class: answer.turned ? '' : 'as-stored' });
   const showIt = () => {
     if (figure.getAttribute('data-newest') === key) fill(figure, answer, image);
   };
@@ -98,10 +98,10 @@ function fill(figure, answer, image) {
   figure.querySelector('img')?.replaceWith(image);
   mark(/** @type {SVGSVGElement} */ (figure.querySelector('svg')), answer);
   say(/** @type {Element} */ (figure.querySelector('strong')), answer.task);
-  const at = answer.source === answer.task ? '' : ` at ${answer.source}`;
+  const at = answer.source === answer.task ? '' : ` from ${answer.source}`;
   say(
     /** @type {Element} */ (figure.querySelector('span')),
-    `${at}, ${clock(answer.time_ms, true)}, after ${duration(answer.latency_ms)}`,
+    `${at}, ${clock(answer.time_ms, true)}, latency ${duration(answer.latency_ms)}`,
   );
   const lines = linesOf(answer).map((line) => el('li', {}, line));
   /** @type {Element} */ (figure.querySelector('ul')).replaceChildren(...lines);

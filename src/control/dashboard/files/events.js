@@ -35,11 +35,11 @@ export function showNotes(site) {
   const notes = [];
   for (const [name, node] of Object.entries(site.nodes))
     if (node.silent) {
-      const text = `${name} has been silent since ${clock(node.silent.since_ms)}${fate(site, node.silent.tasks)}.`;
+      const text = `${name} has been unreachable since ${clock(node.silent.since_ms)}${fate(site, node.silent.tasks)}.`;
       notes.push([`node ${name}`, { text, kind: 'bad' }]);
     }
   if (site.state_error)
-    notes.push(['state', { text: `The site's state is not stored: ${plain(site.state_error)}`, kind: 'bad' }]);
+    notes.push(['state', { text: `The coordinator cannot save its state: ${plain(site.state_error)}`, kind: 'bad' }]);
   const sinks = Object.entries(site.sinks ?? {});
   for (const [name, { error }] of sinks.filter(([, sink]) => sink.error).slice(0, 5))
     notes.push([`sink ${name}`, { text: `${name}: ${plain(error ?? '')}`, kind: 'bad' }]);
@@ -61,11 +61,11 @@ export function showNotes(site) {
   }
   for (const [why, names] of [...reasons].slice(0, 5))
     notes.push([why, { text: `${some(names)} ${names.length === 1 ? 'is' : 'are'} ${why}`, kind: 'bad' }]);
-  if (reasons.size > 5) notes.push(['more', { text: `${reasons.size - 5} more reasons stand beside the tasks.`, kind: 'bad' }]);
+  if (reasons.size > 5) notes.push(['more', { text: `${reasons.size - 5} more problems are shown in the task list.`, kind: 'bad' }]);
   if (late.length > 0)
     notes.push(['late', { text: `${some(late)} missed more than 1 % of their requests in the last 5 minutes.`, kind: 'late' }]);
   if (notes.length === 0 && Object.keys(site.tasks).length > 0)
-    notes.push(['good', { text: 'Everything runs, and in time.', kind: 'good' }]);
+    notes.push(['good', { text: 'All tasks are running and on time.', kind: 'good' }]);
   keep(
     byId('notes'),
     notes,

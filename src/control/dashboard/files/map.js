@@ -219,7 +219,7 @@ export function showMap(site, press) {
       set(button, { 'data-name': box.members.length === 1 ? box.name : '', class: box.silent ? 'silent' : undefined });
       say(button.children[0], box.name);
       const full = box.column > 0 && !isNarrow ? `, ${Math.round(100 * box.used)} % busy` : '';
-      const silent = isNarrow ? 'silent' : `silent since ${clock(box.silent ?? 0)}`;
+      const silent = isNarrow ? 'offline' : `offline since ${clock(box.silent ?? 0)}`;
       say(button.children[1], box.silent ? silent : many(box.tasks, 'task') + full);
       /** @type {HTMLElement} */ (button.children[2]).hidden = box.column === 0 || box.silent !== undefined;
       fill(button.children[2], box.used, box.reserved);

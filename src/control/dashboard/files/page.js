@@ -17,8 +17,8 @@ function showSummary(site) {
   const inTime = running.filter(isInTime).length;
   say(byId('site'), site.site);
   document.title = `${site.site} - Tideline`;
-  const scale = site.time_scale ? ` Everything is stretched in time by ${site.time_scale}.` : '';
-  say(byId('summary'), `${running.length} of ${many(tasks.length, 'task')} run, ${inTime} of them in time.${scale}`);
+  const scale = site.time_scale ? ` Time is scaled by ${site.time_scale}.` : '';
+  say(byId('summary'), `${running.length} of ${many(tasks.length, 'task')} run, ${inTime} of them on time.${scale}`);
 }
 
 /** @type {Site | null} */

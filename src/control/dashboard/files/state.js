@@ -109,7 +109,7 @@ export function follow(show, tell) {
     });
     source.addEventListener('error', () => {
       const since = site ? ` since ${new Date(site.time_ms).toLocaleTimeString()}` : '';
-      tell(`No word from the site${since}. What you see is as old; trying again.`);
+      tell(`Disconnected${since}. The data shown is stale; retrying.`);
       // A browser gives up by itself when it hears an error instead of events.
       if (source?.readyState === EventSource.CLOSED) setTimeout(() => !document.hidden && reopen(), 3000);
     });

@@ -125,7 +125,7 @@ function whereOf({ tasks }) {
   const nodes = used.length > 4 ? `${used.length} nodes` : used.join(', ');
   const cuts = oneOrMany(
     running.map(({ task }) =>
-      task.cut === 'the output' ? 'uncut' : task.cut === 'the input' ? 'all behind the gateway' : `cut after ${task.cut}`,
+      task.cut === 'the output' ? 'not split' : task.cut === 'the input' ? 'fully offloaded' : `split after ${task.cut}`,
     ),
   );
   return [...trouble, ...(running.length > 0 ? [`on ${nodes}`, cuts, ...earlyOf(running)] : [])].join('; ');
@@ -198,9 +198,9 @@ function newestOf(task) {
 function latencyOf({ tasks }) {
   const deadline = oneOrMany(tasks.map(({ task }) => duration(task.deadline_ms)));
   const parts = tasks.map(({ task }) => newestOf(task)).filter((part) => part !== undefined);
-  if (parts.length === 0) return `promised ${deadline}`;
+  if (parts.length === 0) return `deadline ${deadline}`;
   const median = Math.max(...parts.map((part) => part[2]));
-  return `${duration(median)}, 99 % in ${duration(Math.max(...parts.map((part) => part[3])))}; promised ${deadline}`;
+  return `${duration(median)}, p99 ${duration(Math.max(...parts.map((part) => part[3])))}; deadline ${deadline}`;
 }
 
 /** @param {Row} row @returns {Element} */

@@ -36,7 +36,7 @@ function makeSlider(kind, label) {
     ask();
   });
   slide.addEventListener('input', ask);
-  const reset = el('button', { type: 'button', 'aria-label': `${label} as it is` }, 'as it is');
+  const reset = el('button', { type: 'button', 'aria-label': `Reset ${label}` }, 'Reset');
   reset.addEventListener('click', () => {
     slide.value = '0';
     ask();
@@ -75,7 +75,7 @@ function wishOf(kind) {
     say(says, `${digits(wish[name])} Mbit/s`);
   } else if (kind === 'nodes') {
     wish[name] = times;
-    say(says, times === 1 ? 'as fast as it is' : `${digits(times)} times as fast`);
+    say(says, times === 1 ? 'current speed' : `${digits(times)} times as fast`);
   } else {
     for (const [task, { rate_hz }] of Object.entries(site.tasks))
       if (task === name || (name.endsWith('-*') && groupOf(task) === name.slice(0, -2))) wish[task] = rate_hz * times;
@@ -107,9 +107,9 @@ async function ask() {
     });
     const answer = await response.json();
     if (response.ok) tell(answer);
-    else if (response.status !== 409) say(byId('verdict'), `The planner says: ${plain(answer.error)}`);
+    else if (response.status !== 409) say(byId('verdict'), `Planning failed: ${plain(answer.error)}`);
   } catch {
-    say(byId('verdict'), 'The planner does not answer.');
+    say(byId('verdict'), 'The planner is not responding.');
   }
   isAsking = false;
   if (isChanged) {
@@ -121,7 +121,7 @@ async function ask() {
 /** @param {WhatIf} answer */
 function tell({ ms, now, then }) {
   const count = Object.keys(then.tasks).length;
-  say(byId('verdict'), `${then.fit} of ${many(count, 'task')} would fit, and ${now.fit} as it is. Planned in ${digits(ms)} ms.`);
+  say(byId('verdict'), `${then.fit} of ${many(count, 'task')} would fit (now: ${now.fit}). Planned in ${digits(ms)} ms.`);
   /** @type {Map<string, string[]>} */
   const differences = new Map();
   for (const [name, after] of Object.entries(then.tasks)) {
@@ -134,7 +134,7 @@ function tell({ ms, now, then }) {
     if (what) differences.set(what, [...(differences.get(what) ?? []), name]);
   }
   const lines = [...differences].map(([what, names]) => `${some(names)} ${what}`);
-  if (lines.length === 0) lines.push('Every task would stay where it is.');
+  if (lines.length === 0) lines.push('No task would move.');
   if (lines.length > kDifferencesShown)
     lines.splice(kDifferencesShown, Infinity, `and ${lines.length - kDifferencesShown} more differences`);
   keep(
@@ -147,7 +147,7 @@ function tell({ ms, now, then }) {
 /** @param {Fits} task @returns {string} */
 function placeOf({ cut, nodes }) {
   const where = nodes.join(' and ');
-  return cut === 'the output' || cut === 'the input' ? `all on ${where}` : `cut after ${cut} (${where})`;
+  return cut === 'the output' || cut === 'the input' ? `all on ${where}` : `split after ${cut} (${where})`;
 }
 
 /** @param {Site} now */

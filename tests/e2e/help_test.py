@@ -1,0 +1,98 @@
+"""The groups of --help, the aliases of released names, and the generated command reference."""
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+SOURCE = pathlib.Path(__file__).resolve().parents[2]
+BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+# Command, current name, released name.
+OPTION_ALIASES = [
+    ("run", "--events", "--answers"),
+    ("local run", "--events", "--answers"),
+    ("multiview", "--events", "--answers"),
+    ("multiview", "--device-timeout", "--patience"),
+    ("together", "--device-timeout", "--patience"),
+    ("node", "--results", "--answers"),
+    ("node", "--results-bytes", "--answers-bytes"),
+    ("fleet up", "--dashboard", "--page"),
+    ("fleet up", "--dashboard-url", "--page-url"),
+    ("local fleet", "--dashboard", "--page"),
+]
+
+
+class Help(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.folder)
+
+    def tideline(self, arguments, exit_code=0):
+        done = subprocess.run([BINARY, *arguments.split()], cwd=self.folder, capture_output=True, text=True, timeout=120,
+                              check=False)
+        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
+        return done.stdout if exit_code == 0 else done.stderr
+
+    def completed(self, line):
+        words = line.split(" ")
+        script = (f"{self.tideline('completion bash')}\nCOMP_WORDS=(tideline {' '.join(map(repr, words))})\n"
+                  f'COMP_CWORD={len(words)}\n_tideline\necho "${{COMPREPLY[@]}}"')
+        return subprocess.run(["bash"], input=script, capture_output=True, text=True, timeout=120, check=True).stdout.split()
+
+    def test_the_command_reference_is_current(self):
+        page = (SOURCE / "docs/reference/commands.md").read_text(encoding="utf-8")
+        self.assertTrue(page == self.tideline("manual --markdown"), "docs/reference/commands.md is stale; rewrite it with\n"
+                        "  build/release/bin/tideline manual --markdown > docs/reference/commands.md")
+
+    def test_every_command_is_in_a_group(self):
+        sections = re.findall(r"^([A-Z][a-z ]+):\n((?:  .*\n)+)", self.tideline("--help"), re.M)
+        groups = {title: re.findall(r"^  ([a-z]+)", body, re.M) for title, body in sections if title != "Options"}
+        self.assertEqual(list(groups), ["Get started", "Operate", "Models", "Several devices", "Analyse", "Research", "Shell"])
+        self.assertEqual(groups["Get started"], ["init", "plan", "run", "local"])
+        self.assertEqual({name for names in groups.values() for name in names} | {"together"}, set(self.completed("")))
+        self.assertIn("Subcommands:", self.tideline("fleet --help"))
+
+    def test_both_names_of_an_option_are_one_option(self):
+        manual = self.tideline("manual").replace("\\-", "-")
+        for command, name, released in OPTION_ALIASES:
+            with self.subTest(command=command, name=name):
+                for spelling in (name, released):
+                    self.assertRegex(self.tideline(f"{command} {spelling}", 2), f"^{name}: 1 required")
+                self.assertLessEqual({name, released}, set(self.completed(f"{command} --")))
+                self.assertIn(f"{name}, {released}", manual)
+
+    def test_together_is_multiview(self):
+        self.assertEqual(self.tideline("together --help"), self.tideline("multiview --help"))
+        self.assertIn("Alias: `tideline together`", self.tideline("manual"))
+        self.assertIn("-a together", self.tideline("completion fish"))
+        self.assertIn("did you mean --patience?", self.tideline("together model.onnx --patiense 1s", 2))
+        # The list of devices must leave the last word to the model under either name.
+        for command in ("multiview", "together"):
+            self.assertIn("missing.onnx", self.tideline(f"{command} --data npy:data --devices a b missing.onnx", 3))
+
+    def test_an_unknown_subcommand_is_named(self):
+        self.assertIn("there is no command 'fleet stats'; did you mean 'fleet status'?", self.tideline("fleet stats a.yaml", 2))
+
+    def test_a_fleet_file_takes_events_for_answers(self):
+        shutil.copy(SOURCE / "examples/fleets/home-site.yaml", self.folder)
+
+        def validate(of_fleet, of_task, exit_code=0):
+            task = {"name": "door", "model": "objects", "source": "gateway", "rate": "1/s", "deadline": "1s"}
+            fleet = {"version": 1, "cluster": "home-site.yaml", "models": [{"name": "objects", "file": "objects.onnx"}],
+                     "tasks": [task | of_task]}
+            (self.folder / "fleet.yaml").write_text(json.dumps(fleet | of_fleet), encoding="utf-8")
+            return self.tideline("config validate -o json fleet.yaml", exit_code)
+
+        sinks = [{"post": "https://hooks.example/${TIDELINE_UNSET_HOOK}"}]
+        released = validate({"answers": sinks}, {})
+        self.assertIn("TIDELINE_UNSET_HOOK", released)
+        self.assertEqual(validate({"events": sinks}, {}), released)
+        self.assertEqual(validate({}, {"events": sinks}), validate({}, {"answers": sinks}))
+        self.assertIn("give only one", validate({"events": sinks, "answers": sinks}, {}, 3))
+
+
+if __name__ == "__main__":
+    unittest.main()
