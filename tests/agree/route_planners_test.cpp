@@ -131,7 +131,7 @@ TEST_P(RouteAgrees, WithTheReferee) {
     }
     back += comes_back(referee->plan) ? 1 : 0;
     const double slack = 1e-9 * (1 + referee->estimate.latency.count());
-    if (route->stats.note.find("come home") != std::string::npos) {
+    if (route->stats.note.find("return to the source") != std::string::npos) {
       ++restricted;
       ASSERT_GE(route->estimate.latency.count(), referee->estimate.latency.count() - slack) << "round " << round;
       continue;
@@ -207,7 +207,7 @@ TEST_P(RouteAgrees, WithTheRefereeWhereTheAnswerIsWantedElsewhere) {
     if ((!referee && referee.error().code == ErrorCode::kUnsupported) || (referee && !referee->stats.note.empty())) continue;
     if (!route && route.error().code == ErrorCode::kUnsupported) continue;
     ASSERT_EQ(referee.has_value(), route.has_value()) << "round " << round << ": " << (route ? "" : route.error().message);
-    if (!referee || route->stats.note.find("come home") != std::string::npos) continue;
+    if (!referee || route->stats.note.find("return to the source") != std::string::npos) continue;
     ++compared;
     const double slack = 1e-9 * (1 + referee->estimate.latency.count());
     ASSERT_NEAR(route->estimate.latency.count(), referee->estimate.latency.count(), slack) << "round " << round;
@@ -256,7 +256,7 @@ TEST(RoutePlanners, BestSplitAndBestPairs) {
     }
     ++found;
     ASSERT_GT(split->plan.segments.size(), 1u);
-    if (split->stats.note.find("come home") == std::string::npos) {
+    if (split->stats.note.find("return to the source") == std::string::npos) {
       ASSERT_LE(split->estimate.latency.count(), best_pair + 1e-9 * (1 + best_pair)) << "round " << round;
     }
   }

@@ -330,7 +330,8 @@ TEST_F(Cameras, WhatCannotBeReadIsSaidAtOnce) {
         .err;
   };
   EXPECT_THAT(refusal("none.mp4"), HasSubstr("task 'door': [camera] there is no video file"));
-  EXPECT_THAT(refusal("\"rtsp://a:${TIDELINE_TEST_NONE}@192.0.2.30/\""), HasSubstr("the environment has no TIDELINE_TEST_NONE"));
+  EXPECT_THAT(refusal("\"rtsp://a:${TIDELINE_TEST_NONE}@192.0.2.30/\""),
+              HasSubstr("an address uses the environment variable TIDELINE_TEST_NONE"));
 }
 
 TEST_F(Cameras, RunAnswersForACameraAndAVideo) {

@@ -41,7 +41,7 @@ class ConfigValidate(unittest.TestCase):
             self.assertEqual(result["kind"], "fleet")
             self.assertEqual(result["config"]["tasks"][0]["frames"], "RTSP://192.0.2.30/${TOKEN}")
             self.assertEqual(len(result["notes"]), 1)
-            self.assertIn("the environment has no HOOK", result["notes"][0])
+            self.assertIn("an address uses the environment variable HOOK", result["notes"][0])
 
     def test_a_wrong_fleet_names_the_key_and_no_password(self):
         wrong = FLEET | {"answers": ["mqtt://me:s3cr3t@192.0.2.7"]}

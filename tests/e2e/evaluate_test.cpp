@@ -130,7 +130,7 @@ TEST_F(Evaluate, RefusesWhatDoesNotFit) {
   const std::vector<float> zeros(20);
   const TensorSpec wide{"", DType::kFloat32, {5, 4}}, labels{"", DType::kInt64, {5}};
   write("y.npy", *write_npy({&labels, std::as_bytes(std::span(four_classes))}));
-  refused(path("m.onnx") + " --data npy:" + path("."), "label 3 is none of the model's 3 classes");
+  refused(path("m.onnx") + " --data npy:" + path("."), "label 3 is not one of the model's 3 classes");
   write("x.npy", *write_npy({&wide, std::as_bytes(std::span(zeros))}));
   refused(path("m.onnx") + " --data npy:" + path("."), "do not fit a model that takes float32[3]");
   EXPECT_EQ(run("evaluate " + path("m.onnx")).exit_code, 2);

@@ -132,7 +132,7 @@ TEST_F(ExitsCli, AnExitSplitOverTwoNodesRunsAndIsVerified) {
   write("other.yaml", "accuracy: 0.75\nexits: [{output: exit1, accuracy: 0.5}]\n");
   const Outcome other = run(local + path("model.onnx") + " --config " + path("other.yaml") + rest);
   EXPECT_EQ(other.exit_code, 3);
-  EXPECT_THAT(other.err, HasSubstr("leaves by the exit 'exit2', but the exits of model.yaml are: exit1"));
+  EXPECT_THAT(other.err, HasSubstr("takes the exit 'exit2', but the exits of model.yaml are: exit1"));
 }
 
 TEST_F(ExitsCli, AnExitIsChosenByNameWithoutAPlanFile) {

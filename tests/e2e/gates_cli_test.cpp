@@ -418,12 +418,12 @@ TEST_F(GatesCli, OneSentenceSaysWhatIsWrong) {
     EXPECT_EQ(std::count(outcome.err.begin(), outcome.err.end(), '\n'), 1) << outcome.err;
   };
   const std::string input = "input: {size: [32, 32]}\n";
-  refused(input + "gates: [{exit: exit1, entropy: 1.5}]\n", "a threshold is 0 to 1, found 1.5");
+  refused(input + "gates: [{exit: exit1, entropy: 1.5}]\n", "a threshold must be 0 to 1, found 1.5");
   refused(input + "gates: [{exit: exit9, entropy: 0.5}]\n", "an exit is 'exit9', but the outputs are: exit1, exit2, prob");
-  refused(input + "gates: [{cache: picture, size: 1000000000}]\n", "a cache has 1 to 1000000 answers");
+  refused(input + "gates: [{cache: picture, size: 1000000000}]\n", "a cache holds 1 to 1000000 results");
   refused(input + "gates: [{cache: features, at: nowhere}]\n", "no such cut; a cache can be placed after: decode, resize");
-  refused(input + "gates: [{cache: features, at: 8}]\n", "leave out --result-to", "--result-to gateway");
-  refused(input + "gates: [{exit: exit1, entropy: 0.5}]\n", "leave out --result-to", "--result-to gateway");
+  refused(input + "gates: [{cache: features, at: 8}]\n", "--result-to, or", "--result-to gateway");
+  refused(input + "gates: [{exit: exit1, entropy: 0.5}]\n", "--result-to, or", "--result-to gateway");
   refused(input + "gates: [{cache: picture}]\n", "leave out --result-to", "--result-to gateway");
 }
 

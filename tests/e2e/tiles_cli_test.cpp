@@ -150,14 +150,14 @@ TEST_F(TilesCli, BadInputIsASentence) {
   EXPECT_THAT(refused("--grid 3"), HasSubstr("--grid takes ROWSxCOLUMNS, each 1 to 64, as in 3x4; found '3'"));
   EXPECT_THAT(refused("--grid 60x60 --last-block 60"), HasSubstr("60 x 60 tiles of a result with"));
   EXPECT_THAT(refused("--last-block 500"), HasSubstr("the last block in tiles must be 0 to"));
-  EXPECT_THAT(refused("--last-block 82"), HasSubstr("'flatten' is float32[1,1024], not one picture of float32 numbers"));
+  EXPECT_THAT(refused("--last-block 82"), HasSubstr("'flatten' is float32[1,1024], not one float32 feature map"));
   EXPECT_THAT(refused("--grid 14x1 --last-block 60 --reuse yes"),
-              HasSubstr("take a coarser grid, an earlier --last-block, or leave --reuse out"));
+              HasSubstr("use a coarser grid, an earlier --last-block, or omit --reuse"));
   EXPECT_THAT(refused("--nodes nobody"), HasSubstr("nobody"));
   EXPECT_THAT(refused("--strips --nodes nobody"), HasSubstr("nobody"));
   EXPECT_THAT(refused("--strips --grid 2x2"), HasSubstr("--grid does not apply to --strips"));
   EXPECT_THAT(refused("--strips --last-block 500"), HasSubstr("the last block in strips must be 0 to"));
-  EXPECT_THAT(refused("--strips --last-block 82"), HasSubstr("'flatten' is float32[1,1024], not one picture of float32 numbers"));
+  EXPECT_THAT(refused("--strips --last-block 82"), HasSubstr("'flatten' is float32[1,1024], not one float32 feature map"));
   EXPECT_THAT(run("tiles " + path("model.onnx") + " --strips").err,
               HasSubstr("--strips runs on nodes: name them with --cluster FILE"));
   ASSERT_EQ(run("zoo lenet5 -o " + path("digits.onnx")).exit_code, 0);

@@ -131,8 +131,8 @@ TEST_F(TrainCluster, WorkersReadNothingOutsideTheirFolder) {
   if (HasFailure()) return;
   for (const auto& [data, why] : {std::pair{"npy:../secret", "are outside the data folder"},
                                   {"npy:/etc", "are outside the data folder"},
-                                  {"npy:folder", "leads out of this worker's folder"},
-                                  {"npy:files", "leads out of this worker's folder"}}) {
+                                  {"npy:folder", "is outside this worker's data folder"},
+                                  {"npy:files", "is outside this worker's data folder"}}) {
     SCOPED_TRACE(data);
     const Outcome outcome =
         run("train " + job_of("job.yaml", data, "[gw1]", 2) + " --cluster " + cluster() + " --out " + path("out"));

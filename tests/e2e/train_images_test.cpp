@@ -68,7 +68,7 @@ TEST_F(TrainPictures, SitesWithOtherFoldersLearnTheSameClasses) {
   write("site/1/grey/1.jpg", "x");
   const Outcome many = run("train " + job("") + " --out " + path("out"));
   EXPECT_EQ(many.exit_code, 3);
-  EXPECT_THAT(many.err, HasSubstr("has 3 classes, and the folders of pictures are 4: blue, green, grey, red"));
+  EXPECT_THAT(many.err, HasSubstr("has 3 classes, but there are 4 image folders: blue, green, grey, red"));
 }
 
 }  // namespace

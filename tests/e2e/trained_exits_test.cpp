@@ -131,7 +131,7 @@ TEST_F(TrainedExits, SlipsAreOneSentence) {
     EXPECT_THAT(outcome.err, HasSubstr(what));
     EXPECT_EQ(std::count(outcome.err.begin(), outcome.err.end(), '\n'), 1) << outcome.err;
   };
-  says("train " + file + " --add-exit nowhere --out " + path("out"), "no cut 'nowhere'; an exit may stand behind: ");
+  says("train " + file + " --add-exit nowhere --out " + path("out"), "no cut 'nowhere'; an exit can be added after: ");
   says("train " + file + " --joint 1 --out " + path("out"), "--joint needs --add-exit");
   says("evaluate " + path("m.onnx") + " --data npy:" + path("data") + " --exits", "with --config model.yaml");
   says("evaluate " + path("m.onnx") + " --data npy:" + path("data") + " --svg x.svg", "need --exits");

@@ -95,7 +95,7 @@ Result<Address> parse_address(std::string_view text) {
     if (address.host.size() > limits::kHostBytesMax ||
         !std::all_of(address.host.begin(), address.host.end(), is_host_character) ||
         (looks_numeric(address.host) && !is_ipv4(address.host)))
-      return bad_address(text, "has a host that is no name and no address");
+      return bad_address(text, "has a host that is neither a name nor an address");
   }
   unsigned number = 0;
   const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), number);

@@ -278,14 +278,14 @@ TEST(Yaml, ErrorsNameThePlace) {
   ASSERT_TRUE(nodes);
   auto node = nodes->front().map();
   EXPECT_EQ(node->required("name").text().error().message,
-            "c.yaml:2:5: nodes[0].name: this key is required (expected text); is it 'nmae' here?");
+            "c.yaml:2:5: nodes[0].name: this key is required (expected text); is 'nmae' a misspelling of it?");
   (void)node->optional("tier");
   EXPECT_EQ(node->finish().error().message, "c.yaml:2:11: nodes[0]: unknown key 'nmae'; did you mean 'name'?");
 }
 
 TEST(Yaml, ASlipOfTheHandIsNamed) {
   for (const auto& [text, place, says] : std::vector<std::array<std::string_view, 3>>{
-           {"```yaml\na: 1\n```\n", "c.yaml:1:1: ", "a mark of Markdown"},
+           {"```yaml\na: 1\n```\n", "c.yaml:1:1: ", "found a Markdown code fence"},
            {"a: {b: 1, c: 2\n", "c.yaml:", "the closing '}' is missing"},
            {"a: [1, 2\n", "c.yaml:", "the closing ']' is missing"},
            // Many configurations are JSON, which is YAML.
@@ -322,7 +322,7 @@ TEST(Yaml, ManyKeysAreReadAtOnceAndOneDocumentOnly) {
 TEST(Json, ErrorsNameThePlace) {
   EXPECT_EQ(parse_json("{\"a\": 1,\n \"b\": }", "t.json").error().message, "t.json:2:7: not valid JSON here");
   EXPECT_EQ(parse_json("{\"a\": [1, NaN]}", "t.json").error().message,
-            "t.json:1:11: 'NaN' is no number of JSON: write a finite one");
+            "t.json:1:11: 'NaN' is not a JSON number: write a finite one");
   EXPECT_NE(parse_json("-Infinity", "t.json").error().message.find("'-Infinity' is no number"), std::string::npos);
   EXPECT_FALSE(parse_json("{\"a\":1,\"a\":2}", "t.json"));
   EXPECT_FALSE(parse_json(std::string(100000, '['), "t.json"));

@@ -19,7 +19,7 @@ struct Content {
 };
 
 constexpr std::string_view kZip = "PK\x03\x04";
-constexpr std::string_view kUnpack = "a packed file: unpack it first";
+constexpr std::string_view kUnpack = "a compressed file: unpack it first";
 constexpr std::string_view kPicture = "a picture";
 
 constexpr std::array<Content, 24> kContents{
@@ -33,11 +33,11 @@ constexpr std::array<Content, 24> kContents{
      {257, "ustar"sv, "a tar archive: unpack it first"},
      {0, "\x89PNG\r\n\x1a\n"sv, kPicture},
      {0, "\xff\xd8\xff"sv, kPicture},
-     {0, "GIF8"sv, "a GIF picture: save it as JPEG or PNG"},
-     {8, "WEBPVP8"sv, "a WebP picture: save it as JPEG or PNG"},
-     {4, "ftypavif"sv, "an AVIF picture: save it as JPEG or PNG"},
-     {4, "ftyphei"sv, "a HEIC picture: save it as JPEG or PNG"},
-     {4, "ftypmif1"sv, "a HEIC picture: save it as JPEG or PNG"},
+     {0, "GIF8"sv, "a GIF image: save it as JPEG or PNG"},
+     {8, "WEBPVP8"sv, "a WebP image: save it as JPEG or PNG"},
+     {4, "ftypavif"sv, "an AVIF image: save it as JPEG or PNG"},
+     {4, "ftyphei"sv, "a HEIC image: save it as JPEG or PNG"},
+     {4, "ftypmif1"sv, "a HEIC image: save it as JPEG or PNG"},
      {4, "ftyp"sv, "a video"},
      {0, "%PDF-"sv, "a PDF file"},
      {0, "\x93NUMPY"sv, "a NumPy array"},
@@ -45,8 +45,8 @@ constexpr std::array<Content, 24> kContents{
      {4, "TFL3"sv, "a TensorFlow Lite model: convert it to ONNX"},
      {0, "GGUF"sv, "a GGUF model"},
      {0, "SQLite format 3"sv, "an SQLite database"},
-     {0, "II*\0"sv, "a TIFF picture: save it as JPEG or PNG"},
-     {0, "MM\0*"sv, "a TIFF picture: save it as JPEG or PNG"}}};
+     {0, "II*\0"sv, "a TIFF image: save it as JPEG or PNG"},
+     {0, "MM\0*"sv, "a TIFF image: save it as JPEG or PNG"}}};
 
 bool begins_with_markup(std::string_view bytes) {
   constexpr std::array<std::string_view, 2> kPages{"<!doctype html", "<html"};
@@ -108,7 +108,7 @@ std::string mistaken_for(std::string_view bytes) {
 
 Result<std::string_view> text_of(std::string_view bytes, std::string_view name, std::string& storage) {
   if (const std::string_view what = known_content(bytes); !what.empty())
-    return Error{ErrorCode::kInvalidArgument, fmt::format("{}: this is no text but {}", name, what)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{}: expected a text file, found {}", name, what)};
   constexpr std::string_view kMark = "\xef\xbb\xbf";
   const bool is_little = bytes.starts_with("\xff\xfe") || (bytes.size() >= 2 && bytes[0] != '\0' && bytes[1] == '\0');
   const bool is_big = bytes.starts_with("\xfe\xff") || (bytes.size() >= 2 && bytes[0] == '\0' && bytes[1] != '\0');

@@ -120,12 +120,11 @@ TEST(Yaml, WholeNumbersHaveManyForms) {
 
 TEST(Yaml, MistypedNumbersAreNeverGuessed) {
   const auto why = [](const std::string& text) { return value_in("a: " + text)->number().error().message; };
-  EXPECT_EQ(
-      why("1,5"),
-      "c.yaml:1:4: a: expected a finite number, found '1,5'; write a decimal point, and thousands without a mark: 1.5, 1500");
-  EXPECT_EQ(why("'4'"), "c.yaml:1:4: a: expected a finite number, found '4'; leave the quotes out");
+  EXPECT_EQ(why("1,5"),
+            "c.yaml:1:4: a: expected a finite number, found '1,5'; use a decimal point and no thousands separator: 1.5, 1500");
+  EXPECT_EQ(why("'4'"), "c.yaml:1:4: a: expected a finite number, found '4'; remove the quotes");
   EXPECT_NE(why("50%").find("0.5"), std::string::npos);
-  EXPECT_NE(why("1 000").find("without marks"), std::string::npos);
+  EXPECT_NE(why("1 000").find("without separators"), std::string::npos);
   EXPECT_NE(why("\u22125").find("typographic dash"), std::string::npos);
   EXPECT_EQ(why("\u22125").find("typographic dash"), why("\u22125").rfind("typographic dash")) << "said once";
 }
@@ -162,7 +161,7 @@ TEST(Yaml, AliasesHaveALimit) {
     yaml += "]\n";
   }
   EXPECT_NE(parse_yaml(yaml, "c.yaml").error().message.find("with its aliases"), std::string::npos);
-  EXPECT_NE(parse_yaml("a: &a [*a]\n", "c.yaml").error().message.find("inside of what it names"), std::string::npos);
+  EXPECT_NE(parse_yaml("a: &a [*a]\n", "c.yaml").error().message.find("refers to the value that contains it"), std::string::npos);
   EXPECT_FALSE(parse_yaml("&a a: 1\nb: *a\n", "c.yaml"));
   EXPECT_FALSE(parse_yaml("a: &a x\n*a : 1\n", "c.yaml"));
 }
@@ -170,7 +169,7 @@ TEST(Yaml, AliasesHaveALimit) {
 TEST(Yaml, SaysWhichTypingIsWrong) {
   const auto why = [](std::string_view yaml) { return parse_yaml(yaml, "c.yaml").error().message; };
   EXPECT_EQ(why("a:\n\t- x\n"), "c.yaml:2:2: the line begins with a tab: YAML indents with spaces");
-  EXPECT_NE(why("My cluster\na: 1\n").find("line 1, 'My cluster', is no key with a value"), std::string::npos)
+  EXPECT_NE(why("My cluster\na: 1\n").find("line 1, 'My cluster', is not a key with a value"), std::string::npos)
       << why("My cluster\na: 1\n");
   EXPECT_NE(why("a: \u201cx\u201d\n").find("typographic quote"), std::string::npos);
   EXPECT_NE(why("a:\u00a01\nb: 2\n").find("no-break space"), std::string::npos) << why("a:\u00a01\nb: 2\n");
@@ -178,20 +177,20 @@ TEST(Yaml, SaysWhichTypingIsWrong) {
   const auto list = value_in("a:\n  \u2013 x\n");
   EXPECT_NE(list->list().error().message.find("typographic dash"), std::string::npos) << list->list().error().message;
   auto other_case = parse_yaml("Name: x\n", "c.yaml")->map();
-  EXPECT_NE(other_case->required("name").text().error().message.find("is it 'Name' here?"), std::string::npos);
+  EXPECT_NE(other_case->required("name").text().error().message.find("is 'Name' a misspelling of it?"), std::string::npos);
   EXPECT_NE(other_case->finish().error().message.find("did you mean 'name'?"), std::string::npos);
 }
 
 TEST(Json, SaysWhatIsNoJson) {
   const auto why = [](std::string_view json) { return parse_json(json, "t.json").error().message; };
-  EXPECT_EQ(why("{\"a\": 1,}"), "t.json:1:9: a comma stands before the closing bracket: take it out");
-  EXPECT_EQ(why("[1, 2,\n]"), "t.json:2:1: a comma stands before the closing bracket: take it out");
+  EXPECT_EQ(why("{\"a\": 1,}"), "t.json:1:9: trailing comma before the closing bracket: remove it");
+  EXPECT_EQ(why("[1, 2,\n]"), "t.json:2:1: trailing comma before the closing bracket: remove it");
   for (const char* comment : {"{\"a\": 1 // one\n}", "{\n/* one */ \"a\": 1}", "# one\n{}"})
     EXPECT_NE(why(comment).find("JSON has no comments"), std::string::npos) << why(comment);
   EXPECT_NE(why("{'a': 1}").find("double quotes"), std::string::npos) << why("{'a': 1}");
   EXPECT_NE(why("{\"a\": True}").find("write true"), std::string::npos) << why("{\"a\": True}");
   EXPECT_NE(why("{\"a\": 1\n \"b\": 2}").find("a comma is missing"), std::string::npos) << why("{\"a\": 1\n \"b\": 2}");
-  EXPECT_NE(why("{\"a\": [1, 2").find("is the file whole?"), std::string::npos) << why("{\"a\": [1, 2");
+  EXPECT_NE(why("{\"a\": [1, 2").find("is the file truncated?"), std::string::npos) << why("{\"a\": [1, 2");
   EXPECT_NE(why("{\"a\": 1,5}").find("decimal point"), std::string::npos) << why("{\"a\": 1,5}");
   EXPECT_NE(why("{\u201ca\u201d: 1}").find("typographic quotes"), std::string::npos) << why("{\u201ca\u201d: 1}");
   EXPECT_NE(why("{\"a\":\u00a01}").find("no-break space"), std::string::npos) << why("{\"a\":\u00a01}");
@@ -205,7 +204,7 @@ TEST(Json, WholeNumbersHaveManyForms) {
   EXPECT_EQ(map.integer("a", 0, 10).value(), 4);
   EXPECT_EQ(map.integer("b", 0, 1000).value(), 1000);
   EXPECT_EQ(map.integer("c", 0, 10).error().message, "t.json: c: expected a whole number, found 4.5");
-  EXPECT_EQ(map.integer("d", 0, 10).error().message, "t.json: d: expected a whole number, found \"4\"; leave the quotes out");
+  EXPECT_EQ(map.integer("d", 0, 10).error().message, "t.json: d: expected a whole number, found \"4\"; remove the quotes");
   EXPECT_FALSE(map.integer("e", 0, 10));
   EXPECT_FALSE(whole_number(std::nan("")));
   EXPECT_FALSE(whole_number(1e300));

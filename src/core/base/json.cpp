@@ -32,7 +32,7 @@ std::string slip_in_number(const nlohmann::json& value) {
   if (!value.is_string()) return "";
   const std::string& text = value.get_ref<const std::string&>();
   const bool is_number = !text.empty() && text.find_first_not_of("0123456789.-+eE") == std::string::npos;
-  return is_number ? "; leave the quotes out" : instead_of_number(text);
+  return is_number ? "; remove the quotes" : instead_of_number(text);
 }
 
 // A document takes up to 30 times the bytes of its text, and the library cannot fail cleanly when memory ends: its destructor
@@ -101,30 +101,30 @@ std::string what_is_wrong(std::string_view text, std::size_t at) {
   const std::size_t first = before == std::string_view::npos ? 0 : before + 1;
   const std::string_view word = text.substr(first, text.find_first_of(kEnds, first) - first);
   for (const std::string_view other : {"NaN", "nan", "Infinity", "-Infinity", "inf", "-inf"})
-    if (word == other) return fmt::format("'{}' is no number of JSON: write a finite one", other);
+    if (word == other) return fmt::format("'{}' is not a JSON number: write a finite one", other);
   for (const auto& [other, json] : {std::pair("True", "true"), std::pair("TRUE", "true"), std::pair("False", "false"),
                                     std::pair("FALSE", "false"), std::pair("None", "null")})
-    if (word == other) return fmt::format("'{}' is no word of JSON: write {}", other, json);
-  if (text.find_first_not_of(kBlanks, at) == std::string_view::npos) return "the text ends too early: is the file whole?";
+    if (word == other) return fmt::format("'{}' is not valid JSON: write {}", other, json);
+  if (text.find_first_not_of(kBlanks, at) == std::string_view::npos) return "the text ends too early: is the file truncated?";
   const std::string_view here = text.substr(at);
   // The parser may stop inside of a character or behind it.
   for (std::size_t i : {at, at == 0 ? at : at - 1}) {
     while (i > 0 && (static_cast<unsigned char>(text[i]) & 0xc0) == 0x80) --i;
-    if (utf8_length(text, i) == 0) return "this is no UTF-8: save the file as UTF-8";
+    if (utf8_length(text, i) == 0) return "invalid UTF-8: save the file as UTF-8";
     const std::string odd = odd_typing(text.substr(i, utf8_length(text, i)));
     if (!odd.empty()) return odd.substr(2);
   }
   const std::size_t last = at == 0 ? std::string_view::npos : text.find_last_not_of(kBlanks, at - 1);
   const char previous = last == std::string_view::npos ? '\0' : text[last];
-  if ((here[0] == ']' || here[0] == '}') && previous == ',') return "a comma stands before the closing bracket: take it out";
+  if ((here[0] == ']' || here[0] == '}') && previous == ',') return "trailing comma before the closing bracket: remove it";
   // The parser stops behind the first stroke of a comment.
-  if (word.starts_with("//") || word.starts_with("/*") || here[0] == '#') return "JSON has no comments: take them out";
-  if (here[0] == '\'') return "text stands in double quotes (\") in JSON";
+  if (word.starts_with("//") || word.starts_with("/*") || here[0] == '#') return "JSON has no comments: remove them";
+  if (here[0] == '\'') return "JSON strings need double quotes (\")";
   if (here[0] == '"' && previous != '\0' && std::string_view("{[,:").find(previous) == std::string_view::npos)
     return "a comma is missing before this";
   if (previous == ',' && here[0] >= '0' && here[0] <= '9') return "a number has a decimal point in JSON: 1.5, not 1,5";
   const std::size_t start = text.find_first_of("{[");
-  if (at < start && start != std::string_view::npos) return "text stands before the first bracket: take it out";
+  if (at < start && start != std::string_view::npos) return "unexpected text before the first bracket: remove it";
   return "not valid JSON here";
 }
 
@@ -202,7 +202,7 @@ Result<const nlohmann::json*> JsonMap::find(std::string_view key, std::string_vi
     std::string slip;
     for (const auto& item : json_.items())
       if (std::find(known_.begin(), known_.end(), item.key()) == known_.end() && is_slip_of(item.key(), key))
-        slip = fmt::format("; is it '{}' here?", printable(item.key()));
+        slip = fmt::format("; is '{}' a misspelling of it?", printable(item.key()));
     return error(key, fmt::format("this key is required (expected {}){}", expected, slip));
   }
   return &*found;

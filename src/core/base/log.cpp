@@ -52,7 +52,7 @@ void LogLimit::log(LogLevel level, std::string_view message) {
   const auto left_out = allow(std::chrono::steady_clock::now());
   if (!left_out) return;
   if (*left_out == 0) return tideline::log(level, message);
-  tideline::log(level, fmt::format("{} (and {} more like it)", message, *left_out));
+  tideline::log(level, fmt::format("{} (and {} similar messages)", message, *left_out));
 }
 
 }  // namespace tideline

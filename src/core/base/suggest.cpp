@@ -18,11 +18,11 @@ struct OddCharacter {
   std::string_view remedy;
 };
 
-constexpr std::string_view kDash = "a typographic dash stands here: type -";
-constexpr std::string_view kQuotes = "typographic quotes stand here: type plain ones";
-constexpr std::string_view kSpace = "a no-break space stands here: type a plain one";
-constexpr std::string_view kHidden = "an invisible character stands here: type the text anew";
-constexpr std::string_view kWide = "a full-width character stands here: type the plain one";
+constexpr std::string_view kDash = "found a typographic dash: type -";
+constexpr std::string_view kQuotes = "found typographic quotes: type plain ones";
+constexpr std::string_view kSpace = "found a no-break space: type a plain one";
+constexpr std::string_view kHidden = "found an invisible character: retype the text";
+constexpr std::string_view kWide = "found a full-width character: type the plain one";
 
 constexpr std::array<OddCharacter, 26> kOddCharacters{{
     {"\u00a0", kSpace},  {"\u2007", kSpace},  {"\u202f", kSpace},  {"\u2009", kSpace},  {"\u3000", kSpace},  {"\u2010", kDash},
@@ -78,12 +78,12 @@ std::string instead_of_number(std::string_view text) {
   if (const std::string odd = odd_typing(text); !odd.empty()) return odd;
   const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
   if (text.empty() || !(is_digit(text[0]) || text[0] == '-')) return "";
-  if (text.ends_with('%')) return "; write a share without %, such as 0.5";
+  if (text.ends_with('%')) return "; write a fraction without %, such as 0.5";
   const std::size_t mark = text.find_first_not_of("0123456789-");
   if (mark == std::string_view::npos || mark + 1 == text.size() || !is_digit(text[mark + 1])) return "";
   // 1,5 and 1,500 look alike, so neither is guessed.
-  if (text[mark] == ',') return "; write a decimal point, and thousands without a mark: 1.5, 1500";
-  if (text[mark] == ' ' || text[mark] == '_' || text[mark] == '\'') return "; write the digits without marks between them";
+  if (text[mark] == ',') return "; use a decimal point and no thousands separator: 1.5, 1500";
+  if (text[mark] == ' ' || text[mark] == '_' || text[mark] == '\'') return "; write the digits without separators";
   return "";
 }
 

@@ -176,8 +176,7 @@ Result<Bytes> parse_bytes(std::string_view text) {
   const auto factor = size_unit(parts.second);
   if (!factor) return no_unit(text, "a size in bytes", "B, kB, MB, GB, TB, KiB, MiB, GiB");
   const double bytes = parts.first * *factor;
-  if (bytes > 9e18)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[units] '{}' is larger than this program can count", text)};
+  if (bytes > 9e18) return Error{ErrorCode::kInvalidArgument, fmt::format("[units] '{}' is too large", text)};
   return static_cast<Bytes>(std::llround(bytes));
 }
 

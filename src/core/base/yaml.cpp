@@ -50,7 +50,7 @@ std::string_view line_of(std::string_view text, int number) {
 std::string syntax_error(std::string_view text, int number, const std::string& message) {
   const std::string_view line = line_of(text, number);
   const std::string_view indent = line.substr(0, line.find_first_not_of(" \t"));
-  if (line.substr(indent.size()).starts_with("```")) return "a mark of Markdown (```) stands here: take that line out";
+  if (line.substr(indent.size()).starts_with("```")) return "found a Markdown code fence (```): remove that line";
   if (indent.find('\t') != std::string_view::npos) return "the line begins with a tab: YAML indents with spaces";
   if (std::string odd = odd_typing(line); !odd.empty()) return message + odd;
   if (message.ends_with("flow not found") && line.find("${") != std::string_view::npos)
@@ -61,7 +61,7 @@ std::string syntax_error(std::string_view text, int number, const std::string& m
     if (start == std::string_view::npos || before[start] == '#') continue;
     if (std::string odd = odd_typing(before); !odd.empty()) return fmt::format("{}; on line {}{}", message, above, odd.substr(1));
     if (before.find(':') == std::string_view::npos && std::isalnum(static_cast<unsigned char>(before[start])) != 0)
-      return fmt::format("{}; line {}, '{}', is no key with a value: a title is written as a comment (# ...)", message, above,
+      return fmt::format("{}; line {}, '{}', is not a key with a value: write a title as a comment (# ...)", message, above,
                          shown_value(before, 40));
     break;
   }
@@ -114,7 +114,7 @@ class Builder final : public YAML::EventHandler {
   explicit Builder(std::shared_ptr<const YamlSource> source) : source_(std::move(source)) {}
 
   void OnDocumentStart(const YAML::Mark& mark) override {
-    if (root) fail(mark, "a second document begins; a file holds one");
+    if (root) fail(mark, "found a second YAML document; a file may hold only one");
   }
   void OnDocumentEnd() override {}
   void OnNull(const YAML::Mark& mark, YAML::anchor_t anchor) override {
@@ -124,16 +124,16 @@ class Builder final : public YAML::EventHandler {
   }
   void OnAlias(const YAML::Mark& mark, YAML::anchor_t anchor) override {
     const auto found = anchors_.find(anchor);
-    if (found == anchors_.end()) fail(mark, "an alias names a value, not a key");
+    if (found == anchors_.end()) fail(mark, "an alias cannot be used as a key");
     const std::shared_ptr<Data>& named = found->second;
-    if (std::find(open_.begin(), open_.end(), named) != open_.end()) fail(mark, "an alias stands inside of what it names");
+    if (std::find(open_.begin(), open_.end(), named) != open_.end()) fail(mark, "an alias refers to the value that contains it");
     if (!open_.empty() && open_.back()->kind == Kind::kMap && !key_given_.back()) fail(mark, "a key must be plain text");
     add(named);
   }
   void OnScalar(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor, const std::string& scalar) override {
     // yaml-cpp gives "?" to plain scalars and "!" to quoted ones; anything else was written by the user.
     if (tag != "?" && tag != "!" && !tag.empty())
-      fail(mark, "tags (!name) are not accepted; of Python, yaml.safe_dump writes none");
+      fail(mark, "tags (!name) are not accepted; in Python, write the file with yaml.safe_dump");
     const bool is_quoted = tag == "!";
     const std::string_view value = is_quoted ? std::string_view(scalar) : plain(mark, scalar);
     if (!open_.empty() && open_.back()->kind == Kind::kMap && keys_.back().empty() && !key_given_.back()) {
@@ -229,7 +229,7 @@ class Builder final : public YAML::EventHandler {
     open_.back()->size += node->size;
     // Without aliases a file has fewer values than bytes.
     if (open_.back()->size > limits::kYamlFileBytesMax)
-      throw YamlError(fmt::format("{}:{}:{}: with its aliases written out, it has more than {} values", source_->file, node->line,
+      throw YamlError(fmt::format("{}:{}:{}: with its aliases expanded, it has more than {} values", source_->file, node->line,
                                   node->column, limits::kYamlFileBytesMax));
     if (open_.back()->kind == Kind::kList) {
       open_.back()->items.push_back(std::move(node));
@@ -341,7 +341,7 @@ Error wrong_kind(const YamlNode& node, const std::shared_ptr<const Data>& data, 
 Error no_number(const YamlNode& node, const std::shared_ptr<const Data>& data, std::string_view expected) {
   if (!data || data->kind != Kind::kScalar) return wrong_kind(node, data, expected);
   return node.error(fmt::format("expected {}, found '{}'{}", expected, shown_value(data->scalar),
-                                data->quoted ? "; leave the quotes out" : instead_of_number(data->scalar)));
+                                data->quoted ? "; remove the quotes" : instead_of_number(data->scalar)));
 }
 
 std::optional<double> number_in(const std::shared_ptr<const Data>& data) {
@@ -454,7 +454,7 @@ YamlNode YamlMap::required(std::string_view key) {
   if (node.present()) return node;
   std::string slip;
   for (const auto& [name, entry] : data_->entries)
-    if (!known_.contains(name) && is_slip_of(name, key)) slip = fmt::format("; is it '{}' here?", shown_value(name));
+    if (!known_.contains(name) && is_slip_of(name, key)) slip = fmt::format("; is '{}' a misspelling of it?", shown_value(name));
   return YamlNode(missing_in(*data_, std::move(slip)), path_.empty() ? std::string(key) : fmt::format("{}.{}", path_, key));
 }
 

@@ -33,7 +33,7 @@ Status unpack(Packing packing, std::span<const std::byte> packed, std::span<std:
     const std::size_t bytes = ZSTD_decompress(into.data(), into.size(), packed.data(), packed.size());
     whole = ZSTD_isError(bytes) == 0 && bytes == into.size();
   }
-  return whole ? Status() : Status(corrupt("does not unpack to what its type and shape need"));
+  return whole ? Status() : Status(corrupt("does not unpack to the size that its type and shape need"));
 }
 
 Status read_int8(const EncodedHead& head, std::span<const std::byte> body, float* to) {
@@ -55,25 +55,26 @@ Status read_int8(const EncodedHead& head, std::span<const std::byte> body, float
 }  // namespace
 
 Result<EncodedHead> read_encoded_head(std::span<const std::byte> encoded) {
-  if (encoded.size() < encoded_head_bytes(0)) return corrupt(fmt::format("of {} bytes ends in its head", encoded.size()));
+  if (encoded.size() < encoded_head_bytes(0))
+    return corrupt(fmt::format("of {} bytes is truncated in its header", encoded.size()));
   const auto* start = reinterpret_cast<const std::uint8_t*>(encoded.data());
   if (std::memcmp(start, "TLC", 3) != 0) return corrupt("does not begin with TLC");
   if (start[3] != 1)
     return Error{ErrorCode::kUnsupported,
                  fmt::format("[codec] an encoded tensor is version {}, this build reads version 1", start[3])};
   if (start[4] > static_cast<std::uint8_t>(Scheme::kInt8PerChannel) || start[5] > static_cast<std::uint8_t>(Packing::kZstd))
-    return corrupt(fmt::format("is in scheme {} with packing {}, which there are not", start[4], start[5]));
+    return corrupt(fmt::format("has an unknown scheme {} or packing {}", start[4], start[5]));
   EncodedHead head;
   head.used = {static_cast<Scheme>(start[4]), static_cast<Packing>(start[5])};
   head.dtype = static_cast<DType>(start[6]);
   const std::size_t rank = start[7];
   if (rank > limits::kTensorRankMax) return corrupt(fmt::format("has {} dimensions", rank));
   const std::size_t head_bytes = encoded_head_bytes(rank);
-  if (encoded.size() < head_bytes) return corrupt(fmt::format("of {} bytes ends in its head", encoded.size()));
+  if (encoded.size() < head_bytes) return corrupt(fmt::format("of {} bytes is truncated in its header", encoded.size()));
   head.shape.resize(rank);
   if (rank > 0) std::memcpy(head.shape.data(), start + 8, 8 * rank);
   const auto bytes = byte_size(head.dtype, head.shape);
-  if (!bytes) return corrupt("has a type or shape that there is not");
+  if (!bytes) return corrupt("has an invalid type or shape");
   head.bytes = *bytes;
   const std::uint64_t numbers = head.bytes / sizeof(float);
   if (head.used.is_lossy() && head.dtype != DType::kFloat32) return corrupt("of that type can only be raw");
@@ -92,7 +93,7 @@ Result<EncodedHead> read_encoded_head(std::span<const std::byte> encoded) {
   std::uint64_t stored = 0;
   std::memcpy(&stored, start + 8 + 8 * rank, sizeof stored);
   if (stored != encoded.size() - head_bytes)
-    return corrupt(fmt::format("has {} bytes after its head, which says {}", encoded.size() - head_bytes, stored));
+    return corrupt(fmt::format("has {} bytes after its header, which announces {}", encoded.size() - head_bytes, stored));
   if (head.used.packing == Packing::kNone ? stored != head.body_bytes : stored >= head.body_bytes)
     return corrupt(fmt::format("has a body of {} bytes for one of {}", stored, head.body_bytes));
   if (head.used.packing == Packing::kLz4 && head.body_bytes > LZ4_MAX_INPUT_SIZE) return corrupt("is too large for lz4");
@@ -105,7 +106,7 @@ Status decode(const EncodedHead& head, std::span<const std::byte> encoded, std::
   const bool is_packed = head.used.packing != Packing::kNone;
   if (reinterpret_cast<std::uintptr_t>(encoded.data()) % 8 != 0 || into.size() != head.bytes ||
       (is_packed && head.used.is_lossy() && scratch.size() < head.body_bytes))
-    return Error{ErrorCode::kInternal, "[codec] the memory given does not fit the encoded tensor"};
+    return Error{ErrorCode::kInternal, "[codec] the buffer does not match the size of the encoded tensor"};
   if (is_packed) {
     const std::span<std::byte> plain = head.used.is_lossy() ? scratch.first(head.body_bytes) : into;
     TIDELINE_CHECK_OK(unpack(head.used.packing, body, plain));

@@ -129,7 +129,7 @@ void write_head(const Codec& used, const TensorSpec& spec, std::uint64_t body_by
   std::memcpy(to + 8 + 8 * spec.shape.size(), &body_bytes, 8);
 }
 
-Error no_room() { return Error{ErrorCode::kInternal, "[codec] the memory given is too small for the encoded tensor"}; }
+Error no_room() { return Error{ErrorCode::kInternal, "[codec] the buffer is too small for the encoded tensor"}; }
 
 }  // namespace
 

@@ -63,7 +63,7 @@ Status check_written_address(const YamlNode& node, const AnswerSink& sink) {
 
 Result<std::string> text_without_variables(const YamlNode& node, std::string_view fallback) {
   TIDELINE_TRY(std::string text, node.text_or(std::string(fallback)));
-  if (has_variables(text)) return node.error("${NAME} is replaced in addresses only: write the value itself");
+  if (has_variables(text)) return node.error("${NAME} is expanded only in addresses: write the value itself");
   return text;
 }
 
@@ -100,7 +100,7 @@ Status read_post(YamlMap& map, const YamlNode& post, AnswerSink& sink) {
 Status read_pictures(YamlMap& map, AnswerSink& sink) {
   const YamlNode bytes = map.optional("bytes");
   TIDELINE_TRY(sink.bytes_max, bytes.bytes_or(sink.bytes_max));
-  if (sink.bytes_max < kPicturesBytesLeast) return bytes.error("expected at least 1MB for pictures, such as 5GB");
+  if (sink.bytes_max < kPicturesBytesLeast) return bytes.error("expected at least 1MB for images, such as 5GB");
   return {};
 }
 
@@ -115,7 +115,7 @@ Status read_filter(YamlMap& map, AnswerFilter& filter) {
   }
   const YamlNode score = map.optional("score");
   TIDELINE_TRY(filter.score, score.number_or(0));
-  if (filter.score < 0 || filter.score > 1) return score.error("expected the least score, 0 to 1");
+  if (filter.score < 0 || filter.score > 1) return score.error("expected the minimum score, 0 to 1");
   TIDELINE_TRY(filter.changes, map.optional("changes").boolean_or(false));
   return {};
 }
@@ -164,11 +164,11 @@ Result<AnswerSink> read_answer_sink(const YamlNode& node) {
   for (const auto& [key, kind] : kKinds) {
     const YamlNode found = map.optional(key);
     if (!found.present()) continue;
-    if (place) return node.error(fmt::format("expected one of {}, found two: write an entry for each place", kPlaces));
+    if (place) return node.error(fmt::format("expected one of {}, found two: write a separate entry for each sink", kPlaces));
     place = found;
     sink.kind = kind;
   }
-  if (!place) return node.error(fmt::format("expected one of {}: the place where answers go", kPlaces));
+  if (!place) return node.error(fmt::format("expected one of {}: the sink that receives the results", kPlaces));
   TIDELINE_TRY(sink.target, place->text());
   if (sink.target.empty()) return node.error("expected a file, a command or an address, found nothing");
   const bool is_path = sink.kind == AnswerSink::Kind::kFile || sink.kind == AnswerSink::Kind::kPictures;

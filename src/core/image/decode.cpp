@@ -52,10 +52,10 @@ Result<ImageInfo> image_info(std::span<const std::byte> file) {
                    file.empty() ? "[image] the file is empty" : "[image] the file is neither JPEG nor PNG" + mistaken_for(text)};
   }
   const std::uint64_t pixels = std::uint64_t{info.width} * info.height;
-  if (pixels == 0) return Error{ErrorCode::kCorrupt, "[image] the picture has no pixels"};
+  if (pixels == 0) return Error{ErrorCode::kCorrupt, "[image] the image has no pixels"};
   if (pixels > limits::kImagePixelsMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[image] the picture has {}x{} pixels, above the limit of {}",
-                                                          info.width, info.height, limits::kImagePixelsMax)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[image] the image has {}x{} pixels, above the limit of {}", info.width,
+                                                          info.height, limits::kImagePixelsMax)};
   return info;
 }
 

@@ -33,7 +33,7 @@ Result<Image> cut_out(const ImageView& image, const std::array<double, 8>& corne
   const double longest = std::hypot(image.width, image.height) + 1;
   // A corner that is no number makes a side that is none, and fails the comparisons.
   if (!(length >= 1 && height >= 1 && length <= longest && height <= longest))
-    return Error{ErrorCode::kInvalidArgument, "[image] this part of the picture has no size"};
+    return Error{ErrorCode::kInvalidArgument, "[image] this region of the image is empty"};
   Image part{
       static_cast<std::uint32_t>(std::lround(length)), static_cast<std::uint32_t>(std::lround(height)), image.channels, {}};
   part.pixels = Buffer(std::size_t{part.width} * part.height * part.channels);

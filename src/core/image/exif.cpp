@@ -21,7 +21,7 @@ constexpr std::size_t kEntryBytes = 12;
 Error corrupt(std::string_view what) {
   return Error{
       ErrorCode::kCorrupt,
-      fmt::format("[image] damaged EXIF data: {}; take 'orientation: exif' out of the input section, or mend the file", what)};
+      fmt::format("[image] damaged EXIF data: {}; remove 'orientation: exif' from the input section, or repair the file", what)};
 }
 
 // Whole numbers in the byte order of a TIFF header.
@@ -48,11 +48,11 @@ Result<int> orientation_of(std::span<const std::byte> tiff) {
                                                      [](char a, std::byte b) { return static_cast<std::byte>(a) == b; });
   };
   const bool little = starts_with("II");
-  if (!little && !starts_with("MM")) return corrupt("it does not say its byte order");
+  if (!little && !starts_with("MM")) return corrupt("its byte order is missing");
   const Tiff reader(tiff, little);
-  if (!reader.has(0, 8) || reader.number(2, 2) != 42) return corrupt("its header is none");
+  if (!reader.has(0, 8) || reader.number(2, 2) != 42) return corrupt("its header is invalid");
   const std::size_t directory = reader.number(4, 4);
-  if (directory < 8 || !reader.has(directory, 2)) return corrupt("its directory lies outside");
+  if (directory < 8 || !reader.has(directory, 2)) return corrupt("its directory is out of bounds");
   const std::size_t entries = reader.number(directory, 2);
   if (entries > limits::kExifEntriesMax || !reader.has(directory + 2, entries * kEntryBytes))
     return corrupt(fmt::format("its directory claims {} entries", entries));

@@ -190,7 +190,7 @@ TEST(Jpeg, RareSubsamplingIsRead) {
 
 TEST(Format, OtherPicturesAreNamed) {
   const auto message = [](std::string_view file) { return image_info(std::as_bytes(std::span(file))).error().message; };
-  EXPECT_NE(message("RIFF....WEBPVP8 ").find("a WebP picture: save it as JPEG or PNG"), std::string::npos);
+  EXPECT_NE(message("RIFF....WEBPVP8 ").find("a WebP image: save it as JPEG or PNG"), std::string::npos);
   EXPECT_NE(message("version https://git-lfs.github.com/spec/v1\n").find("git lfs pull"), std::string::npos);
 }
 

@@ -26,7 +26,8 @@ Error corrupt(const Decoder& decoder) {
   const std::string reason = printable(tjGetErrorStr2(decoder.get()));
   // Such as 12 bits for each colour.
   if (reason.find("nsupported") != std::string::npos)
-    return Error{ErrorCode::kUnsupported, fmt::format("[image] a JPEG of a rare kind ({}): save it anew", reason)};
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("[image] unsupported JPEG variant ({}): save it again as a standard JPEG", reason)};
   return Error{ErrorCode::kCorrupt, fmt::format("[image] damaged JPEG: {}", reason)};
 }
 

@@ -67,7 +67,7 @@ Status check_chunks(std::span<const std::byte> file) {
   for (bool is_first = true;; is_first = false) {
     TIDELINE_TRY(const Chunk chunk, chunk_at(file, at));
     if (crc32(chunk.checked) != chunk.crc) return corrupt("a checksum is wrong");
-    if (is_first != (chunk.type == "IHDR")) return corrupt("its header is not where it belongs");
+    if (is_first != (chunk.type == "IHDR")) return corrupt("its header is misplaced");
     if (chunk.type == "IEND") return {};
     at = chunk.end;
   }

@@ -89,8 +89,9 @@ Result<Image> resize_image(const ImageView& image, std::uint32_t width, std::uin
   const std::uint32_t bottom = rows.spans.back().first + rows.spans.back().count;
   const std::size_t row_bytes = std::size_t{width} * image.channels;
   if (!is_sane(width, bottom - top))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[image] {}x{} pixels are too unlike {}x{} to be resized", image.width,
-                                                          image.height, width, height)};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("[image] cannot resize {}x{} pixels to {}x{}: the sizes differ too much", image.width, image.height,
+                             width, height)};
   Buffer narrow(row_bytes * (bottom - top));
   auto* narrow_pixels = reinterpret_cast<std::uint8_t*>(narrow.data());
   for (std::uint32_t y = top; y < bottom; ++y) {

@@ -24,10 +24,10 @@ Result<std::string_view> value_of_variable(const std::string& name) {
   const std::string_view value = found == nullptr ? "" : found;
   if (value.empty())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("the environment has no {0}, which an address names: set it (export {0}=..)", printable(name))};
+                 fmt::format("an address uses the environment variable {0}, which is not set (export {0}=..)", printable(name))};
   if (value.find_first_of("\r\n") != std::string_view::npos)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("the variable {}, which an address names, contains a line end: was its file saved on Windows?",
+                 fmt::format("the variable {}, used in an address, contains a line break: was its file saved on Windows?",
                              printable(name))};
   return value;
 }
@@ -41,7 +41,7 @@ Result<std::vector<std::string>> variables_in(std::string_view address) {
     const std::string_view name = address.substr(begin + 2, end == std::string_view::npos ? 0 : end - begin - 2);
     if (name.empty() || !std::all_of(name.begin(), name.end(), is_variable_character))
       return Error{ErrorCode::kInvalidArgument,
-                   "expected ${NAME}, the name of a variable of the environment, in an address; in a password write ${ as %24{"};
+                   "expected ${NAME}, the name of an environment variable, in an address; in a password write ${ as %24{"};
     names.emplace_back(name);
   }
   return names;

@@ -54,7 +54,7 @@ TEST(Environment, NamesWhatIsMissing) {
   ::unsetenv("TIDELINE_TEST_NONE");
   const auto none = with_environment("rtsp://a:${TIDELINE_TEST_NONE}@host/");
   ASSERT_FALSE(none);
-  EXPECT_THAT(none.error().message, testing::HasSubstr("the environment has no TIDELINE_TEST_NONE"));
+  EXPECT_THAT(none.error().message, testing::HasSubstr("an address uses the environment variable TIDELINE_TEST_NONE"));
   for (const char* wrong : {"rtsp://${", "rtsp://${}@host", "rtsp://${a b}@host", "${A"})
     EXPECT_FALSE(with_environment(wrong)) << wrong;
 }

@@ -179,7 +179,7 @@ Result<std::string> read_beneath(const std::string& folder, const std::string& r
   TIDELINE_TRY(const Descriptor file, open_beneath(folder, relative));
   TIDELINE_TRY(const std::uint64_t size, regular_size(file.get(), relative, true));
   if (offset > size || length > size - offset)
-    return Error{ErrorCode::kCorrupt, fmt::format("[files] '{}' has {} bytes, but bytes {} to {} are asked for",
+    return Error{ErrorCode::kCorrupt, fmt::format("[files] '{}' has {} bytes, but bytes {} to {} were requested",
                                                   printable(relative), size, offset, offset + length)};
   if (length > bytes_max)
     return Error{ErrorCode::kInvalidArgument, fmt::format("[files] {} of '{}' are above the limit of {}", format_bytes(length),

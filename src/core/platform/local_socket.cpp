@@ -32,10 +32,11 @@ Result<sockaddr_un> local_address(const std::string& path) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   if (path.empty() || path.size() >= sizeof address.sun_path || path.find('\0') != std::string::npos)
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[control] the path of a control socket has 1 to {} bytes, and '{}' has {}: give a shorter one with "
-                             "--socket",
-                             sizeof address.sun_path - 1, printable(path), path.size())};
+    return Error{
+        ErrorCode::kInvalidArgument,
+        fmt::format(
+            "[control] the path of a control socket must have 1 to {} bytes, but '{}' has {}: give a shorter one with --socket",
+            sizeof address.sun_path - 1, printable(path), path.size())};
   std::memcpy(address.sun_path, path.data(), path.size());
   return address;
 }
@@ -64,14 +65,16 @@ class LocalListener::Lock {
       // A lock is empty: what holds something is somebody's file, and would be deleted in the end.
       if (!file || ::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode) || status.st_size != 0)
         return Error{!file && (errno == EMFILE || errno == ENFILE) ? ErrorCode::kOverloaded : ErrorCode::kInvalidArgument,
-                     fmt::format("[control] cannot make the lock {}: {}; give another path with --socket", printable(path),
-                                 file ? "something else is there" : std::strerror(errno))};
+                     fmt::format("[control] cannot create the lock file {}: {}; give another path with --socket", printable(path),
+                                 file ? "another file exists at that path" : std::strerror(errno))};
       if (::flock(file.get(), LOCK_EX | LOCK_NB) != 0)
-        return Error{ErrorCode::kOverloaded, fmt::format("[control] somebody listens already, and holds {}", printable(path))};
+        return Error{ErrorCode::kOverloaded,
+                     fmt::format("[control] this fleet is already running: another process holds {}", printable(path))};
       const Place own{status.st_dev, status.st_ino};
       if (place_of(path) == own) return std::unique_ptr<Lock>(new Lock(path, std::move(file), own));
     }
-    return Error{ErrorCode::kOverloaded, fmt::format("[control] others take and leave {} all the time", printable(path))};
+    return Error{ErrorCode::kOverloaded,
+                 fmt::format("[control] cannot lock {}: other processes keep replacing it", printable(path))};
   }
   ~Lock() {
     if (place_of(path_) == place_) ::unlink(path_.c_str());
@@ -99,7 +102,7 @@ Result<std::unique_ptr<LocalListener>> LocalListener::open(const std::string& pa
   struct stat there {};
   const auto is_other = [&] { return ::lstat(path.c_str(), &there) == 0 && !S_ISSOCK(there.st_mode); };
   const Error other{ErrorCode::kInvalidArgument,
-                    fmt::format("[control] {} is there and is no socket: give another path with --socket", printable(path))};
+                    fmt::format("[control] {} exists and is not a socket: give another path with --socket", printable(path))};
   if (is_other()) return other;
   std::unique_ptr<LocalListener> listener(new LocalListener(path, limits));
   TIDELINE_TRY(listener->lock_, Lock::take(path + ".lock"));
@@ -108,11 +111,12 @@ Result<std::unique_ptr<LocalListener>> LocalListener::open(const std::string& pa
     const Descriptor probe = local_socket(SOCK_NONBLOCK);
     // Only nobody at all refuses: every other error may hide somebody who listens.
     if (!probe || connects(probe, address) || errno != ECONNREFUSED)
-      return Error{ErrorCode::kOverloaded, fmt::format("[control] somebody listens at {} already", printable(path))};
+      return Error{ErrorCode::kOverloaded,
+                   fmt::format("[control] this fleet is already running: another process listens at {}", printable(path))};
     ::unlink(path.c_str());
   }
   listener->socket_ = local_socket(SOCK_NONBLOCK);
-  if (!listener->socket_) return Error{ErrorCode::kOverloaded, "[control] the system gives no more sockets"};
+  if (!listener->socket_) return Error{ErrorCode::kOverloaded, "[control] cannot create a socket"};
   const mode_t mask = ::umask(0177);
   const bool bound = ::bind(listener->socket_.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
   const int reason = errno;
@@ -197,7 +201,7 @@ void LocalListener::serve(std::chrono::milliseconds at_most, const Answering& an
 Result<std::string> ask_local(const std::string& path, std::string_view line, std::size_t answer_bytes_max, SteadyTime deadline) {
   TIDELINE_TRY(const sockaddr_un address, local_address(path));
   const Descriptor socket = local_socket(0);
-  const Error nobody{ErrorCode::kDisconnected, fmt::format("[control] nobody listens at {}", printable(path))};
+  const Error nobody{ErrorCode::kDisconnected, fmt::format("[control] no coordinator is listening at {}", printable(path))};
   if (!socket || !connects(socket, address)) return nobody;
   const std::string whole = std::string(line) + '\n';
   for (std::size_t sent = 0; sent < whole.size();) {
@@ -212,14 +216,16 @@ Result<std::string> ask_local(const std::string& path, std::string_view line, st
     pollfd watched{.fd = socket.get(), .events = POLLIN, .revents = 0};
     const int ready = ::poll(&watched, 1, local_poll_ms(deadline));
     if (ready < 0 && errno == EINTR) continue;
-    if (ready == 0) return Error{ErrorCode::kDeadlineExceeded, fmt::format("[control] no answer at {} in time", printable(path))};
+    if (ready == 0)
+      return Error{ErrorCode::kDeadlineExceeded,
+                   fmt::format("[control] timed out waiting for a response at {}", printable(path))};
     const ssize_t got = ::recv(socket.get(), piece, sizeof piece, 0);
     if (got < 0 && errno == EINTR) continue;
     if (got <= 0)
       return Error{answer.empty() ? ErrorCode::kDisconnected : ErrorCode::kCorrupt,
-                   fmt::format("[control] {} ended before its answer did", printable(path))};
+                   fmt::format("[control] {} closed the connection before the response was complete", printable(path))};
     answer.append(piece, static_cast<std::size_t>(got));
-    if (answer.size() > answer_bytes_max) return Error{ErrorCode::kCorrupt, "[control] the answer is too long"};
+    if (answer.size() > answer_bytes_max) return Error{ErrorCode::kCorrupt, "[control] the response is too long"};
     if (const std::size_t end = answer.find('\n'); end != std::string::npos) return answer.substr(0, end);
   }
 }

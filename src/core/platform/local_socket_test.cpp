@@ -135,7 +135,7 @@ TEST_F(LocalSocketTest, TakesThePlaceOfADeadOneAndOfNothingElse) {
   ASSERT_EQ(::rename(left.c_str(), path_.c_str()), 0);
   EXPECT_TRUE(LocalListener::open(path_, kLimits));
   std::ofstream(path_) << "a letter";
-  EXPECT_THAT(LocalListener::open(path_, kLimits).error().message, HasSubstr("no socket"));
+  EXPECT_THAT(LocalListener::open(path_, kLimits).error().message, HasSubstr("not a socket"));
   EXPECT_THAT(LocalListener::open(folder_.path() + "/" + std::string(200, 'x'), kLimits).error().message, HasSubstr("shorter"));
 }
 

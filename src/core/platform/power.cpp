@@ -161,8 +161,8 @@ Result<PowerMeter> PowerMeter::find(const std::string& root) {
   if (auto battery = find_battery(root)) return battery;
   if (counters.error().message.find("may not be read") != std::string::npos) return counters.error();
   return no_power(
-      "this host does not say what power it takes: no energy counters, no power monitors and no battery that is being "
-      "discharged in " +
+      "this host reports no power consumption: no energy counters, no power monitors and no battery that is being discharged "
+      "in " +
       printable(root, 400) + "/class");
 }
 
@@ -170,14 +170,14 @@ Result<PowerReading> PowerMeter::read() const {
   PowerReading reading{.at = std::chrono::steady_clock::now()};
   for (const Counter& counter : counters_) {
     const auto value = number_of(counter.path);
-    if (!value) return no_power(printable(counter.path, 400) + " is no number any more");
+    if (!value) return no_power(printable(counter.path, 400) + " no longer contains a number");
     reading.microjoules.push_back(*value);
   }
   for (const Gauge& gauge : gauges_) {
     double watts = gauge.scale;
     for (const std::string& path : gauge.paths) {
       const auto value = signed_number_of(path);
-      if (!value) return no_power(printable(path, 400) + " is no number any more");
+      if (!value) return no_power(printable(path, 400) + " no longer contains a number");
       watts *= static_cast<double>(*value);
     }
     reading.watts += gauge.is_drained ? std::abs(watts) : watts;

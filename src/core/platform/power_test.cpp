@@ -153,7 +153,7 @@ TEST_F(Power, ABatteryMayTellDischargingByTheSign) {
 }
 
 TEST_F(Power, WhatIsNotThereOrDamagedIsSaidInOneSentence) {
-  EXPECT_THAT(PowerMeter::find(root()).error().message, HasSubstr("does not say what power it takes"));
+  EXPECT_THAT(PowerMeter::find(root()).error().message, HasSubstr("reports no power consumption"));
   write("powercap/intel-rapl:0/name", "package-0");
   write("powercap/intel-rapl:0/max_energy_range_uj", "1000");
   EXPECT_THAT(PowerMeter::find(root()).error().message, HasSubstr("may not be read: run as root"));

@@ -34,7 +34,7 @@ constexpr std::chrono::milliseconds kTick{20};
 constexpr rlim_t kDescriptorsMost = 1u << 20;
 
 Error no_resource(const char* what) {
-  return {ErrorCode::kOverloaded, fmt::format("[process] no {} to be had: {}", what, std::strerror(errno))};
+  return {ErrorCode::kOverloaded, fmt::format("[process] cannot create a {}: {}", what, std::strerror(errno))};
 }
 
 struct Pipe {
@@ -271,10 +271,11 @@ Result<std::string> Process::read_line(SteadyTime deadline, const CancelToken& c
       unread_.erase(0, end + 1);
       return line;
     }
-    if (unread_.size() > limits::kProcessLineBytesMax) return Error{ErrorCode::kCorrupt, "[process] a line without end"};
+    if (unread_.size() > limits::kProcessLineBytesMax) return Error{ErrorCode::kCorrupt, "[process] an output line is too long"};
     if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[process] interrupted"};
-    if (std::chrono::steady_clock::now() >= deadline) return Error{ErrorCode::kDeadlineExceeded, "[process] it says nothing"};
-    if (!read_more(output_.get(), unread_, poll_ms(deadline))) return Error{ErrorCode::kDisconnected, "[process] it has ended"};
+    if (std::chrono::steady_clock::now() >= deadline)
+      return Error{ErrorCode::kDeadlineExceeded, "[process] timed out waiting for its output"};
+    if (!read_more(output_.get(), unread_, poll_ms(deadline))) return Error{ErrorCode::kDisconnected, "[process] it has exited"};
   }
 }
 

@@ -221,7 +221,7 @@ class Drawing {
     if (has_nominal()) {
       x += 21 + text_width("a split is best", 13) + 22;
       canvas_.line(x, y - 3, x + 30, y - 3, kNominalColour, 2.8, "9 5");
-      canvas_.text(x + 37, y + 1.5, "the plan of now", {.size = 13});
+      canvas_.text(x + 37, y + 1.5, "the current plan", {.size = 13});
     }
     double row = frame.top + 20;
     double names = 0;

@@ -110,7 +110,7 @@ Result<Header> parse_header(std::string_view text) {
   if (!reader.take('{')) return corrupt("its header is not a dictionary");
   while (!reader.take('}')) {
     const auto key = reader.quoted();
-    if (!key || !reader.take(':')) return corrupt("its header has no key where one belongs");
+    if (!key || !reader.take(':')) return corrupt("its header is missing a key");
     bool is_read = false;
     if (*key == "descr" && !header.descr) {
       header.descr = reader.quoted();
@@ -198,7 +198,7 @@ Buffer in_c_order(const Buffer& data, const std::vector<std::int64_t>& shape, st
 Result<std::optional<NpyStart>> parse_start(std::string_view bytes) {
   const std::size_t known = std::min(bytes.size(), kMagic.size());
   if (bytes.substr(0, known) != kMagic.substr(0, known))
-    return corrupt("it does not begin as .npy files do" + mistaken_for(bytes));
+    return corrupt("it does not begin with the .npy signature" + mistaken_for(bytes));
   if (bytes.size() < 10) return std::optional<NpyStart>();
   const auto byte = [&](std::size_t i) { return static_cast<std::size_t>(static_cast<unsigned char>(bytes[i])); };
   const std::size_t version = byte(6);

@@ -38,7 +38,7 @@ Error damaged(std::string_view reason) {
 
 Result<std::uint64_t> size_or_place(const nlohmann::json& value, std::string_view name) {
   if (!value.is_number_unsigned())
-    return damaged(fmt::format("a size or place of '{}' is not a whole number of 0 or more", printable(name)));
+    return damaged(fmt::format("a size or offset of '{}' is not a whole number of 0 or more", printable(name)));
   return value.get<std::uint64_t>();
 }
 

@@ -146,11 +146,11 @@ class Guessing {
       if (outputs_[i].rank() + 1 == places.rank() && outputs_[i].dim(0) == places.dim(1))
         beside.push_back(i);
       else if (outputs_[i].rank() >= 3)
-        notes.push_back(fmt::format("the masks or key points in '{}' are not read: boxes alone are", outputs_[i].spec.name));
+        notes.push_back(fmt::format("the masks or key points in '{}' are not read: only boxes are", outputs_[i].spec.name));
     }
     OutputStep step = boxes(BoxFormat::kDetections, 0.5);
     if (places.dim(0) == 5) {
-      const std::string why = "finished boxes with their scores, and classes beside them";
+      const std::string why = "final boxes with scores, and a separate tensor of classes";
       if (beside.size() == 1 && is_whole(outputs_[beside[0]].spec.dtype))
         guesses_.push_back({{at, beside[0]}, step, false, Family::kOther, why, notes, kLayout});
       return;
@@ -177,7 +177,7 @@ class Guessing {
     if (is_tensorflow || (largest(places) > 0 && largest(places) <= kPartsMax)) make_relative(step);
     const Family family = is_tensorflow ? Family::kTensorflow : is_torchvision ? Family::kTorchvision : Family::kOther;
     const bool is_declared = !has_zero && (is_tensorflow || (is_torchvision && clues_.says("torchvision")));
-    const std::string why = fmt::format("finished boxes, with scores and classes beside them; classes count from {}",
+    const std::string why = fmt::format("final boxes, with separate tensors of scores and classes; classes count from {}",
                                         step.background == Background::kFirst ? 1 : 0);
     const bool overlap = !clues_.suppresses && is_row_per_cell(places.dim(1)) && places.dim(1) > kFinishedMax;
     const BoxGuess::Basis basis = is_declared ? kDeclared : family != Family::kOther ? kLayout : kNumbers;
@@ -198,7 +198,7 @@ class Guessing {
     const bool is_dense = rows > kFinishedMax || is_row_per_cell(rows);
     OutputStep step = boxes(BoxFormat::kRows, is_dense ? 0.25 : 0.5);
     const std::vector<std::size_t> both{at, beside};
-    const std::string why = fmt::format("{} places, with {} numbers for each beside them", rows, table.columns);
+    const std::string why = fmt::format("{} candidate boxes, with {} values each in a separate tensor", rows, table.columns);
     if (const auto rule = score_rule_of(clues_.hub.type)) {
       OutputStep declared = boxes(BoxFormat::kRows, 0.5);
       declared.scores = *rule;
@@ -287,8 +287,8 @@ class Guessing {
     // DeepStream's exports choose the class of each cell, and leave the suppression to their caller.
     const bool is_dense = !clues_.suppresses && !clues_.has_open_rows(output.spec.name) &&
                           (rows > kFinishedMax || (is_row_per_cell(rows) && rows % 100 != 0));
-    const std::string why = is_dense ? fmt::format("{} boxes with score and class, before their suppression", rows)
-                                     : std::string("finished boxes with score and class");
+    const std::string why = is_dense ? fmt::format("{} boxes with score and class, before non-maximum suppression", rows)
+                                     : std::string("final boxes with score and class");
     const auto add = [&](std::vector<BoxColumn> order, Family family, BoxGuess::Basis basis) {
       OutputStep step = boxes(BoxFormat::kDetections, family == Family::kUltralytics || is_dense ? 0.25 : 0.5);
       step.columns = std::move(order);
@@ -325,8 +325,8 @@ class Guessing {
   }
 
   static std::string not_read(std::string_view task) {
-    return task == "pose" ? "the key points of the poses are not read: boxes alone are"
-                          : "the masks of the segmentation are not read: boxes alone are";
+    return task == "pose" ? "the pose key points are not read: only boxes are"
+                          : "the segmentation masks are not read: only boxes are";
   }
 
   // [1, 4 + classes, n].
@@ -336,7 +336,7 @@ class Guessing {
                    step,
                    true,
                    Family::kUltralytics,
-                   fmt::format("{} places, each with 4 + {} numbers", table.rows, table.columns - 4)};
+                   fmt::format("{} candidate boxes, each with 4 + {} values", table.rows, table.columns - 4)};
     guess.basis = basis_of_yolo();
     guess.step.has_corners = !clues_.is_ultralytics() && has_corners(table);
     if (clues_.has_own_labels && table.columns > 4 + labels_) {
@@ -355,14 +355,14 @@ class Guessing {
     const bool is_relative = largest_place(table) <= kPartsMax;
     std::int64_t negative = 0;
     for (std::int64_t row = 0; row < table.rows; ++row) negative += table(row, 2) < 0 || table(row, 3) < 0 ? 1 : 0;
-    const std::string why = fmt::format("{} places, each with {} numbers", table.rows, table.columns);
+    const std::string why = fmt::format("{} candidate boxes, each with {} values", table.rows, table.columns);
     // Its step refuses places in pixels. Places from 0 to 1 fit it too, but no width of theirs is below 0.
     if (table.rows == cells(1) && (!is_relative || negative > 0 || clues_.says("yolox"))) {
       OutputStep step = boxes(BoxFormat::kYolox, 0.25);
       step.size = {width_, height_};
       step.strides = {8, 16, 32};
       if (largest_place(table) < static_cast<float>(std::min(width_, height_)) / 2)
-        guesses_.push_back({{at}, step, true, Family::kYolox, why + " before their decoding"});
+        guesses_.push_back({{at}, step, true, Family::kYolox, why + " before decoding"});
     }
     const auto add = [&](bool objectness) {
       OutputStep step = boxes(BoxFormat::kRows, few ? 0.5 : 0.25);

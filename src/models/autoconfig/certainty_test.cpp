@@ -224,7 +224,7 @@ TEST_F(CertaintyTest, AnEmptyResultDecidesNothing) {
 
 TEST_F(CertaintyTest, BoxesOutsideThePictureExplainNothing) {
   EXPECT_THAT(read(test::answering({{"output", {1, 6, 84}, test::turned(test::rows(84, 2, 50), 6)}})).error().message,
-              HasSubstr("outside the picture"));
+              HasSubstr("outside the image"));
 }
 
 TEST_F(CertaintyTest, AnOperatorSetMayBeImportedTwiceWithOneVersion) {

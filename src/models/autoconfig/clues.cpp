@@ -73,10 +73,10 @@ void find_labels(Clues& clues) {
   take(clues.facts.classes, "the classifier in the file");
   clues.has_own_labels = !clues.labels.empty();
   if (clues.has_own_labels && !clues.hub.labels.empty() && clues.hub.labels != clues.labels)
-    clues.hub_doubt = fmt::format("config.json has other labels than {}", clues.labels_from);
+    clues.hub_doubt = fmt::format("config.json has different labels than {}", clues.labels_from);
   take(clues.hub.labels, "config.json beside the model");
   // Numbers in the place of names say nothing that the number of a class does not.
-  if (clues.is_ultralytics() && are_numbers(clues.labels)) clues.labels_from += ", which are numbers alone";
+  if (clues.is_ultralytics() && are_numbers(clues.labels)) clues.labels_from += ", which are only numbers";
 }
 
 void find_outputs(const Graph& graph, Clues& clues) {

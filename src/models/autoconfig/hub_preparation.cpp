@@ -219,12 +219,12 @@ void take_geometry(Keys& keys, const std::optional<Processor>& processor, HubPre
     if (crop) made.size = crop->sides;
     if (size->kind == kExact) {
       if (*made.size != size->sides)
-        made.resize_differences.emplace_back("crops the stretched picture, and `stretch` keeps all of it");
+        made.resize_differences.emplace_back("crops the stretched image, and `stretch` keeps all of it");
       return;
     }
     set_crop_share(1.0 * (*made.size)[0] / size->sides[0], made);
     if ((*made.size)[0] != (*made.size)[1] || size->kind == kBetween || size->kind == kAtMost)
-      made.resize_differences.emplace_back("crops a part that depends on the picture's proportions");
+      made.resize_differences.emplace_back("crops a part that depends on the image's aspect ratio");
   } else if (share) {
     if (size->sides[0] < kConvNextWarpSide) set_crop_share(*share, made);
   } else if (pads) {
@@ -238,7 +238,7 @@ void take_geometry(Keys& keys, const std::optional<Processor>& processor, HubPre
     made.size.reset();
     made.follow = FollowSize{.shortest = std::min(size->sides[0], most), .multiple = multiple, .longest = most};
   } else if (size->kind == kAtMost) {
-    made.resize_differences.emplace_back("fits the picture into `max_width` and `max_height` without padding");
+    made.resize_differences.emplace_back("fits the image into `max_width` and `max_height` without padding");
   }
 }
 

@@ -124,9 +124,8 @@ class YamlPage {
   explicit YamlPage(const Reading& reading) : reading_(reading) {}
 
   std::string write() {
-    wrap("# ", fmt::format("{}: {}. Read by `tideline init`: 'sure' follows from the model's file or from its makers; 'guessed' "
-                           "is what is usual, "
-                           "with how to check it. docs/formats/model.md has every key.",
+    wrap("# ", fmt::format("{}: {}. Written by `tideline init`: 'sure' values come from the model file or its authors; 'guessed' "
+                           "values are common defaults, with a way to check them. docs/formats/model.md lists every key.",
                            printable(reading_.model, 400), printable(reading_.what, 400)));
     for (const std::string& note : reading_.notes) wrap("# Note: ", printable(note, 400));
     text_ += "version: 1\n";
@@ -250,10 +249,10 @@ std::string write_model_yaml(const Reading& reading) { return YamlPage(reading).
 std::string summary(const Reading& reading) {
   if (!reading.config.input) return reading.what;
   const InputSection& input = *reading.config.input;
-  constexpr std::array<std::string_view, 3> kFits{"stretched", "the middle", "letterbox"}, kOrders{"rgb", "bgr", "grey"};
+  constexpr std::array<std::string_view, 3> kFits{"stretched", "centre crop", "letterbox"}, kOrders{"rgb", "bgr", "grey"};
   return fmt::format(
-      "{}; pictures {}, {}, {}", reading.what,
-      input.follow ? std::string("in their own proportions") : fmt::format("of {} x {} pixels", input.width, input.height),
+      "{}; images {}, {}, {}", reading.what,
+      input.follow ? std::string("in their own aspect ratio") : fmt::format("of {} x {} pixels", input.width, input.height),
       kFits.at(static_cast<std::size_t>(input.resize)), kOrders.at(static_cast<std::size_t>(input.channels)));
 }
 

@@ -21,11 +21,10 @@ constexpr std::array<std::int64_t, 8> kVectorWidths{128, 256, 384, 512, 768, 102
 constexpr std::int64_t kAlphabetMin = 37;
 
 Error not_read(const Clues& clues, std::string_view what) {
-  return Error{
-      ErrorCode::kUnsupported,
-      fmt::format("{} answers with {}; `tideline init` reads boxes, classes and text boxes. A model.yaml written by hand "
-                  "can still prepare its pictures (docs/formats/model.md)",
-                  printable(clues.file), what)};
+  return Error{ErrorCode::kUnsupported,
+               fmt::format("{} outputs {}; `tideline init` reads boxes, classes and text boxes. A model.yaml written by hand can "
+                           "still preprocess its images (docs/formats/model.md)",
+                           printable(clues.file), what)};
 }
 
 std::string shapes_of(const std::vector<Numbers>& outputs) {
@@ -109,7 +108,7 @@ OutputGuess boxes_of(const Judged& judged, const std::vector<Tensor>& outputs, c
   }
   const bool is_declared = guess.basis == BoxGuess::Basis::kDeclared;
   made.is_sure = is_declared && judged.fit != BoxFit::kImplausible;
-  if (judged.fit == BoxFit::kImplausible) made.why += "; but the boxes of the trial run lie outside the picture or in its corner";
+  if (judged.fit == BoxFit::kImplausible) made.why += "; but the boxes of the trial run lie outside the image or in its corner";
   if (judged.fit == BoxFit::kNoEvidence && !is_declared) made.why += "; by the shapes alone, since the trial run found nothing";
   return made;
 }
@@ -174,12 +173,12 @@ Result<OutputGuess> classes_of(const std::vector<Numbers>& outputs, std::size_t 
   best.k = static_cast<std::uint32_t>(std::min<std::int64_t>(kClassesShown, classes));
   made.section.steps.push_back(best);
   if (are_scores)
-    made.why = adds_up ? "the answer is probabilities that add up to 1" : "the answer is a score for each class by itself";
+    made.why = adds_up ? "the output is probabilities that add up to 1" : "the output is an independent score for each class";
   else if (clues.hub.is_multi_label)
-    made.why = "the answer is logits, and config.json says that several classes may apply";
+    made.why = "the output is logits, and config.json says that several classes may apply";
   else
-    made.why = made.is_sure ? "the answer is numbers before a softmax"
-                            : "the answer is logits; where several classes may apply at once, write `sigmoid` for `softmax`";
+    made.why = made.is_sure ? "the output is logits (values before a softmax)"
+                            : "the output is logits; where several classes may apply at once, write `sigmoid` for `softmax`";
   if (clues.hub.is_regression) {
     made.is_sure = false;
     made.why = "config.json declares a regression: delete the output section to get its values instead of classes";
@@ -199,14 +198,14 @@ Result<OutputGuess> map_of(const Numbers& output, const Clues& clues) {
     OutputStep texts = step_of(OutputKind::kTextBoxes);
     texts.value = 0.3;
     texts.score = 0.5;
-    OutputGuess made{.what = "a detector of text",
+    OutputGuess made{.what = "a text detector",
                      .family = Family::kPaddle,
                      .why = "a map of probabilities, as PP-OCR has it",
                      .finds_boxes = true};
     made.section.steps.push_back(texts);
     return made;
   }
-  return not_read(clues, layers == 1 ? "a picture of one number for each pixel (a mask, or depths)"
+  return not_read(clues, layers == 1 ? "an image with one number for each pixel (a mask, or depths)"
                                      : fmt::format("{} numbers for each pixel (a segmentation)", layers));
 }
 
@@ -214,7 +213,7 @@ Result<OutputGuess> map_of(const Numbers& output, const Clues& clues) {
 
 Error reads_text(const Clues& clues) {
   return Error{ErrorCode::kUnsupported,
-               fmt::format("{} reads a line of text: give it to `run` as --reader, beside a detector of text{}",
+               fmt::format("{} reads a line of text: give it to `run` as --reader, together with a text detector{}",
                            printable(clues.file), clues.metadata("character").empty() ? " and with its --characters" : "")};
 }
 
@@ -243,7 +242,7 @@ Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues
     if (std::any_of(accepted.begin(), accepted.end(), [](const Judged& each) { return each.fit == BoxFit::kNoEvidence; }))
       return needs_a_photo(clues, numbers);
     if (!best)
-      return not_read(clues, fmt::format("{}, of which every known format makes boxes outside the picture or in its corner",
+      return not_read(clues, fmt::format("{}, for which every known format gives boxes outside the image or in its corner",
                                          shapes_of(numbers)));
   }
   if (best) return classes_of(numbers, *best, classes_in(numbers[*best]), clues);
@@ -252,7 +251,7 @@ Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues
       if (is_map(output)) return map_of(output, clues);
   for (const Numbers& output : numbers)
     if (output.rank() == 3 && output.dim(0) >= kAlphabetMin && clues.picture) return reads_text(clues);
-  return not_read(clues, fmt::format("{}, in which no known way to write boxes or classes was found", shapes_of(numbers)));
+  return not_read(clues, fmt::format("{}, which matches no known format of boxes or classes", shapes_of(numbers)));
 }
 
 }  // namespace tideline

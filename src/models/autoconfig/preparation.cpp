@@ -54,7 +54,7 @@ Finding found_in_hub(const Clues& clues, std::string doubt = "") {
   return doubt.empty() ? Finding{Certainty::kSure, said} : Finding{Certainty::kGuessed, said + ", but " + doubt};
 }
 
-constexpr std::string_view kUnknownArithmetic = "the model begins with arithmetic that is no known normalisation";
+constexpr std::string_view kUnknownArithmetic = "the model begins with arithmetic that is not a known normalisation";
 
 // Whether the model's first ops are a usual (x - mean) / deviation of inputs from 0 to `range`.
 bool normalises(const InputArithmetic& own, double range) {
@@ -98,7 +98,7 @@ Values of_keras(const Clues& clues) {
     return {.mean = kCaffeMean,
             .std = kOfBytes,
             .order = ChannelOrder::kBgr,
-            .why = "Keras' ResNet and VGG take bytes less their mean, in the order bgr"};
+            .why = "Keras' ResNet and VGG take bytes minus their mean, in the order bgr"};
   if (clues.says("densenet"))
     return {.mean = kImagenetMean, .std = kImagenetStd, .why = "Keras' DenseNet takes ImageNet's mean and deviation"};
   return {.mean = kHalf, .std = kHalf, .why = "most of Keras' networks take values from -1 to 1"};
@@ -119,14 +119,14 @@ Values usual_values(const Clues& clues, const OutputGuess* output) {
     return {.mean = is_half ? kHalf : kImagenetMean,
             .std = is_half ? kHalf : kImagenetStd,
             .order = ChannelOrder::kBgr,
-            .why = "PaddleOCR reads pictures so"};
+            .why = "PaddleOCR preprocesses images this way"};
   }
   if (family == Family::kSsd)
     return {.mean = kCaffeMean,
             .std = kOfBytes,
             .order = ChannelOrder::kBgr,
-            .why = "the published SSD takes bytes less their mean, in the order bgr"};
-  if (clues.channels == 1 && !finds_boxes) return {.why = "most networks for grey pictures take values from 0 to 1"};
+            .why = "the published SSD takes bytes minus their mean, in the order bgr"};
+  if (clues.channels == 1 && !finds_boxes) return {.why = "most networks for greyscale images take values from 0 to 1"};
   if (clues.layout == ImageLayout::kNhwc) return of_keras(clues);
   if (family == Family::kUltralytics) return {.why = "detectors of the YOLO family take values from 0 to 1"};
   if (says_any(clues, {"vision_transformer", "vit_", "vit-", "mlp_mixer", "mixer_", "inception", "xception", "nasnet", "beit"}))
@@ -189,8 +189,8 @@ struct Fit {
 // Ultralytics letterboxes pictures for YOLO and stretches them for RT-DETR. A file can have any name, and older exporters
 // write no `head`.
 Fit fit_of_ultralytics(const Clues& clues, const OutputGuess& output) {
-  Fit yolo{.certainty = Certainty::kSure, .why = "Ultralytics' YOLO sees the whole picture in its own proportions"};
-  Fit rtdetr{.mode = ResizeMode::kStretch, .certainty = Certainty::kSure, .why = "Ultralytics stretches pictures for RT-DETR"};
+  Fit yolo{.certainty = Certainty::kSure, .why = "Ultralytics' YOLO sees the whole image in its own aspect ratio"};
+  Fit rtdetr{.mode = ResizeMode::kStretch, .certainty = Certainty::kSure, .why = "Ultralytics stretches images for RT-DETR"};
   const auto names_rtdetr = [](const std::string& text) {
     return text.find("rtdetr") != std::string::npos || text.find("rt-detr") != std::string::npos;
   };
@@ -202,13 +202,13 @@ Fit fit_of_ultralytics(const Clues& clues, const OutputGuess& output) {
   const std::string_view description = clues.metadata("description");
   const std::string name = lower_case(description.substr(0, description.find(" model")));
   if (names_rtdetr(name)) return rtdetr;
-  Fit unknown{.why = "Ultralytics keeps the proportions for YOLO and stretches for RT-DETR; the file does not say which"};
+  Fit unknown{.why = "Ultralytics keeps the aspect ratio for YOLO and stretches for RT-DETR; the file does not say which"};
   // Before the trial run there are no steps.
   if (output.section.steps.empty()) return unknown;
   const OutputStep& step = output.section.steps.front();
   if (step.is_relative && step.format != BoxFormat::kYolov8 && !clues.is_yolov5())
     return {.mode = ResizeMode::kStretch,
-            .why = "rows of boxes from 0 to 1 are RT-DETR's, for which Ultralytics stretches pictures"};
+            .why = "rows of boxes from 0 to 1 are RT-DETR's, for which Ultralytics stretches images"};
   const bool is_yolo = clues.is_yolov5() || step.format == BoxFormat::kYolov8 || name.find("yolo") != std::string::npos;
   return is_yolo && head.empty() ? yolo : unknown;
 }
@@ -218,7 +218,7 @@ Fit fit_of(const Clues& clues, const OutputGuess* output) {
   if (const auto& hub = clues.hub.preparation) {
     std::vector<std::string> differences = hub->resize_differences;
     // Padding needs a mask, without which the model takes it for a part of the picture and its boxes move.
-    if (hub->follow && !clues.follow) differences.emplace_back("keeps the picture's proportions, which one fixed size cannot");
+    if (hub->follow && !clues.follow) differences.emplace_back("keeps the image's aspect ratio, which one fixed size cannot");
     auto [certainty, why] = found_in_hub(clues, differences.empty() ? "" : fmt::format("it {}", fmt::join(differences, "; it ")));
     const bool pads = hub->resize == ResizeMode::kLetterbox;
     return {.mode = hub->resize,
@@ -231,16 +231,16 @@ Fit fit_of(const Clues& clues, const OutputGuess* output) {
   if (clues.is_ultralytics() && !finds_boxes)
     return {.mode = ResizeMode::kCrop,
             .certainty = Certainty::kSure,
-            .why = "Ultralytics' classifiers see the middle of the picture"};
+            .why = "Ultralytics' classifiers see a centre crop of the image"};
   if (output == nullptr || !finds_boxes) {
-    if (clues.says("ocr")) return {.mode = ResizeMode::kStretch, .why = "a line of text fills the picture"};
-    return {.mode = ResizeMode::kCrop, .why = "classifiers are mostly tested on the middle of the picture"};
+    if (clues.says("ocr")) return {.mode = ResizeMode::kStretch, .why = "a line of text fills the image"};
+    return {.mode = ResizeMode::kCrop, .why = "classifiers are mostly tested on a centre crop of the image"};
   }
-  if (output->family == Family::kYolox) return {.align = Align::kStart, .why = "YOLOX has the picture at the left and top"};
+  if (output->family == Family::kYolox) return {.align = Align::kStart, .why = "YOLOX aligns the image at the top left"};
   if (output->family == Family::kSsd || output->family == Family::kTensorflow || output->family == Family::kDetr ||
       output->family == Family::kPaddle)
-    return {.mode = ResizeMode::kStretch, .why = "detectors of this kind are trained on stretched pictures"};
-  return {.why = "a picture in its own proportions is what most detectors expect"};
+    return {.mode = ResizeMode::kStretch, .why = "detectors of this kind are trained on stretched images"};
+  return {.why = "most detectors expect the image in its own aspect ratio"};
 }
 
 Finding size_finding(const Clues& clues, const std::array<std::uint32_t, 2>& size) {
@@ -248,15 +248,15 @@ Finding size_finding(const Clues& clues, const std::array<std::uint32_t, 2>& siz
   if (declared_size(clues) == size) return {Certainty::kSure, "`imgsz` in the file"};
   const auto& hub = clues.hub.preparation;
   if (clues.follow || (hub && hub->size == size)) return found_in_hub(clues);
-  if (hub && hub->follow) return {Certainty::kGuessed, hub->file + " keeps the proportions: give it those of your pictures"};
-  return {Certainty::kGuessed, "the file leaves it open, and this is usual"};
+  if (hub && hub->follow) return {Certainty::kGuessed, hub->file + " keeps the aspect ratio: use that of your images"};
+  return {Certainty::kGuessed, "the file does not specify it; this is a common value"};
 }
 
 Finding channels_finding(const Clues& clues, const Values& values) {
   if (clues.hub.preparation) return found_in_hub(clues);
   if (values.order == ChannelOrder::kBgr) return {Certainty::kGuessed, values.why};
-  if (clues.is_ultralytics()) return {Certainty::kSure, "as its makers prepare pictures"};
-  return {Certainty::kGuessed, "most models are trained so"};
+  if (clues.is_ultralytics()) return {Certainty::kSure, "as its authors preprocess images"};
+  return {Certainty::kGuessed, "most models are trained this way"};
 }
 
 std::string_view name_of(ChannelOrder order) {
@@ -303,16 +303,16 @@ Preparation guess_preparation(const Clues& clues, std::uint32_t width, std::uint
   const std::string shape = printable(describe(*clues.picture));
   input.tensor = clues.picture->name;
   input.dtype = clues.picture->dtype;
-  remark("tensor", Certainty::kSure, "the input that takes a picture: " + shape, "");
+  remark("tensor", Certainty::kSure, "the image input: " + shape, "");
   input.orientation = Orientation::kExif;
   input.width = width;
   input.height = height;
   const Finding size = size_finding(clues, {width, height});
-  remark("size", size.certainty, size.why, "larger finds smaller things and takes longer");
+  remark("size", size.certainty, size.why, "a larger size finds smaller objects and takes longer");
   const Fit fit = fit_of(clues, output);
   input.resize = fit.mode;
   input.align = fit.align;
-  remark("resize", fit.certainty, fit.why, "things that are found too wide or too narrow speak for another way");
+  remark("resize", fit.certainty, fit.why, "if boxes come out too wide or too narrow, try another mode");
   Values values = values_of(clues, output);
   input.channels = clues.channels == 1 ? ChannelOrder::kGrey : values.order;
   if (clues.channels == 1) {
@@ -331,7 +331,7 @@ Preparation guess_preparation(const Clues& clues, std::uint32_t width, std::uint
       input.pad[i] = static_cast<std::uint8_t>(std::lround(255 * std::clamp(values.mean[i], 0.0F, 1.0F)));
   if (input.dtype != DType::kUint8)
     remark("mean", values.certainty, values.why,
-           "low scores on clear pictures speak for another mean; a labelled folder shows the right one (--data)");
+           "low scores on clear images suggest a different mean; a labelled folder shows the right one (--data)");
   input.layout = clues.layout;
   remark("layout", clues.is_layout_sure ? Certainty::kSure : Certainty::kGuessed, "the shape of the input: " + shape,
          "try the other one");

@@ -96,7 +96,7 @@ class Reader {
     for (const TensorId id : first.graph().inputs)
       if (const std::string& name = first.graph().tensor(id).spec.name; name != clues_.picture->name)
         reading_.notes.push_back(
-            fmt::format("beside the picture the model takes '{}': give it as --input {}=FILE.npy, or it gets made-up numbers",
+            fmt::format("besides the image the model takes '{}': give it as --input {}=FILE.npy, or it gets synthetic values",
                         printable(name), printable(name)));
     const bool is_classifier = answers_one_row(clues_);
     // A detector has to see the whole photo to find what is on it.
@@ -128,7 +128,7 @@ class Reader {
     TIDELINE_TRY(OutputGuess guess, guess_output(outputs, clues_, size[0], size[1]));
     const HubFiles& hub = clues_.hub;
     if (guess.finds_boxes && hub.preparation && hub.preparation->resize == ResizeMode::kCrop)
-      return Error{ErrorCode::kUnsupported, fmt::format("{} is a detector, and {} crops pictures as for a classifier",
+      return Error{ErrorCode::kUnsupported, fmt::format("{} is a detector, but {} crops images as for a classifier",
                                                         printable(clues_.file), hub.preparation->file)};
     if (!hub.labels.empty() && guess.classes > 0 && std::cmp_not_equal(guess.classes, hub.labels.size())) {
       clues_.hub_doubt = fmt::format("config.json has {} labels and the model {} classes", hub.labels.size(), guess.classes);
@@ -173,7 +173,7 @@ class Reader {
     }
     if (!given_.photo.empty())
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("{} takes no picture: its inputs are {}", printable(clues_.file), inputs_of(first))};
+                   fmt::format("{} has no image input: its inputs are {}", printable(clues_.file), inputs_of(first))};
     TIDELINE_TRY(const std::vector<Tensor> outputs, run(options));
     TIDELINE_TRY(OutputGuess guess, guess_output(outputs, clues_, 0, 0));
     return take(std::move(guess));
@@ -202,7 +202,7 @@ class Reader {
     if (!guess.section.tensors.empty())
       reading_.remarks.push_back({"tensors", Certainty::kSure, "the outputs that are read, in this order", ""});
     reading_.remarks.push_back({"steps", guess.is_sure ? Certainty::kSure : Certainty::kGuessed, std::move(guess.why),
-                                guess.is_sure ? "" : "look at the answer on a photo of your own"});
+                                guess.is_sure ? "" : "check the result on a photo of your own"});
     set_labels(guess);
     reading_.config.output = std::move(guess.section);
     reading_.notes.insert(reading_.notes.end(), guess.notes.begin(), guess.notes.end());
@@ -219,7 +219,7 @@ class Reader {
         reading_.remarks.push_back({"labels", Certainty::kSure, clues_.labels_from, ""});
       else
         reading_.remarks.push_back({"labels", Certainty::kGuessed, clues_.labels_from + ", but " + clues_.hub_doubt,
-                                    "look whether the files beside the model are its own"});
+                                    "check that the files beside the model belong to it"});
       return;
     }
     if (known > 0)
@@ -228,7 +228,7 @@ class Reader {
     const bool is_of_coco = guess.classes == 0 && (guess.family == Family::kTorchvision || guess.family == Family::kTensorflow);
     KnownLabels labels = guess.finds_boxes ? detector_labels(is_of_coco ? 90 : guess.classes) : classifier_labels(guess.classes);
     if (labels.labels.empty()) {
-      reading_.notes.emplace_back("the file has no names of classes: write them as `labels` of the output section");
+      reading_.notes.emplace_back("the file has no class names: write them as `labels` in the output section");
       return;
     }
     guess.section.labels = std::move(labels.labels);

@@ -52,13 +52,13 @@ Result<ClassFolders> list_class_folders(const std::string& folder) {
     } else if (!entry.is_folder) {
       ++found.files;
       if (is_top)
-        found.left_out.push_back({.name = std::move(entry.name), .why = "in no folder of a class"});
+        found.left_out.push_back({.name = std::move(entry.name), .why = "not in a class folder"});
       else
         files.push_back(std::move(entry.name));
     }
   }
   if (found.names.empty())
-    return data_error(fmt::format("'{}' has no folders; one folder of pictures for each class is expected", printable(folder)));
+    return data_error(fmt::format("'{}' has no folders; one folder of images for each class is expected", printable(folder)));
   PictureFiles picked = pick_pictures(folder, files);
   found.left_out.insert(found.left_out.end(), std::make_move_iterator(picked.left_out.begin()),
                         std::make_move_iterator(picked.left_out.end()));
@@ -72,11 +72,10 @@ Result<ClassFolders> list_class_folders(const std::string& folder) {
     found.pictures.push_back({std::move(picture), static_cast<std::int32_t>(current)});
   }
   if (!is_direct && std::all_of(found.names.begin(), found.names.end(), is_part_of_data))
-    return data_error(
-        fmt::format("the folders of '{}' are {}: parts of a data set, and no classes; name one of them: images:{}/{}",
-                    printable(folder), joined(found.names), printable(folder), printable(found.names.front())));
+    return data_error(fmt::format("the folders of '{}' are {}: splits of a data set, not classes; name one of them: images:{}/{}",
+                                  printable(folder), joined(found.names), printable(folder), printable(found.names.front())));
   if (found.pictures.size() > limits::kTrainPicturesMax)
-    return data_error(fmt::format("'{}' has {} pictures; at most {} are read", printable(folder), found.pictures.size(),
+    return data_error(fmt::format("'{}' has {} images; at most {} are read", printable(folder), found.pictures.size(),
                                   limits::kTrainPicturesMax));
   return found;
 }
@@ -122,7 +121,7 @@ Result<std::vector<std::string>> classes_by_labels(std::span<const std::string> 
     return std::find(labels.begin(), labels.end(), name) != labels.end();
   });
   if (!is_related && names.size() == labels.size()) {
-    notes.push_back(fmt::format("no class folder is called like a label, so they are numbered in the order of their names: {}",
+    notes.push_back(fmt::format("no class folder is named after a label, so they are numbered in the order of their names: {}",
                                 joined(names)));
     return std::vector<std::string>(names.begin(), names.end());
   }
@@ -139,8 +138,8 @@ std::string order_note(std::span<const std::string> names) {
   };
   if (std::is_sorted(names.begin(), names.end(), is_less)) return {};
   return fmt::format(
-      "the class folders are called by numbers and stand in the order of text, as in PyTorch: {} are classes 0, 1, 2, "
-      "..; a list of classes gives another order",
+      "the class folders have numeric names and are sorted as text, as in PyTorch: {} are classes 0, 1, 2, ..; give a list of "
+      "classes for another order",
       joined(names));
 }
 

@@ -134,7 +134,7 @@ TEST_F(ClassFolders, FilesAreJudgedByWhatIsInThemAndLeftOutByName) {
   EXPECT_THAT(data->notes[0], HasSubstr("5 of 11 files were left out"));
   for (const char* name : {"'blue/cut.png'", "'blue/empty.jpg'", "'green/page.jpg'"})
     EXPECT_THAT(data->notes[0], HasSubstr(name));
-  EXPECT_THAT(data->notes[0], HasSubstr("2 are no pictures"));
+  EXPECT_THAT(data->notes[0], HasSubstr("2 are not images"));
 }
 
 TEST_F(ClassFolders, WhatIsNoSetOfClassesIsRefused) {
@@ -143,7 +143,7 @@ TEST_F(ClassFolders, WhatIsNoSetOfClassesIsRefused) {
   EXPECT_THAT(read("p").error().message, HasSubstr("images:" + at("p") + "/train"));
   EXPECT_TRUE(read("p/train"));
   put("flat/1.png", kColours.at("red"));
-  EXPECT_THAT(read("flat").error().message, HasSubstr("one folder of pictures for each class"));
+  EXPECT_THAT(read("flat").error().message, HasSubstr("one folder of images for each class"));
   put("bad/red/1.png", "no picture");
   put("bad/red/2.png", kColours.at("red").substr(0, 60));
   const auto bad = read("bad", {"red"});

@@ -30,7 +30,7 @@ class DataFolder : public testing::Test {
     const auto where = inside(word);
     ASSERT_FALSE(where) << word;
     EXPECT_EQ(where.error().code, ErrorCode::kInvalidArgument);
-    EXPECT_THAT(where.error().message, HasSubstr("leads out of this worker's folder of data"));
+    EXPECT_THAT(where.error().message, HasSubstr("is outside this worker's data folder"));
   }
   TempFolder folder_ = TempFolder::make("tideline-data").value();
 };

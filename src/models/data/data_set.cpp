@@ -139,7 +139,7 @@ Result<Tensor> samples_from(Tensor samples, const std::string& where) {
     case DType::kFloat16:
     case DType::kBfloat16:
     case DType::kFloat64: return to_float32(view(samples));
-    default: return wrong(": save x.astype('uint8') of pictures (0 to 255), x.astype('float32') of other numbers");
+    default: return wrong(": save x.astype('uint8') for images (0 to 255), x.astype('float32') for other numbers");
   }
 }
 
@@ -175,7 +175,7 @@ Result<std::size_t> make_room(DataSet& data, const TensorSpec& one, std::size_t 
   data.samples.spec.shape.front() = static_cast<std::int64_t>(pictures);
   TIDELINE_TRY(const Bytes bytes, byte_size(one.dtype, data.samples.spec.shape));
   if (bytes > limits::kTensorBytesMax)
-    return data_error(fmt::format("{} pictures of {} are {}, and at most {} are kept in memory: make `size` smaller", pictures,
+    return data_error(fmt::format("{} images of {} need {}, but at most {} are kept in memory: make `size` smaller", pictures,
                                   describe(one), format_bytes(bytes), format_bytes(limits::kTensorBytesMax)));
   data.samples.data = Buffer(bytes);
   return bytes;
@@ -192,8 +192,7 @@ Result<std::vector<std::int32_t>> number_folders(const std::string& folder, cons
   for (const ClassPicture& picture : found.pictures) is_filled[static_cast<std::size_t>(picture.folder)] = 1;
   if (const auto empty = std::find(is_filled.begin(), is_filled.end(), 0); empty != is_filled.end())
     return data_error(
-        fmt::format("class '{}' of '{}' has no JPEG and no PNG file: give it pictures, take the folder away, or give a "
-                    "list of classes",
+        fmt::format("class '{}' of '{}' has no JPEG and no PNG file: add images, remove the folder, or give a list of classes",
                     printable(found.names[static_cast<std::size_t>(empty - is_filled.begin())]), printable(folder)));
   data.classes = found.names;
   if (std::string note = order_note(found.names); !note.empty()) data.notes.push_back(std::move(note));
@@ -220,7 +219,7 @@ Result<DataSet> read_pictures(const std::string& folder, InputSection section, s
     const bool fits = std::equal(one->spec.shape.begin() + 1, one->spec.shape.end(), data.samples.spec.shape.begin() + 1,
                                  data.samples.spec.shape.end());
     if (!fits)
-      return data_error(fmt::format("'{}' becomes {} and those before it another size: the input section must give one size",
+      return data_error(fmt::format("'{}' becomes {}, unlike the images before it: the input section must give one size",
                                     printable(picture.name), describe(one->spec)));
     std::memcpy(data.samples.data.data() + filled, one->data.data(), one->data.size());
     filled += one->data.size();
@@ -228,7 +227,7 @@ Result<DataSet> read_pictures(const std::string& folder, InputSection section, s
   }
   std::string note = left_out_note(found.files, found.left_out);
   if (data.labels.empty())
-    return data_error(fmt::format("'{}' has no picture that can be read{}{}", printable(folder), note.empty() ? "" : ": ", note));
+    return data_error(fmt::format("'{}' has no image that can be read{}{}", printable(folder), note.empty() ? "" : ": ", note));
   if (!note.empty()) data.notes.push_back(std::move(note));
   cut_off(data, filled);
   return data;
@@ -239,7 +238,7 @@ Result<DataSet> read_pictures(const std::string& folder, InputSection section, s
 Result<DataSet> read_data(const std::string& where, const InputSection* section, std::span<const std::string> classes) {
   if (where.starts_with("images:") && where.size() > 7) {
     if (section == nullptr)
-      return data_error("pictures need an input section (model.yaml) that says their size, mean and std: give it with --config");
+      return data_error("images need an input section (model.yaml) with their size, mean and std: give it with --config");
     return read_pictures(where.substr(7), *section, classes);
   }
   DataSet data;
@@ -286,10 +285,10 @@ Result<Tensor> make_batch(const DataSet& data, std::span<const std::uint32_t> ro
                          stored[0] == 1 && stored[1] <= form.shape[1] && stored[2] <= form.shape[2];
   if (stored != form.shape && !is_padded)
     return data_error(
-        fmt::format("samples of {} do not fit a model that takes {} (without the batch); only grey pictures of bytes "
-                    "may be smaller, or have fewer channels",
+        fmt::format("samples of {} do not fit a model that takes {} (without the batch); only uint8 greyscale images may be "
+                    "smaller, or have fewer channels",
                     describe({"", data.samples.spec.dtype, stored}), describe({"", DType::kFloat32, form.shape})));
-  if (!(form.std > 0) || !std::isfinite(form.mean)) return data_error("std must be over zero, and mean a number");
+  if (!(form.std > 0) || !std::isfinite(form.mean)) return data_error("std must be above zero, and mean must be a number");
   std::vector<std::int64_t> shape = form.shape;
   shape.insert(shape.begin(), static_cast<std::int64_t>(rows.size()));
   TIDELINE_TRY(const Bytes bytes, byte_size(DType::kFloat32, shape));

@@ -12,7 +12,7 @@
 namespace tideline::train {
 namespace {
 
-Error idx_corrupt(std::string_view what) { return Error{ErrorCode::kCorrupt, fmt::format("[data] no IDX file: {}", what)}; }
+Error idx_corrupt(std::string_view what) { return Error{ErrorCode::kCorrupt, fmt::format("[data] not an IDX file: {}", what)}; }
 
 constexpr std::string_view kGzipStart("\x1f\x8b", 2);
 
@@ -84,7 +84,7 @@ Result<Tensor> parse_idx(std::string_view bytes) {
                  fmt::format("[data] an IDX file of element type {}; unsigned bytes (8) and 32-bit integers (12) are read",
                              static_cast<int>(head[2]))};
   const auto rank = static_cast<std::size_t>(head[3]);
-  if (rank < 1 || rank > limits::kTensorRankMax) return idx_corrupt(fmt::format("it says {} dimensions", rank));
+  if (rank < 1 || rank > limits::kTensorRankMax) return idx_corrupt(fmt::format("it declares {} dimensions", rank));
   Tensor tensor{.spec = {.name = "", .dtype = head[2] == kIntegers ? DType::kInt32 : DType::kUint8, .shape = {}}, .data = {}};
   for (std::size_t i = 0; i < rank; ++i) {
     std::byte size[4];
@@ -97,13 +97,13 @@ Result<Tensor> parse_idx(std::string_view bytes) {
   // Deflate packs at most 1032 to one: what the file cannot hold is not allocated.
   constexpr std::uint64_t kRatioMax = 1032;
   if (wanted > kRatioMax * bytes.size())
-    return idx_corrupt(fmt::format("{} bytes cannot hold the {} it says", bytes.size(), wanted));
+    return idx_corrupt(fmt::format("{} bytes cannot hold the {} that it declares", bytes.size(), wanted));
   tensor.data = Buffer(wanted);
   const std::size_t got = source.read(tensor.data.data(), wanted);
-  if (got != wanted) return idx_corrupt(fmt::format("{} bytes of {} are there", got, wanted));
+  if (got != wanted) return idx_corrupt(fmt::format("only {} bytes of {} are present", got, wanted));
   std::byte more;
   if (source.read(&more, 1) != 0 || !source.is_whole())
-    return idx_corrupt("bytes follow what its dimensions say, or its gzip stream is damaged");
+    return idx_corrupt("it has more bytes than its dimensions declare, or its gzip stream is damaged");
   if (head[2] == kIntegers)
     for (std::size_t at = 0; at < wanted; at += 4) std::reverse(tensor.data.data() + at, tensor.data.data() + at + 4);
   return tensor;

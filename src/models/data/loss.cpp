@@ -29,7 +29,7 @@ Result<Loss> cross_entropy(const TensorView& logits, std::span<const std::int32_
   for (std::size_t row = 0; row < labels.size(); ++row, z += classes, gradient += classes) {
     const auto label = static_cast<std::size_t>(labels[row]);
     if (labels[row] < 0 || label >= classes)
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[train] label {} is none of the model's {} classes (0 to {})",
+      return Error{ErrorCode::kInvalidArgument, fmt::format("[train] label {} is not one of the model's {} classes (0 to {})",
                                                             labels[row], classes, classes - 1)};
     const auto* const largest = std::max_element(z, z + classes);
     if (static_cast<std::size_t>(largest - z) == label) ++loss.correct;

@@ -53,7 +53,7 @@ Result<Tensor> to_float32(const TensorView& from) {
     case DType::kInt32: convert<std::int32_t>(bits, count, to); break;
     case DType::kUint64: convert<std::uint64_t>(bits, count, to); break;
     case DType::kInt64: convert<std::int64_t>(bits, count, to); break;
-    default: return Error{ErrorCode::kUnsupported, fmt::format("{} is no tensor of numbers", describe(*from.spec))};
+    default: return Error{ErrorCode::kUnsupported, fmt::format("{} is not a numeric tensor", describe(*from.spec))};
   }
   return Tensor{std::move(spec), std::move(data)};
 }
@@ -75,7 +75,7 @@ Result<Tensor> from_float32(Tensor from, DType dtype) {
       return static_cast<std::uint8_t>(number > 0 ? std::lround(std::min(number, 255.0F)) : 0);
     });
   } else {
-    return Error{ErrorCode::kUnsupported, fmt::format("samples do not become {}", to_string(dtype))};
+    return Error{ErrorCode::kUnsupported, fmt::format("samples cannot be converted to {}", to_string(dtype))};
   }
   return Tensor{std::move(spec), std::move(data)};
 }

@@ -107,8 +107,8 @@ Status check_input_types(const Model& model) {
     return Error{ErrorCode::kUnsupported,
                  "[engine] the model's input '" + printable(spec.name) + "' " +
                      (spec.dtype == DType::kUndefined
-                          ? "is a sequence, a map, an optional value or a tensor of a type that no node carries; only tensors of "
-                            "numbers and truth values can be given"
+                          ? "is a sequence, a map, an optional value or a tensor of an unsupported type; only numeric and "
+                            "boolean tensors can be given"
                           : "holds elements of type " + std::string(to_string(spec.dtype)) + ", which have no fixed size")};
   }
   return {};

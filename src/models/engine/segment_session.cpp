@@ -141,7 +141,7 @@ class SegmentSession final : public Session {
     if (of_graph != made || step_sources_.size() - of_graph < given)
       return mismatch("has tensors that its output steps do not read");
     const std::size_t answers = output_steps_.back().kind == OutputKind::kTopk ? 2 : 1;
-    if (outputs_.size() != answers) return mismatch("lists other outputs than its output steps make");
+    if (outputs_.size() != answers) return mismatch("lists different outputs than its output steps produce");
     return {};
   }
 

@@ -144,7 +144,7 @@ Result<Answers> read_answers(const TensorSpec& spec, std::span<const std::byte> 
   }
   if (ran > 1 && !dims.empty() && dims.front() == static_cast<std::int64_t>(ran)) dims.erase(dims.begin());
   const auto wrong = [&](std::string_view why) {
-    return evaluate_error(fmt::format("the model answers {} to {} samples; one row of classes for each sample is expected{}",
+    return evaluate_error(fmt::format("the model returns {} for {} samples; one row of classes for each sample is expected{}",
                                       describe(spec), ran, why));
   };
   if (spec.shape.empty() || elements == 0 || dims.size() > 1 || elements % ran != 0 || (dims.empty() && elements != ran))
@@ -209,7 +209,7 @@ class Runner {
         shape.batch = count = 1;
         answers = run_batch(*session, shape, first, count);
         if (answers && control_.note)
-          control_.note(fmt::format("the model takes one sample at a time and not {}, though its input leaves the number open",
+          control_.note(fmt::format("the model takes one sample at a time and not {}, although its batch dimension is dynamic",
                                     kOpenBatch));
       }
       if (!answers) return std::move(answers).error();
@@ -218,10 +218,8 @@ class Runner {
       if (control_.progress) control_.progress(first + count, rows_.size());
     }
     if (without_answer > 0 && control_.note)
-      control_.note(
-          fmt::format("the model answers NaN to {} of {} samples, which says nothing of them: look at these samples, and "
-                      "at how they are normalised",
-                      without_answer, rows_.size()));
+      control_.note(fmt::format("the model returns NaN for {} of {} samples: check these samples, and how they are normalised",
+                                without_answer, rows_.size()));
     return scoring.has_logits;
   }
 
@@ -299,7 +297,7 @@ class Judge {
       if (chosen[k] < 0 || static_cast<std::uint64_t>(chosen[k]) >= limits::kLabelsMax ||
           static_cast<std::size_t>(labels[k]) >= limits::kLabelsMax)
         return evaluate_error(
-            fmt::format("the model answers {} to a sample of class {}; the number of a class is expected", chosen[k], labels[k]));
+            fmt::format("the model returns {} for a sample of class {}; a class index is expected", chosen[k], labels[k]));
       grow(static_cast<std::size_t>(std::max<std::int64_t>(chosen[k], labels[k])) + 1);
       ++confusion_[static_cast<std::size_t>(labels[k])][static_cast<std::size_t>(chosen[k])];
     }
@@ -338,7 +336,7 @@ Result<std::vector<float>> answers(Engine& engine, const Model& model, const Dat
   std::size_t classes = 0;
   const auto add = [&](std::size_t, std::size_t, const Answers& answers) -> Status {
     if (answers.classes == 0 || !answers.are_exact)
-      return evaluate_error("the model says classes and no scores, from which nothing can be learnt");
+      return evaluate_error("the model returns classes without scores, so it cannot be trained");
     const std::span<const float> scores = scores_of(answers);
     classes = answers.classes;
     all.insert(all.end(), scores.begin(), scores.end());

@@ -139,7 +139,7 @@ TEST_F(Evaluate, AnAnswerThatIsNoNumberIsSaid) {
   reinterpret_cast<float*>(data_.samples.data.data())[kClasses] = std::numeric_limits<float>::quiet_NaN();
   ASSERT_TRUE(evaluate_of(model(plain)));
   ASSERT_EQ(notes_.size(), 1U);
-  EXPECT_NE(notes_[0].find(fmt::format("NaN to 1 of {} samples", kSamples)), std::string::npos) << notes_[0];
+  EXPECT_NE(notes_[0].find(fmt::format("NaN for 1 of {} samples", kSamples)), std::string::npos) << notes_[0];
 }
 
 TEST_F(Evaluate, AnswersMayBeOfAnyType) {

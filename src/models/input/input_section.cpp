@@ -114,9 +114,9 @@ Result<std::string> find_problem(const InputSection& section) {
   if (section.batch < 1 || section.batch > limits::kInputBatchMax)
     return fmt::format("batch must be from 1 to {}", limits::kInputBatchMax);
   if (section.batch > 1 && section.follow)
-    return std::string("the pictures of a batch have one size: set size to [width, height]");
+    return std::string("the images of a batch must have one size: set size to [width, height]");
   if (section.batch > 1 && std::uint64_t{section.batch} * section.width * section.height > limits::kImagePixelsMax)
-    return fmt::format("the pictures of a batch have more than {} pixels together", limits::kImagePixelsMax);
+    return fmt::format("the images of a batch have more than {} pixels together", limits::kImagePixelsMax);
   if (section.tensor.size() > limits::kNameBytesMax)
     return fmt::format("the tensor's name is longer than {} bytes", limits::kNameBytesMax);
   if (!is_utf8(section.tensor)) return std::string("the tensor's name is not UTF-8");
@@ -162,7 +162,7 @@ Result<InputSection> read_input_section(const YamlNode& node) {
   const YamlNode batch = map.optional("batch");
   TIDELINE_TRY(const std::int64_t pictures, batch.integer_or(1));
   if (pictures < 1 || pictures > limits::kInputBatchMax)
-    return batch.error(fmt::format("expected 1 to {} pictures", limits::kInputBatchMax));
+    return batch.error(fmt::format("expected 1 to {} images", limits::kInputBatchMax));
   section.batch = static_cast<std::uint32_t>(pictures);
   TIDELINE_CHECK_OK(map.finish());
 

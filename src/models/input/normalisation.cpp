@@ -12,7 +12,7 @@ std::string normalisation_problem(std::span<const float> mean, std::span<const f
   // No deviation of bytes in pictures is smaller, and none of values from 0 to 1 larger.
   constexpr float kLeastOfBytes = 10;
   for (const float value : std)
-    if (!(value >= 1e-6F)) return fmt::format("std is what values are divided by: expected more than 0, found {:g}", value);
+    if (!(value >= 1e-6F)) return fmt::format("std is a divisor: expected more than 0, found {:g}", value);
   const auto is_large = [](float value) { return !(std::abs(value) <= 1); };
   const bool is_mean_of_bytes = std::any_of(mean.begin(), mean.end(), is_large);
   const bool is_std_of_bytes = std::any_of(std.begin(), std.end(), [](float value) { return value > kLeastOfBytes; });
@@ -25,7 +25,7 @@ std::string normalisation_problem(std::span<const float> mean, std::span<const f
       text += fmt::format("{}{:.4g}", text.empty() ? "" : ", ", are_of_bytes ? value / kByteMax : value);
     return values.size() == 1 ? text : "[" + text + "]";
   };
-  return fmt::format("mean and std are of values from 0 to 1, and these are of bytes (0 to 255): write mean {} and std {}",
+  return fmt::format("mean and std apply to values from 0 to 1, but these are for bytes (0 to 255): write mean {} and std {}",
                      shown(mean, is_mean_of_bytes), shown(std, is_std_of_bytes || (is_mean_of_bytes && is_std_one)));
 }
 

@@ -39,18 +39,18 @@ Buffer pack_pictures(std::span<const PackedPicture> pictures) {
 Result<std::vector<PackedPicture>> unpack_pictures(std::span<const std::byte> packed, std::size_t count) {
   const auto wrong = [&](const char* what) {
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[input] the model takes {} pictures at once, and a request {}", count, what)};
+                 fmt::format("[input] the model takes {} images at once, but a request {}", count, what)};
   };
   std::vector<PackedPicture> pictures;
   for (std::size_t i = 0; i < count; ++i) {
-    if (packed.size() < kHeadBytes) return wrong("brings fewer");
+    if (packed.size() < kHeadBytes) return wrong("has fewer");
     const std::uint64_t bytes = get(packed.data() + 8, 8);
     if (bytes > packed.size() - kHeadBytes) return wrong("ends in the middle of one");
     pictures.push_back({static_cast<std::uint32_t>(get(packed.data(), 4)), static_cast<std::uint32_t>(get(packed.data() + 4, 4)),
                         packed.subspan(kHeadBytes, static_cast<std::size_t>(bytes))});
     packed = packed.subspan(kHeadBytes + static_cast<std::size_t>(bytes));
   }
-  if (!packed.empty()) return wrong("brings more");
+  if (!packed.empty()) return wrong("has more");
   return pictures;
 }
 

@@ -57,8 +57,8 @@ std::string left_out_note(std::size_t files, std::span<const LeftOut> left_out) 
   }
   if (named > kNamedMax) text += fmt::format(" and {} more", named - kNamedMax);
   if (named > 0 && others > 0) text += "; ";
-  if (others == 1) text += fmt::format("'{}' is no picture", printable(other->name, 400));
-  if (others > 1) text += fmt::format("{} are no pictures ('{}', ..)", others, printable(other->name, 400));
+  if (others == 1) text += fmt::format("'{}' is not an image", printable(other->name, 400));
+  if (others > 1) text += fmt::format("{} are not images ('{}', ..)", others, printable(other->name, 400));
   return text;
 }
 

@@ -29,16 +29,15 @@ TEST(PictureFiles, AreKnownByTheirFirstBytes) {
   const std::vector<std::string> names{"a.jfif", "b", "c.jpg", "d.PNG", "e.txt"};
   const PictureFiles files = pick_pictures(folder.path(), names);
   EXPECT_THAT(files.pictures, ElementsAre("a.jfif", "b"));
-  EXPECT_THAT(
-      left_out_note(5, files.left_out),
-      "3 of 5 files were left out: 'c.jpg' (the file is empty or cannot be read), 'd.PNG' (neither JPEG nor PNG); 'e.txt' is no "
-      "picture");
+  EXPECT_THAT(left_out_note(5, files.left_out),
+              "3 of 5 files were left out: 'c.jpg' (the file is empty or cannot be read), 'd.PNG' (neither JPEG nor PNG); "
+              "'e.txt' is not an image");
 }
 
 TEST(PictureFiles, TheNoteNamesEachPictureAndCountsTheRest) {
   EXPECT_EQ(left_out_note(7, {}), "");
   std::vector<LeftOut> files(3, {.name = "x.txt", .why = "w"});
-  EXPECT_EQ(left_out_note(7, files), "3 of 7 files were left out: 3 are no pictures ('x.txt', ..)");
+  EXPECT_EQ(left_out_note(7, files), "3 of 7 files were left out: 3 are not images ('x.txt', ..)");
   files.assign(1, {.name = "x.jpg", .why = "w", .is_picture = true});
   EXPECT_EQ(left_out_note(7, files), "1 of 7 files was left out: 'x.jpg' (w)");
   files.clear();

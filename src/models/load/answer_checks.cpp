@@ -20,7 +20,7 @@ std::string why_other_classes(const OutputStep& step, std::int64_t classes, std:
   }
   if (has_rows && step.format == BoxFormat::kRows && classes + 1 == labels)
     return "a model without objectness needs `objectness: false`";
-  if (classes == labels + 1) return "the one class more often is the background: put a label for it in its place, first or last";
+  if (classes == labels + 1) return "the extra class is often the background: add a label for it, first or last";
   return "`labels` needs a name for each class, in the model's order";
 }
 
@@ -42,10 +42,8 @@ std::vector<std::string> class_notes(const Tensor& scores) {
   if (!values.empty()) std::memcpy(values.data(), scores.data.data(), values.size() * sizeof(float));
   const auto most = std::max_element(values.begin(), values.end());
   if (most == values.end() || !(*most > 1 + kScoreRoom)) return {};
-  return {fmt::format(
-      "a class has a score of {:.3g}, and scores are from 0 to 1: numbers before a softmax need the step `softmax` in "
-      "front of `topk`",
-      *most)};
+  return {fmt::format("a class has a score of {:.3g}, but scores are from 0 to 1: logits need the step `softmax` before `topk`",
+                      *most)};
 }
 
 bool makes_boxes(const OutputStep& step) { return step.kind == OutputKind::kBoxes || step.kind == OutputKind::kNms; }
@@ -84,17 +82,18 @@ std::vector<std::string> answer_notes(const LoadedModel& loaded, const std::vect
   if (std::all_of(boxes.begin(), boxes.end(),
                   [&](const Box& box) { return is_part(box.x1) && is_part(box.y1) && is_part(box.x2) && is_part(box.y2); }))
     notes.emplace_back(
-        "every box lies within one pixel: the model seems to write places from 0 to 1; say `relative: true` in the step 'boxes'");
+        "every box lies within one pixel: the model seems to output coordinates from 0 to 1; set `relative: true` in the step "
+        "'boxes'");
   if (const std::size_t outside = count_outside_picture(loaded.chain.input, boxes); outside * 4 > boxes.size())
     notes.push_back(
-        fmt::format("{} of {} boxes lie outside the picture: the model seems to write places in another way; look at `format`, "
+        fmt::format("{} of {} boxes lie outside the image: the model seems to use another coordinate format; check `format`, "
                     "`columns` and `size` of the step 'boxes' (`tideline init` finds most of them)",
                     outside, boxes.size()));
   const auto most = std::max_element(boxes.begin(), boxes.end(), [](const Box& a, const Box& b) { return a.label < b.label; });
   if (!loaded.labels.empty() && most->label >= static_cast<float>(loaded.labels.size()))
     notes.push_back(
-        fmt::format("class {} has no label, {} are given; if the model counts its classes from 1, say `background: "
-                    "first` in the step 'boxes'",
+        fmt::format("class {} has no label, {} are given; if the model counts its classes from 1, set `background: first` in the "
+                    "step 'boxes'",
                     most->label, loaded.labels.size()));
   return notes;
 }

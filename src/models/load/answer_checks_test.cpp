@@ -42,10 +42,7 @@ TEST(Labels, AreAsManyAsTheClasses) {
   for (const Case& test : std::vector<Case>{
            {yolov8, {1, 84, 8400}, 80, ""},
            {yolov8, {1, 84, 8400}, 0, ""},
-           {yolov8,
-            {1, 116, 8400},
-            80,
-            "112 classes in float32[1,116,8400]: the 32 numbers behind 80 classes look like the mask"},
+           {yolov8, {1, 116, 8400}, 80, "112 classes in float32[1,116,8400]: the 32 numbers after 80 classes look like the mask"},
            {yolov8, {1, 56, 8400}, 1, "key points of a pose"},
            {yolov8, {1, 20, 21504}, 15, "oriented boxes"},
            {yolov8, {1, 84, 8400}, 91, "91 labels"},

@@ -18,16 +18,16 @@ Result<LoadedGate> load_gate(const Graph& graph, const ExitGate& gate, Chain cha
   };
   const TensorSpec& scores = chain.cuts[chain.output_cut()].tensors.at(0);
   if (scores.dtype != DType::kFloat32 && scores.dtype != DType::kFloat16)
-    return refused(fmt::format("it is judged by scores of classes, and makes {}", describe(scores)));
+    return refused(fmt::format("it needs class scores, but the exit produces {}", describe(scores)));
   const Logits logits = find_logits(graph, *output);
   LoadedGate loaded{.chain = std::move(chain), .rule = gate.rule};
   if (logits.made_answer == kNoOp) return loaded;
   const std::string& type = graph.op(logits.made_answer).type;
   loaded.is_probability = type == "Softmax" || logits.is_sigmoid;
   if (logits.is_sigmoid && gate.rule.measure == ExitMeasure::kEntropy)
-    return refused("each of its classes has a probability of its own, which has no entropy: leave by margin or probability");
+    return refused("its classes have independent probabilities, so entropy does not apply: use margin or probability");
   if (!loaded.is_probability && type != "LogSoftmax")
-    return refused(fmt::format("it is judged by scores of classes, and ends with {}", printable(type)));
+    return refused(fmt::format("it needs class scores, but the exit ends with {}", printable(type)));
   return loaded;
 }
 

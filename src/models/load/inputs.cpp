@@ -63,7 +63,8 @@ void adapt(std::vector<std::int64_t>& shape, const std::vector<std::int64_t>& wa
 // What makes an array fit.
 std::string remedy(const TensorSpec& expected, const TensorSpec& found) {
   if (expected.dtype == found.dtype) return "give the model's --shape or convert the file";
-  return fmt::format("save numbers as the model was trained with: numpy.save(FILE, x.astype('{}'))", to_string(expected.dtype));
+  return fmt::format("save the numbers in the type that the model was trained with: numpy.save(FILE, x.astype('{}'))",
+                     to_string(expected.dtype));
 }
 
 class Gathering {
@@ -146,7 +147,7 @@ class Gathering {
     const std::vector<std::string>& files = found.files;
     if (has_pictures) {
       if (files.empty())
-        return Error{ErrorCode::kNotFound, fmt::format("the folder {} has no pictures{}{}", printable(folder, 400),
+        return Error{ErrorCode::kNotFound, fmt::format("the folder {} has no images{}{}", printable(folder, 400),
                                                        found.note.empty() ? "" : ": ", found.note)};
       given_.picture = files.front();
       given_.pictures = files;
@@ -303,7 +304,7 @@ Error no_array(const std::string& path) {
   const std::string_view what = known_content(begin);
   const bool is_other = !what.empty() && image_format(std::as_bytes(std::span(begin))) == ImageFormat::kUnknown;
   return refused(
-      fmt::format("{} is no .npy file{}", printable(path, 400),
+      fmt::format("{} is not a .npy file{}", printable(path, 400),
                   is_other ? fmt::format(" but {}", what)
                            : "; an image needs an input section: give one with --config model.yaml (`tideline init` writes it)"));
 }

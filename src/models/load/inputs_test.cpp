@@ -85,7 +85,7 @@ onnx::ModelProto rate_guard() {
 TEST_F(Inputs, TheProbeRunsOnWhatWasGiven) {
   const auto blind = load(rate_guard(), {.cut_width = 2});
   ASSERT_FALSE(blind);
-  EXPECT_THAT(blind.error().message, HasSubstr("made-up numbers were given for x, sr"));
+  EXPECT_THAT(blind.error().message, HasSubstr("synthetic values were used for x, sr"));
   save<float>("in/x.npy", DType::kFloat32, {1, 4}, {1, 2, 3, 4});
   save<std::int64_t>("in/sr.npy", DType::kInt64, {}, {16000});
   for (const ModelArguments& arguments :
@@ -169,7 +169,7 @@ TEST_F(Inputs, FilesAreKnownByWhatIsInThem) {
   std::ofstream(root_ / "x.csv") << "1,2,3,4\n";
   const auto archive = load(model, {.input = path("x.npz")});
   ASSERT_FALSE(archive);
-  EXPECT_THAT(archive.error().message, HasSubstr("x.npz is no .npy file but an archive of arrays (.npz): save each array"));
+  EXPECT_THAT(archive.error().message, HasSubstr("x.npz is not a .npy file but an archive of arrays (.npz): save each array"));
   const auto table = load(model, {.input = path("x.csv")});
   ASSERT_FALSE(table);
   EXPECT_THAT(table.error().message, HasSubstr("an image needs an input section"));

@@ -217,7 +217,7 @@ Status settle(Model& model, const GivenInputs& given, const Shapes& asked) {
 
 Error with_made_up(Error error, const std::vector<std::string>& made_up) {
   if (error.code != ErrorCode::kCancelled && !made_up.empty())
-    error.message += fmt::format(" (made-up numbers were given for {}: give real ones with --input NAME=FILE.npy)",
+    error.message += fmt::format(" (synthetic values were used for {}: give real ones with --input NAME=FILE.npy)",
                                  printable(fmt::format("{}", fmt::join(made_up, ", ")), 200));
   return error;
 }
@@ -354,7 +354,7 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
   std::optional<Sample> image;
   // Before anything is run: what the model sees has no size yet.
   if (section && section->follow && given.picture.empty() && !given.values.contains(section->tensor))
-    return Error{ErrorCode::kInvalidArgument, "the sizes of the model follow the picture: give one with --input FILE"};
+    return Error{ErrorCode::kInvalidArgument, "the model's sizes depend on the image: give one with --input FILE"};
   // An input that is given as .npy replaces the whole section.
   if (section && !given.values.contains(section->tensor)) {
     options.input = section;
@@ -456,7 +456,7 @@ Result<const Chain*> chain_to(const LoadedModel& loaded, const std::string& exit
     names.push_back(known.chain.exit->output);
   }
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("the plan leaves by the exit '{}', {}", printable(exit),
+               fmt::format("the plan takes the exit '{}', {}", printable(exit),
                            names.empty() ? "but no exits are given: name them in the model.yaml of --config"
                                          : fmt::format("but the exits of model.yaml are: {}",
                                                        printable(fmt::format("{}", fmt::join(names, ", ")), 400)))};

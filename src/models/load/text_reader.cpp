@@ -82,7 +82,7 @@ Result<TextReader> TextReader::load(const std::string& model, const std::string&
     TIDELINE_TRY(bytes, characters_in(model));
     if (bytes.empty())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("{} lists no characters: give them in a file, one a line", printable(model, 400))};
+                   fmt::format("{} lists no characters: give them in a file, one per line", printable(model, 400))};
   } else {
     TIDELINE_TRY(bytes, read_file(characters, limits::kConfigFileBytesMax));
   }
@@ -121,7 +121,7 @@ Result<TextLine> TextReader::read(const ImageView& picture, const std::array<dou
   TIDELINE_CHECK_OK(session_->run(inputs, outputs, {.cancel = &cancel}));
   const TensorSpec& spec = outputs[0].spec;
   if (spec.dtype != DType::kFloat32 || spec.shape.size() != 3 || spec.shape[2] < 1)
-    return Error{ErrorCode::kInvalidArgument, "the recogniser's answer is no list of probabilities"};
+    return Error{ErrorCode::kInvalidArgument, "the recogniser's output is not a list of probabilities"};
   std::vector<float> probabilities(outputs[0].bytes.size() / sizeof(float));
   std::memcpy(probabilities.data(), outputs[0].bytes.data(), probabilities.size() * sizeof(float));
   return decode_line(probabilities, static_cast<std::size_t>(spec.shape[2]), characters_);

@@ -38,13 +38,14 @@ std::string too_much(const Graph& graph, const auto& ids) {
     shapes += 13 + 8 * graph.tensor(id).measured_shape.size();  // in RUN and RESULT (docs/internals/protocol.md)
   }
   if (ids.size() > limits::kFrameTensorsMax)
-    return fmt::format("are {} tensors; at most {} travel together", ids.size(), limits::kFrameTensorsMax);
+    return fmt::format("are {} tensors; at most {} can be sent together", ids.size(), limits::kFrameTensorsMax);
   if (bytes > limits::kFramePayloadBytesMax)
-    return fmt::format("have {}; at most {} travel together", format_bytes(bytes), format_bytes(limits::kFramePayloadBytesMax));
+    return fmt::format("have {}; at most {} can be sent together", format_bytes(bytes),
+                       format_bytes(limits::kFramePayloadBytesMax));
   if (names > limits::kCutNameBytesMax)
-    return fmt::format("have names of {} together; {} is the most", format_bytes(names), format_bytes(limits::kCutNameBytesMax));
+    return fmt::format("have names of {} in total; the limit is {}", format_bytes(names), format_bytes(limits::kCutNameBytesMax));
   if (shapes > limits::kCutShapeBytesMax)
-    return fmt::format("have shapes of {} together; {} is the most", format_bytes(shapes),
+    return fmt::format("have shapes of {} in total; the limit is {}", format_bytes(shapes),
                        format_bytes(limits::kCutShapeBytesMax));
   return "";
 }
@@ -61,11 +62,10 @@ Status check_ends(const Graph& graph) {
                                                                 what, printable(tensor.spec.name), to_string(tensor.spec.dtype),
                                                                 ids.size() > 1 && what == kOutput ? kNameAnother : ""));
       if (!tensor.is_measured)
-        return chain_error(
-            ErrorCode::kUnsupported,
-            fmt::format("{} '{}' is a sequence, a map, an optional value or a tensor of a type that no node carries; "
-                        "only tensors of numbers and truth values can travel between nodes{}",
-                        what, printable(tensor.spec.name), ids.size() > 1 && what == kOutput ? kNameAnother : ""));
+        return chain_error(ErrorCode::kUnsupported,
+                           fmt::format("{} '{}' is a sequence, a map, an optional value or a tensor of an unsupported type; only "
+                                       "numeric and boolean tensors can be sent between nodes{}",
+                                       what, printable(tensor.spec.name), ids.size() > 1 && what == kOutput ? kNameAnother : ""));
     }
     return {};
   };
@@ -210,7 +210,7 @@ class Maker {
     if (at.head.empty()) {
       if (at.after == (trunk.input ? kInputSteps : 0))
         return chain_error(ErrorCode::kInvalidArgument,
-                           fmt::format("the exit '{}' is an input of the model that comes out as it went in", printable(output)));
+                           fmt::format("the exit '{}' is an input that the model passes through unchanged", printable(output)));
       chain_.cuts.back() = cut_of(graph_, graph_.outputs);
     } else {
       add_block(at.head, 0, at.head.size(), LiveTensors(graph_, at.head));
@@ -249,16 +249,16 @@ class Maker {
                          fmt::format("the model's input '{}' is {}; {}", printable(input.name), describe(input), why));
     };
     if (input.dtype != DType::kFloat32 && input.dtype != DType::kFloat16 && input.dtype != DType::kUint8)
-      return refused("pictures become float32, float16 or uint8: give this input as .npy");
+      return refused("images become float32, float16 or uint8: give this input as .npy");
     if (input.shape.size() == 4 && input.shape[0] != section.batch)
-      return refused(fmt::format("a request carries {} picture{}: set batch in the input section", section.batch,
+      return refused(fmt::format("a request carries {} image{}: set batch in the input section", section.batch,
                                  section.batch == 1 ? "" : "s"));
     const InputSection plain;
     if (input.dtype == DType::kUint8 && (section.mean != plain.mean || section.std != plain.std))
-      return refused("bytes are not normalised: leave mean and std out of the input section");
+      return refused("bytes are not normalised: remove mean and std from the input section");
     if (input.shape != shape)
       return refused(
-          fmt::format("the input section makes {}: set size, channels and layout", describe({"", input.dtype, shape})));
+          fmt::format("the input section produces {}: set size, channels and layout", describe({"", input.dtype, shape})));
     return {};
   }
 
@@ -277,14 +277,13 @@ class Maker {
 
   Status check_follow(const InputSection& section, const TensorSpec& declared) const {
     if (options_.sample_width == 0 || options_.sample_height == 0)
-      return chain_error(ErrorCode::kInvalidArgument, "the sizes of the model follow the picture: give one with --input FILE");
+      return chain_error(ErrorCode::kInvalidArgument, "the model's sizes depend on the image: give one with --input FILE");
     const std::size_t side = section.layout == ImageLayout::kNchw ? 2 : 1;
     if (declared.shape.size() == 4 && declared.shape[side] == kUnknownDim && declared.shape[side + 1] == kUnknownDim) return {};
-    return chain_error(
-        ErrorCode::kInvalidArgument,
-        fmt::format("size follows the picture, but the model's input '{}' is {}: set size to [width, height], or export "
-                    "the model with a dynamic width and height (and give no --shape)",
-                    printable(declared.name), describe(declared)));
+    return chain_error(ErrorCode::kInvalidArgument,
+                       fmt::format("size follows the image, but the model's input '{}' is {}: set size to [width, height], or "
+                                   "export the model with a dynamic width and height (and give no --shape)",
+                                   printable(declared.name), describe(declared)));
   }
 
   Status add_input_steps() {
@@ -348,9 +347,9 @@ class Maker {
       if (std::find(graph_.inputs.begin(), graph_.inputs.end(), id) != graph_.inputs.end())
         return chain_error(
             ErrorCode::kInvalidArgument,
-            fmt::format("the output section reads '{}', which is an input of the model that comes out as it went in; "
-                        "leave it out of output.tensors",
-                        printable(graph_.tensor(id).spec.name)));
+            fmt::format(
+                "the output section reads '{}', an input that the model passes through unchanged; remove it from output.tensors",
+                printable(graph_.tensor(id).spec.name)));
     for (std::uint32_t k = 0; k < chain_.output_steps.size(); ++k) {
       const OutputStep& step = chain_.output_steps[k];
       const Cut& before = chain_.cuts.back();
@@ -387,7 +386,7 @@ class Maker {
 
   Status check_inner(const LiveTensors& live) const {
     if (!live.can_all_travel())
-      return chain_error(ErrorCode::kUnsupported, "something that no node can carry crosses a cut inside a block");
+      return chain_error(ErrorCode::kUnsupported, "a value that cannot be sent between nodes crosses a cut inside a block");
     if (const std::string why = too_much(graph_, live.crossing()); !why.empty())
       return chain_error(ErrorCode::kUnsupported, "the tensors of a cut inside a block " + why);
     return {};

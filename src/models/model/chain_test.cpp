@@ -401,7 +401,7 @@ TEST(Chain, CutsInsideBlocksAreNamedByWhatCrosses) {
   EXPECT_NE(finer({{"left"}}).find("'top' crosses there too"), std::string::npos) << finer({{"left"}});
   EXPECT_NE(finer({{"left", "sum"}}).find("'left' does not cross there"), std::string::npos) << finer({{"left", "sum"}});
   EXPECT_NE(finer({{"bottom"}}).find("no tensor 'bottom'"), std::string::npos);
-  EXPECT_NE(finer({{"x"}}).find("no op makes any of them"), std::string::npos);
+  EXPECT_NE(finer({{"x"}}).find("no op produces any of them"), std::string::npos);
   EXPECT_NE(finer({{"top", "left"}, {"top", "right"}}).find("another cut neither follows"), std::string::npos);
   EXPECT_NE(with_cuts(diamond.model.graph(), diamond.chain, {{"left", "right"}})->sha256, diamond.chain.sha256);
 }

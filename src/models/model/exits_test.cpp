@@ -169,7 +169,7 @@ TEST(ExitChain, SaysWhatIsWrong) {
   EXPECT_NE(refusal(branchy(), {"early", "y"}).find("every output is an exit"), std::string::npos);
   onnx::ModelProto proto = chain_model(2);
   add_output(proto, "x");
-  EXPECT_NE(refusal(proto, {"x"}).find("'x' is an input of the model"), std::string::npos);
+  EXPECT_NE(refusal(proto, {"x"}).find("'x' is an input that the model"), std::string::npos);
   const auto read = parse(branchy(), {.outputs = {"early"}, .exits = {"early"}});
   ASSERT_FALSE(read);
   EXPECT_NE(read.error().message.find("'early', which is an exit"), std::string::npos) << read.error().message;

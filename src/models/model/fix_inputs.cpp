@@ -51,7 +51,7 @@ Status apply_given(onnx::ValueInfoProto& input, const std::vector<std::int64_t>&
                                    describe({"", DType::kUndefined, sizes}).substr(9), describe(spec_of(input))));
   };
   if (!input.type().has_tensor_type())
-    return model_error(fmt::format("input '{}' is no tensor, so it cannot be given a shape", printable(input.name())));
+    return model_error(fmt::format("input '{}' is not a tensor, so it cannot be given a shape", printable(input.name())));
   onnx::TypeProto::Tensor& type = *input.mutable_type()->mutable_tensor_type();
   if (!type.has_shape())
     for (std::size_t i = 0; i < sizes.size() && i <= limits::kTensorRankMax; ++i) type.mutable_shape()->add_dim();
@@ -117,7 +117,7 @@ Status fix_inputs(onnx::GraphProto& graph, const ModelOptions& options) {
     if (found == nullptr) {
       const std::string_view near = nearest(name, names);
       return model_error(
-          fmt::format("--shape names '{}', which is no input{}", printable(name),
+          fmt::format("--shape names '{}', which is not an input{}", printable(name),
                       near.empty() ? fmt::format("; the inputs are: {}", printable(fmt::format("{}", fmt::join(names, ", "))))
                                    : fmt::format("; did you mean '{}'?", printable(near))));
     }

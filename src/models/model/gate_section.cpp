@@ -18,14 +18,14 @@ constexpr std::int64_t kHashBits = 64;  // of a picture
 
 Result<double> read_share(const YamlNode& node, std::string_view what) {
   TIDELINE_TRY(const double value, node.number());
-  if (!(value >= 0 && value <= 1)) return node.error(fmt::format("{} is 0 to 1, found {:g}", what, value));
+  if (!(value >= 0 && value <= 1)) return node.error(fmt::format("{} must be 0 to 1, found {:g}", what, value));
   return value;
 }
 
 Result<std::uint32_t> read_max_age(const YamlNode& node) {
   TIDELINE_TRY(const Millis age, node.duration_or(Millis(kMaxAgeDefaultMs)));
   if (!(age >= Millis(1) && age <= Millis(kMaxAgeLimitMs)))
-    return node.error(fmt::format("max_age is 1ms to {}h, as in max_age: 10s", kMaxAgeLimitMs / 3'600'000));
+    return node.error(fmt::format("max_age must be 1ms to {}h, as in max_age: 10s", kMaxAgeLimitMs / 3'600'000));
   return static_cast<std::uint32_t>(std::llround(age.count()));
 }
 
@@ -40,7 +40,7 @@ Status read_classes(const YamlNode& node, ExitRule& rule) {
   TIDELINE_TRY(const YamlMap map, node.map());
   for (const auto& [key, value] : map.entries()) {
     const auto index = class_number(key);
-    if (!index) return value.error("a class is its number, from 0 on, as in classes: {3: 0.2}");
+    if (!index) return value.error("expected a class index, starting at 0, as in classes: {3: 0.2}");
     ExitRule::OfClass one{.index = *index};
     TIDELINE_TRY(one.threshold, read_share(value, "a threshold"));
     rule.classes.push_back(one);
@@ -64,7 +64,7 @@ Result<GateSection> read_exit(const YamlNode& output, const YamlNode& item, Yaml
   const YamlNode classes = map.optional("classes");
   const YamlNode share = map.optional("share");
   TIDELINE_CHECK_OK(map.finish());
-  if (found != 1) return item.error("an exit leaves by one measure: entropy, margin or probability, as in entropy: 0.5");
+  if (found != 1) return item.error("an exit needs exactly one criterion: entropy, margin or probability, as in entropy: 0.5");
   if (classes.present()) TIDELINE_CHECK_OK(read_classes(classes, gate.rule));
   if (share.present()) {
     TIDELINE_TRY(gate.share, read_share(share, "a share of all requests"));
@@ -76,7 +76,7 @@ Result<GateSection> read_cache(const YamlNode& key, YamlMap& map) {
   TIDELINE_TRY(const std::string word, key.text());
   const bool is_of_features = word == "features";
   if (word != "picture" && !is_of_features)
-    return key.error(fmt::format("the key of a cache is `picture` or `features`, not '{}'", printable(word)));
+    return key.error(fmt::format("a cache key must be `picture` or `features`, not '{}'", printable(word)));
   std::optional<YamlNode> at;
   if (is_of_features) at = map.required("at");
   const YamlNode evict = map.optional("evict");
@@ -87,10 +87,10 @@ Result<GateSection> read_cache(const YamlNode& key, YamlMap& map) {
   TIDELINE_CHECK_OK(map.finish());
   TIDELINE_TRY(const std::int64_t bits, distance.integer_or(0));
   const std::int64_t most = is_of_features ? kFeatureKeyBits : kHashBits;
-  if (bits < 0 || bits > most) return distance.error(fmt::format("a distance is 0 to {} bits, found {}", most, bits));
+  if (bits < 0 || bits > most) return distance.error(fmt::format("a distance must be 0 to {} bits, found {}", most, bits));
   TIDELINE_TRY(const std::int64_t entries, size.integer_or(1000));
   if (entries < 1 || entries > kCacheEntriesMax)
-    return size.error(fmt::format("a cache has 1 to {} answers, found {}", kCacheEntriesMax, entries));
+    return size.error(fmt::format("a cache holds 1 to {} results, found {}", kCacheEntriesMax, entries));
   CacheGate gate{.distance = static_cast<std::uint32_t>(bits), .size = static_cast<std::uint32_t>(entries)};
   TIDELINE_TRY(gate.max_age_ms, read_max_age(max_age));
   if (at) {
@@ -103,7 +103,7 @@ Result<GateSection> read_cache(const YamlNode& key, YamlMap& map) {
   if (evict.present()) {
     TIDELINE_TRY(const std::string rule, evict.text());
     if (rule != "lru" && rule != "lfu")
-      return evict.error("what makes room is `lru`, used least recently, or `lfu`, least often");
+      return evict.error("the eviction policy must be `lru` (least recently used) or `lfu` (least frequently used)");
     gate.eviction = rule == "lfu" ? Eviction::kLfu : Eviction::kLru;
   }
   return GateSection(gate);
@@ -136,15 +136,16 @@ Result<GateSection> read_model_filter(const YamlNode& key, YamlMap& map) {
   }
   if (!gate.no && !gate.yes)
     return key.error(
-        "it never answers: say up to which probability it says no, and from which on yes, as in no: 0.05, yes: 0.95");
+        "the filter has no threshold: set the probability up to which it decides no, or from which it decides yes, as in no: "
+        "0.05, yes: 0.95");
   if (gate.no && gate.yes && *gate.no >= *gate.yes)
-    return no.error(fmt::format("`no` is below `yes`: with a probability of {:g} both would be so", *gate.yes));
+    return no.error(fmt::format("`no` must be below `yes`: a probability of {:g} would match both", *gate.yes));
   TIDELINE_TRY(const std::int64_t index, looked_for.integer_or(1));
   if (index < 0 || index >= std::int64_t{limits::kBoxClassesMax})
-    return looked_for.error("a class is its number, from 0 on, as in class: 3");
+    return looked_for.error("expected a class index, starting at 0, as in class: 3");
   gate.looked_for = static_cast<std::uint32_t>(index);
   if (check.present()) {
-    TIDELINE_TRY(gate.check, read_share(check, "a share of the answers"));
+    TIDELINE_TRY(gate.check, read_share(check, "a share of the results"));
   }
   return GateSection(std::move(gate));
 }
@@ -165,7 +166,7 @@ Result<GateSection> read_motion_filter(YamlMap& map) {
   TIDELINE_TRY(const std::int64_t count, cells.integer_or(kMotionCellsDefault));
   if (count < 1 || count > kCells) return cells.error(fmt::format("a region has 1 to {} cells, found {}", kCells, count));
   TIDELINE_TRY(const std::int64_t levels, threshold.integer_or(kMotionThresholdDefault));
-  if (levels < 1 || levels > 255) return threshold.error(fmt::format("the threshold is 1 to 255 levels, found {}", levels));
+  if (levels < 1 || levels > 255) return threshold.error(fmt::format("the threshold must be 1 to 255 levels, found {}", levels));
   gate.cells = static_cast<std::uint16_t>(count);
   gate.threshold = static_cast<std::uint8_t>(levels);
   return GateSection(gate);
@@ -174,7 +175,7 @@ Result<GateSection> read_motion_filter(YamlMap& map) {
 Result<GateSection> read_filter(const YamlNode& key, YamlMap& map) {
   TIDELINE_TRY(const std::string word, key.text());
   if (word.ends_with(".onnx")) return read_model_filter(key, map);
-  if (word != "motion") return key.error(fmt::format("a filter is `motion` or an ONNX file, not '{}'", printable(word)));
+  if (word != "motion") return key.error(fmt::format("a filter must be `motion` or an ONNX file, not '{}'", printable(word)));
   return read_motion_filter(map);
 }
 
@@ -206,7 +207,7 @@ std::string name_of(const GateSection& gate) {
 
 Result<std::vector<GateSection>> read_gates(const YamlNode& node) {
   TIDELINE_TRY(const std::vector<YamlNode> items, node.list());
-  if (items.empty()) return node.error("an empty list: leave gates out, or name one, as in {exit: exit1, entropy: 0.5}");
+  if (items.empty()) return node.error("an empty list: remove gates, or name one, as in {exit: exit1, entropy: 0.5}");
   if (items.size() > limits::kExitsMax) return node.error(fmt::format("more than {} gates", limits::kExitsMax));
   std::vector<GateSection> gates;
   double leave = 0;
@@ -214,11 +215,13 @@ Result<std::vector<GateSection>> read_gates(const YamlNode& node) {
     TIDELINE_TRY(GateSection gate, read_gate(item));
     const std::string name = name_of(gate);
     const auto is_same = [&](const GateSection& other) { return other.index() == gate.index() && name_of(other) == name; };
-    if (std::any_of(gates.begin(), gates.end(), is_same)) return item.error(fmt::format("'{}' is a gate twice", printable(name)));
+    if (std::any_of(gates.begin(), gates.end(), is_same))
+      return item.error(fmt::format("the gate '{}' appears twice", printable(name)));
     if (const auto* exit = std::get_if<ExitGate>(&gate)) leave += exit->share.value_or(0);
     constexpr double kRounded = 1e-3;  // three digits of each are enough
     if (leave > 1 + kRounded)
-      return item.error(fmt::format("the shares of the exits are {:g} together: each is of all requests, so at most 1", leave));
+      return item.error(fmt::format(
+          "the shares of the exits add up to {:g}: each is a share of all requests, so the sum must be at most 1", leave));
     gates.push_back(std::move(gate));
   }
   return gates;

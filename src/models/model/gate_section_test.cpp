@@ -69,12 +69,12 @@ TEST(GateSection, AMotionFilterExaminesRegionsUnlessItHasOnlyLeast) {
 }
 
 TEST(GateSection, OneSentenceSaysWhatIsWrong) {
-  refused("{exit: exit1, entropy: 1.5}", "a threshold is 0 to 1, found 1.5");
+  refused("{exit: exit1, entropy: 1.5}", "a threshold must be 0 to 1, found 1.5");
   refused("{exit: exit1, margin: -0.1}", "a threshold is 0 to 1");
   refused("{exit: exit1}", "entropy, margin or probability");
-  refused("{exit: exit1, entropy: 0.5, margin: 0.5}", "one measure");
+  refused("{exit: exit1, entropy: 0.5, margin: 0.5}", "one criterion");
   refused("{exit: exit1, entropie: 0.5}", "entropy");
-  refused("{exit: exit1, entropy: 0.5, classes: {dog: 0.2}}", "a class is its number");
+  refused("{exit: exit1, entropy: 0.5, classes: {dog: 0.2}}", "expected a class index");
   refused("{exit: exit1, entropy: 0.5, share: 60}", "a share of all requests is 0 to 1");
   refused("{exit: exit1, entropy: 0.5, share: 0.6}\n  - {exit: exit2, entropy: 0.5, share: 0.5}", "1.1 together");
   refused("{exit: exit1, entropy: 0.5, classes: {3: 2}}", "a threshold is 0 to 1");
@@ -91,19 +91,19 @@ TEST(GateSection, OneSentenceSaysWhatIsWrong) {
   refused("{cache: picture, check: 2}", "a share of the hits is 0 to 1");
   refused("{filter: sound, least: 0.1}", "not 'sound'");
   refused("{filter: motion, cells: 0}", "a region has 1 to 4096 cells");
-  refused("{filter: motion, threshold: 256}", "the threshold is 1 to 255 levels");
-  refused("{filter: motion, max_age: 0}", "max_age is 1ms to 720h");
-  refused("{cache: picture, max_age: 721h}", "max_age is 1ms to 720h");
+  refused("{filter: motion, threshold: 256}", "the threshold must be 1 to 255 levels");
+  refused("{filter: motion, max_age: 0}", "max_age must be 1ms to 720h");
+  refused("{cache: picture, max_age: 721h}", "max_age must be 1ms to 720h");
   refused("{cache: features, at: x, max_age: 10}", "us, ms, s, min, h");
   refused("{exit: exit1, entropy: 0.5, max_age: 1s}", "max_age");
-  refused("{filter: seen.onnx}", "it never answers");
-  refused("{filter: seen.onnx, no: 0.5, yes: 0.5}", "`no` is below `yes`");
+  refused("{filter: seen.onnx}", "the filter has no threshold");
+  refused("{filter: seen.onnx, no: 0.5, yes: 0.5}", "`no` must be below `yes`");
   refused("{filter: seen.onnx, no: 5}", "a probability is 0 to 1");
-  refused("{filter: seen.onnx, no: 0.1, class: -1}", "a class is its number");
+  refused("{filter: seen.onnx, no: 0.1, class: -1}", "expected a class index");
   refused("{filter: seen.onnx, least: 0.1}", "least");
   refused("{filter: motion, least: 3}", "a difference is 0 to 1");
-  refused("{filter: motion, least: 0.1}\n  - {filter: motion, least: 0.2}", "'filter motion' is a gate twice");
-  refused("{exit: e, entropy: 0.1}\n  - {exit: e, margin: 0.2}", "'e' is a gate twice");
+  refused("{filter: motion, least: 0.1}\n  - {filter: motion, least: 0.2}", "the gate 'filter motion' appears twice");
+  refused("{exit: e, entropy: 0.1}\n  - {exit: e, margin: 0.2}", "the gate 'e' appears twice");
 }
 
 // What is sent to nodes that know no gates.

@@ -75,8 +75,8 @@ class Checker {
     const auto use = [&](std::string_view name, const onnx::NodeProto* node) -> Status {
       if (name.empty() || defined.contains(name)) return {};
       if (local.contains(name))
-        return model_error(fmt::format("{} in a body uses '{}' before it is made", node == nullptr ? "an output" : label(*node),
-                                       printable(name)));
+        return model_error(fmt::format("{} in a body uses '{}' before it is produced",
+                                       node == nullptr ? "an output" : label(*node), printable(name)));
       free.add(name);
       return {};
     };
@@ -212,7 +212,7 @@ Result<Waiting> waiting_of(const onnx::GraphProto& graph, const Names& given, co
       if (name.empty() || given.contains(name)) return {};
       const auto found = maker.find(name);
       if (found == maker.end())
-        return model_error(fmt::format("{} reads '{}', which nothing makes", label(graph.node(i)), printable(name)),
+        return model_error(fmt::format("{} reads '{}', which nothing produces", label(graph.node(i)), printable(name)),
                            ErrorCode::kCorrupt);
       waiting.followers[static_cast<std::size_t>(found->second)].push_back(i);
       ++waiting.missing[static_cast<std::size_t>(i)];
@@ -309,7 +309,7 @@ Status check_outputs(const onnx::GraphProto& graph, const Names& known) {
   for (const onnx::ValueInfoProto& output : graph.output()) {
     TIDELINE_CHECK_OK(check_name(output.name(), "an output's name"));
     if (!known.contains(output.name()))
-      return model_error(fmt::format("its output '{}' is made by nothing", printable(output.name())), ErrorCode::kCorrupt);
+      return model_error(fmt::format("nothing produces its output '{}'", printable(output.name())), ErrorCode::kCorrupt);
   }
   return {};
 }

@@ -16,7 +16,7 @@ namespace tideline {
 namespace {
 
 Error no_cut(const std::vector<std::string>& names, std::string_view why) {
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[model] {} are no cut of the model: {}",
+  return Error{ErrorCode::kInvalidArgument, fmt::format("[model] {} are not a cut of the model: {}",
                                                         printable(fmt::format("{}", fmt::join(names, ", ")), 400), why)};
 }
 
@@ -41,7 +41,7 @@ class Sets {
       for (const TensorId input : one.inputs) needed[index(input)] = 1;
     }
     if (std::none_of(is_before.begin(), is_before.end(), [](char each) { return each != 0; }))
-      return no_cut(names, "no op makes any of them");
+      return no_cut(names, "no op produces any of them");
     for (const TensorId id : crossing_tensors(graph_, ops_, is_before))
       if (!std::exchange(crosses[index(id)], 0))
         return no_cut(names, fmt::format("'{}' crosses there too", printable(graph_.tensor(id).spec.name)));

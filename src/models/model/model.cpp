@@ -58,7 +58,7 @@ Status keep_outputs(onnx::GraphProto& graph, const ModelOptions& options) {
     for (const onnx::ValueInfoProto& output : all)
       if (!is_exit(output.name())) *graph.add_output() = output;
   if (graph.output().empty())
-    return Error{ErrorCode::kInvalidArgument, "every output is an exit: leave the one of the whole model out of exits"};
+    return Error{ErrorCode::kInvalidArgument, "every output is an exit: remove the final output from exits"};
   for (const std::string& name : options.exits) TIDELINE_CHECK_OK(keep(name, "an exit is"));
   return {};
 }
@@ -243,7 +243,7 @@ Status Model::set_default(const Tensor& value) {
   for (onnx::TensorProto& tensor : *impl_->proto.mutable_graph()->mutable_initializer())
     if (tensor.name() == value.spec.name) weight = &tensor;
   if (declared == impl_->default_inputs.end() || weight == nullptr)
-    return refused(fmt::format("'{}' is no input with a default", printable(value.spec.name)));
+    return refused(fmt::format("'{}' is not an input with a default", printable(value.spec.name)));
   const TensorSpec spec = spec_of(*declared);
   bool fits = spec.dtype == value.spec.dtype && (!has_rank(spec.shape) || spec.shape.size() == value.spec.shape.size());
   for (std::size_t i = 0; fits && has_rank(spec.shape) && i < spec.shape.size(); ++i)

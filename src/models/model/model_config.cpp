@@ -34,13 +34,13 @@ StepSize step_size_of(const std::optional<InputSection>& input) {
 
 Result<double> read_accuracy(const YamlNode& node) {
   TIDELINE_TRY(const double accuracy, node.number());
-  if (!(accuracy > 0 && accuracy <= 1)) return node.error("an accuracy is a share of right answers: above 0 and at most 1");
+  if (!(accuracy > 0 && accuracy <= 1)) return node.error("an accuracy is the share of correct results: above 0 and at most 1");
   return accuracy;
 }
 
 Result<std::vector<ExitSection>> read_exits(const YamlNode& node) {
   TIDELINE_TRY(const std::vector<YamlNode> items, node.list());
-  if (items.empty()) return node.error("an empty list: leave exits out, or name an output of the model");
+  if (items.empty()) return node.error("an empty list: remove exits, or name an output of the model");
   if (items.size() > limits::kExitsMax) return node.error(fmt::format("more than {} exits", limits::kExitsMax));
   std::vector<ExitSection> exits;
   for (const YamlNode& item : items) {
@@ -53,7 +53,7 @@ Result<std::vector<ExitSection>> read_exits(const YamlNode& node) {
     if (exit.output.empty() || exit.output.size() > limits::kNameBytesMax)
       return output.error("the name of an output is missing or too long");
     for (const ExitSection& other : exits)
-      if (other.output == exit.output) return output.error(fmt::format("'{}' is an exit twice", printable(exit.output)));
+      if (other.output == exit.output) return output.error(fmt::format("the exit '{}' appears twice", printable(exit.output)));
     TIDELINE_TRY(exit.accuracy, read_accuracy(accuracy));
     exits.push_back(std::move(exit));
   }
@@ -89,7 +89,7 @@ Result<ModelConfig> parse_model_config(std::string_view yaml, std::string_view n
   if (exits.present()) {
     TIDELINE_TRY(config.exits, read_exits(exits));
     if (!config.accuracy)
-      return exits.error("exits are weighed against the whole model: write its own accuracy too, as in accuracy: 0.9");
+      return exits.error("exits are compared with the whole model: write its own accuracy too, as in accuracy: 0.9");
   }
   if (gates.present()) {
     TIDELINE_TRY(config.gates, read_gates(gates));
@@ -99,7 +99,7 @@ Result<ModelConfig> parse_model_config(std::string_view yaml, std::string_view n
     const bool has_exits = std::any_of(config.gates.begin(), config.gates.end(),
                                        [](const GateSection& gate) { return std::holds_alternative<ExitGate>(gate); });
     if (!has_exits)
-      return exit_curve.error("it chooses thresholds of exits: name these under `gates`, as in {exit: exit1, entropy: 0.5}");
+      return exit_curve.error("it selects exit thresholds, so list the exits under `gates`, as in {exit: exit1, entropy: 0.5}");
   }
   if (!shapes.present()) return config;
   // The keys are the model's own names, so they are read in the order of the file instead of being asked for.

@@ -249,7 +249,7 @@ TEST(ModelConfig, Exits) {
   refused("accuracy: 0.9\nexits: [{output: e1}]\n", "accuracy");
   refused("accuracy: 0.9\nexits: [{output: e1, accuracy: 1.01}]\n", "above 0 and at most 1");
   refused("accuracy: 0.9\nexits: [{output: '', accuracy: 1}]\n", "missing or too long");
-  refused("accuracy: 0.9\nexits: [{output: e, accuracy: 0.1}, {output: e, accuracy: 0.2}]\n", "'e' is an exit twice");
+  refused("accuracy: 0.9\nexits: [{output: e, accuracy: 0.1}, {output: e, accuracy: 0.2}]\n", "the exit 'e' appears twice");
   refused("accuracy: 0.9\nexits: [{output: e, accuracy: 0.1, threshold: 0.5}]\n", "threshold");
   std::string many = "accuracy: 0.9\nexits:\n";
   for (std::size_t i = 0; i <= limits::kExitsMax; ++i) many += "  - {output: e" + std::to_string(i) + ", accuracy: 0.5}\n";

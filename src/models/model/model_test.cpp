@@ -42,13 +42,13 @@ const std::vector<Hostile>& hostile_models() {
       {"NoOpset", [](auto& m) { m.clear_opset_import(); }, "no operator set"},
       {"NoGraph", [](auto& m) { m.clear_graph(); }, "no graph"},
       {"NoOutput", [](auto& m) { m.mutable_graph()->clear_output(); }, "no output"},
-      {"OutputOfNothing", [](auto& m) { m.mutable_graph()->mutable_output(0)->set_name("z"); }, "made by nothing"},
+      {"OutputOfNothing", [](auto& m) { m.mutable_graph()->mutable_output(0)->set_name("z"); }, "nothing produces its output"},
       {"InputTwice", [](auto& m) { add_input(m, "x"); }, "two tensors are called 'x'"},
       {"WeightTwice", [](auto& m) { add_weight(m, "w"); }, "two tensors are called 'w'"},
       {"MadeTwice", [](auto& m) { add_node(m, "Relu", {"x"}, {"t"}); }, "two tensors are called 't'"},
       {"MakesItsInput", [](auto& m) { add_node(m, "Relu", {"t"}, {"x"}); }, "two tensors are called 'x'"},
       {"Dangling", [](auto& m) { m.mutable_graph()->mutable_node(1)->set_input(0, "nowhere"); },
-       "'nowhere', which nothing makes"},
+       "'nowhere', which nothing produces"},
       {"Cycle", [](auto& m) { m.mutable_graph()->mutable_node(0)->set_input(0, "y"); }, "cycle"},
       {"OwnInput", [](auto& m) { m.mutable_graph()->mutable_node(1)->set_input(0, "y"); }, "cycle"},
       {"NoOpType", [](auto& m) { m.mutable_graph()->mutable_node(0)->clear_op_type(); }, "no type"},
@@ -138,14 +138,14 @@ const std::vector<Hostile>& hostile_models() {
          auto* node = add_node(m, "If", {"x"}, {"branch"});
          add_node(*add_body(node, "then_branch"), "Relu", {"nowhere"}, {"z"});
        },
-       "'nowhere', which nothing makes"},
+       "'nowhere', which nothing produces"},
       {"BodyOutOfOrder",
        [](auto& m) {
          auto* body = add_body(add_node(m, "If", {"x"}, {"branch"}), "then_branch");
          add_node(*body, "Relu", {"late"}, {"z"});
          add_node(*body, "Relu", {"x"}, {"late"});
        },
-       "before it is made"},
+       "before it is produced"},
       {"BodyMakesTwice",
        [](auto& m) {
          auto* body = add_body(add_node(m, "If", {"x"}, {"branch"}), "then_branch");
@@ -427,7 +427,7 @@ TEST(Model, ShapesAreGivenByNameAndFollowTheirSymbols) {
   EXPECT_EQ(shape_of(*fixed, 0), (Dims{5, 3}));
   EXPECT_EQ(shape_of(*fixed, 1), (Dims{5, 3}));  // the same symbol
 
-  EXPECT_NE(parse(proto, {.shapes = {{"c", {5, 3}}}}).error().message.find("is no input"), std::string::npos);
+  EXPECT_NE(parse(proto, {.shapes = {{"c", {5, 3}}}}).error().message.find("is not an input"), std::string::npos);
   EXPECT_FALSE(parse(proto, {.shapes = {{"a", {5, 4}}}}));  // the file says 3
   EXPECT_FALSE(parse(proto, {.shapes = {{"a", {5}}}}));     // another number of dimensions
   // Nothing in it is a size too: a decoder's first step has a past of length 0.

@@ -73,7 +73,7 @@ std::int64_t typed_values(const onnx::TensorProto& tensor, Bytes elements, Bytes
 Status check_tensor(const onnx::TensorProto& tensor) {
   TIDELINE_CHECK_OK(check_name(tensor.name(), "a tensor's name"));
   if (tensor.has_segment())
-    return model_error(label(tensor) + " is stored in segments, which nothing writes", ErrorCode::kUnsupported);
+    return model_error(label(tensor) + " is stored in segments, which is not supported", ErrorCode::kUnsupported);
   TIDELINE_TRY(const TensorSize size, onnx_tensor_size(tensor));
   if (tensor.has_raw_data()) {
     if (tensor.data_type() == onnx::TensorProto::STRING)
@@ -141,7 +141,7 @@ Result<ExternalRange> external_range(const onnx::TensorProto& tensor) {
   TIDELINE_CHECK_OK(check_name(range.location, "the location of external data"));
   // Engines mark memory addresses by such a location; in a file it is an attack.
   if (range.location.starts_with("*/_ORT_MEM_ADDR_/"))
-    return model_error(label(tensor) + ": external data points into memory, which no file may do");
+    return model_error(label(tensor) + ": external data points into memory, which a file must not do");
   return range;
 }
 
@@ -166,7 +166,7 @@ Result<FoundData> find_data(const DataFolders& folders, const std::string& locat
   if (!size) {
     Error error = std::move(size).error();
     if (is_linked(file.folder + "/" + file.name))
-      error.message += "; a copy of the model's folder without links is read: cp -rL --no-preserve=links FOLDER COPY";
+      error.message += "; copy the model's folder without links: cp -rL --no-preserve=links FOLDER COPY";
     return error;
   }
   file.size = *size;
@@ -310,7 +310,7 @@ Status check_name(std::string_view name, std::string_view what) {
 Result<onnx::ModelProto> read_onnx(std::string_view bytes, const DataFolders& folders, Sha256& sha256) {
   if (bytes.empty()) return model_error("the file is empty", ErrorCode::kCorrupt);
   if (bytes.size() > limits::kModelFileBytesMax)
-    return model_error(fmt::format("the file has {}, but ONNX files end at 2 GB; keep the weights as external data",
+    return model_error(fmt::format("the file has {}, but ONNX files are limited to 2 GB; keep the weights as external data",
                                    format_bytes(bytes.size())));
   TIDELINE_TRY(const Bytes structure, estimate_structure_bytes(bytes));
   if (structure > limits::kModelStructureBytesMax)

@@ -332,7 +332,7 @@ Result<OnnxParts> onnx_parts(const Model& model, const Contents& contents, const
 
 Result<Contents> contents_of(const Model& model, const Chain& chain, std::uint32_t first, std::uint32_t last) {
   if (first > last || last >= chain.block_count())
-    return segment_error(ErrorCode::kInvalidArgument, fmt::format("there are blocks 0 to {}, so {}:{} is no range of them",
+    return segment_error(ErrorCode::kInvalidArgument, fmt::format("there are blocks 0 to {}, so {}:{} is not a valid range",
                                                                   chain.block_count() - 1, first, last));
   if (chain.model_sha256 != model.sha256())
     return segment_error(ErrorCode::kInvalidArgument, "the chain was not made from this model");

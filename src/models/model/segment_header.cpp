@@ -58,7 +58,7 @@ Result<TensorSpec> read_spec(const json& value, const std::string& path) {
     // Unsigned numbers above the range of int64 are refused by their size, not by wrapping.
     const bool fits =
         dim.is_number_integer() && (!dim.is_number_unsigned() || dim.get<std::uint64_t>() <= limits::kTensorBytesMax);
-    if (!fits || dim.get<std::int64_t>() < kUnknownDim) return map.error("shape", "has a dimension that is none");
+    if (!fits || dim.get<std::int64_t>() < kUnknownDim) return map.error("shape", "has an invalid dimension");
     spec.shape.push_back(dim.get<std::int64_t>());
   }
   TIDELINE_CHECK_OK(map.finish());
@@ -84,7 +84,7 @@ Result<std::vector<InputStep>> read_steps(JsonMap& map) {
   std::vector<InputStep> steps;
   for (const json& value : *list) {
     if (!value.is_number_unsigned() || value.get<std::uint64_t>() >= kInputSteps)
-      return map.error("steps", "has a number that is no step");
+      return map.error("steps", "has an invalid step number");
     const auto step = static_cast<InputStep>(value.get<std::uint64_t>());
     if (!steps.empty() && static_cast<int>(step) != static_cast<int>(steps.back()) + 1)
       return map.error("steps", "are not consecutive");
@@ -101,7 +101,7 @@ Status read_output_steps(JsonMap& map, SegmentParts& parts) {
   if (names->empty() || names->size() > limits::kOutputTensorsMax) return map.error("output_inputs", "has none or too many");
   for (const json& name : *names) {
     if (!name.is_string() || name.get_ref<const std::string&>().size() > limits::kNameBytesMax)
-      return map.error("output_inputs", "has a name that is none");
+      return map.error("output_inputs", "has an invalid name");
     parts.output_inputs.push_back(name.get<std::string>());
   }
   return {};

@@ -16,11 +16,11 @@ constexpr float kCellsLogMax = 20;
 
 Error refused(const OutputStep& step, const TensorSpec& in, std::string_view why) {
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[output] {} is no output of the format '{}': {}", describe(in), to_string(step.format), why)};
+               fmt::format("[output] {} is not an output of the format '{}': {}", describe(in), to_string(step.format), why)};
 }
 
 constexpr std::string_view kFinished =
-    "six numbers for each box usually are x1, y1, x2, y2, score and class: say `format: detections`, without `nms`";
+    "six numbers for each box usually are x1, y1, x2, y2, score and class: set `format: detections`, without `nms`";
 
 // Numbers that are not between the two; what is not a number is not. Along the side that lies together.
 std::size_t count_outside(const Grid& grid, float least, float most) {
@@ -69,22 +69,22 @@ std::string reason(const OutputStep& step, const TensorSpec& in, const Grid& sco
         !extra.empty())
       return extra;
   }
-  if (step.format == BoxFormat::kYolox) return "the format 'yolox' reads scores that went through a sigmoid: export them so";
-  return fmt::format("numbers before a sigmoid or softmax need `scores: sigmoid` or `scores: softmax`{}",
-                     step.format == BoxFormat::kSsd ? "" : "; a tensor that lies the other way round needs another format");
+  if (step.format == BoxFormat::kYolox) return "the format 'yolox' reads scores after a sigmoid: export the model with it";
+  return fmt::format("logits need `scores: sigmoid` or `scores: softmax`{}",
+                     step.format == BoxFormat::kSsd ? "" : "; a transposed tensor needs another format");
 }
 
 }  // namespace
 
 std::string likely_extra(std::int64_t numbers, std::int64_t classes) {
   const auto boxes_alone = [&](std::string_view what) {
-    return fmt::format("the {} numbers behind {} class{} look like {}: say `classes: {}` to read the boxes alone", numbers,
-                       classes, classes == 1 ? "" : "es", what, classes);
+    return fmt::format("the {} numbers after {} class{} look like {}: set `classes: {}` to read only the boxes", numbers, classes,
+                       classes == 1 ? "" : "es", what, classes);
   };
   if (numbers == 1)
-    return fmt::format("the number behind {} class{} looks like the angle of oriented boxes, which no format reads", classes,
+    return fmt::format("the number after {} class{} looks like the angle of oriented boxes, which no format reads", classes,
                        classes == 1 ? "" : "es");
-  if (numbers == 32) return boxes_alone("the mask numbers of a segmentation");
+  if (numbers == 32) return boxes_alone("the mask coefficients of a segmentation");
   if (numbers >= 6 && (numbers % 3 == 0 || numbers % 2 == 0)) return boxes_alone("the key points of a pose");
   return "";
 }
@@ -99,12 +99,12 @@ Status check_scores(const OutputStep& step, const TensorSpec& in, const Grid& sc
     const Worst worst = find_worst(scores);
     if (std::isnan(worst.value) || !as_they_are)
       return refused(step, in,
-                     "a score is not a number (nan), which the model itself computes so: look at the input's `mean` and `std`, "
-                     "and at float16 in the model");
+                     "a score is not a number (nan) in the model's own output: check the input's `mean` and `std`, and float16 "
+                     "in the model");
     const std::string what =
         worst.column < objectness ? std::string("an objectness") : fmt::format("a score of class {}", worst.column - objectness);
     return refused(step, in,
-                   fmt::format("{} is {:.3g}, and scores are from 0 to 1; {}", what, worst.value,
+                   fmt::format("{} is {:.3g}, but scores are from 0 to 1; {}", what, worst.value,
                                reason(step, in, scores, objectness, worst)));
   }
   if (as_they_are || scores.rows < kPlacesMin || count_outside(scores, 0, 1) > 0) return {};
@@ -113,9 +113,9 @@ Status check_scores(const OutputStep& step, const TensorSpec& in, const Grid& sc
   const bool is_constant = count_outside(scores, first, first) == 0;
   if (is_constant) return {};
   return refused(step, in,
-                 step.anchors.empty() ? "its scores are between 0 and 1 already: say `scores: none`"
-                                      : "its scores went through a sigmoid already, and the format reads numbers before it: "
-                                        "export the model without its last activation, or with its decoding (format: rows)");
+                 step.anchors.empty() ? "its scores are between 0 and 1 already: set `scores: none`"
+                                      : "its scores went through a sigmoid already, but the format reads logits: export the "
+                                        "model without its last activation, or with its decoding (format: rows)");
 }
 
 Status check_unfinished(const OutputStep& step, const TensorSpec& in, const Grid& rows) {
@@ -129,7 +129,7 @@ Status check_places(const OutputStep& step, const TensorSpec& in, const Grid& pl
   for (std::size_t row = 0; step.is_relative && row < places.rows; ++row)
     for (std::size_t i = 0; i < 4; ++i)
       if (std::abs(places(row, i)) > kPartMax)
-        return refused(step, in, "its places are in pixels and not from 0 to 1: leave out `relative`");
+        return refused(step, in, "its coordinates are in pixels and not from 0 to 1: remove `relative`");
   if (places.rows < kPlacesMin) return {};
   std::size_t turned = 0;    // a right side left of the left one
   std::size_t negative = 0;  // a width or height below 0
@@ -148,17 +148,16 @@ Status check_places(const OutputStep& step, const TensorSpec& in, const Grid& pl
   const std::size_t many = places.rows / 4;
   if (step.format == BoxFormat::kYolox) {
     if (endless <= many) return {};
-    return refused(step, in, "its places are in pixels already: say `format: rows`, without `size` and `strides`");
+    return refused(step, in, "its coordinates are in pixels already: set `format: rows`, without `size` and `strides`");
   }
   if (step.has_corners && turned > many)
-    return refused(step, in,
-                   "most third and fourth numbers are no right and lower sides, but width and height: leave out `corners`");
+    return refused(step, in, "the third and fourth numbers look like width and height, not x2 and y2: remove `corners`");
   if (!step.has_corners && negative > many)
     return refused(step, in,
                    "many widths and heights are below 0, as before the decoding of YOLOX (format: yolox) or of an SSD "
                    "(format: ssd)");
   if (!step.has_corners && beyond == places.rows)
-    return refused(step, in, "its places are x1, y1, x2, y2 and not centre and size: say `corners: true`");
+    return refused(step, in, "its coordinates are x1, y1, x2, y2 and not centre and size: set `corners: true`");
   return {};
 }
 

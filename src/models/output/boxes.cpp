@@ -98,7 +98,7 @@ Result<HeadShape> maps_shape(const OutputStep& step, std::span<const TensorSpec>
     if (!map || (map->fields != kUnknownDim && heads.classes != kUnknownDim && heads.classes != map->fields - kRowHead))
       return refused(step, in,
                      step.is_nhwc ? fmt::format("maps [pictures, height, width, {} x (5 + classes)]", anchors)
-                                  : fmt::format("maps [pictures, {0} x (5 + classes), height, width] or [pictures, {0}, height, "
+                                  : fmt::format("maps [images, {0} x (5 + classes), height, width] or [images, {0}, height, "
                                                 "width, 5 + classes] (`layout: nhwc` where height and width come first)",
                                                 anchors));
     if (map->fields != kUnknownDim) heads.classes = map->fields - kRowHead;
@@ -193,10 +193,10 @@ std::int64_t row_head(const OutputStep& step, std::size_t tensors) {
 
 std::string expected_rows(const OutputStep& step) {
   const std::string classes = step.background == Background::kNone ? "classes" : "1 + classes";
-  if (step.format == BoxFormat::kYolov8) return fmt::format("one tensor [pictures, 4 + {}, n]", classes);
+  if (step.format == BoxFormat::kYolov8) return fmt::format("one tensor [images, 4 + {}, n]", classes);
   if (step.format == BoxFormat::kYolox)
-    return fmt::format("one tensor [pictures, {}, 5 + classes] (the cells of size / strides)", grid_cells(step));
-  return fmt::format("one tensor [pictures, n, {0} + {1}], or two, [pictures, n, 4] and [pictures, n, {1}]", row_head(step, 1),
+    return fmt::format("one tensor [images, {}, 5 + classes] (the cells of size / strides)", grid_cells(step));
+  return fmt::format("one tensor [images, n, {0} + {1}], or two, [images, n, 4] and [images, n, {1}]", row_head(step, 1),
                      classes);
 }
 
@@ -207,10 +207,10 @@ std::string likely_format(const OutputStep& step, std::int64_t rows, std::int64_
   constexpr std::int64_t kFinishedMin = 50;
   const bool columns = step.format == BoxFormat::kYolov8;
   if (columns && rows == 6 && depth >= kFinishedMin)
-    return "which usually is x1, y1, x2, y2, score and class of each box: say `format: detections`, without `nms`";
+    return "which usually is x1, y1, x2, y2, score and class of each box: set `format: detections`, without `nms`";
   if (rows < kUprightMin || depth <= 3 * rows) return "";
-  return columns ? "which lies the other way round: say `format: rows`, with `objectness: false` where there is none"
-                 : "which lies the other way round: say `format: yolov8`";
+  return columns ? "which is transposed: set `format: rows`, with `objectness: false` where there is none"
+                 : "which is transposed: set `format: yolov8`";
 }
 
 Result<HeadShape> rows_shape(const OutputStep& step, std::span<const TensorSpec> in) {
@@ -330,8 +330,7 @@ Status decode_rows(const OutputStep& step, std::span<const TensorSpec> specs, co
 
 Result<HeadShape> ssd_shape(const OutputStep& step, std::span<const TensorSpec> in) {
   const std::int64_t priors = prior_count(step);
-  const std::string expected =
-      fmt::format("two tensors, [pictures, {0}, 4] and [pictures, {0}, 1 + classes], of {0} priors", priors);
+  const std::string expected = fmt::format("two tensors, [images, {0}, 4] and [images, {0}, 1 + classes], of {0} priors", priors);
   if (in.size() != 2) return refused(step, in, expected);
   for (const TensorSpec& spec : in)
     if (!has_rank(spec.shape)) return HeadShape{priors, kUnknownDim};
@@ -407,7 +406,7 @@ Result<HeadShape> head_shape(const OutputStep& step, std::span<const TensorSpec>
   heads.pictures = kUnknownDim;
   for (const TensorSpec& spec : in) {
     const std::int64_t pictures = has_rank(spec.shape) && !spec.shape.empty() ? spec.shape[0] : kUnknownDim;
-    if (pictures != kUnknownDim && !fits(heads.pictures, pictures)) return refused(step, in, "heads of the same pictures");
+    if (pictures != kUnknownDim && !fits(heads.pictures, pictures)) return refused(step, in, "heads of the same images");
     if (pictures != kUnknownDim) heads.pictures = pictures;
   }
   return heads;
@@ -422,7 +421,7 @@ Result<std::vector<Box>> decode_boxes(const OutputStep& step, std::span<const Te
     heads.push_back(std::move(values));
   }
   TIDELINE_TRY(const HeadShape shape, head_shape(step, specs));
-  if (shape.pictures != 1) return refused(step, specs, "the heads of one picture");
+  if (shape.pictures != 1) return refused(step, specs, "the heads of one image");
   const auto classes = static_cast<std::size_t>(shape.classes);
   Candidates best(step);
   if (has_maps(step.format)) {

@@ -85,7 +85,7 @@ Result<HeadShape> detections_shape(const OutputStep& step, std::span<const Tenso
     if (!has_rank(spec.shape)) return heads;
   const Columns columns = columns_of(step, in);
   const std::string expected = fmt::format(
-      "are read from one tensor [pictures, n, {0}], or from several that have {0} numbers for each box together", columns.size());
+      "are read from one tensor [images, n, {0}], or from several that have {0} numbers for each box together", columns.size());
   const auto layout = in.empty() ? std::nullopt : layout_of(in);
   if (!layout) return misread(step, in, expected);
   std::int64_t numbers = 0;
@@ -125,8 +125,8 @@ Status read_detections(const OutputStep& step, std::span<const TensorSpec> in, c
     if (score <= 0 && std::all_of(box.begin(), box.end(), [&](double value) { return value == box[0]; })) continue;
     const auto wrong = [&](std::string_view what, float value, std::string_view expected) {
       return misread(step, in,
-                     fmt::format("have {} of {:.3g} in row {}, where {} is expected: look at `columns` ({})", what, value, row,
-                                 expected, has_class ? "score and class changed places?" : "another order?"));
+                     fmt::format("have {} of {:.3g} in row {}, where {} is expected: check `columns` ({})", what, value, row,
+                                 expected, has_class ? "are score and class swapped?" : "another order?"));
     };
     if (!is_score(score)) return wrong("a score", score, "0 to 1");
     if (label != std::floor(label) || label < 0 || label > static_cast<float>(limits::kBoxClassesMax))
@@ -134,12 +134,9 @@ Status read_detections(const OutputStep& step, std::span<const TensorSpec> in, c
     if (!best.wants(score)) continue;
     if (label < first_class) return misread(step, in, "count their classes from 1 (`background: first`); there is a class 0");
     if (step.is_relative && std::any_of(box.begin(), box.end(), [](double value) { return std::abs(value) > kPartMax; }))
-      return misread(step, in, "have places from 0 to 1 (`relative`); these are in pixels");
+      return misread(step, in, "have coordinates from 0 to 1 (`relative`); these are in pixels");
     if (has_corners && (box[2] < box[0] - room || box[3] < box[1] - room))
-      return misread(step, in,
-                     fmt::format("have a right side left of the left one, or a lower one above the upper one, in row {}: look at "
-                                 "`columns` (cx, cy, w, h?)",
-                                 row));
+      return misread(step, in, fmt::format("have x2 below x1, or y2 below y1, in row {}: check `columns` (cx, cy, w, h?)", row));
     const auto number = static_cast<std::size_t>(label - first_class);
     if (has_corners)
       best.add_corners(box[0] * x_scale, box[1] * y_scale, box[2] * x_scale, box[3] * y_scale, score, number);

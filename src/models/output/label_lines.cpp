@@ -140,7 +140,7 @@ bool is_double_spaced(const LabelLines& lines) {
 Result<std::vector<NamedClass>> classes_by_position(LabelLines lines, std::string_view file) {
   if (is_double_spaced(lines)) std::erase_if(lines, [](const LabelLine& line) { return line.text.empty(); });
   if (lines.size() == 1 && std::count(lines[0].text.begin(), lines[0].text.end(), ',') > 1)
-    return refusal(file, 1, "all names stand on one line: write one on each line, or put [ ] around them");
+    return refusal(file, 1, "all names are on one line: write one on each line, or put [ ] around them");
   std::vector<NamedClass> classes;
   for (const LabelLine& line : lines) {
     if (is_comment(line.text))

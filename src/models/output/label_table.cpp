@@ -235,7 +235,7 @@ Result<std::vector<NamedClass>> classes_in(std::span<const TableRow> rows, const
     if (is_repeated_header || (columns.number && !number && row.cell(0).starts_with('#'))) continue;
     if (columns.number && !number)
       return refusal(file, row.line,
-                     fmt::format("expected the number of a class in column {}, found '{}'; remove rows that are no classes",
+                     fmt::format("expected the number of a class in column {}, found '{}'; remove rows that are not classes",
                                  *columns.number + 1, printable(row.cell(*columns.number), 40)));
     // The first class may be a background without a name.
     if (columns.name >= row.cells.size() || (!number && !classes.empty() && row.cell(columns.name).empty()))

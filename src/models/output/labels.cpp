@@ -99,7 +99,7 @@ Result<std::vector<std::string>> read_classes(std::vector<NamedClass> classes, s
     NamedClass& each = classes[i];
     if (const Status fits = check_label(each.name); !fits) return refusal(name, each.line, fits.error().message);
     if (each.name.find_first_of(std::string_view("\0\n", 2)) != std::string::npos)
-      return refusal(name, each.line, "a label has a line end or a zero byte in it: is a quote missing, or the file not UTF-8?");
+      return refusal(name, each.line, "a label contains a line break or a zero byte: is a quote missing, or the file not UTF-8?");
     if (!has_numbers) each.number = i;
     if (!labels.emplace(*each.number, with_plain_spaces(std::move(each.name))).second)
       return refusal(name, each.line, fmt::format("two labels have the number {}", *each.number));
@@ -135,7 +135,7 @@ Result<std::vector<std::string>> read_text(std::string_view text, std::string_vi
   }
   if (const std::size_t fence = text.starts_with("```") ? 0 : text.find("\n```"); fence != std::string_view::npos)
     return refusal(name, 1 + static_cast<std::size_t>(std::count(text.begin(), text.begin() + fence + 1, '\n')),
-                   "a mark of Markdown (```) stands here: take that line out");
+                   "found a Markdown code fence (```): remove that line");
   if (auto items = classes_of_items(text)) return read_classes(std::move(*items), name);
   TIDELINE_TRY(std::vector<NamedClass> classes,
                is_label_table(text, name) ? classes_of_table(text, name) : classes_of_lines(text, name));

@@ -124,10 +124,10 @@ TEST(Labels, WhatIsAmbiguousIsRefusedWithItsLine) {
                         {"l.csv", "Code,Meaning\nn01,car\nn02,person\n", "l.csv:1: it is not clear which column"},
                         {"l.csv", "Nr, Klasse, Farbe\n0, car, red\n1, person, blue\n", "l.csv:1: it is not clear which column"},
                         {"l.txt", "0 car\n1 person\n1 bus\n", "l.txt:3: two labels have the number 1"},
-                        {"l.txt", "car\nperson\n```\n", "l.txt:3: a mark of Markdown"},
+                        {"l.txt", "car\nperson\n```\n", "l.txt:3: found a Markdown code fence"},
                         {"l.csv", "index,weight\n0,7\n1,9\n", "l.csv:1: it is not clear which column"},
                         {"l.txt", "# classes\ncar\nperson\n", "l.txt:1: each line is a class"},
-                        {"l.txt", "car, person, bus\n", "l.txt:1: all names stand on one line"}})
+                        {"l.txt", "car, person, bus\n", "l.txt:1: all names are on one line"}})
     EXPECT_TRUE(refusal_of(row.file, row.name).starts_with(row.message)) << row.file << refusal_of(row.file, row.name);
 }
 

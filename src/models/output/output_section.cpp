@@ -97,7 +97,7 @@ Status read_step_size(YamlMap& map, const StepSize& input, OutputStep& step) {
   }
   TIDELINE_TRY(step.size, read_size(node, limits::kImageSideMax));
   if (!has_default || input.follows_picture || step.size == input.size) return {};
-  return node.error(fmt::format("[{}] differs from input.size [{}], which would scale every box wrongly: leave this size out",
+  return node.error(fmt::format("[{}] differs from input.size [{}], which would scale every box wrongly: remove this size",
                                 fmt::join(step.size, ", "), fmt::join(input.size, ", ")));
 }
 
@@ -184,7 +184,7 @@ Status read_prior_sizes(YamlMap& map, PriorMap& prior) {
   const YamlNode order = map.optional("order");
   if (sizes.present()) {
     for (const YamlNode* other : {&min, &max, &ratios, &order})
-      if (other->present()) return other->error("'sizes' names every prior of a cell: leave out min, max, ratios and order");
+      if (other->present()) return other->error("'sizes' names every prior of a cell: remove min, max, ratios and order");
     return read_pairs(sizes, prior.sizes);
   }
   TIDELINE_TRY(prior.min, read_number(min, limits::kBoxLengthMin, limits::kBoxLengthMax));
@@ -258,13 +258,13 @@ Status read_rows(YamlMap& map, const StepSize& input, OutputStep& step) {
   if (step.is_relative) {
     TIDELINE_CHECK_OK(read_step_size(map, input, step));
   } else if (const YamlNode size = map.optional("size"); size.present()) {
-    return size.error("the size is needed where places are from 0 to 1 only: say `relative: true`, or leave it out");
+    return size.error("the size applies only to coordinates from 0 to 1: set `relative: true`, or remove it");
   }
   const YamlNode background = map.optional("background");
   TIDELINE_CHECK_OK(read_optional_word(background, kBackgrounds, step.background));
   if (is_finished) {
     if (step.background == Background::kLast)
-      return background.error("finished boxes have a class each: 'first' when classes are counted from 1");
+      return background.error("final boxes already have a class each: use 'first' only when classes are counted from 1");
     const YamlNode columns = map.optional("columns");
     TIDELINE_CHECK_OK(read_words(columns, kColumns, limits::kBoxAnchorsMax, step.columns));
     return check_columns(columns, step.columns);
@@ -375,10 +375,10 @@ std::string find_misfit(const OutputStep& before, OutputKind kind) {
   const bool makes_boxes =
       before.kind == OutputKind::kBoxes || before.kind == OutputKind::kNms || before.kind == OutputKind::kTextBoxes;
   if (kind == OutputKind::kNms)
-    return before.kind == OutputKind::kBoxes ? "" : "'nms' reads what 'boxes' makes: put it right behind 'boxes'";
+    return before.kind == OutputKind::kBoxes ? "" : "'nms' reads the output of 'boxes': put it directly after 'boxes'";
   if (makes_boxes || before.kind == OutputKind::kArgmax || before.kind == OutputKind::kThreshold ||
       before.kind == OutputKind::kTopk)
-    return fmt::format("nothing but 'nms' (behind 'boxes') comes behind '{}'", to_string(before.kind));
+    return fmt::format("no step may follow '{}' (except 'nms' after 'boxes')", to_string(before.kind));
   return "";
 }
 

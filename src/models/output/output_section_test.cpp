@@ -107,9 +107,9 @@ TEST(OutputSection, RefusalsNameThePlaceAndWhatToChange) {
            {"{steps: [boxes: {format: ssd, score: 0.1, size: [3, 3]}]}", "priors"},
            {"{steps: [boxes: {format: ssd, score: 0.1, size: [3, 3], priors: [{cells: [9000, 9000], min: 1}]}]}",
             "1000000 priors"},
-           {"{steps: [nms: {iou: 0.5}, softmax]}", "nothing but 'nms'"},
-           {"{steps: [softmax, nms: {iou: 0.5}]}", "right behind 'boxes'"},
-           {"{steps: [argmax, softmax]}", "nothing but 'nms'"},
+           {"{steps: [nms: {iou: 0.5}, softmax]}", "no step may follow"},
+           {"{steps: [softmax, nms: {iou: 0.5}]}", "directly after 'boxes'"},
+           {"{steps: [argmax, softmax]}", "no step may follow"},
            {"{steps: [text_boxes: {boxes: 0}]}", "1 to 10000"},
            {"{steps: [softmax], labels: {a: 1}}", "no label has the number 0"},
        })

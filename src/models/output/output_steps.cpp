@@ -46,7 +46,7 @@ Status check_only(const OutputStep& step, std::span<const TensorSpec> in) {
 std::string other_axis(const TensorSpec& in, std::size_t axis) {
   if (in.shape[axis] != 1) return "";
   for (std::size_t other = in.shape.size() - 1; other > 0; --other)
-    if (in.shape[other] > 1) return fmt::format(": say `axis: {}`", other);
+    if (in.shape[other] > 1) return fmt::format(": set `axis: {}`", other);
   return "";
 }
 
@@ -96,13 +96,13 @@ Result<std::vector<TensorSpec>> box_specs(const OutputStep& step, std::span<cons
 Result<std::vector<TensorSpec>> nms_specs(const OutputStep& step, const TensorSpec& in, OpenSizes open) {
   const std::size_t rank = in.shape.size();
   if (in.dtype != DType::kFloat32 || (has_rank(in.shape) && (rank < 2 || rank > 3 || in.shape.back() != kBoxNumbers)))
-    return refused(step.kind, fmt::format("reads boxes, float32[?,{0}] or of several pictures float32[?,?,{0}], found {1}",
+    return refused(step.kind, fmt::format("reads boxes, float32[?,{0}] or for several images float32[?,?,{0}], found {1}",
                                           kBoxNumbers, describe(in)));
   if (!has_rank(in.shape)) return std::vector<TensorSpec>{in};
   const std::int64_t pictures = rank == 3 ? in.shape[0] : 1;
   const std::int64_t candidates = in.shape[rank - 2];
   if (pictures > 1 && candidates > 0 && static_cast<std::uint64_t>(pictures) * step.boxes > kComparisonsMax / candidates)
-    return refused(step.kind, fmt::format("would compare {} candidates of each of {} pictures with up to {} boxes: lower "
+    return refused(step.kind, fmt::format("would compare {} candidates of each of {} images with up to {} boxes: lower "
                                           "`candidates` of the step before, or `boxes`",
                                           candidates, pictures, step.boxes));
   const std::int64_t most = candidates == kUnknownDim ? step.boxes : std::min<std::int64_t>(candidates, step.boxes);
@@ -114,7 +114,7 @@ Result<std::vector<TensorSpec>> text_specs(const OutputStep& step, const TensorS
   const std::size_t rank = in.shape.size();
   const bool fits = has_rank(in.shape) && rank >= 2 && rank <= 4 && (rank < 4 || in.shape[1] == 1 || in.shape[1] == kUnknownDim);
   if (has_rank(in.shape) && !fits)
-    return refused(step.kind, fmt::format("reads maps of probabilities, [pictures,1,height,width], found {}", describe(in)));
+    return refused(step.kind, fmt::format("reads maps of probabilities, [images,1,height,width], found {}", describe(in)));
   if (fits && in.shape[rank - 1] > 0 && in.shape[rank - 2] > 0 &&
       (in.shape[rank - 1] > limits::kImageSideMax || in.shape[rank - 2] > limits::kImageSideMax ||
        static_cast<std::uint64_t>(in.shape[rank - 1]) * static_cast<std::uint64_t>(in.shape[rank - 2]) >
@@ -230,8 +230,8 @@ Result<std::vector<TextBox>> text_boxes(const OutputStep& step, const TensorView
   const auto wrong = std::find_if(floats.values().begin(), floats.values().end(),
                                   [](float value) { return std::isfinite(value) && !is_score(value); });
   if (wrong != floats.values().end())
-    return refused(step.kind, fmt::format("reads probabilities, found {:.3g} in {}: put the step 'sigmoid' in front of it",
-                                          *wrong, describe(*in.spec)));
+    return refused(step.kind, fmt::format("reads probabilities, found {:.3g} in {}: put the step 'sigmoid' before it", *wrong,
+                                          describe(*in.spec)));
   return find_text(step, floats.values(), static_cast<std::uint32_t>(shape.back()),
                    static_cast<std::uint32_t>(shape[shape.size() - 2]));
 }
@@ -399,10 +399,9 @@ Status check_answer(OutputKind last, std::span<const TensorView> answer) {
   for (std::size_t row = 0; row + numbers <= floats.values().size(); row += numbers) {
     const float value = floats.values()[row + score];
     if (value == kMissing || is_score(value)) continue;
-    return refused(last,
-                   fmt::format("answered with a score of {:.3g}, and scores are from 0 to 1: the model's output is read in the "
-                               "wrong format, or is wrong itself (a node's tideline is older and does not say more)",
-                               value));
+    return refused(last, fmt::format("returned a score of {:.3g}, but scores are from 0 to 1: the model's output is read in the "
+                                     "wrong format, or is wrong itself (a node runs an older tideline, which gives no details)",
+                                     value));
   }
   return {};
 }

@@ -35,7 +35,7 @@ class TileBorders : public testing::Test {
       if (shared)
         EXPECT_LE(largest_difference(whole, merge(*engine_, *shared, inputs[0].data.span(), 100)), tolerance) << "reuse";
       else
-        EXPECT_THAT(shared.error().message, HasSubstr("leave --reuse out"));
+        EXPECT_THAT(shared.error().message, HasSubstr("omit --reuse"));
     }
     const auto strips = make_strips(network.model, network.chain, 0, last);
     ASSERT_TRUE(strips) << strips.error().message;
@@ -168,8 +168,8 @@ TEST_F(TileBorders, ZeroPaddingIsTiledAndOtherPadOpsAreRefused) {
     test::add_attribute(newest(network), "ceil_mode", onnx::AttributeProto::INT)->set_i(1);
     return out;
   };
-  EXPECT_THAT(refusal(rounded_up), HasSubstr("(Pad) may be fused with the pool behind it"));
-  EXPECT_THAT(refusal(pooled("Neg")), HasSubstr("(Pad) may be fused with the pool behind it"));
+  EXPECT_THAT(refusal(rounded_up), HasSubstr("(Pad) may be fused with the pooling after it"));
+  EXPECT_THAT(refusal(pooled("Neg")), HasSubstr("(Pad) may be fused with the pooling after it"));
   const auto reflected = [&](NetworkBuilder& network) {
     std::string out = pad(network, "x", widths);
     set_text(network, "mode", "reflect");
@@ -201,7 +201,7 @@ TEST_F(TileBorders, OnlyAConvolutionSeparatesAPadFromAPool) {
   for (const char* pool : {"MaxPool", "AveragePool"}) {
     SCOPED_TRACE(pool);
     for (const Middle& middle : removable)
-      EXPECT_THAT(refusal(pooled(middle, pool)), HasSubstr("(Pad) may be fused with the pool behind it"));
+      EXPECT_THAT(refusal(pooled(middle, pool)), HasSubstr("(Pad) may be fused with the pooling after it"));
     expect_equal(pooled(
         [](NetworkBuilder& network, const std::string& from) { return sum(network, network.op("Identity", {from}), 1, 1); },
         pool));

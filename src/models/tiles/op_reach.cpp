@@ -48,17 +48,17 @@ Status check_pointwise(const onnx::NodeProto& node, const ShapeOf& shape_of, con
   if (node.op_type() == "BatchNormalization" && integer_attribute(node, "training_mode", 0) != 0)
     return unsupported_op(node, "trains");
   if (node.op_type() == "BatchNormalization" && shape_of(node.input(1)).size() > 1)
-    return unsupported_op(node, "has numbers of its own for each point");
+    return unsupported_op(node, "has separate parameters for each position");
   for (const std::string& input : node.input()) {
     if (input.empty()) continue;
     const std::vector<std::int64_t>& shape = shape_of(input);
     if (!constants.contains(input)) {
       if (shape.size() != kPictureRank || shape[2] != made[2] || shape[3] != made[3])
-        return unsupported_op(node, "stretches one of its inputs over the picture");
+        return unsupported_op(node, "broadcasts one of its inputs over the image");
     } else if (node.op_type() != "BatchNormalization" && node.op_type() != "Split" && !shape.empty()) {
       // A number, or one for each channel.
       const bool is_flat = shape.back() == 1 && (shape.size() < 2 || shape[shape.size() - 2] == 1);
-      if (!is_flat) return unsupported_op(node, "has numbers of its own for each point");
+      if (!is_flat) return unsupported_op(node, "has separate parameters for each position");
     }
   }
   return {};
@@ -96,10 +96,10 @@ Error unsupported_op(const onnx::NodeProto& node, std::string_view why) {
 
 Result<OpReach> reach_of(const onnx::NodeProto& node, const ShapeOf& shape_of, const std::set<std::string>& constants) {
   for (const std::string& output : node.output())
-    if (!output.empty() && shape_of(output).size() != kPictureRank) return unsupported_op(node, "makes no picture");
+    if (!output.empty() && shape_of(output).size() != kPictureRank) return unsupported_op(node, "does not produce a feature map");
   OpReach reach;
   const std::string& type = node.op_type();
-  if (!node.domain().empty()) return unsupported_op(node, "is no op of ONNX's own");
+  if (!node.domain().empty()) return unsupported_op(node, "is not a standard ONNX op");
   if (std::find(kPointwise.begin(), kPointwise.end(), type) != kPointwise.end()) {
     TIDELINE_CHECK_OK(check_pointwise(node, shape_of, constants));
     return reach;
@@ -111,10 +111,10 @@ Result<OpReach> reach_of(const onnx::NodeProto& node, const ShapeOf& shape_of, c
   reach.pads_lowest = type == "MaxPool";
   const std::vector<std::int64_t>& read = shape_of(node.input(0));
   const std::vector<std::int64_t>& made = shape_of(node.output(0));
-  if (read.size() != kPictureRank) return unsupported_op(node, "reads no picture");
+  if (read.size() != kPictureRank) return unsupported_op(node, "does not read a feature map");
   for (int input = 1; input < node.input_size(); ++input)
     if (!node.input(input).empty() && !constants.contains(node.input(input)))
-      return unsupported_op(node, "has weights that depend on the picture");
+      return unsupported_op(node, "has weights that depend on the image");
   for (int side = 0; side < 2; ++side) {
     const std::size_t axis = static_cast<std::size_t>(side) + 2;
     const bool has_weights = !is_pool && shape_of(node.input(1)).size() == kPictureRank;
@@ -123,7 +123,7 @@ Result<OpReach> reach_of(const onnx::NodeProto& node, const ShapeOf& shape_of, c
   }
   if (type == "AveragePool" && (reach.sides[0].pads() || reach.sides[1].pads()) &&
       (integer_attribute(node, "count_include_pad", 0) == 0 || integer_attribute(node, "ceil_mode", 0) != 0))
-    return unsupported_op(node, "counts its points at the border in its own way");
+    return unsupported_op(node, "has unsupported border handling");
   return reach;
 }
 

@@ -29,8 +29,8 @@ constexpr bool is_before(Side side) { return side == Side::kUp || side == Side::
 
 Error too_small() {
   return Error{ErrorCode::kUnsupported,
-               "[tiles] the tiles are so small that their neighbours compute all of a layer: take a coarser grid, an earlier "
-               "--last-block, or leave --reuse out"};
+               "[tiles] the tiles are so small that their neighbours compute all of a layer: use a coarser grid, an earlier "
+               "--last-block, or omit --reuse"};
 }
 
 // What a tile needs of each tensor along one side, and which points of it the tile computes.
@@ -71,11 +71,9 @@ class OverlapMaker {
 
   Status look() {
     if (part_.opset() < kOpsetLeast)
-      return Error{
-          ErrorCode::kUnsupported,
-          fmt::format("[tiles] the model is written for ONNX operators of version {}; tiles hand on what they share from "
-                      "version {} on: leave --reuse out",
-                      part_.opset(), kOpsetLeast)};
+      return Error{ErrorCode::kUnsupported,
+                   fmt::format("[tiles] the model uses ONNX opset {}; reusing overlaps needs opset {} or later: omit --reuse",
+                               part_.opset(), kOpsetLeast)};
     for (const std::size_t axis : {0, 1})
       if (parts_[axis] < 1 || parts_[axis] > points(result(), axis))
         return Error{ErrorCode::kInvalidArgument, fmt::format("[tiles] {} x {} tiles of a result with {} x {} points", parts_[0],
@@ -446,7 +444,7 @@ Result<std::vector<Tensor>> overlap_inputs(const OverlapTiles& part, const Overl
       const std::vector<Tensor>* outputs = from.at(border.side);
       if (outputs == nullptr || place >= outputs->size() || (*outputs)[place].spec.shape != taken.spec.shape ||
           (*outputs)[place].data.size() != taken.data.size())
-        return Error{ErrorCode::kCorrupt, "[tiles] a neighbour has handed on something else than this tile takes"};
+        return Error{ErrorCode::kCorrupt, "[tiles] a neighbouring tile sent data that does not match this tile"};
       taken.data = Buffer::copy_of((*outputs)[place].data.span());
     }
     inputs.push_back(std::move(taken));
@@ -458,7 +456,7 @@ Status place_overlap_tile(const OverlapTiles& part, const OverlapTiles::Tile& ti
                           std::span<std::byte> whole) {
   const std::vector<std::int64_t> shape{1, part.output.shape[1], tile.result[0].size(), tile.result[1].size()};
   if (made.spec.shape != shape || made.data.size() != static_cast<std::size_t>(shape[1] * shape[2] * shape[3]) * sizeof(float))
-    return Error{ErrorCode::kCorrupt, "[tiles] a worker answered with a result of another size"};
+    return Error{ErrorCode::kCorrupt, "[tiles] a worker returned a result of the wrong size"};
   each_line(part.output, tile.result, [&](std::size_t to, std::size_t from, std::size_t bytes) {
     std::memcpy(whole.data() + to, made.data.data() + from, bytes);
   });

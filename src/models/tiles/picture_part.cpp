@@ -55,12 +55,12 @@ Status PicturePart::look(const Model& whole, const Chain& chain) {
     const TensorSpec spec = spec_of(end->name());
     if (spec.dtype != DType::kFloat32 || spec.shape.size() != 4 || spec.shape[0] != 1)
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("[tiles] '{}' is {}, not one picture of float32 numbers: batch 1, channels, rows, columns",
+                   fmt::format("[tiles] '{}' is {}, not one float32 feature map: batch 1, channels, rows, columns",
                                printable(spec.name), describe(spec))};
   }
   for (const onnx::OperatorSetIdProto& opset : part_.opset_import())
     if (opset.domain().empty()) opset_ = opset.version();
-  if (opset_ < 7) return Error{ErrorCode::kUnsupported, "[tiles] the model is written for ONNX operators older than version 7"};
+  if (opset_ < 7) return Error{ErrorCode::kUnsupported, "[tiles] the model uses an ONNX opset older than version 7"};
   for (const onnx::TensorProto& weight : graph().initializer()) constants_.insert(weight.name());
   for (const onnx::SparseTensorProto& weight : graph().sparse_initializer()) constants_.insert(weight.values().name());
   const ShapeOf shape_of = [this](const std::string& name) -> const std::vector<std::int64_t>& { return shape(name); };

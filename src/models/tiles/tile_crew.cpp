@@ -69,7 +69,7 @@ struct TileCrew::Job {
     const std::span<std::byte> whole = answer.output.data.span();
     if (overlapping) return place_overlap_tile(*overlapping, overlapping->tiles[tile], made, whole);
     if (made.data.size() != static_cast<std::size_t>(part->height * part->width * part->output.shape[1]) * sizeof(float))
-      return Error{ErrorCode::kCorrupt, "[tiles] a worker answered with a result of another size"};
+      return Error{ErrorCode::kCorrupt, "[tiles] a worker returned a result of the wrong size"};
     place_tile(*part, part->tiles[tile], made.data.span(), whole);
     return {};
   }
@@ -228,8 +228,8 @@ void TileCrew::take(std::size_t worker, const Turn& turn, SteadyTime began, Resu
   Job::State& state = job.tiles[turn.tile];
   share.busy += time;
   if (made && !state.done) {
-    const Status placed = made->empty() ? Error{ErrorCode::kCorrupt, "[tiles] a worker answered with nothing"}
-                                        : job.place(turn.tile, made->front());
+    const Status placed =
+        made->empty() ? Error{ErrorCode::kCorrupt, "[tiles] a worker returned no result"} : job.place(turn.tile, made->front());
     if (!placed) made = placed.error();
   }
   if (!made) {

@@ -105,13 +105,14 @@ bool is_safe_to_separate(const Model& whole, const Chain& chain, const GraphTens
 Status replace_zero_pad(onnx::NodeProto& pad, onnx::GraphProto& part, const Model& model, const Chain& chain,
                         const GraphTensor& output) {
   const std::vector<std::int64_t>& shape = output.is_measured ? output.measured_shape : output.spec.shape;
-  if (output.spec.dtype != DType::kFloat32 || shape.size() != 4) return unsupported_op(pad, "makes no float32 picture");
+  if (output.spec.dtype != DType::kFloat32 || shape.size() != 4)
+    return unsupported_op(pad, "does not produce a float32 feature map");
   if (!fills_with_zeros(pad, part)) return unsupported_op(pad, "does not pad with zeros");
   const std::vector<std::int64_t> widths = pad_widths(pad, part);
   if (widths.size() != 8) return unsupported_op(pad, "has no stored widths for all four axes");
   if (widths[0] != 0 || widths[1] != 0 || widths[4] != 0 || widths[5] != 0 || *std::min_element(widths.begin(), widths.end()) < 0)
     return unsupported_op(pad, "does something other than add rows and columns");
-  if (!is_safe_to_separate(model, chain, output)) return unsupported_op(pad, "may be fused with the pool behind it");
+  if (!is_safe_to_separate(model, chain, output)) return unsupported_op(pad, "may be fused with the pooling after it");
   const std::int64_t channels = shape[1];
   const std::string ones = "tideline/ones/" + pad.output(0);
   add_constant(part, ones, std::vector<float>(static_cast<std::size_t>(channels), 1), {channels, 1, 1, 1});

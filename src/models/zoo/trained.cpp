@@ -64,7 +64,8 @@ Result<std::string> finish_trained(const OnnxBuilder& network, const StoredTenso
     const std::string name = published_name(weight.name, published);
     const auto found = trained.find(name);
     if (found == trained.end())
-      return refused(fmt::format("the weights lack '{}' [{}]; they are of another network", name, fmt::join(weight.shape, ",")));
+      return refused(
+          fmt::format("the weights lack '{}' [{}]; they belong to another network", name, fmt::join(weight.shape, ",")));
     const StoredTensor& tensor = found->second;
     if (!is_float(tensor) || tensor.shape != weight.shape)
       return refused(fmt::format("the weights' '{}' is {}[{}] where this network has float32[{}]", name, to_string(tensor.dtype),
@@ -77,7 +78,7 @@ Result<std::string> finish_trained(const OnnxBuilder& network, const StoredTenso
   // Numbers that are no weights, such as how many batches a normalisation has seen, are whole.
   for (const auto& [name, tensor] : trained)
     if (is_float(tensor) && !used.contains(name))
-      return refused(fmt::format("the weights have '{}', which this network has not", printable(name)));
+      return refused(fmt::format("the weights have '{}', which this network does not have", printable(name)));
   return onnx;
 }
 

@@ -22,9 +22,9 @@ const std::vector<Network>& networks() {
       {{"alexnet", "AlexNet, 2012, grouped convolutions and LRN", 60'965'224, 724'000'000, 0.005}, zoo::build_alexnet},
       {{"branchy-alexnet", "B-AlexNet, 2016, BranchyNet's, 32x32, exits exit1 and exit2", 0, 0, 0}, zoo::build_branchy_alexnet},
       {{"branchy-lenet", "B-LeNet, 2016, BranchyNet's, 28x28 grey, exit exit1", 0, 0, 0}, zoo::build_branchy_lenet},
-      {{"ddnn", "DDNN, 2017, six cameras of 16x16 grey points; scores by their maximum, maps side by side", 0, 0, 0},
+      {{"ddnn", "DDNN, 2017, six cameras of 16x16 grey pixels; scores by their maximum, maps concatenated", 0, 0, 0},
        zoo::build_ddnn},
-      {{"ddnn-concat", "... scores side by side, maps by their maximum", 0, 0, 0}, zoo::build_ddnn_concat},
+      {{"ddnn-concat", "... scores concatenated, maps by their maximum", 0, 0, 0}, zoo::build_ddnn_concat},
       {{"ddnn-mean", "... scores and maps by their means", 0, 0, 0}, zoo::build_ddnn_mean},
       // 5.4 M operations, each multiply-accumulate counted twice; parameters as MLPerf Tiny's reference has them.
       {{"ds-cnn", "DS-CNN S, 2017, wake words and commands, 49x10", 23'756, 2'700'000, 0.02}, zoo::build_ds_cnn},

@@ -217,7 +217,7 @@ TEST_F(TrainedWeights, OfAnotherNetworkAreRefused) {
   EXPECT_NE(refusal().find("'fc.weight' is int32"), std::string::npos);
   stored_["fc.weight"] = weight;
   stored_["layer3.6.conv1.weight"] = weight;
-  EXPECT_NE(refusal().find("'layer3.6.conv1.weight', which this network has not"), std::string::npos);
+  EXPECT_NE(refusal().find("'layer3.6.conv1.weight', which this network does not have"), std::string::npos);
   stored_.erase("layer3.6.conv1.weight");
   stored_.erase("layer4.2.bn3.running_mean");
   EXPECT_NE(refusal().find("lack 'layer4.2.bn3.running_mean' [2048]"), std::string::npos);

@@ -213,7 +213,7 @@ TEST_F(GatesTest, AnAnswerThatIsWantedElsewhereComesByNoGate) {
   const Status refused = deploy_gated(client, plan, 1, 1);
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::kUnsupported);
-  EXPECT_THAT(refused.error().message, HasSubstr("leave out --result-to"));
+  EXPECT_THAT(refused.error().message, HasSubstr("omit --result-to"));
 }
 
 }  // namespace

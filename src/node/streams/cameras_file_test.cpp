@@ -50,7 +50,7 @@ TEST(CamerasFile, VariablesAreCheckedAndStayAsWritten) {
   const std::string path = folder->path() + "/cameras.yaml";
   std::ofstream(path) << "door: ${TIDELINE_TEST_DOOR}\n";
   ::unsetenv("TIDELINE_TEST_DOOR");
-  EXPECT_THAT(load_cameras(path).error().message, HasSubstr("door: the environment has no TIDELINE_TEST_DOOR"));
+  EXPECT_THAT(load_cameras(path).error().message, HasSubstr("door: an address uses the environment variable TIDELINE_TEST_DOOR"));
   ASSERT_EQ(::setenv("TIDELINE_TEST_DOOR", "ftp://192.0.2.30/secret", 1), 0);
   EXPECT_THAT(load_cameras(path).error().message, AllOf(HasSubstr("found '${TIDELINE_TEST_DOOR}'"), Not(HasSubstr("secret"))));
   ASSERT_EQ(::setenv("TIDELINE_TEST_DOOR", "rtsp://192.0.2.30/secret", 1), 0);

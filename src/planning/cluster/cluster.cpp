@@ -36,10 +36,10 @@ Result<Address> read_address(const YamlNode& yaml, bool is_version_1) {
   TIDELINE_TRY(const std::string text, yaml.text());
   auto address = is_version_1 ? parse_first_address(text) : parse_address(text);
   if (!address) return yaml.error(address.error().message);
-  if (address->port == 0) return yaml.error(fmt::format("a port is 1 to 65535, found '{}'", printable(text)));
+  if (address->port == 0) return yaml.error(fmt::format("a port must be 1 to 65535, found '{}'", printable(text)));
   if (!is_version_1 && is_every_address(address->host))
-    return yaml.error(fmt::format(
-        "'{}' is where a node listens (on every address it has); write the one by which others reach it", printable(text)));
+    return yaml.error(
+        fmt::format("'{}' is a wildcard listen address; write the address at which other nodes reach this one", printable(text)));
   return address;
 }
 
@@ -67,7 +67,7 @@ Result<Node> read_node(const YamlNode& yaml, const std::vector<Node>& before, bo
   const YamlNode name = map.required("name");
   TIDELINE_TRY(node.name, name.text());
   if (!is_cluster_name(node.name))
-    return name.error(fmt::format("a name is {}, found '{}'", kClusterNameRule, printable(node.name)));
+    return name.error(fmt::format("a name must be {}, found '{}'", kClusterNameRule, printable(node.name)));
   const YamlNode tier = map.required("tier");
   TIDELINE_TRY(node.tier, read_tier(tier));
   const YamlNode address = map.required("address");
@@ -89,7 +89,7 @@ Result<Node> read_node(const YamlNode& yaml, const std::vector<Node>& before, bo
     auto bytes = parse_memory(text);
     // Files of version 1 may have a memory without its unit; notes_on() says so.
     if (auto any = parse_bytes(text); is_version_1 && any && *any > 0) bytes = std::move(any);
-    if (!bytes) return memory.error(bytes.error().message + "; leave the key out for no limit");
+    if (!bytes) return memory.error(bytes.error().message + "; omit the key for no limit");
     node.memory_bytes = *bytes;
   }
   TIDELINE_TRY(node.profile, map.optional("profile").text_or(""));
@@ -105,7 +105,7 @@ Result<Node> read_node(const YamlNode& yaml, const std::vector<Node>& before, bo
   }
   if (is_version_1 && !before.empty() && before.back().tier > node.tier)
     return tier.error(
-        fmt::format("the tiers go back from {} to {}: nodes of version 1 stand in the order in which data moves, device, edge, "
+        fmt::format("the tiers go back from {} to {}: version 1 lists nodes in the order in which data moves, device, edge, "
                     "cloud (write version: 2 for any order)",
                     to_string(before.back().tier), to_string(node.tier)));
   return node;
@@ -150,8 +150,8 @@ Result<Link> read_link(const YamlNode& yaml, const std::vector<Node>& nodes, boo
   if (!is_version_1) return link;
   if (to_index + 1 == from_index)
     return from.error(
-        fmt::format("links of version 1 point up the chain: write from: {}, to: {} (bandwidth_back is the way back), "
-                    "or version: 2 for links between any two nodes",
+        fmt::format("links of version 1 point up the chain: write from: {}, to: {} (bandwidth_back is the reverse direction), or "
+                    "version: 2 for links between any two nodes",
                     nodes[to_index].name, nodes[from_index].name));
   if (from_index + 1 != to_index)
     return to.error(
@@ -220,7 +220,7 @@ Result<Cluster> parse_cluster(std::string_view yaml, std::string_view name) {
   const YamlNode result_to = map.optional("result_to");
   TIDELINE_CHECK_OK(map.finish());
   TIDELINE_TRY(const std::vector<YamlNode> list, nodes.list());
-  if (list.empty()) return nodes.error("a cluster has at least one node");
+  if (list.empty()) return nodes.error("a cluster needs at least one node");
   const std::size_t nodes_max = is_version_1 ? limits::kPlanHopsMax : limits::kClusterNodesMax;
   if (list.size() > nodes_max) return nodes.error(fmt::format("at most {} nodes, found {}", nodes_max, list.size()));
   Cluster cluster;

@@ -94,8 +94,8 @@ INSTANTIATE_TEST_SUITE_P(
         Bad{"unknown_top_key", "links:", "lines: []\nlinks:", "c.yaml:5:", "unknown key 'lines'"},
         Bad{"version", "nodes:", "version: 3\nnodes:", "c.yaml:1:", "versions 1 and 2, found 3"},
         Bad{"source_of_version_1", "nodes:", "source: server\nnodes:", "c.yaml:1:", "write version: 2"},
-        Bad{"bad_name", "name: camera", "name: 'cam era'", "c.yaml:2:", "a name is"},
-        Bad{"empty_name", "name: camera", "name: ''", "c.yaml:2:", "a name is"},
+        Bad{"bad_name", "name: camera", "name: 'cam era'", "c.yaml:2:", "a name must be"},
+        Bad{"empty_name", "name: camera", "name: ''", "c.yaml:2:", "a name must be"},
         Bad{"double_name", "name: gateway", "name: camera", "c.yaml:3:", "appears twice"},
         Bad{"unknown_tier", "tier: edge", "tier: edg", "c.yaml:3:", "did you mean 'edge'"},
         Bad{"tiers_back", "tier: device", "tier: cloud", "c.yaml:3:", "go back from cloud to edge"},
@@ -186,11 +186,11 @@ TEST(Cluster, Version1TakesWhatItAlwaysTook) {
 TEST(Cluster, Version2NamesTheSlip) {
   const std::string good = std::string("version: 2\n") + kGood;
   EXPECT_TRUE(parse_cluster(good, "c.yaml"));
-  for (const auto& [from, to, sentence] :
-       std::vector<std::array<std::string, 3>>{{"127.0.0.1:7411", "0.0.0.0:7411", "by which others reach it"},
-                                               {"127.0.0.1:7411", "127.1:7411", "no name and no address"},
-                                               {"memory: 512MB", "memory: 512", "write a unit, as in 512MB"},
-                                               {"metered: false}\n", "metered: false}\n---\na: 1\n", "a second document"}}) {
+  for (const auto& [from, to, sentence] : std::vector<std::array<std::string, 3>>{
+           {"127.0.0.1:7411", "0.0.0.0:7411", "address at which other nodes reach this one"},
+           {"127.0.0.1:7411", "127.1:7411", "neither a name nor an address"},
+           {"memory: 512MB", "memory: 512", "write a unit, as in 512MB"},
+           {"metered: false}\n", "metered: false}\n---\na: 1\n", "found a second YAML document"}}) {
     std::string text = good;
     text.replace(text.find(from), from.size(), to);
     const auto cluster = parse_cluster(text, "c.yaml");

@@ -15,7 +15,7 @@ Error invalid(std::string message) { return Error{ErrorCode::kInvalidArgument, "
 
 Status check(const Cluster& cluster) {
   const std::size_t nodes = cluster.nodes.size();
-  if (nodes == 0) return invalid("a cluster has at least one node");
+  if (nodes == 0) return invalid("a cluster needs at least one node");
   if (std::size_t(cluster.source) >= nodes) return invalid("the source is not one of the nodes");
   for (std::size_t i = 0; i < cluster.links.size(); ++i) {
     const Link& link = cluster.links[i];
@@ -95,8 +95,7 @@ std::vector<NodeId> unreached_nodes(const Cluster& cluster, const Routes& routes
 std::vector<std::string> notes_on(const Cluster& cluster, const Routes& routes) {
   std::vector<std::string> notes;
   if (!routes.complete)
-    notes.push_back(
-        fmt::format("there are more routes than the {} shortest, which are all that planners look at", routes.places.size()));
+    notes.push_back(fmt::format("planners consider only the {} shortest routes; the cluster has more", routes.places.size()));
   for (const NodeId node : unreached_nodes(cluster, routes))
     notes.push_back(fmt::format("no link leads from '{}' to '{}', so nothing can run there",
                                 cluster.nodes[std::size_t(cluster.source)].name, cluster.nodes[std::size_t(node)].name));
@@ -106,12 +105,10 @@ std::vector<std::string> notes_on(const Cluster& cluster, const Routes& routes) 
                                   format_bytes(*node.memory_bytes)));
     if (is_every_address(node.host))
       notes.push_back(
-          fmt::format("'{}' has the address {}, which leads each machine to itself; write the one by which others "
-                      "reach it",
-                      node.name, node.host));
+          fmt::format("'{}' has the wildcard address {}; write the address at which other nodes reach it", node.name, node.host));
     if (!is_node_name(node.name))
-      notes.push_back(fmt::format("'{}' can be planned with and not be called: the name of a node that runs is {}", node.name,
-                                  kNodeNameRule));
+      notes.push_back(fmt::format("'{}' can be used for planning but cannot be started: the name of a running node must be {}",
+                                  node.name, kNodeNameRule));
   }
   return notes;
 }

@@ -67,7 +67,7 @@ struct Coding {
 
 Result<const CodecProfile*> find_codec_profile(const Node& node, const Profile& profile, const std::string& codec) {
   if (const CodecProfile* found = codec_profile(profile, codec)) return found;
-  return invalid(fmt::format("the profile of node '{}' says nothing of codec '{}': measure it with: tideline profile --codecs {}",
+  return invalid(fmt::format("the profile of node '{}' has no data for codec '{}': measure it with: tideline profile --codecs {}",
                              node.name, printable(codec), printable(codec)));
 }
 

@@ -301,7 +301,7 @@ class Measurement {
     for (const TensorSpec& wanted : chain_.cuts.back().tensors) {
       const Tensor* found = find_tensor(made, wanted.name);
       if (found == nullptr) found = find_tensor(inputs, wanted.name);
-      if (found == nullptr) return Error{ErrorCode::kInternal, "[profile] an output of the model was not made"};
+      if (found == nullptr) return Error{ErrorCode::kInternal, "[profile] an output of the model was not produced"};
       answer.push_back(copy_of(*found));
     }
     return answer;

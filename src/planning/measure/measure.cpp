@@ -378,8 +378,9 @@ Bytes activation_bytes(const Chain& chain) {
 }
 
 Error wrong_chain() {
-  return Error{ErrorCode::kInvalidArgument,
-               "[profile] the profile is of other cuts, shapes or another input section; measure again with: tideline profile"};
+  return Error{
+      ErrorCode::kInvalidArgument,
+      "[profile] the profile was measured with different cuts, shapes or input section; measure again with: tideline profile"};
 }
 
 }  // namespace

@@ -120,7 +120,7 @@ class Lowering {
                                    ? fmt::format("from '{}'", cluster_.nodes[std::size_t(stack_[stack_.size() - 2].node)].name)
                                    : std::string("from its sender")));
     if (std::any_of(stack_.begin(), stack_.end(), [&](const Level& level) { return level.node == node; }))
-      return wrong(fmt::format("its route goes up to '{}' while a call from there still waits for its answer", to.node));
+      return wrong(fmt::format("its route goes up to '{}' while a call from there still waits for its response", to.node));
     if (stack_.size() == limits::kPlanHopsMax)
       return wrong(fmt::format("its route goes up through more than {} nodes", limits::kPlanHopsMax));
     from.then = ProgramStage::Then::kCall;
@@ -142,11 +142,11 @@ Status place_answer(const Plan& plan, Program& program) {
   const auto keeper = std::find_if(program.stages.rbegin(), program.stages.rend(),
                                    [&](const ProgramStage& stage) { return stage.node == program.result_to.place; });
   if (keeper == program.stages.rend() || keeper->id < plan.segments.back().at)
-    return wrong(fmt::format("the answer is wanted at '{}', but its route does not come there behind the last block",
+    return wrong(fmt::format("the result must go to '{}', but its route does not reach it after the last block",
                              printable(program.result_to.place)));
   for (const ProgramStage& stage : program.stages)
     if (stage.id >= keeper->id && stage.then == ProgramStage::Then::kCall)
-      return wrong(fmt::format("its route goes on to '{}' when the answer is at '{}', where it is wanted", stage.next_node,
+      return wrong(fmt::format("its route continues to '{}' after the result has reached its destination '{}'", stage.next_node,
                                program.result_to.place));
   keeper->keeps_answer = true;
   return {};
@@ -187,10 +187,10 @@ Status check_place_for_gates(const ProgramShape& shape, const Program& program) 
   if (shape.exits.empty() && shape.caches.empty()) return {};
   if (program.result_to != ResultTo::kSource)
     return Error{ErrorCode::kUnsupported,
-                 "[plan] an answer that may come early comes to the source: leave out --result-to, or the gates of model.yaml"};
+                 "[plan] results of gates return to the source: omit --result-to, or remove the gates from model.yaml"};
   if (shape.chain != nullptr && !shape.chain->inner_cuts.empty())
     return Error{ErrorCode::kUnsupported,
-                 "[plan] a plan with cuts inside blocks has no place for gates: plan with another planner"};
+                 "[plan] a plan with cuts inside blocks does not support gates: plan with another planner"};
   return {};
 }
 
@@ -202,7 +202,7 @@ Status place_caches(const ProgramShape& shape, Program& program) {
       return one.blocks && one.blocks->first < after && after <= one.blocks->second + 1;
     });
     if (stage == program.stages.end() || after >= shape.block_count)
-      return wrong(fmt::format("a cache looks at what {} blocks have made, and the model has {}", after, shape.block_count));
+      return wrong(fmt::format("a cache reads the output of {} blocks, but the model has {}", after, shape.block_count));
     const auto later = std::find_if(stage->caches.begin(), stage->caches.end(),
                                     [&](std::uint32_t other) { return shape.caches[other].after > after; });
     stage->caches.insert(later, i);
@@ -219,8 +219,8 @@ Status place_exits(const ProgramShape& shape, Program& program) {
       return one.blocks && one.blocks->first <= after && after <= one.blocks->second + 1;
     });
     if (stage == program.stages.end())
-      return wrong(
-          fmt::format("the exit '{}' leaves after block {}, behind its end", printable(exit.chain->exit->output), after));
+      return wrong(fmt::format("the exit '{}' branches off after block {}, past the model's end",
+                               printable(exit.chain->exit->output), after));
     ProgramGate gate{.exit = i, .after = after, .outputs = {}};
     for (const TensorSpec& tensor : exit.chain->cuts.back().tensors) gate.outputs.push_back(tensor.name);
     const auto later = std::find_if(stage->gates.begin(), stage->gates.end(), [&](const auto& one) { return one.after > after; });

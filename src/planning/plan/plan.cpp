@@ -70,10 +70,9 @@ Status check_route(const JsonMap& map, const std::vector<std::string>& route) {
     }
     const std::string at = fmt::format("route[{}]", i);
     if (std::find(path.begin(), path.end(), route[i]) != path.end())
-      return map.error(at,
-                       fmt::format("'{}' is where the request came through, but not the node before '{}': a request goes up a "
-                                   "link or back down the one that it came by",
-                                   printable(route[i]), printable(route[i - 1])));
+      return map.error(at, fmt::format("the request passed through '{}', but not directly before '{}': a request goes up a link, "
+                                       "or back down the link that it came by",
+                                       printable(route[i]), printable(route[i - 1])));
     path.push_back(route[i]);
     if (path.size() > limits::kPlanHopsMax) return map.error(at, fmt::format("more than {} nodes deep", limits::kPlanHopsMax));
   }
@@ -92,7 +91,7 @@ Result<PlanSegment> read_segment(const nlohmann::json& json, std::string_view na
     segment.at = static_cast<std::uint32_t>(at);
   }
   TIDELINE_TRY(segment.node, map.text("node"));
-  if (!is_cluster_name(segment.node)) return map.error("node", fmt::format("a node's name is {}", kClusterNameRule));
+  if (!is_cluster_name(segment.node)) return map.error("node", fmt::format("a node's name must be {}", kClusterNameRule));
   TIDELINE_TRY(const std::int64_t first, map.integer("first_block", 0, kBlockMax));
   TIDELINE_TRY(const std::int64_t last, map.integer("last_block", 0, kBlockMax));
   TIDELINE_CHECK_OK(map.finish());
@@ -103,14 +102,14 @@ Result<PlanSegment> read_segment(const nlohmann::json& json, std::string_view na
     return map.error("node", fmt::format("the route is at '{}' there, not at '{}'", printable(plan.route[segment.at]),
                                          printable(segment.node)));
   if (!plan.route.empty() && !plan.segments.empty() && segment.at <= plan.segments.back().at)
-    return map.error("at", fmt::format("{} does not come after {}: segments stand in the order of the route", segment.at,
+    return map.error("at", fmt::format("{} does not come after {}: list segments in the order of the route", segment.at,
                                        plan.segments.back().at));
   return segment;
 }
 
 Status read_segments(JsonMap& map, const nlohmann::json& list, std::string_view name, Plan& plan) {
   const std::size_t max = plan.route.empty() ? limits::kPlanHopsMax : limits::kPlanStagesMax;
-  if (list.empty()) return map.error("segments", "a plan has at least one segment");
+  if (list.empty()) return map.error("segments", "a plan needs at least one segment");
   if (list.size() > max) return map.error("segments", fmt::format("at most {} segments, found {}", max, list.size()));
   std::uint32_t next_block = 0;
   for (std::size_t i = 0; i < list.size(); ++i) {
@@ -177,7 +176,7 @@ Result<Plan> parse_plan(std::string_view json, std::string_view name) {
   if (version > 1) {
     TIDELINE_TRY(plan.route, read_names(map, "route", limits::kPlanStagesMax, kClusterNameBytesMax));
     for (const std::string& node : plan.route)
-      if (!is_cluster_name(node)) return map.error("route", fmt::format("a node's name is {}", kClusterNameRule));
+      if (!is_cluster_name(node)) return map.error("route", fmt::format("a node's name must be {}", kClusterNameRule));
     TIDELINE_CHECK_OK(check_route(map, plan.route));
     if (map.has("codecs")) {
       TIDELINE_TRY(plan.codecs, read_names(map, "codecs", limits::kPlanStagesMax, limits::kCodecNameBytesMax));
@@ -197,7 +196,7 @@ Result<Plan> parse_plan(std::string_view json, std::string_view name) {
       return map.error("exit", fmt::format("an output's name has 1 to {} characters", limits::kNameBytesMax));
   }
   TIDELINE_CHECK_OK(read_inner_cuts(map, plan));
-  if (plan.exit && !plan.inner_cuts.empty()) return map.error("inner_cuts", "a plan that leaves by an exit has none");
+  if (plan.exit && !plan.inner_cuts.empty()) return map.error("inner_cuts", "a plan that takes an exit has none");
   if (map.has("result_to")) {
     TIDELINE_TRY(const std::string word, map.text("result_to"));
     const auto result_to = result_to_from(word);

@@ -56,8 +56,7 @@ TEST(Plan, KeepsItsCutsInsideBlocks) {
   plan.inner_cuts = {{"left", "model/right:0"}, {"sum"}};
   EXPECT_EQ(parse_plan(write_plan(plan), "p.plan.json").value(), plan);
   plan.exit = "exit1";
-  EXPECT_THAT(parse_plan(write_plan(plan), "p.plan.json").error().message,
-              HasSubstr("inner_cuts: a plan that leaves by an exit"));
+  EXPECT_THAT(parse_plan(write_plan(plan), "p.plan.json").error().message, HasSubstr("inner_cuts: a plan that takes an exit"));
   plan.exit.reset();
   plan.inner_cuts = {{"left"}, {}};
   EXPECT_THAT(parse_plan(write_plan(plan), "p.plan.json").error().message, HasSubstr("inner_cuts[1]: name the tensors"));

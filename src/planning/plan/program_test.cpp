@@ -76,7 +76,7 @@ TEST(Program, AnAnswerStaysWhereItIsWanted) {
   // Everything on the camera: the route goes there first, and back.
   Plan near = plan_of({"camera"}, {{0, "camera", 0, 3}});
   near.result_to = {"server"};
-  EXPECT_THAT(keeper(near), HasSubstr("does not come there"));
+  EXPECT_THAT(keeper(near), HasSubstr("does not reach it"));
   const auto delivered = deliver_to(near, cluster, near.result_to);
   ASSERT_TRUE(delivered) << delivered.error().message;
   EXPECT_EQ(delivered->route, (Names{"camera", "gateway", "server", "gateway", "camera"}));
@@ -138,7 +138,7 @@ TEST(Program, WhatIsWantedNowhereDoesNotTravel) {
   const Chain chain = chain_of(4);
   EXPECT_TRUE(verify(*program, chain_cluster(), shape_of(chain)));
   program->stages[3].outputs = {"t4"};
-  EXPECT_THAT(verify(*program, chain_cluster(), shape_of(chain)).error().message, HasSubstr("nobody waits for"));
+  EXPECT_THAT(verify(*program, chain_cluster(), shape_of(chain)).error().message, HasSubstr("no stage waits for"));
 }
 
 TEST(Program, OneNodeIsOneStage) {
@@ -205,7 +205,7 @@ TEST(Program, PlansThatDoNotFitAreRefused) {
   refused(plan_of({"b"}, {{0, "b", 0, 3}}), "begin at the source");
   refused(plan_of({"a", "c", "a"}, {{1, "c", 0, 3}}), "no link leads there");
   refused(plan_of({"a", "b"}, {{1, "b", 0, 3}}), "returns to the source");
-  refused(plan_of({"a", "b", "c", "a"}, {{1, "b", 0, 3}}), "still waits for its answer");
+  refused(plan_of({"a", "b", "c", "a"}, {{1, "b", 0, 3}}), "still waits for its response");
   refused(plan_of({"a", "b", "a"}, {{0, "a", 1, 3}}), "begin with block 0");
   refused(plan_of({"a", "b", "a"}, {{0, "a", 0, 0}, {1, "b", 2, 3}}), "begin with block 1");
   refused(plan_of({"a", "b", "a"}, {{0, "a", 0, 1}, {1, "b", 2, 1}}), "blocks 2..1");
@@ -359,7 +359,7 @@ TEST(Program, GatesThatAreNoneAreFound) {
   const Chain late = exit_of(chain_of(9), 8, "late");
   shape.exits = {{.chain = &late, .rule = {}}};
   plan.result_to = ResultTo::kSource;
-  EXPECT_THAT(lower(plan, cluster, shape).error().message, HasSubstr("'late' leaves after block 8, behind its end"));
+  EXPECT_THAT(lower(plan, cluster, shape).error().message, HasSubstr("'late' branches off after block 8, past the model's end"));
 }
 
 TEST(Program, ACacheStandsWhereItsFeaturesAreMade) {

@@ -37,10 +37,10 @@ class Verifier {
     if (cached_.size() != shape_.caches.size())
       return wrong(static_cast<std::uint32_t>(stages_.size() - 1),
                    fmt::format("the program has {} of {} caches", cached_.size(), shape_.caches.size()));
-    if (!calls_.empty()) return wrong(calls_.back(), "its call is never answered");
+    if (!calls_.empty()) return wrong(calls_.back(), "its call never gets a response");
     if (result_to_.is_node() && !is_kept_)
       return wrong(static_cast<std::uint32_t>(stages_.size() - 1),
-                   fmt::format("the answer never comes to '{}', where it is wanted", printable(result_to_.place)));
+                   fmt::format("the result never reaches its destination '{}'", printable(result_to_.place)));
     if (done != shape_.block_count)
       return wrong(static_cast<std::uint32_t>(stages_.size() - 1),
                    fmt::format("the program ends after {} blocks, but the model has {}", done, shape_.block_count));
@@ -59,18 +59,18 @@ class Verifier {
     if (stage.id != i) return wrong(i, fmt::format("its id is {}", stage.id));
     if (i == 0) {
       if (stage.node != source()) return wrong(i, fmt::format("it is on '{}', not on the source", printable(stage.node)));
-      return stage.from == From::kRequest ? Status() : Status(wrong(i, "it waits for an answer before any call"));
+      return stage.from == From::kRequest ? Status() : Status(wrong(i, "it waits for a response before any call"));
     }
     if (stages_[i - 1].then == Then::kCall) {
-      if (stage.from != From::kRequest) return wrong(i, "it is called, but waits for an answer");
+      if (stage.from != From::kRequest) return wrong(i, "it is called, but waits for a response");
       return {};
     }
-    if (calls_.empty()) return wrong(i, "the request was answered before it");
+    if (calls_.empty()) return wrong(i, "the request was completed before it");
     const ProgramStage& caller = stages_[calls_.back()];
     if (stage.from != From::kAnswer || stage.after != caller.id)
-      return wrong(i, fmt::format("it must go on with the answer to stage {}", caller.id));
+      return wrong(i, fmt::format("it must continue with the response to stage {}", caller.id));
     if (stage.node != caller.node)
-      return wrong(i, fmt::format("the answer arrives on '{}', but it is on '{}'", caller.node, printable(stage.node)));
+      return wrong(i, fmt::format("the response arrives on '{}', but it is on '{}'", caller.node, printable(stage.node)));
     calls_.pop_back();
     return {};
   }
@@ -87,7 +87,7 @@ class Verifier {
     TIDELINE_CHECK_OK(check_names(i, stage.outputs, done));
     if (!stage.keeps_answer) return {};
     if (is_kept_ || done != shape_.block_count || stage.node != result_to_.place || stage.then == Then::kCall)
-      return wrong(i, "it keeps an answer that is not there, or not wanted there");
+      return wrong(i, "it stores a result that is missing, or whose destination is elsewhere");
     is_kept_ = true;
     return {};
   }
@@ -97,19 +97,19 @@ class Verifier {
     const ProgramStage& stage = stages_[i];
     if (stage.gates.empty()) return {};
     if (!stage.blocks) return wrong(i, "it has gates, and no blocks that lead to them");
-    if (result_to_ != ResultTo::kSource) return wrong(i, "its answer may come early, but is not wanted at the source");
+    if (result_to_ != ResultTo::kSource) return wrong(i, "it may return an early result, but the destination is not the source");
     std::uint32_t before = stage.blocks->first;
     for (const ProgramGate& gate : stage.gates) {
       if (gate.exit >= shape_.exits.size() || !asked_.insert(gate.exit).second)
-        return wrong(i, fmt::format("it has a gate for exit {}, which is none, or has one already", gate.exit));
+        return wrong(i, fmt::format("it has a gate for exit {}, which does not exist or already has one", gate.exit));
       const GatedExit& exit = shape_.exits[gate.exit];
       if (gate.after != exit.after() || gate.after < before || gate.after > stage.blocks->second + 1)
-        return wrong(
-            i, fmt::format("its gate for exit {} is asked after {} blocks, not where the branch begins", gate.exit, gate.after));
+        return wrong(i, fmt::format("its gate for exit {} is checked after {} blocks, not where the branch begins", gate.exit,
+                                    gate.after));
       const std::vector<TensorSpec>& answer = exit.chain->cuts.back().tensors;
       if (!std::equal(answer.begin(), answer.end(), gate.outputs.begin(), gate.outputs.end(),
                       [](const TensorSpec& tensor, const std::string& name) { return tensor.name == name; }))
-        return wrong(i, fmt::format("its gate for exit {} answers with other tensors than the exit", gate.exit));
+        return wrong(i, fmt::format("its gate for exit {} returns different tensors than the exit", gate.exit));
       before = gate.after;
       ++gates_;
     }
@@ -121,12 +121,12 @@ class Verifier {
     const ProgramStage& stage = stages_[i];
     std::uint32_t before = stage.blocks ? stage.blocks->first + 1 : 0;
     for (const std::uint32_t cache : stage.caches) {
-      if (result_to_ != ResultTo::kSource) return wrong(i, "its answers are repeated, but not wanted at the source");
+      if (result_to_ != ResultTo::kSource) return wrong(i, "its results are cached, but the destination is not the source");
       if (cache >= shape_.caches.size() || !cached_.insert(cache).second)
-        return wrong(i, fmt::format("it has the cache {}, which is none, or stands elsewhere too", cache));
+        return wrong(i, fmt::format("it has the cache {}, which does not exist or is also used elsewhere", cache));
       const std::uint32_t after = shape_.caches[cache].after;
       if (!stage.blocks || after < before || after > stage.blocks->second + 1 || after >= shape_.block_count)
-        return wrong(i, fmt::format("its cache {} looks at what {} blocks have made, which is not there", cache, after));
+        return wrong(i, fmt::format("its cache {} reads the output of {} blocks, which is not available there", cache, after));
       before = after;
     }
     return {};
@@ -135,7 +135,7 @@ class Verifier {
   // What arrives and leaves is the cut that is in force; of the last one nothing where nobody wants the result, or it is kept.
   Status check_names(std::uint32_t i, const std::vector<std::string>& names, std::uint32_t cut) const {
     if (cut == shape_.block_count && (result_to_ == ResultTo::kNowhere || is_kept_))
-      return names.empty() ? Status() : Status(wrong(i, "tensors of a result that nobody waits for are under way"));
+      return names.empty() ? Status() : Status(wrong(i, "it sends tensors of a result that no stage waits for"));
     bool same = true;
     if (shape_.chain != nullptr) {
       const std::vector<TensorSpec>& tensors = shape_.chain->cuts[cut].tensors;
@@ -150,7 +150,7 @@ class Verifier {
     if (const auto codec = find_hop_codec(stage.codec); !codec)
       return with_context(codec.error(), fmt::format("[plan] stage {} of the program", i));
     else if (i + 1 == stages_.size() && !codec->is_raw())
-      return wrong(i, fmt::format("the result leaves as '{}', but whoever sent the request gets it raw", stage.codec));
+      return wrong(i, fmt::format("the result is sent as '{}', but the client must receive it raw", stage.codec));
     if (stage.then == Then::kAnswer) return {};
     if (i + 1 == stages_.size() || stage.next != i + 1) return wrong(i, fmt::format("it calls stage {}", stage.next));
     if (stage.next_node != stages_[i + 1].node)

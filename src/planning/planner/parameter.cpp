@@ -27,7 +27,7 @@ Result<double> plain_number(std::string_view text, std::string_view what) {
   double value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
   if (error != std::errc{} || end != text.data() + text.size() || !std::isfinite(value))
-    return no_parameter(fmt::format("'{}' is no {}", printable(text), what));
+    return no_parameter(fmt::format("'{}' is not a valid {}", printable(text), what));
   return value;
 }
 
@@ -58,7 +58,7 @@ std::string link_names(const SiteNames& names) {
 Result<ParameterKind> link_quantity(std::string_view word, std::string_view text) {
   if (word == "bandwidth") return ParameterKind::kBandwidth;
   if (word == "rtt") return ParameterKind::kRtt;
-  return no_parameter(fmt::format("'{}': of a link the bandwidth or the rtt can change", printable(text)));
+  return no_parameter(fmt::format("'{}': only the bandwidth or the rtt of a link can vary", printable(text)));
 }
 
 Result<Parameter> node_parameter(ParameterKind kind, std::string_view name, const SiteNames& names) {
@@ -126,7 +126,7 @@ Result<Parameter> parse_parameter(std::string_view text, const SiteNames& names)
           fmt::format("no link is '{}': there are {}", printable(rest.substr(0, last)), printable(link_names(names), 400)));
     return Parameter{.kind = kind, .index = link};
   }
-  return no_parameter(fmt::format("'{}' is nothing that can change: expected {}", printable(text), kParameterForms));
+  return no_parameter(fmt::format("'{}' is not a parameter that can vary: expected {}", printable(text), kParameterForms));
 }
 
 std::string to_string(const Parameter& parameter, const SiteNames& names) {
@@ -156,7 +156,7 @@ Result<double> parse_value(const Parameter& parameter, std::string_view text) {
     case ParameterKind::kSlowdown: {
       TIDELINE_TRY(const double factor, plain_number(text, "factor, as in 2.5"));
       if (!(factor > 0 && factor <= 1e6))
-        return no_parameter(fmt::format("'{}': a slowdown is above 0 and at most a million", printable(text)));
+        return no_parameter(fmt::format("'{}': a slowdown must be above 0 and at most a million", printable(text)));
       return factor;
     }
     case ParameterKind::kLoad: {

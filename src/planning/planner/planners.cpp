@@ -21,13 +21,13 @@ namespace {
 
 constexpr std::array kPlanners{
     Planner{"aaiot",
-            "AAIoT's dynamic programme along a chain, O(nodes x blocks); hands over to chain-exact when memory limits bind",
+            "AAIoT's dynamic programme along a chain, O(nodes x blocks); falls back to chain-exact when memory limits bind",
             solve_aaiot},
-    Planner{"route", "the shortest walk over any graph of nodes, back and forth, O(places x blocks)", solve_route},
-    Planner{"chain-exact", "exact under memory limits on every route up and home, O(places x blocks^2)", solve_chain_exact},
+    Planner{"route", "the shortest walk over any graph of nodes, back and forth, O(positions x blocks)", solve_route},
+    Planner{"chain-exact", "exact under memory limits on every route out and back, O(positions x blocks^2)", solve_chain_exact},
     Planner{"min-cut", "one minimum cut: exact on any graph of ops; a model's blocks may be cut between their branches",
             solve_min_cut},
-    Planner{"exhaustive", "tries every placement: the referee, for small problems", solve_exhaustive},
+    Planner{"exhaustive", "tries every placement: the reference, for small problems", solve_exhaustive},
     Planner{"edgent", "Edgent's: the first blocks on the one server, the others on the device; for comparison", solve_edgent},
     Planner{"native", "everything on the one best node", solve_native},
 };
@@ -60,10 +60,9 @@ Status check_request(const PlanRequest& request) {
   }
   const Question& question = request.question;
   if (question.asks_for(Objective::kEnergy) && energy_of(*cost.cluster).empty())
-    return Error{
-        ErrorCode::kInvalidArgument,
-        "[plan] energy is asked for, and no node has power numbers: write power: {compute: 3W, transmit: 1.2W, receive: 0.9W, "
-        "idle: 0.4W} at a node of the cluster file"};
+    return Error{ErrorCode::kInvalidArgument,
+                 "[plan] planning for energy needs power figures, but no node has any: write power: {compute: 3W, transmit: "
+                 "1.2W, receive: 0.9W, idle: 0.4W} at a node of the cluster file"};
   if (question.keep_on_source.value_or(0) > profile.blocks.size())
     return Error{ErrorCode::kInvalidArgument, fmt::format("[plan] {} blocks must stay on the source, and the model has {}",
                                                           *question.keep_on_source, profile.blocks.size())};
@@ -78,13 +77,13 @@ Status verify_result(const PlanRequest& request, const PlanResult& result) {
   const ProgramShape shape{.chain_sha256 = profile.chain_sha256,
                            .block_count = static_cast<std::uint32_t>(profile.blocks.size())};
   const auto program = lower(result.plan, *request.cost.cluster, shape);
-  if (!program) return defect("is not one: " + program.error().message);
+  if (!program) return defect("is invalid: " + program.error().message);
   const Status verified = verify(*program, *request.cost.cluster, shape);
-  if (!verified) return defect("is not one: " + verified.error().message);
+  if (!verified) return defect("is invalid: " + verified.error().message);
   const auto again = estimate(request.cost, *program);
-  if (!again) return defect("is not one: " + again.error().message);
+  if (!again) return defect("is invalid: " + again.error().message);
   if (!again->infeasible.empty()) return defect("breaks a memory limit: " + again->infeasible);
-  if (*again != result.estimate) return defect("has another estimate than the cost model's");
+  if (*again != result.estimate) return defect("has a different estimate than the cost model");
   if (const auto broken = broken_limits(request.question, values_of(*again)); !broken.empty())
     return defect("breaks a limit: " + broken[0]);
   return {};
@@ -290,11 +289,9 @@ class ModelProblem {
 
   Result<PlanResult> answer(std::string_view planner) const {
     if (planner != "auto" && planner != "labels")
-      return Error{
-          ErrorCode::kUnsupported,
-          fmt::format("[plan] '{}' plans for latency alone: objectives, limits and --keep-on-source are for auto, labels, "
-                      "exhaustive, edgent or native",
-                      printable(planner))};
+      return Error{ErrorCode::kUnsupported, fmt::format("[plan] '{}' plans only for latency: objectives, limits and "
+                                                        "--keep-on-source are for auto, labels, exhaustive, edgent or native",
+                                                        printable(planner))};
     const Question& question = request_.question;
     TIDELINE_TRY(const WalkProblem walks, walks_for(question));
     TIDELINE_TRY(std::vector<PlanResult> results, judged(walks, question, best_walk(walks, question, request_.cancel)));
@@ -358,11 +355,9 @@ class ModelProblem {
     if (list)
       for (const Candidate& native : *list)
         if (!native.estimate.infeasible.empty()) why += fmt::format("{}{}", why.empty() ? "" : "; ", native.estimate.infeasible);
-    return Error{
-        ErrorCode::kInfeasible,
-        fmt::format("[plan] no placement keeps the memory limits (for everything on one node, {}): raise `memory` in the cluster "
-                    "file or add a node",
-                    why.empty() ? "it fits, but cannot be split" : why)};
+    return Error{ErrorCode::kInfeasible, fmt::format("[plan] no placement meets the memory limits (for everything on one node, "
+                                                     "{}): raise `memory` in the cluster file or add a node",
+                                                     why.empty() ? "it fits, but cannot be split" : why)};
   }
 
   bool has_codecs() const { return has_codecs_; }
@@ -382,7 +377,7 @@ class ModelProblem {
       TIDELINE_TRY(PlanResult result, finish(planner, std::move(there)));
       if (!best || key(result) < key(*best)) best = std::move(result);
     }
-    if (!best) return Error{ErrorCode::kInfeasible, "[plan] no route leads to where the answer is wanted"};
+    if (!best) return Error{ErrorCode::kInfeasible, "[plan] no route leads to the result's destination"};
     return std::move(*best);
   }
 
@@ -575,7 +570,7 @@ Result<PlanResult> plan_best_split(const PlanRequest& request) {
   if (!is_best && !model.problem().memory.empty())
     if (auto split = model.best_split()) return split;
   if (!solution && solution.error().code == ErrorCode::kInfeasible)
-    return Error{ErrorCode::kInfeasible, "[plan] no plan with two segments keeps the memory limits"};
+    return Error{ErrorCode::kInfeasible, "[plan] no plan with two segments meets the memory limits"};
   if (!solution) return solution.error();
   return model.finish(request.walks == Walks::kUpOnly ? "chain-exact" : "route", std::move(*solution));
 }

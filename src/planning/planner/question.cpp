@@ -26,7 +26,7 @@ Result<double> parse_accuracy(std::string_view text) {
   double value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
   if (error != std::errc{} || end != text.data() + text.size() || !(value >= 0 && value <= 1))
-    return invalid(fmt::format("'{}' is no accuracy: expected a share from 0 to 1, as in accuracy=0.85", printable(text)));
+    return invalid(fmt::format("'{}' is not an accuracy: expected a share from 0 to 1, as in accuracy=0.85", printable(text)));
   return value;
 }
 
@@ -63,7 +63,7 @@ Result<Objective> parse_objective(std::string_view text) {
   for (const Objective objective : kObjectives)
     if (to_string(objective) == text) return objective;
   const std::string_view near = nearest(text, kObjectiveNames);
-  return invalid(fmt::format("'{}' is nothing to plan for{}: there are {}", printable(text),
+  return invalid(fmt::format("'{}' is not an objective{}: there are {}", printable(text),
                              near.empty() ? "" : fmt::format(", did you mean '{}'?", near), fmt::join(kObjectiveNames, ", ")));
 }
 
@@ -112,10 +112,9 @@ Status add_limit(std::string_view text, Limits& limits) {
   }
   const std::size_t equals = text.find('=');
   if (equals == std::string_view::npos || !parse_objective(text.substr(0, equals)))
-    return invalid(
-        fmt::format("'{}' is no limit: expected one of latency=200ms, energy=0.5J, upload=20kB, period=50ms, "
-                    "accuracy=0.85, memory",
-                    printable(text)));
+    return invalid(fmt::format(
+        "'{}' is not a limit: expected one of latency=200ms, energy=0.5J, upload=20kB, period=50ms, accuracy=0.85, memory",
+        printable(text)));
   TIDELINE_TRY(const Objective objective, parse_objective(text.substr(0, equals)));
   std::optional<double>& limit = limits.by[static_cast<std::size_t>(objective)];
   if (limit) return invalid(fmt::format("there are two limits on {}: give one", to_string(objective)));
@@ -128,7 +127,7 @@ bool keeps(Objective objective, double value, double limit) {
   return objective == Objective::kAccuracy ? value >= limit - kLimitSlack : value <= limit + slack;
 }
 
-Error nothing_keeps_the_limits() { return Error{ErrorCode::kInfeasible, "[plan] no plan keeps all limits"}; }
+Error nothing_keeps_the_limits() { return Error{ErrorCode::kInfeasible, "[plan] no plan meets all limits"}; }
 
 bool keeps_limits(const Question& question, const Values& values) {
   return std::all_of(kObjectives.begin(), kObjectives.end(), [&](Objective objective) {

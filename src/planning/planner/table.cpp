@@ -60,7 +60,7 @@ Status read_devices(JsonMap& map, Table& table) {
       if (!(*list)[i].is_string()) return map.error(key, "expected a name");
       name = (*list)[i].get<std::string>();
     }
-    if (name.empty() || name.size() > limits::kNameBytesMax) return map.error(key, "a name is not empty");
+    if (name.empty() || name.size() > limits::kNameBytesMax) return map.error(key, "a name must not be empty");
     if (std::find(table.devices.begin(), table.devices.end(), name) != table.devices.end())
       return map.error(key, fmt::format("the name '{}' appears twice", printable(name)));
     table.devices.push_back(std::move(name));
@@ -102,7 +102,7 @@ Status read_site(JsonMap& map, Table& table) {
   const std::vector<std::uint32_t> depth = depths(table);
   const auto lost = std::find(depth.begin(), depth.end(), kNoWay);
   if (lost == depth.end()) return {};
-  return map.error("links", fmt::format("no way leads from '{}' to '{}': add a link, or leave the device out",
+  return map.error("links", fmt::format("no route leads from '{}' to '{}': add a link, or remove the device",
                                         printable(table.devices[table.source]),
                                         printable(table.devices[static_cast<std::size_t>(lost - depth.begin())])));
 }
@@ -120,7 +120,7 @@ Status read_codecs(JsonMap& map, Table& table) {
   return read_list(map, "codecs", limits::kTableCodecsMax, [&](JsonMap& entry) -> Status {
     TableCodec codec;
     TIDELINE_TRY(codec.name, entry.text("name"));
-    if (codec.name.empty() || codec.name.size() > limits::kNameBytesMax) return entry.error("name", "a name is not empty");
+    if (codec.name.empty() || codec.name.size() > limits::kNameBytesMax) return entry.error("name", "a name must not be empty");
     const auto is_known = [&](const TableCodec& other) { return other.name == codec.name; };
     if (codec.name == "raw" || std::any_of(table.codecs.begin(), table.codecs.end(), is_known))
       return entry.error("name", fmt::format("there is a codec '{}' already", printable(codec.name)));

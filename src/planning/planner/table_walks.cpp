@@ -26,10 +26,9 @@ Status check_question(const Table& table, const Question& question) {
                  fmt::format("[plan] of a graph of ops at most {} exits are planned, and this one has {}", limits::kGraphExitsMax,
                              table.exits.size())};
   if (question.asks_for(Objective::kEnergy) && !counts_energy(table))
-    return Error{
-        ErrorCode::kInvalidArgument,
-        "[plan] energy is asked for, and no device has power numbers: give at least one compute_w, transmit_w, receive_w "
-        "or idle_w"};
+    return Error{ErrorCode::kInvalidArgument,
+                 "[plan] planning for energy needs power figures, but no device has any: give at least one compute_w, "
+                 "transmit_w, receive_w or idle_w"};
   if (question.keep_on_source && *question.keep_on_source > table.op_count())
     return Error{ErrorCode::kInvalidArgument, fmt::format("[plan] {} ops must stay on the source, and the table has {}",
                                                           *question.keep_on_source, table.op_count())};
@@ -42,7 +41,7 @@ Error defect(const std::string& what) { return Error{ErrorCode::kInternal, "[pla
 Result<WalkPlan> judged(const Table& table, const Question& question, const WalkProblem& problem, const FoundWalk& found) {
   WalkPlan plan{.planner = "labels", .walk = table_walk(problem, found.steps)};
   auto value = walk_value(table, plan.walk);
-  if (!value) return defect("labels answered " + value.error().message);
+  if (!value) return defect("labels returned " + value.error().message);
   plan.value = std::move(*value);
   TIDELINE_CHECK_OK(check_judged(question, problem, found, plan.value.total));
   return plan;
@@ -87,11 +86,9 @@ bool is_exhaustive(std::string_view planner) { return planner == "exhaustive"; }
 
 Status check_planner(std::string_view planner) {
   if (planner == "auto" || planner == "labels" || is_exhaustive(planner)) return {};
-  return Error{
-      ErrorCode::kUnsupported,
-      fmt::format("[plan] '{}' answers no such question: objectives, limits and tables of version 2 are for auto, labels or "
-                  "exhaustive",
-                  printable(planner))};
+  return Error{ErrorCode::kUnsupported, fmt::format("[plan] '{}' does not support this request: objectives, limits and tables of "
+                                                    "version 2 are for auto, labels or exhaustive",
+                                                    printable(planner))};
 }
 
 }  // namespace
@@ -202,7 +199,7 @@ class CandidateMaker {
     WalkCandidate candidate{.kind = WalkCandidate::Kind::kRoute, .plan = best->plan, .via = via};
     for (std::uint32_t& link : candidate.plan.walk.links) link = kept[link];
     auto value = walk_value(anywhere_, candidate.plan.walk);
-    if (!value) return defect("a route answered " + value.error().message);
+    if (!value) return defect("a route returned " + value.error().message);
     candidate.plan.value = std::move(*value);
     candidate.infeasible = ruled_out(table_, question_, candidate.plan);
     return std::optional(std::move(candidate));

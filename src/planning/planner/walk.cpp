@@ -57,7 +57,7 @@ class Judge {
 
   Status place_head() {
     const std::uint32_t head_at = walk_.head_at.value_or(last_);
-    if (head_at < last_ || head_at >= walk_.route.size()) return no_walk("the exit's head runs behind the op that it reads");
+    if (head_at < last_ || head_at >= walk_.route.size()) return no_walk("the exit's head must run after the op that it reads");
     if (head_at > last_ && !table_.exits[*walk_.exit].has_head()) return no_walk("the exit has no head to run elsewhere");
     if (head_stays(table_, *walk_.exit) && walk_.route[head_at] != table_.source)
       return no_walk(fmt::format("the exit's head must run on '{}'", table_.devices[table_.source]));

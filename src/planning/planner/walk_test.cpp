@@ -201,7 +201,7 @@ TEST(Walk, FilesAreReadStrictly) {
   refused("\"compute_w\": 3", "\"compute_w\": -3", "devices[0].compute_w");
   refused("{\"name\": \"server\"}", "{\"name\": \"cam\"}", "twice");
   refused("{\"name\": \"server\"}", "\"server\"", "devices[1]");
-  refused("{\"name\": \"server\"}", "{\"name\": \"server\"}, {\"name\": \"far\"}", "no way leads from 'cam' to 'far'");
+  refused("{\"name\": \"server\"}", "{\"name\": \"server\"}, {\"name\": \"far\"}", "no route leads from 'cam' to 'far'");
   refused("\"to\": 1", "\"to\": 0", "two different devices");
   refused("\"to\": 1", "\"to\": 2", "links[0].to");
   refused("\"bytes_per_s\": 1e6", "\"bytes_per_s\": 0", "links[0].bytes_per_s");

@@ -49,7 +49,7 @@ Result<BlockReach> read_reach(JsonMap& map, const char* key) {
   const bool is_whole = numbers.size() == kReachNumbers &&
                         std::all_of(numbers.begin(), numbers.end() - 1, [](double n) { return n == std::floor(n); });
   if (!is_whole || std::min({numbers[0], numbers[1], numbers[3], numbers[4]}) < 1)
-    return map.error(key, "must be extent, stride, padding, points read and points made, and by how much its ops are wider");
+    return map.error(key, "must be extent, stride, padding, points read and points produced, and by how much its ops are wider");
   const auto whole = [&](std::size_t i) { return static_cast<std::int64_t>(numbers[i]); };
   return BlockReach{
       .extent = whole(0), .stride = whole(1), .padding = whole(2), .read = whole(3), .made = whole(4), .wider = numbers[5]};

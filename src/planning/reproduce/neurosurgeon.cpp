@@ -81,8 +81,7 @@ Result<NeurosurgeonSweep> sweep_of(const Pair& pair, std::string_view what, std:
   sweep.figure.x_label = is_load ? "load of the server" : "upload bandwidth";
   sweep.figure.note = fmt::format(
       "Stated devices: phone {:.0f} GFLOP/s, {:.0f} GB/s, {:g} W computing and {:g} W sending; server {:.0f} GFLOP/s, {:.0f} "
-      "GB/s. "
-      "{}\nThe picture is {} bytes; the answer's way back is not counted, as in the paper. \"now\" is {} ({}) and an idle "
+      "GB/s. {}\nThe image is {} bytes; returning the result is not counted, as in the paper. \"now\" is {} ({}) and an idle "
       "server.",
       kStatedPhone.flop_per_s / 1e9, kStatedPhone.bytes_per_s / 1e9, kStatedPhonePower.compute_w, kStatedPhonePower.transmit_w,
       kStatedServer.flop_per_s / 1e9, kStatedServer.bytes_per_s / 1e9,
@@ -189,7 +188,7 @@ Finding no_single_place(const std::vector<NeurosurgeonRow>& rows) {
   std::size_t between = 0;
   for (const NeurosurgeonRow& row : rows)
     ++(row.cut == "all on the phone" ? phone : row.cut == "all on the server" ? server : between);
-  return {"No one place is best for every network and model",
+  return {"No single placement is best for every network and model",
           fmt::format("of {} pairs the phone is best {} times, the server {} times, a cut between {} times", rows.size(), phone,
                       server, between),
           phone < rows.size() && server < rows.size() && between < rows.size()};

@@ -38,7 +38,7 @@ Result<CheckReport> check_schedule(const Instance& instance, const std::vector<s
     const long double bandwidth = static_cast<long double>(instance.servers[i].bandwidth_mbit_s) * instance.bandwidth_share;
     const long double capacity = instance.servers[i].capacity_gflop_s;
     if (assigned_mbit_s[i] > bandwidth * (1 + kCheckTolerance))
-      return broken(fmt::format("constraint (a): server {} has {:.9g} Mbit/s to give, its tasks need {:.9g}", i,
+      return broken(fmt::format("constraint (a): server {} has {:.9g} Mbit/s available, its tasks need {:.9g}", i,
                                 static_cast<double>(bandwidth), static_cast<double>(assigned_mbit_s[i])));
     if (assigned_gflop_s[i] > capacity * (1 + kCheckTolerance))
       return broken(fmt::format("constraint (c): server {} has {:.9g} GFLOP/s, its tasks need {:.9g}", i,

@@ -158,7 +158,7 @@ Result<Schedule> run_exhaustive(const Instance& instance, std::string_view, cons
   if (!result.ended) {
     if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[schedule] interrupted"};
     return Error{ErrorCode::kUnsupported,
-                 "[schedule] exhaustive has not ended within its time; raise --time-limit or use --policy price"};
+                 "[schedule] exhaustive did not finish within its time limit; raise --time-limit or use --policy price"};
   }
   Schedule schedule;
   schedule.layers.resize(instance.tasks.size());

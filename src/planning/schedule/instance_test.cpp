@@ -64,7 +64,7 @@ constexpr BadInput kBadInputs[] = {
     {"server with leading zero", "{\"1\": 1}", "{\"01\": 1}", "tasks[1].data_mb_s.01: the key must be"},
     {"server twice", "{\"1\": 1}", "{\"1\": 1, \"1\": 2}", "tasks[1].data_mb_s.1: the server appears twice"},
     {"no server", "{\"1\": 1}", "{}", "tasks[1].data_mb_s: a task needs at least one server"},
-    {"NaN", "\"0\": 0.12", "\"0\": NaN", "bad.json:5:74: 'NaN' is no number of JSON"},
+    {"NaN", "\"0\": 0.12", "\"0\": NaN", "bad.json:5:74: 'NaN' is not a JSON number"},
     {"null", "\"0\": 0.12", "\"0\": null", "tasks[0].data_mb_s.0: expected a number, found null"},
     {"1e999", "\"0\": 0.12", "\"0\": 1e999", "tasks[0].data_mb_s.0: the number is too large"},
     {"huge", "\"0\": 0.12", "\"0\": 1e300", "tasks[0].data_mb_s.0: 1e+300 is too large; it must be at most 1e+12"},

@@ -50,7 +50,7 @@ Result<CheckedSchedule> run_policy(std::string_view policy, const Instance& inst
   answer.schedule.policy = policy;
   auto report = check_schedule(instance, answer.schedule.layers);
   if (!report)
-    return Error{ErrorCode::kInternal, fmt::format("[schedule] the answer of {} is wrong: {}", name, report.error().message)};
+    return Error{ErrorCode::kInternal, fmt::format("[schedule] the schedule of {} is invalid: {}", name, report.error().message)};
   answer.report = std::move(report).value();
   return answer;
 }

@@ -224,7 +224,7 @@ Status check(const Instance& instance, const std::vector<std::uint32_t>& layers,
     return bad("one reservation per task is needed");
   if (options.compute == Share::kReserved && options.reservations.empty())
     return bad("the paper's model reserves no compute: use --model extended, or --compute shared");
-  if (options.link == Share::kEqual) return bad("links are shared or reserved: equal shares are of processors");
+  if (options.link == Share::kEqual) return bad("links are shared or reserved: equal shares apply only to processors");
   if (options.link == Share::kReserved && options.undeployed_upload)
     return bad("tasks that are not deployed have no reserved link: use --link shared with --undeployed upload");
   return {};

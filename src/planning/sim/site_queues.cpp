@@ -31,10 +31,10 @@ Status check(const SiteQueues& site) {
   for (const SiteStream& stream : site.streams) {
     if (!is_amount(stream.first_s) || !is_amount(stream.gap_s) || stream.gap_s <= 0 || !is_amount(stream.deadline_s))
       return invalid("times of a stream must be numbers of seconds, and its gap above 0");
-    if (stream.in_flight == 0) return invalid("a stream must have at least one request under way");
+    if (stream.in_flight == 0) return invalid("a stream must have at least one request in flight");
     for (const SiteStep& step : stream.steps) {
       if (!is_amount(step.amount) || !is_amount(step.then_s)) return invalid("a step must take a number of seconds or bytes");
-      if (step.where >= (step.is_link ? site.link_bytes_per_s.size() : site.engines)) return invalid("a step is nowhere");
+      if (step.where >= (step.is_link ? site.link_bytes_per_s.size() : site.engines)) return invalid("a step has no resource");
     }
     requests += std::max(0.0, site.duration_s - stream.first_s) / stream.gap_s;
   }

@@ -43,7 +43,8 @@ TEST(SinkAddress, AnEntryIsReadWithoutTheEnvironment) {
   ::unsetenv("TIDELINE_TEST_WORD");
   const auto sink = parse_answer_sink(R"({mqtt: "${TIDELINE_TEST_WORD}"})");
   ASSERT_TRUE(sink) << sink.error().message;
-  EXPECT_THAT(connection_address(*sink).error().message, testing::HasSubstr("the environment has no TIDELINE_TEST_WORD"));
+  EXPECT_THAT(connection_address(*sink).error().message,
+              testing::HasSubstr("an address uses the environment variable TIDELINE_TEST_WORD"));
   ASSERT_EQ(::setenv("TIDELINE_TEST_WORD", "s3cr3t", 1), 0);
   EXPECT_THAT(connection_address(*sink).error().message, testing::Not(testing::HasSubstr("s3cr3t")));
 }

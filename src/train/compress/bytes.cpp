@@ -64,14 +64,14 @@ Result<std::vector<std::uint32_t>> take_positions(Reader& reader, std::size_t nu
   std::vector<std::uint32_t> positions(*count);
   std::uint64_t next = 0;
   for (std::uint32_t& position : positions) {
-    if (next >= numbers) return corrupt("has a position behind its last number");
+    if (next >= numbers) return corrupt("has a position past its last number");
     const auto gap = bits.read_rice(*parameter, static_cast<std::uint32_t>(numbers - next - 1));
-    if (!gap) return corrupt("has a position behind its last number, or ends within its positions");
+    if (!gap) return corrupt("has a position past its last number, or ends within its positions");
     position = static_cast<std::uint32_t>(next + *gap);
     next = std::uint64_t{position} + 1;
   }
   const auto used = bits.finish();
-  if (!used || !reader.take_bytes(*used)) return corrupt("has bits where its positions are filled up with zeros");
+  if (!used || !reader.take_bytes(*used)) return corrupt("has nonzero padding bits after its positions");
   return positions;
 }
 

@@ -64,9 +64,9 @@ Result<std::vector<std::byte>> Compressor::encode(std::span<const float> gradien
 Status Compressor::decode(std::span<const std::byte> bytes, std::span<float> into) const {
   if (into.size() != numbers_)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[compress] there is room for {} numbers, the layers have {}", into.size(), numbers_)};
+                 fmt::format("[compress] the buffer holds {} numbers, the layers have {}", into.size(), numbers_)};
   if (!has_head(bytes, head_of('G', kind_, numbers_)))
-    return corrupt(fmt::format("does not begin as one of this compressor for {} numbers", numbers_));
+    return corrupt(fmt::format("does not have the header of this compressor for {} numbers", numbers_));
   std::fill(into.begin(), into.end(), 0.0F);
   return read(bytes.subspan(kUpdateHeadBytes), into);
 }
@@ -82,7 +82,7 @@ Status Compressor::restore(std::span<const std::byte> state) {
     return Error{ErrorCode::kCorrupt, fmt::format("[compress] a compressor's state {}", what)};
   };
   if (!has_head(state, head_of('S', kind_, numbers_)))
-    return refuse(fmt::format("does not begin as one of this compressor for {} numbers", numbers_));
+    return refuse(fmt::format("does not have the header of this compressor for {} numbers", numbers_));
   Reader reader(state.subspan(kUpdateHeadBytes));
   std::size_t expected = 0;
   for (const std::vector<float>& numbers : memory_) expected += numbers.size() * sizeof(float);
@@ -95,7 +95,7 @@ Status Compressor::restore(std::span<const std::byte> state) {
     if (!numbers.empty()) std::memcpy(numbers.data(), bytes->data(), bytes->size());
     if (first_not_finite(numbers) < numbers.size()) return refuse("has a number that is not finite");
   }
-  if (!is_memory(memory)) return refuse("has numbers that no such compressor remembers");
+  if (!is_memory(memory)) return refuse("has values that are invalid for this compressor");
   memory_ = std::move(memory);
   return {};
 }

@@ -33,7 +33,7 @@ const std::array<CompressorInfo, 13>& list() {
        make_one_bit},
       {"terngrad",
        "-1, 0 or 1 at random times a scale for each layer (Wen et al. 2017)",
-       {{"clip", "numbers are cut off at so many standard deviations of their layer; 0: never", 0, 100, 2.5}},
+       {{"clip", "values are clipped at this many standard deviations of their layer; 0: never", 0, 100, 2.5}},
        make_terngrad},
       {"qsgd",
        "levels of the norm at random, in Elias codes (Alistarh et al. 2017)",
@@ -51,16 +51,17 @@ const std::array<CompressorInfo, 13>& list() {
        "the largest of what is accumulated with momentum (Lin et al. 2018)",
        {sparsity(0.999),
         {"momentum", "correction: what is accumulated has this momentum, and the receiver none", 0, 0.9999, 0.9},
-        {"clip", "norm that gradients are cut off at, times workers^-1/2; 0: never", 0, 1e30, 0},
+        {"clip", "norm that gradients are clipped at, times workers^-1/2; 0: never", 0, 1e30, 0},
         {"workers", "that send", 1, 1e6, 1, true},
         {"masking", "1: what is sent loses its momentum too, 0: it keeps it", 0, 1, 1, true},
         {"warmup_rounds", "in four equal parts of so many steps 75, 93.75, 98.44, 99.61 % are not sent", 0, 1e9, 0, true}},
        make_dgc},
       {"wangni",
-       "kept with the optimal probability and made larger by as much (Wangni et al. 2018)",
-       {{"density", "part of all numbers that is sent, expected", 1e-6, 1, 0.01},
-        {"epsilon", "instead of it: the fewest numbers for so much more variance, in parts of the squared norm; 0: by density", 0,
-         1e6, 0}},
+       "kept with the optimal probability and rescaled to be unbiased (Wangni et al. 2018)",
+       {{"density", "expected fraction of all numbers that is sent", 1e-6, 1, 0.01},
+        {"epsilon",
+         "instead of density: the fewest numbers for this much added variance, as a fraction of the squared norm; 0: use density",
+         0, 1e6, 0}},
        make_wangni},
       {"strom",
        "a step up or down wherever a threshold is passed (Strom 2015)",
@@ -68,18 +69,18 @@ const std::array<CompressorInfo, 13>& list() {
        make_strom},
       {"top-k", "the largest of each layer", {sparsity(0.99), feedback}, make_top_k},
       {"low-rank",
-       "structured: A times B, A drawn anew for each step (Konecny et al. 2016)",
+       "structured: A times B, A redrawn for each step (Konecny et al. 2016)",
        {{"rank", "of a layer's update", 1, 65536, 4, true}},
        make_low_rank},
       {"random-mask",
-       "structured: numbers at places drawn anew for each step (Konecny et al. 2016)",
+       "structured: numbers at positions redrawn for each step (Konecny et al. 2016)",
        {{"fraction", "of each layer that is sent", 1e-6, 1, 0.25}},
        make_random_mask},
       {"sketch",
        "sketched: rotated, subsampled and quantised at random (Konecny et al. 2016)",
-       {{"fraction", "of each layer that is sent, made larger by as much", 1e-6, 1, 0.25},
+       {{"fraction", "fraction of each layer that is sent, rescaled to be unbiased", 1e-6, 1, 0.25},
         {"bits", "of a number, between the least and the largest of its layer; 0: float32", 0, 16, 2, true},
-        {"rotate", "1: by signs and Hadamard's matrix before, 0: not", 0, 1, 1, true}},
+        {"rotate", "1: rotate first with random signs and a Hadamard matrix, 0: do not", 0, 1, 1, true}},
        make_sketch},
   }};
   return all;
@@ -99,7 +100,7 @@ bool fits(const CompressorKey& key, double value) {
 Error unknown_key(const CompressorInfo& info, std::string_view key) {
   std::vector<std::string_view> names;
   for (const CompressorKey& known : info.keys) names.push_back(known.name);
-  if (names.empty()) return invalid(fmt::format("{} takes no '{}' and nothing else: leave it out", info.name, printable(key)));
+  if (names.empty()) return invalid(fmt::format("{} takes no '{}' or any other setting: remove it", info.name, printable(key)));
   const std::string_view near = nearest(key, names);
   return invalid(fmt::format("{} has no '{}'{}; it takes {}", info.name, printable(key),
                              near.empty() ? "" : fmt::format(", did you mean '{}'?", near), fmt::join(names, ", ")));
@@ -132,7 +133,7 @@ Result<CompressorSettings> parse_compressor(std::string_view name, const std::ve
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
     if (error != std::errc{} || end != text.data() + text.size() || !fits(*known, value)) return out_of_range(name, *known, text);
     if (!settings.numbers.emplace(key, value).second)
-      return invalid(fmt::format("{} of {} is there twice: write it once", key, name));
+      return invalid(fmt::format("{} of {} appears twice: write it once", key, name));
   }
   for (const CompressorKey& key : info->keys) settings.numbers.emplace(key.name, key.fallback);
   return settings;
@@ -156,7 +157,7 @@ Result<std::unique_ptr<Compressor>> make_compressor(const CompressorSettings& se
   if (layers.size() > limits::kUpdateLayersMax) return too_large("layers", limits::kUpdateLayersMax);
   std::size_t numbers = 0;
   for (const Layer& layer : layers) {
-    if (layer.rows == 0 || layer.columns == 0) return invalid("a layer has no numbers: leave it out");
+    if (layer.rows == 0 || layer.columns == 0) return invalid("a layer has no numbers: remove it");
     if (layer.columns > (limits::kUpdateNumbersMax - numbers) / layer.rows)
       return too_large("numbers", limits::kUpdateNumbersMax);
     numbers += layer.length();
@@ -177,7 +178,7 @@ Result<std::vector<float>> sum_of(std::span<const float> a, std::span<const floa
     sum[i] = a[i] + b[i];
     is_finite &= std::isfinite(sum[i]);
   }
-  if (!is_finite) return invalid("what was left out of earlier gradients has grown beyond a float's range: take a smaller rate");
+  if (!is_finite) return invalid("the accumulated residual has overflowed a float's range: take a smaller rate");
   return sum;
 }
 

@@ -60,7 +60,7 @@ class Dgc final : public Compressor {
   Status read(std::span<const std::byte> body, std::span<float> into) const override {
     Reader reader(body);
     TIDELINE_CHECK_OK(take_sparse(reader, into));
-    if (!reader.left().empty()) return corrupt("has something behind its last number");
+    if (!reader.left().empty()) return corrupt("has trailing data after its last number");
     return {};
   }
 

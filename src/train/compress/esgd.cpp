@@ -82,7 +82,7 @@ class Esgd final : public Compressor {
     Reader reader(body);
     if (const auto count = number_at_start(body); count != count_) return corrupt("does not have as many numbers as esgd sends");
     TIDELINE_CHECK_OK(take_sparse(reader, into));
-    if (!reader.left().empty()) return corrupt("has something behind its last number");
+    if (!reader.left().empty()) return corrupt("has trailing data after its last number");
     return {};
   }
   static std::uint64_t number_at_start(std::span<const std::byte> body) {

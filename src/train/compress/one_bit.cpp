@@ -93,7 +93,7 @@ class OneBit final : public Compressor {
       return corrupt("has more or fewer bytes than its groups and bits take");
     const auto bits = body.subspan(groups_.size() * sizeof(Means));
     if (into.size() % 8 != 0 && (static_cast<unsigned>(bits.back()) >> (into.size() % 8)) != 0)
-      return corrupt("has bits behind its last number");
+      return corrupt("has trailing bits after its last number");
     std::size_t start = 0;
     for (std::size_t group = 0; group < groups_.size(); ++group) {
       const float high = float_from_bfloat16(number_at<std::uint16_t>(body, 2 * group));

@@ -117,12 +117,12 @@ class Qsgd final : public Compressor {
       const auto norm_bits = bits.read(32);
       if (!norm_bits) return corrupt("ends before a norm");
       const auto norm = std::bit_cast<float>(*norm_bits);
-      if (!std::isfinite(norm) || std::signbit(norm)) return corrupt("has a norm that is no magnitude");
+      if (!std::isfinite(norm) || std::signbit(norm)) return corrupt("has an invalid norm");
       if (norm == 0) return {};
       return read_levels(bits, norm, into.subspan(start, size));
     }));
     const auto used = bits.finish();
-    if (!used || *used != reader.left().size()) return corrupt("has something behind its last number");
+    if (!used || *used != reader.left().size()) return corrupt("has trailing data after its last number");
     return {};
   }
 

@@ -107,7 +107,7 @@ class Sketch final : public Compressor {
       if (bits_ > 0) {
         least = static_cast<double>(number_at<float>(*ranges, 2 * l));
         step = (static_cast<double>(number_at<float>(*ranges, 2 * l + 1)) - least) / steps();
-        if (!std::isfinite(least) || !std::isfinite(step) || step < 0) return corrupt("has a range that is none");
+        if (!std::isfinite(least) || !std::isfinite(step) || step < 0) return corrupt("has an invalid range");
       }
       const double scale = static_cast<double>(numbers.size()) / static_cast<double>(count_of(layers()[l]));
       for (const std::uint32_t place : places_of(*key, l)) {
@@ -119,7 +119,7 @@ class Sketch final : public Compressor {
       if (std::any_of(numbers.begin(), numbers.end(), [](float x) { return !std::isfinite(x); }))
         return corrupt("has numbers that are not finite, or become so when they are rotated back");
     }
-    if (bits_ > 0 && !bits.finish()) return corrupt("has bits behind its last number");
+    if (bits_ > 0 && !bits.finish()) return corrupt("has trailing bits after its last number");
     return {};
   }
 

@@ -48,7 +48,7 @@ class Strom final : public Compressor {
 
   Status read(std::span<const std::byte> body, std::span<float> into) const override {
     Reader reader(body);
-    if (reader.take<std::uint16_t>() != threshold_bits_) return corrupt("is of another threshold");
+    if (reader.take<std::uint16_t>() != threshold_bits_) return corrupt("has a different threshold");
     TIDELINE_TRY(const std::vector<std::uint32_t> positions, take_positions(reader, into.size()));
     BitReader bits(reader.left());
     for (const std::uint32_t position : positions) {
@@ -56,7 +56,7 @@ class Strom final : public Compressor {
       if (!is_negative) return corrupt("ends within its signs");
       into[position] = *is_negative != 0 ? -threshold_ : threshold_;
     }
-    if (bits.finish() != reader.left().size()) return corrupt("has something behind its last sign");
+    if (bits.finish() != reader.left().size()) return corrupt("has trailing data after its last sign");
     return {};
   }
 

@@ -88,16 +88,16 @@ class TernGrad final : public Compressor {
     unsigned byte = 0;
     for (std::size_t l = 0; l < layers().size(); ++l) {
       const auto scale = number_at<float>(body, l);
-      if (!std::isfinite(scale) || std::signbit(scale)) return corrupt("has a scale that is no magnitude");
+      if (!std::isfinite(scale) || std::signbit(scale)) return corrupt("has an invalid scale");
       const float values[3] = {0, scale, -scale};
       for (end += layers()[l].length(); i < end; ++i) {
         if (i % kTritsPerByte == 0) byte = static_cast<unsigned>(body[scales_bytes + i / kTritsPerByte]);
-        if (byte > kByteOfTritsMax) return corrupt("has a byte that is not five of three");
+        if (byte > kByteOfTritsMax) return corrupt("has a byte that does not encode five ternary digits");
         into[i] = values[byte % 3];
         byte /= 3;
       }
     }
-    if (byte != 0) return corrupt("has something behind its last number");
+    if (byte != 0) return corrupt("has trailing data after its last number");
     return {};
   }
 

@@ -110,7 +110,7 @@ class Wangni final : public Compressor {
   Status read(std::span<const std::byte> body, std::span<float> into) const override {
     Reader reader(body);
     const auto magnitude = reader.take<float>();
-    if (!magnitude || !std::isfinite(*magnitude) || std::signbit(*magnitude)) return corrupt("has a magnitude that is none");
+    if (!magnitude || !std::isfinite(*magnitude) || std::signbit(*magnitude)) return corrupt("has an invalid magnitude");
     TIDELINE_CHECK_OK(take_sparse(reader, into));
     TIDELINE_TRY(const std::vector<std::uint32_t> positions, take_positions(reader, into.size()));
     BitReader bits(reader.left());
@@ -120,7 +120,7 @@ class Wangni final : public Compressor {
       if (into[position] != 0) return corrupt("has a number twice");
       into[position] = *is_negative != 0 ? -*magnitude : *magnitude;
     }
-    if (bits.finish() != reader.left().size()) return corrupt("has something behind its last sign");
+    if (bits.finish() != reader.left().size()) return corrupt("has trailing data after its last sign");
     return {};
   }
 

@@ -142,7 +142,7 @@ class Reader {
       if (at(tensor).role == TensorRole::kConstant) continue;
       if (input.type().tensor_type().elem_type() != onnx::TensorProto::FLOAT)
         return unsupported(
-            fmt::format("input '{}' is no float32 tensor; training takes float32 inputs", printable(input.name())));
+            fmt::format("input '{}' is not a float32 tensor; training takes float32 inputs", printable(input.name())));
       at(tensor).role = TensorRole::kInput;
       at(tensor).has_batch = true;
       for (const auto& dim : input.type().tensor_type().shape().dim())
@@ -163,7 +163,7 @@ class Reader {
     const bool is_computed = node.part == NetPart::kScores;
     const bool is_onnx = from.domain().empty() || from.domain() == "ai.onnx";
     if (is_computed && (!is_onnx || std::find(kOperators.begin(), kOperators.end(), node.type) == kOperators.end()))
-      return unsupported(fmt::format("operator {}{} of node '{}' does not train; these do: {}",
+      return unsupported(fmt::format("operator {}{} of node '{}' cannot be trained; supported operators: {}",
                                      is_onnx ? "" : printable(from.domain()) + ".", printable(node.type), printable(node.name),
                                      fmt::join(kOperators, ", ")));
     bool has_batch = false;

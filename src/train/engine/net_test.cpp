@@ -324,7 +324,7 @@ TEST(Net, SaysWhatDoesNotTrain) {
   const auto refused = Net::load(model.SerializeAsString(), "net.onnx");
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::kUnsupported);
-  EXPECT_THAT(refused.error().message, HasSubstr("operator Erf of node 'y' does not train"));
+  EXPECT_THAT(refused.error().message, HasSubstr("operator Erf of node 'y' cannot be trained"));
   const auto nothing = Net::load(test::chain_model(2).SerializeAsString(), "net.onnx");
   ASSERT_FALSE(nothing);
   EXPECT_THAT(nothing.error().message, HasSubstr("nothing to train"));

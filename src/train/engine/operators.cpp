@@ -44,8 +44,9 @@ struct Window {
 };
 
 Window window_of(const NetNode& node, const at::Tensor& x, Dims kernel) {
-  if (x.dim() != 4) throw Refusal{fmt::format("pictures of {} dimensions do not train; four do (N, C, H, W)", x.dim())};
-  if (kernel.size() != 2) throw Refusal{"kernels of two dimensions train, others do not"};
+  if (x.dim() != 4)
+    throw Refusal{fmt::format("images of {} dimensions cannot be trained; four are needed (N, C, H, W)", x.dim())};
+  if (kernel.size() != 2) throw Refusal{"only kernels of two dimensions can be trained"};
   Window window{.kernel = std::move(kernel),
                 .stride = node.integers_or("strides", {1, 1}),
                 .dilation = node.integers_or("dilations", {1, 1})};
@@ -89,7 +90,7 @@ at::Tensor padded(const at::Tensor& x, const Window& window, double value) {
 
 at::Tensor conv(const Call& call) {
   const at::Tensor& weight = call.in.at(1);
-  if (weight.dim() != 4) throw Refusal{"convolutions of two dimensions train, others do not"};
+  if (weight.dim() != 4) throw Refusal{"only convolutions of two dimensions can be trained"};
   const Window window = window_of(call.node, call.in.at(0), {weight.size(2), weight.size(3)});
   const auto bias = call.has(2) ? c10::optional<at::Tensor>(call.in.at(2)) : c10::nullopt;
   const std::int64_t group = call.node.integer_or("group", 1);
@@ -108,7 +109,7 @@ at::Tensor max_pool(const Call& call) {
 at::Tensor average_pool(const Call& call) {
   const at::Tensor& x = call.in.at(0);
   const Window window = window_of(call.node, x, call.node.integers_or("kernel_shape", {}));
-  if (window.dilation != Dims{1, 1}) throw Refusal{"average pools with dilations do not train"};
+  if (window.dilation != Dims{1, 1}) throw Refusal{"average pools with dilations cannot be trained"};
   if (window.before == Dims{0, 0} && window.is_even()) return at::avg_pool2d(x, window.kernel, window.stride);
   // The mean over what counts: the picture, the padding when the node says so, never what hangs over.
   at::Tensor counts = at::ones({1, 1, x.size(2), x.size(3)}, x.options().requires_grad(false));
@@ -177,7 +178,7 @@ at::Tensor clip(const Call& call) {
 at::Tensor reshape(const Call& call) {
   const NetTensor& wanted = call.constant(1);
   if (!wanted.is_integer) throw Refusal{"the shape is not int64"};
-  if (call.node.integer_or("allowzero", 0) != 0) throw Refusal{"allowzero is not trained"};
+  if (call.node.integer_or("allowzero", 0) != 0) throw Refusal{"allowzero is not supported in training"};
   Dims shape = wanted.integers;
   for (std::size_t i = 0; i < shape.size(); ++i) {
     if (shape[i] != 0) continue;
@@ -251,7 +252,7 @@ at::Tensor slice(const Call& call) {
     throw Refusal{"starts, ends, axes and steps are not of one length"};
   at::Tensor part = call.in.at(0);
   for (std::size_t i = 0; i < starts.size(); ++i) {
-    if (steps[i] < 1) throw Refusal{"slices that go backwards do not train"};
+    if (steps[i] < 1) throw Refusal{"slices that go backwards cannot be trained"};
     part = at::slice(part, axes[i], starts[i], ends[i], steps[i]);
   }
   return part;
@@ -295,7 +296,7 @@ at::Tensor apply(const Call& call) {
   if (type == "ReduceMax" || type == "ReduceMean") return reduce(call);
   if (type == "Dropout") return dropout(call);
   if (type == "Identity") return x;
-  throw Refusal{"the operator is not written"};
+  throw Refusal{"the operator is not implemented"};
 }
 
 }  // namespace

@@ -101,7 +101,7 @@ Result<Place> place_of(std::string_view file, const Field& tensor) {
     place.numbers.push_back(*field);
     place.bytes += field->end - field->begin;
   }
-  if (fields.is_broken()) return Error{ErrorCode::kCorrupt, "[train] an initialiser is no protobuf message"};
+  if (fields.is_broken()) return Error{ErrorCode::kCorrupt, "[train] an initialiser is not a protobuf message"};
   return place;
 }
 
@@ -131,9 +131,9 @@ Result<std::string> write_initializers(std::string_view onnx, const std::vector<
       }
       wanted.erase(found);
     }
-    if (fields.is_broken()) return Error{ErrorCode::kCorrupt, "[train] the graph is no protobuf message"};
+    if (fields.is_broken()) return Error{ErrorCode::kCorrupt, "[train] the graph is not a protobuf message"};
   }
-  if (model.is_broken()) return Error{ErrorCode::kCorrupt, "[train] the file is no protobuf message"};
+  if (model.is_broken()) return Error{ErrorCode::kCorrupt, "[train] the file is not a protobuf message"};
   if (!wanted.empty())
     return Error{ErrorCode::kNotFound,
                  fmt::format("[train] the file has no initialiser '{}' to write to", printable(wanted.begin()->first))};

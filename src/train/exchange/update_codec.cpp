@@ -9,7 +9,7 @@ namespace tideline::train {
 Result<std::vector<std::byte>> UpdateCodec::encode(std::span<const float> update, const Moment& moment) {
   if (update.size() < buffers_)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] {} numbers are no update with {} buffers", update.size(), buffers_)};
+                 fmt::format("[train] {} numbers are not a valid update with {} buffers", update.size(), buffers_)};
   const std::size_t parameters = update.size() - buffers_;
   TIDELINE_TRY(std::vector<std::byte> bytes,
                compressor_->encode(update.first(parameters),
@@ -22,7 +22,8 @@ Result<std::vector<std::byte>> UpdateCodec::encode(std::span<const float> update
 Status UpdateCodec::decode(std::span<const std::byte> bytes, std::span<float> into) const {
   const std::size_t buffer_bytes = buffers_ * sizeof(float);
   if (bytes.size() < buffer_bytes || into.size() != compressor_->numbers() + buffers_)
-    return Error{ErrorCode::kCorrupt, fmt::format("[train] {} bytes are no update of {} numbers", bytes.size(), into.size())};
+    return Error{ErrorCode::kCorrupt,
+                 fmt::format("[train] {} bytes are not a valid update of {} numbers", bytes.size(), into.size())};
   const std::size_t parameters = into.size() - buffers_;
   TIDELINE_CHECK_OK(compressor_->decode(bytes.first(bytes.size() - buffer_bytes), into.first(parameters)));
   if (buffers_ > 0) std::memcpy(into.data() + parameters, bytes.data() + bytes.size() - buffer_bytes, buffer_bytes);

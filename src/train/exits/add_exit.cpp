@@ -73,7 +73,7 @@ Result<std::size_t> find_cut(const Chain& chain, const std::string& wanted) {
     if (number == cut || wanted == block || wanted == chain.cuts[cut].tensors.front().name) return cut;
     names.emplace_back(block);
   }
-  return exit_error(fmt::format("there is no cut '{}'; an exit may stand behind: {}", printable(wanted),
+  return exit_error(fmt::format("there is no cut '{}'; an exit can be added after: {}", printable(wanted),
                                 printable(fmt::format("{}", fmt::join(names, ", ")), 1000)));
 }
 
@@ -104,7 +104,7 @@ Result<Place> find_place(Engine& engine, const std::string& onnx, const AddExitR
   TIDELINE_CHECK_OK(check_features(place.features));
   const std::vector<std::int64_t>& answer = chain.cuts.back().tensors.front().shape;
   place.classes = answer.empty() ? 1 : *std::max_element(answer.begin() + 1, answer.end());
-  if (place.classes < 2) return exit_error("the model answers with one number for each sample; exits are of classifiers");
+  if (place.classes < 2) return exit_error("the model returns one number for each sample; exits need a classifier");
   const auto is_taken = [&](const std::string& name) {
     return std::any_of(model.graph().tensors.begin(), model.graph().tensors.end(),
                        [&](const GraphTensor& tensor) { return tensor.spec.name == name; });
@@ -140,8 +140,8 @@ Result<std::string> train_head(Engine& engine, const std::string& onnx, const Pl
   for (const std::int64_t dim : shape) of_sample *= static_cast<Bytes>(dim);
   if (of_sample * data.train.size() > kFeaturesBytesMax)
     return exit_error(fmt::format(
-        "what {} samples are at '{}' takes {}; at most {} are kept: take a later cut, fewer samples, or "
-        "train the whole model too (--joint)",
+        "the features of {} samples at '{}' take {}; at most {} are kept: take a later cut, fewer samples, or train the whole "
+        "model too (--joint)",
         data.train.size(), printable(place.block), format_bytes(of_sample * data.train.size()), format_bytes(kFeaturesBytesMax)));
   for (const auto& [name, set] : {std::pair{"train", &data.train}, std::pair{"test", &data.test}}) {
     TIDELINE_TRY(const std::vector<float> numbers, features(engine, model, head_input(place.tensor, place.features, place.exit),
@@ -176,8 +176,8 @@ Result<std::string> train_jointly(const std::string& onnx, const Place& place, c
 // model.yaml of what came out. `data`: what the accuracies are of.
 std::string config_of(const AddedExit& added, const Job& job, const DataSet& data, const Model& model) {
   const auto at_least = [](double accuracy) { return std::max(accuracy, 1e-4); };  // 0 is no accuracy there
-  std::string yaml = fmt::format("# {} stands behind {}. The accuracies are those on {} samples.\nversion: 1\n", added.exit,
-                                 printable(added.block), data.size());
+  std::string yaml = fmt::format("# {} branches off after {}. The accuracies were measured on {} samples.\nversion: 1\n",
+                                 added.exit, printable(added.block), data.size());
   std::optional<InputSection> input = job.input;
   const std::vector<std::int64_t>& shape = model.graph().tensor(model.graph().inputs.front()).spec.shape;
   const std::vector<std::int64_t>& stored = data.samples.spec.shape;
@@ -208,12 +208,12 @@ std::string config_of(const AddedExit& added, const Job& job, const DataSet& dat
 Result<AddedExit> add_exit(const AddExitRequest& request, const AddExitControl& control) {
   const Job& job = request.job;
   if (job.test_data.empty())
-    return exit_error("model.yaml says how well an exit answers: name test data in the job (data: {test: ..})");
-  if (has_own_data(job))
-    return exit_error("the workers of this job have data of their own; an exit is added with data that are here");
+    return exit_error("model.yaml records the accuracy of an exit: name test data in the job (data: {test: ..})");
+  if (has_own_data(job)) return exit_error("the workers of this job have data of their own; adding an exit needs local data");
   if (!request.joint && job.teacher)
     return exit_error(
-        "a teacher answers pictures, and a head alone sees none: leave it out, or train the whole model too (--joint)");
+        "a teacher needs the input images, but a head is trained on features only: remove the teacher, or train the whole model "
+        "too (--joint)");
   TIDELINE_TRY(const std::string onnx, read_file(job.model, limits::kTrainModelBytesMax));
   TIDELINE_TRY(const auto engine, make_engine({.threads = 1}));
   TIDELINE_TRY(const Samples data, read_samples(job));

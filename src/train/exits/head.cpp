@@ -71,7 +71,7 @@ Result<std::string> with_head(std::string_view onnx, const std::string& cut, con
   onnx::ModelProto model, added;
   if (!model.ParseFromArray(onnx.data(), static_cast<int>(onnx.size())) ||
       !added.ParseFromArray(head.data(), static_cast<int>(head.size())))
-    return Error{ErrorCode::kCorrupt, "[exits] the model or the exit's head is no ONNX file"};
+    return Error{ErrorCode::kCorrupt, "[exits] the model or the exit's head is not an ONNX file"};
   for (const auto& opset : model.opset_import())
     if ((opset.domain().empty() || opset.domain() == "ai.onnx") && opset.version() < kOpsetMin)
       return Error{

@@ -83,7 +83,7 @@ static Result<std::vector<Address>> await_members(Channel& channel, const Node& 
   const auto answer = decode<wire::WorkersHired>(*frame);
   if (!answer) return answer.error();  // which names the node already
   if (answer->ports.size() != share.count)
-    return of_node(node, {ErrorCode::kCorrupt, "it has started another number of workers than was asked for"});
+    return of_node(node, {ErrorCode::kCorrupt, "it started a different number of workers than requested"});
   std::vector<Address> addresses;
   for (const std::uint16_t port : answer->ports) addresses.push_back({node.host, port});
   return addresses;
@@ -132,7 +132,7 @@ Result<Address> Hired::find_again(std::uint32_t member) {
   home.asked_at = now;
   ++home.asked[member - home.at];
   if (home.thread.joinable()) {
-    if (!home.is_done) return Error{ErrorCode::kNotFound, "its node is asked for new workers"};
+    if (!home.is_done) return Error{ErrorCode::kNotFound, "requesting new workers from its node"};
     home.thread.join();
     if (home.new_channel != nullptr) {
       home.channel = std::move(home.new_channel);
@@ -159,7 +159,7 @@ Result<Address> Hired::find_again(std::uint32_t member) {
     home.is_done = true;
   };
   (void)guarded([&] { home.thread = std::thread(begin_anew); });
-  return Error{ErrorCode::kNotFound, "its node is asked for new workers"};
+  return Error{ErrorCode::kNotFound, "requesting new workers from its node"};
 }
 
 Result<std::unique_ptr<Hired>> Hired::hire(Transport& transport, const Cluster& cluster, const std::vector<NodeShare>& shares,

@@ -75,7 +75,7 @@ Result<WorkerPlace> parse_place(const std::string& word) {
   if (read != 4 || static_cast<std::size_t>(end) != word.size() || !(slowdown >= 1 && slowdown <= limits::kNodeSlowdownMax) ||
       !is_rate(up) || !is_rate(down) || !(round_trip >= 0 && round_trip <= kRoundTripMax))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] '{}' is no place of a worker: SLOWDOWN:UP:DOWN:NANOSECONDS", printable(word))};
+                 fmt::format("[train] '{}' is not a valid worker placement: SLOWDOWN:UP:DOWN:NANOSECONDS", printable(word))};
   return WorkerPlace{{up, down, Nanos(static_cast<std::int64_t>(round_trip))}, slowdown};
 }
 

@@ -41,9 +41,9 @@ TEST(JobNodes, WorkersMayBeNodes) {
 TEST(JobNodes, SlipsAreRefused) {
   EXPECT_THAT(why_not(job_text("train: npy:d", "[]")), HasSubstr("1 to 1000 names of nodes"));
   EXPECT_THAT(why_not(job_text("train: npy:d", "[gw1, gw1]")), HasSubstr("node 'gw1' is named twice"));
-  EXPECT_THAT(why_not(job_text("train: npy:d", "['../gw']")), HasSubstr("is no name of a node"));
+  EXPECT_THAT(why_not(job_text("train: npy:d", "['../gw']")), HasSubstr("is not a valid node name"));
   EXPECT_THAT(why_not(job_text("train: npy:d, divide: {rule: iid}", "[gw1, gw2]")), HasSubstr("each node has data of its own"));
-  EXPECT_THAT(why_not(job_text("train: npy:d, shared: 0.1", "[gw1, gw2]")), HasSubstr("leave the key out"));
+  EXPECT_THAT(why_not(job_text("train: npy:d, shared: 0.1", "[gw1, gw2]")), HasSubstr("remove the key"));
   EXPECT_THAT(why_not(job_text("train: npy:d", "[gw1]") + "aggregation: krum\n"), HasSubstr("krum"));
 }
 
@@ -84,9 +84,9 @@ TEST(JobEpochs, EitherRoundsOrEpochs) {
   EXPECT_EQ(job->epochs, 4U);
   EXPECT_EQ(job->rounds, 0U);
   EXPECT_EQ(*parse_job(write_job(*job), "again"), *job);
-  EXPECT_THAT(why_not(text + "rounds: 3\n"), HasSubstr("write one of them"));
+  EXPECT_THAT(why_not(text + "rounds: 3\n"), HasSubstr("either `rounds` or `epochs`"));
   text.replace(text.find("epochs: 4"), 9, "");
-  EXPECT_THAT(why_not(text), HasSubstr("write one of them"));
+  EXPECT_THAT(why_not(text), HasSubstr("either `rounds` or `epochs`"));
   EXPECT_THAT(why_not(text + "epochs: 0\n"), HasSubstr("1 to 10000000"));
 }
 
@@ -103,7 +103,7 @@ TEST(JobTeacher, IsReadAndRefusedWhereThereIsOne) {
 }
 
 TEST(JobPictures, SlipsAreRefused) {
-  EXPECT_THAT(why_not(job_text("train: images:p")), HasSubstr("pictures need to be told their size"));
+  EXPECT_THAT(why_not(job_text("train: images:p")), HasSubstr("images need a size"));
   EXPECT_THAT(why_not(job_text("train: npy:d, input: {size: [8, 8]}")), HasSubstr("only images: have an input section"));
   EXPECT_THAT(why_not(job_text("train: images:p, test: npy:d, input: {size: [8, 8]}")), HasSubstr("data.test"));
   EXPECT_THAT(why_not(job_text("train: images:p, mean: 0.5, input: {size: [8, 8]}")), HasSubstr("the input section has its own"));

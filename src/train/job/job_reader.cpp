@@ -58,9 +58,9 @@ Status read_divide(const YamlNode& yaml, DivideOptions& divide) {
   divide.rule = static_cast<DivideRule>(rule);
   const YamlNode per_worker = map.optional("per_worker"), alpha = map.optional("alpha");
   if (per_worker.present() && divide.rule != DivideRule::kShards)
-    return per_worker.error("only the rule shards has pieces per worker: leave the key out");
+    return per_worker.error("only the rule shards has pieces per worker: remove the key");
   if (alpha.present() && divide.rule != DivideRule::kDirichlet)
-    return alpha.error("only the rule dirichlet has an alpha: leave the key out");
+    return alpha.error("only the rule dirichlet has an alpha: remove the key");
   TIDELINE_TRY(divide.per_worker, whole(per_worker, 2, 1, 1'000'000));
   TIDELINE_TRY(divide.alpha, within(alpha, 0.5, 1e-3, 1e6));
   TIDELINE_TRY(const std::size_t seed, whole(map.optional("seed"), 0, 0, limits::kTrainSeedMax));
@@ -93,8 +93,8 @@ Status read_data_word(const YamlNode& yaml, const Job& job, std::string& word) {
   if (!word.starts_with("idx:") && !word.starts_with("npy:") && !is_pictures)
     return yaml.error(fmt::format("expected idx:PREFIX, npy:FOLDER or images:FOLDER, found '{}'", printable(word)));
   if (is_pictures != job.input.has_value())
-    return yaml.error(is_pictures ? "pictures need to be told their size: write input: {size: [WIDTH, HEIGHT], ..} beside it"
-                                  : "only images: have an input section: leave `input` out, or take images:FOLDER for both");
+    return yaml.error(is_pictures ? "images need a size: add input: {size: [WIDTH, HEIGHT], ..} beside it"
+                                  : "only images: have an input section: remove `input`, or use images:FOLDER for both");
   return {};
 }
 
@@ -104,7 +104,7 @@ Status read_nodes(const YamlNode& yaml, std::size_t max, std::string_view what, 
   if (names.empty() || names.size() > max) return yaml.error(fmt::format("expected a number, or 1 to {} names of nodes", max));
   for (const YamlNode& each : names) {
     TIDELINE_TRY(std::string name, each.text());
-    if (!is_node_name(name)) return each.error(fmt::format("'{}' is no name of a node: {}", printable(name), kNodeNameRule));
+    if (!is_node_name(name)) return each.error(fmt::format("'{}' is not a valid node name: {}", printable(name), kNodeNameRule));
     if (std::find(nodes.begin(), nodes.end(), name) != nodes.end())
       return each.error(fmt::format("node '{}' is named twice; it has one {}", name, what));
     nodes.push_back(std::move(name));
@@ -131,7 +131,7 @@ Status read_exchange(const YamlNode& yaml, Job& job) {
   if (!map) return {};
   const YamlNode servers = map->optional("servers"), replicas = map->optional("replicas");
   if (servers.present() && job.exchange != Exchange::kParameterServer)
-    return servers.error("only a parameter-server has servers: leave the key out");
+    return servers.error("only a parameter-server has servers: remove the key");
   if (replicas.present() && !servers.present()) return replicas.error("only servers have replicas: write servers: 2 or more");
   if (servers.present()) {
     const std::size_t most = std::min(limits::kTrainServersMax, limits::kTrainWorkersMax - job.workers);
@@ -148,7 +148,7 @@ Status read_exchange(const YamlNode& yaml, Job& job) {
 
 Status read_classes(const YamlNode& yaml, Job& job) {
   if (!yaml.present()) return {};
-  if (!job.input) return yaml.error("only pictures lie in folders with names: leave the key out");
+  if (!job.input) return yaml.error("only images: have named class folders: remove the key");
   TIDELINE_TRY(const std::vector<YamlNode> names, yaml.list());
   if (names.empty() || names.size() > limits::kLabelsMax)
     return yaml.error(fmt::format("expected 1 to {} names of folders", limits::kLabelsMax));
@@ -156,8 +156,8 @@ Status read_classes(const YamlNode& yaml, Job& job) {
   for (const YamlNode& each : names) {
     TIDELINE_TRY(std::string name, each.text());
     if (name.empty() || name.size() > 255 || name.find('/') != std::string::npos || !is_utf8(name))
-      return each.error(fmt::format("'{}' is no name of a folder", printable(name)));
-    if (!seen.insert(name).second) return each.error(fmt::format("class '{}' is there twice", printable(name)));
+      return each.error(fmt::format("'{}' is not a valid folder name", printable(name)));
+    if (!seen.insert(name).second) return each.error(fmt::format("class '{}' appears twice", printable(name)));
     job.classes.push_back(std::move(name));
   }
   return {};
@@ -171,19 +171,18 @@ Status read_data(const YamlNode& yaml, Job& job) {
   if (input.present()) {
     TIDELINE_TRY(job.input, read_input_section(input));
     for (const YamlNode* at : {&mean, &std})
-      if (at->present()) return at->error("the input section has its own: leave the key out");
+      if (at->present()) return at->error("the input section has its own: remove the key");
   }
   TIDELINE_CHECK_OK(read_classes(classes, job));
   TIDELINE_CHECK_OK(read_data_word(train, job, job.train_data));
   if (test.present()) TIDELINE_CHECK_OK(read_data_word(test, job, job.test_data));
   if (divide.present()) {
     if (has_own_data(job))
-      return divide.error(job.nodes.empty() ? "data with {worker} in their name are divided already: leave the key out"
-                                            : "each node has data of its own: leave the key out");
+      return divide.error(job.nodes.empty() ? "data with {worker} in their name are divided already: remove the key"
+                                            : "each node has data of its own: remove the key");
     TIDELINE_CHECK_OK(read_divide(divide, job.divide));
   }
-  if (shared.present() && has_own_data(job))
-    return shared.error("only data that are divided have a shared part: leave the key out");
+  if (shared.present() && has_own_data(job)) return shared.error("only data that are divided have a shared part: remove the key");
   TIDELINE_TRY(job.divide.shared, within(shared, 0, 0, 1));
   TIDELINE_TRY(job.mean, within(mean, 0, -1e6, 1e6));
   TIDELINE_TRY(job.std, within(std, 1, 1e-6, 1e6));
@@ -226,7 +225,7 @@ Status read_strategy(const YamlNode& yaml, Job& job) {
       const double least = static_cast<double>(job.workers) - 1;
       if (!at.present()) value = 2 * least;
       if (value < least)
-        return at.error(fmt::format("{} workers have {} gradients under way beside any one, so no bound below {} can be kept",
+        return at.error(fmt::format("with {} workers, {} other gradients are always in flight, so the bound cannot be below {}",
                                     job.workers, job.workers - 1, job.workers - 1));
     }
     if (key.name == "backup" && value >= static_cast<double>(job.workers))
@@ -264,7 +263,7 @@ Status read_optimiser(const YamlNode& yaml, OptimiserSettings& optimiser) {
         Number{"beta2", &optimiser.beta2, 0.999999999, false}, Number{"epsilon", &optimiser.epsilon, 1, false}}) {
     const YamlNode at = map.optional(number.key);
     if (at.present() && number.of_sgd != is_sgd)
-      return at.error(fmt::format("'{}' belongs to {}: leave the key out", number.key, number.of_sgd ? "sgd" : "adam"));
+      return at.error(fmt::format("'{}' belongs to {}: remove the key", number.key, number.of_sgd ? "sgd" : "adam"));
     TIDELINE_TRY(*number.value, within(at, *number.value, 0, number.max));
   }
   const YamlNode nesterov = map.optional("nesterov");
@@ -317,7 +316,7 @@ Status read_aggregation(const YamlNode& yaml, Job& job) {
     const YamlNode hostile = map->optional("hostile");
     TIDELINE_TRY(job.aggregation.hostile, whole(hostile, 1, 0, limits::kTrainWorkersMax));
     const bool has_number = job.aggregation.rule == Aggregation::kTrimmedMean || job.aggregation.rule == Aggregation::kKrum;
-    if (hostile.present() && !has_number) return hostile.error("belongs to trimmed-mean and krum: leave the key out");
+    if (hostile.present() && !has_number) return hostile.error("belongs to trimmed-mean and krum: remove the key");
     TIDELINE_CHECK_OK(map->finish());
   } else {
     TIDELINE_TRY(const std::size_t rule, choice(yaml, kAggregationNames, "aggregation"));
@@ -349,13 +348,12 @@ Status read_privacy(const YamlNode& yaml, Job& job) {
       std::find(kWhereUpdatesAddUp.begin(), kWhereUpdatesAddUp.end(), job.strategy.name) != kWhereUpdatesAddUp.end();
   if (!adds_up || job.exchange != Exchange::kParameterServer)
     return yaml.error(
-        fmt::format("noise is added where all updates of a round meet; {} over {} has no such place: take {} over "
-                    "parameter-server",
+        fmt::format("noise is added at a central aggregator, which {} over {} does not have: use {} over parameter-server",
                     job.strategy.name, to_string(job.exchange), fmt::join(kWhereUpdatesAddUp, ", ")));
   if (job.servers.count > 0)
-    return yaml.error("noise is added where whole updates meet, and each server has a part of them; leave the servers out");
+    return yaml.error("noise is added to whole updates, but each server has only a part of them; remove `servers`");
   if (job.aggregation.rule != Aggregation::kMean)
-    return yaml.error("what one worker changes of a median or of krum has no bound: write aggregation: mean");
+    return yaml.error("one worker's influence on a median or on krum is unbounded: write aggregation: mean");
   job.privacy = privacy;
   return {};
 }
@@ -370,7 +368,7 @@ Status read_teacher(const YamlNode& yaml, Job& job) {
   TIDELINE_TRY(teacher.weight, within(map.optional("weight"), teacher.weight, 0, 1));
   TIDELINE_CHECK_OK(map.finish());
   if (job.strategy.name == "codistillation")
-    return yaml.error("codistillation learns from other workers already: leave the teacher out, or take another strategy");
+    return yaml.error("codistillation learns from other workers already: remove the teacher, or use another strategy");
   job.teacher = std::move(teacher);
   return {};
 }
@@ -400,22 +398,22 @@ Status check_combination(const Job& job, const YamlNode& exchange, const YamlNod
   const bool is_central = job.exchange == Exchange::kParameterServer;
   const bool sends_models = job.exchange == Exchange::kPeerToPeer;
   if (sends_models && job.compression.name != "none" && job.compression.name != "fp16")
-    return compression.error(fmt::format(
-        "workers of {} send each other their models, and {} is made for gradients, most of which may come later; write "
-        "compression: fp16, or none",
-        form.name, job.compression.name));
+    return compression.error(
+        fmt::format("workers of {} send each other their models, but {} is made for gradients, most of which can be delayed; "
+                    "write compression: fp16, or none",
+                    form.name, job.compression.name));
   if (aggregation.present() && (!is_central || !form.has_rounds) && job.aggregation.rule != Aggregation::kMean)
-    return aggregation.error(fmt::format("{} over {} has no place where all updates of a round meet; write aggregation: mean",
-                                         form.name, to_string(job.exchange)));
+    return aggregation.error(
+        fmt::format("{} over {} has no central aggregator; write aggregation: mean", form.name, to_string(job.exchange)));
   if (aggregation.present() && job.servers.count > 0 && job.aggregation.rule == Aggregation::kKrum)
-    return aggregation.error("krum compares whole updates, and each server has a part of them; leave the servers out");
+    return aggregation.error("krum compares whole updates, but each server has only a part of them; remove `servers`");
   const bool is_elastic = form.name.ends_with("easgd") || form.name.ends_with("eamsgd");
   if (aggregation.present() && is_elastic && job.aggregation.rule != Aggregation::kMean)
     return aggregation.error(
         fmt::format("the forces of {} must cancel, so all of them count; write aggregation: mean", form.name));
   if (deadlines.present() && job.deadlines.quorum < 1 && (!is_central || !form.has_rounds))
     return deadlines.error(
-        fmt::format("{} over {} waits for every member that is alive; leave quorum out", form.name, to_string(job.exchange)));
+        fmt::format("{} over {} waits for every member that is alive; remove quorum", form.name, to_string(job.exchange)));
   return {};
 }
 
@@ -442,8 +440,7 @@ Status read_rest(const YamlNode& root, YamlMap& map, Job& job) {
     return optimiser.error("dgc has a momentum of its own; write momentum: 0 here, or compression: {name: dgc, momentum: 0}");
   const YamlNode rounds = map.optional("rounds"), epochs = map.optional("epochs");
   if (rounds.present() == epochs.present())
-    return (rounds.present() ? rounds : root)
-        .error("how long training goes on is said by `rounds` or by `epochs`: write one of them");
+    return (rounds.present() ? rounds : root).error("set the length of training with either `rounds` or `epochs`");
   TIDELINE_TRY(job.rounds, whole(rounds, 0, 1, limits::kTrainRoundsMax));
   TIDELINE_TRY(job.epochs, whole(epochs, 0, 1, limits::kTrainRoundsMax));
   TIDELINE_TRY(job.seed, whole(map.optional("seed"), 0, 0, limits::kTrainSeedMax));
@@ -514,7 +511,7 @@ Result<Job> parse_job(std::string_view yaml, std::string_view name) {
   TIDELINE_CHECK_OK(read_rest(root, map, job));
   if (exits.present() &&
       (job.teacher || job.strategy.name == "codistillation" || find_strategy_form(job.strategy.name)->has_stages))
-    return exits.error("a teacher, codistillation and strategies in stages train one output: leave the exits out");
+    return exits.error("a teacher, codistillation and strategies in stages train one output: remove the exits");
   return job;
 }
 

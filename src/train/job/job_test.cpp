@@ -129,7 +129,7 @@ TEST(Job, WhatIsNotThereIsRefusedByName) {
   EXPECT_THAT(refusal("version: 2\nmodel: m\n"), HasSubstr("this build reads version 1, found 2"));
   std::string images = small("{name: fedavg}");
   images.replace(images.find("npy:d"), 5, "images:d");
-  EXPECT_THAT(refusal(images), HasSubstr("pictures need to be told their size"));
+  EXPECT_THAT(refusal(images), HasSubstr("images need a size"));
 }
 
 TEST(Job, StrategiesInStagesHaveKeysOfTheirOwn) {
@@ -155,19 +155,19 @@ TEST(Job, StrategiesInStagesHaveKeysOfTheirOwn) {
   EXPECT_THAT(replicas_refused("cuts: [2], replicas: [1, 4]"), HasSubstr("need 5 workers, and the job has 4"));
   EXPECT_THAT(replicas_refused("replicas: [1, 3]"), HasSubstr("without `cuts`"));
   EXPECT_THAT(refusal(small("{name: gpipe, cuts: [2], replicas: [1, 2]}")), HasSubstr("those of pipedream may have several"));
-  EXPECT_THAT(refusal(small("{name: gpipe, cuts: [3, 2]}")), HasSubstr("expected the number of a cut behind 3"));
+  EXPECT_THAT(refusal(small("{name: gpipe, cuts: [3, 2]}")), HasSubstr("expected the number of a cut after 3"));
   EXPECT_THAT(refusal(small("{name: gpipe, batch: all}")), HasSubstr("write how many samples a step takes"));
   EXPECT_THAT(refusal(small("{name: gpipe, batch: 4, micro_batches: 5}")), HasSubstr("at most 4 micro-batches"));
   EXPECT_THAT(refusal(small("{name: gpipe, codec: gzip}")), HasSubstr("gzip"));
-  EXPECT_THAT(refusal(small("{name: gpipe, codec: int8c}")), HasSubstr("take int8"));
+  EXPECT_THAT(refusal(small("{name: gpipe, codec: int8c}")), HasSubstr("use int8"));
   EXPECT_THAT(refusal(small("{name: gpipe, labels: lost}")), HasSubstr("`sent`"));
   EXPECT_THAT(refusal(small("{name: pipedream}", "compression: fp16\n")), HasSubstr("strategy: {codec: fp16, ..}"));
-  EXPECT_THAT(refusal(small("{name: pipedream}", "compression: {name: dgc}\n")), HasSubstr("compression is of updates"));
+  EXPECT_THAT(refusal(small("{name: pipedream}", "compression: {name: dgc}\n")), HasSubstr("compression applies to updates"));
   EXPECT_THAT(refusal(small("{name: pipedream}", "exchange: ring\n")), HasSubstr("pipedream exchanges over peer-to-peer"));
   EXPECT_THAT(refusal(small("{name: gpipe}", "aggregation: median\n")), HasSubstr("write aggregation: mean"));
-  EXPECT_THAT(refusal(small("{name: gpipe}", "deadlines: {quorum: 0.5}\n")), HasSubstr("leave quorum out"));
-  EXPECT_THAT(refusal(small("{name: gpipe}", "teacher: {model: t.onnx}\n")), HasSubstr("a teacher answers to samples"));
-  EXPECT_THAT(refusal(small("{name: gpipe}", "privacy: {clip: 1, noise: 1, delta: 1e-5}\n")), HasSubstr("has no such place"));
+  EXPECT_THAT(refusal(small("{name: gpipe}", "deadlines: {quorum: 0.5}\n")), HasSubstr("remove quorum"));
+  EXPECT_THAT(refusal(small("{name: gpipe}", "teacher: {model: t.onnx}\n")), HasSubstr("a teacher needs the samples"));
+  EXPECT_THAT(refusal(small("{name: gpipe}", "privacy: {clip: 1, noise: 1, delta: 1e-5}\n")), HasSubstr("central aggregator"));
   std::string divided = small("{name: gpipe}");
   divided.replace(divided.find("npy:d"), 5, "npy:d, divide: {rule: shards}");
   EXPECT_THAT(refusal(divided), HasSubstr("the first worker of gpipe has all samples"));
@@ -184,12 +184,12 @@ TEST(Job, WhatDoesNotGoTogetherIsRefusedWithTheReason) {
   EXPECT_EQ(refusal(small("{name: fedavg}", "compression: dgc\n")), "accepted");
   EXPECT_EQ(refusal(small("{name: sync-sgd}", "compression: {name: dgc, momentum: 0}\n")), "accepted");
   EXPECT_THAT(refusal(small("{name: sync-sgd}", "exchange: tree\naggregation: median\n")), HasSubstr("write aggregation: mean"));
-  EXPECT_THAT(refusal(small("{name: async-sgd}", "deadlines: {quorum: 0.5}\n")), HasSubstr("leave quorum out"));
+  EXPECT_THAT(refusal(small("{name: async-sgd}", "deadlines: {quorum: 0.5}\n")), HasSubstr("remove quorum"));
   EXPECT_THAT(refusal(small("{name: easgd}", "aggregation: median\n")), HasSubstr("must cancel"));
   EXPECT_THAT(refusal(small("{name: single}")), HasSubstr("write workers: 1"));
   EXPECT_THAT(refusal(small("{name: gossip}", "", 1)), HasSubstr("needs at least 2 workers"));
   EXPECT_THAT(refusal(small("{name: backup-workers, backup: 4}")), HasSubstr("at most 3 can be backup"));
-  EXPECT_THAT(refusal(small("{name: async-sgd, staleness: 2}")), HasSubstr("no bound below 3 can be kept"));
+  EXPECT_THAT(refusal(small("{name: async-sgd, staleness: 2}")), HasSubstr("the bound cannot be below 3"));
   EXPECT_THAT(refusal(small("{name: fedsgd, batch: 10}")), HasSubstr("write batch: all"));
   EXPECT_THAT(refusal(small("{name: fedavg}", "aggregation: krum\n")), HasSubstr("at least 5 workers, found 4"));
   EXPECT_THAT(refusal(small("{name: fedavg}", "aggregation: {name: trimmed-mean, hostile: 2}\n")),

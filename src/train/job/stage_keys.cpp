@@ -21,7 +21,7 @@ Status read_cuts(const YamlNode& yaml, Job& job) {
     TIDELINE_TRY(const std::int64_t cut, each.integer());
     if (cut <= previous || cut >= static_cast<std::int64_t>(limits::kTrainBlocksMax))
       return each.error(
-          fmt::format("expected the number of a cut behind {} (`tideline inspect` lists them), found {}", previous, cut));
+          fmt::format("expected the number of a cut after {} (`tideline inspect` lists them), found {}", previous, cut));
     previous = cut;
     job.strategy.cuts.push_back(static_cast<std::uint32_t>(cut));
   }
@@ -35,9 +35,9 @@ Status read_replicas(const YamlNode& yaml, Job& job) {
     return yaml.error(fmt::format("each stage of {} has one worker; those of pipedream may have several", job.strategy.name));
   TIDELINE_TRY(const std::vector<YamlNode> counts, yaml.list());
   const std::size_t stages = job.strategy.cuts.size() + 1;
-  if (stages == 1) return yaml.error("without `cuts` both come from measured times: write them, or leave replicas out");
+  if (stages == 1) return yaml.error("without `cuts` both come from measured times: write them, or remove replicas");
   if (counts.size() != stages)
-    return yaml.error(fmt::format("{} cuts make {} stages, and replicas of {} are there", stages - 1, stages, counts.size()));
+    return yaml.error(fmt::format("{} cuts make {} stages, but replicas lists {}", stages - 1, stages, counts.size()));
   std::size_t workers = 0;
   for (const YamlNode& each : counts) {
     TIDELINE_TRY(const std::int64_t count, each.integer());
@@ -59,7 +59,7 @@ Status read_stage_keys(YamlMap& strategy, Job& job) {
   const YamlNode batch = strategy.optional("batch"), parts = strategy.optional("micro_batches");
   if (settings.batch == 0)
     return batch.error(
-        fmt::format("the stages of {} must know how much comes to them: write how many samples a step takes", settings.name));
+        fmt::format("the stages of {} need a fixed batch size: write how many samples a step takes", settings.name));
   const auto micro_batches = settings.numbers.find("micro_batches");
   if (parts.present() && micro_batches != settings.numbers.end() && settings.batch < settings.count("micro_batches"))
     return parts.error(fmt::format("a batch of {} makes at most {} micro-batches", settings.batch, settings.batch));
@@ -71,7 +71,7 @@ Status read_stage_keys(YamlMap& strategy, Job& job) {
     const auto found = find_codec(settings.codec);
     if (!found) return codec.error(found.error().message);
     if (found->scheme == Scheme::kInt8PerChannel)
-      return codec.error("a batch has few numbers of each channel, and each channel a scale: take int8");
+      return codec.error("per-channel scales do not pay off for the few values of a batch: use int8");
   }
   if (const YamlNode labels = strategy.optional("labels"); labels.present()) {
     TIDELINE_TRY(const std::string where, labels.text());
@@ -92,15 +92,15 @@ Status check_stages(const YamlNode& root, const Job& job) {
     const auto named = keys ? keys->required("name").text() : text;
     if (!named || *named != "none")
       return compression.error(
-          fmt::format("compression is of updates, and the stages of {} send activations: write compression: "
-                      "none, and strategy: {{codec: fp16, ..}} for fewer bytes",
+          fmt::format("compression applies to updates, but the stages of {} send activations: write compression: none, and "
+                      "strategy: {{codec: fp16, ..}} for fewer bytes",
                       name));
   }
   if (const YamlNode teacher = map.optional("teacher"); teacher.present())
-    return teacher.error(
-        fmt::format("a teacher answers to samples, and the loss of {} is computed where there are none: leave it out", name));
+    return teacher.error(fmt::format(
+        "a teacher needs the samples, but the loss of {} is computed on a worker without them: remove the teacher", name));
   if (workers_with_samples(job) == 1 && (job.divide.rule != DivideRule::kIid || job.divide.shared > 0))
-    return map.required("data").error(fmt::format("the first worker of {} has all samples: leave divide and shared out", name));
+    return map.required("data").error(fmt::format("the first worker of {} has all samples: remove divide and shared", name));
   return {};
 }
 

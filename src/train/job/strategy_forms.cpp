@@ -7,7 +7,9 @@
 namespace tideline::train {
 namespace {
 
-constexpr StrategyKey fraction() { return {"fraction", "part of the workers that is drawn for a round", 1e-6, 1, 1, false}; }
+constexpr StrategyKey fraction() {
+  return {"fraction", "fraction of the workers that is sampled for a round", 1e-6, 1, 1, false};
+}
 constexpr StrategyKey local_epochs(double fallback) {
   return {"local_epochs", "times that a worker goes through its data in a round", 1, 10'000, fallback, true};
 }
@@ -52,11 +54,11 @@ std::vector<StrategyForm> make_forms() {
        .exchanges = {kParameterServer},
        .workers_min = 2},
       {.name = "fedsgd",
-       .summary = "every round, the mean gradient of the drawn workers over all their data",
+       .summary = "every round, the mean gradient of the sampled workers over all their data",
        .keys = {fraction()},
        .exchanges = {kParameterServer}},
       {.name = "fedavg",
-       .summary = "every round, the mean model of the drawn workers after local epochs",
+       .summary = "every round, the mean model of the sampled workers after local epochs",
        .keys = {fraction(), local_epochs(1)},
        .exchanges = {kParameterServer}},
       {.name = "fedprox",
@@ -107,10 +109,10 @@ std::vector<StrategyForm> make_forms() {
        .exchanges = {kPeerToPeer},
        .workers_min = 2},
       {.name = "codistillation",
-       .summary = "workers with models of their own that also learn from the mean answers of the others' (Anil et al. 2018)",
+       .summary = "workers with models of their own that also learn from the mean predictions of the others (Anil et al. 2018)",
        .keys = {local_steps(10),
-                {"weight", "of what is learnt from the others, beside 1 of the labels", 0, 100, 1, false},
-                {"burn_in", "rounds before anybody listens", 0, 1e6, 1, true}},
+                {"weight", "weight of the distillation loss; the label loss has weight 1", 0, 100, 1, false},
+                {"burn_in", "rounds before distillation begins", 0, 1e6, 1, true}},
        .exchanges = {kPeerToPeer},
        .workers_min = 2,
        .workers_max = 16},

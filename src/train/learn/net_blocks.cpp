@@ -68,10 +68,10 @@ Result<std::vector<NetBlock>> measured_blocks(NetModel& model) {
     blocks.push_back(std::move(block));
   }
   if (blocks.empty() || blocks.back().nodes.last != net.to_logits().last)
-    return Error{ErrorCode::kUnsupported, "[train] the model does not answer with a row for each sample"};
+    return Error{ErrorCode::kUnsupported, "[train] the model does not return a row for each sample"};
   if (blocks.size() > limits::kTrainBlocksMax)
-    return Error{ErrorCode::kUnsupported, fmt::format("[train] the model has {} blocks; {} are the most for stages",
-                                                      blocks.size(), limits::kTrainBlocksMax)};
+    return Error{ErrorCode::kUnsupported, fmt::format("[train] the model has {} blocks; stages support at most {}", blocks.size(),
+                                                      limits::kTrainBlocksMax)};
   return blocks;
 }
 

@@ -263,7 +263,7 @@ Result<std::unique_ptr<Learner>> make_net_learner(std::unique_ptr<NetModel> mode
   if (rows.empty() && data != nullptr) return Error{ErrorCode::kInvalidArgument, "[train] a worker has no samples"};
   if (data != nullptr) TIDELINE_CHECK_OK(model->fits(*data, rows));
   if (teaching && (teaching->probabilities.empty() || teaching->probabilities.size() % rows.size() != 0))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[train] a teacher's {} answers are not those to {} samples",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[train] a teacher's {} predictions do not match the {} samples",
                                                           teaching->probabilities.size(), rows.size())};
   return std::unique_ptr<Learner>(
       std::make_unique<NetLearner>(std::move(model), std::move(data), std::move(rows), std::move(teaching)));

@@ -239,7 +239,7 @@ TEST(Secrecy, SamplesAreNoActivations) {
     const auto done =
         rule.compute(*learner, {.rounds = 1, .samples = kSecretSamples, .cuts = {cut}, .row = {{1, 1}}}, state, nobody);
     ASSERT_FALSE(done);
-    EXPECT_THAT(done.error().message, testing::HasSubstr(cut == 1 ? "it would send its samples as they are" : "it has sent"));
+    EXPECT_THAT(done.error().message, testing::HasSubstr(cut == 1 ? "it would send raw samples" : "it has sent"));
   }
 }
 

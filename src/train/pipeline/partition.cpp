@@ -25,7 +25,7 @@ Status check(const PartitionQuestion& question) {
   const auto& slowness = question.slowness;
   const bool fits = slowness.empty() || (slowness.size() == question.machines && !question.replicate);
   if (!fits || std::any_of(slowness.begin(), slowness.end(), [](double value) { return !is_amount(value) || value == 0; }))
-    return refused("unlike machines need a slowness above 0 each, and stages without replicas");
+    return refused("machines of different speeds need a slowness above 0 each, and stages without replicas");
   double total = 0;
   for (std::size_t l = 0; l < question.layers.size(); ++l) {
     const PipelineLayer& layer = question.layers[l];
@@ -33,7 +33,7 @@ Status check(const PartitionQuestion& question) {
       return refused(fmt::format("layer {} needs numbers that are finite and not negative", l));
     total += layer.seconds + 4.0 * limits::kTrainStagesMax * layer.parameter_bytes;
   }
-  if (!std::isfinite(total)) return refused("the layers' numbers add up to more than a number holds");
+  if (!std::isfinite(total)) return refused("the sum of the layers' numbers overflows");
   return {};
 }
 

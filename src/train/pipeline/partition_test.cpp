@@ -188,11 +188,11 @@ TEST(Partition, RefusesWhatIsNoQuestion) {
     EXPECT_EQ(code({{layer}, 1, link, true}), "[train] a link needs bytes per second above 0") << link;
   for (const PipelineLayer& wrong : {PipelineLayer{-1, 1, 1}, PipelineLayer{1, infinite, 1}, PipelineLayer{1, 1, infinite}})
     EXPECT_EQ(code({{layer, wrong}, 1, 1, true}), "[train] layer 1 needs numbers that are finite and not negative");
-  const std::string unlike = "[train] unlike machines need a slowness above 0 each, and stages without replicas";
+  const std::string unlike = "[train] machines of different speeds need a slowness above 0 each, and stages without replicas";
   EXPECT_EQ(code({{layer}, 2, 1, false, {1}}), unlike);
   EXPECT_EQ(code({{layer}, 2, 1, false, {1, 0}}), unlike);
   EXPECT_EQ(code({{layer}, 2, 1, true, {1, 1}}), unlike);
-  EXPECT_EQ(code({{{most, 1, 1}, {most, 1, 1}}, 2, 1, true}), "[train] the layers' numbers add up to more than a number holds");
+  EXPECT_EQ(code({{{most, 1, 1}, {most, 1, 1}}, 2, 1, true}), "[train] the sum of the layers' numbers overflows");
 }
 
 }  // namespace

@@ -160,9 +160,9 @@ TEST(PrivateJob, IsReadAndRefusedWhereItMeansNothing) {
   };
   const std::string good = "privacy: {clip: 1, noise: 1, delta: 1e-5}\n";
   for (const char* strategy : {"{name: easgd}", "{name: async-sgd}", "{name: gossip}", "{name: backup-workers}"})
-    EXPECT_NE(why_not(strategy, good).find("has no such place"), std::string::npos) << why_not(strategy, good);
-  EXPECT_NE(why_not("{name: sync-sgd}", good + "exchange: ring\n").find("has no such place"), std::string::npos);
-  EXPECT_NE(why_not("{name: fedavg}", good + "aggregation: median\n").find("has no bound"), std::string::npos);
+    EXPECT_NE(why_not(strategy, good).find("central aggregator"), std::string::npos) << why_not(strategy, good);
+  EXPECT_NE(why_not("{name: sync-sgd}", good + "exchange: ring\n").find("central aggregator"), std::string::npos);
+  EXPECT_NE(why_not("{name: fedavg}", good + "aggregation: median\n").find("is unbounded"), std::string::npos);
   EXPECT_NE(why_not("{name: fedavg}", "privacy: {clip: 1, noise: 0, delta: 1e-5}\n").find("noise"), std::string::npos);
   EXPECT_NE(why_not("{name: fedavg}", "privacy: {clip: 1, noise: 1}\n").find("delta"), std::string::npos);
 }

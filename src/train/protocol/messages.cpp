@@ -19,7 +19,7 @@ void visit(Codec& codec, TrainRef<Codec, TrainSetup> message) {
   codec.number(message.worker);
   codec.number(message.workers);
   codec.require(message.workers >= 1 && message.workers <= limits::kTrainWorkersMax && message.worker < message.workers,
-                "has a worker that there is not, or too many");
+                "has an invalid worker index or count");
   codec.blob(message.job);
   codec.require(message.job.size() <= limits::kTrainJobBytesMax, "has a job that is too long");
   codec.number(message.model_bytes);
@@ -46,12 +46,12 @@ void visit(Codec& codec, TrainRef<Codec, TrainWork> message) {
   constexpr std::uint8_t kCommit = 1, kServers = 2;
   auto flags = static_cast<std::uint8_t>((message.commit ? kCommit : 0) | (message.servers.empty() ? 0 : kServers));
   codec.number(flags);
-  codec.require(flags <= (kCommit | kServers), "has flags that there are not");
+  codec.require(flags <= (kCommit | kServers), "has unknown flags");
   codec.require(message.members.empty() || message.servers.empty(), "has both members and servers");
   if constexpr (Codec::kReading) message.commit = (flags & kCommit) != 0;
   if ((flags & kServers) != 0) {
     codec.list(message.servers, limits::kTrainServersMax, [](Codec& c, auto& server) { visit_member(c, server); });
-    codec.require(!message.servers.empty(), "has no servers, and says that it has");
+    codec.require(!message.servers.empty(), "has the flag for servers but lists none");
     return;
   }
   std::int64_t previous = -1;
@@ -73,7 +73,7 @@ void visit(Codec& codec, TrainRef<Codec, TrainUpdate> message) {
 
 template <class Codec>
 void visit(Codec& codec, TrainRef<Codec, TrainFetch> message) {
-  visit_what<Codec>(codec, message.what, "asks for what no worker has");
+  visit_what<Codec>(codec, message.what, "requests an unknown kind of worker state");
   codec.flag(message.commit);
 }
 
@@ -81,7 +81,7 @@ template <class Codec>
 void visit(Codec& codec, TrainRef<Codec, TrainState> message) {
   codec.number(message.what);
   codec.require(message.what >= TrainFetch::What::kModel && message.what <= TrainFetch::What::kClasses,
-                "is of what no worker has");
+                "has an unknown kind of worker state");
 }
 
 template <class Codec>
@@ -125,7 +125,7 @@ std::vector<std::byte> write_names(std::span<const std::string> names) {
 }
 
 Result<std::vector<std::string>> read_names(std::span<const std::byte> bytes) {
-  const Error wrong{ErrorCode::kCorrupt, "[train] what was sent is no list of class names"};
+  const Error wrong{ErrorCode::kCorrupt, "[train] the received data is not a list of class names"};
   std::vector<std::string> names;
   while (!bytes.empty()) {
     const auto end = std::find(bytes.begin(), bytes.end(), std::byte{0});

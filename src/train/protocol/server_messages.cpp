@@ -8,7 +8,7 @@ namespace {
 template <class Codec>
 void visit_range(Codec& codec, TrainRef<Codec, std::uint32_t> range) {
   codec.number(range);
-  codec.require(range < limits::kTrainServersMax, "names a range that there is not");
+  codec.require(range < limits::kTrainServersMax, "names an unknown range");
 }
 
 template <class Codec>
@@ -21,7 +21,7 @@ template <class Codec, class Each>
 void visit_worker(Codec& codec, Each& each, std::int64_t& previous) {
   codec.number(each.worker);
   codec.require(each.worker<limits::kTrainWorkersMax&& static_cast<std::int64_t>(each.worker)> previous,
-                "has workers out of order, or one that there is not");
+                "has workers out of order, or an unknown one");
   previous = each.worker;
   codec.number(each.round);
 }
@@ -33,7 +33,7 @@ void visit(Codec& codec, TrainRef<Codec, TrainServe> message) {
   codec.number(message.member);
   codec.number(message.workers);
   codec.require(message.workers >= 1 && message.member >= message.workers && message.member < limits::kTrainWorkersMax,
-                "has a server that there is not, or too many workers");
+                "has an unknown server, or too many workers");
   codec.number(message.rounds);
   codec.number(message.ranges);
   codec.require(message.ranges >= 1 && message.ranges <= limits::kTrainServersMax, "has too many ranges, or none");
@@ -59,7 +59,7 @@ void visit(Codec& codec, TrainRef<Codec, TrainServed> message) {
 template <class Codec>
 void visit(Codec& codec, TrainRef<Codec, TrainPull> message) {
   visit_range<Codec>(codec, message.range);
-  visit_what<Codec>(codec, message.what, "asks for what no server has");
+  visit_what<Codec>(codec, message.what, "requests an unknown kind of server state");
 }
 
 template <class Codec>

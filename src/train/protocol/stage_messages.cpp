@@ -14,7 +14,7 @@ void visit_stages(Codec& codec, auto& members) {
   codec.list(members, limits::kTrainStagesMax, [&seen](Codec& c, auto& member) {
     c.number(member.worker);
     const bool is_new = member.worker < limits::kTrainWorkersMax && !seen[member.worker];
-    c.require(is_new, "has a member twice, or one that there is not");
+    c.require(is_new, "has a member twice, or an unknown one");
     if (is_new) seen.set(member.worker);
     c.message(member.address, limits::kHostBytesMax + 8);
   });
@@ -32,7 +32,7 @@ void visit(Codec& codec, TrainRef<Codec, TrainStage> message) {
   std::uint32_t previous = 0;
   codec.list(message.cuts, limits::kTrainStagesMax, [&previous](Codec& c, auto& cut) {
     c.number(cut);
-    c.require(cut > previous && cut < limits::kTrainBlocksMax, "has cuts out of order, or too far on");
+    c.require(cut > previous && cut < limits::kTrainBlocksMax, "has cuts out of order or out of range");
     previous = cut;
   });
   std::size_t members = 0;
@@ -42,7 +42,7 @@ void visit(Codec& codec, TrainRef<Codec, TrainStage> message) {
     members += replicas;
   });
   codec.require(message.replicas.size() == message.cuts.size() + 1 && members == message.members.size(),
-                "has another number of members than its stages need");
+                "has a different number of members than its stages need");
 }
 
 template <class Codec>
@@ -59,7 +59,7 @@ void visit(Codec& codec, TrainRef<Codec, TrainMeasure> message) {
   codec.number(message.rows);
   codec.require(message.rows >= 1 && message.rows <= limits::kTrainBatchMax, "asks for no rows, or too many");
   visit_stages(codec, message.members);
-  codec.require(message.members.empty() || message.members.size() == 2, "names another number of members than a link has ends");
+  codec.require(message.members.empty() || message.members.size() == 2, "names the wrong number of members for a link");
 }
 
 template <class Codec>

@@ -47,7 +47,7 @@ report::Page page_of(const Job& job, const TrainReport& report, const std::strin
   add_curves(page, {{"this run", report.rounds}});
   page.heading("Rounds");
   page.table(round_table(report.rounds, false, epsilons_of(job, report.rounds)));
-  if (!report.news.empty()) page.heading("On the way");
+  if (!report.news.empty()) page.heading("Events");
   page.list(report.news);
   return page;
 }

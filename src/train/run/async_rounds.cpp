@@ -108,7 +108,7 @@ class AsyncRun final : public TrainingRun {
         has_forgotten = true;
         ++record.late;
         crew_.set_away(worker);
-        crew_.tell(fmt::format("worker {} has not answered for {:.1f} s and is not waited for", worker,
+        crew_.tell(fmt::format("worker {} has not responded for {:.1f} s and is skipped", worker,
                                job_.deadlines.patience.count() / 1e3));
       } else {
         deadline = std::min(deadline, until);
@@ -120,7 +120,7 @@ class AsyncRun final : public TrainingRun {
     auto answer = crew_.next(deadline);
     if (!answer) {
       if (!is_in_vain || is_cancelled() || std::chrono::steady_clock::now() < deadline) return {};
-      return Error{ErrorCode::kDeadlineExceeded, "[train] none of the workers answers any more"};
+      return Error{ErrorCode::kDeadlineExceeded, "[train] none of the workers responds any more"};
     }
     return judge(std::move(*answer), record);
   }
@@ -152,7 +152,7 @@ class AsyncRun final : public TrainingRun {
     const double limit = norm_limit(), norm = answer.norm;
     if (norm > limit && !crew_.use_grace(worker)) {
       reject(worker, record,
-             fmt::format("its update is {:.3g} long, and the one in the middle of those before {:.3g}", norm,
+             fmt::format("its update has a norm of {:.3g}, and the median of earlier updates is {:.3g}", norm,
                          limit / job_.deadlines.norm_factor));
       return {};
     }

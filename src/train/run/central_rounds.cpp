@@ -162,7 +162,7 @@ class CentralRun final : public TrainingRun {
       if (!is_oversized) crew_.end_grace(answer.worker);
       if (is_oversized && !crew_.use_grace(answer.worker)) {
         ++round.rejected;
-        crew_.quarantine(answer.worker, fmt::format("its update is {:.3g} long, and the one in the middle {:.3g}", norms[k],
+        crew_.quarantine(answer.worker, fmt::format("its update has a norm of {:.3g}, and the median is {:.3g}", norms[k],
                                                     limit / job_.deadlines.norm_factor));
         continue;
       }
@@ -205,7 +205,7 @@ class CentralRun final : public TrainingRun {
     }
     if (samples > 0) record.loss /= samples;
     // Privately of nobody too: that nobody took part is not to be seen either.
-    why_in_vain_ = fmt::format("none of {} updates came in time and was good", round.asked);
+    why_in_vain_ = fmt::format("none of {} updates was valid and arrived before the deadline", round.asked);
     if (shares.empty() && !private_) return record;
     const auto moved = home_->apply(round_, round.answers, shares);
     if (moved) {
@@ -231,10 +231,9 @@ class CentralRun final : public TrainingRun {
 
 Result<std::unique_ptr<TrainingRun>> make_central_run(const Job& job, const TrainOptions& options, Crew& crew) {
   if (job.privacy && options.size.buffers > 0)
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("[train] this model has {} running statistics (batch normalisation), which noise would make "
-                             "meaningless; privacy takes models without",
-                             options.size.buffers)};
+    return Error{ErrorCode::kUnsupported, fmt::format("[train] this model has {} running statistics (batch normalisation), which "
+                                                      "noise would make meaningless; privacy needs a model without them",
+                                                      options.size.buffers)};
   auto run = std::make_unique<CentralRun>(job, options, crew);
   TIDELINE_CHECK_OK(run->settle());
   return std::unique_ptr<TrainingRun>(std::move(run));

@@ -133,7 +133,7 @@ std::vector<std::byte> write_checkpoint(const Checkpoint& checkpoint) {
 Result<Checkpoint> parse_checkpoint(std::span<const std::byte> bytes) {
   if (bytes.size() < kCheckpointMagic.size() + sizeof(std::uint64_t) + kCrcBytes ||
       std::memcmp(bytes.data(), kCheckpointMagic.data(), kCheckpointMagic.size()) != 0)
-    return Error{ErrorCode::kCorrupt, "[train] this is no checkpoint of a training run"};
+    return Error{ErrorCode::kCorrupt, "[train] this is not a checkpoint of a training run"};
   const auto body = bytes.first(bytes.size() - kCrcBytes);
   if (wire::load_le<std::uint32_t>(bytes.data() + body.size()) != wire::crc32c(body))
     return corrupt_checkpoint("its checksum is wrong");
@@ -155,7 +155,7 @@ Status make_checkpoint_folder(const std::string& folder) {
   file.read(start.data(), static_cast<std::streamsize>(start.size()));
   if (start == kCheckpointMagic) return {};
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[train] {} is there and is no checkpoint: name another folder under `checkpoint`",
+               fmt::format("[train] {} exists and is not a checkpoint: name another folder under `checkpoint`",
                            printable(checkpoint_path(folder)))};
 }
 
@@ -182,10 +182,9 @@ Status check_resumable(const Checkpoint& checkpoint, const Job& job) {
   // Those that were found at the start are in the checkpoint, and need not be in the job; older checkpoints have none.
   if (job.classes.empty() || before.classes.empty()) before.classes = job.classes;
   if (before != job)
-    return Error{
-        ErrorCode::kInvalidArgument,
-        "[train] the checkpoint is of another job: only rounds, epochs, processes, deadlines, evaluate and checkpoint may be "
-        "changed; start anew without --resume"};
+    return Error{ErrorCode::kInvalidArgument,
+                 "[train] the checkpoint belongs to another job: only rounds, epochs, processes, deadlines, evaluate and "
+                 "checkpoint may be changed; restart without --resume"};
   if (checkpoint.worker_states.size() != job.workers || (job.epochs == 0 && checkpoint.round > job.rounds))
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[train] the checkpoint is of {} workers after {} rounds; the job has {} and ends after {}",

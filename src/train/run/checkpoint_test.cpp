@@ -93,7 +93,7 @@ TEST(Checkpoint, AnotherFileOfItsNameStays) {
   const auto report =
       TestRun(test_job("{name: fedavg, batch: 10}", 2, 3, fmt::format("checkpoint: {{folder: {}}}\n", folder->path()))).run();
   ASSERT_FALSE(report);
-  EXPECT_THAT(report.error().message, testing::HasSubstr("is no checkpoint"));
+  EXPECT_THAT(report.error().message, testing::HasSubstr("is not a checkpoint"));
   EXPECT_EQ(read_file(checkpoint_path(folder->path()), 100).value(), "game of chess, 40 moves");
 }
 

@@ -86,7 +86,7 @@ Status TrainingRun::wait_for_somebody() {
                    "[train] no worker is left: all were lost, or sent updates that are not finite (a lower rate may help)"};
     (void)crew_.next(std::min(deadline, deadline_in(kLookForLost)));
     if (std::chrono::steady_clock::now() >= deadline)
-      return Error{ErrorCode::kDeadlineExceeded, fmt::format("[train] none of {} workers has answered for {:.0f} s",
+      return Error{ErrorCode::kDeadlineExceeded, fmt::format("[train] none of {} workers has responded for {:.0f} s",
                                                              crew_.alive(), std::chrono::duration<double>(wait).count())};
   }
 }
@@ -96,8 +96,7 @@ std::optional<std::string> TrainingRun::fault_of(const Answer& answer) const {
   if (!answer.status) return answer.status.error().message;
   const std::uint64_t samples = answer.update.samples, most = samples_max(job_, crew_.samples()[answer.worker]);
   if (samples == 0) return "its update was computed from no samples";
-  if (samples > most)
-    return fmt::format("it says that its update was computed from {} samples, and {} are the most", samples, most);
+  if (samples > most) return fmt::format("it reports an update computed from {} samples; the maximum is {}", samples, most);
   if (!std::isfinite(answer.update.loss) || !std::isfinite(answer.norm)) return "its update has a number that is not finite";
   return std::nullopt;
 }
@@ -130,11 +129,11 @@ TrainReport TrainingRun::take_report() {
 
 Result<TrainReport> run_training(const Job& given, const TrainOptions& options) {
   if (options.model.size() != options.size.all())
-    return Error{ErrorCode::kInvalidArgument, "[train] the model to start from has another size than the model"};
+    return Error{ErrorCode::kInvalidArgument, "[train] the initial weights do not match the model's size"};
   if (options.resume) {
     TIDELINE_CHECK_OK(check_resumable(*options.resume, given));
     if (options.resume->model.size() != options.size.all())
-      return Error{ErrorCode::kInvalidArgument, "[train] the checkpoint has another model than the job"};
+      return Error{ErrorCode::kInvalidArgument, "[train] the checkpoint has a different model than the job"};
   }
   // Before hours have gone by, not after.
   if (!given.checkpoint_folder.empty()) {

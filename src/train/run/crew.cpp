@@ -41,7 +41,7 @@ Crew::Crew(const Job& job, const TrainOptions& options)
 Result<std::unique_ptr<Crew>> Crew::call(const Job& job, const TrainOptions& options) {
   if (options.workers.size() != job.workers)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] the job has {} workers, {} are there", job.workers, options.workers.size())};
+                 fmt::format("[train] the job has {} workers, but {} were given", job.workers, options.workers.size())};
   std::unique_ptr<Crew> crew(new Crew(job, options));
   TIDELINE_CHECK_OK(crew->find_classes());
   TIDELINE_CHECK_OK(crew->set_up());
@@ -130,7 +130,7 @@ Result<Answer> Crew::next_called(SteadyTime deadline) {
     if (options_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[train] interrupted"};
     if (answer) return std::move(*answer);
     if (std::chrono::steady_clock::now() >= deadline)
-      return Error{ErrorCode::kDeadlineExceeded, "[train] not every worker was ready in time"};
+      return Error{ErrorCode::kDeadlineExceeded, "[train] not every worker was ready before the timeout"};
   }
 }
 
@@ -139,10 +139,10 @@ Status Crew::judge(const Answer& answer) {
   if (!answer.status) return answer.status;
   const TrainReady& said = answer.ready;
   if (said.parameters != options_.size.parameters || said.buffers != options_.size.buffers)
-    return Error{ErrorCode::kCorrupt, "it has read another model out of the file"};
+    return Error{ErrorCode::kCorrupt, "it read a different model from the file"};
   const bool needs_samples = answer.worker < workers_with_samples(job_);
   if ((said.samples == 0 && needs_samples) || said.samples > kSamplesMax)
-    return Error{ErrorCode::kCorrupt, fmt::format("it says that it has {} samples", said.samples)};
+    return Error{ErrorCode::kCorrupt, fmt::format("it reports {} samples", said.samples)};
   samples_[answer.worker] = said.samples;
   return {};
 }
@@ -328,7 +328,7 @@ std::optional<Answer> Crew::next_among(std::set<std::uint32_t>& pending, SteadyT
     auto answer = next(deadline);
     if (answer && pending.erase(answer->worker) > 0) return answer;
     if (answer || std::chrono::steady_clock::now() < deadline) continue;
-    for (const std::uint32_t worker : pending) lose(worker, "it has not answered in time");
+    for (const std::uint32_t worker : pending) lose(worker, "it timed out");
     return std::nullopt;
   }
 }
@@ -386,8 +386,8 @@ Result<Answer> Crew::fetch(std::uint32_t worker, TrainFetch fetch) {
   place.link->fetch(place.tag, fetch);
   auto answer = next_of(worker, deadline_in(std::chrono::duration_cast<std::chrono::nanoseconds>(job_.deadlines.patience)));
   if (!answer) {
-    lose(worker, "it has not answered in time");
-    return Error{ErrorCode::kDeadlineExceeded, fmt::format("[train] worker {} has not answered in time", worker)};
+    lose(worker, "it timed out");
+    return Error{ErrorCode::kDeadlineExceeded, fmt::format("[train] worker {} timed out", worker)};
   }
   if (!answer->status) return of_worker(worker, answer->status.error());
   return std::move(*answer);
@@ -408,7 +408,7 @@ std::vector<std::vector<std::byte>> Crew::fetch_states(bool commit) {
 Result<std::vector<float>> Crew::fetch_model(std::uint32_t worker, bool commit) {
   TIDELINE_TRY(Answer answer, fetch(worker, {.what = TrainFetch::What::kModel, .commit = commit}));
   if (answer.numbers.size() != options_.size.all())
-    return Error{ErrorCode::kCorrupt, fmt::format("[train] worker {} sent a model of another size", worker)};
+    return Error{ErrorCode::kCorrupt, fmt::format("[train] worker {} sent a model of the wrong size", worker)};
   return std::move(answer.numbers);
 }
 

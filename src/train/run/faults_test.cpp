@@ -171,7 +171,7 @@ TEST(Faults, OversizedUpdatesAreRejected) {
   };
   const auto report = run.run();
   ASSERT_TRUE(report) << report.error().message;
-  EXPECT_THAT(report->news, ElementsAre(HasSubstr("worker 0 is quarantined: its update is")));
+  EXPECT_THAT(report->news, ElementsAre(HasSubstr("worker 0 is quarantined: its update has a norm of")));
   EXPECT_EQ(report->rounds[5].rejected, 1U);
   EXPECT_LT(loss_of(report), 0.5);
 }
@@ -247,7 +247,7 @@ TEST(Faults, AFrozenPeerIsLeftBehind) {
   };
   const auto report = run.run();
   ASSERT_TRUE(report) << report.error().message;
-  EXPECT_THAT(report->news, ElementsAre(HasSubstr("worker 1 is lost: it has not answered in time")));
+  EXPECT_THAT(report->news, ElementsAre(HasSubstr("worker 1 is lost: it timed out")));
   EXPECT_EQ(report->rounds.back().workers, 3U);
 }
 

@@ -121,14 +121,14 @@ TEST(HostileWorker, WhatItLiesAboutIsNamedAndTheOthersFinish) {
     };
   };
   const std::vector<Lie> lies = {
-      {"an update of another round", say([](TrainUpdate& update) { ++update.round; })},
-      {"an update of another round", say([](TrainUpdate& update) { ++update.attempt; })},
+      {"an update for the wrong round", say([](TrainUpdate& update) { ++update.round; })},
+      {"an update for the wrong round", say([](TrainUpdate& update) { ++update.attempt; })},
       {"computed from no samples", say([](TrainUpdate& update) { update.samples = 0; })},
-      {"from 18446744073709551615 samples, and 10 are the most", say([](TrainUpdate& update) { update.samples = ~0ULL; })},
-      {"from 11 samples, and 10 are the most", say([](TrainUpdate& update) { update.samples = 11; })},
+      {"from 18446744073709551615 samples; the maximum is 10", say([](TrainUpdate& update) { update.samples = ~0ULL; })},
+      {"from 11 samples; the maximum is 10", say([](TrainUpdate& update) { update.samples = 11; })},
       {"not finite", say([](TrainUpdate& update) { update.loss = std::numeric_limits<double>::quiet_NaN(); })},
       {"not finite", say([](TrainUpdate& update) { update.loss = std::numeric_limits<double>::infinity(); })},
-      {"an answer to another question",
+      {"a response to a different request",
        [&](const FakeWorker::Asked& asked) {
          FakeWorker::Asked replayed{asked.channel, asked.id - 1, asked.work, asked.session};
          replayed.answer(TrainUpdate{.round = asked.work.round, .samples = 10}, honest);
@@ -137,7 +137,7 @@ TEST(HostileWorker, WhatItLiesAboutIsNamedAndTheOthersFinish) {
        [&](const FakeWorker::Asked& asked) {
          asked.answer(TrainUpdate{.round = asked.work.round, .samples = 10}, std::span(honest).first(honest.size() - 1));
        }},
-      {"are the most that such a model may take",
+      {"above the limit of",
        [&](const FakeWorker::Asked& asked) {
          asked.answer(TrainUpdate{.round = asked.work.round, .samples = 10}, std::vector<std::byte>(1 << 20));
        }},
@@ -193,9 +193,9 @@ TEST(HostileWorker, WhatItSaysOfItselfAtTheStartIsJudged) {
         job, [](const FakeWorker::Asked&) {}, ready);
     return run.report ? std::string("believed") : run.report.error().message;
   };
-  EXPECT_THAT(refused({0, kTestFeatures, 1}), HasSubstr("worker 3: it says that it has 0 samples"));
-  EXPECT_THAT(refused({~0ULL, kTestFeatures, 1}), HasSubstr("worker 3: it says that it has 18446744073709551615 samples"));
-  EXPECT_THAT(refused({40, kTestFeatures + 1, 1}), HasSubstr("worker 3: it has read another model"));
+  EXPECT_THAT(refused({0, kTestFeatures, 1}), HasSubstr("worker 3: it reports 0 samples"));
+  EXPECT_THAT(refused({~0ULL, kTestFeatures, 1}), HasSubstr("worker 3: it reports 18446744073709551615 samples"));
+  EXPECT_THAT(refused({40, kTestFeatures + 1, 1}), HasSubstr("worker 3: it read a different model"));
 }
 
 // A worker that takes the connection and says nothing: the start ends when it is told to, and does not wait for the handshake.
@@ -301,7 +301,7 @@ TEST(HostileWorker, OversizedGradientsAreRejectedWithoutRoundsToo) {
   };
   const auto report = run.run();
   ASSERT_TRUE(report) << report.error().message;
-  EXPECT_THAT(report->news, ElementsAre(HasSubstr("worker 0 is quarantined: its update is")));
+  EXPECT_THAT(report->news, ElementsAre(HasSubstr("worker 0 is quarantined: its update has a norm of")));
   EXPECT_LT(report->rounds.back().test_loss.value_or(1e9), 1);
 }
 
@@ -400,11 +400,11 @@ TEST(HostileCoordinator, AFailedSetUpLeavesNothingBehind) {
   EXPECT_THAT(ask<TrainReady>(*channel, setup_of(job, 9), 5 + 9), HasSubstr("state"));
   EXPECT_THAT(ask<TrainUpdate>(*channel, TrainWork{.commit = true}, 4 * kModel), HasSubstr("not set up"));
   EXPECT_EQ(ask<TrainReady>(*channel, setup_of(job), 5), "ok");
-  EXPECT_THAT(ask<TrainUpdate>(*channel, TrainWork{}, 4 * kModel), HasSubstr("no member of its own round"));
+  EXPECT_THAT(ask<TrainUpdate>(*channel, TrainWork{}, 4 * kModel), HasSubstr("is not a member of its own round"));
   EXPECT_THAT(ask<TrainUpdate>(*channel, TrainWork{.members = {{0, "nonsense"}, {1, "127.0.0.1:1"}}}, 4 * kModel),
               HasSubstr("worker 1"));
   EXPECT_THAT(ask<TrainUpdate>(*channel, TrainWork{.attempt = 1, .commit = true, .members = {{0, ""}, {1, "no address"}}}, 0),
-              HasSubstr("worker 1 is out of reach"));
+              HasSubstr("worker 1 is unreachable"));
 }
 
 // What is thrown while a worker answers is its answer, and ends neither the process nor the run.

@@ -106,10 +106,10 @@ Result<Message> WorkerLink::receive(Answer& answer, std::uint64_t tag, std::uint
   }
   auto message = decode_train<Message>(frame);
   if (!message) return refused(message.error());
-  if (frame.header.request_id != tag) return refused({ErrorCode::kCorrupt, "an answer to another question than was asked"});
+  if (frame.header.request_id != tag) return refused({ErrorCode::kCorrupt, "a response to a different request"});
   if (frame.header.payload_bytes > bytes_max)
-    return refused({ErrorCode::kCorrupt, fmt::format("{} bytes, where {} are the most that such a model may take",
-                                                     frame.header.payload_bytes, bytes_max)});
+    return refused({ErrorCode::kCorrupt,
+                    fmt::format("{} bytes, above the limit of {} for such a model", frame.header.payload_bytes, bytes_max)});
   payload.resize(static_cast<std::size_t>(frame.header.payload_bytes));
   const std::span<std::byte> piece(payload);
   if (!payload.empty()) TIDELINE_CHECK_OK(channel_->receive_payload(frame, {&piece, 1}, kNoDeadline));
@@ -139,7 +139,7 @@ Answer WorkerLink::tell_classes(std::uint64_t tag, std::span<const std::byte> cl
   if (!received) {
     answer.status = received.error();
   } else if (*received != kClasses) {
-    answer.status = Error{ErrorCode::kCorrupt, "an answer to another question than was asked"};
+    answer.status = Error{ErrorCode::kCorrupt, "a response to a different request"};
   } else if (auto names = read_names(payload)) {
     answer.classes = std::move(*names);
   } else {
@@ -201,7 +201,7 @@ void WorkerLink::work(std::uint64_t tag, TrainWork message, SharedBytes model) {
     if (!update) {
       answer.status = update.error();
     } else if (answer.update = *update; update->round != message.round || update->attempt != message.attempt) {
-      answer.status = Error{ErrorCode::kCorrupt, "an update of another round than was asked for"};
+      answer.status = Error{ErrorCode::kCorrupt, "an update for the wrong round"};
     } else if (is_central) {
       answer.numbers.resize(numbers_);
       answer.status = codec_->decode(received_, answer.numbers);
@@ -224,7 +224,7 @@ void WorkerLink::fetch(std::uint64_t tag, TrainFetch message) {
     if (!state) {
       answer.status = state.error();
     } else if (state->what != message.what) {
-      answer.status = Error{ErrorCode::kCorrupt, "an answer to another question than was asked"};
+      answer.status = Error{ErrorCode::kCorrupt, "a response to a different request"};
     } else if (!is_model) {
       answer.bytes = std::move(payload);
     } else {
@@ -245,7 +245,7 @@ void WorkerLink::stage(std::uint64_t tag, TrainStage message, SharedBytes state,
     if (!staged)
       answer.status = staged.error();
     else if (answer.staged = *staged; staged->round != message.round || staged->attempt != message.attempt)
-      answer.status = Error{ErrorCode::kCorrupt, "an answer of another round than was asked for"};
+      answer.status = Error{ErrorCode::kCorrupt, "a response for the wrong round"};
     return answer;
   });
 }

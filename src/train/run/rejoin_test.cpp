@@ -119,8 +119,7 @@ TEST(Rejoin, AFrozenPeerThatThawsTakesPartAgain) {
     };
     const auto report = run.run();
     ASSERT_TRUE(report) << report.error().message;
-    EXPECT_THAT(report->news,
-                ElementsAre(HasSubstr("worker 2 is lost: it has not answered in time"), HasSubstr("worker 2 is back")));
+    EXPECT_THAT(report->news, ElementsAre(HasSubstr("worker 2 is lost: it timed out"), HasSubstr("worker 2 is back")));
     EXPECT_EQ(report->rounds.back().workers, 3U);
     EXPECT_LT(*report->rounds.back().test_loss, 1);
   }
@@ -141,7 +140,7 @@ TEST(Rejoin, AFrozenWorkerIsForgottenWhereNothingWaitsForARound) {
   is_over = true;
   ASSERT_TRUE(report) << report.error().message;
   EXPECT_EQ(report->rounds.size(), 60U);
-  EXPECT_THAT(report->news, testing::Contains(HasSubstr("worker 2 has not answered for 1.0 s")));
+  EXPECT_THAT(report->news, testing::Contains(HasSubstr("worker 2 has not responded for 1.0 s")));
   EXPECT_LT(*report->rounds.back().test_loss, 1);
 }
 
@@ -168,7 +167,7 @@ TEST(Rejoin, WhoWasAwayMaySendLongerUpdatesForAWhile) {
       EXPECT_TRUE(report->news.empty()) << report->news.front();
       EXPECT_EQ(report->rounds.back().workers, 4U);
     } else {
-      EXPECT_THAT(report->news, ElementsAre(HasSubstr("worker 2 is quarantined: its update is")));
+      EXPECT_THAT(report->news, ElementsAre(HasSubstr("worker 2 is quarantined: its update has a norm of")));
     }
   }
 }

@@ -183,7 +183,7 @@ TEST(Run, ACheckpointOfAnotherJobIsRefused) {
   ASSERT_TRUE(kept);
   const auto other = TestRun(test_job("{name: fedavg, batch: 20}", 3, 8, more)).run(*kept);
   ASSERT_FALSE(other);
-  EXPECT_THAT(other.error().message, testing::HasSubstr("start anew without --resume"));
+  EXPECT_THAT(other.error().message, testing::HasSubstr("restart without --resume"));
   EXPECT_FALSE(TestRun(test_job("{name: fedavg, batch: 10}", 3, 3, more)).run(*kept));
   EXPECT_TRUE(TestRun(test_job("{name: fedavg, batch: 10}", 3, 6, more + "deadlines: {patience: 5s}\n")).run(*kept));
 }
@@ -221,7 +221,7 @@ TEST(Run, AFewerWorkersThanTheJobHasAreRefused) {
   const auto report =
       run_training(job, {.transport = *transport, .workers = {}, .model_file = "m", .model = {1}, .size = {1, 0}});
   ASSERT_FALSE(report);
-  EXPECT_THAT(report.error().message, testing::HasSubstr("the job has 2 workers, 0 are there"));
+  EXPECT_THAT(report.error().message, testing::HasSubstr("the job has 2 workers, but 0 were given"));
 }
 
 }  // namespace

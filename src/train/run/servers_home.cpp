@@ -47,7 +47,7 @@ class ServersHome final : public ModelHome {
   Status set_up() {
     if (options_.servers.size() != servers_.size())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[train] the job has {} servers, {} are there", servers_.size(), options_.servers.size())};
+                   fmt::format("[train] the job has {} servers, but {} were given", servers_.size(), options_.servers.size())};
     const SteadyTime deadline = deadline_in(limits::kTrainWorkerStart);
     for (std::size_t s = 0; s < servers_.size(); ++s) {
       Server& server = servers_[s];
@@ -88,7 +88,7 @@ class ServersHome final : public ModelHome {
     // Whoever cannot reach what everybody else can, or says that it has sent what nobody has.
     for (Answer& answer : answers)
       if (missing_.contains(answer.worker) && answer.status)
-        answer.status = Error{ErrorCode::kInvalidArgument, "its update has not come to the servers"};
+        answer.status = Error{ErrorCode::kInvalidArgument, "its update did not reach the servers"};
     return {};
   }
 
@@ -122,7 +122,7 @@ class ServersHome final : public ModelHome {
     model.resize(options_.size.all());
     return pull(TrainFetch::What::kModel, [&](std::size_t range, std::span<const std::byte> bytes) -> Status {
       if (bytes.size() != ranges_[range].size.all() * sizeof(float))
-        return Error{ErrorCode::kCorrupt, "[train] a server has sent another range of the model"};
+        return Error{ErrorCode::kCorrupt, "[train] a server sent the wrong range of the model"};
       std::memcpy(model.data() + ranges_[range].first, bytes.data(), bytes.size());
       return {};
     });
@@ -197,7 +197,7 @@ class ServersHome final : public ModelHome {
 
   static Error half_moved(std::string_view why) {
     return {ErrorCode::kDisconnected,
-            fmt::format("[train] a part of the model has taken a step that the others cannot take: {}; go on from a checkpoint",
+            fmt::format("[train] a part of the model has taken a step that the others cannot take: {}; resume from a checkpoint",
                         why)};
   }
 
@@ -230,11 +230,9 @@ class ServersHome final : public ModelHome {
   Status check_chains() const {
     for (std::size_t range = 0; range < chains_.size(); ++range)
       if (chains_[range].empty())
-        return Error{
-            ErrorCode::kDisconnected,
-            fmt::format("[train] range {} of the model is lost with all {} servers that had it; write more replicas, or go on "
-                        "from a checkpoint",
-                        range, job_.servers.replicas + 1)};
+        return Error{ErrorCode::kDisconnected, fmt::format("[train] range {} of the model is lost with all {} servers that had "
+                                                           "it; set more replicas, or resume from a checkpoint",
+                                                           range, job_.servers.replicas + 1)};
     return {};
   }
 

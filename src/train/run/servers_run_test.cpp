@@ -158,7 +158,7 @@ TEST(Servers, LiarsAreFoundWithoutTheCoordinatorSeeingAnUpdate) {
   ASSERT_TRUE(report) << report.error().message;
   const std::string news = fmt::format("{}", fmt::join(report->news, "\n"));
   EXPECT_THAT(news, HasSubstr("worker 1 is quarantined: its update has a number that is not finite"));
-  EXPECT_THAT(news, HasSubstr("worker 3 is quarantined: its update is"));
+  EXPECT_THAT(news, HasSubstr("worker 3 is quarantined: its update has a norm of"));
   EXPECT_EQ(report->rounds.back().workers, 3U);
 }
 

@@ -20,7 +20,7 @@ Result<std::uint64_t> measure_link(PeerNetwork& peers, std::size_t bytes) {
     if (peers.rank() == 0) TIDELINE_CHECK_OK(peers.send_bytes(other, turn, sent));
     // Both were asked at once: one that does not call will not. Afterwards each sees when the other goes.
     TIDELINE_TRY(const PeerNetwork::Piece piece, turn == 0 ? peers.next(other, limits::kConnectTimeout) : peers.next(other));
-    if (piece.bytes.size() != sent.size()) return peers.accuse(other, "another length than a probe has");
+    if (piece.bytes.size() != sent.size()) return peers.accuse(other, "a probe of the wrong length");
     if (peers.rank() == 1) TIDELINE_CHECK_OK(peers.send_bytes(other, turn, sent));
     took = std::chrono::steady_clock::now() - start;
   }
@@ -35,8 +35,7 @@ Result<std::size_t> stage_piece_bytes(const Job& job, Learner& learner) {
   const std::size_t numbers = StageRule::piece_numbers(job, *blocks);
   if (numbers > limits::kTrainUpdateBytesMax / sizeof(float) - kEncodedHeadBytesMax)
     return Error{ErrorCode::kInvalidArgument,
-                 "[train] what would travel between stages is over 1 GiB: take a smaller batch, or more "
-                 "micro-batches"};
+                 "[train] the data sent between stages would exceed 1 GiB: take a smaller batch, or more micro-batches"};
   return numbers * sizeof(float) + kEncodedHeadBytesMax;
 }
 

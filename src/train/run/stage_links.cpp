@@ -119,12 +119,12 @@ Result<std::vector<float>> StageLinks::read(std::size_t from, std::uint32_t tag,
   std::vector<float> numbers(count);
   const std::span<std::byte> into = std::as_writable_bytes(std::span(numbers));
   if (codec.is_raw()) {
-    if (bytes.size() != into.size()) return network_.accuse(from, "another length than a piece has");
+    if (bytes.size() != into.size()) return network_.accuse(from, "a piece of the wrong length");
     if (!into.empty()) std::memcpy(into.data(), bytes.data(), into.size());
   } else {
     const auto head = read_encoded_head(bytes);
     const bool is_due = head && may_become(codec, head->used) && head->dtype == DType::kFloat32 && head->bytes == into.size();
-    if (!is_due) return network_.accuse(from, "another codec or length than a piece has");
+    if (!is_due) return network_.accuse(from, "a piece with the wrong codec or length");
     Buffer scratch(head->used.packing == Packing::kNone ? 0 : head->body_bytes);
     if (!decode(*head, bytes, into, scratch.span())) return network_.accuse(from, "a piece that does not decode");
   }
@@ -139,7 +139,7 @@ Status StageLinks::finish() {
     return !failure_ || std::all_of(lines_.begin(), lines_.end(), [](const auto& each) { return each.second->parcels.empty(); });
   };
   while (!changed_.wait_for(lock, kLeaveLook, has_left))
-    if (network_.is_over()) return Error{ErrorCode::kDisconnected, "[train] nobody waits for this exchange any more"};
+    if (network_.is_over()) return Error{ErrorCode::kDisconnected, "[train] this exchange was cancelled"};
   return failure_;
 }
 

@@ -30,9 +30,9 @@ Result<StagePlan> plan_of_stated_cuts(const Job& job, std::span<const BlockForm>
   if (const std::uint32_t least = least_first_blocks(forms); cuts.front() < least)
     return Error{
         ErrorCode::kInvalidArgument,
-        fmt::format("[train] the blocks before cut {} have no weights, so samples would travel as they are: begin with cut {} or "
-                    "a later one",
-                    cuts.front(), least)};
+        fmt::format(
+            "[train] the blocks before cut {} have no weights, so raw samples would be sent: begin with cut {} or a later one",
+            cuts.front(), least)};
   const bool has_replicas = !job.strategy.replicas.empty();
   const ReplicatedStages row{has_replicas ? job.strategy.replicas : std::vector<std::uint32_t>(cuts.size() + 1, 1)};
   const std::vector<std::uint32_t> home = homes(job, first, row.members());

@@ -88,7 +88,7 @@ TEST(StagePlans, SamplesDoNotTravel) {
     const auto plan = plan_stages(planned_job(strategy, 3), forms, equal_times(3), 0, Workers{0, 1, 2});
     return plan ? std::string("taken") : plan.error().message;
   };
-  EXPECT_THAT(refused("{name: gpipe, cuts: [1, 4]}"), HasSubstr("samples would travel as they are: begin with cut 2"));
+  EXPECT_THAT(refused("{name: gpipe, cuts: [1, 4]}"), HasSubstr("samples would be sent: begin with cut 2"));
   EXPECT_THAT(refused("{name: gpipe, cuts: [3, 7]}"), HasSubstr("cuts 1 to 6 between its blocks, and the job names 7"));
 }
 

@@ -116,7 +116,7 @@ class StagedRun final : public TrainingRun {
       const auto answer = crew_.next(deadline);
       if (!answer && std::chrono::steady_clock::now() < deadline) continue;
       if (!answer) {
-        for (const std::uint32_t worker : pending) crew_.lose(worker, "it has not answered in time");
+        for (const std::uint32_t worker : pending) crew_.lose(worker, "it timed out");
         return std::nullopt;
       }
       if (pending.erase(answer->worker) == 0) continue;
@@ -272,7 +272,7 @@ class StagedRun final : public TrainingRun {
       const Answer& answer = answers.at(plan_.workers[member]);
       auto state = states_.read(blocks_of(plan_, member), answer.bytes);
       if (!state || !std::isfinite(answer.staged.loss)) {
-        last_failure_ = state ? "a loss that is no number" : state.error().message;
+        last_failure_ = state ? "a loss that is not a number" : state.error().message;
         crew_.quarantine(answer.worker, last_failure_);
         return false;
       }

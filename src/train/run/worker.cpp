@@ -45,7 +45,7 @@ class Doorway {
     std::unique_lock lock(mutex_);
     const bool has_come = wait_for(changed_, lock, deadline, [&] { return coordinator_ != nullptr || closed_; });
     if (coordinator_ == nullptr)
-      return Error{ErrorCode::kDisconnected, has_come ? "[train] interrupted" : "[train] no coordinator has called"};
+      return Error{ErrorCode::kDisconnected, has_come ? "[train] interrupted" : "[train] no coordinator has connected"};
     return std::move(coordinator_);
   }
   // The coordinator is gone: it may call again, and so may that of another run.
@@ -207,7 +207,7 @@ class WorkerRun {
               break;
             }
             answered =
-                Error{ErrorCode::kCorrupt, fmt::format("[train] a worker does not answer {}", to_string(frame.header.type))};
+                Error{ErrorCode::kCorrupt, fmt::format("[train] a worker does not accept {}", to_string(frame.header.type))};
         }
       }));
       TIDELINE_CHECK_OK(answered);
@@ -235,7 +235,7 @@ class WorkerRun {
   // All classes of the job, as far as they are known; the answer is the folders here.
   Status handle(const TrainState& state, std::span<const std::byte> payload, std::uint64_t id) {
     if (state.what != TrainFetch::What::kClasses)
-      return Error{ErrorCode::kInvalidArgument, "a worker is told classes and nothing else"};
+      return Error{ErrorCode::kInvalidArgument, "a worker accepts only class names as state"};
     TIDELINE_TRY(classes_, read_names(payload));
     std::vector<std::string> own;
     if (options_.class_names) {

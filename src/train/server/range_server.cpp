@@ -40,7 +40,7 @@ std::vector<std::byte> write_size(const ModelSize& size) {
 
 Result<ModelSize> read_size(std::span<const std::byte> bytes) {
   constexpr std::uint64_t kNumbersMax = limits::kTrainModelBytesMax / sizeof(float);
-  const Error refused{ErrorCode::kCorrupt, "[train] a model's size is none"};
+  const Error refused{ErrorCode::kCorrupt, "[train] a model's size is invalid"};
   StateReader from(bytes);
   ModelSize size;
   TIDELINE_TRY(size.parameters, from.number());
@@ -68,7 +68,7 @@ Result<std::unique_ptr<RangeServer>> RangeServer::make(Transport& transport, wir
   const std::string_view text(reinterpret_cast<const char*>(serve.job.data()), serve.job.size());
   TIDELINE_TRY(Job job, parse_job(text, "job"));
   if (job.workers != serve.workers || job.exchange != Exchange::kParameterServer)
-    return Error{ErrorCode::kInvalidArgument, "[train] the job is not one of this server"};
+    return Error{ErrorCode::kInvalidArgument, "[train] the job does not belong to this server"};
   TIDELINE_TRY(const ModelSize size, read_size(payload));
   return std::unique_ptr<RangeServer>(new RangeServer(transport, session, serve, std::move(job), size));
 }
@@ -276,7 +276,8 @@ Status RangeServer::handle(Channel& channel, std::uint64_t id, const TrainCopy& 
       StateReader from(bytes);
       TIDELINE_CHECK_OK(shard->load(from));
       TIDELINE_CHECK_OK(from.finish());
-      if (shard->version() != copy.version) return Error{ErrorCode::kCorrupt, "[train] a state is of another version than said"};
+      if (shard->version() != copy.version)
+        return Error{ErrorCode::kCorrupt, "[train] a state has a different version than announced"};
       place.shard = std::move(shard);
     } else {
       const std::uint64_t version = place.shard == nullptr ? 0 : place.shard->version();

@@ -89,7 +89,7 @@ Status Shard::repeat(const Step& step) {
   const bool needs_seen = async_rule_ != nullptr && async_rule_->needs_seen();
   if (step.update.size() != model_.size() || (step.seen != nullptr) != needs_seen ||
       (needs_seen && step.seen->size() != model_.size() * sizeof(float)))
-    return Error{ErrorCode::kCorrupt, "[train] a step is not one of this range"};
+    return Error{ErrorCode::kCorrupt, "[train] a step does not belong to this range"};
   move(step);
   return {};
 }

@@ -48,7 +48,7 @@ class WorkerProcesses {
     std::unique_ptr<WorkerProcesses> all(new WorkerProcesses(job.train_data, std::move(places), cancel));
     std::error_code unresolved;
     all->self_ = std::filesystem::canonical("/proc/self/exe", unresolved).string();
-    if (unresolved) return Error{ErrorCode::kNotFound, "this program does not find itself in /proc"};
+    if (unresolved) return Error{ErrorCode::kNotFound, "cannot find this program's executable in /proc"};
     const auto copy_one = [&](std::size_t first, std::size_t count) -> Status {
       ServeRequest request{.data = all->data_, .first = first, .count = count};
       // Of data that all workers read one of them speaks.
@@ -83,7 +83,7 @@ class WorkerProcesses {
     for (Home& home : homes_)
       if (const Status up = listen_to(home, deadline); !up)
         return Error{up.error().code,
-                     fmt::format("worker {} did not come up: {}", home.first + home.addresses.size(), up.error().message)};
+                     fmt::format("worker {} did not start: {}", home.first + home.addresses.size(), up.error().message)};
     return {};
   }
   // Of all workers, and behind them the servers. REQUIRES: wait() was good.
@@ -101,7 +101,7 @@ class WorkerProcesses {
     if (home == homes_.end()) return Error{ErrorCode::kNotFound, "there is no such worker"};
     if (home->process.ended()) {
       // It would listen elsewhere, where no link is emulated.
-      if (!places_.empty()) return Error{ErrorCode::kUnsupported, "workers on emulated links are not started anew"};
+      if (!places_.empty()) return Error{ErrorCode::kUnsupported, "workers on emulated links are not restarted"};
       TIDELINE_TRY(home->process, start_one(home->first, home->count));
       home->addresses.clear();
     }
@@ -229,7 +229,7 @@ Status save(const std::string& wanted, const std::vector<std::string>& elsewhere
     if (place.empty() || ::mkdtemp(folder.data()) == nullptr) continue;
     if (write_files(folder, onnx, hash, run)) {
       run.not_in_out = {written.error().code,
-                        fmt::format("{}; what was trained is in {} instead", written.error().message, folder)};
+                        fmt::format("{}; the trained model is in {} instead", written.error().message, folder)};
       return {};
     }
     std::error_code ignored;
@@ -257,7 +257,7 @@ Status take_classes(const Job& job, NetModel& model, const std::vector<std::stri
   for (const std::string& name : classes) names.emplace_back(name);
   const std::string all = printable(fmt::format("{}", fmt::join(names, ", ")), 400);
   if (classes.size() > known)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("{} has {} classes, and the folders of pictures are {}: {}",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{} has {} classes, but there are {} image folders: {}",
                                                           printable(job.model), known, classes.size(), all)};
   if (classes.size() < known)
     tell(control,

@@ -95,7 +95,7 @@ class AllReduceWorker final : public WorkerRule {
     std::vector<float> update(mine_.size());
     const auto fault_of = [&](std::span<const std::byte> part) -> std::string_view {
       const auto samples = read_weighted(part, codec, update);
-      if (!samples) return "what is no gradient of this model, or has a number that is not finite";
+      if (!samples) return "an invalid gradient for this model, or a number that is not finite";
       const bool is_batch = job_.strategy.batch == 0 || *samples <= static_cast<double>(job_.strategy.batch);
       return is_batch ? "" : "a gradient of more samples than a batch has";
     };

@@ -30,7 +30,7 @@ class CodistillingWorker final : public WorkerRule {
       if (from == group->rank()) continue;
       TIDELINE_TRY(const Buffer came, group->receive_bytes(from, 0));
       if (!read_weighted(came.span(), codec, arrived_.emplace_back(mine.size())))
-        return group->accuse(from, "what is no model of this run, or has a number that is not finite");
+        return group->accuse(from, "an invalid model for this run, or a number that is not finite");
     }
     return done_;
   }

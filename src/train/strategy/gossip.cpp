@@ -36,7 +36,7 @@ class GossipWorker final : public WorkerRule {
       if (from == group->rank() || target(work.round, from, group->size()) != group->rank()) continue;
       TIDELINE_TRY(const Buffer came, group->receive_bytes(from, 0));
       const auto weight = read_weighted(came.span(), codec, moved);
-      if (!weight) return group->accuse(from, "what is no model of this run, or has a number that is not finite");
+      if (!weight) return group->accuse(from, "an invalid model for this run, or a number that is not finite");
       add(moved, static_cast<float>(*weight));
     }
     return done_;

@@ -293,7 +293,7 @@ class StageRound {
   static Status check(std::span<const float> numbers) {
     if (std::all_of(numbers.begin(), numbers.end(), [](float number) { return std::isfinite(number); })) return {};
     return Error{ErrorCode::kInvalidArgument,
-                 "[train] training has left what numbers can hold: a lower rate or a gentler codec may help"};
+                 "[train] training has diverged to values that are not finite: a lower rate or a more precise codec may help"};
   }
 
   const Job& job_;
@@ -381,7 +381,7 @@ Result<StageDone> StageRule::compute(Learner& learner, const StageOrder& order, 
     return Error{ErrorCode::kInvalidArgument, "[train] this stage has no state of its blocks"};
   if (group.rank() == 0 && group.size() > 1 && parameters_of(forms_, range).empty())
     return Error{ErrorCode::kInvalidArgument,
-                 "[train] the first stage has no weights: it would send its samples as they are; take a later cut"};
+                 "[train] the first stage has no weights, so it would send raw samples; take a later cut"};
   if (!state.empty()) {
     if (range != range_) blocks->keep_only(range);
     range_ = range;

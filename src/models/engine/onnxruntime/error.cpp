@@ -63,8 +63,8 @@ Error error_of(OrtErrorCode ort_code, std::string_view message, std::string_view
   const ErrorCode code = code_of(ort_code, message);
   // What the arena throws (arena.h) says nothing to a user.
   const bool is_ours = message.find("bad_alloc") != std::string_view::npos;
-  std::string text = "[engine] " + std::string(doing) +
-                     " the model: " + (is_ours ? "it needs more memory than there is for it" : trimmed(message));
+  std::string text =
+      "[engine] " + std::string(doing) + " the model: " + (is_ours ? "it needs more memory than is available" : trimmed(message));
   if (code == ErrorCode::kOverloaded) text += " (the engine's memory limit; raise it or use a smaller input)";
   return Error{code, std::move(text)};
 }

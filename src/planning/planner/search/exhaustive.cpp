@@ -87,9 +87,10 @@ Result<Solution> solve_exhaustive(const Problem& problem, const SolveContext& co
   const std::uint64_t placements_max = std::min(limits::kExhaustivePlacementsMax, limits::kExhaustiveVisitsMax / work + 1);
   const Error too_many{
       ErrorCode::kUnsupported,
-      fmt::format("[plan] exhaustive tries at most {} placements of {} blocks at {} places, and there are more: use --planner {}",
-                  placements_max, problem.blocks, problem.places.size(),
-                  problem.edges ? "min-cut" : (problem.may_come_back ? "route" : "aaiot"))};
+      fmt::format(
+          "[plan] exhaustive tries at most {} placements of {} blocks at {} positions, and there are more: use --planner {}",
+          placements_max, problem.blocks, problem.places.size(),
+          problem.edges ? "min-cut" : (problem.may_come_back ? "route" : "aaiot"))};
   const auto is_too_many = [&](bool may_come_back) {
     return !problem.edges && count_placements(problem, may_come_back) > static_cast<double>(placements_max);
   };
@@ -97,7 +98,7 @@ Result<Solution> solve_exhaustive(const Problem& problem, const SolveContext& co
   bool may_come_back = problem.may_come_back;
   if (may_come_back && is_too_many(true)) {
     may_come_back = false;
-    stats.note = "too many placements: only the routes that come home when all is done were tried";
+    stats.note = "too many placements: only routes that return to the source after the last block were tried";
   }
   if (is_too_many(may_come_back)) return too_many;
   Solution best;

@@ -135,7 +135,7 @@ Result<WalkPlan> plan_sum(const Table& table, const Question& question, const Gr
     TIDELINE_TRY(WalkPlan plan, judged(table, "min-cut", graph_walk(table, route, use.position, use.codecs)));
     if (!best || is_better(question, plan, *best)) best = std::move(plan);
   }
-  if (!is_best) best->note = "not every choice of codecs was tried: they are too many";
+  if (!is_best) best->note = "not every choice of codecs was tried: there are too many";
   return std::move(*best);
 }
 
@@ -296,7 +296,7 @@ Result<WalkPlan> plan_graph(const Table& table, const Question& question, std::s
   if (!keeps_limits(table, question, *plan)) plan = plan_within_limits(table, question, routes, cancel);
   if (!plan || plan->planner == "exhaustive") return plan;
   if (!routes.is_all)
-    plan->note += fmt::format("{}only the first {} routes were looked at: all are too many", plan->note.empty() ? "" : "; ",
+    plan->note += fmt::format("{}only the first {} routes were searched: there are too many", plan->note.empty() ? "" : "; ",
                               routes.routes.size());
   // A route that was not looked at may do better.
   if (!routes.is_all && plan->bound) plan->bound = 0;

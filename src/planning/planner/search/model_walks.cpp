@@ -29,11 +29,11 @@ class Maker {
 
   Result<WalkProblem> make(const Question& question) {
     if (problem_.edges || !problem_.may_come_back)
-      return Error{ErrorCode::kUnsupported, "[plan] objectives and limits are for walks of any kind over blocks in a row"};
+      return Error{ErrorCode::kUnsupported, "[plan] objectives and limits need a chain of blocks and unrestricted routes"};
     if (!is_additive(problem_))
       return Error{ErrorCode::kUnsupported,
-                   "[plan] the profiles' corrections are so large that segments would take less than no time: plan for latency "
-                   "without limits, or measure again with a longer --profile-time"};
+                   "[plan] the profiles' corrections are so large that segment times would be negative: plan for latency without "
+                   "limits, or measure again with a longer --profile-time"};
     walks_ = {.blocks = problem_.blocks, .devices = problem_.nodes, .ways = 2 * cost_.cluster->links.size()};
     walks_.source = static_cast<std::uint32_t>(problem_.node(0));
     walks_.keep = question.keep_on_source.value_or(0);
@@ -177,11 +177,9 @@ class Maker {
     for (const auto& list : children) count += static_cast<double>(list.size()) * (3 + static_cast<double>(list.size()));
     const auto codecs = static_cast<std::uint32_t>(walks_.codes.size() + 1);
     if (count * codecs > limits::kWalkHopsMax)
-      return Error{
-          ErrorCode::kUnsupported,
-          fmt::format("[plan] this cluster has too many neighbours of one node for objectives and limits: {:.0f} ways to "
-                      "turn in {} codecs, at most {}",
-                      count, codecs, limits::kWalkHopsMax)};
+      return Error{ErrorCode::kUnsupported, fmt::format("[plan] a node of this cluster has too many neighbours for objectives "
+                                                        "and limits: {:.0f} link pairs in {} codecs, at most {}",
+                                                        count, codecs, limits::kWalkHopsMax)};
     for (std::size_t place = places; place-- > 1;) {
       for (std::uint32_t codec = 0; codec < codecs; ++codec) {
         add(hop_with_answers(place, true), running(place), fallen(place, codec));

@@ -342,7 +342,7 @@ FoundWalk measured(const WalkProblem& problem, Steps steps) {
 }
 
 Error carries_both() {
-  return Error{ErrorCode::kUnsupported, "[plan] a link would carry both what goes out and a result that matters"};
+  return Error{ErrorCode::kUnsupported, "[plan] a link would carry both requests and a result of significant size"};
 }
 
 // The walk of the steps that were looked for within the period; none: there are none.

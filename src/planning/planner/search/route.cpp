@@ -130,12 +130,12 @@ Result<Solution> solve(const Problem& problem, std::size_t segments_min, std::st
   if (problem.edges)
     return Error{
         ErrorCode::kUnsupported,
-        fmt::format("[plan] {} takes blocks in a row, and the edges of this table are a graph: use --planner min-cut", name)};
+        fmt::format("[plan] {} takes a chain of blocks, and the edges of this table are a graph: use --planner min-cut", name)};
   const std::size_t layers = segments_min > 1 ? 3 : 1;
   const std::size_t states = (problem.blocks + 1) * problem.places.size() * layers;
   if (states > limits::kRouteStatesMax)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[plan] {} takes at most {} states, and {} blocks at {} places have {}", name,
+                 fmt::format("[plan] {} takes at most {} states, and {} blocks at {} positions have {}", name,
                              limits::kRouteStatesMax, problem.blocks, problem.places.size(), states)};
   const auto is_possible = [&](const Solution& solution) {
     return fits_memory(problem, solution.places) && is_short_enough(problem, solution.places);
@@ -153,14 +153,14 @@ Result<Solution> solve(const Problem& problem, std::size_t segments_min, std::st
   if (is_possible(segments)) return segments;
   auto up = search_segments(problem, {false, segments_min}, cancel);
   if (!up && up.error().code == ErrorCode::kInfeasible)
-    return Error{
-        ErrorCode::kUnsupported,
-        "[plan] no route that comes home when all is done keeps the memory limits, and those that come back with blocks left "
-        "need two segments on one node: use --planner exhaustive, or raise `memory` in the cluster file"};
+    return Error{ErrorCode::kUnsupported,
+                 "[plan] no route that returns to the source after the last block meets the memory limits, and those that return "
+                 "earlier need two segments on one node: use --planner exhaustive, or raise `memory` in the cluster file"};
   if (!up) return up.error();
   up->by = "chain-exact";
   up->is_best = false;
-  up->stats.note = "one node would have too many segments at once: the best of the routes that come home when all is done";
+  up->stats.note =
+      "one node would have too many segments at once: the best of the routes that return to the source after the last block";
   return up;
 }
 

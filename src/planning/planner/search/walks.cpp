@@ -47,13 +47,12 @@ std::string what_to_drop(const Question& question) {
 }
 
 Error too_many(const Question& question) {
-  return Error{
-      ErrorCode::kUnsupported,
-      fmt::format("[plan] the exact answer takes more combinations than this program looks at: drop {}", what_to_drop(question))};
+  return Error{ErrorCode::kUnsupported,
+               fmt::format("[plan] an exact search needs too many combinations: drop {}", what_to_drop(question))};
 }
 
 constexpr const char* kNoReturn =
-    "among the routes that visit no device twice before the result goes home: all routes are too many";
+    "among the routes that visit no device twice before the result returns: there are too many routes to search all";
 
 void narrow(const WalkProblem& problem, LabelQuestion& labels) {
   const std::size_t width = problem.devices + problem.ways + 2;
@@ -73,7 +72,8 @@ Result<FoundWalks> search_narrowed(const WalkProblem& problem, const LabelQuesti
 }
 
 constexpr const char* kSomeReturn =
-    "among the first routes found that visit a device twice: no other route keeps the limits, and all of these are too many";
+    "among the first routes found that visit a device twice: no other route meets the limits, and there are too many to search "
+    "all";
 
 // Where every walk within the limits visits a device twice, and all of those are too many to compare. Decisions "is there one
 // within these limits?" need fewer labels: they halve what lies between the best that is known and what cannot be, for each
@@ -361,7 +361,7 @@ Status check_judged(const Question& question, const WalkProblem& problem, const 
     if (!limit) continue;
     const double loose = objective == Objective::kAccuracy ? *limit - kSameValue : *limit * (1 + kSameValue);
     if (!keeps(objective, judged.limited(objective), loose))
-      return Error{ErrorCode::kInternal, fmt::format("[plan] defect: an answer breaks the limit on {}", to_string(objective))};
+      return Error{ErrorCode::kInternal, fmt::format("[plan] defect: a plan breaks the limit on {}", to_string(objective))};
   }
   return {};
 }

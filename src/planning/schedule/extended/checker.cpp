@@ -46,7 +46,7 @@ Result<ExtendedReport> check_extended(const Instance& instance, const ExtendedSc
       return broken(fmt::format("task {} runs {} layers on the edge, its model has {}", j, grant.layers, layers.size()));
     if (!std::isfinite(grant.mbit_s_per_mb) || !std::isfinite(grant.gflop_s_per_mb) || grant.mbit_s_per_mb < 0 ||
         grant.gflop_s_per_mb < 0)
-      return broken(fmt::format("task {} has a slice that is no amount", j));
+      return broken(fmt::format("task {} has an invalid slice", j));
     double data = 0;
     for (const Touch& touch : instance.touches_of(task)) data += touch.data_mb_s;
     if (task.raw_stays && grant.layers == 0)

@@ -43,7 +43,8 @@ Result<Instance> instance_from_profiles(std::span<const Profile> profiles, const
   for (const Profile& profile : profiles) {
     if (profile.host != profiles.front().host || profile.threads != profiles.front().threads)
       return invalid(
-          fmt::format("the profile of '{}' is of another host than the first: milliseconds do not compare", profile.model_name));
+          fmt::format("the profile of '{}' was measured on a different host than the first: their times are not comparable",
+                      profile.model_name));
     TIDELINE_TRY(TaskModel model, model_of(profile));
     instance.models.push_back(std::move(model));
   }

@@ -14,7 +14,7 @@ constexpr bool kEvicts = true;
 constexpr bool kNot = false;
 
 constexpr std::array<OnlinePolicyEntry, 15> kPolicies{{
-    {"li2018-online", "the paper's rule exactly as printed (turns everything away)", kHistory, kNot, make_li2018_online},
+    {"li2018-online", "the paper's rule exactly as printed (rejects every task)", kHistory, kNot, make_li2018_online},
     {"li2018-theta", "the printed threshold on the remaining fraction, against the task's own demand", kHistory, kNot,
      make_li2018_theta},
     {"zcl", "the threshold it seems to mean, on every server and both resources", kHistory, kNot, make_zcl},
@@ -22,13 +22,14 @@ constexpr std::array<OnlinePolicyEntry, 15> kPolicies{{
     {"fifo:relevant", "evicts the oldest on the full servers", kNot, kEvicts, make_fifo_relevant},
     {"lbf", "evicts the task with the largest bandwidth until the newcomer fits (same as lbf:until)", kNot, kEvicts,
      make_lbf_until},
-    {"lbf:nw", "as lbf, but turns the newcomer away when it is the largest", kNot, kEvicts, make_lbf_nw},
+    {"lbf:nw", "as lbf, but rejects the new task when it is the largest", kNot, kEvicts, make_lbf_nw},
     {"lbf:relevant", "evicts the largest on the full servers", kNot, kEvicts, make_lbf_relevant},
     {"first-fit", "takes whatever fits with the paper's k or the nearest other", kNot, kNot, make_first_fit},
     {"balanced-online", "takes whatever fits with the k that fills the fullest server least", kNot, kNot, make_balanced},
     {"price-history", "admits what costs at most 1 at prices learned from the history", kHistory, kNot, make_price_history},
-    {"price-relearn", "as price-history, learned again ten times on the way for what is left", kNot, kNot, make_price_relearn},
-    {"price-swap", "takes what fits, else trades places one for one with a dearer task", kNot, kEvicts, make_price_swap},
+    {"price-relearn", "as price-history, with prices relearned ten times for the remaining capacity", kNot, kNot,
+     make_price_relearn},
+    {"price-swap", "takes what fits, else swaps the new task for a more expensive one", kNot, kEvicts, make_price_swap},
     {"price-recut", "as price-swap, after trying to change the k of one deployed task", kNot, kEvicts, make_price_recut},
     {"auto", "simulates the others on the history and takes the best; price-recut when there is none", kNot, kEvicts, make_auto},
 }};

@@ -23,7 +23,7 @@ Status check_grant(const Instance& instance, std::size_t j, const Grant& grant) 
   const double output = grant.layers == 0 ? 1 : layers[grant.layers - 1].ratio;
   if (!std::isfinite(grant.mbit_s_per_mb) || !std::isfinite(grant.gflop_s_per_mb) || grant.mbit_s_per_mb < 0 ||
       grant.gflop_s_per_mb < 0 || (work > 0 && grant.gflop_s_per_mb == 0) || (output > 0 && grant.mbit_s_per_mb == 0))
-    return broken_condition(fmt::format("task {} has a slice that is no amount", j));
+    return broken_condition(fmt::format("task {} has an invalid slice", j));
   return {};
 }
 

@@ -123,13 +123,14 @@ Result<Solution> solve_aaiot(const Problem& problem, const SolveContext& context
     return Error{ErrorCode::kUnsupported,
                  "[plan] aaiot goes along a chain of nodes, and this cluster is a graph: use --planner route"};
   if (!problem.home_ms.empty())
-    return Error{ErrorCode::kUnsupported, "[plan] aaiot brings the answer home, and it is wanted elsewhere: use --planner route"};
-  std::string note = "segments whose corrected time would be negative: aaiot handed over to chain-exact";
+    return Error{ErrorCode::kUnsupported,
+                 "[plan] aaiot returns the result to the source, but its destination is elsewhere: use --planner route"};
+  std::string note = "segments whose corrected time would be negative: aaiot fell back to chain-exact";
   if (is_additive(problem)) {
     Solution solution{.stats = {.considered = 2 * (problem.blocks + 1) * problem.places.size()}};
     solution.places = problem.start.empty() ? Programme<false>(problem).solve() : Programme<true>(problem).solve();
     if (fits_memory(problem, solution.places)) return solution;
-    note = "memory limits bind: aaiot handed over to chain-exact";
+    note = "memory limits bind: aaiot fell back to chain-exact";
   }
   TIDELINE_TRY(Solution solution, solve_chain_exact(problem, context));
   solution.by = "chain-exact";
