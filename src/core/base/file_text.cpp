@@ -20,7 +20,7 @@ struct Content {
 
 constexpr std::string_view kZip = "PK\x03\x04";
 constexpr std::string_view kUnpack = "a compressed file: unpack it first";
-constexpr std::string_view kPicture = "a picture";
+constexpr std::string_view kPicture = "an image";
 
 constexpr std::array<Content, 24> kContents{
     {{0, "version https://git-lfs.github.com/spec/", "a Git LFS pointer: run `git lfs pull`"},

@@ -97,7 +97,7 @@ Result<HeadShape> maps_shape(const OutputStep& step, std::span<const TensorSpec>
     const auto map = map_shape(step, in[t], anchors);
     if (!map || (map->fields != kUnknownDim && heads.classes != kUnknownDim && heads.classes != map->fields - kRowHead))
       return refused(step, in,
-                     step.is_nhwc ? fmt::format("maps [pictures, height, width, {} x (5 + classes)]", anchors)
+                     step.is_nhwc ? fmt::format("maps [images, height, width, {} x (5 + classes)]", anchors)
                                   : fmt::format("maps [images, {0} x (5 + classes), height, width] or [images, {0}, height, "
                                                 "width, 5 + classes] (`layout: nhwc` where height and width come first)",
                                                 anchors));
