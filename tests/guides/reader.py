@@ -1,0 +1,182 @@
+"""Follows a page of the manual as a reader would.
+
+A code block whose first line is `# NAME.yaml` is saved as that file. Each command of an `sh` block is run by bash and
+must succeed. After a command that ends with `&`, the reader waits until it is ready. Other blocks are illustrations.
+
+Only these things differ from the page:
+- 192.0.2.N becomes a loopback address of this process, with the same port; the camera's becomes that of rtsp_camera.py.
+- `yolo export` and photo.jpg are the reader's own model and photo: reader_files.py provides them.
+- `make` is skipped, because this test is part of `make test`. build/release/bin leads to the programs under test.
+"""
+import contextlib
+import dataclasses
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import time
+
+import reader_files
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+PROGRAMS = pathlib.Path(os.environ["TIDELINE_BINARY"]).resolve().parent
+CAMERA = "192.0.2.31:554"
+# For anything that must happen eventually; no measure of speed.
+TIMEOUT_S = 120
+
+
+@dataclasses.dataclass
+class Command:
+    text: str
+    process: subprocess.Popen
+    stdout: pathlib.Path
+    stderr: pathlib.Path
+
+    def lines(self):
+        """Complete lines only: the program may still be writing."""
+        return self.stdout.read_text().split("\n")[:-1]
+
+    def __str__(self):
+        return f"$ {self.text}\n{self.stdout.read_text()[-2000:]}{self.stderr.read_text()[-2000:]}"
+
+
+def code_blocks(page):
+    return re.findall(r"^```(\w*)\n(.*?)^```$", (ROOT / page).read_text(), re.M | re.S)
+
+
+def accepts_connections(host, port):
+    with socket.socket() as probe:
+        return probe.connect_ex((host, int(port))) == 0
+
+
+class Reader(contextlib.ExitStack):
+    """Leaving it ends every process that it started."""
+
+    def __init__(self, folder):
+        super().__init__()
+        self.folder, self.logs = folder / "work", folder / "logs"
+        self.folder.mkdir()
+        self.logs.mkdir()
+        self.environment = {**os.environ, "no_proxy": "*"}
+        self.commands, self.background = [], []
+        self.camera = self.broker = self.coordinator = None
+        # No other process uses this network at the same time, unless their ids differ by a multiple of 32,512.
+        self.network = f"127.{1 + os.getpid() // 256 % 127}.{os.getpid() % 256}."
+        reader_files.write_photo(self.folder / "photo.jpg")
+
+    def enter_checkout(self):
+        shutil.copytree(ROOT / "examples", self.folder / "examples")
+        (self.folder / "build/release").mkdir(parents=True)
+        (self.folder / "build/release/bin").symlink_to(PROGRAMS)
+
+    def install(self):
+        self.environment["PATH"] = f"{PROGRAMS}:{self.environment['PATH']}:/usr/sbin"
+
+    def start_camera(self, user, password):
+        """It shows the photo."""
+        size = "x".join(map(str, reader_files.PHOTO_SIZE))
+        camera = self.start(f"'{ROOT}/tests/cameras/rtsp_camera.py' --image photo.jpg --still --size {size} --fps 5 "
+                            f"--key-frames 5 --user '{user}' --password '{password}'")
+        self.camera = self.wait_for("the camera's address", camera.lines)[0].split("/")[2]
+
+    def start_broker(self, address):
+        host = self.localise(address)
+        settings = self.logs / "mosquitto.conf"
+        settings.write_text(f"listener 1883 {host}\nallow_anonymous true\nlog_dest stderr\nlog_type error\nlog_type subscribe\n")
+        self.broker = self.start(f"mosquitto -c '{settings}'")
+        self.wait_for("the broker", lambda: accepts_connections(host, 1883))
+
+    def localise(self, text):
+        return (text.replace(CAMERA, self.camera) if self.camera else text).replace("192.0.2.", self.network)
+
+    def follow(self, page, after=lambda command: None):
+        """Calls `after` with each command, once that has finished or is ready."""
+        for language, body in code_blocks(page):
+            if name := re.match(r"# ([\w-]+\.yaml)\n", body):
+                (self.folder / name[1]).write_text(self.localise(body))
+            elif language == "sh":
+                for line in self.localise(body).replace("\\\n", "").splitlines():
+                    if command := self.type(line):
+                        after(command)
+
+    def type(self, line):
+        if line.startswith("make "):
+            return None
+        if line.startswith("yolo export "):
+            reader_files.write_detector(self.folder / re.search(r"model=(\w+)\.pt", line).expand(r"\1.onnx"))
+            return None
+        if line.startswith("export "):
+            variables = self.run(f"{line}\nenv -0").stdout.read_text()
+            self.environment = dict(variable.split("=", 1) for variable in variables.split("\0") if variable)
+            return None
+        if line.endswith(" &"):
+            return self.start_and_wait(line.removesuffix(" &"))
+        if line.startswith("tideline fleet down "):
+            self.background.remove(self.coordinator)
+            command = self.run(line)
+            self.finish(self.coordinator)
+            return command
+        return self.run(line)
+
+    def start_and_wait(self, line):
+        command = self.start(line)
+        if node := re.match(r"tideline node .*--listen ([\d.]+):(\d+)", line):
+            self.wait_for(line, lambda: accepts_connections(node[1], node[2]))
+        elif fleet := re.match(r"tideline fleet up (\S+)", line):
+            self.coordinator = command
+            self.wait_for(line, command.lines)
+            self.wait_for("running tasks", lambda: all(task["state"] == "running" for task in self.status(fleet[1])["tasks"]))
+        elif topic := re.match(r"mosquitto_sub .*-t (\S+)", line):
+            self.wait_for(line, lambda: f" {topic[1]}\n" in self.broker.stderr.read_text())
+        else:
+            raise AssertionError(f"no rule says when this command is ready: {line}")
+        return command
+
+    def status(self, fleet):
+        return json.loads(self.run(f"tideline fleet status {fleet} -o json").stdout.read_text())
+
+    def spawn(self, text):
+        stdout, stderr = (self.logs / f"{len(self.commands)}.{stream}" for stream in ("out", "err"))
+        with stdout.open("w") as out, stderr.open("w") as err:
+            # bash replaces itself with a simple command, which therefore dies with the test.
+            process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "bash", "-e", "-o", "pipefail", "-c", text],
+                                       cwd=self.folder, env=self.environment, stdin=subprocess.DEVNULL, stdout=out, stderr=err,
+                                       start_new_session=True)
+        self.callback(self.end, process)
+        self.commands.append(Command(text, process, stdout, stderr))
+        return self.commands[-1]
+
+    def start(self, text):
+        self.background.append(self.spawn(text))
+        return self.background[-1]
+
+    def run(self, text):
+        return self.finish(self.spawn(text))
+
+    def finish(self, command):
+        self.wait_for(f"the end of {command.text}", lambda: command.process.poll() is not None)
+        if command.process.returncode != 0:
+            raise AssertionError(f"exit code {command.process.returncode}: {command}")
+        return command
+
+    def wait_for(self, what, condition):
+        """Returns the condition's first true value."""
+        deadline = time.monotonic() + TIMEOUT_S
+        while not (value := condition()):
+            for command in self.background:
+                if command.process.poll() is not None:
+                    raise AssertionError(f"exited with code {command.process.returncode}: {command}")
+            if time.monotonic() > deadline:
+                raise AssertionError("\n".join(map(str, [f"timeout: {what}", *self.background, self.commands[-1]])))
+            time.sleep(0.05)
+        return value
+
+    @staticmethod
+    def end(process):
+        if process.poll() is None:
+            os.killpg(process.pid, signal.SIGKILL)
+            process.wait()
