@@ -82,7 +82,7 @@ if(TARGET tideline-camera)
 endif()
 install(DIRECTORY "${tideline_public_include}/tideline" DESTINATION include)
 include(CMakePackageConfigHelpers)
-write_basic_package_version_file("${PROJECT_BINARY_DIR}/tidelineConfigVersion.cmake" COMPATIBILITY SameMinorVersion)
+write_basic_package_version_file("${PROJECT_BINARY_DIR}/tidelineConfigVersion.cmake" COMPATIBILITY AnyNewerVersion)
 install(FILES cmake/tidelineConfig.cmake "${PROJECT_BINARY_DIR}/tidelineConfigVersion.cmake" DESTINATION lib/cmake/tideline)
 # The pages that help and errors name, and those that these lead to, in folders as here.
 install(FILES README.md LICENSE ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md DESTINATION share/doc/tideline)
