@@ -2,7 +2,7 @@
 #   make demo    a real model on a real photograph, split over three nodes of this machine
 #   make test    builds and runs every test
 #   make soak    the chaos test for SOAK_ROUNDS (300) rounds, with a random seed or SEED
-#   make bench   prints the benchmark tables of docs/performance.md
+#   make bench   runs the benchmarks and prints a report; docs/performance.md summarises it
 #   make fuzz    every fuzz target for FUZZ_SECONDS (60) each
 #   make dev     debug build with sanitizers, and its unit tests
 #   make lint    clang-tidy, ruff, mypy and tsc over all new files; make test lints those changed since the last release
