@@ -1,4 +1,4 @@
-# A camera that reaches a server through either of two gateways, or by its own slow line. Which way to go is part of the plan.
+# A camera that reaches a server through either of two gateways or over a slow direct link. The planner chooses the route.
 version: 2
 nodes:
   - {name: camera, tier: device, address: 127.0.0.1:7411, threads: 1, slowdown: 8}

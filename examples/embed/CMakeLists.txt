@@ -1,6 +1,6 @@
-# Programs of their own: one runs a model over a cluster, one asks for a plan. Against an installed folder:
+# Two programs that use the library: one runs a model on a cluster, one computes a plan. Build against an installation:
 #   cmake -S examples/embed -B build/embed -DCMAKE_PREFIX_PATH=/opt/tideline
-# or with the sources as a part of it:
+# or against the source tree:
 #   cmake -S examples/embed -B build/embed -DTIDELINE_SOURCES=../..
 cmake_minimum_required(VERSION 3.25)
 project(embed LANGUAGES CXX)

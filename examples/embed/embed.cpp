@@ -1,4 +1,4 @@
-// Runs a model over a cluster whose nodes are up and prints how long it took:
+// Runs a model on a running cluster and prints the latency:
 //   tideline local up cluster.yaml --out up.yaml &
 //   embed model.onnx up.yaml 3,6
 #include <tideline/tideline.h>
@@ -8,7 +8,7 @@
 
 tideline::Status run(const std::string& model, const std::string& cluster, const std::string& cuts) {
   tideline::DeploymentOptions options{.model = model, .cluster = cluster};
-  std::istringstream text(cuts);  // none: the best plan, measured now
+  std::istringstream text(cuts);  // empty: profile the model and use the best plan
   for (std::string block; std::getline(text, block, ',');) options.cuts.push_back(std::stoul(block));
   TIDELINE_TRY(const tideline::Deployment deployment, tideline::Deployment::open(options, {}));
   for (const auto& part : deployment.placed())

@@ -1,6 +1,6 @@
-// Asks where the operations of a table should run so that a request takes the least energy, and says what else there is:
+// Finds the lowest-energy placement for a cost table within a deadline, and prints the alternatives:
 //   plan examples/tables/site.json 200ms
-// A model on a cluster is asked about in the same way: .cluster and .model, or .profiles, in place of .table.
+// To plan a model, set .cluster and .model (or .profiles) instead of .table.
 #include <tideline/tideline.h>
 
 #include <cstdio>

@@ -1,6 +1,8 @@
-# Forty tasks on the site beside. In this folder, once:
-#   for m in lenet5 squeezenet mobilenet-v2; do tideline zoo $m -o $m.onnx; tideline profile $m.onnx --codecs none --out $m.profile.json; done
-# then
+# Forty tasks on site.yaml. In this folder, create the models and profiles once:
+#   for m in lenet5 squeezenet mobilenet-v2; do
+#     tideline zoo $m -o $m.onnx; tideline profile $m.onnx --codecs none --out $m.profile.json
+#   done
+# Then:
 #   tideline fleet plan gateways.yaml
 #   tideline local fleet gateways.yaml --duration 60s --verify
 version: 1

@@ -1,5 +1,5 @@
-# A small machine near the cameras, and a stronger one. Write your own addresses; `tideline status home-site.yaml --links` says
-# whether both answer, and what the link between them does.
+# A small gateway near the cameras and a faster server. Enter your own addresses, then check both nodes and measure the link:
+#   tideline status home-site.yaml --links
 version: 2
 nodes:
   - {name: gateway, tier: edge, address: 127.0.0.1:7411}

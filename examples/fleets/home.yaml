@@ -1,4 +1,4 @@
-# Six cameras at home that tell what they see: docs/start/first-camera.md has it step by step.
+# Object detection and events for six home cameras. See docs/start/first-camera.md.
 #   CAMERA_PASSWORD=.. tideline fleet up home.yaml
 version: 1
 cluster: home-site.yaml

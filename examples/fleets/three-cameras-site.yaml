@@ -1,4 +1,4 @@
-# Three cameras at one gateway on WiFi, and a server behind the 9 Mbit/s that three videos of 3 Mbit/s take.
+# Three cameras on one gateway's WiFi. The 9 Mbit/s uplink to the server equals three video streams of 3 Mbit/s.
 version: 2
 nodes:
   - {name: cam1, tier: device, address: 127.0.0.1:7541}

@@ -1,8 +1,8 @@
-# The example of Li, Ota and Dong (2018): three 720p cameras behind one gateway, and AlexNet says whether it sees a cat or a dog.
-# Every camera sends a key frame each second, and one of them every frame (24/s) as well; docs/papers/li2018-live.md has the bytes
-# beside the paper's. What was measured is here, so this plans as it is:
+# The example of Li, Ota and Dong (2018): AlexNet tells cats from dogs for three 720p cameras behind one gateway. Each camera
+# sends one key frame per second, and one also sends all 24 frames. docs/papers/li2018-live.md compares the traffic with the paper.
+# The profile is included, so planning needs no setup:
 #   tideline fleet plan three-cameras.yaml
-# To run it, in this folder, with a JPEG of 1280 x 720 of yours:
+# To run it, put a 1280 x 720 frame.jpg in this folder:
 #   tideline zoo alexnet -o alexnet.onnx
 #   tideline profile alexnet.onnx --config ../models/imagenet.yaml --input frame.jpg --codecs none --out alexnet.profile.json
 #   tideline local fleet three-cameras.yaml --duration 60s

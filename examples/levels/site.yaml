@@ -1,4 +1,4 @@
-# Four cameras like this one, two gateways and a server: where the levels of decentralisation learn and answer.
+# The cluster for comparing levels of decentralisation: four cameras like this one, two gateways and a server.
 version: 2
 nodes:
   - {name: camera, tier: device, address: 127.0.0.1:7411, slowdown: 20, power: {compute: 3W, transmit: 1.5W, receive: 1.2W, idle: 0.5W}}

@@ -1,5 +1,5 @@
-# B-AlexNet of `tideline zoo branchy-alexnet` sees 32x32 colour pictures and has two early outputs. The zoo's weights are random,
-# so these accuracies are an example (BranchyNet's table has 0.7838 for its AlexNet on CIFAR-10): give those of your own model.
+# B-AlexNet (tideline zoo branchy-alexnet): 32x32 colour images, two early exits. Zoo weights are random, so replace these example
+# accuracies with your model's. BranchyNet reports 0.7838 for its AlexNet on CIFAR-10.
 version: 1
 input:
   encoding: image

@@ -1,6 +1,6 @@
-# B-LeNet of `tideline zoo branchy-lenet` sees 28x28 grey pictures and has one early output. The zoo's weights are random, so these
-# accuracies are an example (BranchyNet's table has 0.9925 for it on MNIST): `tideline evaluate` says those of your own model. Mean
-# and deviation are Fashion-MNIST's, as in examples/train/branchynet.yaml.
+# B-LeNet (tideline zoo branchy-lenet): 28x28 greyscale images, one early exit. Zoo weights are random, so replace these example
+# accuracies with those from `tideline evaluate`. BranchyNet reports 0.9925 on MNIST. Mean and std are Fashion-MNIST's, as in
+# examples/train/branchynet.yaml.
 version: 1
 input:
   encoding: image

@@ -1,5 +1,5 @@
-# PP-OCR orientation of a line of text (ch_ppocr_mobile_v2.0_cls_infer.onnx) with its answer: whether the line stands upside down,
-# and how sure that is. The network ends with a softmax of its own.
+# PP-OCR text-line orientation (ch_ppocr_mobile_v2.0_cls_infer.onnx) with postprocessing: upright or upside down, and the
+# confidence. The model already ends with a softmax.
 version: 1
 input:
   tensor: x

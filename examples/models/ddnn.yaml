@@ -1,4 +1,4 @@
-# How a picture becomes what one camera of `tideline zoo ddnn` reads, and how sure an exit must be to answer (docs/guides/multi-view.md).
+# Per-camera preprocessing and exit thresholds for `tideline zoo ddnn` (docs/guides/multi-view.md).
 version: 1
 input:
   size: [16, 16]

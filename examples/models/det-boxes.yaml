@@ -1,5 +1,5 @@
-# PP-OCR text detection (ch_PP-OCRv4_det_infer.onnx) with its answer: boxes around lines of text instead of a map of 1.23 MB. The
-# picture keeps its proportions; sides are multiples of 32, as the network needs them. Numbers are PaddleOCR's defaults.
+# PP-OCR text detection (ch_PP-OCRv4_det_infer.onnx) with postprocessing: text boxes instead of a 1.23 MB probability map. The
+# image keeps its aspect ratio, with sides rounded to multiples of 32. The settings are PaddleOCR's defaults.
 version: 1
 input:
   tensor: x

@@ -1,5 +1,5 @@
-# PP-OCR text detection (ch_PP-OCRv4_det_infer.onnx) on a photographed page: lines that stand close together. As det-boxes.yaml,
-# but the picture keeps its size up to multiples of 32, and a pixel counts as text from 0.5 on, so that lines do not run together.
+# PP-OCR text detection (ch_PP-OCRv4_det_infer.onnx) for photographed pages with closely spaced lines. Unlike det-boxes.yaml, it
+# keeps the image size (rounded to multiples of 32) and uses a pixel threshold of 0.5, so that lines do not merge.
 version: 1
 input:
   tensor: x

@@ -1,5 +1,5 @@
-# PP-OCR text detection (ch_PP-OCRv4_det_infer.onnx). PaddleOCR reads pictures as blue, green, red and normalises them in that
-# order. Width and height may be any multiples of 32.
+# PP-OCR text detection (ch_PP-OCRv4_det_infer.onnx). PaddleOCR reads and normalises images in BGR order. Width and height may be
+# any multiples of 32.
 version: 1
 input:
   tensor: x

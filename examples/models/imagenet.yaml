@@ -1,5 +1,4 @@
-# The usual preparation for ImageNet classifiers, as torchvision trains all of its own. Networks of `tideline zoo` have files of their
-# own, with what the networks were published with.
+# Standard ImageNet preprocessing, as used by torchvision. Each model of `tideline zoo` has its own file with its published values.
 version: 1
 input:
   encoding: jpeg

@@ -1,5 +1,5 @@
-# LeNet-5 (tideline zoo lenet5): one grey channel of 32x32. The paper (LeCun and others, 1998, section II.B) gives paper -0.1 and ink
-# 1.175, so that the mean is about 0 and the variance about 1. These are for MNIST's pictures, whose ink is white.
+# LeNet-5 (tideline zoo lenet5): 32x32 greyscale. LeCun et al. (1998, section II.B) map the background to -0.1 and the ink to
+# 1.175, for a mean of about 0 and a variance of about 1. These values are for MNIST, where ink is white.
 version: 1
 input:
   encoding: image

@@ -1,4 +1,4 @@
-# MobileNet v1 (tideline zoo mobilenet-v1) as its authors released it for TensorFlow: numbers in -1..1.
+# MobileNet v1 (tideline zoo mobilenet-v1) as its authors released it for TensorFlow: values in -1..1.
 version: 1
 input:
   encoding: jpeg

@@ -1,4 +1,4 @@
-# MobileNet v2 (tideline zoo mobilenet-v2) as its authors released it for TensorFlow: numbers in -1..1.
+# MobileNet v2 (tideline zoo mobilenet-v2) as its authors released it for TensorFlow: values in -1..1.
 version: 1
 input:
   encoding: jpeg

@@ -1,4 +1,4 @@
-# ResNet-50 v1.5 (tideline zoo resnet50) as torchvision and NVIDIA release it: ImageNet's mean and deviation of each channel.
+# ResNet-50 v1.5 (tideline zoo resnet50) as torchvision and NVIDIA release it: ImageNet's per-channel mean and std.
 version: 1
 input:
   encoding: jpeg

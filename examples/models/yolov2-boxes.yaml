@@ -1,5 +1,5 @@
-# YOLOv2 (tideline zoo yolov2) with its answer: boxes of COCO's classes instead of 2.45 MB of raw numbers. Anchors are those of the
-# authors' yolov2.cfg, in pixels (32 times their cells).
+# YOLOv2 (tideline zoo yolov2) with postprocessing: COCO boxes instead of a 2.45 MB tensor. The anchors are those of the authors'
+# yolov2.cfg, converted to pixels (32 per cell).
 version: 1
 input:
   size: [608, 608]

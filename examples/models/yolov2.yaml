@@ -1,4 +1,4 @@
-# YOLOv2 (tideline zoo yolov2) as Darknet feeds it: the whole picture in 608x608, grey around it, numbers in 0..1.
+# YOLOv2 (tideline zoo yolov2) with Darknet's preprocessing: letterboxed to 608x608 with grey padding, values in 0..1.
 version: 1
 input:
   encoding: jpeg

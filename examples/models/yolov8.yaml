@@ -1,5 +1,5 @@
-# YOLOv8, v9, v11 and v12 as Ultralytics exports them (`yolo export model=yolov8n.pt format=onnx`), trained on COCO: boxes in the
-# picture's own pixels, with their names.
+# YOLOv8, v9, v11 and v12 trained on COCO, as exported by Ultralytics (`yolo export model=yolov8n.pt format=onnx`). The result is
+# labelled boxes in image coordinates.
 version: 1
 input:
   size: [640, 640]

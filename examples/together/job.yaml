@@ -1,5 +1,5 @@
-# A loss for every camera alone, for the exits `local` and `edge`, and for `cloud`, all of weight 1. In training each camera is left
-# out of a quarter of the samples: the network itself does that (docs/guides/multi-view.md).
+# Trains each camera's own output, the exits `local` and `edge`, and `cloud` jointly, all with weight 1. During training the model
+# drops each camera from a quarter of the samples (docs/guides/multi-view.md).
 #   examples/together/views build/third_party/fashion-mnist examples/together/data
 #   tideline zoo ddnn -o examples/together/ddnn.onnx
 #   tideline train examples/together/job.yaml --out trained

@@ -1,5 +1,6 @@
-# BranchyNet's joint loss on Fashion-MNIST: tools/setup train fetches the data, `tideline zoo branchy-lenet -o
-# examples/train/branchy-lenet.onnx` writes the network. docs/papers/branchynet.md has what comes out.
+# BranchyNet's joint loss on Fashion-MNIST; docs/papers/branchynet.md has the results. Get the data and the model first:
+#   tools/setup train
+#   tideline zoo branchy-lenet -o examples/train/branchy-lenet.onnx
 version: 1
 model: branchy-lenet.onnx
 output: prob

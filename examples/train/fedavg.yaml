@@ -1,5 +1,6 @@
-# Federated averaging on Fashion-MNIST: tools/setup train fetches the data, `tideline zoo lenet5 -o examples/train/lenet5.onnx` writes
-# the network. docs/formats/job.md has every key.
+# Federated averaging on Fashion-MNIST; docs/formats/job.md lists the keys. Get the data and the model first:
+#   tools/setup train
+#   tideline zoo lenet5 -o examples/train/lenet5.onnx
 version: 1
 model: lenet5.onnx
 loss: cross-entropy
