@@ -96,7 +96,7 @@ SimulatedDifference difference_of(const fleet::FleetPlan& plan, const fleet::Fle
   return difference;
 }
 
-FleetJson frames_json(const std::optional<fleet::FrameCounts>& frames) {
+FleetJson frames_json(const std::optional<FrameCounts>& frames) {
   if (!frames) return nullptr;
   return {{"read", frames->read},
           {"bad", frames->bad},

@@ -1,45 +1,45 @@
 #include "control/api/deployment.h"
 
 #include <algorithm>
-#include <map>
-#include <mutex>
 #include <utility>
 
 #include "core/base/limits.h"
 #include "models/load/inputs.h"
 #include "models/load/load.h"
 #include "models/load/unsplit.h"
-#include "net/client/client.h"
 #include "net/transport/transport.h"
 #include "planning/choose/choose.h"
 #include "planning/choose/read_inputs.h"
-#include "runtime/gating/gated_requests.h"
-#include "runtime/pipeline/stream.h"
+#include "runtime/deploy/model_executor.h"
+#include "runtime/pipeline/pipeline.h"
 
 namespace tideline {
+namespace {
+
+// run() returns outputs. A node that keeps them is asked for them; `nowhere`, and gates, leave nothing to fetch.
+bool can_follow_result_to(std::string_view place, const LoadedModel& loaded) {
+  return place == ResultTo::kSource.place || (place != ResultTo::kNowhere.place && loaded.gates.empty());
+}
+
+}  // namespace
+
 struct Deployment::State {
   LoadedModel loaded;
-  Cluster cluster;
   PlanAnswer chosen;
-  std::vector<Placed> placed;
+  std::vector<std::string> notes;
+  std::vector<Placed> placed = {};
   Nanos timeout{0};
-  // In this order: the client ends before its transport.
-  std::unique_ptr<Transport> transport;
-  std::unique_ptr<ClusterClient> client;
-  std::unique_ptr<GatedRequests> gates;
+  // In this order: the model ends before its transport.
+  std::unique_ptr<Transport> transport = make_tcp_transport({});
+  std::shared_ptr<ModelExecutor> model = nullptr;
 
-  Result<Answer> ask(const std::vector<Tensor>& inputs, const CancelToken& cancel) const {
-    const SteadyTime start = std::chrono::steady_clock::now();
-    const auto send = [&] { return client->run(views_of(inputs), {.timeout = timeout, .cancel = cancel}); };
-    TIDELINE_TRY(GatedRequests::Passed passed, gates->pass(inputs, send, cancel));
-    const Millis latency = passed.is_from_here ? Millis(std::chrono::steady_clock::now() - start) : passed.answer.latency;
-    const ResultOrigin& origin = passed.answer.origin;
-    return Answer{.outputs = std::move(passed.answer.outputs),
-                  .latency = latency,
-                  .left_by = passed.gate ? name_of(loaded.gates[*passed.gate]) : "",
-                  .exit = origin.exit,
-                  .is_repeated = origin.is_repeated,
-                  .age = origin.age};
+  Answer answer_of(InferResponse response) const {
+    return {.outputs = std::move(response.outputs),
+            .latency = response.latency,
+            .left_by = response.gate ? name_of(loaded.gates[*response.gate]) : "",
+            .exit = response.origin.exit,
+            .is_repeated = response.origin.is_repeated,
+            .age = response.origin.age};
   }
 };
 
@@ -56,26 +56,25 @@ Result<Deployment> Deployment::open(const DeploymentOptions& options, const Cont
   arguments.profile_seconds = options.profile_seconds;
   TIDELINE_TRY(Cluster cluster, read_cluster(options.cluster));
   TIDELINE_TRY(LoadedModel loaded, load_model(arguments.model, control));
-  TIDELINE_TRY(PlanAnswer chosen,
-               choose_plan({.plan = options.plan, .cuts = options.cuts, .codecs = options.codecs, .result_to = "source"},
-                           arguments, &loaded, cluster, control));
-  auto state =
-      std::unique_ptr<State>(new State{std::move(loaded), std::move(cluster), std::move(chosen), {}, Nanos(0), {}, {}, {}});
+  std::vector<std::string> notes;
+  const auto choose = [&](const std::string& overridden) {
+    if (!overridden.empty())
+      notes.push_back("`result_to: " + overridden + "` is not used: run() returns the results, at the source");
+    return choose_plan(
+        {.plan = options.plan, .cuts = options.cuts, .codecs = options.codecs, .result_to = overridden.empty() ? "" : "source"},
+        arguments, &loaded, cluster, control);
+  };
+  TIDELINE_TRY(PlanAnswer chosen, choose(can_follow_result_to(cluster.result_to, loaded) ? "" : cluster.result_to));
+  if (const std::string place = chosen.plan.result_to.place; !can_follow_result_to(place, loaded)) {
+    TIDELINE_TRY(chosen, choose(place));
+  }
+  auto state = std::unique_ptr<State>(new State{std::move(loaded), std::move(chosen), std::move(notes)});
   state->timeout = std::chrono::duration_cast<Nanos>(std::min<Millis>(options.timeout, limits::kRequestDeadlineMax));
   for (const PlanSegment& segment : state->chosen.plan.segments)
     state->placed.push_back({segment.node, segment.first_block, segment.last_block});
-  state->transport = make_tcp_transport({});
-  state->client = std::make_unique<ClusterClient>(*state->transport, state->cluster, state->timeout);
-  TIDELINE_TRY(state->gates, GatedRequests::make(state->loaded));
-  TIDELINE_CHECK_OK(state->gates->follow(state->chosen.plan, state->cluster, state->gates->exits(), state->gates->caches()));
-  TIDELINE_TRY(
-      [[maybe_unused]] const DeployReport report,
-      state->client->deploy(
-          state->loaded.model, state->loaded.chain, state->chosen.plan, control.cancel,
-          [&](const std::string& node, Bytes done, Bytes total) {
-            control.report({"Pushing segments", static_cast<std::size_t>(100 * done / std::max<Bytes>(1, total)), 100, node});
-          },
-          {}, state->gates->exits(), state->gates->caches()));
+  TIDELINE_TRY(state->model, ModelExecutor::make(state->loaded, cluster, *state->transport,
+                                                 {.connect_timeout = state->timeout, .fetches = true}));
+  TIDELINE_TRY([[maybe_unused]] const DeployReport report, state->model->deploy(state->chosen.plan, {}, control));
   return Deployment(std::move(state));
 }
 
@@ -86,6 +85,8 @@ std::optional<Millis> Deployment::predicted() const {
   return state_->chosen.estimate.latency;
 }
 
+const std::vector<std::string>& Deployment::notes() const { return state_->notes; }
+
 const std::vector<Tensor>& Deployment::sample() const { return state_->loaded.sample; }
 
 std::vector<Tensor> Deployment::copy_of_sample() const { return copies_of(state_->loaded.sample); }
@@ -93,7 +94,11 @@ std::vector<Tensor> Deployment::copy_of_sample() const { return copies_of(state_
 Result<std::vector<Tensor>> Deployment::read(const std::string& file) const { return read_input(state_->loaded, file); }
 
 Result<Deployment::Answer> Deployment::run(const std::vector<Tensor>& inputs, const CancelToken& cancel) const {
-  return state_->ask(inputs, cancel);
+  TIDELINE_TRY(InferResponse response, state_->model->run({.inputs = borrow_inputs(inputs),
+                                                           .frame = {.arrived = std::chrono::steady_clock::now()},
+                                                           .timeout = state_->timeout,
+                                                           .cancel = cancel}));
+  return state_->answer_of(std::move(response));
 }
 
 Result<Deployment::StreamResult> Deployment::stream(const StreamOptions& options,
@@ -101,29 +106,25 @@ Result<Deployment::StreamResult> Deployment::stream(const StreamOptions& options
                                                     const std::function<Status(std::uint64_t, Answer)>& sink,
                                                     const CancelToken& cancel) const {
   StreamResult result;
-  std::mutex mutex;
-  std::map<std::uint64_t, Answer> answers;  // guarded by mutex, until the answer is taken
-  const StreamEnd end = run_stream(
-      {.rate_per_s = options.rate_per_s,
-       .drop = options.drop_oldest ? DropRule::kOldest : DropRule::kNone,
-       .frames = options.frames},
-      std::min(options.in_flight, limits::kStreamInFlightMax),
-      [&](const StreamFrame& frame, const CancelToken& stop) -> Result<RunAnswer> {
-        TIDELINE_TRY(const std::vector<Tensor> inputs, source(frame.number));
-        TIDELINE_TRY(Answer answer, state_->ask(inputs, stop));
-        const std::lock_guard lock(mutex);
-        const Millis latency = answer.latency;
-        answers[frame.number] = std::move(answer);
-        return RunAnswer{.outputs = {}, .stages = {}, .latency = latency};
-      },
-      [&](StreamAnswer&& answer) {
-        ++result.answers;
-        std::unique_lock lock(mutex);
-        Answer whole = std::move(answers.extract(answer.frame.number).mapped());
-        lock.unlock();
-        return sink(answer.frame.number, std::move(whole));
-      },
-      cancel);
+  const SourceOptions pace{.rate_per_s = options.rate_per_s,
+                           .drop = options.drop_oldest ? DropRule::kOldest : DropRule::kNone,
+                           .frames = options.frames};
+  const auto read_inputs_of = [&](std::uint64_t number) -> Result<SharedInputs> {
+    TIDELINE_TRY(std::vector<Tensor> inputs, source(number));
+    return share_inputs(std::move(inputs));
+  };
+  const PipelineEnd end =
+      run_pipeline({.source = std::make_shared<ClockSource>(pace, std::chrono::steady_clock::now(), read_inputs_of),
+                    .executor = state_->model,
+                    .in_flight = std::min(options.in_flight, limits::kStreamInFlightMax),
+                    .timeout = state_->timeout,
+                    .cancel = cancel},
+                   [&](Completion& done) {
+                     ++result.answers;
+                     // A frame with a rate may have waited for its turn.
+                     if (options.rate_per_s > 0) done.response->latency = done.latency();
+                     return sink(done.request.frame.number, state_->answer_of(std::move(*done.response)));
+                   });
   result.dropped = end.dropped;
   if (end.error) return *end.error;
   return result;

@@ -1,4 +1,4 @@
-// Deployment: a model running on a cluster, for a program that embeds this library. (experimental)
+// Deployment: a model running on a cluster, for a program that embeds this library.
 //
 // open() loads the model, plans unless a plan is given, pushes what the nodes lack and installs it; run() answers one request and
 // may be called from several threads. A resource; movable. The nodes run `tideline node` (or `tideline local up`). Costs: open()
@@ -72,6 +72,8 @@ class Deployment {
 
   const std::vector<Placed>& placed() const;
   std::optional<Millis> predicted() const;  // the latency of a request; nothing without profiles
+  // Settings that this deployment cannot follow, and why.
+  const std::vector<std::string>& notes() const;
   // The input that was loaded: one tensor for each of the model's (or the image file's bytes).
   const std::vector<Tensor>& sample() const;
   std::vector<Tensor> copy_of_sample() const;  // a copy of it, for a frame of its own
@@ -79,8 +81,9 @@ class Deployment {
   Result<std::vector<Tensor>> read(const std::string& file) const;
 
   Result<Answer> run(const std::vector<Tensor>& inputs, const CancelToken& cancel) const;
-  // Many requests with several in flight: `source` gives the inputs of frame n, on a thread of this call; `sink` takes the
-  // answers on the calling thread, in order. The first error of a request, of `source` or of `sink` ends it and is returned.
+  // Many requests with several in flight: `source` gives the inputs of frame n, one call at a time on threads of this call;
+  // `sink` takes the results on the calling thread, in order. The first error of a request, of `source` or of `sink` ends it and
+  // is returned.
   Result<StreamResult> stream(const StreamOptions& options,
                               const std::function<Result<std::vector<Tensor>>(std::uint64_t)>& source,
                               const std::function<Status(std::uint64_t, Answer)>& sink, const CancelToken& cancel) const;

@@ -5,6 +5,7 @@
 //   show(report.answers.front().latency, report.predicted);
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -16,8 +17,8 @@
 #include "planning/choose/choose.h"
 #include "planning/cluster/cluster.h"
 #include "planning/cost/cost.h"
-#include "runtime/executors/deadline_run.h"
-#include "runtime/gating/source_gates.h"
+#include "runtime/executors/deadline_executor.h"
+#include "runtime/gating/gate_counts.h"
 #include "runtime/pipeline/stream.h"
 
 namespace tideline {
@@ -42,6 +43,8 @@ struct RunSettings {
   // Hears of every answer as one of `task`, and must outlive the run; null: nobody does.
   EventTeller* teller = nullptr;
   std::string task;
+  // Called with each measured response, on the calling thread; may be empty.
+  std::function<void(const InferResponse&)> observe = {};
 
   // A stream; with these defaults each request waits for the answer of the one before.
   std::uint32_t in_flight = 1;

@@ -12,12 +12,11 @@
 #include <optional>
 #include <vector>
 
-#include "core/base/mutex.h"
 #include "models/load/load.h"
 #include "net/wire/stream_messages.h"
 #include "planning/cluster/cluster.h"
 #include "planning/plan/program.h"
-#include "runtime/gating/gate_counts.h"
+#include "runtime/gating/gate_tally.h"
 
 namespace tideline::fleet {
 
@@ -40,25 +39,18 @@ class CameraGates {
   // Pictures are answered by this plan from now on.
   Status follow(const Plan& plan, const Cluster& cluster, Use use);
   // Says which stages of the plan an answer's reports are of, names its origin, and counts it.
-  void add(const wire::StreamAnswer& told, RunAnswer& made);
+  void add(const wire::StreamAnswer& told, InferResponse& made);
   // By position in loaded.gates.
-  std::vector<GateCount> counts() const;
+  std::vector<GateCount> counts() const { return tally_.counts(); }
 
  private:
-  explicit CameraGates(const LoadedModel& loaded) : loaded_(loaded) {}
-  void name_origin_of(const wire::StreamAnswer& told, RunAnswer& made) const;
+  CameraGates(const LoadedModel& loaded, std::vector<std::size_t> positions);
 
-  const LoadedModel& loaded_;
-  std::vector<GatedExit> exits_;
+  const std::vector<GatedExit> exits_;
+  const std::vector<std::size_t> positions_;  // of the gates of pictures, in loaded.gates
   std::vector<GatedCache> caches_;
   std::vector<wire::PictureGate> of_pictures_;
-  std::vector<std::size_t> positions_;  // of those, in loaded.gates
-  mutable Mutex mutex_;
-  Program program_ TIDELINE_GUARDED_BY(mutex_);
-  std::optional<GateCounts> counts_ TIDELINE_GUARDED_BY(mutex_);  // of the plan under way
-  Use use_ TIDELINE_GUARDED_BY(mutex_) = Use::kNone;
-  std::vector<GateCount> of_cameras_ TIDELINE_GUARDED_BY(mutex_);  // what the gates of pictures have done under it
-  std::vector<GateCount> before_ TIDELINE_GUARDED_BY(mutex_);      // of earlier plans
+  GateTally tally_;
 };
 
 }  // namespace tideline::fleet

@@ -45,8 +45,8 @@ Coordinator::Coordinator(CoordinatorSetup setup, Transport& transport, const Con
       control_(control),
       feeds_(setup_.fleet.tasks),
       started_(setup_.clock->now()),
-      deploying_(std::make_unique<Crew>(kDeploymentsAtOnce)),
-      ending_runners_(std::make_unique<Crew>(kEndingsAtOnce)) {}
+      deploying_(std::make_unique<ThreadPool>(kDeploymentsAtOnce)),
+      ending_runners_(std::make_unique<ThreadPool>(kEndingsAtOnce)) {}
 
 Result<std::unique_ptr<Coordinator>> Coordinator::start(CoordinatorSetup setup, Transport& transport, const Control& control) {
   if (setup.plan.model != FleetModelKind::kQueueing || setup.plan.policy == kAllEdge || setup.plan.policy == kAllCloud)
@@ -334,7 +334,7 @@ void Coordinator::let_go(std::shared_ptr<TaskRunner> runner) {
   runner->stop();
   // Its end waits for nodes. Without a thread for that it is here that it ends, after a second or so.
   const auto held = std::make_shared<std::shared_ptr<TaskRunner>>(std::move(runner));
-  (void)ending_runners_->take([held] { held->reset(); });
+  (void)ending_runners_->post([held] { held->reset(); });
 }
 
 void Coordinator::advance(Task& task) {
@@ -343,7 +343,7 @@ void Coordinator::advance(Task& task) {
     // Nobody waits for it any more.
     let_go(std::move(task.runner));
     const auto unwanted = std::exchange(task.deployment, nullptr);
-    (void)ending_runners_->take([unwanted] { unwanted->cancel.cancel(); });
+    (void)ending_runners_->post([unwanted] { unwanted->cancel.cancel(); });
   }
   if (task.runner && (!task.place || task.runner_nodes != task.place->nodes)) let_go(std::move(task.runner));
   if (!task.place) {
@@ -387,7 +387,7 @@ void Coordinator::begin(Task& task) {
     if (!task.without_room_since) task.why = "starting";
   }
   const bool anew = std::exchange(task.is_lost, false);
-  const bool is_taken = deploying_->take([this, deployment, setup, anew] {
+  const bool is_taken = deploying_->post([this, deployment, setup, anew] {
     Status done;
     try {
       if (deployment->cancel.cancelled()) {

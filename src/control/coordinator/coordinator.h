@@ -14,8 +14,8 @@
 //     same cuts, same counters. What cannot be stored is refused, and has no effect. After an edit of the fleet, its cluster or
 //     a model, the stored cuts are discarded and the plan is that of `fleet plan`.
 //
-// It decides on a thread of its own, which waits for no node: what has to is done by a Crew. So a node that hangs holds up its
-// own tasks and nobody else. The public functions only look at what that thread has made known; they are thread-safe.
+// It decides on a thread of its own, which waits for no node: what has to is done by a ThreadPool. So a node that hangs holds up
+// its own tasks and nobody else. The public functions only look at what that thread has made known; they are thread-safe.
 //
 //   TIDELINE_TRY(auto coordinator, Coordinator::start(std::move(setup), *transport, control));
 //   while (!coordinator->is_ending()) listener->serve(100ms, [&](auto line) { return coordinator->answer(line); });
@@ -38,7 +38,6 @@
 #include <nlohmann/json.hpp>
 
 #include "control/coordinator/control.h"
-#include "control/coordinator/crew.h"
 #include "control/coordinator/fleet_groups.h"
 #include "control/coordinator/fleet_view.h"
 #include "control/coordinator/node_watch.h"
@@ -46,6 +45,7 @@
 #include "control/coordinator/task_runner.h"
 #include "control/tasks/task_feeds.h"
 #include "core/platform/clock.h"
+#include "core/platform/thread_pool.h"
 #include "planning/fleet/profiles.h"
 #include "planning/fleet/readmit.h"
 
@@ -270,9 +270,9 @@ class Coordinator {
   std::optional<Error> failure_;
 
   // Last, so that they end first: they use the others.
-  std::unique_ptr<SendPool> pool_ = std::make_unique<SendPool>();
+  std::unique_ptr<ThreadPool> pool_ = std::make_unique<ThreadPool>();
   std::unique_ptr<SiteStreams> streams_;
-  std::unique_ptr<Crew> deploying_, ending_runners_;
+  std::unique_ptr<ThreadPool> deploying_, ending_runners_;
   std::thread thread_;
 };
 

@@ -8,12 +8,12 @@
 
 #include "control/coordinator/result_format.h"
 #include "control/coordinator/site_streams.h"
-#include "control/tasks/frame_feed.h"
 #include "control/tasks/task_source.h"
 #include "planning/fleet/fleet.h"
-#include "runtime/gating/source_gates.h"
+#include "runtime/gating/gate_counts.h"
 #include "runtime/multiview/device_group.h"
 #include "runtime/multiview/group_answers.h"
+#include "runtime/pipeline/frame_feed.h"
 
 namespace tideline::fleet {
 

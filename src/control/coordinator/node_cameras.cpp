@@ -10,7 +10,7 @@
 #include "core/base/log.h"
 #include "core/codec/video.h"
 #include "core/platform/wall_time.h"
-#include "runtime/gating/gated_requests.h"
+#include "runtime/gating/gate_tally.h"
 
 namespace tideline::fleet {
 
@@ -39,16 +39,17 @@ class NodeCameras::Source final : public SiteStreams::Listener {
       last_frame_ms_ = answer.taken_ms;
     }
     if (answer.failed > 0) return {};
-    Result<RunAnswer> made = read_stored_result(answer, payload, *format_);
-    if (!made) {
-      sink_.failed(made.error());
-      return made.error();
+    Result<RunAnswer> stored = read_stored_result(answer, payload, *format_);
+    if (!stored) {
+      sink_.failed(stored.error());
+      return stored.error();
     }
-    if (gates_) gates_->add(answer, *made);
+    InferResponse made(std::move(*stored));
+    if (gates_) gates_->add(answer, made);
     if (inputs_.teller)
-      inputs_.teller->tell(task_, index_, loaded_, inputs_of_result(answer, payload, loaded_), *made, answer.number,
-                           made->latency, answer.taken_ms, event_id_of(run, answer));
-    sink_.answered(made->latency, *made, true);
+      inputs_.teller->tell(task_, index_, loaded_, inputs_of_result(answer, payload, loaded_), made, answer.number, made.latency,
+                           answer.taken_ms, event_id_of(run, answer));
+    sink_.answered(made.latency, made, true);
     return {};
   }
 

@@ -1,5 +1,5 @@
 // NodeCameras: a task whose frames come from cameras that nodes read by themselves: it says what they are to do, and makes counts
-// and events of the answers. What TaskSource and SendPool are for other tasks. Lives as long as the coordinator knows the task,
+// and events of the answers. What TaskSource is for other tasks. Lives as long as the coordinator knows the task,
 // also while that has no place: nodes may have answers for it. Thread-safe.
 #pragma once
 
@@ -12,10 +12,10 @@
 #include "control/coordinator/result_format.h"
 #include "control/coordinator/site_streams.h"
 #include "control/coordinator/task_cameras.h"
-#include "control/tasks/frame_feed.h"
 #include "control/tasks/task_source.h"
 #include "models/load/load.h"
 #include "planning/fleet/fleet.h"
+#include "runtime/pipeline/frame_feed.h"
 
 namespace tideline::fleet {
 

@@ -6,6 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include "core/platform/no_threads.h"
+#include "net/transport/transport.h"
 #include "planning/fleet/test_site.h"
 
 namespace tideline::fleet {
@@ -75,6 +77,18 @@ TEST(NodeWatch, WaysThatNobodyAnswersOnAreWaitedForTogether) {
   watch.settle(deadline_in(60s));
   EXPECT_EQ(watch.seen().dead, (std::set<std::size_t>{kCam1, kCam2}));
   EXPECT_EQ(watch.seen().broken.size(), 4u);
+}
+
+TEST(NoThreads, NobodyIsWatched) {
+  const auto transport = make_loopback_transport();
+  NodeWatch watch(*transport, *parse_cluster(kSite, "site.yaml"));
+  {
+    const NoThreads none;
+    const Status added = watch.add({.source = 0, .node = 0});
+    ASSERT_FALSE(added);
+    EXPECT_EQ(added.error().code, ErrorCode::kOverloaded);
+  }
+  EXPECT_TRUE(watch.add({.source = 0, .node = 0})) << "once there are threads again";
 }
 
 }  // namespace

@@ -5,10 +5,10 @@
 #include <cstddef>
 #include <vector>
 
-#include "control/tasks/frame_feed.h"
 #include "net/client/client.h"
 #include "planning/plan/plan.h"
-#include "runtime/gating/source_gates.h"
+#include "runtime/gating/gate_counts.h"
+#include "runtime/pipeline/frame_feed.h"
 
 namespace tideline::fleet {
 

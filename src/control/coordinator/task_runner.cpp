@@ -38,7 +38,7 @@ TaskRunner::~TaskRunner() {
 }
 
 void TaskRunner::stop() {
-  for (const auto& stream : streams_) setup_.pool.stop(*stream);
+  for (const auto& stream : streams_) stream->stop();
 }
 
 Status TaskRunner::change(std::vector<SourcePlan> ways, bool anew, const CancelToken& cancel) {

@@ -13,7 +13,6 @@
 
 #include "control/coordinator/task_cameras.h"
 #include "control/coordinator/task_tally.h"
-#include "control/tasks/send_pool.h"
 #include "control/tasks/task_source.h"
 
 namespace tideline::fleet {
@@ -39,7 +38,7 @@ class TaskRunner {
     std::shared_ptr<FrameFeed> feed;       // as TaskSource has it
     std::shared_ptr<TaskCameras> cameras;  // of a task whose nodes read them; null: it sends from here
     Transport& transport;
-    SendPool& pool;
+    ThreadPool& pool;
     std::shared_ptr<const Cluster> cluster;
     std::shared_ptr<TaskTally> tally;
     std::shared_ptr<UseTally> use;
@@ -74,7 +73,7 @@ class TaskRunner {
   std::vector<std::shared_ptr<TaskSource>> sources_;
   CancelToken stop_;
   const std::shared_ptr<std::atomic<bool>> lost_ = std::make_shared<std::atomic<bool>>(false);
-  std::vector<std::shared_ptr<SendPool::Stream>> streams_;
+  std::vector<std::shared_ptr<Pipeline>> streams_;
 };
 
 }  // namespace tideline::fleet

@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <cstring>
 #include <system_error>
+#include <utility>
 
 #include <fmt/format.h>
 #include <poll.h>
@@ -26,7 +27,7 @@ Result<std::unique_ptr<FramePipe>> FramePipe::open(int descriptor, Decode decode
       if (!guarded("reading standard input", [raw] { raw->read(); })) raw->end("[frames] out of memory");
     });
   } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, "[frames] the system gives no thread to read frames with"};
+    return Error{ErrorCode::kOverloaded, "[frames] cannot start a thread to read frames"};
   }
   return pipe;
 }
@@ -51,8 +52,14 @@ void FramePipe::set_rule(DropRule rule) {
   changed_.notify_all();
 }
 
-std::optional<FedFrame> FramePipe::take() {
+std::uint64_t FramePipe::take_dropped() {
   const std::lock_guard lock(mutex_);
+  return counts_.dropped - std::exchange(dropped_taken_, counts_.dropped);
+}
+
+std::optional<FedFrame> FramePipe::wait(SteadyTime deadline, const CancelToken& cancel) {
+  std::unique_lock lock(mutex_);
+  changed_.wait_until(lock, cancel.source().get_token(), deadline, [&] { return waiting_ || counts_.ended; });
   std::optional<FedFrame> taken;
   taken.swap(waiting_);
   // Under this rule the writer was blocked until now.
@@ -76,6 +83,7 @@ FrameCounts FramePipe::counts() const {
 void FramePipe::end(std::string why) {
   const std::lock_guard lock(mutex_);
   counts_.ended = true;
+  changed_.notify_all();
   if (!why.empty()) counts_.why = std::move(why);
 }
 
@@ -97,7 +105,12 @@ void FramePipe::put(const std::string& frame) {
   changed_.wait(lock, [&] { return stop_ || !waiting_ || rule_ != DropRule::kNone; });
   if (stop_) return;
   if (waiting_) ++counts_.dropped;
-  if (!waiting_ || rule_ == DropRule::kOldest) waiting_ = FedFrame{std::move(*values), taken_ms};
+  if (waiting_ && rule_ == DropRule::kNewest) return;
+  waiting_ = FedFrame{.values = std::move(*values),
+                      .taken_ms = taken_ms,
+                      .arrived = std::chrono::steady_clock::now(),
+                      .kind = rule_ == DropRule::kNone ? FedFrame::Kind::kThrottled : FedFrame::Kind::kInOrder};
+  changed_.notify_all();
 }
 
 void FramePipe::take_all(camera::FrameCutter& cutter) {
@@ -136,7 +149,7 @@ void FramePipe::read() {
       bad("[frames] out of memory");
     }
   }
-  end(has_come && counts().read == 0 ? "[frames] expected a JPEG, a PNG or an .npy array, and none has come" : "");
+  end(has_come && counts().read == 0 ? "[frames] expected a JPEG, a PNG or an .npy array, and none has arrived" : "");
 }
 
 }  // namespace tideline::fleet

@@ -4,7 +4,7 @@
 // when their writer does. A writer that sends no usable frame for too long is away. Thread-safe.
 //
 //   TIDELINE_TRY(auto pipe, FramePipe::open(STDIN_FILENO, [&](std::string frame) { return read_frame(loaded, frame); }));
-//   if (auto frame = pipe->take()) send(frame->values);
+//   if (auto frame = pipe->wait(deadline, cancel)) send(frame->values);
 #pragma once
 
 #include <condition_variable>
@@ -17,12 +17,12 @@
 #include <thread>
 #include <vector>
 
-#include "control/tasks/frame_feed.h"
 #include "core/base/cancel.h"
 #include "core/base/result.h"
 #include "core/endpoints/source_health.h"
 #include "core/tensor/tensor.h"
 #include "runtime/camera/frame_cutter.h"
+#include "runtime/pipeline/frame_feed.h"
 #include "runtime/pipeline/stream.h"
 
 namespace tideline::fleet {
@@ -40,9 +40,11 @@ class FramePipe : public FrameFeed {
 
   // The longest time that a healthy writer takes for a frame; camera::kDefaultTimeout at first.
   void set_gap_max(Nanos gap_max);
-  void set_rule(DropRule rule) override;
-  std::optional<FedFrame> take() override;
+  // What becomes of a frame that arrives while another one waits.
+  void set_rule(DropRule rule);
+  std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override;
   FrameCounts counts() const override;
+  std::uint64_t take_dropped() override;
 
  private:
   FramePipe(int descriptor, Decode decode) : descriptor_(descriptor), decode_(std::move(decode)) {}
@@ -55,12 +57,13 @@ class FramePipe : public FrameFeed {
   const int descriptor_;
   const Decode decode_;
   mutable std::mutex mutex_;
-  std::condition_variable changed_;
+  std::condition_variable_any changed_;
   // Guarded by mutex_:
   bool stop_ = false;
   DropRule rule_ = DropRule::kNone;
   std::optional<FedFrame> waiting_;
   FrameCounts counts_;
+  std::uint64_t dropped_taken_ = 0;
   camera::SourceHealth health_{camera::kDefaultTimeout, "no frame arrives on standard input: expected JPEGs, PNGs or .npy arrays",
                                std::chrono::steady_clock::now()};
   std::thread thread_;

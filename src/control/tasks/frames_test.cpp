@@ -48,7 +48,7 @@ class FramePipeTest : public testing::Test {
   }
   // The number in the frame that waits; -1: none does.
   float take() {
-    const auto values = pipe_->take();
+    const auto values = pipe_->wait({}, {});
     float number = -1;
     if (values) std::memcpy(&number, values->values.front().data.data(), sizeof number);
     return number;

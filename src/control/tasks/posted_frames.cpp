@@ -39,12 +39,12 @@ void PostedFrames::note(const Status& outcome) {
 }
 
 Result<std::string> PostedFrames::ask(const std::string& picture) {
-  FedFrame frame{.values = {}, .taken_ms = wall_ms()};
+  const FrameInfo frame{.arrived = std::chrono::steady_clock::now(), .taken_ms = wall_ms()};
   auto values = read_input_bytes(loaded_, picture, "the picture");
   note(values ? Status() : Status(values.error()));
   if (!values) return std::move(values).error();
-  frame.values = std::move(*values);
-  std::shared_ptr<const FrameAnswerer> answer;
+  const SharedInputs inputs = share_inputs(std::move(*values));
+  std::shared_ptr<Pipeline> pipeline;
   {
     const std::lock_guard lock(mutex_);
     // The one that has had least of its share.
@@ -54,13 +54,13 @@ Result<std::string> PostedFrames::ask(const std::string& picture) {
     });
     if (next != sources_.end()) {
       ++next->second.frames;
-      answer = next->second.answer;
+      pipeline = next->second.pipeline.lock();
     }
   }
-  if (!answer)
-    return Error{ErrorCode::kOverloaded, fmt::format("[fleet] task '{}' does not run yet, or has no place on the site", task_)};
-  TIDELINE_TRY(const RunAnswer seen, (*answer)(frame));
-  auto json = answer_json(loaded_, seen.outputs, seen_pictures(loaded_, frame.values));
+  if (!pipeline)
+    return Error{ErrorCode::kOverloaded, fmt::format("[fleet] task '{}' does not run yet, or is not admitted", task_)};
+  TIDELINE_TRY(const InferResponse seen, pipeline->submit(inputs, frame));
+  auto json = answer_json(loaded_, seen.outputs, seen_pictures(loaded_, *inputs));
   if (!json) return Error{ErrorCode::kCorrupt, fmt::format("[fleet] a node's answer for task '{}' is none of its model", task_)};
   if (seen.origin.exit.empty() && seen.origin.gate.empty()) return std::move(*json);
   auto marked = nlohmann::ordered_json::parse(*json);
@@ -68,10 +68,9 @@ Result<std::string> PostedFrames::ask(const std::string& picture) {
   return marked.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
 }
 
-void PostedFrames::answer_by(std::size_t source, double share, FrameAnswerer answerer) {
-  const auto answer = std::make_shared<const FrameAnswerer>(std::move(answerer));
+void PostedFrames::route_to(std::size_t source, double share, std::weak_ptr<Pipeline> pipeline) {
   const std::lock_guard lock(mutex_);
-  sources_[source] = {.share = share, .frames = 0, .answer = answer};
+  sources_[source] = {.share = share, .frames = 0, .pipeline = std::move(pipeline)};
   for (auto& [number, each] : sources_) each.frames = 0;
 }
 

@@ -4,7 +4,7 @@
 // Thread-safe but for PostedFeeds. A feed may outlive it; then nothing comes any more.
 //
 //   TIDELINE_TRY(const auto feed, feeds.feed_of(task, inputs));
-//   feed->answer_by(0, 1, [&](const FedFrame& frame) { return source->answer(.., frame, ..); });
+//   posted->route_to(0, 1, pipeline);
 #pragma once
 
 #include <cstdint>
@@ -14,12 +14,12 @@
 #include <string>
 #include <vector>
 
-#include "control/tasks/frame_feed.h"
 #include "control/tasks/task_source.h"
 #include "core/base/result.h"
 #include "net/http/deepstack.h"
 #include "net/http/server.h"
 #include "planning/fleet/fleet.h"
+#include "runtime/pipeline/frame_feed.h"
 
 namespace tideline::fleet {
 
@@ -31,17 +31,18 @@ class PostedFrames final : public FrameFeed {
   // A picture's file -> its answer, as answer.json has it. kOverloaded when nobody answers now.
   Result<std::string> ask(const std::string& picture);
 
-  void set_rule(DropRule) override {}
-  std::optional<FedFrame> take() override { return std::nullopt; }
-  bool is_waited_for() const override { return true; }
-  void answer_by(std::size_t source, double share, FrameAnswerer answerer) override;
+  // From now on that source of the task gets its share of the frames, on several threads at once.
+  void route_to(std::size_t source, double share, std::weak_ptr<Pipeline> pipeline);
+
+  // Frames are submitted, never taken.
+  std::optional<FedFrame> wait(SteadyTime /*deadline*/, const CancelToken& /*cancel*/) override { return std::nullopt; }
   FrameCounts counts() const override;
 
  private:
-  struct Source {
+  struct Route {
     double share = 1;
     std::uint64_t frames = 0;
-    std::shared_ptr<const FrameAnswerer> answer;
+    std::weak_ptr<Pipeline> pipeline;
   };
   void note(const Status& outcome);
 
@@ -49,7 +50,7 @@ class PostedFrames final : public FrameFeed {
   const LoadedModel& loaded_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
-  std::map<std::size_t, Source> sources_;
+  std::map<std::size_t, Route> sources_;
   FrameCounts counts_;
 };
 

@@ -28,7 +28,7 @@ constexpr double kLinksFree = 0.1;
 Tier tier_of(const Fleet& fleet, const std::string& node) { return fleet.cluster.nodes[node_index(fleet.cluster, node)].tier; }
 
 // One source of one admitted task.
-struct Source {
+struct FleetSender {
   std::size_t task = 0;
   std::size_t index = 0;  // among the task's
   LoneRequest expected;   // by the cost model
@@ -115,10 +115,10 @@ class Running {
       for (std::size_t i = 0; i < task.sources.size(); ++i) {
         TIDELINE_CHECK_OK(control_.check());
         TIDELINE_TRY(const Estimate expected, estimate_alone(fleet_, profiles, task, task.sources[i], plan_.tasks[j].blocks));
-        Source source{.task = j,
-                      .index = i,
-                      .expected = lone_request(fleet_, expected),
-                      .source = std::make_shared<TaskSource>(task, i, inputs_[task.model], feeds_[j], transport, cluster)};
+        FleetSender source{.task = j,
+                           .index = i,
+                           .expected = lone_request(fleet_, expected),
+                           .source = std::make_shared<TaskSource>(task, i, inputs_[task.model], feeds_[j], transport, cluster)};
         const Status deployed =
             source.source->deploy(models_[task.model], plan_of(fleet_, profiles, task, task.sources[i], plan_.tasks[j].blocks),
                                   settings_.shares ? shares_of(fleet_, profiles, plan_, j, i) : NodeShares{}, control_.cancel);
@@ -138,13 +138,13 @@ class Running {
       std::vector<double> own_ms;                // of all the rest
     };
     std::map<std::tuple<std::size_t, std::uint32_t, Millis>, Kind> kinds;
-    const auto kind_of = [&](const Source& source) -> Kind& {
+    const auto kind_of = [&](const FleetSender& source) -> Kind& {
       return kinds[{fleet_.tasks[source.task].model, plan_.tasks[source.task].blocks, source.expected.total()}];
     };
-    for (const Source& source : sources_) (void)kind_of(source);
+    for (const FleetSender& source : sources_) (void)kind_of(source);
     std::mutex mutex;
     std::optional<Error> failed;
-    const auto sink_of = [&](const Source& source) {
+    const auto sink_of = [&](const FleetSender& source) {
       Kind& kind = kind_of(source);
       return RequestSink{.answered =
                              [&](Millis latency, const RunAnswer& answer, bool) {
@@ -172,7 +172,7 @@ class Running {
     TIDELINE_CHECK_OK(send_all("Rehearsing", duration, {}, sink_of));
     TIDELINE_CHECK_OK(control_.check());
     std::vector<LoneRequest> alone;
-    for (const Source& source : sources_) {
+    for (const FleetSender& source : sources_) {
       Kind& kind = kind_of(source);
       if (kind.own_ms.empty() && failed)
         return with_context(*failed, fmt::format("[fleet] task '{}'", fleet_.tasks[source.task].name));
@@ -188,7 +188,7 @@ class Running {
   Result<FleetRun> run() {
     // Answers of a rehearsal are nobody's.
     for (ModelInputs& inputs : inputs_) inputs.teller = teller_;
-    TIDELINE_CHECK_OK(send_all("Running", settings_.duration, settings_.overdrive, [&](const Source& source) {
+    TIDELINE_CHECK_OK(send_all("Running", settings_.duration, settings_.overdrive, [&](const FleetSender& source) {
       const std::size_t j = source.task;
       const auto nobody = [](auto&&...) {};
       const RequestSink watch = settings_.watch ? settings_.watch(j) : RequestSink{nobody, nobody, nobody};
@@ -216,7 +216,7 @@ class Running {
     if (teller_) run.answers = teller_->finish();
     for (const ModelInputs& inputs : inputs_)
       if (!inputs.left_out.empty()) run.left_out.push_back(inputs.left_out);
-    for (const Source& source : sources_) add_counts(run.tasks[source.task].gates, source.source->gates());
+    for (const FleetSender& source : sources_) add_counts(run.tasks[source.task].gates, source.source->gates());
     for (std::size_t j = 0; j < fleet_.tasks.size(); ++j) {
       run.tasks[j].figures = logs_[j]->figures();
       if (feeds_[j]) run.tasks[j].frames = feeds_[j]->counts();
@@ -235,15 +235,15 @@ class Running {
 
   // Lets every source send at its rate. An error: not all of them could.
   Status send_all(const char* step, Millis duration, const std::map<std::string, double>& overdrive,
-                  const std::function<RequestSink(const Source&)>& sink_of) {
+                  const std::function<RequestSink(const FleetSender&)>& sink_of) {
     const SteadyTime start = std::chrono::steady_clock::now() + std::chrono::duration_cast<Nanos>(kStartDelay);
-    SendPool pool;
-    std::vector<std::shared_ptr<SendPool::Stream>> streams;
+    ThreadPool pool;
+    std::vector<std::shared_ptr<Pipeline>> streams;
     const auto end_all = [&] {
-      for (const auto& stream : streams) pool.stop(*stream);
+      for (const auto& stream : streams) stream->stop();
     };
     for (std::size_t n = 0; n < sources_.size(); ++n) {
-      const Source& source = sources_[n];
+      const FleetSender& source = sources_[n];
       const auto times = overdrive.find(fleet_.tasks[source.task].name);
       auto stream = source.source->stream(pool, start,
                                           {.number = n,
@@ -264,8 +264,10 @@ class Running {
       control_.report({step, static_cast<std::size_t>(ms), static_cast<std::size_t>(total_ms), ""});
       (void)control_.cancel.wait_for(std::chrono::milliseconds(200));
     }
-    if (control_.cancel.cancelled()) end_all();
-    for (const auto& stream : streams) pool.wait(*stream);
+    for (std::size_t n = 0; n < streams.size(); ++n)
+      if (control_.cancel.cancelled() || fleet_.tasks[sources_[n].task].frames.kind == FrameOrigin::Kind::kListen)
+        streams[n]->stop();
+    for (const auto& stream : streams) stream->wait();
     return {};
   }
 
@@ -280,7 +282,7 @@ class Running {
   std::shared_ptr<AnswerTeller> teller_;           // null: nobody hears of answers
   std::vector<std::unique_ptr<TaskLog>> logs_;     // by task
   Ledger ledger_;
-  std::vector<Source> sources_;
+  std::vector<FleetSender> sources_;
 };
 
 }  // namespace

@@ -3,12 +3,12 @@
 #include <cerrno>
 #include <csignal>
 #include <system_error>
+#include <utility>
 
 #include <fmt/format.h>
 #include <poll.h>
 #include <unistd.h>
 
-#include "control/tasks/frame_feed.h"
 #include "core/base/backoff.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
@@ -38,7 +38,7 @@ Result<std::shared_ptr<SharedFrames>> SharedFrames::open(const FrameOrigin& orig
   try {
     frames->thread_ = std::thread([raw = frames.get(), is_camera] { is_camera ? raw->watch_camera() : raw->watch_command(); });
   } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, "[frames] the system gives no thread to read frames with"};
+    return Error{ErrorCode::kOverloaded, "[frames] cannot start a thread to read frames"};
   }
   return frames;
 }
@@ -48,21 +48,38 @@ SharedFrames::~SharedFrames() {
   if (thread_.joinable()) thread_.join();
 }
 
-std::optional<SharedFrame> SharedFrames::newer_than(std::uint64_t number, SteadyTime deadline) {
-  std::unique_lock lock(mutex_);
-  changed_.wait_until(lock, deadline, [&] { return newest_.number > number || state_.has_ended || state_.away_since > 0; });
-  return newest_.number > number ? std::optional(newest_) : std::nullopt;
-}
+class SharedFrames::Reader final : public camera::FrameReader {
+ public:
+  explicit Reader(std::shared_ptr<SharedFrames> frames) : frames_(std::move(frames)) {}
 
-SharedFramesState SharedFrames::state() const {
+  std::optional<camera::Frame> wait(SteadyTime deadline, const CancelToken& cancel) override {
+    std::unique_lock lock(frames_->mutex_);
+    const camera::CameraState& state = frames_->state_;
+    frames_->changed_.wait_until(lock, cancel.source().get_token(), deadline,
+                                 [&] { return state.frames > seen_ || state.has_ended; });
+    if (std::exchange(seen_, state.frames) == state.frames) return std::nullopt;
+    const std::shared_ptr<const camera::Frame> newest = frames_->newest_;
+    lock.unlock();
+    return *newest;
+  }
+  camera::CameraState state() const override { return frames_->state(); }
+
+ private:
+  const std::shared_ptr<SharedFrames> frames_;
+  std::uint64_t seen_ = 0;  // guarded by the mutex of frames_
+};
+
+std::shared_ptr<camera::FrameReader> SharedFrames::reader() { return std::make_shared<Reader>(shared_from_this()); }
+
+camera::CameraState SharedFrames::state() const {
   const std::lock_guard lock(mutex_);
   return state_;
 }
 
-void SharedFrames::publish(std::string bytes, std::int64_t taken_ms) {
-  const auto kept = std::make_shared<const std::string>(std::move(bytes));
+void SharedFrames::publish(camera::Frame frame) {
+  auto kept = std::make_shared<const camera::Frame>(std::move(frame));
   const std::lock_guard lock(mutex_);
-  newest_ = {.bytes = kept, .taken_ms = taken_ms, .came = std::chrono::steady_clock::now(), .number = newest_.number + 1};
+  newest_ = std::move(kept);
   ++state_.frames;
   state_.trouble.clear();
   state_.away_since = 0;
@@ -86,7 +103,7 @@ void SharedFrames::watch_camera() {
       // The last frame of a file may have arrived between the two calls.
       if (seen.has_ended)
         if (auto last = camera_->take()) frame = std::move(last);
-      if (frame) publish(std::move(frame->bytes), frame->taken_ms);
+      if (frame) publish(std::move(*frame));
       if (!seen.trouble.empty()) set_outage(camera::Outage{std::move(seen.trouble), seen.away_since});
       const std::lock_guard lock(mutex_);
       state_.bad = seen.bad;
@@ -123,7 +140,7 @@ std::string SharedFrames::run_command(camera::SourceHealth& health) {
   const auto take_all = [&] {
     while (auto cut = cutter.next()) {
       if (cut->damage.empty()) {
-        publish(std::move(cut->frame), wall_ms());
+        publish({std::move(cut->frame), wall_ms(), std::chrono::steady_clock::now()});
         health.delivered(std::chrono::steady_clock::now());
         continue;
       }

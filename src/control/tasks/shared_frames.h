@@ -6,7 +6,7 @@
 // second.
 //
 //   TIDELINE_TRY(const auto frames, SharedFrames::open(task.frames, task.rate_hz));
-//   if (const auto frame = frames->newer_than(0, deadline)) use(*frame->bytes);
+//   if (const auto frame = frames->reader()->wait(deadline, cancel)) use(frame->bytes);
 #pragma once
 
 #include <condition_variable>
@@ -25,22 +25,7 @@
 
 namespace tideline::fleet {
 
-struct SharedFrame {
-  std::shared_ptr<const std::string> bytes;
-  std::int64_t taken_ms = 0;  // when the camera took it, since 1970
-  SteadyTime came{};          // here
-  std::uint64_t number = 0;   // from 1 on
-};
-
-struct SharedFramesState {
-  std::uint64_t frames = 0;     // that came
-  std::uint64_t bad = 0;        // that were damaged
-  bool has_ended = false;       // a file is over
-  std::string trouble;          // why no frames come, without credentials; empty: they do, or nothing is known yet
-  std::int64_t away_since = 0;  // with trouble: the time of the last frame, in ms since 1970; otherwise 0
-};
-
-class SharedFrames {
+class SharedFrames : public std::enable_shared_from_this<SharedFrames> {
  public:
   // Returns at once. `rate_hz`: what those want together that want most. kInvalidArgument for an address that is none, a part of
   // which the environment lacks; kNotFound for a file that is not there. REQUIRES: an origin of kind kAddress or kCommand.
@@ -51,18 +36,19 @@ class SharedFrames {
 
   double rate_hz() const { return rate_hz_; }
   std::chrono::milliseconds timeout() const { return timeout_; }
-  // The newest frame, if its number is above that one; waits for it until the deadline, unless the camera is away.
-  std::optional<SharedFrame> newer_than(std::uint64_t number, SteadyTime deadline);
-  SharedFramesState state() const;
+  // For one task. It keeps this object.
+  std::shared_ptr<camera::FrameReader> reader();
+  camera::CameraState state() const;
 
  private:
+  class Reader;
   SharedFrames(std::string command, std::unique_ptr<camera::Camera> camera, double rate_hz, std::chrono::milliseconds timeout)
       : command_(std::move(command)), camera_(std::move(camera)), rate_hz_(rate_hz), timeout_(timeout) {}
   void watch_camera();
   void watch_command();
   // One life of the command; why it has ended.
   std::string run_command(camera::SourceHealth& health);
-  void publish(std::string bytes, std::int64_t taken_ms);
+  void publish(camera::Frame frame);
   void set_outage(std::optional<camera::Outage> outage);
 
   const std::string command_;  // empty: a camera
@@ -71,10 +57,10 @@ class SharedFrames {
   const std::chrono::milliseconds timeout_;
   CancelToken stop_;
   mutable std::mutex mutex_;
-  std::condition_variable changed_;
+  std::condition_variable_any changed_;
   // Guarded by mutex_:
-  SharedFrame newest_;
-  SharedFramesState state_;
+  std::shared_ptr<const camera::Frame> newest_;
+  camera::CameraState state_;
   std::thread thread_;
 };
 

@@ -45,12 +45,12 @@ TEST_F(SharedFramesTest, EveryoneHasTheNewest) {
   const auto frames = open("cat " + file("frame") + " " + file("frame") + "; exec sleep 60");
   ASSERT_TRUE(soon([&] { return frames->state().frames == 2; }));
   for (int looker = 0; looker < 2; ++looker) {
-    const auto seen = frames->newer_than(0, deadline_in(20s));
+    const auto reader = frames->reader();
+    const auto seen = reader->wait(deadline_in(20s), {});
     ASSERT_TRUE(seen);
-    EXPECT_EQ(*seen->bytes, frame_);
-    EXPECT_EQ(seen->number, 2u);
+    EXPECT_EQ(seen->bytes, frame_);
     EXPECT_GT(seen->taken_ms, 0);
-    EXPECT_FALSE(frames->newer_than(2, deadline_in(1ms)));
+    EXPECT_FALSE(reader->wait(deadline_in(1ms), {}));
   }
   EXPECT_EQ(frames->state().away_since, 0);
 }

@@ -12,12 +12,12 @@
 #include <utility>
 #include <vector>
 
-#include "control/tasks/frame_feed.h"
 #include "control/tasks/posted_frames.h"
 #include "control/tasks/shared_frames.h"
 #include "control/tasks/task_source.h"
 #include "core/base/result.h"
 #include "planning/fleet/fleet.h"
+#include "runtime/pipeline/frame_feed.h"
 
 namespace tideline::fleet {
 

@@ -8,9 +8,9 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "control/tasks/posted_frames.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
-#include "core/base/log.h"
 #include "models/load/compare.h"
 #include "models/load/inputs.h"
 #include "models/load/verdict.h"
@@ -18,7 +18,7 @@
 #include "planning/fleet/site.h"
 #include "planning/plan/program.h"
 #include "planning/schedule/random.h"
-#include "runtime/pipeline/stream.h"
+#include "runtime/pipeline/live_source.h"
 
 namespace tideline::fleet {
 namespace {
@@ -83,6 +83,8 @@ void share_link(wire::Share& share, double bytes_per_s, double total_bytes_per_s
   share.link_bytes_per_s = std::clamp<std::uint64_t>(static_cast<std::uint64_t>(bytes_per_s), 1, share.link_total_bytes_per_s);
 }
 
+Nanos timeout_of(const FleetTask& task) { return std::chrono::duration_cast<Nanos>(task.deadline) + kGrace; }
+
 // Bytes per second that a task's source sends over the link to its gateway.
 double raw_bytes_per_s(const FleetProfiles& profiles, const FleetTask& task, const FleetSource& source, const SitePath& way) {
   return task.rate_hz * source.share * picture_form(task, *profiles.of[task.model][way.gateway]).bytes;
@@ -132,7 +134,7 @@ Result<ModelInputs> read_inputs(const FleetModel& model, const LoadedModel& load
   if (model.is_live && verify)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[fleet] the frames of model '{}' come on standard input, and cannot be run a second time to verify "
-                             "their answers: leave --verify out",
+                             "their results: leave --verify out",
                              model.name)};
   for (const std::string& file : files) {
     std::vector<Tensor>& values = inputs.values.emplace_back();
@@ -202,45 +204,33 @@ NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
 }
 
 TaskSource::TaskSource(FleetTask task, std::size_t source, const ModelInputs& inputs, std::shared_ptr<FrameFeed> feed,
-                       Transport& transport, const Cluster& cluster)
-    : task_(std::move(task)), source_(source), inputs_(inputs), feed_(std::move(feed)), cluster_(cluster) {
+                       Transport& transport, Cluster cluster)
+    : task_(std::move(task)),
+      source_(source),
+      inputs_(inputs),
+      feed_(std::move(feed)),
+      transport_(transport),
+      cluster_(std::move(cluster)) {
   cluster_.source = static_cast<NodeId>(task_.sources[source_].node);
-  client_ = std::make_unique<ClusterClient>(transport, cluster_);
 }
 
 Status TaskSource::deploy(const LoadedModel& loaded, const Plan& plan, const NodeShares& shares, const CancelToken& cancel) {
-  TIDELINE_CHECK_OK(install(loaded, plan, shares, cancel));
-  for (int n = 0; n < kWarmUps; ++n)
-    if (const auto answer = ask(inputs_.values.front(), cancel); !answer) return answer.error();
-  return {};
-}
-
-Status TaskSource::install(const LoadedModel& loaded, const Plan& plan, const NodeShares& shares, const CancelToken& cancel) {
+  if (!model_) {
+    const bool is_posted = task_.frames.kind == FrameOrigin::Kind::kListen;
+    TIDELINE_TRY(model_, ModelExecutor::make(loaded, cluster_, transport_,
+                                             {.fetches = is_posted || !task_.answers.empty() || !inputs_.references.empty(),
+                                              .is_unattended = true,
+                                              .has_one_camera = !is_posted}));
+  }
+  Plan wanted = plan;
   if (cluster_.result_to != ResultTo::kSource.place) {
-    TIDELINE_TRY(const Plan wanted, deliver_to(plan, cluster_, {cluster_.result_to}));
-    const auto deployed = client_->deploy(loaded.model, loaded.chain, wanted, cancel, {}, shares);
-    return deployed ? Status() : deployed.error();
+    TIDELINE_TRY(wanted, deliver_to(plan, cluster_, {cluster_.result_to}));
   }
-  if (!gates_ && !loaded.gates.empty()) {
-    TIDELINE_TRY(gates_, GatedRequests::make(loaded));
-  }
-  std::vector<GatedExit> exits = gates_ ? gates_->exits() : std::vector<GatedExit>();
-  std::vector<GatedCache> caches = gates_ ? gates_->caches() : std::vector<GatedCache>();
-  auto deployed = client_->deploy(loaded.model, loaded.chain, plan, cancel, {}, shares, exits, caches);
-  if (!deployed && deployed.error().code == ErrorCode::kUnsupported && !(exits.empty() && caches.empty())) {
-    log(LogLevel::kWarning, fmt::format("task '{}' runs the whole model, without exits and feature caches: {}", task_.name,
-                                        deployed.error().message));
-    exits.clear();
-    caches.clear();
-    deployed = client_->deploy(loaded.model, loaded.chain, plan, cancel, {}, shares);
-  }
-  if (!deployed) return deployed.error();
-  return gates_ ? gates_->follow(plan, cluster_, exits, caches) : Status();
-}
-
-Result<RunAnswer> TaskSource::ask(const std::vector<Tensor>& values, const CancelToken& cancel) const {
-  return client_->run(views_of(values),
-                      {.timeout = std::chrono::duration_cast<Nanos>(task_.deadline) + kGrace, .cancel = cancel});
+  if (const auto deployed = model_->deploy(wanted, shares, {.cancel = cancel}); !deployed) return deployed.error();
+  const InferRequest warm_up{.inputs = borrow_inputs(inputs_.values.front()), .timeout = timeout_of(task_), .cancel = cancel};
+  for (int n = 0; n < kWarmUps; ++n)
+    if (const auto response = model_->warm_up(warm_up); !response) return response.error();
+  return {};
 }
 
 SourcePace pace_of(const FleetTask& task, std::size_t source, const SourceTiming& timing) {
@@ -262,135 +252,65 @@ SourcePace pace_of(const FleetTask& task, std::size_t source, const SourceTiming
   return pace;
 }
 
-Result<std::shared_ptr<SendPool::Stream>> TaskSource::stream(SendPool& pool, SteadyTime start, const SourceTiming& timing,
-                                                             RequestSink sink, const CancelToken& cancel) {
-  if (feed_ && feed_->is_waited_for()) return come_by_themselves(pool, start, timing, std::move(sink), cancel);
-  const SourcePace pace = pace_of(task_, source_, timing);
-  const Nanos late_start = std::chrono::duration_cast<Nanos>(pace.late_start);
+std::shared_ptr<Source> TaskSource::make_source(SteadyTime start, const SourceTiming& timing, const SourcePace& pace) const {
   const auto rule = drop_rule_from(task_.drop);
-  SourceOptions options{.rate_per_s = pace.rate_hz, .drop = rule ? *rule : DropRule::kNone};
+  SourceOptions options{.rate_per_s = pace.rate_hz, .drop = rule ? *rule : DropRule::kNone, .duration = timing.duration};
   if (pace.gap) options.gap = [gap = pace.gap] { return std::chrono::duration_cast<Nanos>(gap()); };
-  if (timing.duration > Nanos(0)) options.duration = timing.duration - late_start;
-  // Of a camera the newest frame counts: a request that had to wait is none that somebody misses.
-  if (task_.frames.kind != FrameOrigin::Kind::kModel && options.drop == DropRule::kNone) options.drop = DropRule::kOldest;
   if (feed_) {
-    // What went while nobody was there to send it is no loss of the task's.
-    const std::lock_guard lock(mutex_);
-    frames_dropped_ = feed_->counts().dropped;
-    feed_->set_rule(options.drop);
-  }
-  const auto own = shared_from_this();
-  const auto told = std::make_shared<const RequestSink>(std::move(sink));
-  return pool.start({.options = std::move(options),
-                     .begin = start + late_start,
-                     .in_flight = pace.in_flight,
-                     .send = [own, told, cancel](const StreamFrame& frame) { own->send(frame, *told, cancel); },
-                     .dropped =
-                         [own, told](std::uint64_t count) {
-                           // A frame that was not sent now waits for the next turn.
-                           if (!own->feed_) told->dropped(count);
-                         }});
-}
-
-Result<std::shared_ptr<SendPool::Stream>> TaskSource::come_by_themselves(SendPool& pool, SteadyTime start,
-                                                                         const SourceTiming& timing, RequestSink sink,
-                                                                         const CancelToken& cancel) {
-  // What is beyond the task's rate the nodes answer as far as there is room.
-  const auto gate = std::make_shared<Gate>(timing.duration > Nanos(0) ? std::optional(start + timing.duration) : std::nullopt,
-                                           limits::kFleetInFlightMax);
-  auto stream = pool.start({.options = {}, .begin = start, .send = {}, .gate = gate});
-  if (!stream) return stream;
-  const auto told = std::make_shared<const RequestSink>(std::move(sink));
-  // The feed may outlive this source, and this source keeps the feed.
-  feed_->answer_by(source_, task_.sources[source_].share,
-                   [weak = weak_from_this(), gate, told, cancel](const FedFrame& frame) -> Result<RunAnswer> {
-                     const auto own = weak.lock();
-                     const auto pass = own ? gate->enter() : std::nullopt;
-                     if (!pass) return Error{ErrorCode::kOverloaded, "[fleet] the task is being moved, or has ended; ask again"};
-                     if (!pass->is_one_too_many()) return own->answer(pass->request(), frame, *told, cancel);
-                     told->dropped(1);
-                     return Error{ErrorCode::kOverloaded,
-                                  fmt::format("[fleet] {} pictures of task '{}' wait for their answers already; ask again",
-                                              limits::kFleetInFlightMax, own->task_.name)};
-                   });
-  return stream;
-}
-
-void TaskSource::tell_dropped_frames(const RequestSink& sink) {
-  std::uint64_t count = 0;
-  {
-    const std::lock_guard lock(mutex_);
-    const std::uint64_t now = feed_->counts().dropped;
-    count = now - std::exchange(frames_dropped_, now);
-  }
-  if (count > 0) sink.dropped(count);
-}
-
-void TaskSource::send(StreamFrame request, const RequestSink& sink, const CancelToken& cancel) {
-  if (cancel.cancelled()) return;
-  std::unique_lock taking(taking_);
-  const Turnstile::Ticket turn = publishing_.take();
-  std::optional<FedFrame> frame;
-  if (feed_) {
-    try {
-      frame = feed_->take();
-    } catch (const std::bad_alloc&) {
-      report_exception("taking a frame");
-      // There may be memory for the next one.
-    }
-    tell_dropped_frames(sink);
-    if (!frame) return;
-    request.arrived = std::max(request.arrived, frame->came);
-  }
-  taking.unlock();
-  const std::vector<Tensor>& values = frame ? frame->values : inputs_.values[request.number % inputs_.values.size()];
-  const bool is_read = (inputs_.teller && !task_.answers.empty()) || !inputs_.references.empty();
-  (void)answer(request, values, frame ? frame->taken_ms : 0, is_read, &turn, sink, cancel);
-}
-
-Result<RunAnswer> TaskSource::answer(const StreamFrame& request, const FedFrame& frame, const RequestSink& sink,
-                                     const CancelToken& cancel) {
-  return answer(request, frame.values, frame.taken_ms, true, nullptr, sink, cancel);
-}
-
-Result<RunAnswer> TaskSource::answer(const StreamFrame& request, const std::vector<Tensor>& values, std::int64_t taken_ms,
-                                     bool is_read, const Turnstile::Ticket* turn, const RequestSink& sink,
-                                     const CancelToken& cancel) {
-  Result<RunAnswer> answer = Error{ErrorCode::kOverloaded, "[fleet] out of memory or threads"};
-  Millis latency{0};
-  bool is_repeated = false;  // it was compared when it was new
-  try {
-    if (gates_) {
-      auto passed = gates_->pass(
-          values, [&] { return ask(values, cancel); }, cancel);
-      is_repeated = passed && passed->is_repeated;
-      answer = passed ? Result<RunAnswer>(std::move(passed->answer)) : passed.error();
+    if (auto* const pipe = dynamic_cast<FramePipe*>(feed_.get())) {
+      pipe->set_rule(options.drop);
     } else {
-      answer = ask(values, cancel);
+      // A camera has its own phase and its own clock.
+      options.rate_per_s = task_.rate_hz * task_.sources[source_].share * timing.times_rate;
+      options.gap = {};
     }
-    latency = std::chrono::steady_clock::now() - request.arrived;
-    // An answer that another node keeps, by the site's result_to.
-    if (answer && answer->receipt && is_read) {
-      auto outputs = client_->fetch(*answer, kGrace);
-      if (outputs)
-        answer->outputs = std::move(*outputs);
-      else
-        answer = outputs.error();
-    }
-    if (answer && turn != nullptr && !task_.answers.empty()) turn->wait();
-    if (answer && inputs_.teller)
-      inputs_.teller->tell(task_, source_, *inputs_.loaded, values, *answer, request.number, latency, taken_ms);
-  } catch (const std::exception&) {
-    // The next request may have what this one lacked. This one has failed, also when only its event could not be made.
-    report_exception("running a request");
-    answer = Error{ErrorCode::kOverloaded, "[fleet] out of memory or threads"};
+    return std::make_shared<LiveSource>(feed_, std::move(options), start);
   }
-  if (answer) {
-    sink.answered(latency, *answer, is_repeated || inputs_.is_answer(request.number, *answer, task_.tolerance));
-  } else if (!cancel.cancelled()) {
-    sink.failed(answer.error());
+  const Nanos late_start = std::chrono::duration_cast<Nanos>(pace.late_start);
+  if (timing.duration > Nanos(0)) options.duration -= late_start;
+  return std::make_shared<ClockSource>(options, start + late_start,
+                                       [&values = inputs_.values](std::uint64_t number) -> Result<SharedInputs> {
+                                         return borrow_inputs(values[number % values.size()]);
+                                       });
+}
+
+Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTime start, const SourceTiming& timing,
+                                                     RequestSink sink, const CancelToken& cancel) {
+  const SourcePace pace = pace_of(task_, source_, timing);
+  auto* const posted = dynamic_cast<PostedFrames*>(feed_.get());
+  auto on_dropped = sink.dropped;
+  // The nodes run what is posted beyond the task's rate as far as they have capacity.
+  TIDELINE_TRY(auto pipeline, Pipeline::start(pool, {.source = posted != nullptr ? nullptr : make_source(start, timing, pace),
+                                                     .executor = model_,
+                                                     .in_flight = posted != nullptr ? limits::kFleetInFlightMax : pace.in_flight,
+                                                     .timeout = timeout_of(task_),
+                                                     .begin = start,
+                                                     .cancel = cancel,
+                                                     .on_result = [own = shared_from_this(), sink = std::move(sink)](
+                                                                      Completion& done) { own->report(done, sink); },
+                                                     .on_dropped = std::move(on_dropped)}));
+  if (posted != nullptr) posted->route_to(source_, task_.sources[source_].share, pipeline);
+  return pipeline;
+}
+
+void TaskSource::report(Completion& done, const RequestSink& sink) const {
+  const FrameInfo& frame = done.request.frame;
+  const auto publish = [&] {
+    inputs_.teller->tell(task_, source_, *inputs_.loaded, *done.request.inputs, *done.response, frame.number, done.latency(),
+                         frame.taken_ms);
+  };
+  // A request has failed also when only its event could not be made.
+  if (done.response && inputs_.teller && !guarded("publishing an event", publish))
+    done.response = Error{ErrorCode::kOverloaded, "[fleet] out of memory or threads"};
+  if (!done.response) {
+    if (!done.request.cancel.cancelled()) sink.failed(done.response.error());
+    return;
   }
-  return answer;
+  const InferResponse& response = *done.response;
+  // What a gate repeats was compared when it was new.
+  const bool is_right =
+      response.is_from_source() || response.origin.is_repeated || inputs_.is_answer(frame.number, response, task_.tolerance);
+  sink.answered(done.latency(), response, is_right);
 }
 
 void add_use(const Cluster& cluster, const RunAnswer& answer,

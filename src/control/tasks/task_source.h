@@ -5,17 +5,13 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "control/tasks/answer_teller.h"
 #include "control/tasks/frame_pipe.h"
-#include "control/tasks/send_pool.h"
-#include "control/tasks/turnstile.h"
 #include "core/base/control.h"
 #include "core/base/result.h"
 #include "models/load/load.h"
@@ -23,8 +19,9 @@
 #include "net/transport/transport.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/plan_fleet.h"
+#include "runtime/deploy/model_executor.h"
 #include "runtime/gating/gated_reference.h"
-#include "runtime/gating/gated_requests.h"
+#include "runtime/pipeline/pipeline.h"
 
 namespace tideline::fleet {
 
@@ -83,50 +80,33 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   // `inputs` and `transport` must outlive it. `feed`: null when the task sends its model's input in turn. `cluster`: with
   // addresses that work from here.
   TaskSource(FleetTask task, std::size_t source, const ModelInputs& inputs, std::shared_ptr<FrameFeed> feed, Transport& transport,
-             const Cluster& cluster);
+             Cluster cluster);
 
-  // Pushes and installs, and has a few answers so that connections are made and engines warm.
+  // Pushes and installs, and runs a few requests so that connections are made and engines warm.
   Status deploy(const LoadedModel& loaded, const Plan& plan, const NodeShares& shares, const CancelToken& cancel);
 
-  // Sends from then on until the duration is over, it is cancelled or the pool is told to stop; what is under way ends at once
-  // when it is cancelled. A request that is due when no frame has come is none. kOverloaded when the system gives no thread to
-  // send with. REQUIRES: a shared pointer owns this; the pool keeps it as long as it needs it.
-  Result<std::shared_ptr<SendPool::Stream>> stream(SendPool& pool, SteadyTime start, const SourceTiming& timing, RequestSink sink,
-                                                   const CancelToken& cancel);
+  // Sends from `start` on until the duration is over or the pipeline is stopped; `cancel` ends the requests in flight. A pipeline
+  // for frames that arrive by HTTP ends only when it is stopped. REQUIRES: deploy(); a shared pointer owns this.
+  Result<std::shared_ptr<Pipeline>> stream(ThreadPool& pool, SteadyTime start, const SourceTiming& timing, RequestSink sink,
+                                           const CancelToken& cancel);
 
-  // What the model's gates have answered, by position in loaded.gates; empty: it has none, or answers are kept elsewhere.
-  std::vector<GateCount> gates() const { return gates_ ? gates_->counts() : std::vector<GateCount>(); }
-
-  // Sends these values now, on the calling thread, and tells the sink and the places for answers what has become of them: for
-  // frames that have come by themselves. `request`: its number among those of the source, and when it arose.
-  Result<RunAnswer> answer(const StreamFrame& request, const FedFrame& frame, const RequestSink& sink, const CancelToken& cancel);
+  // What the model's gates have done, by position in loaded.gates; empty: it has none. REQUIRES: deploy(), as the next.
+  std::vector<GateCount> gates() const { return model_->tally().counts(); }
+  // The settings that are switched off, and why.
+  std::vector<std::string> notes() const { return model_->notes(); }
 
  private:
-  Status install(const LoadedModel& loaded, const Plan& plan, const NodeShares& shares, const CancelToken& cancel);
-  Result<RunAnswer> ask(const std::vector<Tensor>& values, const CancelToken& cancel) const;
-  // `is_read`: somebody here wants the answer, wherever it is kept. `turn`: the event is published after those of earlier
-  // tickets; null: at once.
-  Result<RunAnswer> answer(const StreamFrame& request, const std::vector<Tensor>& values, std::int64_t taken_ms, bool is_read,
-                           const Turnstile::Ticket* turn, const RequestSink& sink, const CancelToken& cancel);
-  // stream() of a feed whose frames somebody waits for.
-  Result<std::shared_ptr<SendPool::Stream>> come_by_themselves(SendPool& pool, SteadyTime start, const SourceTiming& timing,
-                                                               RequestSink sink, const CancelToken& cancel);
-  // Sends one request, if there is a frame for it.
-  void send(StreamFrame request, const RequestSink& sink, const CancelToken& cancel);
-  void tell_dropped_frames(const RequestSink& sink);
+  std::shared_ptr<Source> make_source(SteadyTime start, const SourceTiming& timing, const SourcePace& pace) const;
+  // Publishes the event of a request, and counts it.
+  void report(Completion& done, const RequestSink& sink) const;
 
   const FleetTask task_;
   const std::size_t source_;
   const ModelInputs& inputs_;
   const std::shared_ptr<FrameFeed> feed_;
-  Cluster cluster_;  // as this source sees it
-  std::unique_ptr<ClusterClient> client_;
-  std::unique_ptr<GatedRequests> gates_;  // from the first deploy() on; null: nothing leaves early
-  // Requests end in any order, and their events are published in the order of their frames.
-  Turnstile publishing_;
-  std::mutex taking_;  // a frame and its ticket are taken together
-  std::mutex mutex_;
-  std::uint64_t frames_dropped_ = 0;  // guarded by mutex_: those that the sink knows of
+  Transport& transport_;
+  Cluster cluster_;                       // as this source sees it
+  std::shared_ptr<ModelExecutor> model_;  // from the first deploy() on
 };
 
 // What answers took of links and nodes, in bytes and milliseconds, is told to `add` by the index of link or node.

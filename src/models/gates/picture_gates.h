@@ -1,6 +1,5 @@
 // PictureGates: the rule by which a frame gets the result of an earlier frame: a motion filter and a picture cache, with their
-// maximum ages (docs/guides/gates.md). Sources (runtime/gating/source_gates.h) and nodes that read cameras
-// (node/streams/stream_gates.h) both decide with it. Not thread-safe, but a SharedResult is.
+// maximum ages (docs/guides/gates.md). runtime/gating/source_gates.h applies it. Not thread-safe, but a SharedResult is.
 //
 //   const PictureGates::Decision decision = gates.decide(look, std::chrono::steady_clock::now());
 //   if (decision.is_hit()) return decision.known->wait(cancel);
@@ -32,6 +31,7 @@ class SharedResult {
     std::vector<Tensor> outputs;
     std::uint8_t ending = 0;  // as RunAnswer has it
     Nanos age{0};             // that it had on arrival, when a cache on a node repeated it
+    std::uint32_t plan = 0;   // as RunAnswer has it
   };
   void set(Value value);
   void fail();

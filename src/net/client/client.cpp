@@ -193,21 +193,33 @@ Result<std::vector<Tensor>> ClusterClient::fetch(const RunAnswer& answer, std::c
 }
 
 Result<RunAnswer> ClusterClient::run(const std::vector<TensorView>& inputs, const RunRequest& request) {
+  TIDELINE_TRY(auto ticket, begin_run(inputs, request));
+  return end_run(std::move(ticket), inputs, request);
+}
+
+Result<std::unique_ptr<ClusterClient::Ticket>> ClusterClient::begin_run(const std::vector<TensorView>& inputs,
+                                                                        const RunRequest& request) {
   const SteadyTime began = Clock::now();
-  const auto rest = [&] {
-    RunRequest left = request;
-    left.timeout = request.timeout - (Clock::now() - began);
-    return left;
-  };
+  auto started = start(inputs, request);
+  if (started || started.error().code != ErrorCode::kDisconnected) return started;
+  // The node has ended since the last request, and may be there again.
+  RunRequest rest = request;
+  rest.timeout -= Clock::now() - began;
+  return start(inputs, rest);
+}
+
+Result<RunAnswer> ClusterClient::end_run(std::unique_ptr<Ticket> ticket, const std::vector<TensorView>& inputs,
+                                         const RunRequest& request) {
+  const SteadyTime began = ticket->began_;
   for (int tries = 1;; ++tries) {
-    auto started = start(inputs, tries == 1 ? request : rest());
-    // The node has ended since the last request, and may be there again.
-    if (!started && started.error().code == ErrorCode::kDisconnected) started = start(inputs, rest());
-    TIDELINE_TRY(const auto ticket, std::move(started));
     auto answer = finish(*ticket);
     if (answer || tries == kTriesMax) return answer;
     // Nothing was computed either when a connection that had been idle has ended unnoticed.
     if (!ticket->may_try_again_ && !ticket->peer_->may_try_again(*ticket->pending_, answer.error())) return answer;
+    ticket.reset();
+    RunRequest rest = request;
+    rest.timeout -= Clock::now() - began;
+    TIDELINE_TRY(ticket, begin_run(inputs, rest));
   }
 }
 

@@ -1,7 +1,7 @@
 // ClusterClient: deploys a plan on a cluster and runs requests through it; the calling end of the whole route.
 //
 // deploy() pushes to each node the segments it has not got and installs its stages; run() sends one request to the source's node
-// and returns the result with where its time went; a RunStream (net/client/stream.h) keeps several under way. The caller reaches
+// and returns the result with where its time went; begin_run() and end_run() are its two halves. The caller reaches
 // only the source's node: for the others messages are passed on along the route, unless the last link there has an address of its
 // own, which says that the node's is the caller's way to it. A resource. run() and streams may be used from many threads, also
 // while one deploy() is under way: a request that has begun ends under the plan it began with.
@@ -111,6 +111,11 @@ class ClusterClient {
   Result<std::unique_ptr<Ticket>> start(const std::vector<TensorView>& inputs, const RunRequest& request);
   // The second: the answer, once per ticket, whatever happens. After kNotFound the plan is there again for later requests.
   Result<RunAnswer> finish(Ticket& ticket);
+
+  // run() in two steps. Unlike start() and finish() they send the request again where it was not computed, because a connection
+  // had ended or a node had lost the plan; so the inputs must stay until end_run() returns.
+  Result<std::unique_ptr<Ticket>> begin_run(const std::vector<TensorView>& inputs, const RunRequest& request);
+  Result<RunAnswer> end_run(std::unique_ptr<Ticket> ticket, const std::vector<TensorView>& inputs, const RunRequest& request);
 
   // Where the node before it reaches the node at the end of a link.
   Address address_over(const Link& link) const;

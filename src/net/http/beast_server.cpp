@@ -1,7 +1,7 @@
 // The only file that includes Boost.Asio and Boost.Beast: they take seconds to compile.
 //
-// One thread moves all bytes; handlers run on Workers. A session (a connection) belongs to whoever has something to do for it:
-// the operation under way, or the handler. So it ends when neither is left, whatever went wrong.
+// One thread moves all bytes; handlers run on a ThreadPool. A session (a connection) belongs to whoever has something to do for
+// it: the operation under way, or the handler. So it ends when neither is left, whatever went wrong.
 #include <algorithm>
 #include <atomic>
 #include <exception>
@@ -22,9 +22,9 @@
 #include <boost/beast/http.hpp>
 
 #include "core/base/guard.h"
+#include "core/platform/thread_pool.h"
 #include "net/http/form.h"
 #include "net/http/server.h"
-#include "net/http/workers.h"
 
 namespace tideline::http {
 namespace {
@@ -47,7 +47,7 @@ static_assert(limits::kHttpHeadBytesMax <= kBufferBytesMax);
 struct Shared {
   const ServerSettings settings;
   const Handler handler;
-  Workers workers{settings.connections_max};
+  ThreadPool workers{settings.connections_max};
   std::atomic<std::uint64_t> body_bytes = 0;  // of requests under way
   bool is_stopping = false;                   // of the thread that moves bytes
 };
@@ -139,7 +139,7 @@ class Session : public std::enable_shared_from_this<Session> {
     request->body = std::move(message.body());
     // Nothing is under way on the connection meanwhile, so the thread must be told to stay.
     auto stays = asio::make_work_guard(stream_.get_executor());
-    const bool runs = shared_.workers.run([self = shared_from_this(), request, stays]() mutable {
+    const bool runs = shared_.workers.post([self = shared_from_this(), request, stays]() mutable {
       auto response = std::make_shared<Response>(call(self->shared_, *request));
       request.reset();
       const auto executor = stays.get_executor();

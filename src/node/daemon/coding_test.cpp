@@ -9,8 +9,8 @@
 #include <gmock/gmock.h>
 
 #include "core/codec/codec.h"
-#include "net/client/stream.h"
 #include "node/daemon/nodes_fixture.h"
+#include "node/daemon/request_window_fixture.h"
 #include "planning/plan/program.h"
 
 namespace tideline {

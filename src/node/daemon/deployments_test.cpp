@@ -2,8 +2,8 @@
 #include <atomic>
 #include <cstring>
 
-#include "net/client/stream.h"
 #include "node/daemon/faults_fixture.h"
+#include "node/daemon/request_window_fixture.h"
 
 namespace tideline {
 namespace {

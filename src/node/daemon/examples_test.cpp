@@ -6,7 +6,6 @@
 #include <gtest/gtest.h>
 
 #include "net/client/client.h"
-#include "net/client/stream.h"
 #include "net/transport/channel.h"
 #include "node/daemon/node.h"
 
@@ -16,8 +15,6 @@ namespace {
 using std::literals::chrono_literals::operator""s;
 
 // What the examples leave to their reader.
-bool read(std::vector<TensorView>&) { return false; }
-void use(const Result<RunAnswer>&) {}
 void wait_for_sigterm() {}
 
 [[maybe_unused]] Status client_example(Transport& tcp, const Cluster& cluster, const Model& model, const Chain& chain,
@@ -27,16 +24,6 @@ void wait_for_sigterm() {}
   TIDELINE_TRY(const auto answer, client.run(inputs, {.timeout = 1s}));
   (void)report;
   (void)answer;
-  return {};
-}
-
-[[maybe_unused]] Status stream_example(ClusterClient& client, std::vector<TensorView> frame) {
-  RunStream stream(client, {.window = 4});
-  while (read(frame)) {
-    if (stream.full()) use(stream.next());
-    TIDELINE_CHECK_OK(stream.submit(frame));
-  }
-  while (stream.in_flight() > 0) use(stream.next());
   return {};
 }
 
@@ -72,8 +59,8 @@ TEST(Examples, AreThoseOfTheHeaders) {
     return text.str();
   };
   const std::string here = text_of("src/node/daemon/examples_test.cpp");
-  for (const char* header : {"src/net/client/client.h", "src/net/client/stream.h", "src/net/client/peer.h",
-                             "src/node/daemon/node.h", "src/net/transport/channel.h"}) {
+  for (const char* header :
+       {"src/net/client/client.h", "src/net/client/peer.h", "src/node/daemon/node.h", "src/net/transport/channel.h"}) {
     std::stringstream lines(text_of(header));
     std::string line;
     int found = 0;

@@ -5,8 +5,8 @@
 #include <condition_variable>
 #include <cstring>
 
-#include "net/client/stream.h"
 #include "node/daemon/nodes_fixture.h"
+#include "node/daemon/request_window_fixture.h"
 #include "node/daemon/test_engine.h"
 
 namespace tideline {

@@ -33,7 +33,7 @@ constexpr double kPicturesPerAge = 2;
 // One camera that is read.
 class CameraPictures::Watch {
  public:
-  Watch(std::string name, std::chrono::milliseconds age, std::unique_ptr<PictureSource> source)
+  Watch(std::string name, std::chrono::milliseconds age, std::unique_ptr<camera::FrameReader> source)
       : name_(std::move(name)), age_(age), source_(std::move(source)), thread_([this] { read(); }) {}
   ~Watch() {
     stop_.cancel();
@@ -110,7 +110,7 @@ class CameraPictures::Watch {
 
   const std::string name_;
   const std::chrono::milliseconds age_;
-  std::unique_ptr<PictureSource> source_;  // of the thread
+  std::unique_ptr<camera::FrameReader> source_;  // of the thread
   CancelToken stop_;
   std::mutex mutex_;
   // Guarded by mutex_:

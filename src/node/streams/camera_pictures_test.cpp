@@ -25,7 +25,7 @@ struct Scene {
   }
 };
 
-class SceneCamera final : public PictureSource {
+class SceneCamera final : public camera::FrameReader {
  public:
   explicit SceneCamera(Scene& scene) : scene_(scene) {
     const std::lock_guard lock(scene_.mutex);
@@ -57,10 +57,10 @@ class CameraPicturesTest : public ::testing::Test {
   }
   Scene scene_;
   CameraPictures pictures_{{{"door", {.address = "made up"}}},
-                           [this](const camera::CameraSettings& settings) -> Result<std::unique_ptr<PictureSource>> {
+                           [this](const camera::CameraSettings& settings) -> Result<std::unique_ptr<camera::FrameReader>> {
                              ++scene_.opened;
                              scene_.rate_hz = settings.rate_hz;
-                             return std::unique_ptr<PictureSource>(std::make_unique<SceneCamera>(scene_));
+                             return std::unique_ptr<camera::FrameReader>(std::make_unique<SceneCamera>(scene_));
                            }};
 };
 

@@ -1,7 +1,8 @@
 #include "node/streams/camera_stream.h"
 
 #include <algorithm>
-#include <system_error>
+#include <limits>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -11,17 +12,21 @@
 #include "core/base/text.h"
 #include "core/codec/video.h"
 #include "core/endpoints/camera_limits.h"
+#include "core/tensor/lists.h"
 #include "node/daemon/streams.h"
 #include "node/streams/moment_source.h"
 #include "node/streams/picture_head.h"
 #include "runtime/camera/video_piece.h"
+#include "runtime/executors/cut_executor.h"
+#include "runtime/gating/source_rules.h"
+#include "runtime/pipeline/camera_feed.h"
 
 namespace tideline::streams {
 namespace {
 
 using Clock = std::chrono::steady_clock;
 
-// So often a thread looks whether something else is wanted of it.
+// How often the source is polled while it has no plan, or no camera that delivers.
 constexpr std::chrono::milliseconds kLook{500};
 // The shares of a plan that has just gone may be free a little later.
 constexpr int kRoomTries = 8;
@@ -29,18 +34,28 @@ constexpr std::chrono::milliseconds kRoomDelay{100}, kRoomDelayMax{500};
 // One missing stage is installed again by the client. When that helps nothing, a node lacks the segment itself.
 constexpr int kPlansMissingMax = 3;
 
-class RealCamera final : public PictureSource {
- public:
-  explicit RealCamera(std::unique_ptr<camera::Camera> camera) : camera_(std::move(camera)) {}
-  std::optional<camera::Frame> wait(SteadyTime deadline, const CancelToken& cancel) override {
-    return camera_->wait(deadline, cancel);
-  }
-  camera::CameraState state() const override { return camera_->state(); }
-  void begin_anew() override { camera_->begin_anew(); }
+Result<std::vector<Tensor>> as_input(std::string_view frame) {
+  Tensor picture{{"picture", DType::kUint8, {static_cast<std::int64_t>(frame.size())}}, {}};
+  picture.data = Buffer::copy_of(std::as_bytes(std::span(frame)));
+  std::vector<Tensor> inputs;
+  inputs.push_back(std::move(picture));
+  return inputs;
+}
 
- private:
-  const std::unique_ptr<camera::Camera> camera_;
-};
+// The frame among the stream's constant inputs.
+SharedInputs with_constants(const StreamStore::Stream& stream, SharedInputs frame) {
+  if (stream.request.tensors.empty()) return frame;
+  std::vector<Tensor> inputs;
+  std::span<const std::byte> rest = std::as_bytes(std::span(stream.inputs));
+  for (const wire::WireTensor& tensor : stream.request.tensors) {
+    Buffer data = Buffer::copy_of(rest.first(tensor.bytes));
+    inputs.push_back({{"input", tensor.dtype, tensor.shape}, std::move(data)});
+    rest = rest.subspan(tensor.bytes);
+  }
+  const std::size_t position = std::min<std::size_t>(stream.request.picture, inputs.size());
+  inputs.insert(inputs.begin() + static_cast<std::ptrdiff_t>(position), std::move(copies_of(*frame).front()));
+  return share_inputs(std::move(inputs));
+}
 
 // How the pictures leave this node, where another one decodes them.
 Codec codec_of(const wire::StartStream& request) {
@@ -64,7 +79,7 @@ Result<Cluster> cluster_of(const StreamPlace& place, const wire::StartStream& re
                       .host = address.host,
                       .port = address.port};
       const auto is_there = [&](const Link& other) { return other.from == link.from && other.to == link.to; };
-      if (from == to) return Error{ErrorCode::kInvalidArgument, "[streams] the plan has a way that leads nowhere"};
+      if (from == to) return Error{ErrorCode::kInvalidArgument, "[streams] the plan has a route that leads nowhere"};
       if (std::none_of(cluster.links.begin(), cluster.links.end(), is_there)) cluster.links.push_back(link);
       from = to;
     }
@@ -79,7 +94,7 @@ Result<KeptAnswer> keep(const RunAnswer& result, const std::string& picture, wir
   Bytes bytes = picture.size();
   for (const Tensor& output : result.outputs) bytes += output.data.size();
   if (bytes > limits::kPingPayloadBytesMax)
-    return Error{ErrorCode::kUnsupported, fmt::format("[streams] an answer of {} is too large to keep", format_bytes(bytes))};
+    return Error{ErrorCode::kUnsupported, fmt::format("[streams] a result of {} is too large to store", format_bytes(bytes))};
   answer.ending = result.ending;
   answer.caches = result.caches;
   answer.absent = result.absent;
@@ -102,55 +117,140 @@ Result<KeptAnswer> keep(const RunAnswer& result, const std::string& picture, wir
 
 }  // namespace
 
-Result<std::unique_ptr<PictureSource>> open_camera(const camera::CameraSettings& settings) {
+Result<std::unique_ptr<camera::FrameReader>> open_camera(const camera::CameraSettings& settings) {
   TIDELINE_TRY(auto opened, camera::Camera::open(settings));
-  return std::unique_ptr<PictureSource>(std::make_unique<RealCamera>(std::move(opened)));
+  return std::unique_ptr<camera::FrameReader>(std::move(opened));
 }
+
+// What the pipeline sees of a stream whose camera and plan change. A frame is started under the plan that it was taken for.
+class CameraStream::Current final : public Source, public Executor {
+ public:
+  explicit Current(CameraStream& stream) : stream_(stream) {}
+
+  Poll poll(const CancelToken& stop) override {
+    if (const auto retry = stream_.prepare()) return {.again = retry};
+    follow();
+    if (!executor_) return {.again = Clock::now() + kLook};
+    Poll polled = source_->poll(stop);
+    // A later request may name another camera.
+    if (!polled.again) polled.again = Clock::now() + kLook;
+    if (polled.frame)
+      complete(*polled.frame);
+    else
+      executor_.reset();
+    return polled;
+  }
+
+  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
+    InferRequest timed = request;
+    timed.timeout = std::chrono::microseconds(now_->request.patience_us);
+    // A replaced client must end with its last request: the next plan may need its shares.
+    const std::shared_ptr<Executor> executor = std::move(executor_);
+    return gates_ ? gates_->start(executor, timed) : executor->start(timed);
+  }
+
+  std::uint32_t max_in_flight() const override {
+    const std::lock_guard lock(stream_.mutex_);
+    return stream_.now_->request.in_flight;
+  }
+
+ private:
+  void follow() {
+    std::unique_lock lock(stream_.mutex_);
+    now_ = stream_.now_;
+    gates_ = stream_.gates_;
+    executor_ = stream_.client_ ? std::make_shared<CutExecutor>(stream_.client_) : nullptr;
+    if (camera_ == stream_.camera_) return;
+    const auto previous = std::exchange(camera_, stream_.camera_);
+    lock.unlock();
+    source_ = std::make_unique<LiveSource>(std::make_shared<CameraFeed>(camera_, as_input, camera::kDefaultTimeout),
+                                           SourceOptions{.rate_per_s = 1e6 / static_cast<double>(now_->request.interval_us)},
+                                           Clock::now());
+  }
+
+  // Adds what the plan and the store need.
+  void complete(SourceFrame& frame) {
+    const Buffer& data = (*frame.inputs)->front().data;
+    const std::string_view bytes(reinterpret_cast<const char*>(data.data()), data.size());
+    const auto video = camera::parse_video_piece(bytes);
+    FrameInfo& info = frame.info;
+    info.number = ++requests_;
+    info.snapshot = std::make_shared<const std::string>(video                          ? picture_head(video->width, video->height)
+                                                        : now_->request.wants_pictures ? std::string(bytes)
+                                                                                       : picture_head(bytes));
+    info.geometry = picture_geometry(std::as_bytes(std::span(*info.snapshot)));
+    if (video && video->begins_anew) {
+      const std::lock_guard lock(stream_.mutex_);
+      stream_.key_frame_ = info.number;
+    }
+    frame.inputs = with_constants(*now_, std::move(*frame.inputs));
+  }
+
+  CameraStream& stream_;
+  Begun now_;
+  std::shared_ptr<camera::FrameReader> camera_;
+  std::unique_ptr<LiveSource> source_;
+  std::shared_ptr<SourceGates> gates_;
+  std::shared_ptr<Executor> executor_;  // between poll() and start()
+  std::uint64_t requests_ = 0;
+};
 
 CameraStream::CameraStream(const StreamPlace& place, StreamStore::Stream begins)
     : place_(place), id_(begins.request.id), now_(std::make_shared<const StreamStore::Stream>(std::move(begins))) {}
 
 void CameraStream::stop(Nanos patience) {
   stop_.cancel();
+  std::shared_ptr<Pipeline> pipeline;
   {
-    std::unique_lock lock(mutex_);
-    changed_.notify_all();
-    changed_.wait_for(lock, patience, [&] { return in_flight_ == 0; });
+    const std::lock_guard lock(mutex_);
+    pipeline = pipeline_;
+  }
+  if (pipeline) {
+    pipeline->stop();
+    (void)pipeline->wait_for(patience);
   }
   give_up_.cancel();
-  // Whoever changes it ends first, and begins no thread any more.
+  // A change that is in progress ends first, and starts no pipeline any more.
   const std::lock_guard changing(change_mutex_);
-  if (sending_.joinable()) sending_.join();
-  if (keeping_.joinable()) keeping_.join();
+  if (pipeline_) pipeline_->stop();
+  pool_.finish();
 }
 
-Status CameraStream::begin_threads() {
-  if (stop_.cancelled()) return Error{ErrorCode::kCancelled, "[streams] the stream ends"};
-  try {
-    if (!keeping_.joinable()) keeping_ = std::thread([this] { keep_answers(); });
-    if (!sending_.joinable()) sending_ = std::thread([this] { send_pictures(); });
-  } catch (const std::system_error& error) {
-    return Error{ErrorCode::kOverloaded, fmt::format("[streams] cannot start a thread for a camera: {}", error.what())};
-  }
+// REQUIRES: change_mutex_.
+Status CameraStream::start_pipeline() {
+  if (stop_.cancelled()) return Error{ErrorCode::kCancelled, "[streams] the stream is ending"};
+  if (pipeline_) return {};
+  const auto current = std::make_shared<Current>(*this);
+  const auto on_result = [this](Completion& done) {
+    if (!guarded("storing a camera's result", [&] { store(done); })) place_.store.count_lost(id_);
+    place_.has_news();
+  };
+  TIDELINE_TRY(auto pipeline, Pipeline::start(pool_, {.source = current,
+                                                      .executor = current,
+                                                      .in_flight = std::numeric_limits<std::uint32_t>::max(),
+                                                      .cancel = give_up_,
+                                                      .on_result = on_result}));
+  const std::lock_guard lock(mutex_);
+  pipeline_ = std::move(pipeline);
   return {};
 }
 
 Status CameraStream::start(const StreamStore::Stream& next) {
   const std::lock_guard changing(change_mutex_);
   TIDELINE_CHECK_OK(change(std::make_shared<const StreamStore::Stream>(next)));
-  return begin_threads();
+  return start_pipeline();
 }
 
 void CameraStream::resume() {
   const std::lock_guard changing(change_mutex_);
-  const Status begun = begin_threads();
+  const Status begun = start_pipeline();
   const std::lock_guard lock(mutex_);
   if (!begun) trouble_ = begun.error();
 }
 
 Status CameraStream::change(const Begun& next) {
   const wire::StartStream& request = next->request;
-  std::shared_ptr<PictureSource> camera;
+  std::shared_ptr<camera::FrameReader> camera;
   {
     const std::lock_guard lock(mutex_);
     // Whoever has lost sight of it asks for the same again.
@@ -168,9 +268,9 @@ Status CameraStream::change(const Begun& next) {
     else
       done = opened.error();
   }
-  std::shared_ptr<StreamGates> gates;
-  if (done && !request.gates.empty()) {
-    auto made = StreamGates::make(request);
+  std::shared_ptr<SourceGates> gates;
+  if (done) {
+    auto made = make_source_gates(request);
     if (made)
       gates = std::move(*made);
     else
@@ -197,18 +297,17 @@ Status CameraStream::change(const Begun& next) {
   now_ = next;
   trouble_.reset();
   plans_missing_ = 0;
-  changed_.notify_all();
   return {};
 }
 
-Result<std::unique_ptr<PictureSource>> CameraStream::open(const wire::StartStream& request) const {
+Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::StartStream& request) const {
   const std::chrono::microseconds interval(request.interval_us);
   if (request.moment_age_ms > 0) {
     const std::chrono::milliseconds age_max(request.moment_age_ms);
     if (age_max > limits::kPictureAgeMax)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[streams] a picture's age is at most {} minutes", limits::kPictureAgeMax.count())};
-    return std::unique_ptr<PictureSource>(std::make_unique<MomentSource>(request.camera, age_max, interval));
+                   fmt::format("[streams] a frame's age is at most {} minutes", limits::kPictureAgeMax.count())};
+    return std::unique_ptr<camera::FrameReader>(std::make_unique<MomentSource>(request.camera, age_max, interval));
   }
   if (place_.cameras.empty()) return reads_no_cameras(request.camera);
   const auto found = place_.cameras.find(request.camera);
@@ -260,163 +359,47 @@ Result<std::shared_ptr<ClusterClient>> CameraStream::install(const StreamStore::
   return client;
 }
 
-bool CameraStream::is_ready() {
+std::optional<SteadyTime> CameraStream::prepare() {
   Begun again;
   {
     const std::lock_guard lock(mutex_);
-    if (client_ && camera_) return true;
+    if (client_ && camera_) return std::nullopt;
     again = now_;
   }
   {
     const std::unique_lock changing(change_mutex_, std::try_to_lock);
-    if (!changing) {
-      // Somebody else does it.
-      (void)stop_.wait_for(kLook);
-      return false;
-    }
+    // Another thread is installing it.
+    if (!changing) return Clock::now() + kLook;
     if (change(again)) {
       install_backoff_.reset();
-      return true;
+      return std::nullopt;
     }
   }
   place_.has_news();
-  (void)stop_.wait_for(install_backoff_.next());
-  return false;
+  return Clock::now() + install_backoff_.next();
 }
 
-void CameraStream::send_pictures() {
-  SteadyTime due{};
-  std::uint64_t taken = 0;
-  std::uint64_t dropped = 0;  // that answers have told of
-  std::shared_ptr<PictureSource> camera;
-  while (!stop_.cancelled()) {
-    bool is_counted = false;  // in in_flight_, and not yet in under_way_
-    try {
-      if (!is_ready()) continue;
-      UnderWay request;
-      Begun now;
-      {
-        std::unique_lock lock(mutex_);
-        const auto has_room = [&] { return in_flight_ < now_->request.in_flight; };
-        if (!changed_.wait_for(lock, kLook, [&] { return stop_.cancelled() || has_room(); }) || !client_) continue;
-        request.client = client_;
-        request.gates = gates_;
-        now = now_;
-        if (camera != camera_) taken = dropped = 0;
-        camera = camera_;
-      }
-      const auto frame = camera->wait(deadline_in(kLook), stop_);
-      const camera::CameraState seen = camera->state();
-      if (!frame) {
-        if (seen.has_ended) (void)stop_.wait_for(kLook);
-        continue;
-      }
-      request.arrived = Clock::now();
-      ++taken;
-      // A camera may send more often than it was asked to. Its clock is its own, so that a little too early is in time.
-      const Nanos interval = std::chrono::microseconds(now->request.interval_us);
-      if (request.arrived < due - interval / 2) {
-        camera->begin_anew();
-        continue;
-      }
-      due = std::max(due, request.arrived - interval) + interval;
-      {
-        // Before it is sent: stop() either prevents this request or waits for it.
-        const std::lock_guard lock(mutex_);
-        if (stop_.cancelled()) return;
-        ++in_flight_;
-        is_counted = true;
-      }
-      request.sequence = ++requests_;
-      request.answer.taken_ms = frame->taken_ms;
-      const std::uint64_t all_dropped = std::max(dropped, seen.frames - std::min(seen.frames, taken));
-      request.answer.dropped = static_cast<std::uint32_t>(all_dropped - std::exchange(dropped, all_dropped));
-      const auto video = camera::parse_video_piece(frame->bytes);
-      request.is_video = video.has_value();
-      if (video)
-        request.picture = picture_head(video->width, video->height);
-      else
-        request.picture = now->request.wants_pictures ? frame->bytes : picture_head(frame->bytes);
-      if (request.gates && !video) request.way = request.gates->look_at(frame->bytes);
-      if (!request.way.is_hit()) send(*now, frame->bytes, request);
-      const std::lock_guard lock(mutex_);
-      if (video && video->begins_anew) key_sequence_ = request.sequence;
-      under_way_.push_back(std::move(request));
-      is_counted = false;
-      changed_.notify_all();
-    } catch (const std::exception&) {
-      report_exception("sending a camera's frame");
-      if (is_counted) {
-        const std::lock_guard lock(mutex_);
-        --in_flight_;
-        changed_.notify_all();
-      }
-      (void)stop_.wait_for(kLook);
-    }
+void CameraStream::store(Completion& done) {
+  const FrameInfo& frame = done.request.frame;
+  Result<InferResponse>& result = done.response;
+  Begun now;
+  {
+    const std::lock_guard lock(mutex_);
+    now = now_;
   }
-}
-
-void CameraStream::send(const StreamStore::Stream& stream, const std::string& picture, UnderWay& request) const {
-  const TensorSpec picture_spec{"picture", DType::kUint8, {static_cast<std::int64_t>(picture.size())}};
-  std::vector<TensorSpec> specs;
-  for (const wire::WireTensor& tensor : stream.request.tensors) specs.push_back({"input", tensor.dtype, tensor.shape});
-  std::vector<TensorView> inputs;
-  std::span<const std::byte> rest = std::as_bytes(std::span(stream.inputs));
-  for (std::size_t i = 0; i < specs.size(); ++i) {
-    const std::size_t bytes = stream.request.tensors[i].bytes;
-    inputs.push_back({&specs[i], rest.first(bytes)});
-    rest = rest.subspan(bytes);
-  }
-  const std::size_t place = std::min<std::size_t>(stream.request.picture, inputs.size());
-  inputs.insert(inputs.begin() + static_cast<std::ptrdiff_t>(place), {&picture_spec, std::as_bytes(std::span(picture))});
-  auto ticket = request.client->start(inputs, {.timeout = std::chrono::microseconds(stream.request.patience_us),
-                                               .cancel = give_up_,
-                                               .geometry = picture_geometry(std::as_bytes(std::span(request.picture)))});
-  if (ticket)
-    request.ticket = std::move(*ticket);
-  else
-    request.failed = ticket.error();
-}
-
-void CameraStream::keep_answers() {
-  while (true) {
-    std::optional<UnderWay> request;
-    {
-      std::unique_lock lock(mutex_);
-      const auto is_over = [&] { return stop_.cancelled() && in_flight_ == 0; };
-      changed_.wait_for(lock, kLook, [&] { return is_over() || !under_way_.empty(); });
-      if (is_over()) return;
-      if (under_way_.empty()) continue;
-      request.emplace(std::move(under_way_.front()));
-      under_way_.pop_front();
-    }
-    if (!guarded("storing a camera's result", [&] { finish(*request); })) place_.store.count_lost(id_);
-    // Destroyed and not assigned to: the ticket goes before the client, which it may be the last to have.
-    request.reset();
-    {
-      const std::lock_guard lock(mutex_);
-      --in_flight_;
-      changed_.notify_all();
-    }
-    place_.has_news();
-  }
-}
-
-void CameraStream::finish(UnderWay& request) {
-  Result<RunAnswer> result = request.way.is_hit() ? request.gates->repeat(request.way, request.answer)
-                             : request.ticket     ? request.client->finish(*request.ticket)
-                                                  : Result<RunAnswer>(*request.failed);
-  if (request.gates) request.gates->settle(request.way, result, request.answer);
-  KeptAnswer kept{std::move(request.answer), {}};
+  KeptAnswer kept;
+  kept.answer.taken_ms = frame.taken_ms;
+  kept.answer.dropped =
+      static_cast<std::uint32_t>(std::min<std::uint64_t>(frame.dropped, std::numeric_limits<std::uint32_t>::max()));
+  kept.answer.latency_us = static_cast<std::uint64_t>(1e3 * done.latency().count());
   if (result) {
-    auto whole = keep(*result, request.picture, kept.answer);
+    kept.answer.gates = gate_words(now->request.gates, *result);
+    auto whole = keep(*result, *frame.snapshot, kept.answer);
     if (whole)
       kept = std::move(*whole);
     else
       result = whole.error();
   }
-  kept.answer.latency_us =
-      static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(Clock::now() - request.arrived).count());
   if (!result) {
     kept.answer.failed = 1;
     kept.answer.why = wire::to_message(result.error(), "");
@@ -424,7 +407,7 @@ void CameraStream::finish(UnderWay& request) {
   {
     const std::lock_guard lock(mutex_);
     // What came behind it builds on its frames, unless a key frame has come since.
-    if (!result && request.is_video && request.sequence >= key_sequence_ && camera_) camera_->begin_anew();
+    if (!result && frame.is_video && frame.number >= key_frame_ && camera_) camera_->begin_anew();
     const auto has_lost = [](const wire::Absent& one) { return one.code == ErrorCode::kNotFound; };
     const bool is_missing = result ? std::any_of(result->absent.begin(), result->absent.end(), has_lost)
                                    : result.error().code == ErrorCode::kNotFound;

@@ -1,39 +1,30 @@
 // CameraStream: one camera of this node whose pictures are answered under a plan. The node is its own caller: it installs the
 // plan over loopback in a session of its own, as any caller would, so that stages, shares and deadlines need no second way.
 //
-// A thread takes the newest picture when a request is due and sends it, another one waits for answers and keeps them.
-// Thread-safe.
+// It is the source and the executor of a Pipeline, whose results go to the store. Thread-safe.
 #pragma once
 
-#include <condition_variable>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "core/base/backoff.h"
 #include "net/client/client.h"
 #include "node/streams/cameras_file.h"
-#include "node/streams/stream_gates.h"
 #include "node/streams/stream_store.h"
 #include "runtime/camera/camera.h"
+#include "runtime/gating/source_gates.h"
+#include "runtime/pipeline/live_source.h"
+#include "runtime/pipeline/pipeline.h"
 
 namespace tideline::streams {
 
-// What a stream reads: a camera, or a test's pictures. The functions are those of camera::Camera.
-class PictureSource {
- public:
-  virtual ~PictureSource() = default;
-  virtual std::optional<camera::Frame> wait(SteadyTime deadline, const CancelToken& cancel) = 0;
-  virtual camera::CameraState state() const = 0;
-  virtual void begin_anew() {}
-};
-using OpenCamera = std::function<Result<std::unique_ptr<PictureSource>>(const camera::CameraSettings& settings)>;
-Result<std::unique_ptr<PictureSource>> open_camera(const camera::CameraSettings& settings);
+// What a stream reads: a camera, or a test's frames.
+using OpenCamera = std::function<Result<std::unique_ptr<camera::FrameReader>>(const camera::CameraSettings& settings)>;
+Result<std::unique_ptr<camera::FrameReader>> open_camera(const camera::CameraSettings& settings);
 
 // What all streams of a node have in common. It outlives them.
 struct StreamPlace {
@@ -68,53 +59,36 @@ class CameraStream {
   State state() const;
 
  private:
-  struct UnderWay {
-    std::shared_ptr<ClusterClient> client;
-    std::unique_ptr<ClusterClient::Ticket> ticket;
-    std::optional<Error> failed;  // it was not sent
-    std::uint64_t sequence = 0;   // of this object's requests; the store numbers the results
-    wire::StreamAnswer answer;
-    SteadyTime arrived;
-    std::string picture;
-    bool is_video = false;
-    std::shared_ptr<StreamGates> gates;  // null: nothing looks at the picture
-    StreamGates::Way way;
-  };
+  class Current;
   using Begun = std::shared_ptr<const StreamStore::Stream>;
   Status change(const Begun& next);
-  Result<std::unique_ptr<PictureSource>> open(const wire::StartStream& request) const;
+  Result<std::unique_ptr<camera::FrameReader>> open(const wire::StartStream& request) const;
   Result<std::shared_ptr<ClusterClient>> install(const StreamStore::Stream& next);
-  Status begin_threads();
-  void send_pictures();
-  void keep_answers();
-  // Whether there is a plan to send by; tries to install it if not, and waits after that has failed.
-  bool is_ready();
-  void send(const StreamStore::Stream& stream, const std::string& picture, UnderWay& request) const;
-  void finish(UnderWay& request);
+  Status start_pipeline();
+  // Nothing if there is a plan to send by. Otherwise tries to install it; after a failure, when to try again.
+  std::optional<SteadyTime> prepare();
+  void store(Completion& done);
 
   const StreamPlace& place_;
   const Sha256 id_;
   CancelToken stop_;         // nothing new
-  CancelToken give_up_;      // nor what is under way
+  CancelToken give_up_;      // nor what is in flight
   std::mutex change_mutex_;  // held while a plan is installed
   mutable std::mutex mutex_;
   // Guarded by mutex_:
-  std::condition_variable changed_;
   Begun now_;
   Cluster cluster_;  // as the client has it
   std::shared_ptr<ClusterClient> client_;
-  std::shared_ptr<PictureSource> camera_;
-  std::shared_ptr<StreamGates> gates_;  // null: there are none
-  std::deque<UnderWay> under_way_;
-  std::size_t in_flight_ = 0;       // those, and the one whose answer is waited for
-  std::optional<Error> trouble_;    // why there is no plan
-  std::uint64_t key_sequence_ = 0;  // the last request whose video began with a key frame
-  int plans_missing_ = 0;           // requests in a row whose stages were not there
-  // Of the thread that sends:
+  std::shared_ptr<camera::FrameReader> camera_;
+  std::shared_ptr<SourceGates> gates_;  // null: there are none
+  std::optional<Error> trouble_;        // why there is no plan
+  std::uint64_t key_frame_ = 0;         // the number of the last request whose video began with a key frame
+  int plans_missing_ = 0;               // requests in a row whose stages were not there
+  std::shared_ptr<Pipeline> pipeline_;
+  // Of the pipeline's source:
   Backoff install_backoff_{std::chrono::seconds(1), std::chrono::seconds(30)};
-  std::uint64_t requests_ = 0;
 
-  std::thread sending_, keeping_;
+  ThreadPool pool_;
 };
 
 }  // namespace tideline::streams

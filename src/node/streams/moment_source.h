@@ -9,7 +9,7 @@
 
 namespace tideline::streams {
 
-class MomentSource final : public PictureSource {
+class MomentSource final : public camera::FrameReader {
  public:
   // `camera`: as those nodes call theirs.
   MomentSource(std::string camera, std::chrono::milliseconds age_max, Nanos interval);

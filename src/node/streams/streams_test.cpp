@@ -19,7 +19,7 @@ namespace {
 using testing::HasSubstr;
 
 // Fifty pictures a second, all the same.
-class MadeUpCamera final : public PictureSource {
+class MadeUpCamera final : public camera::FrameReader {
  public:
   explicit MadeUpCamera(std::string picture) : picture_(std::move(picture)) {}
   std::optional<camera::Frame> wait(SteadyTime deadline, const CancelToken& cancel) override {
@@ -39,7 +39,7 @@ class MadeUpCamera final : public PictureSource {
 };
 
 // The same as video: a key frame is the tenth of all.
-class MadeUpVideo final : public PictureSource {
+class MadeUpVideo final : public camera::FrameReader {
  public:
   std::optional<camera::Frame> wait(SteadyTime deadline, const CancelToken& cancel) override {
     if (cancel.wait_for(std::min<Nanos>(deadline - std::chrono::steady_clock::now(), std::chrono::milliseconds(20))))
@@ -131,9 +131,9 @@ class StreamsTest : public NodesTest {
         Streams::open({.node = "camera",
                        .cameras = {{"door", {.address = "made up"}}},
                        .folder = folder_ + "/streams",
-                       .open = [this](const camera::CameraSettings& settings) -> Result<std::unique_ptr<PictureSource>> {
-                         if (settings.video) return std::unique_ptr<PictureSource>(std::make_unique<MadeUpVideo>());
-                         return std::unique_ptr<PictureSource>(std::make_unique<MadeUpCamera>(picture_));
+                       .open = [this](const camera::CameraSettings& settings) -> Result<std::unique_ptr<camera::FrameReader>> {
+                         if (settings.video) return std::unique_ptr<camera::FrameReader>(std::make_unique<MadeUpVideo>());
+                         return std::unique_ptr<camera::FrameReader>(std::make_unique<MadeUpCamera>(picture_));
                        }},
                       *transport_);
     ASSERT_TRUE(opened) << opened.error().message;

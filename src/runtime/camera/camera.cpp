@@ -130,7 +130,11 @@ class Camera::Reader {
         health_(frame_gap_max(settings_), "the camera sends nothing", std::chrono::steady_clock::now()) {}
 
   // With the mutex. A camera sends one or the other.
-  std::optional<Frame> take_newest() { return newest_ ? std::exchange(newest_, std::nullopt) : video_.take(); }
+  std::optional<Frame> take_newest() {
+    std::optional<Frame> frame = newest_ ? std::exchange(newest_, std::nullopt) : video_.take();
+    if (frame) frame->arrived = arrived_;
+    return frame;
+  }
 
   void run() {
     Backoff backoff(limits::kReconnectDelayMin, limits::kReconnectDelayMax);
@@ -199,6 +203,7 @@ class Camera::Reader {
         else if (!video_.add(std::move(message.bytes), true, message.number))
           return;
         ++state_.frames;
+        arrived_ = std::chrono::steady_clock::now();
         state_.is_refused = false;
         health_.delivered(std::chrono::steady_clock::now());
         break;
@@ -243,7 +248,8 @@ class Camera::Reader {
   // Guarded by mutex_:
   std::optional<Frame> newest_;
   VideoGroup video_;
-  CameraState state_;  // but for what health_ knows
+  SteadyTime arrived_;  // of the newest frame
+  CameraState state_;   // but for what health_ knows
   SourceHealth health_;
   std::thread thread_;
 };

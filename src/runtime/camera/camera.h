@@ -18,13 +18,9 @@
 #include "core/base/units.h"
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/source_health.h"
+#include "runtime/camera/frame_reader.h"
 
 namespace tideline::camera {
-
-struct Frame {
-  std::string bytes;          // a whole JPEG; where the settings let it, a piece of video instead (runtime/camera/video_piece.h)
-  std::int64_t taken_ms = 0;  // when the camera took it, since 1970; when it arrived, if the camera does not say
-};
 
 struct CameraSettings {
   std::string address;      // rtsp://.., http(s)://.. (MJPEG or snapshots), /dev/videoN, a video file; as written, with ${NAME}
@@ -36,36 +32,24 @@ struct CameraSettings {
   bool logs = true;  // one line when an outage begins and one when it ends; off where the caller reports outages itself
 };
 
-struct CameraState {
-  std::uint64_t frames = 0;     // that came, taken or not
-  std::uint64_t bad = 0;        // that were damaged
-  bool is_up = false;           // frames come
-  bool has_ended = false;       // a file is over; cameras never end
-  std::string trouble;          // why no frames come, one sentence without credentials; empty: they do, or nothing is known yet
-  std::int64_t away_since = 0;  // with trouble: the time of the last frame, or of the start, in ms since 1970
-  bool is_refused = false;      // the last attempt failed with an error, and not by a timeout
-};
-
 // The longest time that a healthy camera with these settings takes for a frame.
 Nanos frame_gap_max(const CameraSettings& settings);
 
 // Thread-safe. Has one thread and one child process, which end with it.
-class Camera {
+class Camera final : public FrameReader {
  public:
   // Returns at once; the first frame comes later, or `state().trouble`. kInvalidArgument: no such kind of address; kNotFound: no
   // such file; kUnsupported: this installation reads no cameras.
   static Result<std::unique_ptr<Camera>> open(CameraSettings settings);
   Camera(const Camera&) = delete;
   Camera& operator=(const Camera&) = delete;
-  ~Camera();
+  ~Camera() override;
 
   // The newest frame that nobody has taken; never waits.
   std::optional<Frame> take();
-  // The same, and waits for one: until the deadline, until cancelled, or until the last frame of a file has been taken.
-  std::optional<Frame> wait(SteadyTime deadline, const CancelToken& cancel);
-  CameraState state() const;
-  // Of video: what was taken is lost, and the next piece begins with a key frame.
-  void begin_anew();
+  std::optional<Frame> wait(SteadyTime deadline, const CancelToken& cancel) override;
+  CameraState state() const override;
+  void begin_anew() override;
 
  private:
   class Reader;

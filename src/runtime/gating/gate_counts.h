@@ -12,9 +12,38 @@
 #include "models/load/load.h"
 #include "net/client/client.h"
 #include "planning/plan/program.h"
-#include "runtime/gating/source_gates.h"
+#include "runtime/gating/gated_reference.h"
 
 namespace tideline {
+
+// What a gate has done in a run.
+struct GateCount {
+  std::string gate;            // name_of() of models/model/gate_section.h
+  std::uint64_t seen = 0;      // requests that came to it
+  std::uint64_t answered = 0;  // ... and got their answer there
+  std::uint64_t checked = 0;   // of its answers: those that were compared with what the whole model says
+  std::uint64_t wrong = 0;     // ... and said something else
+  std::uint64_t missed = 0;    // ... that there is nothing, where there is something
+  bool is_model = false;       // a small one: the others miss nothing
+  Bytes bytes_saved = 0;       // that did not travel over links behind it
+  Millis time_saved{0};        // by which its answers came sooner than those of the whole model, together
+
+  void add(const EarlyVerdict& verdict) {
+    ++checked;
+    wrong += verdict.is_wrong ? 1 : 0;
+    missed += verdict.is_missed ? 1 : 0;
+  }
+  // What the same gate has done elsewhere.
+  void add(const GateCount& other) {
+    seen += other.seen;
+    answered += other.answered;
+    checked += other.checked;
+    wrong += other.wrong;
+    missed += other.missed;
+    bytes_saved += other.bytes_saved;
+    time_saved += other.time_saved;
+  }
+};
 
 class GateCounts {
  public:

@@ -1,86 +1,50 @@
-// SourceGates: the gates that stand in front of a run, where its pictures come from: a filter that leaves out pictures in which
-// nothing has moved, small models that answer easy pictures by themselves, and a cache of what was found for others that looked
-// the same. models/gates/picture_gates.h has the rule. Thread-safe.
+// SourceGates: the gates in front of any executor: a motion filter, filter models that answer easy frames themselves, and a cache
+// of the results of frames that looked the same. models/gates/picture_gates.h has the rule. Thread-safe.
 //
-// Requests pass in their order: each decides by what was sent before it, however many are under way at once. One that needs the
-// answer to an earlier one waits for it; where that fails, it is sent itself.
+// Each request is decided by what was started before it, however many are in flight. One that repeats the result of an earlier
+// request waits for it; if that fails, it is sent itself. The state outlives a change of the executor.
 #pragma once
 
-#include <cstdint>
+#include <cstddef>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
-#include <string>
+#include <span>
 #include <vector>
 
 #include "core/base/mutex.h"
 #include "models/gates/picture_gates.h"
-#include "models/load/load.h"
-#include "net/client/client.h"
-#include "runtime/gating/filter_model.h"
-#include "runtime/gating/gated_reference.h"
+#include "runtime/executors/executor.h"
 
 namespace tideline {
 
-// What a gate has done in a run.
-struct GateCount {
-  std::string gate;            // name_of() of models/model/gate_section.h
-  std::uint64_t seen = 0;      // requests that came to it
-  std::uint64_t answered = 0;  // ... and got their answer there
-  std::uint64_t checked = 0;   // of its answers: those that were compared with what the whole model says
-  std::uint64_t wrong = 0;     // ... and said something else
-  std::uint64_t missed = 0;    // ... that there is nothing, where there is something
-  bool is_model = false;       // a small one: the others miss nothing
-  Bytes bytes_saved = 0;       // that did not travel over links behind it
-  Millis time_saved{0};        // by which its answers came sooner than those of the whole model, together
-
-  void add(const EarlyVerdict& verdict) {
-    ++checked;
-    wrong += verdict.is_wrong ? 1 : 0;
-    missed += verdict.is_missed ? 1 : 0;
-  }
-  // What the same gate has done elsewhere.
-  void add(const GateCount& other) {
-    seen += other.seen;
-    answered += other.answered;
-    checked += other.checked;
-    wrong += other.wrong;
-    missed += other.missed;
-    bytes_saved += other.bytes_saved;
-    time_saved += other.time_saved;
-  }
-};
-
-class SourceGates {
+class SourceGates : public std::enable_shared_from_this<SourceGates> {
  public:
-  // Of the gates of model.yaml those that are here; null when there are none. `loaded` must outlive this. kInvalidArgument when
-  // the model reads no single picture, or a cache does not fit into the memory.
-  static Result<std::unique_ptr<SourceGates>> make(const LoadedModel& loaded);
+  // runtime/gating/source_rules.h makes them of a model, or of a stream on a node.
+  struct Rules {
+    std::vector<PictureGates::Rule> rules;
+    std::size_t picture = 0;  // among the inputs
+    // The result of the filter model at that position; nothing: it is not confident. One call at a time.
+    std::function<std::optional<std::vector<Tensor>>(std::size_t rule, std::span<const std::byte> picture, const CancelToken&)>
+        filter = {};
+    // Compares the gate's result with the computed one, and sets `is_wrong` and `is_missed`.
+    std::function<void(const std::vector<Tensor>& known, const std::vector<Tensor>& computed, SourceGateOutcome&)> judge = {};
+    // Whether a result is small enough to be kept; empty: all are.
+    std::function<bool(const std::vector<Tensor>&)> may_keep = {};
+  };
+  explicit SourceGates(Rules rules) : rules_(std::move(rules)), state_(rules_.rules) {}
 
-  using Send = std::function<Result<RunAnswer>()>;
-  // One request, the `turn`-th, each once, from 0 on; `take` is called in its turn and gives the picture, or an error with which
-  // the request ends. By which gate it was answered is in `gate`: a position in loaded.gates, or nothing. A repeated result has
-  // the `ending` of the original, and its age in `origin`.
-  Result<RunAnswer> pass(std::uint64_t turn, const std::function<Result<std::span<const std::byte>>()>& take, const Send& send,
-                         const CancelToken& cancel, std::optional<std::size_t>& gate);
-
-  // By position in loaded.gates.
-  std::vector<GateCount> counts() const;
+  // Executor::start() through the gates. The response says in `at_source` what they did. A repeated result has the `ending` of
+  // the original, and its age in `origin`. REQUIRES: a shared pointer owns this.
+  Result<std::unique_ptr<Executor::Pending>> start(const std::shared_ptr<Executor>& executor, const InferRequest& request);
 
  private:
-  explicit SourceGates(const LoadedModel& loaded) : loaded_(loaded) {}
-  PictureGates::Decision decide(std::span<const std::byte> picture, const PictureLook& look, SteadyTime now,
-                                const CancelToken& cancel) TIDELINE_REQUIRES(mutex_);
+  class Gated;
+  PictureGates::Decision decide(const InferRequest& request, SteadyTime now);
 
-  const LoadedModel& loaded_;
-  std::vector<std::size_t> positions_;  // in loaded_.gates, of each rule
-  mutable Mutex mutex_;
-  Condition turned_;
-  std::uint64_t turn_ TIDELINE_GUARDED_BY(mutex_) = 0;
-  std::optional<PictureGates> rules_ TIDELINE_GUARDED_BY(mutex_);
-  std::map<std::size_t, FilterModel> models_ TIDELINE_GUARDED_BY(mutex_);  // by position among the rules
-  std::vector<GateCount> counts_ TIDELINE_GUARDED_BY(mutex_);              // by position in loaded_.gates
+  const Rules rules_;
+  Mutex mutex_;
+  PictureGates state_ TIDELINE_GUARDED_BY(mutex_);
 };
 
 }  // namespace tideline

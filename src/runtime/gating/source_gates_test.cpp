@@ -15,10 +15,24 @@
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "models/zoo/zoo.h"
-#include "runtime/gating/gate_counts.h"
+#include "runtime/gating/gate_tally.h"
+#include "runtime/gating/source_rules.h"
+#include "runtime/pipeline/executor_fixture.h"
+#include "runtime/pipeline/pipeline.h"
 
 namespace tideline {
 namespace {
+
+class BehindGates final : public Executor {
+ public:
+  BehindGates(std::shared_ptr<SourceGates> gates, std::shared_ptr<Executor> inner)
+      : gates_(std::move(gates)), inner_(std::move(inner)) {}
+  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override { return gates_->start(inner_, request); }
+
+ private:
+  std::shared_ptr<SourceGates> gates_;
+  std::shared_ptr<Executor> inner_;
+};
 
 class SourceGatesTest : public ::testing::Test {
  protected:
@@ -47,6 +61,18 @@ class SourceGatesTest : public ::testing::Test {
     std::memcpy(&number, answer.outputs.at(0).data.data(), sizeof(number));
     return number;
   }
+  Result<std::shared_ptr<SourceGates>> make() const { return make_source_gates(*loaded_, source_gate_positions(*loaded_)); }
+  SharedInputs picture(std::size_t index) const {
+    std::vector<Tensor> inputs(1);
+    inputs[0].data = Buffer::copy_of(pictures_[index]);
+    return share_inputs(std::move(inputs));
+  }
+  // The first picture through the gates.
+  Result<InferResponse> pass(SourceGates& gates, FunctionExecutor::Run send) const {
+    TIDELINE_TRY(const auto pending, gates.start(std::make_shared<FunctionExecutor>(std::move(send)), {.inputs = picture(0)}));
+    return pending->wait();
+  }
+  static Result<InferResponse> one(const InferRequest& /*request*/) { return InferResponse(answer_of(1)); }
 
   TempFolder folder_ = TempFolder::make("tideline-gates").value();
   std::unique_ptr<LoadedModel> loaded_;
@@ -86,31 +112,29 @@ TEST_F(SourceGatesTest, PicturesAreJudgedInTheirOrder) {
       expected.push_back(whose);
     }
 
-    const auto gates = SourceGates::make(*loaded_);
-    ASSERT_TRUE(gates) << gates.error().message;
-    std::vector<int> got(frames.size(), -1);
-    std::atomic<std::size_t> next = 0;
     std::atomic<int> sent = 0;
-    const auto work = [&] {
-      for (std::size_t i = next++; i < frames.size(); i = next++) {
-        std::optional<std::size_t> gate;
-        const auto answer = (*gates)->pass(
-            i, [&]() -> Result<std::span<const std::byte>> { return std::span<const std::byte>(pictures_[frames[i]]); },
-            [&]() -> Result<RunAnswer> {
-              ++sent;
-              std::this_thread::sleep_for(std::chrono::microseconds(i * 7919 % 900));
-              return answer_of(static_cast<int>(i));
-            },
-            CancelToken(), gate);
-        got[i] = number_of(*answer);
-        EXPECT_EQ(gate.has_value(), got[i] != static_cast<int>(i));
-      }
-    };
-    std::vector<std::thread> threads;
-    for (int i = 0; i < 6; ++i) threads.emplace_back(work);
-    for (std::thread& thread : threads) thread.join();
+    const auto inner = std::make_shared<FunctionExecutor>([&](const InferRequest& request) -> Result<InferResponse> {
+      ++sent;
+      std::this_thread::sleep_for(std::chrono::microseconds(request.frame.number * 7919 % 900));
+      return InferResponse(answer_of(static_cast<int>(request.frame.number)));
+    });
+    GateTally tally(*loaded_, {}, {0, 1});
+    tally.follow(Program(), {.at_source = {0, 1}});
+    std::vector<int> got;
+    const auto source =
+        std::make_shared<ClockSource>(SourceOptions{.frames = frames.size()}, std::chrono::steady_clock::now(),
+                                      [&](std::uint64_t i) -> Result<SharedInputs> { return picture(frames[i]); });
+    const PipelineEnd end =
+        run_pipeline({.source = source, .executor = std::make_shared<BehindGates>(make().value(), inner), .in_flight = 6},
+                     [&](Completion& done) {
+                       tally.add(*done.response);
+                       EXPECT_EQ(done.response->gate.has_value(), number_of(*done.response) != static_cast<int>(got.size()));
+                       got.push_back(number_of(*done.response));
+                       return Status();
+                     });
+    EXPECT_FALSE(end.error);
     EXPECT_EQ(got, expected) << "seed " << seed;
-    const std::vector<GateCount> counts = (*gates)->counts();
+    const std::vector<GateCount> counts = tally.counts();
     EXPECT_EQ(counts[0].seen, frames.size());
     EXPECT_EQ(counts[0].answered + counts[1].answered + static_cast<std::uint64_t>(sent), frames.size());
     EXPECT_EQ(counts[1].seen, frames.size() - counts[0].answered);
@@ -131,61 +155,55 @@ TEST_F(SourceGatesTest, TimeIsSavedAgainstAnswersOfTheWholeModel) {
   EXPECT_DOUBLE_EQ(counts.finish({})[0].time_saved.count(), 2 * (12 - 2));
 }
 
-TEST_F(SourceGatesTest, WhoWaitsForAnAnswerThatFailsIsSent) {
+TEST_F(SourceGatesTest, AFrameThatWaitsForAFailedResultIsSent) {
   loaded_->gates = {MotionGate{.least = 0.5}};
-  const auto gates = SourceGates::make(*loaded_).value();
-  const auto take = [&]() -> Result<std::span<const std::byte>> { return std::span<const std::byte>(pictures_[0]); };
-  std::optional<std::size_t> gate;
-  const auto fails = [] { return Result<RunAnswer>(Error{ErrorCode::kDisconnected, "gone"}); };
-  EXPECT_FALSE(gates->pass(0, take, fails, CancelToken(), gate));
-  const auto answer = gates->pass(
-      1, take, [] { return Result<RunAnswer>(answer_of(1)); }, CancelToken(), gate);
-  ASSERT_TRUE(answer);
-  EXPECT_EQ(number_of(*answer), 1);
-  EXPECT_FALSE(gate);
+  const auto gates = make().value();
+  const auto fails = [](const InferRequest&) { return Result<InferResponse>(Error{ErrorCode::kDisconnected, "gone"}); };
+  auto first = gates->start(std::make_shared<FunctionExecutor>(fails), {.inputs = picture(0)}).value();
+  const auto second = gates->start(std::make_shared<FunctionExecutor>(one), {.inputs = picture(0)}).value();
+  EXPECT_FALSE(first->wait());
+  const auto response = second->wait();
+  ASSERT_TRUE(response);
+  EXPECT_EQ(number_of(*response), 1);
+  EXPECT_FALSE(response->at_source);
 }
 
 TEST_F(SourceGatesTest, ARepeatedResultKeepsItsExitAndItsAge) {
   loaded_->gates = {MotionGate{.cells = 3, .max_age_ms = kMaxAgeLimitMs}};
-  const auto gates = SourceGates::make(*loaded_).value();
-  const auto take = [&]() -> Result<std::span<const std::byte>> { return std::span<const std::byte>(pictures_[0]); };
-  const auto send = []() -> Result<RunAnswer> {
-    RunAnswer answer = answer_of(1);
-    answer.ending = 2;
-    answer.caches = {{.age_ms = 3'600'000}};
-    return answer;
+  const auto gates = make().value();
+  const auto send = [](const InferRequest&) -> Result<InferResponse> {
+    InferResponse response(answer_of(1));
+    response.ending = 2;
+    response.caches = {{.age_ms = 3'600'000}};
+    return response;
   };
-  std::optional<std::size_t> gate;
-  ASSERT_TRUE(gates->pass(0, take, send, CancelToken(), gate));
-  const auto repeated = gates->pass(1, take, send, CancelToken(), gate);
-  ASSERT_TRUE(repeated && gate);
+  ASSERT_TRUE(pass(*gates, send));
+  const auto repeated = pass(*gates, send);
+  ASSERT_TRUE(repeated && repeated->is_from_source());
   EXPECT_EQ(repeated->ending, 2);
-  EXPECT_GE(repeated->origin.age.value(), std::chrono::hours(1));
+  EXPECT_GE(repeated->origin.age.value_or(Millis(0)), std::chrono::hours(1));
 }
 
 TEST_F(SourceGatesTest, ARequestThatThrowsLeavesNobodyWaiting) {
   loaded_->gates = {MotionGate{.cells = 3}};
-  const auto gates = SourceGates::make(*loaded_).value();
-  const auto take = [&]() -> Result<std::span<const std::byte>> { return std::span<const std::byte>(pictures_[0]); };
-  const auto throws = []() -> Result<RunAnswer> { throw std::bad_alloc(); };
-  std::optional<std::size_t> gate;
-  EXPECT_THROW((void)gates->pass(0, take, throws, CancelToken(), gate), std::bad_alloc);
-  const auto answer = gates->pass(
-      1, take, [] { return Result<RunAnswer>(answer_of(1)); }, CancelToken(), gate);
-  ASSERT_TRUE(answer);
-  EXPECT_FALSE(gate);
+  const auto gates = make().value();
+  const auto throws = [](const InferRequest&) -> Result<InferResponse> { throw std::bad_alloc(); };
+  EXPECT_THROW((void)pass(*gates, throws), std::bad_alloc);
+  const auto response = pass(*gates, one);
+  ASSERT_TRUE(response);
+  EXPECT_FALSE(response->at_source);
 }
 
 TEST_F(SourceGatesTest, ACacheThatDoesNotFitIsRefused) {
   loaded_->chain.cuts.back().tensors[0].shape = {1, 100'000'000};
   loaded_->gates = {CacheGate{.distance = 0, .size = 1'000'000}};
-  const auto gates = SourceGates::make(*loaded_);
+  const auto gates = make();
   ASSERT_FALSE(gates);
   EXPECT_EQ(gates.error().code, ErrorCode::kInvalidArgument);
-  EXPECT_THAT(gates.error().message, testing::HasSubstr("a cache of 1000000 answers takes"));
+  EXPECT_THAT(gates.error().message, testing::HasSubstr("a cache of 1000000 results takes"));
   EXPECT_THAT(gates.error().message, testing::HasSubstr("make its `size` at most"));
   loaded_->gates = {CacheGate{.distance = 0, .size = 1}};
-  EXPECT_TRUE(SourceGates::make(*loaded_));
+  EXPECT_TRUE(make());
 }
 
 }  // namespace

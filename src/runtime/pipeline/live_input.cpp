@@ -7,6 +7,7 @@
 #include "core/base/address_parts.h"
 #include "core/image/image.h"
 #include "core/platform/files.h"
+#include "runtime/pipeline/camera_feed.h"
 
 namespace tideline {
 namespace {
@@ -45,7 +46,7 @@ Result<std::unique_ptr<LiveInput>> LiveInput::open(const std::string& input, dou
   std::optional<camera::Frame> frame;
   while (!frame) {
     TIDELINE_CHECK_OK(control.check());
-    control.report({"Waiting for the first picture", 0, 1, camera::without_credentials(live->settings_.address)});
+    control.report({"Waiting for the first frame", 0, 1, camera::without_credentials(live->settings_.address)});
     frame = camera->wait(std::chrono::steady_clock::now() + kLook, control.cancel);
     const camera::CameraState state = camera->state();
     if (!frame) frame = camera->take();
@@ -62,19 +63,13 @@ Result<std::unique_ptr<LiveInput>> LiveInput::open(const std::string& input, dou
   return live;
 }
 
-Status LiveInput::start() {
+Result<std::shared_ptr<FrameFeed>> LiveInput::start(const LoadedModel& loaded) const {
   camera::CameraSettings settings = settings_;
   settings.logs = true;
-  TIDELINE_TRY(camera_, camera::Camera::open(std::move(settings)));
-  return {};
-}
-
-std::optional<camera::Frame> LiveInput::next(const CancelToken& cancel, std::optional<SteadyTime> until) {
-  while (!cancel.cancelled() && (!until || std::chrono::steady_clock::now() < *until)) {
-    if (auto frame = camera_->wait(std::chrono::steady_clock::now() + kLook, cancel)) return frame;
-    if (camera_->state().has_ended) return camera_->take();
-  }
-  return std::nullopt;
+  TIDELINE_TRY(auto camera, camera::Camera::open(settings));
+  return std::shared_ptr<FrameFeed>(std::make_shared<CameraFeed>(
+      std::move(camera), [&loaded](std::string_view bytes) { return read_frame(loaded, bytes); },
+      camera::frame_gap_max(settings)));
 }
 
 }  // namespace tideline

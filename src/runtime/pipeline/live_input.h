@@ -1,9 +1,8 @@
-// LiveInput: what `run --input` names when it is a camera or a video: each request has the newest picture. Thread-safe.
+// LiveInput: what `run --input` names when it is a camera or a video.
 //
 //   TIDELINE_TRY(const auto live, LiveInput::open("rtsp://192.0.2.30/stream1", 0, 10s, control));
 //   load_model({.input = live->first()}, control);  // ... and plan
-//   TIDELINE_CHECK_OK(live->start());
-//   while (const auto picture = live->next(cancel)) send(picture->bytes);
+//   TIDELINE_TRY(const auto feed, live->start(loaded));
 #pragma once
 
 #include <memory>
@@ -18,6 +17,7 @@
 #include "core/platform/temp_folder.h"
 #include "models/load/load.h"
 #include "runtime/camera/camera.h"
+#include "runtime/pipeline/frame_feed.h"
 
 namespace tideline {
 
@@ -36,18 +36,15 @@ class LiveInput {
 
   // The file of the first picture, for as long as this is: what a model is loaded, measured and planned with.
   const std::string& first() const { return first_; }
-  // A video begins here, however long that took.
-  Status start();
-  // The next picture; waits for it as long as the camera is away, which is logged. Nothing: the video is over, it is `until`, or
-  // `cancel`. REQUIRES: start().
-  std::optional<camera::Frame> next(const CancelToken& cancel, std::optional<SteadyTime> until = std::nullopt);
+  // Opens the camera for the run: a video begins here, however long planning took. Outages are logged. `loaded` must outlive the
+  // feed.
+  Result<std::shared_ptr<FrameFeed>> start(const LoadedModel& loaded) const;
 
  private:
   LiveInput(camera::CameraSettings settings, TempFolder folder);
   const camera::CameraSettings settings_;
   const TempFolder folder_;
   const std::string first_;
-  std::unique_ptr<camera::Camera> camera_;
 };
 
 }  // namespace tideline

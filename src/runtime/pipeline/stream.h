@@ -1,7 +1,5 @@
-// Streams: requests of one source with several in flight, answers in the order of the frames, and a rule for what is dropped when
-// the source is faster than the route.
-//
-// StreamSource and InOrder are pure: time is what the caller says it is. run_stream() adds the threads.
+// When the frames of a source with a rate arise and which are dropped, and how results get back into order. Both are pure: time
+// is what the caller says it is. runtime/pipeline/pipeline.h adds the threads.
 //
 //   StreamSource source({.rate_per_s = 30, .drop = DropRule::kOldest, .frames = 300}, now);
 //   while (!source.over(now)) if (auto frame = source.take(now)) send(*frame);
@@ -16,10 +14,8 @@
 #include <utility>
 #include <vector>
 
-#include "core/base/cancel.h"
 #include "core/base/result.h"
 #include "core/base/units.h"
-#include "net/client/client.h"
 
 namespace tideline {
 
@@ -35,7 +31,6 @@ Result<DropRule> drop_rule_from(std::string_view name);
 struct StreamFrame {
   std::uint64_t number = 0;  // of all frames of the source, the dropped ones too
   SteadyTime arrived;        // when the source made it
-  std::uint64_t turn = 0;    // of those that are sent; run_stream() counts them
 };
 
 struct SourceOptions {
@@ -60,6 +55,7 @@ class StreamSource {
   std::optional<SteadyTime> next_due() const;
   // Nothing waits and nothing will come.
   bool over(SteadyTime now);
+  bool has_waiting() const { return !waiting_.empty(); }
   std::uint64_t dropped() const { return dropped_; }
 
  private:
@@ -96,26 +92,5 @@ class InOrder {
   std::uint64_t next_ = 0;
   std::map<std::uint64_t, T> done_;
 };
-
-struct StreamAnswer {
-  StreamFrame frame;
-  SteadyTime sent;
-  SteadyTime answered;
-  RunAnswer answer;
-};
-
-struct StreamEnd {
-  std::uint64_t dropped = 0;
-  // Why it ended before its source did; the answers before that were all given to the sink.
-  std::optional<Error> error;
-};
-
-// Runs a stream with up to `in_flight` frames under way: `run` is called for them on threads of this call, `sink` on the calling
-// thread with each answer in the order of the frames. The first error of either ends the stream: what is under way is cancelled
-// (`run` is given a token for it), and the rest is not sent. So does `cancel`. Where the system gives fewer threads, fewer frames
-// are under way; kOverloaded when it gives none.
-StreamEnd run_stream(const SourceOptions& options, std::uint32_t in_flight,
-                     const std::function<Result<RunAnswer>(const StreamFrame&, const CancelToken&)>& run,
-                     const std::function<Status(StreamAnswer&&)>& sink, const CancelToken& cancel);
 
 }  // namespace tideline

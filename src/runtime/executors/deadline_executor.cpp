@@ -1,9 +1,10 @@
-#include "runtime/executors/deadline_run.h"
+#include "runtime/executors/deadline_executor.h"
 
 #include <algorithm>
 #include <cmath>
 #include <numeric>
 
+#include "core/tensor/lists.h"
 #include "models/load/load.h"
 
 namespace tideline {
@@ -25,11 +26,14 @@ std::uint64_t DeadlineReport::in_time() const {
                          [](std::uint64_t sum, const DeadlineCount& plan) { return sum + plan.in_time; });
 }
 
-Result<std::unique_ptr<DeadlineRun>> DeadlineRun::open(ClusterClient& client, const LoadedModel& loaded, const Cluster& cluster,
-                                                       const PlanAnswer& chosen, Millis deadline, const Control& control,
-                                                       const ClusterClient::Progress& progress, DeployReport& deployed) {
+Result<std::unique_ptr<DeadlineExecutor>> DeadlineExecutor::open(std::shared_ptr<ClusterClient> shared_client,
+                                                                 const LoadedModel& loaded, const Cluster& cluster,
+                                                                 const PlanAnswer& chosen, Millis deadline,
+                                                                 const Control& control, const ClusterClient::Progress& progress,
+                                                                 DeployReport& deployed) {
   TIDELINE_TRY(DeadlineMap map, make_deadline_map(chosen.request(control.cancel), deadline.count()));
-  std::unique_ptr<DeadlineRun> run(new DeadlineRun(client, cluster, std::move(map)));
+  ClusterClient& client = *shared_client;
+  std::unique_ptr<DeadlineExecutor> run(new DeadlineExecutor(std::move(shared_client), cluster, std::move(map)));
   run->report_.deadline = deadline;
   std::vector<DeadlinePlan> installed;
   std::optional<Error> refused;
@@ -71,12 +75,12 @@ Result<std::unique_ptr<DeadlineRun>> DeadlineRun::open(ClusterClient& client, co
   return run;
 }
 
-Result<RunAnswer> DeadlineRun::run_by(std::uint32_t plan, const std::vector<TensorView>& inputs, const RunRequest& request) {
+Result<RunAnswer> DeadlineExecutor::run_by(std::uint32_t plan, const std::vector<TensorView>& inputs, const RunRequest& request) {
   RunRequest asked = request;
   asked.plan = plan;
   const bool is_first = under_way_.fetch_add(1) == 0;
   const std::uint64_t turn = sent_.fetch_add(1) + 1;
-  auto answer = client_.run(inputs, asked);
+  auto answer = client_->run(inputs, asked);
   const bool was_alone = is_first && sent_.load() == turn;
   under_way_.fetch_sub(1);
   if (!answer) return answer;
@@ -85,25 +89,27 @@ Result<RunAnswer> DeadlineRun::run_by(std::uint32_t plan, const std::vector<Tens
   return answer;
 }
 
-Result<RunAnswer> DeadlineRun::run(const std::vector<TensorView>& inputs, const RunRequest& request, Millis waited) {
+Result<InferResponse> DeadlineExecutor::execute(const InferRequest& request) {
   const SteadyTime began = std::chrono::steady_clock::now();
   const auto choose = [&] {
-    const Millis left = report_.deadline - waited - Millis(std::chrono::steady_clock::now() - began);
+    const Millis left = report_.deadline - Millis(std::chrono::steady_clock::now() - request.frame.arrived);
     return static_cast<std::uint32_t>(map_.choose(links_->factors(), left.count(), late_ms()));
   };
+  const std::vector<TensorView> inputs = views_of(*request.inputs);
+  const RunRequest bounds{.timeout = request.timeout, .cancel = request.cancel};
   const std::uint32_t plan = choose();
-  auto answer = run_by(plan, inputs, request);
-  if (answer || answer.error().code != ErrorCode::kDisconnected) return answer;
-  for (const HopEstimate& hop : map_.plans[plan].estimate.hops) links_->has_failed(hop.link);
-  const std::uint32_t other = choose();
-  if (other == plan) return answer;
-  answer = run_by(other, inputs, request);
-  // The user waited for both.
-  if (answer) answer->latency = Millis(std::chrono::steady_clock::now() - began);
-  return answer;
+  auto answer = run_by(plan, inputs, bounds);
+  if (!answer && answer.error().code == ErrorCode::kDisconnected) {
+    for (const HopEstimate& hop : map_.plans[plan].estimate.hops) links_->has_failed(hop.link);
+    if (const std::uint32_t other = choose(); other != plan) answer = run_by(other, inputs, bounds);
+    // The user waited for both.
+    if (answer) answer->latency = Millis(std::chrono::steady_clock::now() - began);
+  }
+  if (!answer) return std::move(answer).error();
+  return InferResponse(std::move(*answer));
 }
 
-void DeadlineRun::learn(const RunAnswer& answer, bool was_alone) {
+void DeadlineExecutor::learn(const RunAnswer& answer, bool was_alone) {
   const DeadlinePlan& plan = map_.plans[answer.plan];
   for (const HopEstimate& hop : plan.estimate.hops)
     for (std::size_t i = 0; i + 1 < answer.stages.size(); ++i) {
@@ -123,7 +129,7 @@ void DeadlineRun::learn(const RunAnswer& answer, bool was_alone) {
   known.at = now;
 }
 
-std::vector<double> DeadlineRun::late_ms() const {
+std::vector<double> DeadlineExecutor::late_ms() const {
   const MutexLock lock(mutex_);
   const SteadyTime now = std::chrono::steady_clock::now();
   std::vector<double> late;
@@ -141,13 +147,13 @@ std::vector<double> DeadlineRun::late_ms() const {
   return late;
 }
 
-void DeadlineRun::add(const RunAnswer& answer, Millis latency) {
+void DeadlineExecutor::add(const RunAnswer& answer, Millis latency) {
   DeadlineCount& count = report_.plans[answer.plan];
   ++count.answered;
   count.in_time += latency <= report_.deadline ? 1 : 0;
 }
 
-DeadlineReport DeadlineRun::finish() const {
+DeadlineReport DeadlineExecutor::finish() const {
   DeadlineReport report = report_;
   const std::vector<double> factors = links_->factors();
   for (const std::uint32_t link : map_.links) {

@@ -1,9 +1,5 @@
-// DeadlineRun: requests that have a deadline. The plans of a DeadlineMap lie side by side on the nodes, and each request takes
-// the one that is best for what the links carry when it is sent. Thread-safe but for open() and add().
-//
-//   TIDELINE_TRY(const auto by_deadline, DeadlineRun::open(client, loaded, cluster, chosen, Millis(100), control, deployed));
-//   TIDELINE_TRY(RunAnswer answer, by_deadline->run(inputs, {.timeout = 1s}, Millis(0)));
-//   by_deadline->add(answer, latency);
+// DeadlineExecutor: requests that have a deadline. The plans of a DeadlineMap lie side by side on the nodes, and each request
+// takes the one that is best for what the links carry when it is sent. Thread-safe but for open() and add().
 #pragma once
 
 #include <atomic>
@@ -21,6 +17,7 @@
 #include "net/health/link_watch.h"
 #include "planning/choose/plan_answer.h"
 #include "planning/planner/deadline_map.h"
+#include "runtime/executors/executor.h"
 
 namespace tideline {
 
@@ -44,24 +41,25 @@ struct DeadlineReport {
   std::uint64_t in_time() const;
 };
 
-class DeadlineRun {
+class DeadlineExecutor final : public BlockingExecutor {
  public:
   // Plans for the model, the profiles and the question of `chosen`, and installs what may be needed. `cluster` has the addresses
-  // to use. The client, `loaded` and `chosen` must outlive this.
-  static Result<std::unique_ptr<DeadlineRun>> open(ClusterClient& client, const LoadedModel& loaded, const Cluster& cluster,
-                                                   const PlanAnswer& chosen, Millis deadline, const Control& control,
-                                                   const ClusterClient::Progress& progress, DeployReport& deployed);
+  // to use. `loaded` and `chosen` must outlive this.
+  static Result<std::unique_ptr<DeadlineExecutor>> open(std::shared_ptr<ClusterClient> shared_client, const LoadedModel& loaded,
+                                                        const Cluster& cluster, const PlanAnswer& chosen, Millis deadline,
+                                                        const Control& control, const ClusterClient::Progress& progress,
+                                                        DeployReport& deployed);
 
-  // `waited`: since its deadline began to run. The ending of the answer is the position in loaded.exits, from 1 on; 0 of the
-  // whole model. Where a node on the way is lost, the request is sent once more, by a plan that does without.
-  Result<RunAnswer> run(const std::vector<TensorView>& inputs, const RunRequest& request, Millis waited);
   // Counts an answer; `latency`: with all its waiting.
   void add(const RunAnswer& answer, Millis latency);
   DeadlineReport finish() const;
 
  private:
-  DeadlineRun(ClusterClient& client, const Cluster& cluster, DeadlineMap map)
-      : client_(client), cluster_(cluster), map_(std::move(map)) {}
+  DeadlineExecutor(std::shared_ptr<ClusterClient> client, Cluster cluster, DeadlineMap map)
+      : client_(std::move(client)), cluster_(std::move(cluster)), map_(std::move(map)) {}
+  // The deadline runs from the frame's arrival. The ending of the response is the position in loaded.exits, from 1 on; 0 of the
+  // whole model. Where a node on the route is lost, the request is retried once, by a plan without it.
+  Result<InferResponse> execute(const InferRequest& request) override;
   Result<RunAnswer> run_by(std::uint32_t plan, const std::vector<TensorView>& inputs, const RunRequest& request);
   // What an answer says of the links that it has crossed, and of its plan. `was_alone`: no other request was under way with it.
   void learn(const RunAnswer& answer, bool was_alone);
@@ -69,7 +67,7 @@ class DeadlineRun {
   // three times, or not for ten seconds, counts like the one that is least late, and so is tried again.
   std::vector<double> late_ms() const;
 
-  ClusterClient& client_;
+  const std::shared_ptr<ClusterClient> client_;
   const Cluster cluster_;
   DeadlineMap map_;
   std::vector<std::uint8_t> endings_;  // by plan

@@ -1,0 +1,85 @@
+// ModelExecutor: a model with its gates on a cluster, under any plan. It chooses the executor that the plan needs, puts the gates
+// in front of it, and decides in one place which features do not combine. `run`, the library and fleet tasks all use it.
+//
+// Thread-safe; one deploy() at a time, also while requests are running.
+//
+//   TIDELINE_TRY(const auto model, ModelExecutor::make(loaded, cluster, transport, {}));
+//   TIDELINE_TRY(const DeployReport report, model->deploy(plan, {}, control));
+//   TIDELINE_TRY(const InferResponse response, model->run({.inputs = borrow_inputs(loaded.sample)}));
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "core/base/control.h"
+#include "core/base/mutex.h"
+#include "models/load/load.h"
+#include "net/client/client.h"
+#include "planning/choose/plan_answer.h"
+#include "runtime/executors/deadline_executor.h"
+#include "runtime/executors/executor.h"
+#include "runtime/gating/gate_tally.h"
+#include "runtime/gating/source_gates.h"
+
+namespace tideline {
+
+struct ModelExecutorOptions {
+  Nanos connect_timeout = limits::kRequestDeadlineDefault;
+  bool fetches = false;  // results that another node keeps
+  // A gate that cannot work is switched off, with a warning in the log and in notes(), so that an unattended task keeps running.
+  // Otherwise it is an error.
+  bool is_unattended = false;
+  bool has_one_camera = true;  // false: frames of several cameras are mixed, and a motion filter has no previous frame
+  bool by_deadline = false;    // deploy_for_deadline() will be called instead of deploy()
+};
+
+class ModelExecutor final : public Executor {
+ public:
+  // `loaded` and `transport` must outlive it. `cluster` has the addresses to use.
+  static Result<std::shared_ptr<ModelExecutor>> make(const LoadedModel& loaded, const Cluster& cluster, Transport& transport,
+                                                     const ModelExecutorOptions& options);
+
+  // Later requests run by this plan. Those in flight end under the previous one.
+  Result<DeployReport> deploy(const Plan& plan, const NodeShares& shares, const Control& control);
+  // Each request takes the most accurate exit that is predicted to meet the deadline. `chosen` must outlive this.
+  Result<std::shared_ptr<DeadlineExecutor>> deploy_for_deadline(const PlanAnswer& chosen, Millis deadline, const Control& control,
+                                                                DeployReport& deployed);
+
+  // REQUIRES: a plan is deployed, for warm_up() too.
+  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override;
+  std::uint32_t max_in_flight() const override;
+  // A request that bypasses the gates at the source and is not counted.
+  Result<InferResponse> warm_up(const InferRequest& request);
+
+  // The exits by RunAnswer::ending - 1.
+  const std::vector<GatedExit>& endings() const { return endings_; }
+  GateTally& tally() { return tally_; }
+  // The settings that are switched off, and why.
+  std::vector<std::string> notes() const;
+
+ private:
+  class Counted;
+  ModelExecutor(const LoadedModel& loaded, Cluster cluster, Transport& transport, const ModelExecutorOptions& options,
+                std::vector<std::size_t> at_source);
+  // kUnsupported with `reason` and `remedy`, or a note if unattended.
+  Status switch_off(const std::string& reason, std::string_view remedy);
+  Result<DeployReport> deploy_cuts(const Plan& plan, const NodeShares& shares, const Control& control, ActiveGates& active);
+  void use(std::shared_ptr<Executor> executor, const ActiveGates& active);
+
+  const LoadedModel& loaded_;
+  const Cluster cluster_;
+  Transport& transport_;
+  const ModelExecutorOptions options_;
+  const std::vector<std::size_t> at_source_;  // positions in loaded.gates
+  const std::vector<GatedExit> endings_;
+  const std::shared_ptr<ClusterClient> client_;
+  std::shared_ptr<SourceGates> source_gates_;  // null: there are none; constant after make()
+  GateTally tally_;
+  mutable Mutex mutex_;
+  std::shared_ptr<Executor> executor_ TIDELINE_GUARDED_BY(mutex_);
+  bool is_gated_ TIDELINE_GUARDED_BY(mutex_) = false;
+  std::vector<std::string> notes_ TIDELINE_GUARDED_BY(mutex_);
+};
+
+}  // namespace tideline

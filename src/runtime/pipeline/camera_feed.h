@@ -1,0 +1,44 @@
+// CameraFeed: turns the frames of a camera into inputs of a model, and counts those that the model cannot use. `run`, fleets and
+// nodes read their cameras through it.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "core/base/result.h"
+#include "core/endpoints/source_health.h"
+#include "runtime/camera/frame_reader.h"
+#include "runtime/pipeline/frame_feed.h"
+
+namespace tideline {
+
+class CameraFeed final : public FrameFeed {
+ public:
+  // An error drops the frame.
+  using Decode = std::function<Result<std::vector<Tensor>>(std::string_view bytes)>;
+  // After `gap_max` of unusable frames the feed is away.
+  CameraFeed(std::shared_ptr<camera::FrameReader> reader, Decode decode, Nanos gap_max)
+      : reader_(std::move(reader)), decode_(std::move(decode)), gap_max_(gap_max) {}
+
+  std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override;
+  FrameCounts counts() const override;
+
+ private:
+  const std::shared_ptr<camera::FrameReader> reader_;
+  const Decode decode_;
+  const Nanos gap_max_;
+  mutable std::mutex mutex_;
+  // Guarded by mutex_:
+  std::uint64_t frames_ = 0;  // the reader's count when the last frame was taken
+  std::uint64_t bad_ = 0;
+  std::string why_;
+  std::optional<camera::SourceHealth> rejecting_;  // from the first of an unbroken series of unusable frames
+};
+
+}  // namespace tideline

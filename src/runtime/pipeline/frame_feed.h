@@ -1,0 +1,50 @@
+// FrameFeed: frames that arrive by themselves, as inputs of a model. Several sources may share one; each frame goes to one of
+// them. Thread-safe.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/base/cancel.h"
+#include "core/base/units.h"
+#include "core/tensor/tensor.h"
+
+namespace tideline {
+
+struct FedFrame {
+  enum class Kind : std::uint8_t {
+    kReplaceable,  // a newer frame may take its place
+    kInOrder,      // it must be sent
+    kVideo,        // the same, as a piece of video
+    kThrottled,    // it must be sent, and its writer is blocked meanwhile: waiting for the rate is no latency
+  };
+  std::vector<Tensor> values;
+  std::int64_t taken_ms = 0;  // when the camera took it, or when it arrived, since 1970
+  SteadyTime arrived = {};
+  Kind kind = Kind::kReplaceable;
+  std::uint64_t replaced = 0;  // frames that it has replaced before anybody took them
+};
+
+struct FrameCounts {
+  std::uint64_t read = 0;
+  std::uint64_t bad = 0;      // of them: damaged, or no input of the model
+  std::uint64_t dropped = 0;  // by the feed's drop rule
+  bool ended = false;
+  std::string why;              // the last bad one is bad, or no more arrive; empty: neither
+  bool is_away = false;         // no frames arrive, and `why` says why; the feed retries
+  std::int64_t away_since = 0;  // ... the time of the last usable one, in ms since 1970
+};
+
+class FrameFeed {
+ public:
+  virtual ~FrameFeed() = default;
+  // The next frame. Nothing at the deadline, on `cancel`, or when the feed has ended.
+  virtual std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) = 0;
+  virtual FrameCounts counts() const = 0;
+  // What its drop rule has dropped since the last call.
+  virtual std::uint64_t take_dropped() { return 0; }
+};
+
+}  // namespace tideline

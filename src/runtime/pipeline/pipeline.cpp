@@ -1,0 +1,232 @@
+#include "runtime/pipeline/pipeline.h"
+
+#include <algorithm>
+#include <atomic>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/guard.h"
+
+namespace tideline {
+namespace {
+
+// After a source has thrown.
+constexpr std::chrono::milliseconds kSourceRetryDelay{500};
+
+Error out_of_resources() { return {ErrorCode::kOverloaded, "[pipeline] out of memory or threads"}; }
+
+}  // namespace
+
+Pipeline::Pipeline(ThreadPool& pool, PipelineOptions options) : pool_(pool), options_(std::move(options)), due_(options_.begin) {}
+
+Result<std::shared_ptr<Pipeline>> Pipeline::start(ThreadPool& pool, PipelineOptions options) {
+  std::shared_ptr<Pipeline> pipeline(new Pipeline(pool, std::move(options)));
+  Lock lock(pipeline->mutex_);
+  if (!pipeline->options_.source) return pipeline;
+  pipeline->is_posted_ = true;
+  const auto step = [weak = pipeline->weak_from_this()] {
+    if (const auto own = weak.lock()) own->step();
+  };
+  if (!pool.post(step, pipeline->options_.begin))
+    return Error{ErrorCode::kOverloaded, "[pipeline] cannot start a thread for requests"};
+  return pipeline;
+}
+
+void Pipeline::advance(Lock& lock) {
+  if (stop_.cancelled()) due_.reset();
+  if (due_ && options_.source && !is_posted_ && !is_polling_) {
+    const std::uint64_t window = std::max(1U, std::min(options_.in_flight, options_.executor->max_in_flight()));
+    const std::uint64_t undelivered_max = options_.is_sequential ? 1 : 2 * window + 2;
+    if (in_flight_ < window && started_ - delivered_ < undelivered_max) {
+      const auto step = [weak = weak_from_this()] {
+        if (const auto own = weak.lock()) own->step();
+      };
+      guarded("scheduling a request", [&] { is_posted_ = pool_.post(step, *due_); });
+      // The next completion tries again. Without one the pool has finished.
+      if (!is_posted_ && started_ == delivered_) due_.reset();
+    }
+  }
+  const bool ends = !due_ && !is_polling_ && started_ == delivered_ && !std::exchange(has_ended_, true);
+  if (ends) ended_.notify_all();
+  lock.unlock();
+  if (ends && options_.on_end) options_.on_end();
+}
+
+Source::Poll Pipeline::poll() {
+  Source::Poll polled;
+  if (!guarded("taking a frame", [&] { polled = options_.source->poll(stop_); })) {
+    const SteadyTime now = std::chrono::steady_clock::now();
+    polled = {.frame = SourceFrame{out_of_resources(), {.arrived = now}}, .again = now + kSourceRetryDelay};
+  }
+  if (polled.dropped > 0 && options_.on_dropped) guarded("counting dropped frames", [&] { options_.on_dropped(polled.dropped); });
+  return polled;
+}
+
+std::unique_ptr<Executor::Pending> Pipeline::begin(SourceFrame frame, Completion& completion) const {
+  completion.request = {
+      .inputs = nullptr, .frame = std::move(frame.info), .timeout = options_.timeout, .cancel = options_.cancel};
+  completion.started = std::chrono::steady_clock::now();
+  if (!frame.inputs) {
+    completion.response = std::move(frame.inputs).error();
+    return nullptr;
+  }
+  completion.request.inputs = std::move(*frame.inputs);
+  std::unique_ptr<Executor::Pending> pending;
+  const auto start_request = [&] {
+    auto started = options_.executor->start(completion.request);
+    if (started)
+      pending = std::move(*started);
+    else
+      completion.response = std::move(started).error();
+  };
+  if (!guarded("starting a request", start_request)) completion.response = out_of_resources();
+  return pending;
+}
+
+void Pipeline::finish(std::unique_ptr<Executor::Pending> pending, Completion& completion) const {
+  if (pending && !guarded("running a request", [&] { completion.response = pending->wait(); }))
+    completion.response = out_of_resources();
+  completion.finished = std::chrono::steady_clock::now();
+  if (completion.response && completion.response->finished) completion.finished = *completion.response->finished;
+  pending.reset();
+  if (!completion.response && options_.on_failure) options_.on_failure(completion.response.error());
+}
+
+void Pipeline::step() {
+  Lock lock(mutex_);
+  is_posted_ = false;
+  if (stop_.cancelled()) return advance(lock);
+  is_polling_ = true;
+  lock.unlock();
+  Source::Poll polled = poll();
+  Completion completion;
+  auto pending = polled.frame ? begin(std::move(*polled.frame), completion) : nullptr;
+
+  lock.lock();
+  is_polling_ = false;
+  due_ = polled.again;
+  if (!polled.frame) return advance(lock);
+  const std::uint64_t position = started_++;
+  ++in_flight_;
+  advance(lock);
+  finish(std::move(pending), completion);
+
+  lock.lock();
+  --in_flight_;
+  results_.put(position, std::move(completion));
+  const bool delivers = position == delivered_ && !std::exchange(is_delivering_, true);
+  // Without a pool for deliveries this thread is busy with the sink, and another one takes the next frame.
+  advance(lock);
+  if (!delivers) return;
+  if (options_.deliver_on == nullptr || !options_.deliver_on->post([own = shared_from_this()] { own->deliver(); })) deliver();
+}
+
+void Pipeline::deliver() {
+  Lock lock(mutex_);
+  while (auto completion = results_.next()) {
+    lock.unlock();
+    if (options_.on_result) guarded("delivering a result", [&] { options_.on_result(*completion); });
+    completion.reset();
+    lock.lock();
+    ++delivered_;
+    advance(lock);
+    lock.lock();
+  }
+  is_delivering_ = false;
+}
+
+Result<InferResponse> Pipeline::submit(SharedInputs inputs, FrameInfo frame) {
+  Lock lock(mutex_);
+  if (!due_) return Error{ErrorCode::kOverloaded, "[pipeline] the task is being moved, or has ended; retry"};
+  if (in_flight_ >= options_.in_flight) {
+    lock.unlock();
+    if (options_.on_dropped) options_.on_dropped(1);
+    return Error{ErrorCode::kOverloaded,
+                 fmt::format("[pipeline] {} requests of the task are already in flight; retry", options_.in_flight)};
+  }
+  frame.number = started_++;
+  ++in_flight_;
+  lock.unlock();
+  Completion completion;
+  finish(begin({std::move(inputs), std::move(frame)}, completion), completion);
+  if (options_.on_result) guarded("delivering a result", [&] { options_.on_result(completion); });
+  lock.lock();
+  --in_flight_;
+  ++delivered_;
+  advance(lock);
+  return std::move(completion.response);
+}
+
+void Pipeline::stop() {
+  stop_.cancel();
+  Lock lock(mutex_);
+  advance(lock);
+}
+
+void Pipeline::wait() {
+  Lock lock(mutex_);
+  ended_.wait(lock, [&] { return has_ended_; });
+}
+
+bool Pipeline::wait_for(Nanos timeout) {
+  Lock lock(mutex_);
+  return ended_.wait_for(lock, timeout, [&] { return has_ended_; });
+}
+
+PipelineEnd run_pipeline(PipelineOptions options, const std::function<Status(Completion&)>& sink, OnFailure on_failure) {
+  PipelineEnd end;
+  std::mutex mutex;  // guards `end` and `pipeline`
+  std::shared_ptr<Pipeline> pipeline;
+  const CancelToken interrupt = std::exchange(options.cancel, CancelToken());
+  const CancelToken abort = options.cancel;
+  // The first error is the cause; those after it are its consequences.
+  const auto fail = [&](const Error& error) {
+    std::unique_lock lock(mutex);
+    if (!end.error) end.error = error;
+    const std::shared_ptr<Pipeline> running = pipeline;
+    lock.unlock();
+    if (running) running->stop();
+    abort.cancel();
+  };
+  bool is_over = false, skips = false;  // of the calling thread
+  std::exception_ptr thrown;
+  ThreadPool caller(0);
+  options.deliver_on = &caller;
+  options.on_end = [&] { caller.post([&] { is_over = true; }); };
+  options.on_dropped = [&](std::uint64_t count) {
+    const std::lock_guard lock(mutex);
+    end.dropped += count;
+  };
+  options.on_failure = on_failure == OnFailure::kEnd ? std::function<void(const Error&)>(fail) : nullptr;
+  options.on_result = [&](Completion& completion) {
+    skips = skips || (!completion.response && (on_failure == OnFailure::kEnd || abort.cancelled()));
+    if (skips) return;
+    Status taken;
+    try {
+      taken = sink(completion);
+    } catch (...) {
+      // It belongs to the caller, once the threads have ended.
+      thrown = std::current_exception();
+      taken = out_of_resources();
+    }
+    skips = !taken;
+    if (!taken) fail(taken.error());
+  };
+  {
+    ThreadPool workers;
+    ThreadPool& pool = options.is_sequential ? caller : workers;
+    {
+      const std::lock_guard lock(mutex);
+      auto started = Pipeline::start(pool, std::move(options));
+      if (!started) return {.error = std::move(started).error()};
+      pipeline = std::move(*started);
+    }
+    const auto watch = interrupt.watch([&] { fail({ErrorCode::kCancelled, "interrupted"}); });
+    caller.serve([&] { return is_over; });
+  }
+  if (thrown) std::rethrow_exception(thrown);
+  return end;
+}
+
+}  // namespace tideline

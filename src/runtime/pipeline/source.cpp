@@ -1,0 +1,16 @@
+#include "runtime/pipeline/source.h"
+
+namespace tideline {
+
+Source::Poll ClockSource::poll(const CancelToken& /*stop*/) {
+  const SteadyTime now = std::chrono::steady_clock::now();
+  const std::optional<StreamFrame> due = clock_.take(now);
+  Poll poll;
+  if (!clock_.over(now)) poll.again = clock_.has_waiting() ? now : clock_.next_due().value_or(now);
+  poll.dropped = clock_.dropped() - std::exchange(dropped_, clock_.dropped());
+  if (due)
+    poll.frame = SourceFrame{read_(due->number), {.number = due->number, .arrived = due->arrived, .dropped = poll.dropped}};
+  return poll;
+}
+
+}  // namespace tideline
