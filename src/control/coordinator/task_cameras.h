@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <string>
 #include <vector>
 
 #include "net/client/client.h"
@@ -29,6 +30,8 @@ class TaskCameras {
   virtual FrameCounts counts() const = 0;
   // What the model's gates have answered, by position in its gates; empty: it has none.
   virtual std::vector<GateCount> gates() const = 0;
+  // Settings of the task that are not in effect, with the reason; one line each.
+  virtual std::vector<std::string> notes() const { return {}; }
 };
 
 }  // namespace tideline::fleet
