@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <filesystem>
 #include <optional>
 
 #include <fmt/format.h>
@@ -10,6 +11,7 @@
 #include "core/base/address_parts.h"
 #include "core/base/file_text.h"
 #include "core/base/limits.h"
+#include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/endpoints/http_address.h"
 #include "core/platform/environment.h"
@@ -151,6 +153,28 @@ Result<std::string> entry_of(const std::string& text) {
 }
 
 }  // namespace
+
+Result<std::optional<NodeSink>> read_node_sink(const YamlNode& node) {
+  TIDELINE_TRY(YamlMap map, node.map());
+  const YamlNode name = map.optional("node_sink");
+  if (!name.present()) return std::optional<NodeSink>();
+  NodeSink sink;
+  TIDELINE_TRY(sink.name, name.text());
+  if (!is_name(sink.name))
+    return name.error(fmt::format("expected a name from the node's file of sinks (`tideline node --sinks`): {}", kNameRule));
+  TIDELINE_CHECK_OK(read_filter(map, sink.filter));
+  TIDELINE_CHECK_OK(map.finish());
+  return std::optional(std::move(sink));
+}
+
+void resolve_paths(AnswerSink& sink, const std::string& folder) {
+  const auto resolve = [&](std::string& file) {
+    if (!file.empty()) file = (std::filesystem::path(folder) / file).string();
+  };
+  const bool is_path = sink.kind == AnswerSink::Kind::kFile || sink.kind == AnswerSink::Kind::kPictures;
+  if (is_path && sink.target != "-") resolve(sink.target);
+  for (std::string* file : {&sink.password_file, &sink.token_file, &sink.ca_file}) resolve(*file);
+}
 
 Result<AnswerSink> read_answer_sink(const YamlNode& node) {
   TIDELINE_TRY(YamlMap map, node.map());

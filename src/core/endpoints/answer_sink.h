@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -48,6 +49,19 @@ struct AnswerSink {
   bool wants_pictures() const { return picture || kind == Kind::kPictures; }
   bool operator==(const AnswerSink&) const = default;
 };
+
+// A sink that a node's operator has named (`tideline node --sinks`), as a task refers to it.
+struct NodeSink {
+  std::string name;
+  AnswerFilter filter;
+  bool operator==(const NodeSink&) const = default;
+};
+
+// {node_sink: alarm, classes: [person]}; nothing for an entry without the key `node_sink`.
+Result<std::optional<NodeSink>> read_node_sink(const YamlNode& node);
+
+// Makes the sink's relative paths relative to `folder`.
+void resolve_paths(AnswerSink& sink, const std::string& folder);
 
 // {file: answers.jsonl}, {command: "./notify"}, {mqtt: "127.0.0.1:1883", topic: "home/{task}"}, {post: "http://127.0.0.1/door"},
 // {pictures: seen, classes: [person], score: 0.5, changes: true}.

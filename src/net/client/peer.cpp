@@ -386,6 +386,9 @@ Result<std::vector<Tensor>> Peer::answer(std::uint64_t receipt, const Patience& 
 }
 
 Status Peer::start_stream(const wire::StartStream& stream, ConstPieces inputs, const Patience& patience) {
+  if (!stream.sinks.empty() && !knows(wire::kCapStreamSinks))
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("[peer] node '{}' is too old to publish events itself: update it, or remove `node_sink`", name_)};
   if (!(stream.endings.empty() && stream.gates.empty()) && !knows(wire::kCapStreamGates))
     return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old to apply gates to its cameras", name_)};
   if (needs_expiry(stream) && !knows(wire::kCapExpiry))

@@ -40,6 +40,23 @@ void visit_picture_gate(Codec& codec, Ref<Codec, PictureGate> gate) {
 }
 
 template <class Codec>
+void visit_stream_sink(Codec& codec, Ref<Codec, StreamSink> sink) {
+  codec.name(sink.name);
+  codec.list(sink.classes, StreamSink::kClassesMax, [](Codec& c, auto& label) { c.text(label, limits::kLabelBytesMax); });
+  visit_share_of_one<Codec>(codec, sink.score);
+  codec.flag(sink.changes);
+}
+
+// Whether an optional last field follows; `is_set` is what a writer knows.
+template <class Codec>
+bool has_trailer([[maybe_unused]] Codec& codec, [[maybe_unused]] bool is_set) {
+  if constexpr (Codec::kReading)
+    return !codec.at_end();
+  else
+    return is_set;
+}
+
+template <class Codec>
 void visit(Codec& codec, Ref<Codec, StartStream> message) {
   codec.hash(message.id);
   codec.name(message.task);
@@ -51,10 +68,10 @@ void visit(Codec& codec, Ref<Codec, StartStream> message) {
   codec.require(message.in_flight >= 1 && message.in_flight <= limits::kStreamInFlightMax,
                 "has too many requests at once, or none");
   const bool has_gates = !message.endings.empty() || !message.gates.empty();
-  auto flags =
-      static_cast<std::uint8_t>((message.wants_pictures ? 1 : 0) | (has_gates ? 2 : 0) | (message.moment_age_ms > 0 ? 4 : 0));
+  auto flags = static_cast<std::uint8_t>((message.wants_pictures ? 1 : 0) | (has_gates ? 2 : 0) |
+                                         (message.moment_age_ms > 0 ? 4 : 0) | (message.sinks.empty() ? 0 : 8));
   codec.number(flags);
-  codec.require(flags <= 7, "has unknown flags");
+  codec.require(flags <= 15, "has unknown flags");
   if constexpr (Codec::kReading) message.wants_pictures = (flags & 1) != 0;
   codec.number(message.picture);
   codec.require(message.picture < limits::kFrameTensorsMax, "has an invalid input index for its image");
@@ -75,6 +92,13 @@ void visit(Codec& codec, Ref<Codec, StartStream> message) {
     codec.require(message.moment_age_ms > 0 && !message.wants_pictures && message.gates.empty(),
                   "has an invalid frame age, image request or gate for a multi-view stream");
   }
+  if ((flags & 8) != 0) {
+    codec.list(message.sinks, limits::kAnswerSinksMax, visit_stream_sink<Codec>);
+    codec.number(message.format_bytes);
+    codec.require(!message.sinks.empty(), "has the sink flag but no sink");
+    codec.require(message.moment_age_ms == 0, "has sinks for a multi-view stream");
+  }
+  codec.require(message.sinks.empty() == (message.format_bytes == 0), "has sinks without a result format, or the reverse");
   if ((flags & 2) == 0) return;
   codec.list(message.endings, limits::kExitsMax, [](Codec& c, auto& ending) {
     c.list(ending, limits::kFrameTensorsMax, [](Codec& each, auto& spec) { visit_spec<Codec>(each, spec); });
@@ -101,6 +125,9 @@ void visit(Codec& codec, Ref<Codec, ReadStreams> message) {
     c.number(wanted.run);
     c.number(wanted.done);
   });
+  if (!has_trailer(codec, message.wants_sinks)) return;
+  codec.flag(message.wants_sinks);
+  codec.require(message.wants_sinks, "has an empty request for sinks");
 }
 
 template <class Codec>
@@ -171,6 +198,17 @@ void visit(Codec& codec, Ref<Codec, StreamNews> message) {
     c.require((flags & 32) == 0 || std::any_of(stream.answers.begin(), stream.answers.end(), says_absent),
               "has the flag for missing nodes but lists none");
   });
+  if (!has_trailer(codec, !message.sinks.empty())) return;
+  codec.list(message.sinks, limits::kAnswerSinksMax, [](Codec& c, auto& sink) {
+    c.name(sink.name);
+    c.name(sink.kind);
+    c.number(sink.delivered);
+    c.number(sink.queued);
+    c.number(sink.lost);
+    c.message(sink.error, StreamNews::Sink::kErrorBytesMax);
+    c.message(sink.last_error, StreamNews::Sink::kErrorBytesMax);
+  });
+  codec.require(!message.sinks.empty(), "has an empty list of sinks");
 }
 
 void cut_for(std::uint64_t capabilities, StreamNews& news) {
@@ -191,7 +229,7 @@ std::uint64_t payload_bytes_of(const StreamAnswer& answer) { return sum_of_bytes
 
 template <>
 bool fits_payload(const StartStream& message, std::uint64_t payload_bytes) {
-  return payload_bytes <= limits::kPingPayloadBytesMax && payload_bytes == sum_of_bytes(message.tensors);
+  return payload_bytes <= limits::kPingPayloadBytesMax && payload_bytes == sum_of_bytes(message.tensors) + message.format_bytes;
 }
 template <>
 bool fits_payload(const EndStream&, std::uint64_t payload_bytes) {

@@ -13,6 +13,20 @@
 
 namespace tideline::wire {
 
+// A capability like those of net/wire/messages.h. Only a node that keeps streams announces it.
+inline constexpr std::uint64_t kCapStreamSinks = 1U << 24U;
+
+// A sink to which the node publishes a stream's events. Its address is in a file on that node; only this name travels.
+struct StreamSink {
+  static constexpr std::size_t kClassesMax = 256;
+  std::string name;
+  // As in answers::AnswerFilter:
+  std::vector<std::string> classes = {};
+  double score = 0;
+  bool changes = false;
+  bool operator==(const StreamSink&) const = default;
+};
+
 // Answers a picture that looks like an earlier one with the answer to that one.
 struct PictureGate {
   std::optional<double> least = 0.0;  // as in MotionGate (models/model/gate_section.h); may be absent only with `cells`
@@ -26,8 +40,8 @@ struct PictureGate {
   bool operator==(const PictureGate&) const = default;
 };
 
-// Begin a stream, or go on with it in another way: `id` says which. Payload: the tensors' bytes. Answered by STREAM_NEWS without
-// any stream, once its plan is installed.
+// Begin a stream, or go on with it in another way: `id` says which. Payload: the tensors' bytes, then the result format. Answered
+// by STREAM_NEWS without any stream, once its plan is installed.
 struct StartStream {
   static constexpr FrameType kType = FrameType::kStartStream;
   Sha256 id;                      // made by who wants it; the same for one source of one task, whatever happens
@@ -55,6 +69,9 @@ struct StartStream {
   // Above 0: `camera` is one of other nodes, which the plan asks. A picture is then the word for what they see at a moment
   // (runtime/camera/camera_moment.h), at most so old. Only to a peer with kCapAsks.
   std::uint32_t moment_age_ms = 0;
+  // Only to a peer with kCapStreamSinks. With sinks, the payload ends with the text from which the node builds events.
+  std::vector<StreamSink> sinks = {};  // at most limits::kAnswerSinksMax
+  std::uint32_t format_bytes = 0;
   bool operator==(const StartStream&) const = default;
 };
 
@@ -78,6 +95,7 @@ struct ReadStreams {
     bool operator==(const Wanted&) const = default;
   };
   std::vector<Wanted> streams;  // at most limits::kNodeConnectionsMax: each has some
+  bool wants_sinks = false;     // only to a peer with kCapStreamSinks
   bool operator==(const ReadStreams&) const = default;
 };
 
@@ -127,6 +145,19 @@ struct StreamNews {
     bool operator==(const Stream&) const = default;
   };
   std::vector<Stream> streams;
+  // As answers::SinkStatus.
+  struct Sink {
+    static constexpr std::size_t kErrorBytesMax = 200;
+    std::string name;
+    std::string kind;
+    std::uint64_t delivered = 0;
+    std::uint64_t queued = 0;
+    std::uint64_t lost = 0;
+    std::string error = {};
+    std::string last_error = {};
+    bool operator==(const Sink&) const = default;
+  };
+  std::vector<Sink> sinks = {};  // of the node, if the request wants them; at most limits::kAnswerSinksMax
   bool operator==(const StreamNews&) const = default;
 };
 

@@ -38,6 +38,7 @@ struct FleetModel {
   bool is_live = false;  // one task sends frames that come on standard input; `input` says what they are like
   std::string profile;   // a *.profile.json for every node; empty: none
   std::map<std::string, std::string> profiles;  // ... for single nodes
+  bool has_image_gates = false;  // a motion filter or an image cache, which cannot inspect video; set by load_fleet()
   bool operator==(const FleetModel&) const = default;
 };
 
@@ -64,7 +65,9 @@ struct FleetTask {
   // Nodes that answer together from their own cameras, in the order of the model; empty: the source sends by itself. What is
   // behind them is the task's model, and its data arise at the source.
   std::vector<std::size_t> devices = {};
-  Millis devices_take{0};  // before the source has their answers
+  Millis devices_take{0};                          // before the source has their answers
+  std::vector<answers::NodeSink> node_sinks = {};  // to which the node that reads its camera publishes
+  bool has_image_gates = false;                    // as its model
 
   Millis time_left() const { return deadline - devices_take; }
   bool operator==(const FleetTask&) const = default;
@@ -79,7 +82,8 @@ struct Fleet {
   Cluster cluster;
   std::vector<FleetModel> models;
   std::vector<FleetTask> tasks;
-  std::vector<answers::AnswerSink> answers;  // of tasks that say nothing of it
+  std::vector<answers::AnswerSink> answers;        // of tasks that say nothing of it
+  std::vector<answers::NodeSink> node_sinks = {};  // the same
   std::string policy = "price";
   FleetModelKind model = FleetModelKind::kQueueing;
   bool periodic = true;  // requests come evenly spaced, else at random

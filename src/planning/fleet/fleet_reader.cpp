@@ -17,6 +17,7 @@
 #include "core/codec/codec.h"
 #include "core/endpoints/camera_address.h"
 #include "core/platform/files.h"
+#include "models/model/model_config.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/plan_fleet.h"
 
@@ -153,16 +154,55 @@ Result<YamlNode> sinks_node(YamlMap& map) {
   return events.present() ? events : answers;
 }
 
-Result<std::vector<answers::AnswerSink>> read_answers(const YamlNode& yaml) {
+// Replaces the sinks of a task, or the default sinks of a fleet.
+template <class Owner>
+Status read_answers(const YamlNode& yaml, Owner& owner) {
   TIDELINE_TRY(const std::vector<YamlNode> list, yaml.list());
   if (list.size() > limits::kAnswerSinksMax)
     return yaml.error(fmt::format("at most {} sinks, found {}", limits::kAnswerSinksMax, list.size()));
-  std::vector<answers::AnswerSink> sinks;
+  owner.answers.clear();
+  owner.node_sinks.clear();
   for (const YamlNode& entry : list) {
-    TIDELINE_TRY(answers::AnswerSink sink, answers::read_answer_sink(entry));
-    sinks.push_back(std::move(sink));
+    TIDELINE_TRY(std::optional<answers::NodeSink> on_node, answers::read_node_sink(entry));
+    if (!on_node) {
+      TIDELINE_TRY(owner.answers.emplace_back(), answers::read_answer_sink(entry));
+    } else if (std::find(owner.node_sinks.begin(), owner.node_sinks.end(), *on_node) == owner.node_sinks.end()) {
+      owner.node_sinks.push_back(std::move(*on_node));
+    }
   }
-  return sinks;
+  return {};
+}
+
+// Settings that depend on whether a node reads the task's camera.
+Status check_node_camera(const YamlNode& entry, const Cluster& cluster, const FleetTask& task) {
+  const bool is_read_by_node = task.frames.kind == FrameOrigin::Kind::kCamera;
+  if (is_read_by_node && cluster.result_to != "source")
+    return entry.error(
+        fmt::format("the results of a node's camera return to that node, but the cluster file has `result_to: {}`: remove "
+                    "`result_to`, and list sinks under `events`",
+                    cluster.result_to));
+  if (task.node_sinks.empty()) return {};
+  if (!is_read_by_node)
+    return entry.error(fmt::format(
+        "`node_sink: {}` needs a camera that a node reads: write frames: {{camera: NAME}}, or give this task other sinks",
+        task.node_sinks.front().name));
+  if (!task.devices.empty())
+    return entry.error(fmt::format(
+        "`node_sink: {}` is not supported with `devices`: the coordinator builds a group's events, so give this task other sinks",
+        task.node_sinks.front().name));
+  return {};
+}
+
+// A file that cannot be read is reported when the model is loaded.
+bool has_image_gates(const FleetModel& model) {
+  if (model.config.empty()) return false;
+  const auto text = read_file(model.config, limits::kYamlFileBytesMax);
+  if (!text) return false;
+  const auto config = parse_model_config(*text, model.config);
+  // Filter models do not run on a node's camera.
+  return config && std::any_of(config->gates.begin(), config->gates.end(), [](const GateSection& gate) {
+           return stands_at_source(gate) && !std::holds_alternative<ModelGate>(gate);
+         });
 }
 
 // Every place that the fleet's file names, each once: they are opened when it starts.
@@ -257,11 +297,11 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   TIDELINE_CHECK_OK(read_codec(map, task));
   if (const YamlNode devices = map.optional("devices"); devices.present())
     TIDELINE_CHECK_OK(read_devices(devices, fleet.cluster, task));
+  task.has_image_gates = fleet.models[task.model].has_image_gates;
   task.answers = fleet.answers;
+  task.node_sinks = fleet.node_sinks;
   TIDELINE_TRY(const YamlNode answers, sinks_node(map));
-  if (answers.present()) {
-    TIDELINE_TRY(task.answers, read_answers(answers));
-  }
+  if (answers.present()) TIDELINE_CHECK_OK(read_answers(answers, task));
   return task;
 }
 
@@ -275,6 +315,7 @@ Status read_entry(const YamlNode& entry, const Fleet& fleet, std::set<std::strin
   if (number < 1 || number > static_cast<std::int64_t>(limits::kFleetTasksMax))
     return count.error(fmt::format("expected 1 to {} tasks, found {}", limits::kFleetTasksMax, number));
   TIDELINE_CHECK_OK(map.finish());
+  TIDELINE_CHECK_OK(check_node_camera(entry, fleet.cluster, task));
   const auto sends_frames = [&](const FleetTask& other) { return other.model == task.model; };
   if (fleet.models[task.model].is_live &&
       (number > 1 || task.sources.size() > 1 || std::any_of(tasks.begin(), tasks.end(), sends_frames) ||
@@ -402,9 +443,7 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
     TIDELINE_TRY(FleetModel model, read_model(entry, fleet.models, fleet.cluster));
     fleet.models.push_back(std::move(model));
   }
-  if (answers.present()) {
-    TIDELINE_TRY(fleet.answers, read_answers(answers));
-  }
+  if (answers.present()) TIDELINE_CHECK_OK(read_answers(answers, fleet));
   TIDELINE_CHECK_OK(read_tasks(tasks, fleet));
   if (places_of(fleet).size() > limits::kAnswerSinksMax)
     return tasks.error(fmt::format("at most {} different sinks in one fleet", limits::kAnswerSinksMax));
@@ -454,17 +493,12 @@ Result<Fleet> load_fleet(const std::string& path) {
   for (FleetModel& model : fleet.models) {
     for (std::string* file : {&model.file, &model.config, &model.input, &model.profile}) *file = beside(*file);
     for (auto& [node, file] : model.profiles) file = beside(file);
+    model.has_image_gates = has_image_gates(model);
   }
-  const auto place = [&](std::vector<answers::AnswerSink>& sinks) {
-    for (answers::AnswerSink& sink : sinks) {
-      const bool is_path = sink.kind == answers::AnswerSink::Kind::kFile || sink.kind == answers::AnswerSink::Kind::kPictures;
-      if (is_path && sink.target != "-") sink.target = beside(sink.target);
-      for (std::string* file : {&sink.password_file, &sink.token_file, &sink.ca_file}) *file = beside(*file);
-    }
-  };
-  place(fleet.answers);
+  for (answers::AnswerSink& sink : fleet.answers) answers::resolve_paths(sink, fleet.folder);
   for (FleetTask& task : fleet.tasks) {
-    place(task.answers);
+    task.has_image_gates = fleet.models[task.model].has_image_gates;
+    for (answers::AnswerSink& sink : task.answers) answers::resolve_paths(sink, fleet.folder);
     if (task.frames.kind == FrameOrigin::Kind::kAddress && !is_camera_address(task.frames.text))
       task.frames.text = beside(task.frames.text);
   }

@@ -218,7 +218,7 @@ Result<SiteInstance> unchecked_site_instance(const Fleet& fleet, const FleetProf
 double video_bytes(const FleetTask& task) {
   const FrameOrigin& frames = task.frames;
   const auto wants_pictures = [](const answers::AnswerSink& place) { return place.wants_pictures(); };
-  if (std::any_of(task.answers.begin(), task.answers.end(), wants_pictures)) return 0;
+  if (task.has_image_gates || std::any_of(task.answers.begin(), task.answers.end(), wants_pictures)) return 0;
   if (frames.key_frame_bytes > 0) return static_cast<double>(frames.key_frame_bytes);
   // All frames travel, however few are wanted as pictures.
   double least_share = 1;
