@@ -122,7 +122,7 @@ TEST_F(GatesCli, ALimitOnAccuracyChoosesWhoLeaves) {
     EXPECT_NEAR(json["gates"][exit]["answered"].get<double>() / kPictures, loosest["exits"][exit]["left"]["value"].get<double>(),
                 1e-9);
   EXPECT_THAT(run(local(kInput + gates, "--limit accuracy=1 --input " + path("pictures"))).err,
-              HasSubstr("no plan keeps accuracy"));
+              HasSubstr("no plan meets accuracy"));
 }
 
 TEST_F(GatesCli, EachPictureLeavesByTheExitThatItsNumbersSay) {

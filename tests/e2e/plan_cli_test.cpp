@@ -658,7 +658,7 @@ TEST_F(PlanCli, RefusesQuestionsWithASentence) {
   refused(site + " --pairs", 3, "--pairs");
   refused("plan --table " + table("alexnet.json") + " --objective energy", 3, "compute_w");
   const std::string graph = "plan --table " + table("diamond.json");
-  refused(graph + " --limit latency=1us", 4, "no plan keeps latency");
+  refused(graph + " --limit latency=1us", 4, "no plan meets latency");
   refused(graph + " --objective period --planner labels", 3, "down-sets");
 }
 

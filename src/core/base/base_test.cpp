@@ -323,7 +323,7 @@ TEST(Json, ErrorsNameThePlace) {
   EXPECT_EQ(parse_json("{\"a\": 1,\n \"b\": }", "t.json").error().message, "t.json:2:7: not valid JSON here");
   EXPECT_EQ(parse_json("{\"a\": [1, NaN]}", "t.json").error().message,
             "t.json:1:11: 'NaN' is not a JSON number: write a finite one");
-  EXPECT_NE(parse_json("-Infinity", "t.json").error().message.find("'-Infinity' is no number"), std::string::npos);
+  EXPECT_NE(parse_json("-Infinity", "t.json").error().message.find("'-Infinity' is not a JSON number"), std::string::npos);
   EXPECT_FALSE(parse_json("{\"a\":1,\"a\":2}", "t.json"));
   EXPECT_FALSE(parse_json(std::string(100000, '['), "t.json"));
   EXPECT_TRUE(parse_json(std::string(60, '[') + std::string(60, ']'), "t.json"));

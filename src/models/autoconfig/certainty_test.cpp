@@ -185,7 +185,7 @@ TEST_F(CertaintyTest, FilesThatContradictTheModelAreNamed) {
 TEST_F(CertaintyTest, ProportionsAreNeverKeptByPadding) {
   const Reading fixed = with_processor(R"("size": 800, "max_size": 1333, "do_pad": true, "image_mean": 0.5, "image_std": 0.5)");
   EXPECT_EQ(fixed.config.input->resize, ResizeMode::kStretch);
-  EXPECT_THAT(doubt(fixed, "resize"), HasSubstr("proportions"));
+  EXPECT_THAT(doubt(fixed, "resize"), HasSubstr("aspect ratio"));
 }
 
 TEST_F(CertaintyTest, ClassifiersFollowTheirFiles) {

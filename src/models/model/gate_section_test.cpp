@@ -70,14 +70,14 @@ TEST(GateSection, AMotionFilterExaminesRegionsUnlessItHasOnlyLeast) {
 
 TEST(GateSection, OneSentenceSaysWhatIsWrong) {
   refused("{exit: exit1, entropy: 1.5}", "a threshold must be 0 to 1, found 1.5");
-  refused("{exit: exit1, margin: -0.1}", "a threshold is 0 to 1");
+  refused("{exit: exit1, margin: -0.1}", "a threshold must be 0 to 1");
   refused("{exit: exit1}", "entropy, margin or probability");
   refused("{exit: exit1, entropy: 0.5, margin: 0.5}", "one criterion");
   refused("{exit: exit1, entropie: 0.5}", "entropy");
   refused("{exit: exit1, entropy: 0.5, classes: {dog: 0.2}}", "expected a class index");
-  refused("{exit: exit1, entropy: 0.5, share: 60}", "a share of all requests is 0 to 1");
-  refused("{exit: exit1, entropy: 0.5, share: 0.6}\n  - {exit: exit2, entropy: 0.5, share: 0.5}", "1.1 together");
-  refused("{exit: exit1, entropy: 0.5, classes: {3: 2}}", "a threshold is 0 to 1");
+  refused("{exit: exit1, entropy: 0.5, share: 60}", "a share of all requests must be 0 to 1");
+  refused("{exit: exit1, entropy: 0.5, share: 0.6}\n  - {exit: exit2, entropy: 0.5, share: 0.5}", "add up to 1.1");
+  refused("{exit: exit1, entropy: 0.5, classes: {3: 2}}", "a threshold must be 0 to 1");
   refused("{exit: '', entropy: 0.5}", "missing or too long");
   refused("{entropy: 0.5}", "a gate is one of");
   refused("{exit: exit1, cache: picture}", "a gate is one of");
@@ -87,8 +87,8 @@ TEST(GateSection, OneSentenceSaysWhatIsWrong) {
   refused("{cache: picture, evict: fifo}", "`lru`");
   refused("{cache: picture, at: x}", "at");
   refused("{cache: picture, distance: 65}", "0 to 64 bits");
-  refused("{cache: picture, size: 0}", "1 to 1000000 answers");
-  refused("{cache: picture, check: 2}", "a share of the hits is 0 to 1");
+  refused("{cache: picture, size: 0}", "1 to 1000000 results");
+  refused("{cache: picture, check: 2}", "a share of the hits must be 0 to 1");
   refused("{filter: sound, least: 0.1}", "not 'sound'");
   refused("{filter: motion, cells: 0}", "a region has 1 to 4096 cells");
   refused("{filter: motion, threshold: 256}", "the threshold must be 1 to 255 levels");
@@ -98,10 +98,10 @@ TEST(GateSection, OneSentenceSaysWhatIsWrong) {
   refused("{exit: exit1, entropy: 0.5, max_age: 1s}", "max_age");
   refused("{filter: seen.onnx}", "the filter has no threshold");
   refused("{filter: seen.onnx, no: 0.5, yes: 0.5}", "`no` must be below `yes`");
-  refused("{filter: seen.onnx, no: 5}", "a probability is 0 to 1");
+  refused("{filter: seen.onnx, no: 5}", "a probability must be 0 to 1");
   refused("{filter: seen.onnx, no: 0.1, class: -1}", "expected a class index");
   refused("{filter: seen.onnx, least: 0.1}", "least");
-  refused("{filter: motion, least: 3}", "a difference is 0 to 1");
+  refused("{filter: motion, least: 3}", "a difference must be 0 to 1");
   refused("{filter: motion, least: 0.1}\n  - {filter: motion, least: 0.2}", "the gate 'filter motion' appears twice");
   refused("{exit: e, entropy: 0.1}\n  - {exit: e, margin: 0.2}", "the gate 'e' appears twice");
 }

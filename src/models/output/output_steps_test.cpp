@@ -146,7 +146,7 @@ TEST(OutputSteps, ClassesMayLieAlongAnotherAxis) {
   for (const char* step : {R"("argmax")", R"({"topk": {"k": 1}})", R"({"topk": {"k": 2}})"}) {
     const auto refused = output_step_specs(step_of(step), specs, OpenSizes::kUnknown);
     ASSERT_FALSE(refused) << step;
-    EXPECT_NE(refused.error().message.find("say `axis: 1`"), std::string::npos) << refused.error().message;
+    EXPECT_NE(refused.error().message.find("set `axis: 1`"), std::string::npos) << refused.error().message;
   }
   // One number for each picture is all there is.
   EXPECT_EQ(values_of<std::int64_t>(run(step_of(R"({"topk": {"k": 1}})"), {tensor({3, 1}, {1, 2, 3})})[1]),

@@ -33,14 +33,14 @@ TEST(AskPlan, AnswersWithReasons) {
   }
 }
 
-// What no plan keeps is an error that names the limits; so is a question about nothing.
+// What no plan meets is an error that names the limits; so is a question about nothing.
 TEST(AskPlan, SaysWhyThereIsNone) {
   PlanQuery query{.table = example("site.json")};
   ASSERT_TRUE(add_limit("latency=1ms", query.question.limits));
   const auto none = ask_plan(query, {});
   ASSERT_FALSE(none);
   EXPECT_EQ(none.error().code, ErrorCode::kInfeasible);
-  EXPECT_THAT(none.error().message, HasSubstr("no plan keeps latency <= 1.00 ms"));
+  EXPECT_THAT(none.error().message, HasSubstr("no plan meets latency <= 1.00 ms"));
   EXPECT_EQ(ask_plan({}, {}).error().code, ErrorCode::kInvalidArgument);
 }
 
