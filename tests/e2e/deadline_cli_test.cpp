@@ -158,7 +158,7 @@ TEST_F(DeadlineCli, SaysWhatDoesNotGoTogether) {
   refused("--deadline 1s --exit exit1", 2, "--exit");
   refused("--deadline 1s --result-to server", 3, "leave out --result-to");
   write("model.yaml", std::string(kExits) + "gates: [{exit: exit1, entropy: 0.5}]\n");
-  refused("--deadline 1s", 3, "leave the gates out of model.yaml");
+  refused("--deadline 1s", 3, "--deadline chooses the exit of each request");
 }
 
 }  // namespace
