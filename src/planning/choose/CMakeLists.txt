@@ -4,7 +4,8 @@ tideline_library(choose ONCE
           measure_model.cpp node_caches.cpp op_cuts.cpp plan_inputs.cpp read_inputs.cpp tile_offer.cpp tile_shape.cpp
   DEPENDS tideline_base tideline_cluster tideline_codec tideline_cost tideline_load tideline_measure tideline_model
           tideline_plan tideline_planner tideline_platform tideline_profile tideline_tiles
-  PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
+  # explain defines the text and JSON functions of plan_answer.h, so the two libraries link each other.
+  PRIVATE tideline_explain fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(choose_test
   SOURCES ask_plan_test.cpp exit_curve_test.cpp host_now_test.cpp tile_offer_test.cpp
   DEPENDS tideline_choose tideline_executors tideline_zoo onnx_proto nlohmann_json::nlohmann_json)
