@@ -2,4 +2,4 @@
 tideline_library(endpoints ONCE
   SOURCES answer_sink.cpp camera_address.cpp http_address.cpp source_health.cpp timeouts.cpp
   DEPENDS tideline_base tideline_platform
-  PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
+  PRIVATE curl fmt::fmt nlohmann_json::nlohmann_json)

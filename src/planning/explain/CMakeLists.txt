@@ -1,7 +1,7 @@
-# Plans as text, JSON and figures.
+# Figures, cost tables and sweeps of plans.
 tideline_library(explain ONCE
-  SOURCES cut_costs.cpp plan_figures.cpp plan_json.cpp plan_words.cpp vary.cpp
-  DEPENDS tideline_base tideline_choose tideline_cost tideline_planner tideline_report
+  SOURCES cut_costs.cpp plan_figures.cpp vary.cpp
+  DEPENDS tideline_base tideline_cost tideline_planner tideline_report
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(explain_test
   SOURCES plan_figures_test.cpp vary_test.cpp
