@@ -15,11 +15,13 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::size_t line = std::min(text.find('\n'), text.size());
   const std::string_view type = text.substr(0, line), body = text.substr(std::min(line + 1, text.size()));
   http::DeepStack deepstack;
-  const auto door =
-      deepstack.add({.name = "door", .ask = [](const std::string& picture) -> Result<std::string> {
-                       if (picture.empty()) std::abort();
-                       return std::string(R"({"boxes": [{"x1": 1, "y1": 2, "x2": 3, "y2": 4, "score": 0.9, "class": 5}]})");
-                     }});
+  const auto detect = [](const std::string& picture) -> Result<http::VisionResult> {
+    if (picture.empty()) std::abort();
+    Detections detections;
+    detections.frames.emplace_back().boxes.push_back({{5, 0.9}, 1, 2, 3, 4});
+    return http::VisionResult{.result = detections};
+  };
+  const auto door = deepstack.add({.name = "door", .ask = detect});
   const http::Response response = deepstack.handle({.method = "POST",
                                                     .path = "/v1/vision/detection",
                                                     .query = std::string(type),

@@ -51,15 +51,16 @@ void print_json(const json& printed) { fmt::print("{}\n", printed.dump(2, ' ', f
 struct Told {
   std::optional<GroupAnswers> answers;  // nothing: nobody is told
   RunSettings settings;
-  std::string source;
+  EventSource events;
 
   void tell(const DeviceGroup::Answer& answer, std::size_t number, std::int64_t taken_ms, const CancelToken& cancel) {
     if (!answers) return;
-    const Result<RunAnswer> told = answers->told(answer, cancel);
+    Result<RunAnswer> told = answers->told(answer, cancel);
     if (!told) return;
-    AnswerSeen seen{.task = settings.task, .source = source, .number = number, .latency = answer.latency, .taken_ms = taken_ms};
-    for (const DeviceGroup::Missing& missing : answer.missing) seen.missing.push_back({missing.node, missing.why});
-    settings.teller->tell(std::move(seen), answers->loaded(), {}, *told, settings.teller->places());
+    InferResponse response(std::move(*told));
+    for (const DeviceGroup::Missing& missing : answer.missing) response.missing.push_back({missing.node, missing.why});
+    settings.publisher->publish(events, {.inputs = nullptr, .frame = {.number = number, .taken_ms = taken_ms}}, response,
+                                answer.latency);
   }
 };
 
@@ -230,13 +231,17 @@ Status run_on_cluster(Context& context, const TogetherArguments& arguments) {
   } else {
     TIDELINE_TRY(folders, device_folders(arguments.input, choice.devices));
   }
-  Told told{.answers = {}, .settings = {}, .source = cluster.nodes[static_cast<std::size_t>(cluster.source)].name};
+  Told told{.answers = {}, .settings = {}, .events = {}};
   TIDELINE_TRY(const RunAnswers places, RunAnswers::open(context, arguments.answers, arguments.model, told.settings));
   TIDELINE_TRY(
       const GroupModel model,
       GroupModel::load({.model = arguments.model, .config = arguments.config, .pictures = folders}, StepBar(context).control()));
   if (!arguments.answers.empty()) {
     TIDELINE_TRY(told.answers, GroupAnswers::load(model, arguments.config, StepBar(context).control()));
+    told.events = {.task = told.settings.task,
+                   .source = cluster.nodes[static_cast<std::size_t>(cluster.source)].name,
+                   .signature = signature_of(told.answers->loaded()),
+                   .sinks = told.settings.publisher->sinks()};
   }
   if (!arguments.plan.empty()) {
     TIDELINE_TRY(const std::string text, read_file(arguments.plan, limits::kConfigFileBytesMax));

@@ -11,7 +11,7 @@
 
 #include "control/dashboard/run_watch.h"
 #include "control/local/local_cluster.h"
-#include "control/tasks/answer_teller.h"
+#include "control/tasks/fleet_events.h"
 #include "control/tasks/run_fleet.h"
 #include "control/tasks/simulate_run.h"
 #include "core/base/limits.h"

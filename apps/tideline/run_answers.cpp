@@ -51,8 +51,8 @@ Result<RunAnswers> RunAnswers::open(const Context& context, const std::vector<st
   if (is_on_output && !is_prose(context))
     return Error{ErrorCode::kInvalidArgument, "--events - and -o both write to standard output: send the events to a file"};
   settings.task = task_of(model);
-  TIDELINE_TRY(opened.teller_, EventTeller::open(std::move(places), settings.task + ".answers"));
-  settings.teller = opened.teller_.get();
+  TIDELINE_TRY(opened.publisher_, EventPublisher::open(std::move(places), settings.task + ".answers"));
+  settings.publisher = opened.publisher_.get();
   if (is_on_output) {
     std::fflush(stdout);
     (void)::dup2(STDERR_FILENO, STDOUT_FILENO);
@@ -61,10 +61,10 @@ Result<RunAnswers> RunAnswers::open(const Context& context, const std::vector<st
 }
 
 void RunAnswers::finish(const Context& context) const {
-  if (!teller_) return;
-  const std::vector<std::string> lines = teller_->finish();
+  if (!publisher_) return;
+  const std::vector<std::string> lines = publisher_->finish();
   if (context.quiet) return;  // errors and losses still go to the log
-  for (const std::string& line : teller_->take_news()) fmt::print(stderr, "note: {}\n", printable(line, kMessageBytesMax));
+  for (const std::string& line : publisher_->take_news()) fmt::print(stderr, "note: {}\n", printable(line, kMessageBytesMax));
   for (const std::string& line : lines) fmt::print(stderr, "events to {}\n", printable(line, kMessageBytesMax));
 }
 

@@ -7,7 +7,7 @@
 
 #include "command.h"
 #include "control/api/run.h"
-#include "runtime/events/event_teller.h"
+#include "runtime/events/event_publisher.h"
 
 namespace tideline::app {
 
@@ -23,7 +23,7 @@ class RunAnswers {
   void finish(const Context& context) const;
 
  private:
-  std::unique_ptr<EventTeller> teller_;  // null: nobody asked for it
+  std::unique_ptr<EventPublisher> publisher_;  // null: nobody asked for it
 };
 
 }  // namespace tideline::app

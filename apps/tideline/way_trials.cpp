@@ -1,11 +1,11 @@
 #include "way_trials.h"
 
 #include <algorithm>
+#include <cmath>
 #include <filesystem>
 #include <sstream>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "core/base/file_text.h"
 #include "core/base/limits.h"
@@ -16,8 +16,8 @@
 #include "models/data/class_folders.h"
 #include "models/evaluate/evaluate.h"
 #include "models/input/picture_files.h"
-#include "models/load/answer_json.h"
 #include "models/load/unsplit.h"
+#include "runtime/events/decode_result.h"
 
 namespace tideline::app {
 namespace {
@@ -101,15 +101,15 @@ Result<std::vector<TruePicture>> read_truth(const std::string& folder) {
   return pictures;
 }
 
-std::vector<TrueBox> found_in(const std::string& answer) {
-  const auto json = nlohmann::json::parse(answer, nullptr, false);
+std::vector<TrueBox> found_in(const ModelResult& result) {
   std::vector<TrueBox> boxes;
-  if (!json.is_object() || !json.contains("boxes") || !json.contains("picture")) return boxes;
-  const double width = json["picture"]["width"], height = json["picture"]["height"];
-  for (const auto& box : json["boxes"])
-    if (box.contains("class") && box["x1"].is_number() && box["y1"].is_number() && box["x2"].is_number() && box["y2"].is_number())
-      boxes.push_back({box["class"], box["x1"].get<double>() / width, box["y1"].get<double>() / height,
-                       box["x2"].get<double>() / width, box["y2"].get<double>() / height});
+  if (boxes_of(result) == nullptr) return boxes;
+  const Detections::Frame& frame = std::get<Detections>(result).frames[0];
+  if (!frame.size) return boxes;
+  const double width = frame.size->width, height = frame.size->height;
+  for (const Detection& box : frame.boxes)
+    if (box.prediction.class_id && std::isfinite(box.x1 + box.y1 + box.x2 + box.y2))
+      boxes.push_back({*box.prediction.class_id, box.x1 / width, box.y1 / height, box.x2 / width, box.y2 / height});
   return boxes;
 }
 
@@ -139,11 +139,12 @@ Status try_boxes(const Context& context, const std::string& model, Reading readi
   TIDELINE_TRY(const LoadedModel loaded,
                load_model({.model = model, .config = config, .input = pictures.front().file, .threads = threads}, control));
   TIDELINE_TRY(Unsplit unsplit, Unsplit::load(loaded, {.cancel = &context.interrupted}));
+  const ModelSignature signature = signature_of(loaded);
   Progress progress(context, trial.name, pictures.size());
   for (std::size_t i = 0; i < pictures.size(); ++i) {
     TIDELINE_TRY(const std::vector<Tensor> inputs, read_input(loaded, pictures[i].file));
     TIDELINE_TRY(const std::vector<Tensor> outputs, unsplit.run(inputs, context.interrupted));
-    judge(pictures[i].boxes, found_in(answer_json(loaded, outputs, seen_pictures(loaded, inputs)).value_or("{}")), trial);
+    judge(pictures[i].boxes, found_in(decode_result(signature, outputs, seen_pictures(signature, inputs))), trial);
     progress.advance_to(i + 1);
   }
   return {};

@@ -1,5 +1,6 @@
 add_subdirectory(wire)
 add_subdirectory(transport)
 add_subdirectory(client)
+add_subdirectory(results)
 add_subdirectory(http)
 add_subdirectory(health)

@@ -8,11 +8,10 @@
 #include "core/base/limits.h"
 #include "core/base/statistics.h"
 #include "models/load/answer_checks.h"
-#include "models/load/answer_json.h"
 #include "models/load/inputs.h"
 #include "models/load/verdict.h"
 #include "runtime/deploy/model_executor.h"
-#include "runtime/events/event_teller.h"
+#include "runtime/events/event_publisher.h"
 #include "runtime/events/saved_answers.h"
 #include "runtime/gating/gated_reference.h"
 #include "runtime/pipeline/live_input.h"
@@ -38,6 +37,7 @@ std::string name_of(const std::vector<std::string>& files) {
 Result<std::vector<Request>> read_requests(const std::string& input, const LoadedModel& loaded, std::vector<UnreadFile>& unread,
                                            const Control& control) {
   std::vector<Request> requests;
+  const ModelSignature signature = signature_of(loaded);
   std::vector<std::string> files{""};
   if (!input.empty()) {
     TIDELINE_TRY(files, readable_files(loaded, input, unread, control));
@@ -52,7 +52,7 @@ Result<std::vector<Request>> read_requests(const std::string& input, const Loade
       request.inputs = share_inputs(std::move(inputs));
       if (files.size() > 1 || file != input) request.name = name_of(batch);
     }
-    request.pictures = seen_pictures(loaded, *request.inputs);
+    request.pictures = seen_pictures(signature, *request.inputs);
     for (std::size_t i = 0; !file.empty() && i < request.pictures.size() && i < batch.size(); ++i)
       request.pictures[i].file = name_of({batch[i]});
     requests.push_back(std::move(request));
@@ -89,7 +89,7 @@ Status check(const RunSettings& settings, bool is_live) {
 
 // Here, wherever they are kept.
 bool wants_answers(const RunSettings& settings) {
-  return settings.verify || !settings.save_output.empty() || settings.teller != nullptr;
+  return settings.verify || !settings.save_output.empty() || settings.publisher != nullptr;
 }
 
 // What a longer time would be: for ever.
@@ -176,7 +176,7 @@ class Run {
   Result<Request> live_request(const InferRequest& sent) {
     Request asked{.name = fmt::format("frame{}", sent.frame.number),
                   .inputs = sent.inputs,
-                  .pictures = seen_pictures(loaded_, *sent.inputs),
+                  .pictures = seen_pictures(events_.signature, *sent.inputs),
                   .reference = {}};
     if (unsplit_ != nullptr) {
       TIDELINE_TRY(asked.reference, unsplit_->run(*asked.inputs, control_.cancel));
@@ -214,16 +214,12 @@ class Run {
     if (by_deadline_ == nullptr && response.origin.exit.empty()) response.origin.exit = report_.exit.value_or("");
     make_room(response.outputs.size());
     if (!settings_.save_output.empty())
-      TIDELINE_CHECK_OK(save_answer(folder_of(asked, frame.number), loaded_, response.outputs, asked.pictures, response.origin));
-    if (settings_.teller != nullptr) {
+      TIDELINE_CHECK_OK(save_answer(folder_of(asked, frame.number), loaded_, events_.signature, response.outputs, asked.pictures,
+                                    response.origin));
+    if (settings_.publisher != nullptr) {
       // A repeated result has passed no node.
-      if (!response.stages.empty()) source_ = response.stages.front().node;
-      settings_.teller->tell({.task = settings_.task,
-                              .source = source_,
-                              .number = frame.number,
-                              .latency = done.latency(),
-                              .taken_ms = frame.taken_ms},
-                             loaded_, *asked.inputs, response, settings_.teller->places());
+      if (!response.stages.empty()) events_.source = response.stages.front().node;
+      settings_.publisher->publish(events_, done);
     }
     if (settings_.observe) settings_.observe(response);
     // The same doubt about every result is reported once.
@@ -267,7 +263,10 @@ class Run {
   LiveInput* const live_;                // null: `requests_` in turn
   GatedReference* const unsplit_;        // of live input that is verified
   DeadlineExecutor* const by_deadline_;  // null: all requests take the plan
-  std::string source_;                   // the first node
+  EventSource events_{
+      .task = settings_.task,
+      .signature = signature_of(loaded_),
+      .sinks = settings_.publisher != nullptr ? settings_.publisher->sinks() : std::vector<answers::AnswerSink>()};
   bool has_room_ = false;
   bool has_doubt_ = false;
   EvenSample kept_{kRunAnswersKept};

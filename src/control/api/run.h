@@ -23,7 +23,7 @@
 
 namespace tideline {
 
-class EventTeller;
+class EventPublisher;
 class LiveInput;
 
 struct RunSettings {
@@ -40,8 +40,8 @@ struct RunSettings {
   // Folder for the answers as .npy: output0.npy and so on of the last request; of a folder of inputs a folder for each file, with
   // its name. Warm-up is not kept.
   std::string save_output;
-  // Hears of every answer as one of `task`, and must outlive the run; null: nobody does.
-  EventTeller* teller = nullptr;
+  // Publishes every result as an event of `task`, and must outlive the run; null: no events.
+  EventPublisher* publisher = nullptr;
   std::string task;
   // Called with each measured response, on the calling thread; may be empty.
   std::function<void(const InferResponse&)> observe = {};

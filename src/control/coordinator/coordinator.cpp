@@ -84,7 +84,7 @@ Coordinator::~Coordinator() {
   if (streams_ && ending_) streams_->wait_until_heard(deadline_in(kLetGoTime));
   if (streams_) streams_->stop();
   // So that the counters of the sinks are final.
-  if (teller_) (void)teller_->finish();
+  if (publisher_) (void)publisher_->finish();
   // What was not read in whole must not be written back, nor what has never run.
   if (has_plan_) (void)save();
 }
@@ -102,17 +102,17 @@ Status Coordinator::open() {
     if (!inputs.left_out.empty()) news_.push_back(inputs.left_out);
     inputs_.push_back(std::move(inputs));
   }
-  TIDELINE_TRY(teller_, AnswerTeller::open(setup_.fleet, setup_.state_file + ".answers", setup_.watcher,
-                                           stored.file_sha256 == setup_.file_sha256));
-  for (ModelInputs& inputs : inputs_) inputs.teller = teller_;
+  TIDELINE_TRY(publisher_, open_publisher(setup_.fleet, setup_.state_file + ".answers", setup_.watcher,
+                                          stored.file_sha256 == setup_.file_sha256));
+  for (ModelInputs& inputs : inputs_) inputs.publisher = publisher_;
   seconds_before_ = stored.seconds;
   sinks_before_ = stored.sinks;
   use_ = std::make_shared<UseTally>(stored.used);
   owner_ = stored.owner.empty() ? new_owner(setup_.state_file) : stored.owner;
-  streams_ =
-      std::make_unique<SiteStreams>(transport_, setup_.fleet.cluster, owner_, stored,
-                                    SiteStreams::Watermarks{.published = [teller = teller_] { return teller->published(); },
-                                                            .secured = [teller = teller_] { return teller->secured(); }});
+  streams_ = std::make_unique<SiteStreams>(
+      transport_, setup_.fleet.cluster, owner_, stored,
+      SiteStreams::Watermarks{.published = [publisher = publisher_] { return publisher->published(); },
+                              .secured = [publisher = publisher_] { return publisher->secured(); }});
   for (const FleetModel& model : setup_.fleet.models)
     is_model_unchanged_.push_back(stored.file_sha256 == setup_.file_sha256 && is_older_than_state(model, setup_.state_file));
   TIDELINE_CHECK_OK(adopt_stored(std::move(stored)));
@@ -134,7 +134,8 @@ void Coordinator::begin_streams() {
   const auto cluster = std::make_shared<const Cluster>(setup_.fleet.cluster);
   streams_->begin(names, [&](const SiteStreams::Retired& stream) {
     const Task& task = *by_name.at(stream.task);
-    return retired_results(stream, task.task, teller_, sink_of(task.task, task.tally, use_, cluster));
+    return retired_results(stream, task.task, cluster->nodes[stream.node].name, publisher_,
+                           sink_of(task.task, task.tally, use_, cluster));
   });
 }
 
@@ -495,7 +496,7 @@ void Coordinator::take_snapshot() {
                             .counters = task->tally->counters(),
                             .model_sha256 = model_keys_[task->task.model]});
   for (const UnfitTask& task : unfit_) stored.tasks.push_back(task.stored);
-  sinks_ = teller_->sink_statuses();
+  sinks_ = publisher_->sink_statuses();
   for (answers::SinkStatus& sink : sinks_) {
     if (sink.id.empty()) continue;
     if (const auto before = sinks_before_.find(sink.id); before != sinks_before_.end()) {

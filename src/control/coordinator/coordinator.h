@@ -63,8 +63,8 @@ struct CoordinatorSetup {
   FleetPlanOptions plan;    // how the first plan is made
   ReadmitLimits readmit;    // for tasks that come back
   std::string state_file;
-  std::shared_ptr<AnswerWatcher> watcher = nullptr;  // looks at answers; null: nobody does
-  const MonotonicClock* clock = &real_clock();       // by which silence, patience and ages are judged
+  std::shared_ptr<EventWatcher> watcher = nullptr;  // looks at answers; null: nobody does
+  const MonotonicClock* clock = &real_clock();      // by which silence, patience and ages are judged
 };
 
 class Coordinator {
@@ -227,7 +227,7 @@ class Coordinator {
   std::vector<std::string> model_keys_;  // by model
   std::vector<ModelInputs> inputs_;      // by model
   TaskFeeds feeds_;                      // of the thread that decides, once it runs
-  std::shared_ptr<AnswerTeller> teller_;
+  std::shared_ptr<EventPublisher> publisher_;
   const SteadyTime started_;
   std::string owner_;                     // as in the store
   std::string plan_inputs_;               // plan_inputs_key()

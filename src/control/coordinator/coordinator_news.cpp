@@ -182,7 +182,7 @@ std::vector<std::string> Coordinator::take_news() {
     const std::lock_guard lock(mutex_);
     news = std::exchange(news_, {});
   }
-  for (std::string& line : teller_->take_news()) news.push_back(std::move(line));
+  for (std::string& line : publisher_->take_news()) news.push_back(std::move(line));
   return news;
 }
 

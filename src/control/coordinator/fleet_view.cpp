@@ -4,7 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "control/tasks/answer_teller.h"
+#include "control/tasks/fleet_events.h"
 #include "core/platform/wall_time.h"
 
 namespace tideline::fleet {

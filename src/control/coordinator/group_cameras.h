@@ -24,7 +24,7 @@ class GroupCameras final : public TaskCameras {
     bool is_model_unchanged = false;  // as SiteStreams::Source has it
     const FleetGroup& group;
     const LoadedModel& behind;  // as it was planned
-    const ModelInputs& inputs;  // its teller
+    const ModelInputs& inputs;  // its publisher
     Transport& transport;
     const Cluster& cluster;
     SiteStreams& streams;

@@ -55,6 +55,8 @@ GroupNews::GroupNews(Setup setup, GroupAnswers answers)
       devices_(names_of_devices(setup_.task, setup_.cluster)),
       answers_(std::move(answers)),
       format_(format_of_group(setup_.model, setup_.behind, answers_.loaded(), devices_)),
+      events_(
+          event_source_of(setup_.task, setup_.cluster.nodes[setup_.task.sources[0].node].name, signature_of(answers_.loaded()))),
       left_by_(setup_.model.exits.size()) {}
 
 Status GroupNews::answered(const DeviceGroup::Answer& answer, std::uint64_t number, std::int64_t taken_ms,
@@ -65,17 +67,16 @@ Status GroupNews::answered(const DeviceGroup::Answer& answer, std::uint64_t numb
     ++left_by_[answer.exit];
   }
   const std::lock_guard answering(answers_mutex_);
-  const Result<RunAnswer> told = answers_.told(answer, {});
+  Result<RunAnswer> told = answers_.told(answer, {});
   if (!told) {
     setup_.sink.failed(told.error());
     return told.error();
   }
-  std::vector<AnswerSeen::Missing> missing;
-  for (const DeviceGroup::Missing& one : answer.missing) missing.push_back({one.node, one.why});
-  if (setup_.inputs.teller)
-    setup_.inputs.teller->tell(setup_.task, 0, answers_.loaded(), {}, *told, number, answer.latency, taken_ms, id,
-                               std::move(missing));
-  setup_.sink.answered(answer.latency, *told, true);
+  InferResponse response(std::move(*told));
+  for (const DeviceGroup::Missing& one : answer.missing) response.missing.push_back({one.node, one.why});
+  const InferRequest request{.inputs = nullptr, .frame = {.number = number, .taken_ms = taken_ms}};
+  if (setup_.inputs.publisher) setup_.inputs.publisher->publish(events_, request, response, answer.latency, id);
+  setup_.sink.answered(answer.latency, response, true);
   return {};
 }
 

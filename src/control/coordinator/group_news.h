@@ -23,7 +23,7 @@ class GroupNews final : public SiteStreams::Listener {
     FleetTask task;
     const GroupModel& model;
     const LoadedModel& behind;  // as it was planned
-    const ModelInputs& inputs;  // its teller
+    const ModelInputs& inputs;  // its publisher
     const Cluster& cluster;
     RequestSink sink;
   };
@@ -58,6 +58,7 @@ class GroupNews final : public SiteStreams::Listener {
   std::mutex answers_mutex_;
   GroupAnswers answers_;  // guarded by answers_mutex_
   const ResultFormat format_;
+  const EventSource events_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   FrameCounts counts_;

@@ -19,13 +19,12 @@ class NodeCameras::Source final : public SiteStreams::Listener {
  public:
   Source(const NodeCameras& cameras, std::size_t index, std::unique_ptr<CameraGates> gates)
       : gates_(std::move(gates)),
-        task_(cameras.setup_.task),
-        index_(index),
-        loaded_(cameras.setup_.loaded),
         inputs_(cameras.setup_.inputs),
         sink_(cameras.setup_.sink),
-        node_(task_.sources[index].node),
-        format_(cameras.format_) {}
+        node_(cameras.setup_.task.sources[index].node),
+        format_(cameras.format_),
+        events_(
+            event_source_of(cameras.setup_.task, cameras.setup_.cluster.nodes[node_].name, *format_, format_->with_pictures)) {}
 
   std::size_t node() const { return node_; }
   Sha256 id;  // set by make()
@@ -46,9 +45,8 @@ class NodeCameras::Source final : public SiteStreams::Listener {
     }
     InferResponse made(std::move(*stored));
     if (gates_) gates_->add(answer, made);
-    if (inputs_.teller)
-      inputs_.teller->tell(task_, index_, loaded_, inputs_of_result(answer, payload, loaded_), made, answer.number, made.latency,
-                           answer.taken_ms, event_id_of(run, answer));
+    if (inputs_.publisher)
+      inputs_.publisher->publish(events_, request_of_result(answer, payload), made, made.latency, event_id_of(run, answer));
     sink_.answered(made.latency, made, true);
     return {};
   }
@@ -85,13 +83,11 @@ class NodeCameras::Source final : public SiteStreams::Listener {
 
  private:
   const std::unique_ptr<CameraGates> gates_;
-  const FleetTask task_;
-  const std::size_t index_;
-  const LoadedModel& loaded_;
   const ModelInputs& inputs_;
   const RequestSink sink_;
   const std::size_t node_;
   const std::shared_ptr<const ResultFormat> format_;
+  const EventSource events_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   FrameCounts counts_;

@@ -25,7 +25,7 @@ class NodeCameras final : public TaskCameras {
     FleetTask task;
     bool is_model_unchanged = false;  // as SiteStreams::Source has it
     const LoadedModel& loaded;
-    const ModelInputs& inputs;  // its teller
+    const ModelInputs& inputs;  // its publisher
     Transport& transport;
     const Cluster& cluster;
     SiteStreams& streams;

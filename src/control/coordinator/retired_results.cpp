@@ -36,55 +36,49 @@ Result<std::vector<Tensor>> group_outputs(const ResultFormat& format, const RunA
 
 class RetiredResults final : public SiteStreams::Listener {
  public:
-  RetiredResults(FleetTask task, ResultFormat format, LoadedModel model, std::shared_ptr<AnswerTeller> teller, RequestSink sink)
-      : task_(std::move(task)),
-        format_(std::move(format)),
-        model_(std::move(model)),
-        teller_(std::move(teller)),
-        sink_(std::move(sink)) {}
+  RetiredResults(EventSource events, ResultFormat format, std::shared_ptr<EventPublisher> publisher, RequestSink sink)
+      : events_(std::move(events)), format_(std::move(format)), publisher_(std::move(publisher)), sink_(std::move(sink)) {}
 
   Status take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) override {
     const bool is_group = !format_.devices.empty();
     if (!is_group) count_unanswered(answer, sink_);
     if (answer.failed > 0) return {};
-    TIDELINE_TRY(RunAnswer result, read_stored_result(answer, payload, format_));
-    std::vector<AnswerSeen::Missing> missing;
+    TIDELINE_TRY(RunAnswer stored, read_stored_result(answer, payload, format_));
+    InferResponse result(std::move(stored));
     if (is_group) {
       TIDELINE_TRY(result.outputs, group_outputs(format_, result));
       std::erase_if(result.stages, [](const StageReport& stage) { return stage.compute.count() <= 0; });
       for (const wire::Absent& one : result.absent)
         if (one.gate <= kFetchesFeatures && std::count(format_.devices.begin(), format_.devices.end(), one.node) > 0)
-          missing.push_back({one.node, one.message});
+          result.missing.push_back({one.node, one.message});
     }
-    if (teller_)
-      teller_->tell(task_, 0, model_, inputs_of_result(answer, payload, model_), result, answer.number, result.latency,
-                    answer.taken_ms, event_id_of(run, answer), std::move(missing), format_.with_pictures);
+    if (publisher_)
+      publisher_->publish(events_, request_of_result(answer, payload), result, result.latency, event_id_of(run, answer));
     sink_.answered(result.latency, result, true);
     return {};
   }
   void hear(const Result<wire::StreamNews::Stream>& /*news*/) override {}
 
  private:
-  const FleetTask task_;
+  const EventSource events_;
   const ResultFormat format_;
-  const LoadedModel model_;
-  const std::shared_ptr<AnswerTeller> teller_;
+  const std::shared_ptr<EventPublisher> publisher_;
   const RequestSink sink_;
 };
 
 }  // namespace
 
-Result<std::shared_ptr<SiteStreams::Listener>> retired_results(const SiteStreams::Retired& stream, FleetTask task,
-                                                               std::shared_ptr<AnswerTeller> teller, RequestSink sink) {
+Result<std::shared_ptr<SiteStreams::Listener>> retired_results(const SiteStreams::Retired& stream, const FleetTask& task,
+                                                               std::string node, std::shared_ptr<EventPublisher> publisher,
+                                                               RequestSink sink) {
   TIDELINE_TRY(ResultFormat format, parse_result_format(stream.format));
   if (stream.is_format_assumed) {
     format.labels.clear();
     format.input.reset();
   }
-  TIDELINE_TRY(LoadedModel model, stand_in_model(format));
-  task.sources = {{.node = stream.node}};
+  EventSource events = event_source_of(task, std::move(node), format, format.with_pictures);
   return std::shared_ptr<SiteStreams::Listener>(
-      std::make_shared<RetiredResults>(std::move(task), std::move(format), std::move(model), std::move(teller), std::move(sink)));
+      std::make_shared<RetiredResults>(std::move(events), std::move(format), std::move(publisher), std::move(sink)));
 }
 
 bool is_older_than_state(const FleetModel& model, const std::string& state_file) {

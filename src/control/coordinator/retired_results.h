@@ -6,15 +6,17 @@
 #include <string>
 
 #include "control/coordinator/site_streams.h"
-#include "control/tasks/answer_teller.h"
+#include "control/tasks/fleet_events.h"
 #include "control/tasks/task_source.h"
 #include "planning/fleet/fleet.h"
 
 namespace tideline::fleet {
 
-// `teller` may be null. With stream.is_format_assumed, events have no labels and the coordinates of the model's input.
-Result<std::shared_ptr<SiteStreams::Listener>> retired_results(const SiteStreams::Retired& stream, FleetTask task,
-                                                               std::shared_ptr<AnswerTeller> teller, RequestSink sink);
+// `node`: the name of stream.node. `publisher` may be null. With stream.is_format_assumed, events have no labels and the
+// coordinates of the model's input.
+Result<std::shared_ptr<SiteStreams::Listener>> retired_results(const SiteStreams::Retired& stream, const FleetTask& task,
+                                                               std::string node, std::shared_ptr<EventPublisher> publisher,
+                                                               RequestSink sink);
 
 // Whether the model's files have not changed since the state file was created; false if the file system cannot tell. Earlier
 // releases stored no result formats, so this is the evidence that their streams ran this model.

@@ -47,7 +47,7 @@ class SiteStreams {
     virtual void hear(const Result<wire::StreamNews::Stream>& news) = 0;
   };
 
-  // As AnswerTeller has them.
+  // As EventPublisher has them.
   struct Watermarks {
     std::function<std::uint64_t()> published;
     std::function<std::uint64_t()> secured;

@@ -197,7 +197,7 @@ TEST_F(SiteStreamsTest, ARemovedTaskStillGetsItsResults) {
   EXPECT_EQ(taken().size(), 100U);
 }
 
-class RetiredResultsTest : public testing::Test, public AnswerWatcher {
+class RetiredResultsTest : public testing::Test, public EventWatcher {
  protected:
   bool wants(const std::string& /*task*/, const std::string& /*source*/) override { return true; }
   void see(answers::Event event) override { events_.push_back(std::move(event)); }
@@ -207,12 +207,12 @@ class RetiredResultsTest : public testing::Test, public AnswerWatcher {
                  bool is_format_assumed = false) {
     Fleet fleet;
     fleet.cluster.nodes.push_back({.name = "gw1"});
-    const auto teller = AnswerTeller::open(fleet, "", std::shared_ptr<AnswerWatcher>(std::shared_ptr<void>(), this));
+    const auto publisher = open_publisher(fleet, "", std::shared_ptr<EventWatcher>(std::shared_ptr<void>(), this));
     const RequestSink sink{.answered = [](Millis, const RunAnswer&, bool) {}, .failed = {}, .dropped = {}};
     FleetTask task;
     task.name = "door";
     TIDELINE_TRY(const auto listener,
-                 retired_results({"door", 0, write_result_format(format), is_format_assumed}, task, *teller, sink));
+                 retired_results({"door", 0, write_result_format(format), is_format_assumed}, task, "gw1", *publisher, sink));
     const std::string head = streams::picture_head(640, 320);
     wire::StreamAnswer answer{.taken_ms = 5};
     answer.stages.push_back({.node = "no-longer-there", .compute_ns = 1});

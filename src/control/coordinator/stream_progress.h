@@ -19,14 +19,14 @@ class StreamProgress {
  public:
   explicit StreamProgress(StreamPosition acknowledged = {}) : fetched_(acknowledged), secured_(acknowledged) {}
 
-  // `published`: AnswerTeller::published() after the result was published.
+  // `published`: EventPublisher::published() after the result was published.
   void fetch(StreamPosition result, std::uint64_t published) {
     fetched_ = result;
     ++unsecured_;
     if (waiting_.size() < kMarksMax) waiting_.emplace_back();
     waiting_.back() = {result, published, waiting_.back().count + 1};
   }
-  // `secured`: AnswerTeller::secured().
+  // `secured`: EventPublisher::secured().
   void secure(std::uint64_t secured) {
     for (; !waiting_.empty() && waiting_.front().published <= secured; waiting_.pop_front()) {
       secured_ = waiting_.front().position;

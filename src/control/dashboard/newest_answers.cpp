@@ -1,7 +1,10 @@
 #include "control/dashboard/newest_answers.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
+
+#include "net/results/result_json.h"
 
 namespace tideline::page {
 namespace {
@@ -13,20 +16,30 @@ constexpr std::chrono::seconds kTurn{15};
 // Of an answer that is arrays: what a person may read.
 constexpr std::size_t kValuesShown = 16;
 
-// The surest ones, and how many more there are.
-void shorten(Json& answer) {
-  if (auto boxes = answer.find("boxes"); boxes != answer.end() && boxes->size() > kBoxesShown) {
-    const auto score = [](const Json& box) {
-      return box.value("score", Json(0.0)).is_number() ? box["score"].get<double>() : 0.0;
+// The best boxes and how many more there are, or the first values of arrays.
+Json shortened_json(ModelResult result) {
+  std::size_t more = 0;
+  if (const auto* all = boxes_of(result); all != nullptr && all->size() > kBoxesShown) {
+    std::vector<Detection>& boxes = std::get<Detections>(result).frames[0].boxes;
+    const auto score = [](const Detection& box) {
+      const double value = box.prediction.score.value_or(0);
+      return std::isfinite(value) ? value : 0;
     };
-    std::stable_sort(boxes->begin(), boxes->end(), [&](const Json& a, const Json& b) { return score(a) > score(b); });
-    answer["more"] = boxes->size() - kBoxesShown;
-    boxes->erase(boxes->begin() + static_cast<std::ptrdiff_t>(kBoxesShown), boxes->end());
+    std::stable_sort(boxes.begin(), boxes.end(), [&](const Detection& a, const Detection& b) { return score(a) > score(b); });
+    more = boxes.size() - kBoxesShown;
+    boxes.resize(kBoxesShown);
   }
-  if (const auto outputs = answer.find("outputs"); outputs != answer.end())
-    for (Json& output : *outputs)
-      if (auto values = output.find("values"); values != output.end() && values->size() > kValuesShown)
-        values->erase(values->begin() + static_cast<std::ptrdiff_t>(kValuesShown), values->end());
+  const auto shorten = [](auto* values) {
+    if (values != nullptr && values->size() > kValuesShown) values->resize(kValuesShown);
+  };
+  if (auto* outputs = std::get_if<OutputArrays>(&result))
+    for (OutputArrays::Array& array : outputs->arrays) {
+      shorten(std::get_if<std::vector<float>>(&array.values));
+      shorten(std::get_if<std::vector<std::int64_t>>(&array.values));
+    }
+  Json json = result_json(result);
+  if (more > 0) json["more"] = more;
+  return json;
 }
 
 // What a browser shows, whatever the file says it is.
@@ -70,15 +83,10 @@ bool NewestAnswers::wants(const std::string& task, const std::string& source) {
 }
 
 void NewestAnswers::see(answers::Event event) {
-  Json line = Json::parse(event.line, nullptr, false);
-  if (!line.is_object() || !line.contains("answer")) return;
-  Json answer{{"task", event.task},
-              {"source", event.source},
-              {"time_ms", event.taken_ms},
-              {"latency_ms", line["latency_ms"]},
-              {"nodes", std::move(line["nodes"])},
-              {"answer", std::move(line["answer"])}};
-  shorten(answer["answer"]);
+  if (!event.result) return;
+  Json answer{{"task", event.task},        {"source", event.source},
+              {"time_ms", event.taken_ms}, {"latency_ms", event.latency.value_or(Millis(0)).count()},
+              {"nodes", event.nodes},      {"answer", shortened_json(*event.result)}};
   if (!event.picture || event.picture->size() > kPictureBytesMax || !is_shown(*event.picture)) event.picture = nullptr;
   // Browsers turn pictures as their files say; a model may not have.
   if (event.picture) answer["turned"] = event.orientation > 1;

@@ -13,12 +13,12 @@
 #include <nlohmann/json.hpp>
 
 #include "control/dashboard/limits.h"
-#include "control/tasks/answer_teller.h"
 #include "core/base/units.h"
+#include "runtime/events/event_publisher.h"
 
 namespace tideline::page {
 
-class NewestAnswers final : public fleet::AnswerWatcher {
+class NewestAnswers final : public EventWatcher {
  public:
   // Whether a page is open. Forgets everything when none is.
   void set_open(bool is_open);

@@ -11,6 +11,7 @@
 #include "control/dashboard/newest_answers.h"
 #include "control/dashboard/past.h"
 #include "control/dashboard/patch.h"
+#include "runtime/sinks/event_fixture.h"
 
 namespace tideline::page {
 namespace {
@@ -121,10 +122,11 @@ TEST(PagePast, HasEachPartByItself) {
 }
 
 answers::Event event_of_task(const std::string& task, const std::string& picture) {
-  json boxes = json::array();
-  for (std::size_t i = 0; i < 2 * kBoxesShown; ++i) boxes.push_back({{"score", static_cast<double>(i) / 1000}, {"class", i}});
-  const json line{{"latency_ms", 12.5}, {"nodes", {"gw1"}}, {"answer", {{"boxes", boxes}}}};
-  return {.task = task, .source = "cam1", .taken_ms = 1, .line = line.dump(), .picture = std::make_shared<std::string>(picture)};
+  std::vector<Detection> boxes;
+  for (std::size_t i = 0; i < 2 * kBoxesShown; ++i)
+    boxes.push_back(answers::box_named("car", static_cast<double>(i) / 1000, static_cast<std::int64_t>(i)));
+  return answers::with_result({.task = task, .source = "cam1", .taken_ms = 1, .picture = std::make_shared<std::string>(picture)},
+                              answers::one_frame(boxes));
 }
 
 TEST(PageAnswers, AreLookedAtWhileAPageIsOpenAndKeptUntilOthersAreShown) {

@@ -50,7 +50,7 @@ class SitePage {
 
   std::string url() const;
   Address address() const { return server_->address(); }
-  std::shared_ptr<fleet::AnswerWatcher> watcher() const { return answers_; }
+  std::shared_ptr<EventWatcher> watcher() const { return answers_; }
   // Lines for people, as they stand in the log.
   void tell(const std::vector<std::string>& events);
 

@@ -4,13 +4,11 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "core/base/address.h"
 #include "core/platform/wall_time.h"
-#include "models/load/answer_json.h"
 #include "models/output/output_steps.h"
-#include "runtime/gating/result_origin.h"
+#include "runtime/events/decode_result.h"
 
 namespace tideline::fleet {
 namespace {
@@ -38,7 +36,7 @@ void PostedFrames::note(const Status& outcome) {
   counts_.why = outcome.error().message;
 }
 
-Result<std::string> PostedFrames::ask(const std::string& picture) {
+Result<http::VisionResult> PostedFrames::ask(const std::string& picture) {
   const FrameInfo frame{.arrived = std::chrono::steady_clock::now(), .taken_ms = wall_ms()};
   auto values = read_input_bytes(loaded_, picture, "the picture");
   note(values ? Status() : Status(values.error()));
@@ -60,12 +58,10 @@ Result<std::string> PostedFrames::ask(const std::string& picture) {
   if (!pipeline)
     return Error{ErrorCode::kOverloaded, fmt::format("[fleet] task '{}' does not run yet, or is not admitted", task_)};
   TIDELINE_TRY(const InferResponse seen, pipeline->submit(inputs, frame));
-  auto json = answer_json(loaded_, seen.outputs, seen_pictures(loaded_, *inputs));
-  if (!json) return Error{ErrorCode::kCorrupt, fmt::format("[fleet] a node's answer for task '{}' is none of its model", task_)};
-  if (seen.origin.exit.empty() && seen.origin.gate.empty()) return std::move(*json);
-  auto marked = nlohmann::ordered_json::parse(*json);
-  add_origin(seen.origin, marked);
-  return marked.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
+  ModelResult result = decode_result(signature_, seen.outputs, seen_pictures(signature_, *inputs));
+  if (std::holds_alternative<OutputArrays>(result))
+    return Error{ErrorCode::kCorrupt, fmt::format("[fleet] a node's result for task '{}' does not match its model", task_)};
+  return http::VisionResult{.result = std::move(result), .origin = seen.origin};
 }
 
 void PostedFrames::route_to(std::size_t source, double share, std::weak_ptr<Pipeline> pipeline) {

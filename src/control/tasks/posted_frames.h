@@ -28,8 +28,8 @@ class PostedFrames final : public FrameFeed {
   // `loaded` must outlive it.
   PostedFrames(std::string task, const LoadedModel& loaded) : task_(std::move(task)), loaded_(loaded) {}
 
-  // A picture's file -> its answer, as answer.json has it. kOverloaded when nobody answers now.
-  Result<std::string> ask(const std::string& picture);
+  // Runs the model on an image file. kOverloaded when the task does not run, or has no capacity.
+  Result<http::VisionResult> ask(const std::string& picture);
 
   // From now on that source of the task gets its share of the frames, on several threads at once.
   void route_to(std::size_t source, double share, std::weak_ptr<Pipeline> pipeline);
@@ -48,6 +48,7 @@ class PostedFrames final : public FrameFeed {
 
   const std::string task_;
   const LoadedModel& loaded_;
+  const ModelSignature signature_ = signature_of(loaded_);
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   std::map<std::size_t, Route> sources_;

@@ -105,7 +105,7 @@ class Running {
       inputs_.push_back(std::move(inputs));
     }
     if (!settings_.answers_store.empty()) {
-      TIDELINE_TRY(teller_, AnswerTeller::open(fleet_, settings_.answers_store, settings_.watcher));
+      TIDELINE_TRY(publisher_, open_publisher(fleet_, settings_.answers_store, settings_.watcher));
     }
     for (std::size_t j = 0; j < fleet_.tasks.size(); ++j) {
       if (!plan_.tasks[j].admitted) continue;
@@ -187,7 +187,7 @@ class Running {
 
   Result<FleetRun> run() {
     // Answers of a rehearsal are nobody's.
-    for (ModelInputs& inputs : inputs_) inputs.teller = teller_;
+    for (ModelInputs& inputs : inputs_) inputs.publisher = publisher_;
     TIDELINE_CHECK_OK(send_all("Running", settings_.duration, settings_.overdrive, [&](const FleetSender& source) {
       const std::size_t j = source.task;
       const auto nobody = [](auto&&...) {};
@@ -213,7 +213,7 @@ class Running {
     FleetRun run{.tasks = std::vector<FleetTaskRun>(fleet_.tasks.size()), .resources = {}};
     run.seconds = settings_.duration.count() / 1e3;
     ledger_.report(run, settings_.verify);
-    if (teller_) run.answers = teller_->finish();
+    if (publisher_) run.answers = publisher_->finish();
     for (const ModelInputs& inputs : inputs_)
       if (!inputs.left_out.empty()) run.left_out.push_back(inputs.left_out);
     for (const FleetSender& source : sources_) add_counts(run.tasks[source.task].gates, source.source->gates());
@@ -279,7 +279,7 @@ class Running {
   std::vector<ModelInputs> inputs_;  // by model
   TaskFeeds open_feeds_{fleet_.tasks};
   std::vector<std::shared_ptr<FrameFeed>> feeds_;  // by task; null: it sends its model's input
-  std::shared_ptr<AnswerTeller> teller_;           // null: nobody hears of answers
+  std::shared_ptr<EventPublisher> publisher_;      // null: nobody hears of answers
   std::vector<std::unique_ptr<TaskLog>> logs_;     // by task
   Ledger ledger_;
   std::vector<FleetSender> sources_;

@@ -39,11 +39,11 @@ struct FleetRunSettings {
   bool verify = false;      // hold every answer against the unsplit model, run in this process
   bool shares = true;       // nodes keep what the plan reserves, in the queueing model; otherwise all go by their deadlines
   std::map<std::string, double> overdrive;  // tasks that send so many times as often as they have said
-  std::string answers_store = {};           // beside which events for brokers wait (AnswerTeller); without it no answers are told
+  std::string answers_store = {};  // beside which events for brokers wait (EventPublisher); without it no answers are told
   // First lets all sources send for a few seconds, a quarter of the duration, for FleetRun::alone.
   bool measure_alone = false;
   // Who looks on while it runs: at answers, and, by task, at what becomes of requests. Both may be empty.
-  std::shared_ptr<AnswerWatcher> watcher = nullptr;
+  std::shared_ptr<EventWatcher> watcher = nullptr;
   std::function<RequestSink(std::size_t task)> watch = {};
 };
 

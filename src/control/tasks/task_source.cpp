@@ -212,6 +212,8 @@ TaskSource::TaskSource(FleetTask task, std::size_t source, const ModelInputs& in
       transport_(transport),
       cluster_(std::move(cluster)) {
   cluster_.source = static_cast<NodeId>(task_.sources[source_].node);
+  if (inputs_.publisher)
+    events_ = event_source_of(task_, cluster_.nodes[task_.sources[source_].node].name, signature_of(*inputs_.loaded));
 }
 
 Status TaskSource::deploy(const LoadedModel& loaded, const Plan& plan, const NodeShares& shares, const CancelToken& cancel) {
@@ -295,12 +297,9 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
 
 void TaskSource::report(Completion& done, const RequestSink& sink) const {
   const FrameInfo& frame = done.request.frame;
-  const auto publish = [&] {
-    inputs_.teller->tell(task_, source_, *inputs_.loaded, *done.request.inputs, *done.response, frame.number, done.latency(),
-                         frame.taken_ms);
-  };
+  const auto publish = [&] { inputs_.publisher->publish(events_, done); };
   // A request has failed also when only its event could not be made.
-  if (done.response && inputs_.teller && !guarded("publishing an event", publish))
+  if (done.response && inputs_.publisher && !guarded("publishing an event", publish))
     done.response = Error{ErrorCode::kOverloaded, "[fleet] out of memory or threads"};
   if (!done.response) {
     if (!done.request.cancel.cancelled()) sink.failed(done.response.error());

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "control/tasks/answer_teller.h"
+#include "control/tasks/fleet_events.h"
 #include "control/tasks/frame_pipe.h"
 #include "core/base/control.h"
 #include "core/base/result.h"
@@ -33,10 +33,10 @@ struct ModelInputs {
   std::vector<std::vector<Tensor>> values;
   std::vector<GatedAnswer> references;
   DType narrowest = DType::kUndefined;
-  const LoadedModel* loaded = nullptr;   // must outlive this
-  std::shared_ptr<AnswerTeller> teller;  // hears of every answer; null: nobody asked for them
-  std::shared_ptr<FramePipe> frames;     // of a model whose frames come on standard input; `values` are what they are like
-  std::string left_out;                  // for people: which files of its folder are not sent, and why; empty: all are
+  const LoadedModel* loaded = nullptr;        // must outlive this
+  std::shared_ptr<EventPublisher> publisher;  // null: no events
+  std::shared_ptr<FramePipe> frames;          // of a model whose frames come on standard input; `values` are what they are like
+  std::string left_out;                       // for people: which files of its folder are not sent, and why; empty: all are
   // Whether that is the answer to request `number` by the exit that it names, or, for a codec that loses something, as near to it
   // as `tolerance` of its largest number; true without references.
   bool is_answer(std::uint64_t number, const RunAnswer& answer, double tolerance = 0) const;
@@ -107,6 +107,7 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   Transport& transport_;
   Cluster cluster_;                       // as this source sees it
   std::shared_ptr<ModelExecutor> model_;  // from the first deploy() on
+  EventSource events_;
 };
 
 // What answers took of links and nodes, in bytes and milliseconds, is told to `add` by the index of link or node.

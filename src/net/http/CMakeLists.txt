@@ -1,7 +1,7 @@
 # HTTP for recorders, pages and scripts: the server, forms, and DeepStack's interface.
 tideline_library(http ONCE
   SOURCES beast_server.cpp deepstack.cpp feed.cpp form.cpp
-  DEPENDS tideline_base tideline_platform
+  DEPENDS tideline_base tideline_platform tideline_results
   PRIVATE beast fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 # Its headers take seconds to compile, which nobody should wait for who changes another file.
 set_source_files_properties(beast_server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

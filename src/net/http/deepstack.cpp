@@ -12,6 +12,7 @@
 
 #include "core/base/text.h"
 #include "net/http/form.h"
+#include "net/results/result_json.h"
 
 namespace tideline::http {
 namespace {
@@ -40,50 +41,18 @@ int status_of(ErrorCode code) {
   }
 }
 
-double number_of(const Json& json, const char* key) {
-  const auto found = json.find(key);
-  return found != json.end() && found->is_number() ? found->get<double>() : std::nan("");
-}
-
-std::string label_of(const Json& entry) {
-  if (const auto label = entry.find("label"); label != entry.end() && label->is_string()) return label->get<std::string>();
-  // A model without labels has numbers; text has none.
-  if (const auto number = entry.find("class"); number != entry.end() && number->is_number_integer())
-    return std::to_string(number->get<std::int64_t>());
-  return "text";
-}
-
-struct Sides {
-  double x_min = 0, y_min = 0, x_max = 0, y_max = 0;
-  bool are_known() const { return std::isfinite(x_min + y_min + x_max + y_max); }
-};
-
-Sides sides_of(const Json& box) {
-  const auto corners = box.find("corners");
-  if (corners == box.end()) return {number_of(box, "x1"), number_of(box, "y1"), number_of(box, "x2"), number_of(box, "y2")};
-  // Text lies in any direction.
-  Sides sides{HUGE_VAL, HUGE_VAL, -HUGE_VAL, -HUGE_VAL};
-  for (const Json& corner : *corners) {
-    if (!corner.is_array() || corner.size() != 2 || !corner[0].is_number() || !corner[1].is_number()) return {std::nan("")};
-    const double x = corner[0].get<double>(), y = corner[1].get<double>();
-    sides = {std::min(sides.x_min, x), std::min(sides.y_min, y), std::max(sides.x_max, x), std::max(sides.y_max, y)};
-  }
-  return sides;
-}
-
 // The surest first: some recorders read no further than the first that is not sure enough.
-Json predictions_of(const Json& boxes, double least, std::size_t most) {
+Json predictions_of(const std::vector<Detection>& boxes, double least, std::size_t most) {
   std::vector<std::pair<double, Json>> found;
-  for (const Json& box : boxes) {
-    const double score = number_of(box, "score");
-    const Sides sides = sides_of(box);
-    if (!(score >= least) || !sides.are_known()) continue;
+  for (const Detection& box : boxes) {
+    const double score = box.prediction.score.value_or(std::nan(""));
+    if (!std::isfinite(score + box.x1 + box.y1 + box.x2 + box.y2) || score < least) continue;
     found.emplace_back(score, Json{{"confidence", score},
-                                   {"label", label_of(box)},
-                                   {"y_min", std::lround(sides.y_min)},
-                                   {"x_min", std::lround(sides.x_min)},
-                                   {"y_max", std::lround(sides.y_max)},
-                                   {"x_max", std::lround(sides.x_max)}});
+                                   {"label", box.prediction.name()},
+                                   {"y_min", std::lround(box.y1)},
+                                   {"x_min", std::lround(box.x1)},
+                                   {"y_max", std::lround(box.y2)},
+                                   {"x_max", std::lround(box.x2)}});
   }
   std::stable_sort(found.begin(), found.end(), [](const auto& a, const auto& b) { return a.first > b.first; });
   found.resize(std::min(found.size(), most));
@@ -146,10 +115,8 @@ Result<Question> question_of(const Request& request) {
   return question;
 }
 
-// Passes on what the result says of the gate that returned it.
-Response reply_with_origin(const Json& seen, Json body) {
-  for (const char* key : {"exit", "gate", "repeated", "age_ms"})
-    if (seen.contains(key)) body[key] = seen[key];
+Response reply_with_origin(const ResultOrigin& origin, Json body) {
+  add_origin(origin, body);
   return reply(200, body);
 }
 
@@ -157,22 +124,21 @@ Response answer(const VisionTask& task, const Request& request) {
   const auto start = std::chrono::steady_clock::now();
   auto question = question_of(request);
   if (!question) return refuse(status_of(question.error().code), question.error().message);
-  const auto text = task.ask(std::move(question->picture));
-  if (!text) return refuse(status_of(text.error().code), text.error().message);
-  const Json seen = Json::parse(*text, nullptr, false);
+  const auto seen = task.ask(std::move(question->picture));
+  if (!seen) return refuse(status_of(seen.error().code), seen.error().message);
   const double seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
   const double duration = std::round(seconds * 1e4) / 1e4;
-  if (const auto boxes = seen.find("boxes"); boxes != seen.end())
-    return reply_with_origin(seen, {{"success", true},
-                                    {"predictions", predictions_of(*boxes, question->least, question->predictions_max)},
-                                    {"duration", duration}});
-  const auto classes = seen.find("classes");
-  if (classes == seen.end() || !classes->is_array() || classes->empty())
+  if (const auto* boxes = boxes_of(seen->result))
+    return reply_with_origin(seen->origin, {{"success", true},
+                                            {"predictions", predictions_of(*boxes, question->least, question->predictions_max)},
+                                            {"duration", duration}});
+  const auto* classes = classes_of(seen->result);
+  if (classes == nullptr || classes->empty())
     return refuse(500, fmt::format("[http] task '{}' returned neither boxes nor classes", task.name));
-  return reply_with_origin(seen, {{"success", true},
-                                  {"label", label_of(classes->front())},
-                                  {"confidence", number_of(classes->front(), "score")},
-                                  {"duration", duration}});
+  return reply_with_origin(seen->origin, {{"success", true},
+                                          {"label", classes->front().name()},
+                                          {"confidence", classes->front().score.value_or(std::nan(""))},
+                                          {"duration", duration}});
 }
 
 }  // namespace

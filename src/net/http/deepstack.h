@@ -9,7 +9,7 @@
 // Thread-safe; tasks may come and go while requests are answered.
 //
 //   DeepStack deepstack;
-//   const auto door = deepstack.add({.name = "door", .ask = [&](std::string picture) { return answer_json_of(picture); }});
+//   const auto door = deepstack.add({.name = "door", .ask = [&](std::string picture) { return detect(picture); }});
 //   auto server = Server::open({.listen = address, .error_reply = DeepStack::error_reply},
 //                              [&](const Request& request) { return deepstack.handle(request); });
 #pragma once
@@ -22,16 +22,22 @@
 #include <vector>
 
 #include "core/base/result.h"
+#include "net/client/report.h"
 #include "net/http/server.h"
+#include "net/results/model_result.h"
 
 namespace tideline::http {
+
+struct VisionResult {
+  ModelResult result;  // the boxes or the classes of one image
+  ResultOrigin origin = {};
+};
 
 struct VisionTask {
   std::string name;
   bool is_classifier = false;
-  // A picture's file -> its answer, as answer.json has it (docs/reference/run.md): `boxes` or `classes`. Waits for it, on several
-  // threads at once.
-  std::function<Result<std::string>(std::string picture)> ask;
+  // Runs the model on an image file and waits for the result. Called on several threads at once.
+  std::function<Result<VisionResult>(std::string picture)> ask;
 };
 
 class DeepStack {

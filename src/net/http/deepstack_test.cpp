@@ -2,6 +2,8 @@
 // in tests/e2e/recorders_test.cpp.
 #include "net/http/deepstack.h"
 
+#include <cmath>
+
 #include <gmock/gmock.h>
 #include <nlohmann/json.hpp>
 
@@ -11,22 +13,30 @@ namespace {
 using nlohmann::json;
 using testing::HasSubstr;
 
+VisionResult found(std::vector<Detection> boxes) {
+  Detections detections;
+  detections.frames.emplace_back().boxes = std::move(boxes);
+  return {.result = std::move(detections)};
+}
+
 class DeepStackTest : public testing::Test {
  protected:
   DeepStackTest() {
-    scene_ = deepstack_.add({.name = "scene", .is_classifier = true, .ask = [](const std::string&) -> Result<std::string> {
-                               return std::string(
-                                   R"({"classes": [{"class": 3, "score": 0.7, "label": "street"}, {"class": 1, "score": 0.1}]})");
-                             }});
-    door_ = deepstack_.add({.name = "door", .ask = [this](std::string picture) -> Result<std::string> {
-                              picture_ = std::move(picture);
-                              if (failure_) return *failure_;
-                              return std::string(R"({"picture": {"width": 640, "height": 480}, "boxes": [
-                        {"x1": 1.4, "y1": 2.6, "x2": 30.5, "y2": 40.2, "score": 0.41, "class": 0, "label": "person"},
-                        {"x1": 0, "y1": 0, "x2": 640, "y2": 480, "score": 0.9, "class": 7},
-                        {"x1": 0, "y1": 0, "x2": 1, "y2": 1, "score": 0.39, "class": 2, "label": "car"},
-                        {"x1": null, "y1": 0, "x2": 1, "y2": 1, "score": 0.99, "class": 2, "label": "car"}]})");
-                            }});
+    const auto classify = [](const std::string&) -> Result<VisionResult> {
+      Classes classes;
+      classes.rows.emplace_back() = {{3, 0.7, "street"}, {1, 0.1}};
+      return VisionResult{.result = classes, .origin = {.exit = "early"}};
+    };
+    const auto detect = [this](std::string picture) -> Result<VisionResult> {
+      picture_ = std::move(picture);
+      if (failure_) return *failure_;
+      return found({{{0, 0.41, "person"}, 1.4, 2.6, 30.5, 40.2},
+                    {{7, 0.9}, 0, 0, 640, 480},
+                    {{2, 0.39, "car"}, 0, 0, 1, 1},
+                    {{2, 0.99, "car"}, std::nan(""), 0, 1, 1}});
+    };
+    scene_ = deepstack_.add({.name = "scene", .is_classifier = true, .ask = classify});
+    door_ = deepstack_.add({.name = "door", .ask = detect});
   }
 
   struct Reply {
@@ -75,13 +85,11 @@ TEST_F(DeepStackTest, ADecimalCommaAndATrailingSlashAreAccepted) {
 }
 
 TEST_F(DeepStackTest, FrigateGetsTheTwentyBestBoxesAndOtherClientsAll) {
-  const auto crowd =
-      deepstack_.add({.name = "crowd", .ask = [](const std::string&) -> Result<std::string> {
-                        json boxes = json::array();
-                        for (int i = 0; i < 25; ++i)
-                          boxes.push_back({{"x1", i}, {"y1", 0}, {"x2", 30}, {"y2", 9}, {"score", 0.5 + i / 100.0}});
-                        return json{{"boxes", boxes}}.dump();
-                      }});
+  const auto crowd = deepstack_.add({.name = "crowd", .ask = [](const std::string&) -> Result<VisionResult> {
+                                       std::vector<Detection> boxes;
+                                       for (int i = 0; i < 25; ++i) boxes.push_back({{0, 0.5 + i / 100.0}, 1.0 * i, 0, 30, 9});
+                                       return found(boxes);
+                                     }});
   const auto field = [](const std::string& name, const std::string& value) {
     return "--b\r\nContent-Disposition: form-data; name=\"" + name + "\"\r\n\r\n" + value + "\r\n";
   };
@@ -129,6 +137,7 @@ TEST_F(DeepStackTest, AClassifierNamesTheScene) {
     const Reply reply = ask(path);
     EXPECT_EQ(reply.body["label"], "street");
     EXPECT_EQ(reply.body["confidence"], 0.7);
+    EXPECT_EQ(reply.body["exit"], "early");
   }
 }
 

@@ -1,8 +1,9 @@
 # From results to events.
 tideline_library(events ONCE
-  SOURCES event_teller.cpp saved_answers.cpp
-  DEPENDS tideline_base tideline_client tideline_gating tideline_load tideline_platform tideline_sinks tideline_tensor
+  SOURCES decode_result.cpp event_publisher.cpp make_event.cpp model_signature.cpp saved_answers.cpp
+  DEPENDS tideline_base tideline_choose tideline_client tideline_executors tideline_image tideline_input tideline_load
+          tideline_output tideline_pipeline tideline_platform tideline_results tideline_sinks tideline_tensor
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(events_test
-  SOURCES saved_answers_test.cpp
-  DEPENDS tideline_events nlohmann_json::nlohmann_json)
+  SOURCES decode_result_test.cpp saved_answers_test.cpp
+  DEPENDS tideline_events tideline_zoo onnx_proto nlohmann_json::nlohmann_json)

@@ -12,7 +12,7 @@
 #include "core/base/limits.h"
 #include "core/platform/files.h"
 #include "core/tensor/npy.h"
-#include "runtime/gating/result_origin.h"
+#include "net/results/result_json.h"
 
 namespace tideline {
 namespace {
@@ -92,16 +92,17 @@ std::vector<std::string> remove_saved_answer(const std::string& folder) {
   return left;
 }
 
-Status save_answer(const std::string& folder, const LoadedModel& loaded, const std::vector<Tensor>& outputs,
-                   std::span<const SeenPicture> pictures, const ResultOrigin& origin) {
+Status save_answer(const std::string& folder, const LoadedModel& loaded, const ModelSignature& signature,
+                   const std::vector<Tensor>& outputs, std::span<const SeenPicture> pictures, const ResultOrigin& origin) {
   TIDELINE_CHECK_OK(make_folders(folder));
   for (std::size_t i = 0; i < outputs.size(); ++i) {
     TIDELINE_TRY(const std::string bytes, write_npy(view(outputs[i])));
     TIDELINE_CHECK_OK(write_file_atomic(fmt::format("{}/output{}.npy", folder, i), bytes));
   }
-  const auto answer = answer_json(loaded, outputs, pictures);
-  if (!answer && origin.exit.empty() && loaded.exits.empty() && loaded.gates.empty()) return {};
-  auto json = answer ? nlohmann::ordered_json::parse(*answer) : nlohmann::ordered_json::object();
+  const ModelResult result = decode_result(signature, outputs, pictures);
+  const bool is_arrays = std::holds_alternative<OutputArrays>(result);
+  if (is_arrays && origin.exit.empty() && loaded.exits.empty() && loaded.gates.empty()) return {};
+  auto json = is_arrays ? nlohmann::ordered_json::object() : result_json(result);
   json["exit"] = nullptr;
   add_origin(origin, json);
   constexpr auto kReplace = nlohmann::ordered_json::error_handler_t::replace;

@@ -1,9 +1,5 @@
 #include "runtime/gating/result_origin.h"
 
-#include <cmath>
-
-#include <nlohmann/json.hpp>
-
 #include "net/client/stage_cache.h"
 
 namespace tideline {
@@ -27,13 +23,6 @@ void name_origin(const LoadedModel& loaded, const std::vector<GatedExit>& exits,
       if (std::holds_alternative<CacheGate>(gate) && !stands_at_source(gate) && number++ == word.cache)
         origin.gate = name_of(gate);
   }
-}
-
-void add_origin(const ResultOrigin& origin, nlohmann::ordered_json& object) {
-  if (!origin.exit.empty()) object["exit"] = origin.exit;
-  if (!origin.gate.empty()) object["gate"] = origin.gate;
-  if (origin.is_repeated) object["repeated"] = true;
-  if (origin.age) object["age_ms"] = static_cast<std::int64_t>(std::floor(origin.age->count()));
 }
 
 }  // namespace tideline

@@ -1,12 +1,9 @@
-// Which gate a result comes from, and how events, answer.json and HTTP responses say so (docs/guides/gates.md). Pure;
-// thread-safe.
+// Which gate a result comes from (docs/guides/gates.md). Pure; thread-safe.
 #pragma once
 
 #include <cstddef>
 #include <optional>
 #include <vector>
-
-#include <nlohmann/json_fwd.hpp>
 
 #include "models/load/load.h"
 #include "net/client/report.h"
@@ -18,8 +15,5 @@ namespace tideline {
 // in loaded.gates of the gate that returned the result before it reached a node.
 void name_origin(const LoadedModel& loaded, const std::vector<GatedExit>& exits, std::optional<std::size_t> at_source,
                  RunAnswer& answer);
-
-// Sets those of the keys `exit`, `gate`, `repeated` and `age_ms` that apply.
-void add_origin(const ResultOrigin& origin, nlohmann::ordered_json& object);
 
 }  // namespace tideline

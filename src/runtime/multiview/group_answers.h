@@ -3,7 +3,6 @@
 //
 //   TIDELINE_TRY(GroupAnswers answers, GroupAnswers::load(model, "ddnn.yaml", control));
 //   TIDELINE_TRY(const RunAnswer told, answers.told(answer, control.cancel));
-//   teller->tell(seen, answers.loaded(), {}, told, places);
 #pragma once
 
 #include <memory>

@@ -1,21 +1,45 @@
-// One answer on its way to the places that are told of it. A value.
+// Event: one result on its way to the sinks. A value; copies share the result and the image. make_event() (runtime/events) makes
+// it.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
+#include <vector>
+
+#include "core/base/units.h"
+#include "net/client/report.h"
+#include "net/results/model_result.h"
 
 namespace tideline::answers {
 
 struct Event {
-  std::string task;
-  std::string source;
-  std::int64_t taken_ms = 0;  // when the source had the picture, since 1970
-  std::string line;           // JSON (docs/formats/event.schema.json), without a line's end
-  // The picture's file as the model was given it; null where the answer is of none.
+  std::string task = {};  // empty in an event that a node keeps for its caller
+  std::string source = {};
+  std::int64_t taken_ms = 0;  // when the source had the frame, since 1970
+  // event_json() of this event: what sinks send. Whoever changes a field writes it again. A spool stores only `task`, `source`
+  // and this, so an event that comes out of one has nothing else.
+  std::string line = {};
+  // The image file as the model was given it; null where there is none, or no sink wants it.
   std::shared_ptr<const std::string> picture = nullptr;
-  int orientation = 1;             // in which the picture is to be seen, as orient_image() has it
+  int orientation = 1;             // of the image, as orient_image() takes it
   bool has_upstream_copy = false;  // a node keeps the result until it is acknowledged, and otherwise sends it again
+
+  std::string id = {};
+  std::uint64_t number = 0;  // of the frame, at its source
+  std::optional<Millis> latency = {};
+  std::vector<std::string> nodes = {};  // in the order of the route
+  ResultOrigin origin = {};
+  struct Missing {
+    std::string node;
+    std::string why;
+  };
+  std::vector<Missing> missing = {};  // nodes that should have contributed
+  std::shared_ptr<const ModelResult> result = nullptr;
 };
+
+// One line of JSON without its newline (docs/formats/event.schema.json). The only writer of events. REQUIRES: event.result.
+std::string event_json(const Event& event);
 
 }  // namespace tideline::answers

@@ -1,49 +1,34 @@
 #include "runtime/sinks/event_filter.h"
 
 #include <algorithm>
-
-#include "runtime/sinks/event_json.h"
+#include <cmath>
 
 namespace tideline::answers {
 namespace {
 
 constexpr std::int64_t kGoneAfterMs = 3'000;
 
-// Lists of things, wherever an answer has them: of one picture, of each of a batch.
-template <typename Visit>
-void for_each_list(Json& answer, const char* key, const char* many, const Visit& visit) {
-  if (answer.contains(key) && answer[key].is_array()) visit(answer[key]);
-  if (!answer.contains(many) || !answer[many].is_array()) return;
-  for (Json& one : answer[many]) {
-    if (one.is_array()) visit(one);
-    if (one.is_object() && one.contains(key) && one[key].is_array()) visit(one[key]);
-  }
-}
-
-bool has_things(const Json& answer) {
-  return std::any_of(kThingKeys.begin(), kThingKeys.end(), [&](const char* key) { return answer.contains(key); });
-}
-
-Counts count(Json& answer) {
-  Counts counts;
-  for_each_list(answer, "boxes", "pictures", [&](const Json& boxes) {
-    for (const Json& box : boxes) ++counts[class_name(box)];
-  });
-  for_each_list(answer, "classes", "rows", [&](const Json& classes) {
-    if (!classes.empty()) ++counts[class_name(classes[0])];
-  });
-  return counts;
-}
-
-// An argmax has no score: it is sure.
-bool is_wanted(const AnswerFilter& filter, const Json& entry) {
-  if (entry.is_object() && entry.contains("score") && !(entry["score"].is_number() && entry["score"] >= filter.score))
-    return false;
+bool is_wanted(const AnswerFilter& filter, const ScoredClass& entry) {
+  // An argmax has no score, and passes every threshold.
+  if (entry.score && !(std::isfinite(*entry.score) && *entry.score >= filter.score)) return false;
   if (filter.classes.empty()) return true;
   const auto is_named = [&](const std::string& name) {
     return std::find(filter.classes.begin(), filter.classes.end(), name) != filter.classes.end();
   };
-  return is_named(class_name(entry)) || (entry.is_object() && entry.contains("class") && is_named(entry["class"].dump()));
+  return is_named(entry.name()) || (entry.class_id && is_named(std::to_string(*entry.class_id)));
+}
+
+// Whether it has removed anything.
+bool remove_unwanted(const AnswerFilter& filter, ModelResult& result) {
+  std::size_t removed = 0;
+  if (auto* detections = std::get_if<Detections>(&result))
+    for (Detections::Frame& frame : detections->frames)
+      removed += std::erase_if(frame.boxes, [&](const Detection& box) { return !is_wanted(filter, box.prediction); });
+  // The best class decides for its row: the others are what the model found less likely.
+  if (auto* classes = std::get_if<Classes>(&result))
+    for (std::vector<ScoredClass>& row : classes->rows)
+      if (!row.empty() && !is_wanted(filter, row[0])) removed += std::exchange(row, {}).size();
+  return removed > 0;
 }
 
 }  // namespace
@@ -97,35 +82,33 @@ bool EventFilter::has_changed(const Event& event, const Counts& seen, SteadyTime
 
 std::optional<Event> EventFilter::pass(Event event, SteadyTime arrived) {
   if (filter_ == AnswerFilter{}) return event;
-  Json json = Json::parse(event.line, nullptr, false);
-  if (!json.is_object() || !json.contains("answer") || !has_things(json["answer"])) return event;
-  Json& answer = json["answer"];
+  if (!event.result || std::holds_alternative<OutputArrays>(*event.result)) return event;
+  bool is_edited = false;
   if (!filter_.classes.empty() || filter_.score > 0) {
-    for_each_list(answer, "boxes", "pictures", [&](Json& boxes) {
-      Json wanted = Json::array();
-      for (Json& box : boxes)
-        if (is_wanted(filter_, box)) wanted.push_back(std::move(box));
-      boxes = std::move(wanted);
-    });
-    // The others are what it took to be less likely.
-    for_each_list(answer, "classes", "rows", [&](Json& classes) {
-      if (!classes.empty() && !is_wanted(filter_, classes[0])) classes = Json::array();
-    });
-    event.line = write_json(json);
+    ModelResult wanted = *event.result;
+    is_edited = remove_unwanted(filter_, wanted);
+    if (is_edited) event.result = std::make_shared<const ModelResult>(std::move(wanted));
   }
-  const Counts counts = count(answer);
+  const Counts counts = *counts_of(event);
   if (filter_.changes) {
     if (!has_changed(event, counts, arrived)) return std::nullopt;
   } else if (counts.empty()) {
     return std::nullopt;
   }
+  if (is_edited) event.line = event_json(event);
   return event;
 }
 
-std::optional<Counts> counts_of(const std::string& line) {
-  Json json = Json::parse(line, nullptr, false);
-  if (!json.is_object() || !json.contains("answer") || !has_things(json["answer"])) return std::nullopt;
-  return count(json["answer"]);
+std::optional<Counts> counts_of(const Event& event) {
+  if (!event.result || std::holds_alternative<OutputArrays>(*event.result)) return std::nullopt;
+  Counts counts;
+  if (const auto* detections = std::get_if<Detections>(event.result.get()))
+    for (const Detections::Frame& frame : detections->frames)
+      for (const Detection& box : frame.boxes) ++counts[box.prediction.name()];
+  if (const auto* classes = std::get_if<Classes>(event.result.get()))
+    for (const std::vector<ScoredClass>& row : classes->rows)
+      if (!row.empty()) ++counts[row[0].name()];
+  return counts;
 }
 
 }  // namespace tideline::answers

@@ -75,7 +75,7 @@ class EventFilter {
   std::map<std::string, Changes> changes_;  // by "TASK/SOURCE"
 };
 
-// Of an event's line; nothing for an answer of arrays, or a line that is no event.
-std::optional<Counts> counts_of(const std::string& line);
+// Nothing for a result of arrays, or an event without its result.
+std::optional<Counts> counts_of(const Event& event);
 
 }  // namespace tideline::answers

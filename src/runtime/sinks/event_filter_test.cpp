@@ -1,8 +1,12 @@
 // Goal: people are told of what they asked for, once. Method: events as the fleet writes them, with times of the test's own.
 #include "runtime/sinks/event_filter.h"
 
+#include <cmath>
+
 #include <gmock/gmock.h>
 #include <nlohmann/json.hpp>
+
+#include "runtime/sinks/event_fixture.h"
 
 namespace tideline::answers {
 namespace {
@@ -11,12 +15,12 @@ using testing::ElementsAre;
 
 // Things as "person:0.9": boxes, or the classes of a classifier.
 Event event_of(const std::vector<std::pair<std::string, double>>& things, std::int64_t taken_ms = 0, const char* key = "boxes") {
-  nlohmann::ordered_json list = nlohmann::ordered_json::array();
-  for (const auto& [label, score] : things) list.push_back({{"score", score}, {"class", 7}, {"label", label}});
-  return {.task = "door",
-          .source = "cam1",
-          .taken_ms = taken_ms,
-          .line = nlohmann::ordered_json{{"id", "1-0"}, {"answer", {{key, list}}}}.dump()};
+  std::vector<Detection> boxes;
+  Classes classes;
+  classes.rows.resize(1);
+  for (const auto& [label, score] : things) classes.rows[0].push_back(boxes.emplace_back(box_named(label, score, 7)).prediction);
+  return with_result({.task = "door", .source = "cam1", .taken_ms = taken_ms},
+                     std::string_view(key) == "boxes" ? one_frame(boxes) : ModelResult(classes));
 }
 
 std::vector<std::string> labels_in(const std::optional<Event>& event, const char* key = "boxes") {
@@ -44,10 +48,23 @@ TEST(EventFilter, AClassifierHasSeenItsBestClass) {
   EXPECT_FALSE(filter.pass(event_of({{"dog", 0.6}, {"cat", 0.3}}, 0, "classes")));
 }
 
+TEST(EventFilter, FiltersEachFrameOfABatchAndLeavesTheOriginalWhole) {
+  Detections batch{.is_batch = true};
+  batch.frames.resize(2);
+  batch.frames[0].boxes = {box_named("dog", 0.9)};
+  batch.frames[1].boxes = {box_named("car", 0.9), box_named("car", std::nan("")), box_named("car", 0.8)};
+  const Event event = with_result({.task = "door"}, batch);
+  const auto passed = EventFilter({.classes = {"car"}}).pass(event);
+  ASSERT_TRUE(passed);
+  EXPECT_EQ(counts_of(*passed), (Counts{{"car", 2}}));
+  EXPECT_THAT(passed->line, testing::HasSubstr(R"("pictures":[{"boxes":[]},{"boxes":[{)"));
+  EXPECT_EQ(counts_of(event), (Counts{{"car", 3}, {"dog", 1}}));
+}
+
 TEST(EventFilter, LeavesWhatHasNoClassesAsItIs) {
-  const std::string arrays = R"({"id":"1-0","answer":{"outputs":[{"name":"y","type":"float32","shape":[1],"values":[0.25]}]}})";
+  const Event arrays = with_result({.task = "door"}, OutputArrays());
   EventFilter filter({.classes = {"person"}, .score = 0.5, .changes = true});
-  for (int i = 0; i < 2; ++i) EXPECT_EQ(filter.pass({.line = arrays})->line, arrays);
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(filter.pass(arrays)->line, arrays.line);
   EventFilter none({});
   EXPECT_EQ(none.pass(event_of({}))->line, event_of({}).line);
 }

@@ -1,6 +1,7 @@
 #include "runtime/sinks/marked_picture.h"
 
 #include <algorithm>
+#include <cmath>
 #include <vector>
 
 #include <fmt/format.h>
@@ -8,7 +9,6 @@
 #include "core/image/draw.h"
 #include "core/image/encode.h"
 #include "core/image/image.h"
-#include "runtime/sinks/event_json.h"
 
 namespace tideline::answers {
 namespace {
@@ -19,47 +19,24 @@ constexpr std::uint32_t kThumbnailSide = 48;
 // Of a classifier: what it takes the picture for, and what else it may be.
 constexpr std::size_t kClassesNamed = 3;
 
-std::string title(const Json& entry) {
-  const std::string name = class_name(entry);
-  std::string text = entry.contains("label") || !entry.contains("class") ? name : "class " + name;
-  if (!entry.contains("score") || !entry["score"].is_number()) return text;
-  return fmt::format("{} {:.0f} %", text, 100 * entry["score"].get<double>());
+PictureMark mark_of(const ScoredClass& entry, std::vector<std::array<double, 2>> corners) {
+  std::string text = entry.class_id && !entry.label ? "class " + entry.name() : entry.name();
+  if (entry.score && std::isfinite(*entry.score)) text += fmt::format(" {:.0f} %", 100 * *entry.score);
+  return {.corners = std::move(corners), .text = std::move(text), .kind = entry.name()};
 }
 
-std::array<double, 2> point(const Json& x, const Json& y) {
-  constexpr double kNowhere = std::numeric_limits<double>::quiet_NaN();
-  return {x.is_number() ? x.get<double>() : kNowhere, y.is_number() ? y.get<double>() : kNowhere};
-}
-
-std::vector<std::array<double, 2>> corners_of(const Json& box) {
-  std::vector<std::array<double, 2>> corners;
-  if (box.contains("corners")) {
-    for (const Json& corner : box["corners"])
-      if (corner.is_array() && corner.size() == 2) corners.push_back(point(corner[0], corner[1]));
-    return corners;
-  }
-  for (const char* key : {"x1", "y1", "x2", "y2"})
-    if (!box.contains(key)) return corners;
-  const Json &x1 = box["x1"], &y1 = box["y1"], &x2 = box["x2"], &y2 = box["y2"];
-  return {point(x1, y1), point(x2, y1), point(x2, y2), point(x1, y2)};
+std::vector<std::array<double, 2>> corners_of(const Detection& box) {
+  if (!box.corners.empty()) return box.corners;
+  return {{box.x1, box.y1}, {box.x2, box.y1}, {box.x2, box.y2}, {box.x1, box.y2}};
 }
 
 std::vector<PictureMark> marks_of(const Event& event) {
   std::vector<PictureMark> marks;
-  const Json json = Json::parse(event.line, nullptr, false);
-  if (!json.is_object() || !json.contains("answer")) return marks;
-  const Json& answer = json["answer"];
-  const auto add = [&](const Json& entry, bool is_box) {
-    if (!entry.is_object()) return;
-    PictureMark mark{.corners = is_box ? corners_of(entry) : std::vector<std::array<double, 2>>(),
-                     .text = title(entry),
-                     .kind = class_name(entry)};
-    if (!is_box || !mark.corners.empty()) marks.push_back(std::move(mark));
-  };
-  if (answer.contains("boxes"))
-    for (const Json& box : answer["boxes"]) add(box, true);
-  if (answer.contains("classes"))
-    for (std::size_t i = 0; i < std::min(kClassesNamed, answer["classes"].size()); ++i) add(answer["classes"][i], false);
+  if (!event.result) return marks;
+  if (const auto* boxes = boxes_of(*event.result))
+    for (const Detection& box : *boxes) marks.push_back(mark_of(box.prediction, corners_of(box)));
+  if (const auto* classes = classes_of(*event.result))
+    for (std::size_t i = 0; i < std::min(kClassesNamed, classes->size()); ++i) marks.push_back(mark_of((*classes)[i], {}));
   return marks;
 }
 

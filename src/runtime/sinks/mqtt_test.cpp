@@ -17,6 +17,7 @@
 
 #include "core/image/encode.h"
 #include "runtime/sinks/delivery_fixture.h"
+#include "runtime/sinks/event_fixture.h"
 #include "runtime/sinks/task_states.h"
 
 namespace tideline::answers {
@@ -113,13 +114,11 @@ TEST_P(MqttTest, HomeAssistantFindsTasksAndKeepsThemWhenTheBrokerIsStartedAnew) 
   const std::vector<std::uint8_t> pixels(std::size_t{3} * 320 * 240, 128);
   const auto jpeg = encode_jpeg({320, 240, 3, pixels.data()}, 90);
   (*outlet)->publish(
-      0,
-      {.task = "door",
-       .source = "cam1",
-       .taken_ms = 1'000,
-       .line =
-           R"({"id":"1-0","answer":{"boxes":[{"x1":9,"y1":9,"x2":99,"y2":99,"score":0.9,"class":0,"label":"T\u00fcr \"A\""}]}})",
-       .picture = std::make_shared<const std::string>(reinterpret_cast<const char*>(jpeg->data()), jpeg->size())});
+      0, with_result({.task = "door",
+                      .source = "cam1",
+                      .taken_ms = 1'000,
+                      .picture = std::make_shared<const std::string>(reinterpret_cast<const char*>(jpeg->data()), jpeg->size())},
+                     one_frame({box_named("T\xc3\xbcr \"A\"", 0.9)})));
   const std::string state = R"({"count":1,"seen":"T)"
                             "\xc3\xbc"
                             R"(r \"A\"","classes":{"T)"
@@ -252,13 +251,13 @@ INSTANTIATE_TEST_SUITE_P(Version, MqttTest, testing::Values(false, true),
 TEST(TaskStates, ATaskIsOnlineWhileOneOfItsCamerasIs) {
   TaskStates states({.kind = AnswerSink::Kind::kMqtt, .topic = "home/{task}"}, "home/status");
   const TaskStates::Time start{};
-  const auto see = [&](const std::string& source, const std::string& boxes, TaskStates::Time now) {
-    states.see({.task = "yard", .source = source, .line = R"({"answer":{"boxes":[)" + boxes + "]}}"}, now);
+  const auto see = [&](const std::string& source, const std::vector<Detection>& boxes, TaskStates::Time now) {
+    states.see(with_result({.task = "yard", .source = source}, one_frame(boxes)), now);
   };
-  see("cam1", R"({"label":"car","score":1})", start);
-  see("cam2", R"({"label":"car","score":1},{"label":"dog","score":1})", start);
+  see("cam1", {box_named("car", 1)}, start);
+  see("cam2", {box_named("car", 1), box_named("dog", 1)}, start);
   EXPECT_EQ(states.take_new()["home/yard/state"], R"({"count":3,"seen":"2 car, dog","classes":{"car":2,"dog":1}})");
-  see("cam2", R"({"label":"car","score":1},{"label":"dog","score":1})", start + std::chrono::seconds(25));
+  see("cam2", {box_named("car", 1), box_named("dog", 1)}, start + std::chrono::seconds(25));
   states.look(start + std::chrono::seconds(50));
   EXPECT_TRUE(states.take_new().empty());
   states.look(start + std::chrono::seconds(60));

@@ -85,7 +85,11 @@ class DeliveryOutlet final : public Outlet {
         if (entry.config.home_assistant) lane.delivery->queue().wake();
         return;
       }
-      if (entry.config.kind != AnswerSink::Kind::kPictures) passed->picture = nullptr;
+      // The other sinks send only the line, and their queues count only its bytes.
+      if (entry.config.kind != AnswerSink::Kind::kPictures) {
+        passed->picture = nullptr;
+        passed->result = nullptr;
+      }
       lane.delivery->queue().push(std::move(*passed), ++published_);
     });
     if (!is_queued) lane.health.count_lost(1, "an internal error; see the log");

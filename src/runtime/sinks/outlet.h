@@ -4,7 +4,7 @@
 // Thread-safe. Only open() and close() wait.
 //
 //   TIDELINE_TRY(auto outlet, Outlet::open(sinks, "fleet.yaml.answers"));
-//   outlet->publish(0, {.task = "door", .source = "cam1", .line = json});
+//   outlet->publish(0, event);
 #pragma once
 
 #include <cstdint>

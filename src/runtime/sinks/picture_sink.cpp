@@ -11,7 +11,6 @@
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
-#include "runtime/sinks/event_json.h"
 #include "runtime/sinks/marked_picture.h"
 #include "runtime/sinks/sink.h"
 
@@ -25,11 +24,9 @@ constexpr std::size_t kPicturesMax = 100'000;
 
 // "20261224T081502.120-door-gw1-19b4e0a3c51-2f.jpg": sorted by name they are sorted by time, and the end is the event's id.
 std::string picture_name(const Event& event) {
-  const Json json = Json::parse(event.line, nullptr, false);
-  const std::string id = json.is_object() && json.contains("id") && json["id"].is_string() ? json["id"] : "";
   const std::time_t seconds = event.taken_ms / 1000;
   return fmt::format("{:%Y%m%dT%H%M%S}.{:03}-{}-{}{}.jpg", fmt::gmtime(seconds), event.taken_ms % 1000, event.task,
-                     file_name_of_node(event.source), is_name(id) ? "-" + id : "");
+                     file_name_of_node(event.source), is_name(event.id) ? "-" + event.id : "");
 }
 
 class PictureSink : public Sink {

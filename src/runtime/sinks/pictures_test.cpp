@@ -6,6 +6,7 @@
 
 #include "core/image/encode.h"
 #include "runtime/sinks/delivery_fixture.h"
+#include "runtime/sinks/event_fixture.h"
 #include "runtime/sinks/marked_picture.h"
 
 namespace tideline::answers {
@@ -20,12 +21,12 @@ std::shared_ptr<const std::string> grey_jpeg(std::uint32_t width, std::uint32_t 
 }
 
 Event seen(int number) {
-  return {.task = "door",
-          .source = "cam1",
-          .taken_ms = 1'735'028'102'120 + std::int64_t{1'000} * number,
-          .line = R"({"id":"19b-)" + std::to_string(number) +
-                  R"(","answer":{"boxes":[{"x1":100,"y1":100,"x2":300,"y2":200,"score":0.9,"class":0,"label":"person"}]}})",
-          .picture = grey_jpeg(640, 360)};
+  return with_result({.task = "door",
+                      .source = "cam1",
+                      .taken_ms = 1'735'028'102'120 + std::int64_t{1'000} * number,
+                      .picture = grey_jpeg(640, 360),
+                      .id = "19b-" + std::to_string(number)},
+                     one_frame({box_named("person", 0.9)}));
 }
 
 class PicturesTest : public DeliveryFixture {

@@ -82,10 +82,10 @@ void TaskStates::see(const Event& event, Time now) {
   source.is_heard = true;
   set_status(topic, task, "online");
   const auto changed = filter_.pass(event, now);
-  const auto seen = changed ? counts_of(changed->line) : std::optional<Counts>();
+  const auto seen = changed ? counts_of(*changed) : std::optional<Counts>();
   if (seen) source.seen = *seen;
   // Nothing at the start is a state too.
-  if (seen || (is_first && counts_of(event.line))) set_state(topic, task);
+  if (seen || (is_first && counts_of(event))) set_state(topic, task);
 }
 
 void TaskStates::look(Time now) {

@@ -1,7 +1,6 @@
 // Goal: answers as JSON name classes and put boxes where they are in the picture. Method: LeNet behind an input and an output
 // section with labels in a file, and answers made by hand.
-#include "models/load/answer_json.h"
-#include "models/load/unsplit.h"
+#include "runtime/events/decode_result.h"
 
 #include <cstdlib>
 #include <fstream>
@@ -11,7 +10,9 @@
 
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
+#include "models/load/unsplit.h"
 #include "models/zoo/zoo.h"
+#include "net/results/result_json.h"
 
 namespace tideline {
 namespace {
@@ -21,6 +22,14 @@ using nlohmann::json;
 template <typename T>
 Tensor tensor(DType dtype, std::vector<std::int64_t> shape, const std::vector<T>& values) {
   return {{"", dtype, std::move(shape)}, Buffer::copy_of(std::as_bytes(std::span(values)))};
+}
+
+// Nothing for plain arrays.
+std::optional<std::string> answer_json(const LoadedModel& loaded, const std::vector<Tensor>& outputs,
+                                       std::span<const SeenPicture> pictures) {
+  const ModelResult result = decode_result(signature_of(loaded), outputs, pictures);
+  if (std::holds_alternative<OutputArrays>(result)) return std::nullopt;
+  return result_json(result).dump();
 }
 
 class AnswerJson : public testing::Test {
@@ -57,7 +66,7 @@ TEST_F(AnswerJson, ClassesHaveTheirLabels) {
   ASSERT_TRUE(unsplit) << unsplit.error().message;
   const auto outputs = unsplit->run(loaded->sample, {});
   ASSERT_TRUE(outputs) << outputs.error().message;
-  const auto text = answer_json(*loaded, *outputs, seen_pictures(*loaded, loaded->sample));
+  const auto text = answer_json(*loaded, *outputs, seen_pictures(signature_of(*loaded), loaded->sample));
   ASSERT_TRUE(text);
   const json answer = json::parse(*text);
   ASSERT_EQ(answer["classes"].size(), 3u);
@@ -88,7 +97,7 @@ TEST_F(AnswerJson, ClassesHaveTheirLabels) {
 TEST_F(AnswerJson, BoxesAreInThePictureAndNotBeyondIt) {
   auto loaded = load(kInput, photo_);
   ASSERT_TRUE(loaded) << loaded.error().message;
-  const auto pictures = seen_pictures(*loaded, loaded->sample);
+  const auto pictures = seen_pictures(signature_of(*loaded), loaded->sample);
   ASSERT_EQ(pictures.size(), 1u);
   loaded->chain.output_steps = *parse_output_steps(R"([{"boxes": {"format": "rows", "score": 0}}, {"nms": {"iou": 0.5}}])");
   std::vector<Tensor> made;
@@ -120,7 +129,7 @@ TEST_F(AnswerJson, BoxesOfABatchSayWhosePictureTheyAreOn) {
   loaded->chain.input->batch = 2;
   const auto inputs = read_inputs(*loaded, {photo_, flower});
   ASSERT_TRUE(inputs) << inputs.error().message;
-  auto pictures = seen_pictures(*loaded, *inputs);
+  auto pictures = seen_pictures(signature_of(*loaded), *inputs);
   ASSERT_EQ(pictures.size(), 2u);
   EXPECT_EQ(pictures[1].width, 640u);
   pictures[0].file = "china.jpg";
@@ -153,7 +162,7 @@ TEST_F(AnswerJson, TextBoxesGoBackFromTheirMap) {
   loaded->chain.cuts[loaded->chain.block_count() - 1].tensors[0].shape = {1, 1, 16, 16};
   std::vector<Tensor> made;
   made.push_back(tensor<float>(DType::kFloat32, {1, 9}, {4, 8, 8, 8, 8, 12, 4, 12, 0.75f}));
-  const json answer = json::parse(*answer_json(*loaded, made, seen_pictures(*loaded, loaded->sample)));
+  const json answer = json::parse(*answer_json(*loaded, made, seen_pictures(signature_of(*loaded), loaded->sample)));
   ASSERT_EQ(answer["boxes"].size(), 1u);
   const json& corners = answer["boxes"][0]["corners"];
   EXPECT_NEAR(corners[0][0], 160, 1e-3);

@@ -1,0 +1,56 @@
+#include "control/tasks/fleet_events.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace tideline::fleet {
+
+namespace {
+
+std::vector<answers::Route> routes_of(const Fleet& fleet, const std::vector<answers::AnswerSink>& sinks) {
+  const auto index_of = [&](const answers::AnswerSink& sink) {
+    return static_cast<std::size_t>(std::find(sinks.begin(), sinks.end(), sink) - sinks.begin());
+  };
+  std::vector<answers::Route> routes;
+  for (const answers::AnswerSink& sink : fleet.answers) routes.push_back({.sink = index_of(sink)});
+  for (const FleetTask& task : fleet.tasks)
+    for (const FleetSource& source : task.sources)
+      for (const answers::AnswerSink& sink : task.answers)
+        routes.push_back({.sink = index_of(sink),
+                          .task = task.name,
+                          .source = fleet.cluster.nodes[source.node].name,
+                          .period_ms = static_cast<std::int64_t>(1e3 / (task.rate_hz * source.share))});
+  return routes;
+}
+
+}  // namespace
+
+Result<std::shared_ptr<EventPublisher>> open_publisher(const Fleet& fleet, const std::string& store,
+                                                       std::shared_ptr<EventWatcher> watcher, bool is_same_file) {
+  std::vector<answers::AnswerSink> all;
+  const auto add = [&](const std::vector<answers::AnswerSink>& sinks) {
+    for (const answers::AnswerSink& sink : sinks)
+      if (std::find(all.begin(), all.end(), sink) == all.end()) all.push_back(sink);
+  };
+  add(fleet.answers);
+  for (const FleetTask& task : fleet.tasks) add(task.answers);
+  if (!all.empty() && fleet.cluster.result_to == "nowhere")
+    return Error{
+        ErrorCode::kInvalidArgument,
+        "[fleet] `answers` lists sinks, but `result_to: nowhere` in the cluster file discards results: remove one of the two"};
+  // Also without any sink: the spools of earlier ones are reported.
+  const answers::OutletOptions options{
+      .is_site = true, .folder = fleet.folder, .routes = routes_of(fleet, all), .is_same_config = is_same_file};
+  TIDELINE_TRY(auto publisher, EventPublisher::open(std::move(all), store, options, std::move(watcher)));
+  return std::shared_ptr<EventPublisher>(std::move(publisher));
+}
+
+EventSource event_source_of(const FleetTask& task, std::string node, ModelSignature signature, bool has_whole_frames) {
+  return {.task = task.name,
+          .source = std::move(node),
+          .signature = std::move(signature),
+          .sinks = task.answers,
+          .has_whole_frames = has_whole_frames};
+}
+
+}  // namespace tideline::fleet

@@ -1,0 +1,24 @@
+// The sinks and routes of a fleet file, for an EventPublisher.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "core/base/result.h"
+#include "planning/fleet/fleet.h"
+#include "runtime/events/event_publisher.h"
+
+namespace tideline::fleet {
+
+using answers::SinkStatus;
+
+// With the sinks of the fleet and of all its tasks. `store`: see Outlet::open(). `is_same_file`: the fleet file is known to be
+// unchanged since the last start.
+Result<std::shared_ptr<EventPublisher>> open_publisher(const Fleet& fleet, const std::string& store,
+                                                       std::shared_ptr<EventWatcher> watcher = nullptr,
+                                                       bool is_same_file = false);
+
+// Of the task's source at the node of that name.
+EventSource event_source_of(const FleetTask& task, std::string node, ModelSignature signature, bool has_whole_frames = true);
+
+}  // namespace tideline::fleet

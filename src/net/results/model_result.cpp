@@ -1,0 +1,48 @@
+#include "net/results/model_result.h"
+
+#include <cmath>
+
+namespace tideline {
+namespace {
+
+void round_to_four_decimals(double& value) { value = std::round(value * 1e4) / 1e4; }
+
+void round_score(ScoredClass& prediction) {
+  if (prediction.score) round_to_four_decimals(*prediction.score);
+}
+
+void round_detection(Detection& box) {
+  round_score(box.prediction);
+  for (double* side : {&box.x1, &box.y1, &box.x2, &box.y2}) round_to_four_decimals(*side);
+  for (auto& corner : box.corners)
+    for (double& coordinate : corner) round_to_four_decimals(coordinate);
+}
+
+}  // namespace
+
+std::string ScoredClass::name() const {
+  if (label) return *label;
+  return class_id ? std::to_string(*class_id) : "text";
+}
+
+const std::vector<Detection>* boxes_of(const ModelResult& result) {
+  const auto* detections = std::get_if<Detections>(&result);
+  return detections != nullptr && !detections->is_batch && !detections->frames.empty() ? &detections->frames[0].boxes : nullptr;
+}
+
+const std::vector<ScoredClass>* classes_of(const ModelResult& result) {
+  const auto* classes = std::get_if<Classes>(&result);
+  return classes != nullptr && classes->rows.size() == 1 ? classes->rows.data() : nullptr;
+}
+
+ModelResult rounded(ModelResult result) {
+  if (auto* detections = std::get_if<Detections>(&result))
+    for (Detections::Frame& frame : detections->frames)
+      for (Detection& box : frame.boxes) round_detection(box);
+  if (auto* classes = std::get_if<Classes>(&result))
+    for (std::vector<ScoredClass>& row : classes->rows)
+      for (ScoredClass& prediction : row) round_score(prediction);
+  return result;
+}
+
+}  // namespace tideline

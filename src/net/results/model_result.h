@@ -1,0 +1,73 @@
+// ModelResult: what a model has found, with labels and in the pixels of the image. Events, answer.json, HTTP responses and the
+// dashboard are all made from it; decode_result() (runtime/events) makes it from output tensors. Values.
+//
+// Numbers come from other nodes and may be NaN or infinite.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "core/tensor/tensor.h"
+
+namespace tideline {
+
+struct ScoredClass {
+  std::optional<std::int64_t> class_id = {};  // none of text; -1: the model's number is no class
+  std::optional<double> score = {};           // none of an argmax
+  std::optional<std::string> label = {};
+
+  // The label, else the number of the class, else "text": what filters and counts go by.
+  std::string name() const;
+};
+
+struct Detection {
+  ScoredClass prediction = {};
+  double x1 = 0, y1 = 0, x2 = 0, y2 = 0;
+  // Of a text box, which may be rotated: its four corners. The box above then encloses them. Empty for objects.
+  std::vector<std::array<double, 2>> corners = {};
+};
+
+// Objects or text boxes.
+struct Detections {
+  struct Size {
+    std::uint32_t width = 0;
+    std::uint32_t height = 0;
+  };
+  struct Frame {
+    std::string file = {};          // in a batch, where the caller knows it
+    std::optional<Size> size = {};  // after orientation
+    std::vector<Detection> boxes = {};
+  };
+  std::vector<Frame> frames = {};  // exactly one unless `is_batch`
+  bool is_batch = false;
+  bool is_in_image = false;  // otherwise coordinates are those of the model's input
+};
+
+struct Classes {
+  std::vector<std::vector<ScoredClass>> rows = {};  // one for each input of a batch, the best class first
+};
+
+// The outputs of a model whose steps end with neither boxes nor classes.
+struct OutputArrays {
+  struct Array {
+    TensorSpec spec = {};
+    std::variant<std::monostate, std::vector<float>, std::vector<std::int64_t>> values = {};  // of small arrays only
+  };
+  std::vector<Array> arrays = {};
+};
+
+using ModelResult = std::variant<OutputArrays, Detections, Classes>;
+
+// The boxes of a result that is of one image; null for every other result.
+const std::vector<Detection>* boxes_of(const ModelResult& result);
+// The same for its classes.
+const std::vector<ScoredClass>* classes_of(const ModelResult& result);
+
+// Scores and coordinates to four decimals, as events have them.
+ModelResult rounded(ModelResult result);
+
+}  // namespace tideline

@@ -1,0 +1,218 @@
+#include "runtime/events/decode_result.h"
+
+#include <algorithm>
+#include <cmath>
+#include <cstring>
+#include <utility>
+
+#include "core/base/limits.h"
+#include "core/image/image.h"
+#include "models/input/picture_batch.h"
+#include "models/output/boxes.h"
+#include "models/output/output_steps.h"
+#include "models/output/text_boxes.h"
+
+namespace tideline {
+namespace {
+
+// Larger arrays are named and not written out: no broker should carry them.
+constexpr std::size_t kArrayValuesMax = 1'000;
+
+template <typename T>
+std::vector<T> values_of(const TensorView& tensor) {
+  std::vector<T> values(tensor.bytes.size() / sizeof(T));
+  if (!values.empty()) std::memcpy(static_cast<void*>(values.data()), tensor.bytes.data(), values.size() * sizeof(T));
+  return values;
+}
+
+// In the image and not beyond its edges; unchanged where there is no image.
+double image_x(double x, const SeenPicture* in) {
+  return in != nullptr ? std::clamp((x - in->frame.offset_x) / in->frame.scale_x, 0.0, 1.0 * in->width) : x;
+}
+double image_y(double y, const SeenPicture* in) {
+  return in != nullptr ? std::clamp((y - in->frame.offset_y) / in->frame.scale_y, 0.0, 1.0 * in->height) : y;
+}
+
+class ResultDecoder {
+ public:
+  ResultDecoder(const ModelSignature& signature, std::span<const TensorView> outputs, std::span<const SeenPicture> pictures)
+      : signature_(signature), outputs_(outputs), pictures_(pictures) {}
+
+  ModelResult decode() const {
+    if (signature_.steps.empty()) return arrays();
+    const OutputStep& last = signature_.steps.back();
+    if (outputs_.size() != (last.kind == OutputKind::kTopk ? 2U : 1U)) return arrays();
+    switch (last.kind) {
+      case OutputKind::kBoxes:
+      case OutputKind::kNms: return detections<Box>();
+      case OutputKind::kTextBoxes: return detections<TextBox>();
+      case OutputKind::kTopk: return topk(last.k);
+      case OutputKind::kArgmax: return argmax();
+      default: return arrays();
+    }
+  }
+
+ private:
+  ScoredClass prediction_of(std::int64_t class_id, std::optional<double> score) const {
+    ScoredClass prediction{.class_id = class_id, .score = score};
+    if (class_id >= 0 && static_cast<std::size_t>(class_id) < signature_.labels.size())
+      prediction.label = signature_.labels[static_cast<std::size_t>(class_id)];
+    return prediction;
+  }
+
+  template <typename Row>
+  Detections detections() const {
+    const std::vector<Row> rows = values_of<Row>(outputs_[0]);
+    const std::vector<std::int64_t>& shape = outputs_[0].spec->shape;
+    Detections result{.is_batch = shape.size() == 3, .is_in_image = !pictures_.empty()};
+    // An empty tensor may claim any batch size.
+    const std::size_t most = std::max<std::size_t>(limits::kInputBatchMax, rows.size());
+    const std::size_t count = result.is_batch ? std::min(most, static_cast<std::size_t>(std::max<std::int64_t>(shape[0], 0))) : 1;
+    for (std::size_t i = 0; i < count; ++i) {
+      const SeenPicture* const picture = i < pictures_.size() ? &pictures_[i] : nullptr;
+      Detections::Frame& frame = result.frames.emplace_back();
+      if (picture != nullptr) {
+        frame.file = picture->file;
+        frame.size = Detections::Size{picture->width, picture->height};
+      }
+      const std::size_t each = rows.size() / count;
+      for (std::size_t row = i * each; row < (i + 1) * each; ++row)
+        if (!result.is_batch || rows[row].score != kMissing) frame.boxes.push_back(detection_of(rows[row], picture));
+    }
+    return result;
+  }
+
+  // Where the input's size follows the image, relative boxes are in the step's nominal size (models/output/step_size.h).
+  std::array<double, 2> nominal_scale(const SeenPicture* in) const {
+    if (in == nullptr || !signature_.input || !signature_.input->follow) return {1, 1};
+    const InputSection::Size seen = signature_.input->size_for(in->width, in->height);
+    for (const OutputStep& step : signature_.steps)
+      if (step.is_relative) return {1.0 * seen.width / step.size[0], 1.0 * seen.height / step.size[1]};
+    return {1, 1};
+  }
+
+  Detection detection_of(const Box& box, const SeenPicture* in) const {
+    // A node may send anything.
+    const bool is_class = box.label >= 0 && box.label <= static_cast<float>(limits::kBoxClassesMax);
+    const auto [across, down] = nominal_scale(in);
+    return {.prediction = prediction_of(is_class ? static_cast<std::int64_t>(box.label) : -1, box.score),
+            .x1 = image_x(box.x1 * across, in),
+            .y1 = image_y(box.y1 * down, in),
+            .x2 = image_x(box.x2 * across, in),
+            .y2 = image_y(box.y2 * down, in)};
+  }
+
+  // How many pixels of the model's input one of the map is: a detector may look at a quarter of them.
+  std::array<double, 2> map_scale() const {
+    const std::vector<std::int64_t>&map = signature_.map_shape, &input = signature_.input_shape;
+    if (!signature_.input || pictures_.empty() || input.size() != 4) return {1, 1};
+    if (map.size() < 2 || map.back() <= 0 || map[map.size() - 2] <= 0) return {1, 1};
+    const std::size_t height = signature_.input->layout == ImageLayout::kNchw ? 2 : 1;
+    return {static_cast<double>(input[height + 1]) / static_cast<double>(map.back()),
+            static_cast<double>(input[height]) / static_cast<double>(map[map.size() - 2])};
+  }
+
+  Detection detection_of(const TextBox& box, const SeenPicture* in) const {
+    const auto [across, down] = map_scale();
+    Detection text{.prediction = {.score = box.score}, .x1 = HUGE_VAL, .y1 = HUGE_VAL, .x2 = -HUGE_VAL, .y2 = -HUGE_VAL};
+    bool is_finite = true;
+    for (std::size_t i = 0; i < 4; ++i) {
+      const double x = image_x(box.corners[2 * i] * across, in), y = image_y(box.corners[2 * i + 1] * down, in);
+      text.corners.push_back({x, y});
+      is_finite = is_finite && std::isfinite(x) && std::isfinite(y);
+      text.x1 = std::min(text.x1, x);
+      text.y1 = std::min(text.y1, y);
+      text.x2 = std::max(text.x2, x);
+      text.y2 = std::max(text.y2, y);
+    }
+    if (!is_finite) text.x1 = text.y1 = text.x2 = text.y2 = std::nan("");
+    return text;
+  }
+
+  ModelResult topk(std::size_t k) const {
+    if (k == 0 || outputs_[1].bytes.size() / sizeof(std::int64_t) > limits::kTopkMax) return arrays();
+    const auto scores = values_of<float>(outputs_[0]);
+    const auto classes = values_of<std::int64_t>(outputs_[1]);
+    if (classes.size() != scores.size()) return arrays();
+    Classes result;
+    for (std::size_t i = 0; i < classes.size(); ++i) {
+      if (i % k == 0) result.rows.emplace_back();
+      if (classes[i] >= 0) result.rows.back().push_back(prediction_of(classes[i], scores[i]));
+    }
+    return result;
+  }
+
+  ModelResult argmax() const {
+    if (outputs_[0].bytes.size() / sizeof(std::int64_t) > limits::kTopkMax) return arrays();
+    Classes result;
+    for (const std::int64_t one : values_of<std::int64_t>(outputs_[0])) {
+      auto& row = result.rows.emplace_back();
+      if (one >= 0) row.push_back(prediction_of(one, std::nullopt));
+    }
+    return result;
+  }
+
+  OutputArrays arrays() const {
+    OutputArrays result;
+    for (const TensorView& output : outputs_) {
+      OutputArrays::Array& array = result.arrays.emplace_back();
+      array.spec = *output.spec;
+      if (array.spec.dtype == DType::kFloat32 && output.bytes.size() <= kArrayValuesMax * sizeof(float))
+        array.values = values_of<float>(output);
+      if (array.spec.dtype == DType::kInt64 && output.bytes.size() <= kArrayValuesMax * sizeof(std::int64_t))
+        array.values = values_of<std::int64_t>(output);
+    }
+    return result;
+  }
+
+  const ModelSignature& signature_;
+  const std::span<const TensorView> outputs_;
+  const std::span<const SeenPicture> pictures_;
+};
+
+}  // namespace
+
+std::vector<SeenPicture> seen_pictures(const ModelSignature& signature, const std::vector<Tensor>& inputs) {
+  if (signature.image_input >= inputs.size()) return {};
+  return seen_pictures_in(signature, inputs[signature.image_input].data.span());
+}
+
+std::vector<SeenPicture> seen_pictures_in(const ModelSignature& signature, std::span<const std::byte> file) {
+  if (!signature.input) return {};
+  const InputSection& section = *signature.input;
+  std::vector<PackedPicture> files{{.bytes = file}};
+  if (section.batch > 1) {
+    auto packed = unpack_pictures(file, section.batch);
+    if (!packed) return {};
+    files = std::move(*packed);
+  }
+  std::vector<SeenPicture> pictures;
+  for (const PackedPicture& one : files) {
+    const auto info = image_info(one.bytes);
+    const auto orientation = section.orientation == Orientation::kExif ? exif_orientation(one.bytes) : Result<int>(1);
+    if (!info || !orientation) return {};
+    const bool turned = *orientation >= 5;
+    const std::uint32_t width = turned ? info->height : info->width;
+    const std::uint32_t height = turned ? info->width : info->height;
+    pictures.push_back({.width = width,
+                        .height = height,
+                        .frame = picture_frame(section, width, height),
+                        .orientation = *orientation,
+                        .bytes = one.bytes});
+  }
+  return pictures;
+}
+
+ModelResult decode_result(const ModelSignature& signature, std::span<const TensorView> outputs,
+                          std::span<const SeenPicture> pictures) {
+  return ResultDecoder(signature, outputs, pictures).decode();
+}
+
+ModelResult decode_result(const ModelSignature& signature, const std::vector<Tensor>& outputs,
+                          std::span<const SeenPicture> pictures) {
+  std::vector<TensorView> views;
+  for (const Tensor& output : outputs) views.push_back(view(output));
+  return ResultDecoder(signature, views, pictures).decode();
+}
+
+}  // namespace tideline

@@ -1,0 +1,93 @@
+#include "runtime/events/event_publisher.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/text.h"
+#include "core/platform/wall_time.h"
+#include "runtime/pipeline/pipeline.h"
+#include "runtime/sinks/destination.h"
+
+namespace tideline {
+
+Result<std::unique_ptr<EventPublisher>> EventPublisher::open(std::vector<answers::AnswerSink> sinks, const std::string& store,
+                                                             const answers::OutletOptions& options,
+                                                             std::shared_ptr<EventWatcher> watcher) {
+  std::unique_ptr<EventPublisher> publisher(new EventPublisher);
+  TIDELINE_TRY(publisher->outlet_, answers::Outlet::open(sinks, store, options));
+  publisher->sinks_ = std::move(sinks);
+  publisher->watcher_ = std::move(watcher);
+  publisher->run_ = fmt::format("{:x}", wall_ms());
+  return publisher;
+}
+
+void EventPublisher::publish(const EventSource& from, const Completion& done) {
+  publish(from, done.request, *done.response, done.latency());
+}
+
+void EventPublisher::publish(const EventSource& from, const InferRequest& request, const InferResponse& response, Millis latency,
+                             const std::string& stored_id) {
+  // A result that another node keeps has no outputs here to show.
+  const bool is_watched = watcher_ && !response.outputs.empty() && watcher_->wants(from.task, from.source);
+  if (!is_watched && from.sinks.empty()) return;
+  const auto wants_pictures = [](const answers::AnswerSink& sink) { return sink.wants_pictures(); };
+  const bool with_picture = is_watched || std::any_of(from.sinks.begin(), from.sinks.end(), wants_pictures);
+  // Events that only the watcher sees leave no gaps in the ids.
+  std::string id = stored_id.empty() && !from.sinks.empty() ? fmt::format("{}-{:x}", run_, events_++) : stored_id;
+  answers::Event event = make_event(from, request, response, latency, std::move(id), with_picture);
+  event.has_upstream_copy = !stored_id.empty();
+  for (std::size_t i = 0; i < sinks_.size(); ++i) {
+    if (std::find(from.sinks.begin(), from.sinks.end(), sinks_[i]) == from.sinks.end()) continue;
+    check_classes(i, from);
+    outlet_->publish(i, event);
+  }
+  if (is_watched) watcher_->see(std::move(event));
+}
+
+// A misspelt class would drop every event in silence.
+void EventPublisher::check_classes(std::size_t sink, const EventSource& from) {
+  const std::vector<std::string>& classes = sinks_[sink].filter.classes;
+  const std::vector<std::string>& labels = from.signature.labels;
+  if (classes.empty() || labels.empty()) return;
+  const std::lock_guard lock(mutex_);
+  if (!checked_.emplace(sink, from.task, from.signature.model).second) return;
+  const std::vector<std::string_view> known(labels.begin(), labels.end());
+  for (const std::string& name : classes) {
+    const bool is_number = name.find_first_not_of("0123456789") == std::string::npos;
+    if (is_number || std::find(known.begin(), known.end(), name) != known.end()) continue;
+    const std::string_view near = nearest(name, known);
+    std::string note = fmt::format("the sink {} filters on the class '{}', which is not a label of the model{}",
+                                   answers::sink_name(sinks_[sink]), printable(name),
+                                   near.empty() ? "" : fmt::format(": did you mean '{}'?", printable(near)));
+    if (warned_.insert(note).second) notes_.push_back(std::move(note));
+  }
+}
+
+std::vector<std::string> EventPublisher::take_news() {
+  std::vector<std::string> news;
+  {
+    const std::lock_guard lock(mutex_);
+    news.swap(notes_);
+  }
+  for (std::string& line : outlet_->take_news()) news.push_back(std::move(line));
+  return news;
+}
+
+std::vector<std::string> EventPublisher::finish() const {
+  outlet_->close();
+  std::vector<std::string> lines;
+  for (const answers::SinkStatus& sink : outlet_->sink_statuses()) {
+    if (sink.kind == "orphan") continue;  // the news name them
+    std::string line = fmt::format("{}: {} delivered", sink.name, sink.delivered);
+    if (sink.queued > 0) line += fmt::format(", {} queued", sink.queued);
+    if (sink.lost > 0) line += fmt::format(", {} lost", sink.lost);
+    if (const std::string& error = sink.error.empty() && sink.lost > 0 ? sink.last_error : sink.error; !error.empty())
+      line += " (" + error + ")";
+    lines.push_back(std::move(line));
+  }
+  return lines;
+}
+
+}  // namespace tideline

@@ -1,0 +1,81 @@
+// EventPublisher: turns responses into events and hands them to sinks (docs/formats/events.md). Runs, fleets and nodes all use
+// it. Thread-safe; only open() and finish() wait for a sink.
+//
+//   TIDELINE_TRY(const auto publisher, EventPublisher::open(sinks, "run.answers"));
+//   const EventSource door{.task = "door", .source = "cam1", .signature = signature_of(loaded), .sinks = sinks};
+//   publisher->publish(door, completion);
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <set>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "runtime/events/make_event.h"
+#include "runtime/sinks/outlet.h"
+
+namespace tideline {
+
+struct Completion;
+
+// Samples events whether or not they have a sink, as the dashboard does. Called by many threads at once.
+class EventWatcher {
+ public:
+  virtual ~EventWatcher() = default;
+  // Called for every result, so it must be cheap.
+  virtual bool wants(const std::string& task, const std::string& source) = 0;
+  virtual void see(answers::Event event) = 0;
+};
+
+class EventPublisher {
+ public:
+  // `store`, `options`: see Outlet::open(). `watcher` may be null.
+  static Result<std::unique_ptr<EventPublisher>> open(std::vector<answers::AnswerSink> sinks, const std::string& store,
+                                                      const answers::OutletOptions& options = {},
+                                                      std::shared_ptr<EventWatcher> watcher = nullptr);
+
+  const std::vector<answers::AnswerSink>& sinks() const { return sinks_; }
+
+  // To those of its sinks that are in from.sinks. REQUIRES: done.response.
+  void publish(const EventSource& from, const Completion& done);
+  // The same without a pipeline; see make_event(). `stored_id`: of a result that a node's store keeps until it is acknowledged,
+  // and otherwise sends again; empty: the event gets a new id.
+  void publish(const EventSource& from, const InferRequest& request, const InferResponse& response, Millis latency,
+               const std::string& stored_id = {});
+
+  // One entry for each sink, then one for each orphan spool.
+  std::vector<answers::SinkStatus> sink_statuses() const { return outlet_->sink_statuses(); }
+  // A sequence number that covers every publish() that has returned.
+  std::uint64_t published() const { return outlet_->published(); }
+  // For every sink, all events up to this sequence number are delivered, committed to a spool, filtered out or counted as lost.
+  // A stored result may be released once secured() reaches the published() that was read after its publish().
+  std::uint64_t secured() const { return outlet_->secured(); }
+
+  // Lines for the log since the last call: those of the Outlet, and classes in filters that the model does not know.
+  std::vector<std::string> take_news();
+  // Closes the Outlet and returns a line for each sink: "answers.jsonl: 240 delivered".
+  std::vector<std::string> finish() const;
+
+ private:
+  EventPublisher() = default;
+  void check_classes(std::size_t sink, const EventSource& from);
+
+  std::vector<answers::AnswerSink> sinks_;
+  std::unique_ptr<answers::Outlet> outlet_;
+  std::shared_ptr<EventWatcher> watcher_;
+  std::string run_;  // distinguishes the ids of this start from those of others
+  std::atomic<std::uint64_t> events_ = 0;
+  std::mutex mutex_;
+  // Guarded by mutex_:
+  std::set<std::tuple<std::size_t, std::string, std::string>> checked_;  // sink, task, model
+  std::set<std::string> warned_;
+  std::vector<std::string> notes_;
+};
+
+}  // namespace tideline

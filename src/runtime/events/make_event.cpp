@@ -1,0 +1,51 @@
+#include "runtime/events/make_event.h"
+
+#include <cmath>
+#include <utility>
+
+#include "core/base/text.h"
+#include "core/platform/wall_time.h"
+#include "runtime/events/decode_result.h"
+
+namespace tideline {
+namespace {
+
+constexpr std::size_t kWhyBytesMax = 300;
+
+std::vector<SeenPicture> pictures_of(const ModelSignature& signature, const InferRequest& request) {
+  if (request.frame.snapshot) return seen_pictures_in(signature, std::as_bytes(std::span(*request.frame.snapshot)));
+  return request.inputs ? seen_pictures(signature, *request.inputs) : std::vector<SeenPicture>();
+}
+
+}  // namespace
+
+answers::Event make_event(const EventSource& from, const InferRequest& request, const InferResponse& response, Millis latency,
+                          std::string id, bool with_picture) {
+  const FrameInfo& frame = request.frame;
+  const std::vector<SeenPicture> pictures = pictures_of(from.signature, request);
+  answers::Event event;
+  event.id = std::move(id);
+  event.task = from.task;
+  event.source = from.source;
+  event.taken_ms = frame.taken_ms != 0 ? frame.taken_ms : wall_ms() - static_cast<std::int64_t>(latency.count());
+  event.number = frame.number;
+  event.latency = Millis(std::round(latency.count() * 100) / 100);
+  for (const StageReport& stage : response.stages)
+    if (event.nodes.empty() || event.nodes.back() != stage.node) event.nodes.push_back(stage.node);
+  event.origin = response.origin;
+  for (const MissingNode& missing : response.missing)
+    event.missing.push_back({missing.node, printable(missing.why, kWhyBytesMax)});
+  // Filters then see the scores that consumers read: 0.7 as a float is below a threshold of 0.7.
+  event.result = std::make_shared<const ModelResult>(rounded(decode_result(from.signature, response.outputs, pictures)));
+  event.line = answers::event_json(event);
+  if (with_picture && from.has_whole_frames && pictures.size() == 1 && !pictures[0].bytes.empty()) {
+    const std::span<const std::byte> file = pictures[0].bytes;
+    const bool is_snapshot = frame.snapshot && frame.snapshot->size() == file.size();
+    event.picture = is_snapshot ? frame.snapshot
+                                : std::make_shared<const std::string>(reinterpret_cast<const char*>(file.data()), file.size());
+    event.orientation = pictures[0].orientation;
+  }
+  return event;
+}
+
+}  // namespace tideline

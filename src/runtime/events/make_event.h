@@ -1,0 +1,29 @@
+// From a request and its response to an event. Pure but for the wall clock; thread-safe.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "core/base/units.h"
+#include "core/endpoints/answer_sink.h"
+#include "runtime/events/model_signature.h"
+#include "runtime/executors/executor.h"
+#include "runtime/sinks/event.h"
+
+namespace tideline {
+
+// What all events of one source of one task have in common. Make it once.
+struct EventSource {
+  std::string task = {};
+  std::string source = {};  // the node that has the frames
+  ModelSignature signature = {};
+  std::vector<answers::AnswerSink> sinks = {};  // those of the publisher that get its events
+  bool has_whole_frames = true;                 // false: requests hold only the header of a frame, which gives its size
+};
+
+// The frame is request.frame.snapshot, else among request.inputs; both may be null. Where frame.taken_ms is 0, the time is
+// `latency` ago. `with_picture`: the event gets the frame, if it is whole and a single image.
+answers::Event make_event(const EventSource& from, const InferRequest& request, const InferResponse& response, Millis latency,
+                          std::string id, bool with_picture = false);
+
+}  // namespace tideline

@@ -1,0 +1,118 @@
+#include "runtime/events/model_signature.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "core/base/json.h"
+#include "core/base/text.h"
+#include "models/load/load.h"
+#include "planning/choose/gated_exits.h"
+
+namespace tideline {
+namespace {
+
+std::vector<ModelSignature::Output> outputs_of(const Chain& chain) {
+  std::vector<ModelSignature::Output> outputs;
+  for (const TensorSpec& spec : chain.cuts.back().tensors) outputs.push_back({spec.name, spec.dtype});
+  return outputs;
+}
+
+Error damaged_signature(std::string_view why) {
+  return {ErrorCode::kInvalidArgument, fmt::format("[events] the model signature is damaged: {}", printable(why, 200))};
+}
+
+// Throws what the JSON library throws.
+Result<ModelSignature> read_signature(const nlohmann::json& json) {
+  ModelSignature signature;
+  json.at("model").get_to(signature.model);
+  for (const nlohmann::json& ending : json.at("endings")) {
+    auto& outputs = signature.endings.emplace_back();
+    for (const nlohmann::json& output : ending)
+      outputs.push_back({output.at("name").get<std::string>(), dtype_from(output.at("type").get<std::string>())});
+  }
+  if (json.contains("input")) {
+    TIDELINE_TRY(signature.input, parse_input_section_json(json.at("input").get<std::string>()));
+  }
+  if (json.contains("image_input")) {
+    const std::int64_t position = json_integer(json.at("image_input")).value_or(-1);
+    if (position < 0) return damaged_signature("image_input is not a position");
+    signature.image_input = static_cast<std::size_t>(position);
+  }
+  if (json.contains("steps")) {
+    TIDELINE_TRY(signature.steps, parse_output_steps(json.at("steps").get<std::string>()));
+  }
+  json.at("exits").get_to(signature.exits);
+  json.at("gates").get_to(signature.gates);
+  json.at("labels").get_to(signature.labels);
+  const auto read_shape = [&](const char* key, std::vector<std::int64_t>& shape) {
+    for (const nlohmann::json& size : json.at(key)) shape.push_back(json_integer(size).value_or(kUnknownDim));
+  };
+  read_shape("input_shape", signature.input_shape);
+  read_shape("map_shape", signature.map_shape);
+  if (std::any_of(signature.endings.begin(), signature.endings.end(), [](const auto& ending) { return ending.empty(); }))
+    return damaged_signature("an exit has no outputs");
+  if (signature.exits.size() + 1 != signature.endings.size()) return damaged_signature("its exits do not match its outputs");
+  return signature;
+}
+
+}  // namespace
+
+ModelSignature signature_of(const LoadedModel& loaded) {
+  const Chain& chain = loaded.chain;
+  ModelSignature signature;
+  signature.model = chain.model_sha256.hex();
+  signature.endings.push_back(outputs_of(chain));
+  for (const GatedExit& exit : gated_exits(loaded)) {
+    signature.endings.push_back(outputs_of(*exit.chain));
+    signature.exits.push_back(exit.chain->exit->output);
+  }
+  for (const GateSection& gate : loaded.gates) signature.gates.emplace_back(name_of(gate));
+  signature.steps = chain.output_steps;
+  signature.labels = loaded.labels;
+  const auto image = picture_tensor(chain);
+  if (!image) return signature;
+  signature.input = chain.input;
+  signature.image_input = *image;
+  if (!signature.steps.empty() && signature.steps.back().kind == OutputKind::kTextBoxes) {
+    signature.input_shape = chain.cuts[kInputSteps].tensors[*image].shape;
+    signature.map_shape = chain.cuts[chain.block_count() - 1].tensors[0].shape;
+  }
+  return signature;
+}
+
+nlohmann::json signature_json(const ModelSignature& signature) {
+  nlohmann::json json{{"model", signature.model},        {"endings", nlohmann::json::array()},
+                      {"exits", signature.exits},        {"gates", signature.gates},
+                      {"labels", signature.labels},      {"input_shape", signature.input_shape},
+                      {"map_shape", signature.map_shape}};
+  for (const auto& ending : signature.endings) {
+    nlohmann::json& outputs = json["endings"].emplace_back(nlohmann::json::array());
+    for (const ModelSignature::Output& output : ending)
+      outputs.push_back({{"name", output.name}, {"type", to_string(output.dtype)}});
+  }
+  if (signature.input) json["input"] = write_input_section(*signature.input);
+  if (signature.image_input > 0) json["image_input"] = signature.image_input;
+  if (!signature.steps.empty()) json["steps"] = write_output_steps(signature.steps);
+  return json;
+}
+
+Result<ModelSignature> signature_in(const nlohmann::json& json) {
+  try {
+    return read_signature(json);
+  } catch (const nlohmann::json::exception& exception) {
+    return damaged_signature(exception.what());
+  }
+}
+
+std::string write_signature(const ModelSignature& signature) {
+  return signature_json(signature).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+Result<ModelSignature> parse_signature(std::string_view text) {
+  TIDELINE_TRY(const nlohmann::json json, parse_json(text, "the model signature"));
+  return signature_in(json);
+}
+
+}  // namespace tideline
