@@ -20,7 +20,8 @@ add_executable(tideline
   cmd_evaluate.cpp evaluate_exits.cpp evaluate_page.cpp
   add_exit.cpp cmd_train.cpp train_options.cpp
   cmd_run.cpp run_answers.cpp run_page.cpp run_report.cpp
-  cmd_fleet.cpp fleet_cameras.cpp fleet_delivery.cpp fleet_devices.cpp fleet_page.cpp fleet_print.cpp fleet_run_page.cpp fleet_up.cpp local_fleet.cpp
+  cmd_fleet.cpp fleet_delivery.cpp fleet_devices.cpp fleet_load.cpp fleet_page.cpp fleet_print.cpp fleet_run_page.cpp fleet_up.cpp task_notes.cpp
+  local_fleet.cpp trial_nodes.cpp trial_report.cpp
   cmd_local.cpp
   cmd_tiles.cpp picture_runs.cpp strips_run.cpp
   cmd_together.cpp together_run.cpp)
@@ -28,7 +29,7 @@ target_link_libraries(tideline PRIVATE
   tideline_flags tideline_base tideline_codec tideline_platform tideline_tensor tideline_input tideline_model tideline_zoo
   tideline_cluster tideline_tiles tideline_transport tideline_engine tideline_profile tideline_plan tideline_measure tideline_cost
   tideline_planner tideline_client tideline_autoconfig tideline_sinks tideline_api tideline_explain tideline_node tideline_streams tideline_local
-  tideline_schedule tideline_schedule_online tideline_schedule_extended tideline_schedule_measured tideline_schedule_queueing tideline_fleet tideline_tasks tideline_coordinator tideline_dashboard
+  tideline_schedule tideline_schedule_online tideline_schedule_extended tideline_schedule_measured tideline_schedule_queueing tideline_fleet tideline_tasks tideline_coordinator tideline_trial tideline_dashboard
   tideline_sim tideline_multiview tideline_reproduce tideline_report tideline_data tideline_evaluate tideline_train_exits tideline_train_job tideline_train_report
   CLI11::CLI11 nlohmann_json::nlohmann_json)
 target_compile_options(tideline PRIVATE ${TIDELINE_ONCE_OPTIONS})

@@ -8,6 +8,7 @@
 
 #include "core/base/address.h"
 #include "core/base/log.h"
+#include "core/base/text.h"
 
 namespace tideline::app {
 
@@ -51,6 +52,12 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
                     (*page)->url()));
   if (!context.quiet) fmt::print(stderr, "dashboard page at {}\n", (*page)->url());
   return page;
+}
+
+void report_news(const std::vector<std::string>& news, page::SitePage* page) {
+  constexpr std::size_t kNewsBytesMax = 600;
+  for (const std::string& line : news) log(LogLevel::kInfo, printable(line, kNewsBytesMax));
+  if (page != nullptr && !news.empty()) page->tell(news);
 }
 
 }  // namespace tideline::app

@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "command.h"
 #include "control/dashboard/site_page.h"
@@ -21,5 +22,8 @@ void add_page_option(CLI::App& command, PageArguments& arguments);
 // opened. `file`: the fleet's.
 Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const PageArguments& arguments, const std::string& file,
                                                   const fleet::Fleet& fleet, double time_scale = 1);
+
+// A coordinator's news go to the log, and to the dashboard if there is one.
+void report_news(const std::vector<std::string>& news, page::SitePage* page);
 
 }  // namespace tideline::app

@@ -19,7 +19,7 @@ std::string count_text(std::size_t count, std::string_view what) {
   return fmt::format("{} {}{}", count, what, count == 1 ? "" : "s");
 }
 
-report::SiteFigure load_figure(const FleetRunFacts& facts) {
+report::SiteFigure load_figure(const TrialReport& facts) {
   const Cluster& cluster = facts.fleet.cluster;
   report::SiteFigure figure = site_frame(cluster);
   figure.title = "Usage of nodes and links";
@@ -38,7 +38,7 @@ report::SiteFigure load_figure(const FleetRunFacts& facts) {
   }
   for (std::size_t r = 0; r < facts.plan.resources.size(); ++r) {
     const fleet::FleetResource& resource = facts.plan.resources[r];
-    const fleet::FleetUse& use = facts.run.resources[r];
+    const fleet::ResourceUse& use = facts.run.resources[r];
     // A link stretched in time carries so much less per second.
     if (resource.is_link) {
       figure.links[resource.index].lines = {
@@ -51,7 +51,7 @@ report::SiteFigure load_figure(const FleetRunFacts& facts) {
   return figure;
 }
 
-report::BarChart latency_chart(const FleetRunFacts& facts) {
+report::BarChart latency_chart(const TrialReport& facts) {
   report::BarChart chart{.title = "Latency of each task, as a share of its deadline",
                          .subtitle = "predicted, without queueing",
                          .series = {{"predicted", {}}, {"measured, median", {}}, {"measured, p95", {}}},
@@ -82,7 +82,7 @@ report::BarChart latency_chart(const FleetRunFacts& facts) {
   return chart;
 }
 
-report::Table fleet_table(const FleetRunFacts& facts) {
+report::Table fleet_table(const TrialReport& facts) {
   std::vector<report::Table::Column> columns{{"task", "task", report::Table::kLeft},
                                              {"placement", "cut", report::Table::kLeft},
                                              {"requests", "requests"},
@@ -126,7 +126,7 @@ report::Table fleet_table(const FleetRunFacts& facts) {
 
 }  // namespace
 
-Status write_fleet_page(const Context& context, const std::string& file, const std::string& of, const FleetRunFacts& facts) {
+Status write_fleet_page(const Context& context, const std::string& file, const std::string& of, const TrialReport& facts) {
   if (file.empty()) return {};
   report::Page page(fmt::format("A run of {}", std::filesystem::path(of).filename().string()));
   page.lead(fmt::format("{} of {} were admitted, and {} of them were on time.", facts.plan.admitted(),
@@ -141,8 +141,9 @@ Status write_fleet_page(const Context& context, const std::string& file, const s
   if (facts.plan.admitted() > 0) page.figure(render(latency_chart(facts)));
   page.table(fleet_table(facts));
   for (std::size_t j = 0; j < facts.plan.tasks.size(); ++j)
-    if (!facts.run.tasks[j].first_failure.empty())
-      page.paragraph(fmt::format("First failure of {}: {}", facts.fleet.tasks[j].name, facts.run.tasks[j].first_failure));
+    if (const auto& failure = facts.run.tasks[j].first_failure)
+      page.paragraph(fmt::format("First failure of {}: {}", facts.fleet.tasks[j].name, failure->message));
+  for (const std::string& line : notes_of(facts).lines()) page.paragraph("Note: " + line);
   return write_page(context, file, std::move(page));
 }
 

@@ -11,7 +11,6 @@
 #include <nlohmann/json.hpp>
 
 #include "control/coordinator/coordinator.h"
-#include "control/tasks/run_fleet.h"
 #include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
@@ -20,12 +19,11 @@
 #include "core/platform/local_socket.h"
 #include "core/report/svg.h"
 #include "fleet_delivery.h"
-#include "fleet_devices.h"
+#include "fleet_load.h"
 #include "fleet_page.h"
 #include "fleet_print.h"
-#include "found_config.h"
-#include "missing_profiles.h"
 #include "signals.h"
+#include "task_notes.h"
 
 namespace tideline::app {
 namespace {
@@ -41,7 +39,6 @@ constexpr std::size_t kReasonsShown = 3;
 constexpr std::chrono::seconds kControlTimeout{300};
 constexpr std::chrono::milliseconds kServePeriod{100};
 constexpr std::chrono::seconds kTrimPeriod{30};
-constexpr std::size_t kNewsBytesMax = 600;
 
 struct UpArguments {
   std::string file;
@@ -68,34 +65,31 @@ Status up(Context& context, const UpArguments& arguments) {
   // times what is in use. malloc_trim() gives back free pages between blocks in use.
   ::mallopt(M_ARENA_MAX, 1);
   TIDELINE_TRY(const std::string text, read_file(arguments.file, limits::kYamlFileBytesMax));
-  TIDELINE_TRY(fleet::Fleet fleet, fleet::load_fleet(arguments.file));
-  TIDELINE_TRY(fleet::FleetGroups groups, take_groups(context, fleet, false, arguments.plan.profile_seconds));
-  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, fleet));
-  TIDELINE_CHECK_OK(add_missing_profiles(context, fleet, false, arguments.plan.profile_seconds));
-  TIDELINE_TRY(fleet::FleetProfiles profiles, fleet::load_profiles(fleet));
-  TIDELINE_TRY(std::vector<LoadedModel> models, fleet::load_models(fleet, profiles, StepBar(context).control()));
+  TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(arguments.file));
+  TIDELINE_TRY(const LoadedFleet loaded, load_fleet_to_run(context, std::move(parsed), false, arguments.plan.profile_seconds));
+  const fleet::Fleet& fleet = loaded.fleet;
   const fleet::FleetPlanOptions plan = plan_options(fleet, arguments.plan, context.interrupted);
   warn_of_listeners(fleet);
   // First, so that a second coordinator of the same fleet ends here.
   TIDELINE_TRY(const auto listener, LocalListener::open(socket_of(arguments), {.line_bytes_max = limits::kControlLineBytesMax,
                                                                                .callers_max = limits::kControlCallersMax}));
   TIDELINE_TRY(const auto page, open_page(context, arguments.page, arguments.file, fleet));
-  const fleet::Fleet site = fleet;
+  const std::string state = arguments.state.empty() ? arguments.file + ".state" : arguments.state;
   const auto transport = make_tcp_transport({});
   TIDELINE_TRY(const auto coordinator,
-               fleet::Coordinator::start({.fleet = std::move(fleet),
+               fleet::Coordinator::start({.fleet = fleet,
                                           .file_sha256 = sha256(text).hex(),
-                                          .profiles = std::move(profiles),
-                                          .models = std::move(models),
-                                          .groups = std::move(groups),
+                                          .profiles = loaded.profiles,
+                                          .models = loaded.models,
+                                          .groups = loaded.groups,
                                           .plan = plan,
                                           .readmit = {.moves = arguments.moves, .evictions = arguments.evictions},
-                                          .state_file = arguments.state.empty() ? arguments.file + ".state" : arguments.state,
+                                          .state_file = state,
+                                          .spool_prefix = state + ".answers",
                                           .watcher = page ? page->watcher() : nullptr},
                                          *transport, Control{.cancel = context.interrupted}));
   const auto showing =
-      page ? page->show(
-                 {.view = [&] { return coordinator->view(); }, .fleet = site, .profiles = coordinator->profiles(), .plan = plan})
+      page ? page->show({.view = [&] { return coordinator->view(); }, .fleet = fleet, .profiles = loaded.profiles, .plan = plan})
            : nullptr;
   bool was_short = false, is_said = false;
   SteadyTime trimmed = std::chrono::steady_clock::now();
@@ -112,9 +106,7 @@ Status up(Context& context, const UpArguments& arguments) {
       fmt::print("{} of {} tasks run; control at {}\n", view->running(), view->tasks.size(), socket_of(arguments));
       std::fflush(stdout);
     }
-    const std::vector<std::string> events = coordinator->take_news();
-    for (const std::string& news : events) log(LogLevel::kInfo, printable(news, kNewsBytesMax));
-    if (page && !events.empty()) page->tell(events);
+    report_news(coordinator->take_news(), page.get());
     if (listener->is_short() && !was_short)
       log(LogLevel::kWarning, "out of file descriptors: new connections wait until some are free (see ulimit -n)");
     was_short = listener->is_short();
@@ -235,6 +227,13 @@ void print_reasons(const UpJson& tasks) {
   }
 }
 
+// Settings that are not in effect. Older coordinators report none.
+void print_status_notes(const UpJson& tasks) {
+  TaskNotes notes;
+  for (const UpJson& task : tasks) notes.add(task["name"], task.value("notes", std::vector<std::string>()));
+  notes.print();
+}
+
 void print_status(const UpJson& status) {
   const auto count = [&](const char* key) { return status.value(key, std::size_t{0}); };
   const std::size_t failing = count("failing"), away = count("away"), ended = count("ended");
@@ -271,6 +270,7 @@ void print_status(const UpJson& status) {
     fmt::print("and {} more groups of {} tasks (-o json has all tasks)\n", groups.size() - kGroupsShown, left);
   }
   print_reasons(status["tasks"]);
+  print_status_notes(status["tasks"]);
   print_sinks(status);
   print_uses(status);
 }

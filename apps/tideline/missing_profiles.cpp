@@ -8,7 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "control/api/site_profiles.h"
-#include "control/tasks/run_fleet.h"
+#include "control/tasks/fleet_models.h"
 #include "core/base/text.h"
 #include "model_options.h"
 

@@ -1,5 +1,6 @@
 add_subdirectory(local)
 add_subdirectory(tasks)
 add_subdirectory(coordinator)
+add_subdirectory(trial)
 add_subdirectory(dashboard)
 add_subdirectory(api)

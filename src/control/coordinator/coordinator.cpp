@@ -12,6 +12,7 @@
 #include "control/coordinator/state_keys.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
+#include "planning/fleet/site_schedule.h"
 
 namespace tideline::fleet {
 namespace {
@@ -49,7 +50,9 @@ Coordinator::Coordinator(CoordinatorSetup setup, Transport& transport, const Con
       ending_runners_(std::make_unique<ThreadPool>(kEndingsAtOnce)) {}
 
 Result<std::unique_ptr<Coordinator>> Coordinator::start(CoordinatorSetup setup, Transport& transport, const Control& control) {
-  if (setup.plan.model != FleetModelKind::kQueueing || setup.plan.policy == kAllEdge || setup.plan.policy == kAllCloud)
+  const bool is_for_comparison =
+      setup.plan.model != FleetModelKind::kQueueing || setup.plan.policy == kAllEdge || setup.plan.policy == kAllCloud;
+  if (is_for_comparison && !setup.trial)
     return Error{ErrorCode::kInvalidArgument,
                  "[fleet] `fleet up` requires `model: queueing` and a policy other than all-edge and all-cloud, which are for "
                  "comparisons only"};
@@ -64,10 +67,10 @@ Result<std::unique_ptr<Coordinator>> Coordinator::start(CoordinatorSetup setup, 
   return coordinator;
 }
 
-Coordinator::~Coordinator() {
+std::vector<std::string> Coordinator::stop() {
   {
     const std::lock_guard lock(mutex_);
-    stop_ = true;
+    if (std::exchange(stop_, true)) return {};
     changed_.notify_all();
   }
   if (thread_.joinable()) thread_.join();
@@ -84,9 +87,11 @@ Coordinator::~Coordinator() {
   if (streams_ && ending_) streams_->wait_until_heard(deadline_in(kLetGoTime));
   if (streams_) streams_->stop();
   // So that the counters of the sinks are final.
-  if (publisher_) (void)publisher_->finish();
+  std::vector<std::string> summary;
+  if (publisher_) summary = publisher_->finish();
   // What was not read in whole must not be written back, nor what has never run.
   if (has_plan_) (void)save();
+  return summary;
 }
 
 Status Coordinator::open() {
@@ -94,16 +99,17 @@ Status Coordinator::open() {
   TIDELINE_TRY(store_, FleetStore::open(setup_.state_file));
   TIDELINE_TRY(StoredFleet stored, store_->load());
   for (const LoadedModel& model : setup_.models) model_keys_.push_back(model_key(model));
-  plan_inputs_ = plan_inputs_key(setup_.file_sha256, setup_.fleet.cluster, setup_.models, setup_.profiles, setup_.plan);
+  plan_inputs_ = plan_inputs_key(setup_.file_sha256, setup_.fleet.cluster, model_keys_, setup_.profiles, setup_.plan);
   if (stored.plan_inputs_sha256 != plan_inputs_)
     for (StoredTask& task : stored.tasks) task.blocks.reset();
+  const bool verify = setup_.trial && setup_.trial->settings.verify;
   for (const FleetModel& model : setup_.fleet.models) {
-    TIDELINE_TRY(ModelInputs inputs, read_inputs(model, setup_.models[inputs_.size()], false, control_));
+    TIDELINE_TRY(ModelInputs inputs, read_inputs(model, setup_.models[inputs_.size()], verify, control_));
     if (!inputs.left_out.empty()) news_.push_back(inputs.left_out);
     inputs_.push_back(std::move(inputs));
   }
-  TIDELINE_TRY(publisher_, open_publisher(setup_.fleet, setup_.state_file + ".answers", setup_.watcher,
-                                          stored.file_sha256 == setup_.file_sha256));
+  TIDELINE_TRY(publisher_,
+               open_publisher(setup_.fleet, setup_.spool_prefix, setup_.watcher, stored.file_sha256 == setup_.file_sha256));
   for (ModelInputs& inputs : inputs_) inputs.publisher = publisher_;
   seconds_before_ = stored.seconds;
   sinks_before_ = stored.sinks;
@@ -134,8 +140,7 @@ void Coordinator::begin_streams() {
   const auto cluster = std::make_shared<const Cluster>(setup_.fleet.cluster);
   streams_->begin(names, [&](const SiteStreams::Retired& stream) {
     const Task& task = *by_name.at(stream.task);
-    return retired_results(stream, task.task, cluster->nodes[stream.node].name, publisher_,
-                           sink_of(task.task, task.tally, use_, cluster));
+    return retired_results(stream, task.task, cluster->nodes[stream.node].name, publisher_, sink_of(task, cluster));
   });
 }
 
@@ -146,6 +151,9 @@ bool Coordinator::is_in_file(const std::string& name) const {
 Status Coordinator::adopt(const FleetTask& task, std::string spec, const StoredTask* before, bool is_same_file) {
   auto added = std::make_unique<Task>();
   added->task = task;
+  // A camera must be opened at the rate at which it is read.
+  if (setup_.trial && task.frames.kind != FrameOrigin::Kind::kModel)
+    added->task.rate_hz *= setup_.trial->settings.times_rate(task);
   added->spec = std::move(spec);
   added->number = next_number_;
   next_number_ += task.sources.size();
@@ -183,7 +191,7 @@ Status Coordinator::feed(Task& task) {
                                                    .transport = transport_,
                                                    .cluster = setup_.fleet.cluster,
                                                    .streams = *streams_,
-                                                   .sink = sink_of(task.task, task.tally, use_, cluster)}));
+                                                   .sink = sink_of(task, cluster)}));
     return {};
   }
   TIDELINE_TRY(task.cameras, NodeCameras::make({.task = task.task,
@@ -193,8 +201,23 @@ Status Coordinator::feed(Task& task) {
                                                 .transport = transport_,
                                                 .cluster = setup_.fleet.cluster,
                                                 .streams = *streams_,
-                                                .sink = sink_of(task.task, task.tally, use_, cluster)}));
+                                                .sink = sink_of(task, cluster)}));
   return {};
+}
+
+RequestSink Coordinator::sink_of(const Task& task, std::shared_ptr<const Cluster> cluster) const {
+  const auto observer = setup_.trial ? setup_.trial->on_result : nullptr;
+  return {.answered =
+              [own = task.task, tally = task.tally, use = use_, cluster = std::move(cluster), observer](
+                  Millis latency, const RunAnswer& answer, bool is_right) {
+                tally->answered(latency, own.deadline, is_right);
+                add_use(*cluster, answer, [&](bool is_link, std::size_t index, double amount) {
+                  use->add(is_link ? link_name(*cluster, index) : cluster->nodes[index].name, amount);
+                });
+                if (observer) observer(own, latency, answer);
+              },
+          .failed = [tally = task.tally](const Error& error) { tally->failed(error); },
+          .dropped = [tally = task.tally](std::uint64_t count) { tally->dropped(count); }};
 }
 
 void Coordinator::rest(Task& task) {
@@ -238,7 +261,7 @@ Status Coordinator::adopt_stored(StoredFleet stored) {
     }
     all.tasks.insert(all.tasks.end(), parsed->begin(), parsed->end());
   }
-  if (tasks_.size() + unfit_.size() > limits::kCoordinatedTasksMax)
+  if (!setup_.trial && tasks_.size() + unfit_.size() > limits::kCoordinatedTasksMax)
     return Error{
         ErrorCode::kInvalidArgument,
         fmt::format("[fleet] one coordinator supervises at most {} tasks, found {}: split the site between several coordinators",
@@ -278,6 +301,7 @@ void Coordinator::work() {
       asked_.splice(asked_.end(), new_requests_);
     }
     try {
+      if (!has_plan_ && setup_.trial) begin_trial();
       if (!has_plan_) {
         if (!watch_->is_settled() && setup_.clock->now() < settled_by) continue;
         if (const Status planned = first_plan(); !planned) {
@@ -302,13 +326,17 @@ void Coordinator::wait_for_news() {
 
 void Coordinator::go_on() {
   bool has_news = take_results();
-  if (look()) {
-    reconcile(setup_.readmit);
-    has_news = true;
+  const bool have_nodes_changed = look();
+  if (setup_.trial) {
+    advance_trial();
   } else {
-    mend();
+    if (have_nodes_changed)
+      reconcile(setup_.readmit);
+    else
+      mend();
+    has_news = retry() || has_news;
   }
-  has_news = retry() || has_news;
+  has_news = has_news || have_nodes_changed;
   std::vector<std::pair<std::promise<std::string>, std::string>> answers = answer_requests();
   std::unique_lock lock(mutex_);
   const bool is_save_requested = std::exchange(is_save_requested_, false);
@@ -355,7 +383,7 @@ void Coordinator::advance(Task& task) {
     return;
   }
   if (task.runner && !task.is_lost && task.runner->ways() == task.place->ways) return;
-  if (setup_.clock->now() >= task.again) begin(task);
+  if (setup_.clock->now() >= task.again && !is_held_back(task)) begin(task);
 }
 
 void Coordinator::begin(Task& task) {
@@ -363,6 +391,7 @@ void Coordinator::begin(Task& task) {
     if (const Status fed = feed(task); !fed) {
       task.state = TaskState::kDown;
       task.why = fed.error().message;
+      task.why_code = fed.error().code;
       task.place.reset();
       return;
     }
@@ -372,8 +401,7 @@ void Coordinator::begin(Task& task) {
   deployment->place = *task.place;
   deployment->runner = task.runner;
   const TaskRunner::Setup setup{.task = task.task,
-                                .number = task.number,
-                                .periodic = setup_.fleet.periodic,
+                                .with_shares = !setup_.trial || setup_.trial->settings.shares,
                                 .loaded = setup_.models[task.task.model],
                                 .inputs = inputs_[task.task.model],
                                 .feed = task.feed,
@@ -381,26 +409,27 @@ void Coordinator::begin(Task& task) {
                                 .transport = transport_,
                                 .pool = *pool_,
                                 .cluster = task.place->cluster,
-                                .tally = task.tally,
-                                .use = use_};
+                                .sink = sink_of(task, task.place->cluster)};
+  const SourceTiming timing{.number = task.number, .periodic = setup_.fleet.periodic};
   if (!task.runner) {
     task.state = TaskState::kDown;
     if (!task.without_room_since) task.why = "starting";
   }
   const bool anew = std::exchange(task.is_lost, false);
-  const bool is_taken = deploying_->post([this, deployment, setup, anew] {
+  const bool is_taken = deploying_->post([this, deployment, setup, timing, tally = task.tally, anew] {
     Status done;
     try {
       if (deployment->cancel.cancelled()) {
         done = Error{ErrorCode::kCancelled, "[fleet] interrupted"};
       } else if (deployment->runner) {
         done = deployment->runner->change(deployment->place.ways, anew, deployment->cancel);
+      } else if (auto runner = TaskRunner::deploy(setup, deployment->place.ways, deployment->cancel)) {
+        deployment->runner = std::move(*runner);
+        // What failed elsewhere says nothing of how it is here.
+        tally->begins();
+        if (!setup_.trial) done = deployment->runner->start(std::chrono::steady_clock::now(), timing);
       } else {
-        auto started = TaskRunner::start(setup, deployment->place.ways, deployment->cancel);
-        if (started)
-          deployment->runner = std::move(*started);
-        else
-          done = started.error();
+        done = runner.error();
       }
     } catch (const std::exception&) {
       report_exception("deploying a task");
@@ -439,6 +468,7 @@ bool Coordinator::take_results() {
       let_go(std::move(deployment->runner));
       task->state = TaskState::kDown;
       task->why = done.error().message;
+      task->why_code = done.error().code;
       if (done.error().code == ErrorCode::kOverloaded && now - task->without_room_since.value_or(now) < kRoomPatience) {
         task->without_room_since = task->without_room_since.value_or(now);
         task->again = now + kRoomRetry;

@@ -13,6 +13,8 @@
 //   - What must not be forgotten is in a FleetStore, so that a coordinator that was killed continues where it was: same tasks,
 //     same cuts, same counters. What cannot be stored is refused, and has no effect. After an edit of the fleet, its cluster or
 //     a model, the stored cuts are discarded and the plan is that of `fleet plan`.
+//   - In a trial (trial.h) the plan is given and never changes. All sources start together when every task is deployed, and end
+//     after the time limit. A task that cannot be deployed is a failure().
 //
 // It decides on a thread of its own, which waits for no node: what has to is done by a ThreadPool. So a node that hangs holds up
 // its own tasks and nobody else. The public functions only look at what that thread has made known; they are thread-safe.
@@ -43,6 +45,7 @@
 #include "control/coordinator/node_watch.h"
 #include "control/coordinator/site_streams.h"
 #include "control/coordinator/task_runner.h"
+#include "control/coordinator/trial.h"
 #include "control/tasks/task_feeds.h"
 #include "core/platform/clock.h"
 #include "core/platform/thread_pool.h"
@@ -57,25 +60,30 @@ inline constexpr std::chrono::seconds kSettleTime{8};
 struct CoordinatorSetup {
   Fleet fleet;
   std::string file_sha256;  // of the fleet's file
-  FleetProfiles profiles;
-  std::vector<LoadedModel> models;
-  FleetGroups groups = {};  // of models that several devices answer together
-  FleetPlanOptions plan;    // how the first plan is made
-  ReadmitLimits readmit;    // for tasks that come back
-  std::string state_file;
+  // These three must outlive the coordinator.
+  const FleetProfiles& profiles;
+  const std::vector<LoadedModel>& models;
+  const FleetGroups& groups;   // of models that several devices answer together
+  FleetPlanOptions plan;       // how the first plan is made
+  ReadmitLimits readmit = {};  // for tasks that come back
+  std::string state_file = {};
+  std::string spool_prefix = {};                    // of the sinks' files, as Outlet::open() has it
   std::shared_ptr<EventWatcher> watcher = nullptr;  // looks at answers; null: nobody does
   const MonotonicClock* clock = &real_clock();      // by which silence, patience and ages are judged
+  std::optional<Trial> trial = {};
 };
 
 class Coordinator {
  public:
   // Opens the state, and begins. kInvalidArgument for a fleet whose promises are not those of the queueing model.
   static Result<std::unique_ptr<Coordinator>> start(CoordinatorSetup setup, Transport& transport, const Control& control);
-  // Ends all sources and writes the state.
-  ~Coordinator();
+  ~Coordinator() { (void)stop(); }
   Coordinator(const Coordinator&) = delete;
   Coordinator& operator=(const Coordinator&) = delete;
 
+  // Ends all sources, closes the sinks and writes the state. The first call returns a summary line for each sink. Not
+  // thread-safe with itself.
+  std::vector<std::string> stop();
   // As if somebody had sent `down`: cameras that nodes read are let go too, and not when this merely ends.
   void take_down() { ending_ = true; }
   // One request of control.h as a line, and its answer: of `status` within a moment, whatever nodes and disks do.
@@ -88,8 +96,7 @@ class Coordinator {
   // What has changed since this was asked last, a line for people each.
   std::vector<std::string> take_news();
   std::shared_ptr<const FleetView> view() const;
-  // They never change.
-  const FleetProfiles& profiles() const { return setup_.profiles; }
+  TrialProgress trial_progress() const;
 
  private:
   // Where a task is to run.
@@ -112,8 +119,9 @@ class Coordinator {
     bool removed = false;  // of the file, and not wanted
     TaskState state = TaskState::kDown;
     std::string why;
-    std::optional<std::uint32_t> blocks;  // where it is cut, or was when it ran last and all nodes answered
-    FleetTaskPlan plan;                   // of a task that has a place
+    ErrorCode why_code = ErrorCode::kInternal;  // of the last deployment that failed
+    std::optional<std::uint32_t> blocks;        // where it is cut, or was when it ran last and all nodes answered
+    FleetTaskPlan plan;                         // of a task that has a place
     std::optional<Place> place;
     std::vector<std::size_t> nodes;                // of its place, or of the last one that it had
     std::shared_ptr<TaskRunner> runner;            // what sends now
@@ -149,6 +157,14 @@ class Coordinator {
     SteadyTime settled_by{};                // they have answered by then, or are taken not to
     std::optional<nlohmann::json> decided;  // what to say when those that were let in run
   };
+  // A node reads its camera as soon as the task is deployed, so those tasks come last.
+  enum class TrialPhase : std::uint8_t { kDeploying, kStartingCameras, kRunning, kDraining, kDone };
+  struct TrialState {
+    TrialPhase phase = TrialPhase::kDeploying;
+    SteadyTime start{}, end{}, drained_by{};
+    std::map<std::string, double> used_before;  // the start
+    TrialResult result;                         // as far as it is known
+  };
 
   Coordinator(CoordinatorSetup setup, Transport& transport, const Control& control);
   // Of one run of the policy while others wait for the answer.
@@ -161,6 +177,8 @@ class Coordinator {
   bool is_in_file(const std::string& name) const;
   // Where the frames of a task come from.
   Status feed(Task& task);
+  // Counts the task's requests, and what they use of the site.
+  RequestSink sink_of(const Task& task, std::shared_ptr<const Cluster> cluster) const;
   void rest(Task& task);
   // Has the nodes of a task watched; kOverloaded when the system gives no threads for that.
   Status watch(const FleetTask& task);
@@ -198,6 +216,16 @@ class Coordinator {
   bool retry();
   // Tasks on nodes that have lost what was installed.
   void mend();
+
+  // In a trial, these take the place of first_plan(), reconcile() and retry().
+  void begin_trial();
+  void advance_trial();
+  void deploy_trial(SteadyTime now);
+  void start_trial_sources(SteadyTime now);
+  void run_trial(SteadyTime now);
+  void drain_trial(SteadyTime now);
+  void add_trial_figures(const Task& task, TrialTask& result) const;
+  bool is_held_back(const Task& task) const;
 
   // Those that have their answer now.
   std::vector<std::pair<std::promise<std::string>, std::string>> answer_requests();
@@ -254,6 +282,7 @@ class Coordinator {
   std::shared_ptr<const FleetView> told_tasks_;  // as the news have told of them
   SteadyTime told_tasks_at_{};
   std::list<Asked> asked_;
+  TrialState trial_;
 
   std::atomic<bool> ending_{false};
   std::atomic<bool> has_started_{false};
@@ -268,6 +297,7 @@ class Coordinator {
   std::shared_ptr<const FleetView> view_ = std::make_shared<FleetView>();
   std::vector<std::string> news_;
   std::optional<Error> failure_;
+  TrialProgress trial_progress_;
 
   // Last, so that they end first: they use the others.
   std::unique_ptr<ThreadPool> pool_ = std::make_unique<ThreadPool>();

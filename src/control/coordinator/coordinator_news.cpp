@@ -96,7 +96,10 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
                 .last_failure = task.tally->last_failure()};
   if (task.feed) view.frames = task.feed->counts();
   if (task.cameras) view.frames = task.cameras->counts();
-  if (task.runner) view.gates = task.runner->gates();
+  if (task.runner) {
+    view.gates = task.runner->gates();
+    view.notes = task.runner->notes();
+  }
   if (task.state != TaskState::kRunning) return view;
   view.cut = task.plan.cut;
   for (const std::size_t node : task.plan.nodes) view.nodes.push_back(setup_.fleet.cluster.nodes[node].name);

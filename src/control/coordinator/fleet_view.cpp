@@ -67,6 +67,7 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
           {"deadline_ms", task.task.deadline.count()},
           {"frames", frames_json(task.frames)},
           {"gates", gates_json(task.gates)},
+          {"notes", task.notes},
           {"last_failure", text_or_null(task.last_failure)}};
 }
 

@@ -46,7 +46,8 @@ struct TaskView {
   RequestCounts recent;
   std::string last_failure;
   std::optional<FrameCounts> frames;
-  std::vector<GateCount> gates;  // what they have answered since the task began here
+  std::vector<GateCount> gates;         // what they have answered since the task began here
+  std::vector<std::string> notes = {};  // settings that are not in effect, and why
   bool runs() const { return state != TaskState::kRefused && state != TaskState::kDown; }
 };
 

@@ -13,10 +13,10 @@ namespace tideline::fleet {
 
 std::string model_key(const LoadedModel& model) { return sha256(model.model.sha256().hex() + model.chain.sha256.hex()).hex(); }
 
-std::string plan_inputs_key(const std::string& file_sha256, const Cluster& cluster, const std::vector<LoadedModel>& models,
+std::string plan_inputs_key(const std::string& file_sha256, const Cluster& cluster, const std::vector<std::string>& model_keys,
                             const FleetProfiles& profiles, const FleetPlanOptions& options) {
   std::string all = fmt::format("{} {} {}\n{}", file_sha256, options.policy, options.seed, write_cluster(cluster));
-  for (const LoadedModel& model : models) all += model_key(model);
+  for (const std::string& key : model_keys) all += key;
   for (const auto& profile : profiles.owned) all += sha256(write_profile(*profile)).hex();
   return sha256(all).hex();
 }

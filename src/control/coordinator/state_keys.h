@@ -14,7 +14,7 @@ std::string model_key(const LoadedModel& model);
 
 // Of everything that a plan depends on: the fleet file, the cluster, the models, their profiles and the planner's options. Stored
 // cuts count only for the same key.
-std::string plan_inputs_key(const std::string& file_sha256, const Cluster& cluster, const std::vector<LoadedModel>& models,
+std::string plan_inputs_key(const std::string& file_sha256, const Cluster& cluster, const std::vector<std::string>& model_keys,
                             const FleetProfiles& profiles, const FleetPlanOptions& options);
 
 // The name by which nodes know the coordinator of a new state file. It is the same for one path on one machine, so a coordinator

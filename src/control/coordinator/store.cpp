@@ -319,13 +319,13 @@ void FleetStore::back_up_streams(const StoredFleet& fleet) {
     std::filesystem::remove(path, failure);
   } else {
     // After a failure the next save tries again.
-    if (auto database = sqlite::Database::open(fresh, kStateFormat); !database || !database->run([&](SQLite::Database& db) {
-          SQLite::Transaction all(db);
-          write_state(db, backup, {});
-          all.commit();
-          db.exec("PRAGMA journal_mode=DELETE");  // moves the log into the file
-        }))
-      return;
+    const auto write = [&]() -> Status {
+      TIDELINE_TRY(auto database, sqlite::Database::open(fresh, kStateFormat));
+      TIDELINE_CHECK_OK(database.transaction([&](SQLite::Database& db) { write_state(db, backup, {}); }));
+      // Moves the log into the file.
+      return database.run([](SQLite::Database& db) { db.exec("PRAGMA journal_mode=DELETE"); });
+    };
+    if (!write()) return;
     std::filesystem::rename(fresh, path, failure);
   }
   if (!failure) backed_up_ = std::move(backup);

@@ -1,6 +1,6 @@
 // TaskRunner: one task that a coordinator runs: its sources, which send at the task's rate on the threads of a pool, and what
-// becomes of the requests. A task whose nodes read their cameras themselves sends nothing from here. All but stop() and ways()
-// waits for nodes, the destructor too.
+// becomes of the requests. A task whose nodes read their cameras themselves sends nothing from here. deploy(), change() and
+// the destructor wait for nodes.
 #pragma once
 
 #include <atomic>
@@ -12,14 +12,9 @@
 #include <vector>
 
 #include "control/coordinator/task_cameras.h"
-#include "control/coordinator/task_tally.h"
 #include "control/tasks/task_source.h"
 
 namespace tideline::fleet {
-
-// Counts what becomes of a task's requests, and what they take of the site.
-RequestSink sink_of(const FleetTask& task, std::shared_ptr<TaskTally> tally, std::shared_ptr<UseTally> use,
-                    std::shared_ptr<const Cluster> cluster);
 
 class TaskRunner {
  public:
@@ -31,8 +26,7 @@ class TaskRunner {
   };
   struct Setup {
     FleetTask task;
-    std::size_t number = 0;  // of the task: sources of a fleet do not start in step
-    bool periodic = true;    // the fleet's arrivals
+    bool with_shares = true;  // false: the nodes enforce no reservation
     const LoadedModel& loaded;
     const ModelInputs& inputs;
     std::shared_ptr<FrameFeed> feed;       // as TaskSource has it
@@ -40,16 +34,20 @@ class TaskRunner {
     Transport& transport;
     ThreadPool& pool;
     std::shared_ptr<const Cluster> cluster;
-    std::shared_ptr<TaskTally> tally;
-    std::shared_ptr<UseTally> use;
+    RequestSink sink;
   };
-  // Deploys, and then sends. Everything that `setup` refers to must outlive it. kOverloaded when a node has no room, or the
-  // system gives no thread.
-  static Result<std::shared_ptr<TaskRunner>> start(Setup setup, std::vector<SourcePlan> ways, const CancelToken& cancel);
+  // Everything that `setup` refers to must outlive it. kOverloaded when a node has no capacity. Nodes read their cameras from now
+  // on; sources in this process wait for start().
+  static Result<std::shared_ptr<TaskRunner>> deploy(Setup setup, std::vector<SourcePlan> ways, const CancelToken& cancel);
   ~TaskRunner();
   TaskRunner(const TaskRunner&) = delete;
   TaskRunner& operator=(const TaskRunner&) = delete;
 
+  // Once. `timing` is that of the task's first source. kOverloaded when no thread can be started.
+  Status start(SteadyTime at, const SourceTiming& timing);
+  bool is_started() const { return is_started_; }
+  // Whether a source in this process has frames or results left.
+  bool is_sending() const;
   // Not while change() runs.
   const std::vector<SourcePlan>& ways() const { return ways_; }
   // Goes on under other plans over the same nodes, without a pause. Those that are the same are installed again when `anew`:
@@ -59,13 +57,15 @@ class TaskRunner {
   bool take_lost() { return lost_->exchange(false) || (setup_.cameras && setup_.cameras->take_lost()); }
   // What the model's gates have answered, all sources together.
   std::vector<GateCount> gates() const;
+  // Settings that are not in effect, and why; each once.
+  std::vector<std::string> notes() const;
   // Sends nothing more. What is under way goes on, and is given up by the destructor.
   void stop();
 
  private:
   explicit TaskRunner(Setup setup);
   // Of one source, or the reason why it is not.
-  Status deploy(std::size_t source, const SourcePlan& way, const CancelToken& cancel);
+  Status deploy_source(std::size_t source, const SourcePlan& way, const CancelToken& cancel);
   RequestSink sink() const;
 
   const Setup setup_;
@@ -74,6 +74,7 @@ class TaskRunner {
   CancelToken stop_;
   const std::shared_ptr<std::atomic<bool>> lost_ = std::make_shared<std::atomic<bool>>(false);
   std::vector<std::shared_ptr<Pipeline>> streams_;
+  bool is_started_ = false;
 };
 
 }  // namespace tideline::fleet

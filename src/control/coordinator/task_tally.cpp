@@ -33,7 +33,7 @@ void TaskTally::begins() {
   fails_since_.reset();
 }
 
-void TaskTally::answered(Millis latency, Millis deadline) {
+void TaskTally::answered(Millis latency, Millis deadline, bool is_right) {
   const std::lock_guard lock(mutex_);
   RequestCounts& recent = part_of(clock_.now());
   ++counters_.requests;
@@ -42,6 +42,7 @@ void TaskTally::answered(Millis latency, Millis deadline) {
     ++counters_.late;
     ++recent.late;
   }
+  if (!is_right) ++wrong_;
   counters_.latencies.add(latency.count());
   fails_since_.reset();
 }
@@ -56,6 +57,7 @@ void TaskTally::failed(const Error& error) {
   ++recent.requests;
   ++recent.late;
   ++recent.failed;
+  if (!first_failure_) first_failure_ = error;
   last_failure_ = error.message;
   if (!fails_since_) fails_since_ = now;
 }
@@ -72,6 +74,16 @@ void TaskTally::dropped(std::uint64_t count) {
 TaskCounters TaskTally::counters() const {
   const std::lock_guard lock(mutex_);
   return counters_;
+}
+
+std::uint64_t TaskTally::wrong() const {
+  const std::lock_guard lock(mutex_);
+  return wrong_;
+}
+
+std::optional<Error> TaskTally::first_failure() const {
+  const std::lock_guard lock(mutex_);
+  return first_failure_;
 }
 
 std::string TaskTally::last_failure() const {

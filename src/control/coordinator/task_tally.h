@@ -51,10 +51,14 @@ class TaskTally {
       : clock_(clock), counters_(std::move(before)) {}
   // The task runs from now on, for the first time or elsewhere than before.
   void begins();
-  void answered(Millis latency, Millis deadline);
+  // `is_right`: false if the result differs from the reference.
+  void answered(Millis latency, Millis deadline, bool is_right = true);
   void failed(const Error& error);
   void dropped(std::uint64_t count);
   TaskCounters counters() const;
+  // Since this process started:
+  std::uint64_t wrong() const;
+  std::optional<Error> first_failure() const;
   std::string last_failure() const;
   RequestCounts recent(SteadyTime now) const;
   // Why nothing is answered: requests have failed for some deadlines, and none was answered since.
@@ -72,6 +76,8 @@ class TaskTally {
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   TaskCounters counters_;
+  std::uint64_t wrong_ = 0;
+  std::optional<Error> first_failure_;
   std::string last_failure_;
   std::optional<SteadyTime> fails_since_;
   std::array<Part, kRecent / kPart> parts_;

@@ -25,6 +25,20 @@ TEST(TaskTally, ItFailsWhenNothingIsAnsweredForSomeDeadlines) {
   EXPECT_FALSE(tally.failing(kDeadline, now + 10s)) << "it runs elsewhere now";
 }
 
+TEST(TaskTally, KeepsTheFirstFailureAndCountsWrongResults) {
+  TaskTally tally(TaskCounters{});
+  EXPECT_FALSE(tally.first_failure());
+  tally.answered(Millis(1), kDeadline);
+  tally.answered(Millis(1), kDeadline, false);
+  tally.failed(Error{ErrorCode::kDisconnected, "first"});
+  tally.failed(Error{ErrorCode::kOverloaded, "second"});
+  EXPECT_EQ(tally.wrong(), 1U);
+  EXPECT_EQ(tally.first_failure().value_or(Error{}).message, "first");
+  EXPECT_EQ(tally.last_failure(), "second");
+  EXPECT_EQ(tally.counters().requests, 4U);
+  EXPECT_EQ(tally.counters().late, 2U) << "a failed request is late";
+}
+
 TEST(TaskTally, WhatIsRecentIsForgottenInTime) {
   TaskTally tally(TaskCounters{.requests = 1000, .late = 1000, .dropped = 0, .failed = 0, .latencies = {}});
   for (int n = 0; n < 200; ++n) tally.answered(Millis(1), kDeadline);

@@ -115,6 +115,7 @@ class SiteWriter {
               {"recent", {task.recent.requests, task.recent.late, task.recent.dropped, task.recent.failed}},
               {"past", Json::object()}};
     set_text(json, "why", task.why);
+    if (!task.notes.empty()) json["notes"] = task.notes;
     if (view_.stored)
       if (const auto lost = view_.stored->lost.find(task.task.name); lost != view_.stored->lost.end() && lost->second > 0)
         json["lost"] = lost->second;

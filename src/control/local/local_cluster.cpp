@@ -53,6 +53,7 @@ Status LocalCluster::start_daemon(std::size_t i, const LocalOptions& options, co
                          {"--memory", std::to_string(std::max<Bytes>(*node.memory_bytes, limits::kNodeMemoryBytesMin))});
   if (options.connections > 0) process.words.insert(process.words.end(), {"--connections", std::to_string(options.connections)});
   if (!options.cameras.empty()) process.words.insert(process.words.end(), {"--cameras", options.cameras});
+  if (!options.sinks.empty()) process.words.insert(process.words.end(), {"--sinks", options.sinks});
   for (const Link& link : cluster_.links) {
     if (emulation_ == LinkEmulation::kNone || static_cast<std::size_t>(link.from) != i) continue;
     std::string shape =

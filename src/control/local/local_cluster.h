@@ -41,6 +41,7 @@ struct LocalOptions {
   // In namespaces: whether this process reaches every node, or the source alone.
   bool reach_all = true;
   std::string cameras;          // every node's file of cameras; empty: they read none
+  std::string sinks = {};       // every node's file of sinks; empty: they have none
   std::size_t connections = 0;  // that each daemon takes at most; 0: as it does by itself
 };
 

@@ -34,13 +34,7 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
     return std::shared_ptr<FrameFeed>(inputs.frames);
   }
   if (task.frames.kind == FrameOrigin::Kind::kListen) return posted_.feed_of(task, inputs);
-  if (!is_shared(task.frames))
-    return Error{
-        ErrorCode::kUnsupported,
-        fmt::format(
-            "{}: a node reads its own camera for `tideline fleet up` only; here name the file with its address: --cameras "
-            "cameras.yaml",
-            context())};
+  if (!is_shared(task.frames)) return Error{ErrorCode::kUnsupported, fmt::format("{}: its camera is read by a node", context())};
   if (task.frames.kind == FrameOrigin::Kind::kAddress && !picture_tensor(inputs.loaded->chain))
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("{}: a camera sends images, and its model takes arrays: give the model a `config` with an input "

@@ -6,7 +6,7 @@
 // direction of a link carries all streams that have something to send at once, each at an equal share of its speed, as TCP
 // connections do; within a stream things go in their order. A request goes through its steps one by one. Where edge_queues.h
 // judges a schedule of the abstract problem, this is held against a run of the same site on real nodes
-// (control/tasks/simulate_run.h).
+// (control/trial/simulate_run.h).
 //
 // A discrete-event simulation; deterministic. Pure function. Not modelled: packets, losses, congestion control, the processors
 // that move the bytes.

@@ -10,6 +10,7 @@
  * @property {string} model
  * @property {'running' | 'failing' | 'away' | 'ended' | 'refused' | 'down'} state
  * @property {string} [why]
+ * @property {string[]} [notes] settings that are not in effect
  * @property {boolean} [starting]
  * @property {boolean} [camera]
  * @property {number} [priority]

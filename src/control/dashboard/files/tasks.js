@@ -217,7 +217,7 @@ function make(row) {
   return el(
     'tr',
     { role: 'row' },
-    el('th', { scope: 'row', role: 'rowheader' }, name, el('small', { class: 'where' }), el('small', { class: 'why' })),
+    el('th', { scope: 'row', role: 'rowheader' }, name, ...['where', 'why', 'notes'].map((kind) => el('small', { class: kind }))),
     el('td', { role: 'cell', class: 'rate' }),
     el('td', { role: 'cell', class: 'latency' }, chart, el('small')),
     el('td', { role: 'cell', class: 'missed-share' }),
@@ -235,6 +235,7 @@ function update(element, row, part_s) {
   say(part('.where'), `${oneOrMany(tasks.map(({ task }) => task.model))}: ${whereOf(row)}`);
   const reasons = [...new Set(tasks.flatMap(({ task }) => (task.state !== 'running' && task.why ? [plain(task.why)] : [])))];
   say(part('.why'), some(reasons.slice(0, 1)) + (reasons.length > 1 ? `; and ${many(reasons.length - 1, 'more reason')}` : ''));
+  say(part('.notes'), [...new Set(tasks.flatMap(({ task }) => task.notes ?? []))].map((note) => `Note: ${plain(note)}`).join('; '));
   say(part('.rate'), rateOf(row, part_s));
   say(part('.latency small'), latencyOf(row));
   const [requests, missed] = missedOf(tasks);

@@ -1,8 +1,9 @@
-#include "control/tasks/simulate_run.h"
+#include "control/trial/simulate_run.h"
 
 #include <algorithm>
 
 #include "control/tasks/task_source.h"
+#include "control/trial/quantile.h"
 #include "planning/cost/cost.h"
 #include "planning/fleet/site.h"
 #include "planning/sim/site_queues.h"
@@ -45,7 +46,7 @@ sim::SiteDrop drop_of(const FleetTask& task) {
 }  // namespace
 
 Result<std::vector<TaskFigures>> simulate_run(const Fleet& fleet, const FleetProfiles& profiles, const FleetPlan& plan,
-                                              const FleetRunSettings& settings, const std::vector<LoneRequest>& alone,
+                                              const TrialSettings& settings, const std::vector<LoneRequest>& alone,
                                               const CancelToken& cancel) {
   sim::SiteQueues site{.engines = fleet.cluster.nodes.size(),
                        .link_bytes_per_s = {},
@@ -55,17 +56,11 @@ Result<std::vector<TaskFigures>> simulate_run(const Fleet& fleet, const FleetPro
   for (const Link& link : fleet.cluster.links) site.link_bytes_per_s.push_back(link.bytes_per_s);
   for (const Link& link : fleet.cluster.links) site.link_bytes_per_s.push_back(link.back_bytes_per_s);
   std::vector<std::size_t> task_of;
-  for (std::size_t j = 0; j < fleet.tasks.size(); ++j) {
+  for (std::size_t j = 0, number = 0; j < fleet.tasks.size(); number += fleet.tasks[j++].sources.size()) {
     if (!plan.tasks[j].admitted) continue;
     const FleetTask& task = fleet.tasks[j];
-    const auto times = settings.overdrive.find(task.name);
     for (std::size_t i = 0; i < task.sources.size(); ++i) {
-      const SourcePace pace = pace_of(task, i,
-                                      {.number = task_of.size(),
-                                       .duration = std::chrono::duration_cast<Nanos>(settings.duration),
-                                       .times_rate = times == settings.overdrive.end() ? 1 : times->second,
-                                       .periodic = fleet.periodic,
-                                       .drifts = true});
+      const SourcePace pace = pace_of(task, i, settings.timing(fleet, task, number + i));
       sim::SiteStream stream{.first_s = pace.late_start.count() / 1e3,
                              .gap_s = 1 / pace.rate_hz,
                              .gap = {},
@@ -82,13 +77,20 @@ Result<std::vector<TaskFigures>> simulate_run(const Fleet& fleet, const FleetPro
   TIDELINE_TRY(const auto seen, sim::simulate_site(site));
   std::vector<TaskFigures> figures(fleet.tasks.size());
   for (std::size_t j = 0; j < fleet.tasks.size(); ++j) {
-    TaskLog log(fleet.tasks[j].deadline);
+    TaskFigures& own = figures[j];
+    std::vector<double> latencies_ms;
     for (std::size_t s = 0; s < seen.size(); ++s) {
       if (task_of[s] != j) continue;
-      for (const double latency : seen[s].latency_s) log.answered(Millis(1e3 * latency));
-      log.dropped(seen[s].dropped);
+      for (const double latency_s : seen[s].latency_s) {
+        latencies_ms.push_back(1e3 * latency_s);
+        if (latencies_ms.back() > fleet.tasks[j].deadline.count()) ++own.late;
+      }
+      own.dropped += seen[s].dropped;
     }
-    figures[j] = log.figures();
+    own.requests = latencies_ms.size() + own.dropped;
+    own.median_ms = quantile(latencies_ms, 0.5);
+    own.p95_ms = quantile(latencies_ms, 0.95);
+    own.p99_ms = quantile(latencies_ms, 0.99);
   }
   return figures;
 }

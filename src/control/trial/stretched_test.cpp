@@ -1,32 +1,19 @@
-// Goal: the figures of a task are those of its requests. Method: counted by hand; a fleet stretched in time is planned alike.
-#include "control/tasks/task_log.h"
+// Goal: a fleet stretched in time is planned alike.
+#include "control/trial/stretched.h"
 
 #include <gtest/gtest.h>
 
-#include "control/tasks/run_fleet.h"
+#include "planning/fleet/plan_fleet.h"
 #include "planning/fleet/test_site.h"
 
 namespace tideline::fleet {
 namespace {
 
-TEST(TaskLog, CountsLateDroppedAndFailed) {
-  TaskLog log(Millis(100));
-  EXPECT_FALSE(log.figures().on_time());
-  for (int i = 1; i <= 200; ++i) log.answered(Millis(i <= 198 ? i / 2.0 : 100.5));
-  TaskFigures figures = log.figures();
-  EXPECT_EQ(figures.requests, 200u);
-  EXPECT_EQ(figures.late, 2u);
-  EXPECT_EQ(figures.median_ms, 50);
-  EXPECT_EQ(figures.p95_ms, 95);
-  EXPECT_EQ(figures.p99_ms, 99);
-  EXPECT_TRUE(figures.on_time());
-  log.dropped(1);
-  EXPECT_FALSE(log.figures().on_time());
-  log.failed();
-  figures = log.figures();
-  EXPECT_EQ(figures.requests, 202u);
-  EXPECT_EQ(figures.late, 3u);
-  EXPECT_EQ(figures.answered, 200u);
+TEST(StretchedFleet, KeepsTheBytesOfVideoPerRequest) {
+  auto fleet = fleet_with("  - {name: door, model: net, source: cam1, rate: 5/s, deadline: 300ms}");
+  ASSERT_TRUE(fleet);
+  fleet->tasks[0].frames = {.kind = FrameOrigin::Kind::kCamera, .text = "door", .video_bytes_per_s = 250'000};
+  EXPECT_DOUBLE_EQ(video_bytes(stretched(*fleet, 10).tasks[0]), 50'000);
 }
 
 TEST(StretchedFleet, IsPlannedAsTheFleetItIs) {

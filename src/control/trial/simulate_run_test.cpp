@@ -1,6 +1,6 @@
 // Goal: the simulated run is that of the fleet's sources over the plan's nodes and links.
 // Method: a lone task must take what the cost model says, exactly; neighbours can only add to it; too much is late.
-#include "control/tasks/simulate_run.h"
+#include "control/trial/simulate_run.h"
 
 #include <algorithm>
 
@@ -17,7 +17,7 @@ struct SimulatedFleet {
   Fleet fleet;
   FleetProfiles profiles;
   FleetPlan plan;
-  std::vector<TaskFigures> run(const FleetRunSettings& settings, const std::vector<LoneRequest>& alone = {}) const {
+  std::vector<TaskFigures> run(const TrialSettings& settings, const std::vector<LoneRequest>& alone = {}) const {
     const auto figures = simulate_run(fleet, profiles, plan, settings, alone, {});
     EXPECT_TRUE(figures) << figures.error().message;
     return figures ? *figures : std::vector<TaskFigures>(fleet.tasks.size());

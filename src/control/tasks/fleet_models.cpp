@@ -1,0 +1,47 @@
+#include "control/tasks/fleet_models.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "models/load/sample_picture.h"
+
+namespace tideline::fleet {
+
+Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const Control& control,
+                                  std::span<const Profile* const> profiles) {
+  const FleetModel& model = fleet.models[number];
+  // A folder's first picture says what the others are like. A model whose pictures come from cameras needs none.
+  ModelArguments arguments = arguments_of(model);
+  // Cut as it was when it was measured.
+  for (const Profile* profile : profiles)
+    if (profile != nullptr)
+      arguments.known_chains.insert(arguments.known_chains.end(), {profile->chain_sha256, profile->structure_sha256});
+  if (!arguments.known_chains.empty()) arguments.cut_width.reset();
+  const bool has_cameras = std::any_of(fleet.tasks.begin(), fleet.tasks.end(), [&](const FleetTask& task) {
+    return task.model == number && task.frames.kind != FrameOrigin::Kind::kModel && task.devices.empty();
+  });
+  TIDELINE_TRY(LoadedModel loaded, has_cameras ? load_camera_model(arguments, control) : load_model(arguments, control));
+  // The profile's sample may have had another number of boxes, which a chain's identity counts; plans carry the profile's.
+  for (const Profile* profile : profiles)
+    if (profile != nullptr && profile->model_sha256 == loaded.model.sha256() &&
+        profile->structure_sha256 == loaded.chain.structure_sha256)
+      loaded.chain.sha256 = profile->chain_sha256;
+  return loaded;
+}
+
+Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProfiles& profiles, const Control& control) {
+  std::vector<LoadedModel> models;
+  for (const FleetModel& model : fleet.models) {
+    TIDELINE_TRY(LoadedModel loaded, load_model_of(fleet, models.size(), control, profiles.of[models.size()]));
+    for (const Profile* profile : profiles.of[models.size()])
+      if (profile != nullptr && profile->chain_sha256 != loaded.chain.sha256)
+        return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] a profile of model '{}' was measured with a different "
+                                                              "file, configuration or cuts than {}: run `tideline profile` again",
+                                                              model.name, model.file)};
+    models.push_back(std::move(loaded));
+  }
+  return models;
+}
+
+}  // namespace tideline::fleet

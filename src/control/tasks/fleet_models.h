@@ -1,0 +1,28 @@
+// The models of a fleet, loaded as its tasks and profiles need them.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "core/base/control.h"
+#include "core/base/result.h"
+#include "models/load/load.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/profiles.h"
+
+namespace tideline::fleet {
+
+// What a model of the fleet is loaded from.
+inline ModelArguments arguments_of(const FleetModel& model) {
+  return {.model = model.file, .config = model.config, .input = model.input};
+}
+// The model of that number, with a made-up picture where cameras give the real ones.
+// `profiles`: of its nodes, where there are some; a null one is none.
+Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const Control& control,
+                                  std::span<const Profile* const> profiles = {});
+
+// The models of a fleet, loaded and cut as their profiles are. kInvalidArgument names a model whose profiles are of another file,
+// configuration or cut.
+Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProfiles& profiles, const Control& control);
+
+}  // namespace tideline::fleet

@@ -1,0 +1,85 @@
+#include "control/trial/lone_requests.h"
+
+#include <algorithm>
+
+#include "control/trial/quantile.h"
+#include "planning/fleet/site.h"
+
+namespace tideline::fleet {
+namespace {
+
+// The quantile of the time on links that stands for a free link.
+constexpr double kLinksFree = 0.1;
+
+Tier tier_of(const Fleet& fleet, const std::string& node) { return fleet.cluster.nodes[node_index(fleet.cluster, node)].tier; }
+
+}  // namespace
+
+LoneRequest lone_request(const Fleet& fleet, const Estimate& estimate) {
+  LoneRequest expected{.rest = estimate.latency};
+  for (const StageEstimate& stage : estimate.stages) {
+    expected.engine(tier_of(fleet, stage.node)) += stage.compute;
+    expected.rest -= stage.compute;
+  }
+  return expected;
+}
+
+Result<std::unique_ptr<LoneRequestMeter>> LoneRequestMeter::make(const Fleet& fleet, const FleetProfiles& profiles,
+                                                                 const FleetPlan& plan) {
+  std::unique_ptr<LoneRequestMeter> meter(new LoneRequestMeter(fleet));
+  for (std::size_t j = 0; j < fleet.tasks.size(); ++j) {
+    if (!plan.tasks[j].admitted) continue;
+    const FleetTask& task = fleet.tasks[j];
+    meter->first_source_[task.name] = meter->sources_.size();
+    for (const FleetSource& source : task.sources) {
+      TIDELINE_TRY(const Estimate estimate, estimate_alone(fleet, profiles, task, source, plan.tasks[j].blocks));
+      const LoneRequest expected = lone_request(fleet, estimate);
+      meter->sources_.push_back({expected, {task.model, plan.tasks[j].blocks, expected.total()}});
+    }
+  }
+  return meter;
+}
+
+void LoneRequestMeter::add(const FleetTask& task, Millis latency, const RunAnswer& answer) {
+  // A result that a filter or a cache gave says nothing of the engines.
+  if (answer.stages.empty() || answer.origin.is_repeated) return;
+  // A request's first stage is on the node of its source.
+  std::size_t source = first_source_.at(task.name);
+  for (std::size_t i = 0; i < task.sources.size(); ++i) {
+    if (fleet_.cluster.nodes[task.sources[i].node].name != answer.stages.front().node) continue;
+    source += i;
+    break;
+  }
+  LoneRequest took{.rest = latency};
+  Millis send{0};
+  for (const StageReport& stage : answer.stages) {
+    took.engine(tier_of(fleet_, stage.node)) += stage.compute;
+    took.rest -= stage.queue + stage.compute + stage.send;
+    send += stage.send;
+  }
+  const MutexLock lock(mutex_);
+  Samples& samples = samples_[sources_[source].kind];
+  samples.gateway_ms.push_back(took.gateway.count());
+  samples.cloud_ms.push_back(took.cloud.count());
+  samples.send_ms.push_back(send.count());
+  samples.own_ms.push_back(took.rest.count());
+}
+
+std::vector<LoneRequest> LoneRequestMeter::measured() const {
+  std::map<Kind, LoneRequest> of_kind;
+  {
+    const MutexLock lock(mutex_);
+    for (const auto& [kind, samples] : samples_)
+      of_kind[kind] = {.gateway = Millis(quantile(samples.gateway_ms, 0.5)),
+                       .cloud = Millis(quantile(samples.cloud_ms, 0.5)),
+                       .rest = Millis(quantile(samples.own_ms, 0.5) + quantile(samples.send_ms, kLinksFree))};
+  }
+  std::vector<LoneRequest> alone;
+  for (const MeteredSource& source : sources_) {
+    const auto found = of_kind.find(source.kind);
+    alone.push_back(found == of_kind.end() ? source.expected : found->second);
+  }
+  return alone;
+}
+
+}  // namespace tideline::fleet

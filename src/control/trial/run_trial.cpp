@@ -1,0 +1,97 @@
+#include "control/trial/run_trial.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/platform/temp_folder.h"
+
+namespace tideline::fleet {
+namespace {
+
+constexpr std::chrono::milliseconds kTrialPollPeriod{100};
+// The calibration takes this part of the trial's duration, within these limits.
+constexpr double kCalibrationPart = 0.25;
+constexpr Millis kCalibrationMin{2'000};
+constexpr Millis kCalibrationMax{10'000};
+
+// `step`: for the progress bar.
+Result<TrialResult> run_coordinator(CoordinatorSetup setup, const char* step, Transport& transport, const TrialHooks& hooks,
+                                    const Control& control) {
+  TIDELINE_TRY(const TempFolder folder, TempFolder::make("tideline-trial"));
+  setup.state_file = folder.path() + "/state";
+  if (setup.spool_prefix.empty()) setup.spool_prefix = folder.path() + "/spool";
+  const std::size_t admitted = setup.trial->plan.admitted();
+  const Millis duration = setup.trial->settings.duration;
+  TIDELINE_TRY(const auto coordinator, Coordinator::start(std::move(setup), transport, Control{.cancel = control.cancel}));
+  const std::shared_ptr<void> observer = hooks.on_start ? hooks.on_start(*coordinator) : nullptr;
+  const auto pass_on_news = [&] {
+    if (const auto news = coordinator->take_news(); hooks.on_news && !news.empty()) hooks.on_news(news);
+  };
+  while (true) {
+    TIDELINE_CHECK_OK(control.check());
+    if (const auto failure = coordinator->failure()) return *failure;
+    pass_on_news();
+    TrialProgress progress = coordinator->trial_progress();
+    if (progress.result) {
+      progress.result->sinks = coordinator->stop();
+      pass_on_news();
+      return std::move(*progress.result);
+    }
+    if (progress.start) {
+      const Millis elapsed = std::clamp(Millis(std::chrono::steady_clock::now() - *progress.start), Millis(0), duration);
+      control.report({step, static_cast<std::size_t>(elapsed.count()), static_cast<std::size_t>(duration.count()), ""});
+    } else {
+      control.report({"Deploying", coordinator->view()->running(), admitted, ""});
+    }
+    (void)control.cancel.wait_for(kTrialPollPeriod);
+  }
+}
+
+}  // namespace
+
+Status check_trial(const Fleet& fleet, const TrialSettings& settings) {
+  for (const auto& entry : settings.overdrive)
+    if (std::none_of(fleet.tasks.begin(), fleet.tasks.end(), [&](const FleetTask& task) { return task.name == entry.first; }))
+      return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] no task is named '{}' (--overdrive)", entry.first)};
+  if (settings.duration.count() <= 0) return Error{ErrorCode::kInvalidArgument, "[fleet] --duration must be above 0"};
+  for (const FleetTask& task : fleet.tasks)
+    if (settings.verify && task.frames.kind != FrameOrigin::Kind::kModel)
+      return Error{
+          ErrorCode::kInvalidArgument,
+          fmt::format("[fleet] the frames of task '{}' can be read only once, so their results cannot be verified: omit --verify",
+                      task.name)};
+  return {};
+}
+
+Result<TrialResult> run_trial(CoordinatorSetup setup, Transport& transport, const TrialHooks& hooks, const Control& control) {
+  return run_coordinator(std::move(setup), "Running", transport, hooks, control);
+}
+
+Result<std::vector<LoneRequest>> calibrate_trial(CoordinatorSetup setup, Transport& transport, const Control& control) {
+  const Fleet fleet = setup.fleet;
+  TIDELINE_TRY(const auto meter, LoneRequestMeter::make(fleet, setup.profiles, setup.trial->plan));
+  setup.spool_prefix.clear();
+  setup.watcher = nullptr;
+  setup.fleet.answers.clear();
+  for (FleetModel& model : setup.fleet.models) model.is_live = false;
+  for (FleetTask& task : setup.fleet.tasks) {
+    task.answers.clear();
+    task.node_sinks.clear();
+    if (task.frames.kind == FrameOrigin::Kind::kListen) task.frames = {};
+  }
+  TrialSettings& settings = setup.trial->settings;
+  settings = {.duration = std::clamp(kCalibrationPart * settings.duration, kCalibrationMin, kCalibrationMax),
+              .shares = settings.shares};
+  setup.trial->on_result = [&meter = *meter](const FleetTask& task, Millis latency, const RunAnswer& answer) {
+    meter.add(task, latency, answer);
+  };
+  TIDELINE_TRY(const TrialResult result, run_coordinator(std::move(setup), "Calibrating", transport, {}, control));
+  for (std::size_t j = 0; j < fleet.tasks.size(); ++j)
+    if (const TrialTask& task = result.tasks[j]; task.figures.answered() == 0 && task.first_failure)
+      return with_context(*task.first_failure, fmt::format("[fleet] task '{}'", fleet.tasks[j].name));
+  return meter->measured();
+}
+
+}  // namespace tideline::fleet
