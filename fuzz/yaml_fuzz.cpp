@@ -5,6 +5,7 @@
 
 #include "models/model/model_config.h"
 #include "node/streams/cameras_file.h"
+#include "node/streams/sinks_file.h"
 #include "planning/cluster/routes.h"
 
 using namespace tideline;
@@ -31,5 +32,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (!routes_of(*cluster)) std::abort();
   }
   (void)streams::parse_cameras(text, "cameras.yaml");
+  (void)streams::parse_sinks(text, "sinks.yaml");
   return 0;
 }

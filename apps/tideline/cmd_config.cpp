@@ -19,6 +19,7 @@
 #include "core/platform/source.h"
 #include "models/model/model_config.h"
 #include "node/streams/cameras_file.h"
+#include "node/streams/sinks_file.h"
 #include "planning/cluster/routes.h"
 #include "planning/fleet/fleet.h"
 #include "planning/plan/plan.h"
@@ -28,6 +29,7 @@
 #include "planning/schedule/queueing/queueing.h"
 #include "planning/schedule/result_file.h"
 #include "runtime/camera/camera.h"
+#include "runtime/sinks/destination.h"
 #include "train/job/job.h"
 
 namespace tideline::app {
@@ -179,6 +181,7 @@ Validated validated(const fleet::Fleet& fleet) {
     if (task.frames.kind != fleet::FrameOrigin::Kind::kModel) tasks.back()["frames"] = to_json(task.frames);
     if (task.frames.kind == fleet::FrameOrigin::Kind::kAddress) note_variables(task.frames.text, result);
     note_variables(task.answers, result);
+    for (const answers::NodeSink& sink : task.node_sinks) tasks.back()["node_sinks"].push_back(sink.name);
   }
   note_variables(fleet.answers, result);
   result.config = {{"cluster", fleet.cluster_file},
@@ -214,6 +217,21 @@ Validated validated(const streams::NamedCameras& cameras) {
     result.config[name] = {{"address", camera::without_credentials(camera.address)}, {"key_frames", camera.key_frames}};
     if (camera.timeout != camera::kDefaultTimeout) result.config[name]["timeout_ms"] = camera.timeout.count();
     note_variables(camera.address, result);
+  }
+  return result;
+}
+
+Json to_json(const answers::AnswerFilter& filter) {
+  return {{"classes", filter.classes}, {"score", filter.score}, {"changes", filter.changes}};
+}
+
+Validated validated(const streams::NamedSinks& sinks) {
+  Validated result{.kind = "sinks", .config = Json::object()};
+  for (const auto& [name, sink] : sinks) {
+    Json& entry = result.config[name] = {{answers::kind_name(sink.kind), answers::sink_name(sink)}};
+    if (sink.kind == answers::AnswerSink::Kind::kMqtt) entry["topic"] = sink.topic;
+    entry.update(to_json(sink.filter));
+    note_variables(std::vector{sink}, result);
   }
   return result;
 }
@@ -256,11 +274,22 @@ bool names_a_camera(const YamlMap& map) {
   });
 }
 
+// The same holds for a node's file of sinks.
+bool names_a_sink(const YamlMap& map) {
+  const auto entries = map.entries();
+  return std::any_of(entries.begin(), entries.end(), [](const auto& entry) {
+    auto keys = entry.second.map();
+    const std::initializer_list<std::string_view> kinds{"file", "command", "mqtt", "post", "pictures"};
+    return keys && std::any_of(kinds.begin(), kinds.end(), [&](std::string_view kind) { return keys->optional(kind).present(); });
+  });
+}
+
 Error unknown_kind(const std::string& path) {
   return Error{ErrorCode::kInvalidArgument,
                path +
                    ": unknown file type. YAML files are recognised by their keys: nodes (cluster), tasks (fleet), strategy "
-                   "(training job), input, output or shapes (model), or camera addresses (cameras); JSON files by segments "
+                   "(training job), input, output or shapes (model), camera addresses (cameras) or sink entries (sinks); JSON "
+                   "files by segments "
                    "(plan), blocks (profile), ops (table), servers (scheduling instance) or policy (its result)"};
 }
 
@@ -275,6 +304,8 @@ Result<std::optional<Validated>> validate_yaml(const std::string& text, const st
   // First, since a camera may be called "input".
   const auto cameras = streams::parse_cameras(text, path);
   if (cameras) return std::optional(validated(*cameras));
+  const auto sinks = streams::parse_sinks(text, path);
+  if (sinks) return std::optional(validated(*sinks));
   if (has({"devices", "ops", "segments", "blocks", "servers"})) return std::optional<Validated>();
   if (has({"nodes", "links"})) {
     TIDELINE_TRY(const Cluster cluster, parse_cluster(text, path));
@@ -296,6 +327,7 @@ Result<std::optional<Validated>> validate_yaml(const std::string& text, const st
     note_rest(text, path, result);
     return std::optional(std::move(result));
   }
+  if (names_a_sink(map)) return sinks.error();
   if (names_a_camera(map)) return cameras.error();
   return std::optional<Validated>();
 }
@@ -384,9 +416,10 @@ void add_config_command(CLI::App& app, Context& context) {
   CLI::App* command = config->add_subcommand("validate", "Validate one file and print its effective settings");
   const auto path = std::make_shared<std::string>();
   command
-      ->add_option("file", *path,
-                   "A cluster, fleet, cameras, training job, model, plan, profile, calibration or table file, a scheduling "
-                   "instance or result")
+      ->add_option(
+          "file", *path,
+          "A cluster, fleet, cameras, sinks, training job, model, plan, profile, calibration or table file, a scheduling "
+          "instance or result")
       ->required()
       ->type_name("FILE");
   add_output_option(*command, context);

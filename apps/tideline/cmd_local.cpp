@@ -31,6 +31,7 @@ struct LocalArguments {
   std::string links = "auto";
   std::string reach = "all";
   std::string cameras;
+  std::string sinks;
 };
 
 LinkEmulation emulation_of(const std::string& name) {
@@ -54,6 +55,7 @@ Result<std::unique_ptr<LocalCluster>> start(const LocalArguments& arguments, con
   options.emulation = emulation_of(arguments.links);
   options.reach_all = arguments.reach == "all";
   options.cameras = arguments.cameras;
+  options.sinks = arguments.sinks;
   options.store_folder = arguments.store.empty() ? scratch.path() + "/segments" : arguments.store;
   options.log_folder = arguments.logs.empty() ? scratch.path() + "/logs" : arguments.logs;
   TIDELINE_TRY(auto local, LocalCluster::start(cluster, options, context.interrupted));
@@ -148,6 +150,8 @@ void add_local_command(CLI::App& app, Context& context) {
   const auto up_arguments = std::make_shared<LocalArguments>();
   add_local_options(*up_command, *up_arguments);
   up_command->add_option("--cameras", up_arguments->cameras, "Camera file for every node, as for `tideline node --cameras`")
+      ->type_name("FILE");
+  up_command->add_option("--sinks", up_arguments->sinks, "Sink file for every node, as for `tideline node --sinks`")
       ->type_name("FILE");
   up_command->add_option("--out", up_arguments->out, "Also write that cluster file here")->type_name("FILE");
   up_command->footer(

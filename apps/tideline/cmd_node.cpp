@@ -38,6 +38,7 @@ struct NodeArguments {
   std::vector<std::string> links;
   std::string train;
   std::string cameras;
+  std::string sinks;
   std::string log_level = "info";
   std::string drain = "5s";
   std::vector<std::string> allow_next;
@@ -169,6 +170,12 @@ Status run_node(const NodeArguments& options, Context& context) {
     TIDELINE_TRY(streams_options.cameras, streams::load_cameras(options.cameras));
     pictures.emplace(streams_options.cameras);
   }
+  if (!options.sinks.empty()) {
+    if (options.cameras.empty())
+      return Error{ErrorCode::kInvalidArgument, "--sinks needs --cameras: a node publishes only the events of its own cameras"};
+    TIDELINE_TRY(streams_options.sinks, streams::load_sinks(options.sinks));
+    streams_options.sinks_folder = std::filesystem::absolute(options.sinks).parent_path().string();
+  }
   auto opened = streams::Streams::open(std::move(streams_options), *tcp);
   if (!opened && !options.cameras.empty()) return opened.error();
   // Without cameras of its own it may ask those of other nodes, and does without that where another node has the folder.
@@ -254,6 +261,11 @@ void add_node_command(CLI::App& app, Context& context) {
                    "File of the cameras that this node may read, as NAME: ADDRESS (docs/formats/cameras.md). Fleets refer to "
                    "them as {camera: NAME}. Their results are queued in the --store folder, up to --results-bytes")
       ->type_name("FILE");
+  command
+      ->add_option("--sinks", options->sinks,
+                   "File of the sinks to which this node may publish its cameras' events, as NAME: {mqtt: ...}. Fleets refer to "
+                   "them as {node_sink: NAME}. They keep working while the coordinator is down")
+      ->type_name("FILE");
   command->add_option("--drain", options->drain, "On SIGTERM, time for running requests to finish")->capture_default_str();
   command->add_option("--log-level", options->log_level, "debug, info, warning or error")
       ->check(CLI::IsMember({"debug", "info", "warning", "error"}));
@@ -263,7 +275,8 @@ void add_node_command(CLI::App& app, Context& context) {
       "  tideline node --name camera --listen 192.0.2.10:7411 --threads 4 --memory 512MB --store /var/lib/tideline\n"
       "  tideline node --name gateway --listen 192.0.2.20:7411 --train /srv/images\n"
       "  tideline node --name gateway --listen 192.0.2.20:7411 --results /run/detections\n"
-      "  tideline node --name gateway --listen 192.0.2.20:7411 --cameras /etc/tideline/cameras.yaml\n"
+      "  tideline node --name gateway --listen 192.0.2.20:7411 --cameras /etc/tideline/cameras.yaml --sinks "
+      "/etc/tideline/sinks.yaml\n"
       "SIGTERM, SIGHUP or Ctrl-C drains: running requests finish, new ones are refused.");
   on_run(*command, context, [options, &context] { return run_node(*options, context); });
 }

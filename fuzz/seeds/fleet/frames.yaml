@@ -8,3 +8,4 @@ tasks:
   - {name: c, model: net, source: gw1, rate: 5/s, deadline: 1s, frames: {command: "./grab"}}
   - {name: d, model: net, source: gw2, rate: 5/s, deadline: 1s, frames: {listen: "127.0.0.1:5000"}}
   - {name: e, model: net, source: gw2, rate: 5/s, deadline: 1s, frames: clip.mp4}
+  - {name: f, model: net, source: gw1, rate: 5/s, deadline: 1s, frames: {camera: yard}, answers: [{node_sink: alarm, score: 0.5}]}

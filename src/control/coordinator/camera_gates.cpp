@@ -2,10 +2,6 @@
 
 #include <utility>
 
-#include <fmt/format.h>
-
-#include "core/base/log.h"
-#include "core/base/text.h"
 #include "net/client/stage_cache.h"
 #include "planning/choose/gated_exits.h"
 #include "planning/choose/node_caches.h"
@@ -18,14 +14,8 @@ CameraGates::CameraGates(const LoadedModel& loaded, std::vector<std::size_t> pos
 
 Result<std::unique_ptr<CameraGates>> CameraGates::make(const LoadedModel& loaded) {
   std::vector<std::size_t> positions;
-  for (const std::size_t position : source_gate_positions(loaded)) {
-    const GateSection& gate = loaded.gates[position];
-    if (std::holds_alternative<ModelGate>(gate))
-      log(LogLevel::kWarning,
-          fmt::format("the gate `{}` is skipped: filter models do not run on cameras that nodes read", printable(name_of(gate))));
-    else
-      positions.push_back(position);
-  }
+  for (const std::size_t position : source_gate_positions(loaded))
+    if (!std::holds_alternative<ModelGate>(loaded.gates[position])) positions.push_back(position);
   std::unique_ptr<CameraGates> gates(new CameraGates(loaded, std::move(positions)));
   TIDELINE_TRY(gates->caches_, gated_caches(loaded));
   for (const std::size_t position : gates->positions_) {

@@ -536,6 +536,8 @@ void Coordinator::take_snapshot() {
     }
     stored.sinks[sink.id] = {.delivered = sink.delivered, .lost = sink.lost, .last_error = sink.last_error};
   }
+  // Nodes store the counters of their own sinks.
+  for (answers::SinkStatus& sink : streams_->sink_statuses()) sinks_.push_back(std::move(sink));
   told_ = std::make_shared<const StoredFleet>(std::move(stored));
 }
 

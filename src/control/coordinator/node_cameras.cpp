@@ -8,11 +8,33 @@
 #include "control/coordinator/result_format.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "core/base/text.h"
 #include "core/codec/video.h"
 #include "core/platform/wall_time.h"
+#include "runtime/events/event_publisher.h"
 #include "runtime/gating/gate_tally.h"
 
 namespace tideline::fleet {
+namespace {
+
+// The task's settings that a node's camera cannot follow, whatever the plan.
+std::vector<std::string> unused_settings(const FleetTask& task, const LoadedModel& loaded, bool sinks_want_images) {
+  std::vector<std::string> notes;
+  for (const GateSection& gate : loaded.gates)
+    if (std::holds_alternative<ModelGate>(gate))
+      notes.push_back(
+          fmt::format("the gate `{}` is skipped: filter models do not run on cameras that nodes read", printable(name_of(gate))));
+  const bool has_video = task.frames.video_bytes_per_s > 0 || task.frames.key_frame_bytes > 0;
+  if (has_video && (task.has_image_gates || sinks_want_images))
+    notes.push_back(fmt::format("`{}` is not used: {} images, so frames are planned and sent as JPEG",
+                                task.frames.key_frame_bytes > 0 ? "key_frames" : "video",
+                                task.has_image_gates ? "the model's gates inspect" : "a sink needs"));
+  for (const answers::NodeSink& sink : task.node_sinks)
+    for (std::string& note : unknown_classes(sink.name, sink.filter.classes, loaded.labels)) notes.push_back(std::move(note));
+  return notes;
+}
+
+}  // namespace
 
 // One of its sources: a camera of one node.
 class NodeCameras::Source final : public SiteStreams::Listener {
@@ -76,6 +98,18 @@ class NodeCameras::Source final : public SiteStreams::Listener {
     const std::lock_guard lock(mutex_);
     return std::exchange(is_lost_, false);
   }
+  // Of the plan that is deployed. Logs those that are new.
+  void set_notes(std::vector<std::string> notes) {
+    const std::lock_guard lock(mutex_);
+    for (const std::string& note : notes)
+      if (std::find(notes_.begin(), notes_.end(), note) == notes_.end())
+        log(LogLevel::kWarning, fmt::format("task '{}': {}", events_.task, note));
+    notes_ = std::move(notes);
+  }
+  std::vector<std::string> notes() const {
+    const std::lock_guard lock(mutex_);
+    return notes_;
+  }
   FrameCounts counts() const {
     const std::lock_guard lock(mutex_);
     return counts_;
@@ -91,6 +125,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   FrameCounts counts_;
+  std::vector<std::string> notes_;
   std::int64_t last_frame_ms_ = 0;  // capture time of the newest result; 0: none yet
   bool is_begun_ = false;
   bool is_lost_ = false;
@@ -100,6 +135,7 @@ NodeCameras::NodeCameras(Setup setup) : setup_(std::move(setup)), picture_(*pict
   ResultFormat format = result_format_of(setup_.loaded);
   format.with_pictures = std::any_of(setup_.task.answers.begin(), setup_.task.answers.end(),
                                      [](const answers::AnswerSink& sink) { return sink.wants_pictures(); });
+  notes_ = unused_settings(setup_.task, setup_.loaded, format.with_pictures);
   format_ = std::make_shared<const ResultFormat>(std::move(format));
 }
 
@@ -154,19 +190,19 @@ Status NodeCameras::deploy(std::size_t source, const Plan& plan, const NodeShare
     if (has_video) ways.push_back({use, false});
   }
   Status started;
-  std::string no_gates, no_video;  // why
+  std::string no_gates, no_video = "the model's gates inspect images";  // why
   for (const Way& way : ways) {
     started = start(source, way.with_video ? plan : as_jpegs, shares, seen, way.gates, cancel);
-    if (started && way.gates == kExact)
-      log(LogLevel::kWarning,
-          fmt::format("task '{}': results are repeated for identical features only, and no frame is filtered: {}",
-                      setup_.task.name, no_gates));
-    if (started && gates != nullptr && way.gates == kNone)
-      log(LogLevel::kWarning, fmt::format("task '{}': its gates are disabled, so every frame runs through the whole model: {}",
-                                          setup_.task.name, no_gates));
-    if (started && !way.with_video && !no_video.empty())
-      log(LogLevel::kWarning, fmt::format("task '{}': its frames are sent as JPEG, which takes more bandwidth than planned: {}",
-                                          setup_.task.name, no_video));
+    if (started) {
+      std::vector<std::string> notes = notes_;
+      if (way.gates == kExact)
+        notes.push_back("results are repeated for identical features only, and no frame is filtered: " + no_gates);
+      if (gates != nullptr && way.gates == kNone)
+        notes.push_back("its gates are disabled, so every frame runs through the whole model: " + no_gates);
+      if (has_video && !way.with_video)
+        notes.push_back("its frames are sent as JPEG, which takes more bandwidth than planned: " + no_video);
+      sources_[source]->set_notes(std::move(notes));
+    }
     if (started || started.error().code != ErrorCode::kUnsupported) return started;
     if (way.gates == kAll) no_gates = started.error().message;
     if (way.with_video && has_video) no_video = started.error().message;
@@ -200,6 +236,12 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
     stream.tensors.push_back(std::move(tensor));
     inputs.push_back(value.data.span());
   }
+  for (const answers::NodeSink& sink : task.node_sinks)
+    stream.sinks.push_back(
+        {.name = sink.name, .classes = sink.filter.classes, .score = sink.filter.score, .changes = sink.filter.changes});
+  const std::string format = stream.sinks.empty() ? "" : write_signature(*format_);
+  stream.format_bytes = static_cast<std::uint32_t>(format.size());
+  if (!format.empty()) inputs.push_back(std::as_bytes(std::span(format)));
   if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(plan, seen, use));
   if (use == CameraGates::Use::kAll) stream.gates = gates->of_pictures();
   stream.parts = std::move(parts.parts);
@@ -216,6 +258,14 @@ std::vector<GateCount> NodeCameras::gates() const {
   for (const auto& source : sources_)
     if (source->gates() != nullptr) add_counts(sum, source->gates()->counts());
   return sum;
+}
+
+std::vector<std::string> NodeCameras::notes() const {
+  std::vector<std::string> all = notes_;
+  for (const auto& source : sources_)
+    for (std::string& note : source->notes())
+      if (std::find(all.begin(), all.end(), note) == all.end()) all.push_back(std::move(note));
+  return all;
 }
 
 void NodeCameras::rest() {

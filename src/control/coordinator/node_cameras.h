@@ -47,6 +47,7 @@ class NodeCameras final : public TaskCameras {
   FrameCounts counts() const override;
   // What the model's gates have answered, by position in loaded.gates; empty: it has none.
   std::vector<GateCount> gates() const override;
+  std::vector<std::string> notes() const override;
 
  private:
   class Source;
@@ -58,6 +59,7 @@ class NodeCameras final : public TaskCameras {
   const Setup setup_;
   const std::size_t picture_;  // among the model's inputs
   std::shared_ptr<const ResultFormat> format_;
+  std::vector<std::string> notes_;  // that hold under every plan
   std::vector<std::shared_ptr<Source>> sources_;
 };
 

@@ -1,6 +1,5 @@
 #include "control/coordinator/result_format.h"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -8,19 +7,9 @@
 
 #include "core/base/json.h"
 #include "core/base/text.h"
-#include "models/output/output_steps.h"
-#include "net/client/stage_cache.h"
 
 namespace tideline::fleet {
 namespace {
-
-// The numbers of one row; 0 where the step makes no boxes.
-std::int64_t row_width_of(OutputKind kind) {
-  if (kind == OutputKind::kBoxes || kind == OutputKind::kNms) return 6;
-  return kind == OutputKind::kTextBoxes ? 9 : 0;
-}
-
-Error unexpected_result(std::string_view what) { return {ErrorCode::kCorrupt, fmt::format("[fleet] a stored result {}", what)}; }
 
 Result<ResultFormat> format_in(const nlohmann::json& json) {
   ResultFormat format;
@@ -61,54 +50,7 @@ Result<ResultFormat> parse_result_format(std::string_view text) {
 
 Result<RunAnswer> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
                                      const ResultFormat& format) {
-  if (answer.ending >= format.endings.size()) return unexpected_result("is from an exit that its model does not have");
-  const std::vector<ResultFormat::Output>& expected = format.endings[answer.ending];
-  if (answer.tensors.size() != expected.size())
-    return unexpected_result(fmt::format("has {} outputs, and its model has {}", answer.tensors.size(), expected.size()));
-  const bool has_run_steps = !format.steps.empty() && format.devices.empty();
-  const std::int64_t width = has_run_steps ? row_width_of(format.steps.back().kind) : 0;
-  RunAnswer made{.outputs = {}, .stages = {}};
-  made.latency = Millis(static_cast<double>(answer.latency_us) / 1e3);
-  made.ending = answer.ending;
-  made.absent = answer.absent;
-  if (answer.ending > 0) made.origin.exit = format.exits[answer.ending - 1U];
-  for (const auto* words : {&answer.caches, &answer.gates}) {
-    const auto is_hit = [](const wire::CacheWord& word) { return word.what == wire::CacheWord::What::kAnswered; };
-    if (std::none_of(words->begin(), words->end(), is_hit)) continue;
-    made.origin.is_repeated = true;
-    made.origin.age = repeated_age(*words);
-  }
-  for (std::size_t i = 0; i < expected.size(); ++i) {
-    const wire::WireTensor& tensor = answer.tensors[i];
-    TensorSpec spec{expected[i].name, tensor.dtype, tensor.shape};
-    if (tensor.dtype != expected[i].dtype || (width > 0 && (tensor.shape.empty() || tensor.shape.back() != width)))
-      return unexpected_result(fmt::format("is {}, which its model does not compute", describe(spec)));
-    Buffer bytes = Buffer::copy_of(payload.first(tensor.bytes));
-    made.outputs.push_back({std::move(spec), std::move(bytes)});
-    payload = payload.subspan(tensor.bytes);
-  }
-  if (has_run_steps) {
-    std::vector<TensorView> views;
-    for (const Tensor& output : made.outputs) views.push_back(view(output));
-    TIDELINE_CHECK_OK(check_answer(format.steps.back().kind, views));
-  }
-  for (const wire::StreamAnswer::Stage& stage : answer.stages) {
-    StageReport report{.node = stage.node, .compute = Millis(static_cast<double>(stage.compute_ns) / 1e6)};
-    report.decode = Millis(static_cast<double>(stage.coding_ns) / 1e6);
-    report.bytes = stage.bytes;
-    made.stages.push_back(std::move(report));
-  }
-  return made;
-}
-
-InferRequest request_of_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload) {
-  const std::span<const std::byte> frame = payload.last(answer.picture_bytes);
-  auto snapshot = std::make_shared<const std::string>(reinterpret_cast<const char*>(frame.data()), frame.size());
-  return {.inputs = nullptr, .frame = {.number = answer.number, .taken_ms = answer.taken_ms, .snapshot = std::move(snapshot)}};
-}
-
-std::string event_id_of(std::uint64_t run, const wire::StreamAnswer& answer) {
-  return fmt::format("{:x}-{:x}", run, answer.number);
+  return tideline::read_stored_result(answer, payload, format, format.devices.empty());
 }
 
 }  // namespace tideline::fleet

@@ -11,7 +11,7 @@
 #include "net/client/client.h"
 #include "net/wire/stream_messages.h"
 #include "runtime/events/model_signature.h"
-#include "runtime/executors/executor.h"
+#include "runtime/events/stored_result.h"
 
 namespace tideline::fleet {
 
@@ -30,13 +30,8 @@ ResultFormat result_format_of(const LoadedModel& loaded);
 std::string write_result_format(const ResultFormat& format);
 Result<ResultFormat> parse_result_format(std::string_view text);
 
-// `payload`: of this result, whose frame follows its tensors. kCorrupt when it does not have that format.
-// REQUIRES: answer.failed == 0.
+// As in runtime/events/stored_result.h, also for a group's results.
 Result<RunAnswer> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
                                      const ResultFormat& format);
-// What events need of its request: the frame's number and time, and the frame or its header.
-InferRequest request_of_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload);
-// The event's id, which is the same each time that the result is fetched.
-std::string event_id_of(std::uint64_t run, const wire::StreamAnswer& answer);
 
 }  // namespace tideline::fleet

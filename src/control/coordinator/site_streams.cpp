@@ -19,6 +19,8 @@ namespace {
 constexpr std::chrono::milliseconds kNewsPeriod{2'000};
 // While an acknowledgement is due. The node writes a result to its disk if that takes a second.
 constexpr std::chrono::milliseconds kAcknowledgePeriod{250};
+// Between reports of a node's sinks, which would otherwise come with every result.
+constexpr std::chrono::milliseconds kSinksPeriod{500};
 constexpr std::chrono::seconds kReadTimeout{30};
 constexpr std::chrono::seconds kSayTimeout{10};
 constexpr std::chrono::milliseconds kSilentDelay{250}, kSilentDelayMax{2'000};
@@ -234,6 +236,23 @@ void SiteStreams::wait_until_heard(SteadyTime deadline) {
   });
 }
 
+std::vector<answers::SinkStatus> SiteStreams::sink_statuses() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<answers::SinkStatus> statuses;
+  for (const auto& [node, site] : sites_) {
+    if (site->streams.empty()) continue;
+    for (const wire::StreamNews::Sink& sink : site->sinks)
+      statuses.push_back({.name = fmt::format("{}/{}", cluster_.nodes[node].name, sink.name),
+                          .kind = sink.kind,
+                          .delivered = sink.delivered,
+                          .queued = sink.queued,
+                          .lost = sink.lost,
+                          .error = site->is_unreachable ? "the node is unreachable; these are its last counters" : sink.error,
+                          .last_error = sink.last_error});
+  }
+  return statuses;
+}
+
 void SiteStreams::save_to(StoredFleet& fleet) {
   const std::lock_guard lock(mutex_);
   fleet.streams.clear();
@@ -394,7 +413,9 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
   const bool has_cursor = peer && (*peer)->knows(wire::kCapStreamCursor);
   if (peer) wait_for_sinks(node, has_cursor, news);
   std::unique_lock lock(mutex_);
-  const Poll poll = next_poll(node, has_cursor);
+  Poll poll = next_poll(node, has_cursor);
+  const bool has_sinks = peer && (*peer)->knows(wire::kCapStreamSinks);
+  poll.request.wants_sinks = has_sinks && std::chrono::steady_clock::now() >= site(node).sinks_due;
   lock.unlock();
   if (poll.streams.empty()) return false;
   const auto hear = [&](const Stream& stream, const Result<wire::StreamNews::Stream>& state) {
@@ -404,6 +425,15 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
     listener->hear(state);
   };
   const auto reading = peer ? (*peer)->read_streams(poll.request, patience) : Result<Peer::StreamReading>(peer.error());
+  lock.lock();
+  Site& at = site(node);
+  if (reading || !news.cancelled()) at.is_unreachable = !reading;
+  if (reading) at.has_backlog = false;
+  if (reading && (poll.request.wants_sinks || !has_sinks)) {
+    at.sinks = reading->news.sinks;
+    at.sinks_due = deadline_in(kSinksPeriod);
+  }
+  lock.unlock();
   if (!reading) {
     for (const auto& stream : poll.streams)
       if (stream && !news.cancelled()) hear(*stream, reading.error());
@@ -411,10 +441,6 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
   }
   std::span<const std::byte> payload = reading->payload.span();
   bool is_any_there = false;
-  lock.lock();
-  Site& at = site(node);
-  at.has_backlog = false;
-  lock.unlock();
   for (const wire::StreamNews::Stream& told : reading->news.streams) {
     if (told.index >= poll.streams.size())
       return Error{ErrorCode::kCorrupt, "[fleet] a node reports a stream that was not requested"};

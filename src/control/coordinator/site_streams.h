@@ -29,6 +29,7 @@
 #include "net/transport/transport.h"
 #include "net/wire/stream_messages.h"
 #include "planning/cluster/cluster.h"
+#include "runtime/sinks/sink_status.h"
 
 namespace tideline::fleet {
 
@@ -88,6 +89,8 @@ class SiteStreams {
   void retire(std::size_t node, const Sha256& id);
   // Waits until the nodes have confirmed all pauses and ends.
   void wait_until_heard(SteadyTime deadline);
+  // The sinks of the nodes that have streams, named "NODE/SINK", as the nodes last reported them.
+  std::vector<answers::SinkStatus> sink_statuses() const;
   // Stops fetching.
   void stop();
   // Fills `streams`, `result_formats` and `lost`. After stop() it includes how far the results are secured, so that a restart
@@ -117,6 +120,9 @@ class SiteStreams {
     CancelToken news;  // cancelled when there is something to say
     std::thread thread;
     bool has_backlog = false;  // the last reply left results behind
+    std::vector<wire::StreamNews::Sink> sinks;
+    SteadyTime sinks_due = {};  // when to ask for them again
+    bool is_unreachable = false;
   };
   // One READ_STREAMS, and the stream of each of its entries: null for one that only acknowledges.
   struct Poll {

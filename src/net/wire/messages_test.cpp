@@ -509,6 +509,57 @@ TEST(RunResult, AnEarlyAnswerSaysSoBehindTheRest) {
   }
 }
 
+TEST(StreamSinks, TravelOnlyWhereThereAreAnyAndHaveLimits) {
+  const auto round_trip = [](const auto& message, std::uint64_t payload_bytes) {
+    std::vector<std::byte> meta;
+    if (!encode(message, meta)) return false;
+    const auto read = decode<std::decay_t<decltype(message)>>(meta, payload_bytes);
+    return read && *read == message;
+  };
+  StartStream start = Samples(1).make<StartStream>();
+  start.tensors.clear();
+  start.moment_age_ms = 0;
+  start.sinks.push_back({.name = "alarm", .classes = {"person", "3"}, .score = 0.5, .changes = true});
+  EXPECT_FALSE(round_trip(start, 0)) << "without a signature";
+  start.format_bytes = 100;
+  EXPECT_TRUE(round_trip(start, 100));
+  EXPECT_FALSE(round_trip(start, 99));
+  start.sinks[0].score = 1.5;
+  EXPECT_FALSE(round_trip(start, 100));
+  start.sinks.assign(limits::kAnswerSinksMax + 1, {.name = "alarm"});
+  EXPECT_FALSE(round_trip(start, 100));
+  start.sinks.assign(1, {.name = "../alarm"});
+  EXPECT_FALSE(round_trip(start, 100));
+
+  ReadStreams read;
+  read.wants_sinks = true;
+  EXPECT_TRUE(round_trip(read, 0));
+  StreamNews news;
+  news.sinks.push_back(
+      {.name = "alarm", .kind = "mqtt", .delivered = 3, .queued = 2, .lost = 1, .error = "e", .last_error = "f"});
+  EXPECT_TRUE(round_trip(news, 0));
+}
+
+template <class Message>
+Message sink_seed(const std::string& source) {
+  std::ifstream file(source + "/fuzz/seeds/frame/" + std::string(to_string(Message::kType)) + "-sinks", std::ios::binary);
+  const std::string text{std::istreambuf_iterator<char>(file), {}};
+  const auto bytes = std::as_bytes(std::span(text)).subspan(1);  // the fuzz target's own byte
+  const FrameHeader header = decode_frame_header(bytes.first<kFrameHeaderBytes>()).value();
+  return decode<Message>(bytes.subspan(kFrameHeaderBytes, header.meta_bytes), header.payload_bytes).value();
+}
+
+// These seeds were written from docs/internals/protocol.md, not by the encoder.
+TEST(StreamSinks, AreReadAsTheProtocolDescribesThem) {
+  const char* source = std::getenv("TIDELINE_SOURCE_DIR");
+  if (source == nullptr) GTEST_SKIP() << "TIDELINE_SOURCE_DIR is not set; ctest sets it";
+  const StreamSink sink{.name = "alarm", .classes = {"person"}, .score = 0.5, .changes = true};
+  EXPECT_EQ(sink_seed<StartStream>(source).sinks, std::vector{sink});
+  EXPECT_TRUE(sink_seed<ReadStreams>(source).wants_sinks);
+  const StreamNews::Sink status{.name = "alarm", .kind = "mqtt", .delivered = 3, .queued = 2, .lost = 1, .error = "down"};
+  EXPECT_EQ(sink_seed<StreamNews>(source).sinks, std::vector{status});
+}
+
 TEST(List, CannotAnnounceMoreThanItsBytes) {
   // 1024 hashes announced, none there: nothing may be reserved for them.
   const std::byte bytes[] = {std::byte{0}, std::byte{4}};

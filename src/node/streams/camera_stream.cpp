@@ -249,8 +249,17 @@ void CameraStream::resume() {
 }
 
 Status CameraStream::change(const Begun& next) {
+  Status done = try_change(next);
+  const std::lock_guard lock(mutex_);
+  // What goes on as before has no trouble.
+  if (!done && !client_) trouble_ = done.error();
+  return done;
+}
+
+Status CameraStream::try_change(const Begun& next) {
   const wire::StartStream& request = next->request;
   std::shared_ptr<camera::FrameReader> camera;
+  std::shared_ptr<StreamPublisher> publisher;
   {
     const std::lock_guard lock(mutex_);
     // Whoever has lost sight of it asks for the same again.
@@ -259,37 +268,24 @@ Status CameraStream::change(const Begun& next) {
     if (request.camera == now_->request.camera && request.interval_us == now_->request.interval_us &&
         codec_of(request) == codec_of(now_->request))
       camera = camera_;
+    // Its filters keep their state across a change of the plan.
+    if (request.task == now_->request.task && request.sinks == now_->request.sinks && next->inputs == now_->inputs)
+      publisher = publisher_;
   }
-  Status done;
+  if (!publisher && !request.sinks.empty()) {
+    TIDELINE_TRY(publisher, StreamPublisher::make(place_.sinks, place_.node, request, next->inputs));
+  }
+  if (publisher && publisher->wants_images() && is_video(codec_of(request)))
+    return Error{ErrorCode::kInvalidArgument,
+                 "[streams] a sink of the node needs images, but this node forwards the camera's video without decoding it: "
+                 "remove `video` or `key_frames` from the task"};
   if (!camera) {
-    auto opened = open(request);
-    if (opened)
-      camera = std::move(*opened);
-    else
-      done = opened.error();
+    TIDELINE_TRY(camera, open(request));
   }
-  std::shared_ptr<SourceGates> gates;
-  if (done) {
-    auto made = make_source_gates(request);
-    if (made)
-      gates = std::move(*made);
-    else
-      done = made.error();
-  }
-  std::shared_ptr<ClusterClient> client;
-  if (done) {
-    auto installed = install(*next);
-    if (installed)
-      client = std::move(*installed);
-    else
-      done = installed.error();
-  }
+  TIDELINE_TRY(std::shared_ptr<SourceGates> gates, make_source_gates(request));
+  TIDELINE_TRY(std::shared_ptr<ClusterClient> client, install(*next));
   const std::lock_guard lock(mutex_);
-  if (!done) {
-    // What goes on as before has no trouble.
-    if (!client_) trouble_ = done.error();
-    return done;
-  }
+  publisher_ = std::move(publisher);
   client_ = std::move(client);
   camera_ = std::move(camera);
   // What is known of other pictures holds as long as the same is asked of them.
@@ -315,7 +311,7 @@ Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::Star
     std::vector<std::string_view> names;
     for (const auto& [name, settings] : place_.cameras) names.push_back(name);
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[streams] the file of `tideline node --cameras` on that node names no camera '{}'{}",
+                 fmt::format("[streams] that node's cameras file (`tideline node --cameras`) has no camera '{}'{}",
                              request.camera, instead_of(request.camera, names))};
   }
   camera::CameraSettings settings = found->second;
@@ -370,10 +366,14 @@ std::optional<SteadyTime> CameraStream::prepare() {
     const std::unique_lock changing(change_mutex_, std::try_to_lock);
     // Another thread is installing it.
     if (!changing) return Clock::now() + kLook;
-    if (change(again)) {
+    const Status changed = change(again);
+    if (changed) {
       install_backoff_.reset();
       return std::nullopt;
     }
+    // No retry cures a camera or a sink that the node's files no longer name, and there may be no coordinator to report it.
+    if (changed.error().code == ErrorCode::kInvalidArgument && refusal_log_.allow(Clock::now()))
+      log(LogLevel::kWarning, fmt::format("task '{}' cannot resume: {}", again->request.task, changed.error().message));
   }
   place_.has_news();
   return Clock::now() + install_backoff_.next();
@@ -383,9 +383,11 @@ void CameraStream::store(Completion& done) {
   const FrameInfo& frame = done.request.frame;
   Result<InferResponse>& result = done.response;
   Begun now;
+  std::shared_ptr<StreamPublisher> publisher;
   {
     const std::lock_guard lock(mutex_);
     now = now_;
+    publisher = publisher_;
   }
   KeptAnswer kept;
   kept.answer.taken_ms = frame.taken_ms;
@@ -413,7 +415,11 @@ void CameraStream::store(Completion& done) {
                                    : result.error().code == ErrorCode::kNotFound;
     plans_missing_ = is_missing ? plans_missing_ + 1 : 0;
   }
-  place_.store.add(id_, std::move(kept.answer), std::move(kept.payload));
+  const auto stored = place_.store.add(id_, std::move(kept.answer), std::move(kept.payload));
+  if (!publisher || !stored || !result) return;
+  const std::vector<Tensor>& inputs = *done.request.inputs;
+  const Tensor& image = inputs[std::min<std::size_t>(now->request.picture, inputs.size() - 1)];
+  publisher->publish(*stored, frame.is_video ? std::span<const std::byte>() : image.data.span());
 }
 
 CameraStream::State CameraStream::state() const {

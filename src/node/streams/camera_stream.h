@@ -1,7 +1,7 @@
 // CameraStream: one camera of this node whose pictures are answered under a plan. The node is its own caller: it installs the
 // plan over loopback in a session of its own, as any caller would, so that stages, shares and deadlines need no second way.
 //
-// It is the source and the executor of a Pipeline, whose results go to the store. Thread-safe.
+// It is the source and the executor of a Pipeline, whose results go to the store and to the node's sinks. Thread-safe.
 #pragma once
 
 #include <functional>
@@ -12,8 +12,10 @@
 #include <vector>
 
 #include "core/base/backoff.h"
+#include "core/base/log.h"
 #include "net/client/client.h"
 #include "node/streams/cameras_file.h"
+#include "node/streams/stream_publisher.h"
 #include "node/streams/stream_store.h"
 #include "runtime/camera/camera.h"
 #include "runtime/gating/source_gates.h"
@@ -34,6 +36,7 @@ struct StreamPlace {
   const NamedCameras& cameras;
   const OpenCamera& open;
   StreamStore& store;
+  NodeSinks& sinks;
   std::function<void()> has_news;
 };
 
@@ -62,6 +65,7 @@ class CameraStream {
   class Current;
   using Begun = std::shared_ptr<const StreamStore::Stream>;
   Status change(const Begun& next);
+  Status try_change(const Begun& next);
   Result<std::unique_ptr<camera::FrameReader>> open(const wire::StartStream& request) const;
   Result<std::shared_ptr<ClusterClient>> install(const StreamStore::Stream& next);
   Status start_pipeline();
@@ -80,13 +84,15 @@ class CameraStream {
   Cluster cluster_;  // as the client has it
   std::shared_ptr<ClusterClient> client_;
   std::shared_ptr<camera::FrameReader> camera_;
-  std::shared_ptr<SourceGates> gates_;  // null: there are none
-  std::optional<Error> trouble_;        // why there is no plan
-  std::uint64_t key_frame_ = 0;         // the number of the last request whose video began with a key frame
-  int plans_missing_ = 0;               // requests in a row whose stages were not there
+  std::shared_ptr<SourceGates> gates_;          // null: there are none
+  std::shared_ptr<StreamPublisher> publisher_;  // null: the stream has no sinks
+  std::optional<Error> trouble_;                // why there is no plan
+  std::uint64_t key_frame_ = 0;                 // the number of the last request whose video began with a key frame
+  int plans_missing_ = 0;                       // requests in a row whose stages were not there
   std::shared_ptr<Pipeline> pipeline_;
   // Of the pipeline's source:
   Backoff install_backoff_{std::chrono::seconds(1), std::chrono::seconds(30)};
+  LogLimit refusal_log_;
 
   ThreadPool pool_;
 };

@@ -290,10 +290,10 @@ void StreamStore::forget(const Sha256& id) {
   write(SteadyTime::min());
 }
 
-void StreamStore::add(const Sha256& id, wire::StreamAnswer answer, std::string payload) {
+std::shared_ptr<const KeptAnswer> StreamStore::add(const Sha256& id, wire::StreamAnswer answer, std::string payload) {
   const std::lock_guard lock(mutex_);
   Shelf* const shelf = find(id);
-  if (shelf == nullptr) return;
+  if (shelf == nullptr) return nullptr;
   if (answer.failed > 0 && !shelf->fresh.empty() && !shelf->fresh.back().is_read && shelf->fresh.back().kept->answer.failed > 0) {
     const wire::StreamAnswer& before = shelf->fresh.back().kept->answer;
     answer.failed += before.failed;
@@ -307,6 +307,7 @@ void StreamStore::add(const Sha256& id, wire::StreamAnswer answer, std::string p
     if (!retry_at_) write(SteadyTime::min());
   }
   shelf->push({std::move(answer), std::move(payload)}, clock_.now());
+  return shelf->fresh.back().kept;
 }
 
 void StreamStore::count_lost(const Sha256& id) {

@@ -38,7 +38,7 @@ class StreamStore {
  public:
   struct Stream {
     wire::StartStream request;
-    std::string inputs;
+    std::string inputs;  // the request's payload
   };
   using Position = wire::ReadStreams::Wanted;
 
@@ -59,8 +59,8 @@ class StreamStore {
   void forget(const Sha256& id);
 
   // Gives the result its number: from 1 on, rising by one, also after a restart; a crash may leave some out. A failure is merged
-  // with the failure before it until that one has been read.
-  void add(const Sha256& id, wire::StreamAnswer answer, std::string payload);
+  // with the failure before it until that one has been read. Returns the result with its id; null if there is no such stream.
+  std::shared_ptr<const KeptAnswer> add(const Sha256& id, wire::StreamAnswer answer, std::string payload);
   // Counts a result that could not be added.
   void count_lost(const Sha256& id);
   // The results after that position, oldest first and all of one run; at least one, if there is any. A position in an unknown run

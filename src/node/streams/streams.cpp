@@ -32,6 +32,10 @@ constexpr std::size_t kAnswersAtOnce = 64;
 // With these the troubles of all streams leave room for answers in one message, and cameras for the rest of a status.
 constexpr std::size_t kTroubleBytesMax = 120;
 constexpr std::size_t kAwayToldMax = 64;
+// A name, a kind, three counters and two errors.
+constexpr std::size_t kSinkMetaBytesMax = 104 + 2 * wire::StreamNews::Sink::kErrorBytesMax;
+static_assert(1024 + limits::kNodeConnectionsMax * (64 + kTroubleBytesMax) + limits::kAnswerSinksMax * kSinkMetaBytesMax <
+              limits::kFrameMetaBytesMax);
 
 // At most what the answer takes of a message's meta.
 std::size_t meta_bytes_of(const wire::StreamAnswer& answer) {
@@ -46,9 +50,13 @@ std::size_t meta_bytes_of(const wire::StreamAnswer& answer) {
 }  // namespace
 
 Result<std::unique_ptr<Streams>> Streams::open(StreamsOptions options, Transport& transport) {
-  const std::string file = fmt::format("{}/{}.sqlite", options.folder, file_name_of_node(options.node));
-  TIDELINE_TRY(auto store, StreamStore::open(file, options.bytes));
-  return std::unique_ptr<Streams>(new Streams(std::move(options), std::move(store), transport));
+  const std::string prefix = fmt::format("{}/{}", options.folder, file_name_of_node(options.node));
+  // The store's lock comes first: a second node of this name must not touch a broker or a spool of the first.
+  TIDELINE_TRY(auto store, StreamStore::open(prefix + ".sqlite", options.bytes));
+  const NodeSinks::Options named{
+      .node = options.node, .sinks = options.sinks, .folder = options.sinks_folder, .store = prefix + ".events"};
+  TIDELINE_TRY(auto sinks, NodeSinks::open(named));
+  return std::unique_ptr<Streams>(new Streams(std::move(options), std::move(store), std::move(sinks), transport));
 }
 
 Streams::~Streams() { stop(); }
@@ -65,6 +73,7 @@ void Streams::serve(Address node) {
                              .cameras = options_.cameras,
                              .open = options_.open,
                              .store = *store_,
+                             .sinks = *sinks_,
                              .has_news = [this] {
                                const std::lock_guard news(mutex_);
                                ++news_;
@@ -97,6 +106,7 @@ void Streams::stop() {
   for (const auto& [id, stream] : ending) ends.emplace_back([&stream = *stream] { stream.stop(kFarewell); });
   for (std::thread& end : ends) end.join();
   if (thread_.joinable()) thread_.join();
+  guarded("closing the node's sinks", [this] { sinks_->close(); });
 }
 
 Status Streams::start(const wire::StartStream& stream, std::span<const std::byte> inputs) {
@@ -152,6 +162,8 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
   reading.news.streams.resize(count);
   std::vector<std::vector<std::string>> payloads(count);
   std::size_t meta_left = limits::kFrameMetaBytesMax - 1024 - count * (64 + kTroubleBytesMax);
+  if (wanted.wants_sinks) reading.news.sinks = sinks_->statuses();
+  meta_left -= reading.news.sinks.size() * kSinkMetaBytesMax;
   Bytes left = limits::kPingPayloadBytesMax;
   bool is_full = false;
   for (std::size_t i = 0; i < count; ++i)
@@ -248,6 +260,7 @@ void Streams::work() {
     const bool was_idle = streams_.empty() && store_->is_empty();
     changed_.wait_for(lock, was_idle ? Nanos(kIdleTick) : Nanos(kTick), [&] { return stop_ || (was_idle && !streams_.empty()); });
     lock.unlock();
+    guarded("maintaining the node's sinks", [&] { sinks_->tick(); });
     guarded("maintaining the result store", [&] {
       if (store_->tick()) {
         const std::lock_guard resuming(mutex_);

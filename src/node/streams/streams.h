@@ -22,6 +22,7 @@
 #include "node/daemon/streams.h"
 #include "node/streams/camera_stream.h"
 #include "node/streams/cameras_file.h"
+#include "node/streams/node_sinks.h"
 #include "node/streams/stream_store.h"
 
 namespace tideline::streams {
@@ -32,6 +33,8 @@ struct StreamsOptions {
   std::string folder;  // of the store; nodes of several names may share it
   Bytes bytes = Bytes{1} << 30;
   OpenCamera open = open_camera;
+  NamedSinks sinks = {};
+  std::string sinks_folder = {};  // the working directory of their commands
 };
 
 class Streams final : public NodeStreams {
@@ -53,8 +56,8 @@ class Streams final : public NodeStreams {
   Figures figures() const override;
 
  private:
-  Streams(StreamsOptions options, std::unique_ptr<StreamStore> store, Transport& transport)
-      : options_(std::move(options)), store_(std::move(store)), transport_(transport) {}
+  Streams(StreamsOptions options, std::unique_ptr<StreamStore> store, std::unique_ptr<NodeSinks> sinks, Transport& transport)
+      : options_(std::move(options)), store_(std::move(store)), sinks_(std::move(sinks)), transport_(transport) {}
   // What there is now; `turn` says whose answers come first.
   Reading read_now(const wire::ReadStreams& wanted, std::size_t turn);
   // Starts the stored streams that are not running. With mutex_.
@@ -64,6 +67,7 @@ class Streams final : public NodeStreams {
 
   const StreamsOptions options_;
   const std::unique_ptr<StreamStore> store_;
+  const std::unique_ptr<NodeSinks> sinks_;
   Transport& transport_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:

@@ -12,6 +12,20 @@
 
 namespace tideline {
 
+std::vector<std::string> unknown_classes(const std::string& sink, const std::vector<std::string>& classes,
+                                         const std::vector<std::string>& labels) {
+  std::vector<std::string> notes;
+  const std::vector<std::string_view> known(labels.begin(), labels.end());
+  for (const std::string& name : classes) {
+    const bool is_number = name.find_first_not_of("0123456789") == std::string::npos;
+    if (is_number || known.empty() || std::find(known.begin(), known.end(), name) != known.end()) continue;
+    const std::string_view near = nearest(name, known);
+    notes.push_back(fmt::format("the sink {} filters on the class '{}', which is not a label of the model{}", sink,
+                                printable(name), near.empty() ? "" : fmt::format(": did you mean '{}'?", printable(near))));
+  }
+  return notes;
+}
+
 Result<std::unique_ptr<EventPublisher>> EventPublisher::open(std::vector<answers::AnswerSink> sinks, const std::string& store,
                                                              const answers::OutletOptions& options,
                                                              std::shared_ptr<EventWatcher> watcher) {
@@ -46,23 +60,14 @@ void EventPublisher::publish(const EventSource& from, const InferRequest& reques
   if (is_watched) watcher_->see(std::move(event));
 }
 
-// A misspelt class would drop every event in silence.
 void EventPublisher::check_classes(std::size_t sink, const EventSource& from) {
   const std::vector<std::string>& classes = sinks_[sink].filter.classes;
   const std::vector<std::string>& labels = from.signature.labels;
   if (classes.empty() || labels.empty()) return;
   const std::lock_guard lock(mutex_);
   if (!checked_.emplace(sink, from.task, from.signature.model).second) return;
-  const std::vector<std::string_view> known(labels.begin(), labels.end());
-  for (const std::string& name : classes) {
-    const bool is_number = name.find_first_not_of("0123456789") == std::string::npos;
-    if (is_number || std::find(known.begin(), known.end(), name) != known.end()) continue;
-    const std::string_view near = nearest(name, known);
-    std::string note = fmt::format("the sink {} filters on the class '{}', which is not a label of the model{}",
-                                   answers::sink_name(sinks_[sink]), printable(name),
-                                   near.empty() ? "" : fmt::format(": did you mean '{}'?", printable(near)));
+  for (std::string& note : unknown_classes(answers::sink_name(sinks_[sink]), classes, labels))
     if (warned_.insert(note).second) notes_.push_back(std::move(note));
-  }
 }
 
 std::vector<std::string> EventPublisher::take_news() {

@@ -24,6 +24,10 @@ namespace tideline {
 
 struct Completion;
 
+// A warning for each of a filter's classes that is no label of the model: it would drop every event in silence.
+std::vector<std::string> unknown_classes(const std::string& sink, const std::vector<std::string>& classes,
+                                         const std::vector<std::string>& labels);
+
 // Samples events whether or not they have a sink, as the dashboard does. Called by many threads at once.
 class EventWatcher {
  public:

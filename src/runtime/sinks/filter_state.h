@@ -26,6 +26,11 @@ class FilterState {
   // `key` names a destination, a task and a source.
   Counts get(const std::string& key) const;
   void set(const std::string& key, const Counts& reported);
+  // For one filter, whose keys begin with `prefix`. This must outlive it.
+  EventFilter::Memory memory(const std::string& prefix) {
+    return {.load = [this, prefix](const std::string& stream) { return get(prefix + stream); },
+            .store = [this, prefix](const std::string& stream, const Counts& counts) { set(prefix + stream, counts); }};
+  }
 
  private:
   void load();

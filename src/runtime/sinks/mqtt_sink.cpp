@@ -63,7 +63,8 @@ class MqttSink : public Sink {
   MqttSink(MqttSinkSettings settings, SinkHealth& health)
       : entries_(std::move(settings.entries)),
         topic_(entries_.front().topic),
-        status_topic_(settings.publishes_status ? status_topic_of(topic_) : ""),
+        status_topic_(settings.publishes_status ? status_topic_of(topic_) + (settings.node.empty() ? "" : "/" + settings.node)
+                                                : ""),
         settings_{.config = entries_.front(), .client_id = random_client_id(), .will_topic = status_topic_},
         health_(health) {
     if (!status_topic_.empty()) retain(status_topic_, "online");

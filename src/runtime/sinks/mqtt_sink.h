@@ -17,6 +17,7 @@ struct MqttSinkSettings {
   std::vector<Route> routes;  // `sink` is an index into `entries`
   bool publishes_status = false;
   std::shared_ptr<DiscoveryIds> discovery_ids;
+  std::string node = {};  // as in OutletOptions
 };
 
 // "PREFIX/status", where PREFIX is the topic template before its first placeholder.

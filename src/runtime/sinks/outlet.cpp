@@ -177,7 +177,7 @@ class DeliveryOutlet final : public Outlet {
       case AnswerSink::Kind::kPost: return open_post_sink(config);
       case AnswerSink::Kind::kMqtt: break;
     }
-    MqttSinkSettings settings{.publishes_status = options.is_site, .discovery_ids = ids};
+    MqttSinkSettings settings{.publishes_status = options.is_site, .discovery_ids = ids, .node = options.node};
     for (std::size_t i = 0; i < entries_.size(); ++i) {
       if (entries_[i]->lane != &lane) continue;
       for (Route route : options.routes) {
@@ -196,10 +196,7 @@ class DeliveryOutlet final : public Outlet {
       const AnswerFilter& filter = entry->config.filter;
       // Entries that share a destination may watch different classes of one task.
       const std::string prefix = fmt::format("{} {} ", entry->lane->destination.key, fmt::join(filter.classes, ","));
-      FilterState& state = *filter_state_;
-      entry->filter.remember_in(
-          {.load = [&state, prefix](const std::string& stream) { return state.get(prefix + stream); },
-           .store = [&state, prefix](const std::string& stream, const Counts& counts) { state.set(prefix + stream, counts); }});
+      entry->filter.remember_in(filter_state_->memory(prefix));
     }
   }
 

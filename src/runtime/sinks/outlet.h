@@ -27,6 +27,7 @@ struct OutletOptions {
   std::string folder;           // the working directory of commands; empty: ours
   std::vector<Route> routes;    // empty: every sink gets every task
   bool is_same_config = false;  // as at the last start; see spool_migration.h
+  std::string node = {};        // set where a node publishes: its status is PREFIX/status/NODE, apart from the coordinator's
 };
 
 class Outlet {

@@ -1,0 +1,82 @@
+// NodeSinks: the sinks that a node's operator allows, open for as long as the node runs. Streams publish to them by name, with or
+// without a coordinator. Queues, spools and retries are those of an Outlet; the counters survive a restart.
+//
+// Thread-safe. Only open(), tick() and close() wait, and they are called from one thread at a time.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "net/wire/stream_messages.h"
+#include "node/streams/sinks_file.h"
+#include "runtime/sinks/event_filter.h"
+#include "runtime/sinks/filter_state.h"
+#include "runtime/sinks/outlet.h"
+
+namespace tideline::streams {
+
+class NodeSinks {
+ public:
+  struct Options {
+    std::string node;
+    NamedSinks sinks;
+    std::string folder;  // the working directory of commands
+    std::string store;   // the prefix of the names of its files
+  };
+  // An error names the sink whose configuration cannot work, or whose host a caller could choose.
+  static Result<std::unique_ptr<NodeSinks>> open(const Options& options);
+
+  // One sink as one stream uses it. Not thread-safe.
+  struct Subscription {
+    std::size_t sink = 0;
+    std::unique_ptr<answers::EventFilter> filter;  // the task's
+  };
+  // kInvalidArgument for an unknown name, and for a filter where the sink has its own.
+  Result<Subscription> subscribe(const wire::StreamSink& wanted);
+  const answers::AnswerSink& config(const Subscription& subscription) const { return configs_[subscription.sink]; }
+  void publish(const Subscription& subscription, const answers::Event& event);
+  // Counts a result from which no event could be built.
+  void count_lost(const Subscription& subscription, const std::string& why);
+
+  // One for each destination, under the first name that has it; then orphan spools.
+  std::vector<wire::StreamNews::Sink> statuses() const;
+  // Logs errors and recoveries, and saves the counters when that is due. Call it a few times a second.
+  void tick();
+  // Delivers what it can, and spools the rest.
+  void close();
+
+ private:
+  struct Counters {
+    std::uint64_t delivered = 0;
+    std::uint64_t lost = 0;
+    std::string last_error;
+  };
+  explicit NodeSinks(std::string counters_file) : counters_file_(std::move(counters_file)) {}
+  // Those of the outlet, plus `carried_`.
+  std::vector<answers::SinkStatus> totals() const;
+  void load_counters();
+  void save_counters(bool is_forced);
+
+  const std::string counters_file_;
+  // By position in the outlet's configuration:
+  std::vector<std::string> names_;
+  std::vector<answers::AnswerSink> configs_;
+  std::vector<std::string> ids_;  // as SinkStatus::id
+  std::unique_ptr<answers::Outlet> outlet_;
+  std::unique_ptr<answers::FilterState> changes_;  // of the tasks' filters; null without sinks
+  mutable std::mutex mutex_;
+  std::map<std::string, Counters> carried_;  // guarded by mutex_; by id: what the outlet has not counted
+  // Of tick() and close():
+  std::string saved_;
+  std::uint64_t saved_lost_ = 0;
+  SteadyTime saved_at_ = std::chrono::steady_clock::now();
+};
+
+}  // namespace tideline::streams

@@ -1,0 +1,90 @@
+#include "runtime/events/stored_result.h"
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "models/output/output_steps.h"
+#include "net/client/stage_cache.h"
+
+namespace tideline {
+namespace {
+
+// The numbers of one row; 0 where the step makes no boxes.
+std::int64_t row_width_of(OutputKind kind) {
+  if (kind == OutputKind::kBoxes || kind == OutputKind::kNms) return 6;
+  return kind == OutputKind::kTextBoxes ? 9 : 0;
+}
+
+Error unexpected_result(std::string_view what) { return {ErrorCode::kCorrupt, fmt::format("[events] a stored result {}", what)}; }
+
+// A signature knows its gates by the names that name_of() gives them.
+bool is_feature_cache(const std::string& gate) { return gate.starts_with("cache features at "); }
+bool is_stream_gate(const std::string& gate) { return gate == "filter motion" || gate == "cache picture"; }
+
+// `words` number the gates of one kind, in the order of the model's file.
+void note_repeat(const std::vector<wire::CacheWord>& words, const ModelSignature& signature,
+                 bool (*is_of_kind)(const std::string&), ResultOrigin& origin) {
+  for (const wire::CacheWord& word : words) {
+    if (word.what != wire::CacheWord::What::kAnswered) continue;
+    origin.is_repeated = true;
+    origin.age = repeated_age(words);
+    std::size_t number = 0;
+    for (const std::string& gate : signature.gates)
+      if (is_of_kind(gate) && number++ == word.cache) origin.gate = gate;
+  }
+}
+
+}  // namespace
+
+Result<RunAnswer> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
+                                     const ModelSignature& signature, bool has_run_steps) {
+  if (answer.ending >= signature.endings.size()) return unexpected_result("is from an exit that its model does not have");
+  const std::vector<ModelSignature::Output>& expected = signature.endings[answer.ending];
+  if (answer.tensors.size() != expected.size())
+    return unexpected_result(fmt::format("has {} outputs, and its model has {}", answer.tensors.size(), expected.size()));
+  const bool has_steps = has_run_steps && !signature.steps.empty();
+  const std::int64_t width = has_steps ? row_width_of(signature.steps.back().kind) : 0;
+  RunAnswer made{.outputs = {}, .stages = {}};
+  made.latency = Millis(static_cast<double>(answer.latency_us) / 1e3);
+  made.ending = answer.ending;
+  made.absent = answer.absent;
+  if (answer.ending > 0) made.origin.exit = signature.exits[answer.ending - 1U];
+  note_repeat(answer.caches, signature, is_feature_cache, made.origin);
+  note_repeat(answer.gates, signature, is_stream_gate, made.origin);
+  for (std::size_t i = 0; i < expected.size(); ++i) {
+    const wire::WireTensor& tensor = answer.tensors[i];
+    TensorSpec spec{expected[i].name, tensor.dtype, tensor.shape};
+    if (tensor.dtype != expected[i].dtype || (width > 0 && (tensor.shape.empty() || tensor.shape.back() != width)))
+      return unexpected_result(fmt::format("is {}, which its model does not compute", describe(spec)));
+    Buffer bytes = Buffer::copy_of(payload.first(tensor.bytes));
+    made.outputs.push_back({std::move(spec), std::move(bytes)});
+    payload = payload.subspan(tensor.bytes);
+  }
+  if (has_steps) {
+    std::vector<TensorView> views;
+    for (const Tensor& output : made.outputs) views.push_back(view(output));
+    TIDELINE_CHECK_OK(check_answer(signature.steps.back().kind, views));
+  }
+  for (const wire::StreamAnswer::Stage& stage : answer.stages) {
+    StageReport report{.node = stage.node, .compute = Millis(static_cast<double>(stage.compute_ns) / 1e6)};
+    report.decode = Millis(static_cast<double>(stage.coding_ns) / 1e6);
+    report.bytes = stage.bytes;
+    made.stages.push_back(std::move(report));
+  }
+  return made;
+}
+
+InferRequest request_of_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload) {
+  const std::span<const std::byte> frame = payload.last(answer.picture_bytes);
+  auto snapshot = std::make_shared<const std::string>(reinterpret_cast<const char*>(frame.data()), frame.size());
+  return {.inputs = nullptr, .frame = {.number = answer.number, .taken_ms = answer.taken_ms, .snapshot = std::move(snapshot)}};
+}
+
+std::string event_id_of(std::uint64_t run, const wire::StreamAnswer& answer) {
+  return fmt::format("{:x}-{:x}", run, answer.number);
+}
+
+}  // namespace tideline
