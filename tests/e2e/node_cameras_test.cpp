@@ -357,7 +357,7 @@ TEST_F(NodeCameras, WhatTheOperatorHasNotNamedIsOneSentence) {
   EXPECT_TRUE(eventually([&] {
     return gate()["why"].is_string() && gate()["why"].get<std::string>().find("--cameras FILE") != std::string::npos;
   })) << gate().dump();
-  // On one machine the file is named, and this process reads it.
+  // On one machine the file is named, and the local nodes get it.
   const std::string local = "local fleet " + file_ + " --links none --duration 1s -o json";
   EXPECT_THAT(run(local).err, HasSubstr("--cameras cameras.yaml"));
   EXPECT_THAT(run(local + " --cameras " + path("cameras.yaml")).err, HasSubstr("has no camera 'dor'; did you mean 'door'?"));

@@ -1,0 +1,176 @@
+"""`local fleet` predicts the site: it has the plan of `fleet plan`, its nodes read the cameras, and it leaves nothing behind."""
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import tempfile
+import time
+import unittest
+import urllib.request
+
+SOURCE = pathlib.Path(__file__).resolve().parents[2]
+BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+PHOTO = os.path.abspath(os.environ.get("TIDELINE_THIRD_PARTY", "build/third_party") + "/photos/china.jpg")
+TIMEOUT_S = 120
+MODEL = "input: {size: [32, 32], channels: grey}\noutput: {steps: [softmax, topk: {k: 2}]}\n"
+# The gateway is too slow to decode, and the link too slow for the photo as JPEG: only video fits.
+VIDEO_TASK = {"name": "door", "model": "digits", "source": "gw", "rate": "10/s", "deadline": "5s",
+              "frames": {"camera": "door", "video": "2Mbit/s"}}
+PLAIN_TASK = {"name": "plain", "model": "digits", "source": "gw", "rate": "1/s", "deadline": "20s"}
+POSTED_TASK = {"name": "posted", "model": "gated", "source": "gw", "rate": "1/s", "deadline": "20s",
+               "frames": {"listen": "127.0.0.1:0"}}
+MOTION_NOTE = "the motion filter cannot be used"
+
+
+def children(pid):
+    """The command line of each child, by its process id."""
+    found = {}
+    for listing in pathlib.Path(f"/proc/{pid}/task").glob("*/children"):
+        with contextlib.suppress(OSError):
+            for child in listing.read_text().split():
+                found[int(child)] = pathlib.Path(f"/proc/{child}/cmdline").read_text().split("\0")
+    return found
+
+
+class LocalFleet(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.models = pathlib.Path(tempfile.mkdtemp())
+        cls.addClassCleanup(shutil.rmtree, cls.models)
+        (cls.models / "digits.yaml").write_text(MODEL)
+        (cls.models / "gated.yaml").write_text(MODEL + "gates: [{filter: motion}]\n")
+        for words in (["zoo", "lenet5", "-o", "digits.onnx"],
+                      ["profile", "digits.onnx", "--config", "digits.yaml", "--input", PHOTO, "--time", "0.2s", "--codecs", "none",
+                       "--out", "profile.json"]):
+            subprocess.run([BINARY, *words], cwd=cls.models, check=True, capture_output=True, timeout=TIMEOUT_S)
+        # Fixed times, so that the plans do not depend on this machine.
+        profile = json.loads((cls.models / "profile.json").read_text())
+        for block in profile["blocks"]:
+            block["time_ms"] = 5 if block["name"] == "decode" else 0.1
+        (cls.models / "profile.json").write_text(json.dumps(profile))
+
+    def setUp(self):
+        self.folder = pathlib.Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.folder)
+        for name in ("tmp", "logs"):
+            (self.folder / name).mkdir()
+        self.environment = os.environ | {"TMPDIR": str(self.folder / "tmp")}
+
+    def write_fleet(self, tasks, addresses=("127.0.0.1:1", "127.0.0.1:2")):
+        site = {"version": 2, "source": "gw",
+                "nodes": [{"name": "gw", "tier": "edge", "address": addresses[0], "slowdown": 1000},
+                          {"name": "server", "tier": "cloud", "address": addresses[1]}],
+                "links": [{"from": "gw", "to": "server", "bandwidth": "10Mbit/s", "rtt": "2ms"}]}
+        models = [{"name": name, "file": str(self.models / "digits.onnx"), "config": str(self.models / f"{name}.yaml"),
+                   "input": PHOTO, "profiles": str(self.models / "profile.json")}
+                  for name in sorted({task["model"] for task in tasks})]
+        (self.folder / "site.yaml").write_text(json.dumps(site))
+        (self.folder / "fleet.yaml").write_text(json.dumps(
+            {"version": 1, "cluster": "site.yaml", "models": models, "events": [{"file": "events.jsonl"}], "tasks": tasks}))
+
+    def tideline(self, words, exit_code=0):
+        done = subprocess.run([BINARY, *words.split()], cwd=self.folder, env=self.environment, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
+        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
+        return done.stdout if exit_code == 0 else done.stderr
+
+    def start(self, name, words, ready):
+        """The process, and the first group of `ready` in its output."""
+        log = self.folder / "logs" / name
+        with log.open("w") as output:
+            process = subprocess.Popen(words, cwd=self.folder, env=self.environment, stdin=subprocess.DEVNULL, stdout=output,
+                                       stderr=output)
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        return process, self.wait_for(lambda: re.search(ready, log.read_text()))[1]
+
+    def start_camera(self):
+        _, address = self.start("camera", [SOURCE / "tests/cameras/rtsp_camera.py", "--fps", "10", "--key-frames", "5", "--seconds",
+                                           "300"], r"(rtsp://\S+)\n")
+        (self.folder / "cameras.yaml").write_text(f"door: {address}\n")
+
+    def wait_for(self, condition):
+        deadline = time.monotonic() + TIMEOUT_S
+        while not (value := condition()):
+            if time.monotonic() > deadline:
+                self.fail("\n".join(f"{log.name}: {log.read_text()}" for log in (self.folder / "logs").iterdir()))
+            time.sleep(0.05)
+        return value
+
+    def events(self, name="events.jsonl"):
+        file = self.folder / name
+        return [json.loads(line) for line in file.read_text().split("\n")[:-1]] if file.exists() else []
+
+    def assert_nothing_is_left(self):
+        self.assertEqual(list((self.folder / "tmp").iterdir()), [])
+        self.assertEqual([file.name for file in self.folder.glob("fleet.yaml.*")], [])
+
+    def test_a_video_task_has_the_plan_of_fleet_plan(self):
+        self.start_camera()
+        self.write_fleet([VIDEO_TASK, VIDEO_TASK | {"name": "as-jpeg", "frames": {"camera": "door"}}])
+        planned = json.loads(self.tideline("fleet plan fleet.yaml -o json"))
+        self.assertEqual([task["admitted"] for task in planned["tasks"]], [True, False])
+        self.assertEqual(planned["tasks"][0]["codec"], "video")
+        trial = json.loads(self.tideline("local fleet fleet.yaml --cameras cameras.yaml --duration 1s --page off -o json"))
+        self.assertEqual([task["admitted"] for task in trial["tasks"]], [True, False])
+        for key in ("cut", "codec", "predicted_ms", "bound_ms"):
+            self.assertEqual(trial["tasks"][0][key], planned["tasks"][0][key], key)
+        self.assertEqual(trial["links"][0]["reserved_mbit_s"], planned["links"][0]["reserved_mbit_s"])
+        self.assertEqual(trial["tasks"][0]["notes"], [])
+        self.assertEqual(len(self.events()), trial["tasks"][0]["requests"] - trial["tasks"][0]["dropped"])
+        self.assert_nothing_is_left()
+
+    def test_the_gateway_sends_video_and_publishes_to_its_own_sink(self):
+        self.start_camera()
+        self.write_fleet([VIDEO_TASK | {"events": [{"file": "events.jsonl"}, {"node_sink": "alarm"}]}])
+        (self.folder / "sinks.yaml").write_text("alarm: {file: alarms.jsonl}\n")
+        command = "local fleet fleet.yaml --cameras cameras.yaml --duration 10min --page 127.0.0.1:0"
+        self.assertIn("--sinks sinks.yaml", self.tideline(command, exit_code=3))
+        trial, _ = self.start("trial", [BINARY, *command.split(), "--sinks", "sinks.yaml"], r"page at (\S+)\n")
+        self.wait_for(lambda: len(self.events()) >= 3 and len(self.events("alarms.jsonl")) >= 3)
+        self.assertEqual(self.events()[0]["nodes"], ["gw", "server"])
+        nodes = {word: pid for pid, words in children(trial.pid).items() for word in words if word.startswith("--name=")}
+        self.assertEqual(len(children(trial.pid)), 2, "the command reads no camera itself")
+        self.assertEqual(len(children(nodes["--name=gw"])), 1)
+        self.assertEqual(["--decode" in words for words in children(nodes["--name=server"]).values()], [True])
+        trial.send_signal(signal.SIGINT)
+        trial.wait(TIMEOUT_S)
+        self.assert_nothing_is_left()
+
+    def test_the_calibration_is_neither_published_nor_counted(self):
+        self.write_fleet([PLAIN_TASK, POSTED_TASK])
+        trial = json.loads(self.tideline("local fleet fleet.yaml --links none --duration 1s --simulate --overdrive posted=2 "
+                                         "--page off --report report.html -o json"))
+        plain, posted = trial["tasks"]
+        self.assertEqual((plain["requests"], posted["requests"]), (1, 0))
+        self.assertEqual([event["task"] for event in self.events()], ["plain"])
+        self.assertGreater(plain["simulated"]["alone_ms"], 0)
+        self.assertEqual(plain["notes"], [])
+        self.assertEqual(len(posted["notes"]), 2)
+        self.assertIn(MOTION_NOTE, posted["notes"][0])
+        self.assertIn("--overdrive has no effect", posted["notes"][1])
+        self.assertIn(MOTION_NOTE, (self.folder / "report.html").read_text())
+        self.assert_nothing_is_left()
+
+    def test_a_site_shows_notes_and_is_not_disturbed_by_a_trial(self):
+        addresses = [self.start(name, [BINARY, "node", "--name", name, "--listen", "127.0.0.1:0", "--store", name],
+                                r"is ready.* (127\.0\.0\.1:\d+)\n")[1] for name in ("gw", "server")]
+        self.write_fleet([POSTED_TASK], addresses)
+        _, page = self.start("up", [BINARY, "fleet", "up", "fleet.yaml", "--page", "127.0.0.1:0"], r"(?s)page at (\S+)\n.*control at")
+        files = sorted(self.folder.glob("fleet.yaml.*"))
+        self.assertIn(f"note: posted: {MOTION_NOTE}", self.tideline("local fleet fleet.yaml --links none --duration 0.2s --page off"))
+        self.assertEqual(sorted(self.folder.glob("fleet.yaml.*")), files)
+        task = json.loads(self.tideline("fleet status fleet.yaml -o json"))["tasks"][0]
+        self.assertEqual(task["state"], "running")
+        self.assertIn(MOTION_NOTE, task["notes"][0])
+        self.assertIn(f"note: posted: {MOTION_NOTE}", self.tideline("fleet status fleet.yaml"))
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(page + "state", timeout=TIMEOUT_S) as reply:
+            self.assertEqual(json.load(reply)["tasks"]["posted"]["notes"], task["notes"])
+
+
+if __name__ == "__main__":
+    unittest.main()
