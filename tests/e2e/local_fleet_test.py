@@ -44,8 +44,8 @@ class LocalFleet(unittest.TestCase):
         (cls.models / "digits.yaml").write_text(MODEL)
         (cls.models / "gated.yaml").write_text(MODEL + "gates: [{filter: motion}]\n")
         for words in (["zoo", "lenet5", "-o", "digits.onnx"],
-                      ["profile", "digits.onnx", "--config", "digits.yaml", "--input", PHOTO, "--time", "0.2s", "--codecs", "none",
-                       "--out", "profile.json"]):
+                      ["profile", "digits.onnx", "--config", "digits.yaml", "--input", PHOTO, "--time", "0.2s",
+                       "--codecs", "none", "--out", "profile.json"]):
             subprocess.run([BINARY, *words], cwd=cls.models, check=True, capture_output=True, timeout=TIMEOUT_S)
         # Fixed times, so that the plans do not depend on this machine.
         profile = json.loads((cls.models / "profile.json").read_text())
@@ -89,8 +89,8 @@ class LocalFleet(unittest.TestCase):
         return process, self.wait_for(lambda: re.search(ready, log.read_text()))[1]
 
     def start_camera(self):
-        _, address = self.start("camera", [SOURCE / "tests/cameras/rtsp_camera.py", "--fps", "10", "--key-frames", "5", "--seconds",
-                                           "300"], r"(rtsp://\S+)\n")
+        words = [SOURCE / "tests/cameras/rtsp_camera.py", "--fps", "10", "--key-frames", "5", "--seconds", "300"]
+        _, address = self.start("camera", words, r"(rtsp://\S+)\n")
         (self.folder / "cameras.yaml").write_text(f"door: {address}\n")
 
     def wait_for(self, condition):
@@ -160,9 +160,11 @@ class LocalFleet(unittest.TestCase):
         addresses = [self.start(name, [BINARY, "node", "--name", name, "--listen", "127.0.0.1:0", "--store", name],
                                 r"is ready.* (127\.0\.0\.1:\d+)\n")[1] for name in ("gw", "server")]
         self.write_fleet([POSTED_TASK], addresses)
-        _, page = self.start("up", [BINARY, "fleet", "up", "fleet.yaml", "--page", "127.0.0.1:0"], r"(?s)page at (\S+)\n.*control at")
+        _, page = self.start("up", [BINARY, "fleet", "up", "fleet.yaml", "--page", "127.0.0.1:0"],
+                             r"(?s)page at (\S+)\n.*control at")
         files = sorted(self.folder.glob("fleet.yaml.*"))
-        self.assertIn(f"note: posted: {MOTION_NOTE}", self.tideline("local fleet fleet.yaml --links none --duration 0.2s --page off"))
+        trial = self.tideline("local fleet fleet.yaml --links none --duration 0.2s --page off")
+        self.assertIn(f"note: posted: {MOTION_NOTE}", trial)
         self.assertEqual(sorted(self.folder.glob("fleet.yaml.*")), files)
         task = json.loads(self.tideline("fleet status fleet.yaml -o json"))["tasks"][0]
         self.assertEqual(task["state"], "running")

@@ -235,7 +235,8 @@ function update(element, row, part_s) {
   say(part('.where'), `${oneOrMany(tasks.map(({ task }) => task.model))}: ${whereOf(row)}`);
   const reasons = [...new Set(tasks.flatMap(({ task }) => (task.state !== 'running' && task.why ? [plain(task.why)] : [])))];
   say(part('.why'), some(reasons.slice(0, 1)) + (reasons.length > 1 ? `; and ${many(reasons.length - 1, 'more reason')}` : ''));
-  say(part('.notes'), [...new Set(tasks.flatMap(({ task }) => task.notes ?? []))].map((note) => `Note: ${plain(note)}`).join('; '));
+  const notes = [...new Set(tasks.flatMap(({ task }) => task.notes ?? []))];
+  say(part('.notes'), notes.map((note) => `Note: ${plain(note)}`).join('; '));
   say(part('.rate'), rateOf(row, part_s));
   say(part('.latency small'), latencyOf(row));
   const [requests, missed] = missedOf(tasks);
