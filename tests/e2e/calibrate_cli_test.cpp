@@ -78,7 +78,7 @@ TEST_F(CalibrateCli, WrongCommandLinesAreRefusedBeforeAnythingIsMeasured) {
   // Five minutes of measuring must not end in a folder that is not there.
   const Outcome nowhere = run("calibrate --time 10min --out " + path("no/such/folder/c.json"));
   EXPECT_EQ(nowhere.exit_code, 3);
-  EXPECT_THAT(nowhere.err, HasSubstr("no/such/folder' is no folder"));
+  EXPECT_THAT(nowhere.err, HasSubstr("no/such/folder' is not a folder"));
   const std::string help = run("calibrate --help").out;
   EXPECT_THAT(help, HasSubstr("tideline calibrate --out pi.calibration.json"));
   EXPECT_THAT(help, HasSubstr("Ctrl-C"));
@@ -130,7 +130,7 @@ TEST_F(CalibrateCli, PredictionsFromTheWrongFilesAreRefusedInOneSentence) {
   EXPECT_THAT(refused.err, HasSubstr("measure it again with `tideline calibrate`"));
   const Outcome threads = run(profile + " --predict " + old + " --threads 4");
   EXPECT_EQ(threads.exit_code, 3);
-  EXPECT_THAT(threads.err, HasSubstr("is of 2 threads"));
+  EXPECT_THAT(threads.err, HasSubstr("was calibrated with 2 threads"));
 }
 
 }  // namespace

@@ -71,7 +71,7 @@ TEST_F(CodecCli, SaysWhatACodecDoesNotHold) {
   const Outcome outcome = run("codec int8 " + path("inf.npy") + " -o json");
   EXPECT_EQ(outcome.json()["used"], "raw");
   EXPECT_EQ(outcome.json()["max_abs_error"], 0);
-  EXPECT_THAT(run("codec int8 " + path("inf.npy")).out, HasSubstr("not finite"));
+  EXPECT_THAT(run("codec int8 " + path("inf.npy")).out, HasSubstr("non-finite values"));
   EXPECT_EQ(run("codec int9 " + path("inf.npy")).exit_code, 2);
   EXPECT_EQ(run("codec int8 " + path("nothing.npy")).exit_code, 3);
   EXPECT_EQ(run("codec int8").exit_code, 3);

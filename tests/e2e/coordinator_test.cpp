@@ -473,7 +473,7 @@ TEST_F(CoordinatorTest, StatusOfANodeIsNotThatOfItsWay) {
   nodes_.at("cloud").signal(SIGKILL);
   const Outcome gone = run("status " + path("site.yaml"));
   EXPECT_EQ(gone.exit_code, 5);
-  EXPECT_THAT(gone.out, HasSubstr("not known: gw1 is down"));
+  EXPECT_THAT(gone.out, HasSubstr("unknown: gw1 is down"));
 }
 
 // A cloud that starts anew has forgotten every plan, and so has a gateway that was away too shortly to be missed.

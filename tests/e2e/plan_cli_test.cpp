@@ -217,7 +217,7 @@ links:
   EXPECT_EQ(parse_plan(slurp(plan_file), plan_file)->route.size(), 5u);
   const Outcome text = run(arguments);
   EXPECT_THAT(text.out, HasSubstr("route camera > far > server > far > camera"));
-  EXPECT_THAT(text.out, HasSubstr("* everything on server by far"));
+  EXPECT_THAT(text.out, HasSubstr("* everything on server via far"));
   EXPECT_THAT(text.out, HasSubstr("best cut per pair of nodes"));
   EXPECT_THAT(text.err, HasSubstr("no link leads from 'camera' to 'alone'"));
 }
@@ -229,7 +229,7 @@ TEST_F(PlanCli, TiesAreSaid) {
       "input_bytes": 0, "result_bytes": 0})");
   const Outcome text = run("plan --table " + twins);
   EXPECT_THAT(text.out,
-              HasSubstr("everything on a is as fast as anything; everything on b and the best split would take as long"));
+              HasSubstr("everything on a is as fast as any other plan; everything on b and the best split would take as long"));
   EXPECT_THAT(text.out, HasSubstr("= everything on b"));
   const auto json = run("plan --table " + twins + " -o json --pairs").json();
   EXPECT_EQ(json["candidates"][0]["ties"], false);

@@ -140,7 +140,7 @@ TEST_F(RunCli, AStreamSaysItsRateAndItsBottleneck) {
 }
 
 TEST_F(RunCli, ASourceThatIsTooFastDropsAsToldAndNothingElse) {
-  // A million frames a second for a while: no route takes them.
+  // A million frames per second for a while: no route takes them.
   const Outcome outcome = run(local_run("--rate 1000000 --duration 50ms --drop oldest -o json"));
   ASSERT_EQ(outcome.exit_code, 0) << outcome.err;
   const nlohmann::json json = outcome.json();
@@ -273,7 +273,7 @@ TEST_F(RunCli, AProfileThatIsWrongIsSaidAndAnotherPlanOffered) {
   EXPECT_EQ(run("config validate " + path("corrected.plan.json")).exit_code, 0);
 }
 
-// Each of the two halves of the work takes 20 ms on any node, so one node takes 25 frames a second and two take 50.
+// Each of the two halves of the work takes 20 ms on any node, so one node takes 25 frames per second and two take 50.
 TEST_F(RunCli, AStreamIsPlannedForItsRate) {
   ASSERT_EQ(run("profile " + path("lenet5.onnx") + " --time 200ms --out " + path("p.json")).exit_code, 0);
   nlohmann::json profile = nlohmann::json::parse(slurp(path("p.json")));
@@ -287,7 +287,7 @@ TEST_F(RunCli, AStreamIsPlannedForItsRate) {
     const nlohmann::json json = outcome.json();
     std::size_t computing = 0;
     for (const nlohmann::json& stage : json["stages"]) computing += stage["compute_ms"] > 0 ? 1 : 0;
-    const bool says_so = outcome.err.find("planned for 40 frames a second") != std::string::npos;
+    const bool says_so = outcome.err.find("planned for 40 frames per second") != std::string::npos;
     EXPECT_EQ(says_so, computing > 1) << outcome.err;
     return std::pair(computing, json["in_flight"].get<int>());
   };
