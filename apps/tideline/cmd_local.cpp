@@ -13,6 +13,7 @@
 #include "found_config.h"
 #include "missing_profiles.h"
 #include "model_options.h"
+#include "models/load/multi_view.h"
 #include "planning/choose/read_inputs.h"
 #include "run_answers.h"
 #include "run_page.h"
@@ -92,6 +93,7 @@ Status up(const LocalArguments& arguments, Context& context) {
 Status run(LocalArguments arguments, Context& context) {
   TIDELINE_TRY(const TempFolder scratch, TempFolder::make("tideline-local"));
   TIDELINE_TRY(RunSettings settings, settings_of(arguments.run));
+  TIDELINE_CHECK_OK(check_single_view(arguments.run.inputs.model.model));
   TIDELINE_TRY(const RunAnswers told,
                RunAnswers::open(context, arguments.run.answers, arguments.run.inputs.model.model, settings));
   TIDELINE_TRY(const AnswerFolder answers, AnswerFolder::make(arguments.run, settings));

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <set>
 #include <vector>
 
 #include <fmt/format.h>
@@ -11,28 +10,12 @@
 #include "control/coordinator/fleet_groups.h"
 #include "core/base/limits.h"
 #include "core/platform/files.h"
+#include "models/load/multi_view.h"
 #include "models/load/sample_picture.h"
 #include "planning/profile/profile.h"
 
 namespace tideline::app {
 namespace {
-
-// Models for devices are small, and larger files are not read twice.
-constexpr std::uintmax_t kGroupFileBytesMax = 200'000'000;
-
-bool is_for_devices(const std::string& file) {
-  std::error_code unknown;
-  const std::uintmax_t bytes = std::filesystem::file_size(file, unknown);
-  if (unknown || bytes > kGroupFileBytesMax) return false;
-  // Names stand in the file as they are: most models need not be read for this.
-  const auto text = read_file(file, kGroupFileBytesMax);
-  if (!text || text->find("device1.features") == std::string::npos) return false;
-  const auto model = read_model(file, {});
-  if (!model) return false;
-  std::set<std::string> missing{"present", "device1.picture", "device1.scores", "device1.features"};
-  for (const GraphTensor& tensor : model->graph().tensors) missing.erase(tensor.spec.name);
-  return missing.empty();
-}
 
 // Of a node that cannot be asked this host's, as everywhere in `plan`.
 Result<Profile> profile_at(const std::string& found, const Cluster& cluster, std::size_t node, const LoadedModel& loaded,
@@ -51,7 +34,7 @@ Result<Profile> profile_at(const std::string& found, const Cluster& cluster, std
 
 Result<std::optional<GroupInPlan>> find_group(const Context& context, PlanInputArguments& arguments, const Cluster& cluster,
                                               const std::string& cluster_file) {
-  if (cluster_file == "-" || !is_for_devices(arguments.model.model)) return std::optional<GroupInPlan>();
+  if (cluster_file == "-" || !is_multi_view(arguments.model.model)) return std::optional<GroupInPlan>();
   const SiteProfileOptions options{
       .folder = profiles_folder(cluster_file), .time = Millis{arguments.profile_seconds * 1e3}, .codecs = {}};
   fleet::FleetModel model{.name = std::filesystem::path(arguments.model.model).stem().string(),

@@ -6,6 +6,7 @@
 #include "core/base/limits.h"
 #include "models/load/inputs.h"
 #include "models/load/load.h"
+#include "models/load/multi_view.h"
 #include "models/load/unsplit.h"
 #include "net/transport/transport.h"
 #include "planning/choose/choose.h"
@@ -55,6 +56,7 @@ Result<Deployment> Deployment::open(const DeploymentOptions& options, const Cont
   arguments.profiles = options.profiles;
   arguments.profile_seconds = options.profile_seconds;
   TIDELINE_TRY(Cluster cluster, read_cluster(options.cluster));
+  TIDELINE_CHECK_OK(check_single_view(options.model));
   TIDELINE_TRY(LoadedModel loaded, load_model(arguments.model, control));
   std::vector<std::string> notes;
   const auto choose = [&](const std::string& overridden) {

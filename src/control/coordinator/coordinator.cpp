@@ -172,6 +172,7 @@ Status Coordinator::adopt(const FleetTask& task, std::string spec, const StoredT
 }
 
 Status Coordinator::feed(Task& task) {
+  if (task.task.devices.empty() && setup_.groups.contains(task.task.model)) return lacks_devices(setup_.fleet, task.task);
   const ModelInputs& inputs = inputs_[task.task.model];
   if (task.task.frames.kind != FrameOrigin::Kind::kCamera) {
     TIDELINE_TRY(task.feed, feeds_.feed_of(task.task, inputs));

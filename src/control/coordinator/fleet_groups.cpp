@@ -1,10 +1,12 @@
 #include "control/coordinator/fleet_groups.h"
 
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "core/platform/files.h"
+#include "models/load/multi_view.h"
 
 namespace tideline::fleet {
 namespace {
@@ -35,6 +37,11 @@ Result<FleetGroups> take_groups_apart(Fleet& fleet, const std::string& folder, c
     if (task.devices.empty()) continue;
     FleetModel& model = fleet.models[task.model];
     if (!groups.contains(task.model)) {
+      if (!model.input.empty())
+        return Error{
+            ErrorCode::kInvalidArgument,
+            fmt::format("[fleet] model '{}' has an `input`, but the devices of task '{}' read their own cameras: remove it",
+                        model.name, task.name)};
       auto group = take_group_apart(model, folder, control);
       if (!group) return with_context(group.error(), fmt::format("task '{}'", task.name));
       groups.emplace(task.model, std::move(*group));
@@ -44,12 +51,19 @@ Result<FleetGroups> take_groups_apart(Fleet& fleet, const std::string& folder, c
       return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] task '{}' has {} devices, but model '{}' expects {}",
                                                             task.name, task.devices.size(), model.name, made_for)};
   }
+  std::set<std::size_t> checked;
   for (const FleetTask& task : fleet.tasks)
-    if (task.devices.empty() && groups.contains(task.model))
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[fleet] model '{}' is a multi-view model, but task '{}' lists no devices: add devices: [..]",
-                               fleet.models[task.model].name, task.name)};
+    if (task.devices.empty() && checked.insert(task.model).second &&
+        (groups.contains(task.model) || is_multi_view(fleet.models[task.model].file)))
+      return lacks_devices(fleet, task);
   return groups;
+}
+
+Error lacks_devices(const Fleet& fleet, const FleetTask& task) {
+  return {ErrorCode::kInvalidArgument,
+          fmt::format("[fleet] model '{}' is a multi-view model, but task '{}' lists no devices: add devices: [..], or use "
+                      "`tideline multiview`",
+                      fleet.models[task.model].name, task.name)};
 }
 
 }  // namespace tideline::fleet

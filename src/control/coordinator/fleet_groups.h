@@ -27,7 +27,9 @@ using FleetGroups = std::map<std::size_t, FleetGroup>;  // by model of the fleet
 Result<FleetGroup> take_group_apart(FleetModel& model, const std::string& folder, const Control& control);
 
 // Puts the parts into files of `folder`, and names in `fleet` those that are behind the devices. kInvalidArgument for a task with
-// another number of devices than its model has, and for a model that has tasks with devices and without.
+// another number of devices than its model has, and for a task of a multi-view model without devices.
 Result<FleetGroups> take_groups_apart(Fleet& fleet, const std::string& folder, const Control& control);
+// The refusal of the latter.
+Error lacks_devices(const Fleet& fleet, const FleetTask& task);
 
 }  // namespace tideline::fleet

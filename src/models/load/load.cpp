@@ -19,6 +19,7 @@
 #include "models/load/configured.h"
 #include "models/load/exit_gates.h"
 #include "models/load/inputs.h"
+#include "models/load/multi_view.h"
 #include "models/model/model_config.h"
 
 namespace tideline {
@@ -56,6 +57,7 @@ Result<const TensorSpec*> image_input(const Model& model, const InputSection& se
     const TensorSpec& spec = graph.tensor(id).spec;
     if (spec.name == section.tensor || (section.tensor.empty() && graph.inputs.size() == 1)) return &spec;
   }
+  if (is_multi_view(graph)) return multi_view_refusal();
   return Error{ErrorCode::kInvalidArgument,
                section.tensor.empty()
                    ? "the model has several inputs: name the image's in the input section (tensor: NAME)"

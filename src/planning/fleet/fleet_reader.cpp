@@ -239,6 +239,19 @@ Status read_devices(const YamlNode& yaml, const Cluster& cluster, FleetTask& tas
   return {};
 }
 
+// Refuses the settings that a task with `devices` cannot follow.
+Status check_group(YamlMap& map, const FleetTask& task) {
+  if (task.frames.video_bytes_per_s > 0 || task.frames.key_frame_bytes > 0)
+    return map.required("frames").error(
+        "video is not supported with `devices`: they send scores and features, never frames; write frames: {camera: NAME}");
+  if (const YamlNode drop = map.optional("drop"); drop.present() && task.drop != "oldest")
+    return drop.error("a task with `devices` always uses its cameras' newest frames: write `oldest`, or remove the key");
+  TIDELINE_TRY(const YamlNode own, sinks_node(map));
+  if (own.present() && std::ranges::any_of(task.answers, &answers::AnswerSink::wants_pictures))
+    return own.error("`pictures` and `picture` are not supported with `devices`: a group's images stay on its devices");
+  return {};
+}
+
 Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   FleetTask task;
   TIDELINE_TRY(task.name, read_name(map.required("name")));
@@ -302,6 +315,7 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   task.node_sinks = fleet.node_sinks;
   TIDELINE_TRY(const YamlNode answers, sinks_node(map));
   if (answers.present()) TIDELINE_CHECK_OK(read_answers(answers, task));
+  if (!task.devices.empty()) TIDELINE_CHECK_OK(check_group(map, task));
   return task;
 }
 
