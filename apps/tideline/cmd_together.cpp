@@ -5,153 +5,20 @@
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
-#include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
-#include "core/platform/wall_time.h"
 #include "core/report/svg.h"
 #include "core/report/table.h"
-#include "planning/choose/read_inputs.h"
-#include "planning/plan/plan.h"
 #include "run_answers.h"
 #include "runtime/multiview/absent_devices.h"
-#include "runtime/multiview/device_group.h"
-#include "runtime/multiview/group_answers.h"
-#include "runtime/multiview/group_reference.h"
-#include "runtime/multiview/moments.h"
-#include "together_run.h"
+#include "together_cluster.h"
 
 namespace tideline::app {
 namespace {
 
 using nlohmann::json;
 
-struct TogetherArguments {
-  std::string model;
-  std::string config;
-  std::string cluster;
-  std::string input;
-  std::vector<std::string> cameras;
-  std::vector<std::string> devices;
-  std::vector<std::string> answers;
-  double rate = 1;
-  std::string recent = "1s";
-  std::string plan;
-  std::string patience = "1s";
-  std::string timeout = "30s";
-  std::uint32_t requests = 0;
-  bool verify = false;
-  std::string data;
-  std::string svg;
-};
-
 void print_json(const json& printed) { fmt::print("{}\n", printed.dump(2, ' ', false, json::error_handler_t::replace)); }
-
-// Places that are told of answers, and how these become events.
-struct Told {
-  std::optional<GroupAnswers> answers;  // nothing: nobody is told
-  RunSettings settings;
-  EventSource events;
-
-  void tell(const DeviceGroup::Answer& answer, std::size_t number, std::int64_t taken_ms, const CancelToken& cancel) {
-    if (!answers) return;
-    Result<RunAnswer> told = answers->told(answer, cancel);
-    if (!told) return;
-    InferResponse response(std::move(*told));
-    for (const DeviceGroup::Missing& missing : answer.missing) response.missing.push_back({missing.node, missing.why});
-    settings.publisher->publish(events, {.inputs = nullptr, .frame = {.number = number, .taken_ms = taken_ms}}, response,
-                                answer.latency);
-  }
-};
-
-Status ask_files(const TogetherArguments& arguments, const GroupModel& model, DeviceGroup& group,
-                 const std::vector<MomentFiles>& moments, Told& told, GroupRun& run, const Control& control) {
-  TIDELINE_TRY(const Millis timeout, parse_duration(arguments.timeout));
-  std::optional<GroupReference> reference;
-  if (arguments.verify) {
-    TIDELINE_TRY(reference, GroupReference::load(model));
-  }
-  const std::size_t count = arguments.requests > 0 ? arguments.requests : moments.size();
-  for (std::size_t i = 0; i < count; ++i) {
-    control.report({"Asking", i, count, ""});
-    const MomentFiles& files = moments[i % moments.size()];
-    TIDELINE_TRY(Moment pictures, read_moment(model, files));
-    const std::int64_t taken_ms = wall_ms();
-    TIDELINE_TRY(DeviceGroup::Answer answer,
-                 group.ask(std::move(pictures), deadline_in(std::chrono::duration_cast<Nanos>(timeout)), control.cancel));
-    if (reference) {
-      TIDELINE_TRY(const Moment again, read_moment(model, files));
-      TIDELINE_TRY(const GroupReference::Verdict verdict, reference->judge(again, answer, control.cancel));
-      run.add(verdict);
-    }
-    told.tell(answer, i, taken_ms, control.cancel);
-    run.add(files.name, std::move(answer));
-  }
-  return {};
-}
-
-// What people see of a run that goes on: who is missing now, and why, whenever that changes.
-class MissingNews {
- public:
-  explicit MissingNews(const Context& context) : is_shown_(!context.quiet) {}
-  void say(const std::vector<DeviceGroup::Missing>& missing) {
-    std::string names;
-    std::string lines;
-    for (const DeviceGroup::Missing& one : missing) {
-      names += one.node + " ";
-      lines += fmt::format("{}without {}: {}", lines.empty() ? "" : "\n  ", one.node, printable(one.why, 200));
-    }
-    say(names, lines.empty() ? "all devices online" : lines);
-  }
-  void say(const std::string& key, const std::string& line) {
-    if (is_shown_ && key != last_) fmt::print(stderr, "{}  {}\n", time_text(wall_ms()), line);
-    last_ = key;
-  }
-
- private:
-  const bool is_shown_;
-  std::string last_ = "?";
-};
-
-// Goes on until it was asked for so many answers, until all videos are over, or Ctrl-C.
-Status ask_cameras(const Context& context, const TogetherArguments& arguments, const GroupModel& model, DeviceGroup& group,
-                   Told& told, GroupRun& run) {
-  const CancelToken& cancel = context.interrupted;
-  TIDELINE_TRY(const Millis timeout, parse_duration(arguments.timeout));
-  std::optional<GroupReference> reference;
-  if (arguments.verify) {
-    TIDELINE_TRY(reference, GroupReference::load(model));
-  }
-  MissingNews news(context);
-  const auto interval = std::chrono::duration_cast<SteadyTime::duration>(std::chrono::duration<double>(1 / arguments.rate));
-  SteadyTime due = std::chrono::steady_clock::now();
-  while (!cancel.wait_for(due - std::chrono::steady_clock::now())) {
-    due = std::max(due + interval, std::chrono::steady_clock::now());
-    const SteadyTime deadline = deadline_in(std::chrono::duration_cast<Nanos>(timeout));
-    const std::int64_t taken_ms = wall_ms();
-    Result<DeviceGroup::Answer> answer = group.ask_cameras(deadline, cancel);
-    if (cancel.cancelled()) break;
-    if (!answer && answer.error().code != ErrorCode::kDisconnected) {
-      if (run.count() == 0) return answer.error();
-      news.say("over", answer.error().message);
-      break;
-    }
-    if (!answer) {
-      news.say("nobody", answer.error().message);
-      continue;
-    }
-    news.say(answer->missing);
-    if (reference) {
-      TIDELINE_TRY(const Moment pictures, group.last_pictures(*answer, deadline, cancel));
-      TIDELINE_TRY(const GroupReference::Verdict verdict, reference->judge(pictures, *answer, cancel));
-      run.add(verdict);
-    }
-    told.tell(*answer, run.count(), taken_ms, cancel);
-    run.add(time_text(taken_ms), std::move(*answer));
-    if (run.count() == arguments.requests) break;
-  }
-  return {};
-}
 
 // Without a cluster: accuracy with dead devices.
 Status print_absent(const Context& context, const TogetherArguments& arguments, const GroupModel& model) {
@@ -215,62 +82,29 @@ Status print_absent(const Context& context, const TogetherArguments& arguments, 
   return {};
 }
 
-Status run_on_cluster(Context& context, const TogetherArguments& arguments) {
-  TIDELINE_TRY(const Cluster cluster, read_cluster(arguments.cluster));
-  TIDELINE_TRY(const Millis patience, parse_duration(arguments.patience));
-  GroupChoice choice{.devices = arguments.devices, .patience = std::chrono::duration_cast<Nanos>(patience)};
-  if (choice.devices.empty()) choice.devices = devices_of(cluster);
-  const bool is_live = !arguments.cameras.empty();
-  std::vector<std::string> folders;
-  if (is_live) {
-    TIDELINE_TRY(const Millis recent, parse_duration(arguments.recent));
-    choice.age_max = std::chrono::duration_cast<Nanos>(recent);
-    choice.cameras = arguments.cameras;
-    if (choice.cameras.size() == 1) choice.cameras.assign(choice.devices.size(), arguments.cameras.front());
-    choice.shows_pictures = arguments.verify;
-  } else {
-    TIDELINE_TRY(folders, device_folders(arguments.input, choice.devices));
-  }
-  Told told{.answers = {}, .settings = {}, .events = {}};
-  TIDELINE_TRY(const RunAnswers places, RunAnswers::open(context, arguments.answers, arguments.model, told.settings));
-  TIDELINE_TRY(
-      const GroupModel model,
-      GroupModel::load({.model = arguments.model, .config = arguments.config, .pictures = folders}, StepBar(context).control()));
-  if (!arguments.answers.empty()) {
-    TIDELINE_TRY(told.answers, GroupAnswers::load(model, arguments.config, StepBar(context).control()));
-    told.events = {.task = told.settings.task,
-                   .source = cluster.nodes[static_cast<std::size_t>(cluster.source)].name,
-                   .signature = signature_of(told.answers->loaded()),
-                   .sinks = told.settings.publisher->sinks()};
-  }
-  if (!arguments.plan.empty()) {
-    TIDELINE_TRY(const std::string text, read_file(arguments.plan, limits::kConfigFileBytesMax));
-    TIDELINE_TRY(Plan plan, parse_plan(text, arguments.plan));
-    choice.behind = GroupChoice::Behind{.model = &model.behind, .plan = std::move(plan), .shares = {}};
-  }
-  std::vector<MomentFiles> moments;
-  if (!is_live) {
-    TIDELINE_TRY(moments, find_moments(model, folders));
-    // What does not fit the model is said before anything is sent.
-    TIDELINE_CHECK_OK(read_moment(model, moments.front()));
-  }
-  const auto transport = make_tcp_transport({});
-  TIDELINE_TRY(const auto group, DeviceGroup::open(model, cluster, *transport, choice, StepBar(context).control()));
-  GroupRun run(model, group->devices(), arguments.verify);
-  TIDELINE_CHECK_OK(is_live ? ask_cameras(context, arguments, model, *group, told, run)
-                            : ask_files(arguments, model, *group, moments, told, run, StepBar(context).control()));
-  run.print(context);
-  places.finish(context);
-  return {};
+// Each mode has options that the others would not read.
+Status check_mode_options(CLI::App& command, const TogetherArguments& arguments) {
+  const auto refuse = [&](std::initializer_list<const char*> options, std::string_view why) -> Status {
+    for (const char* option : options)
+      if (command.get_option(option)->count() > 0) return Error{ErrorCode::kInvalidArgument, fmt::format("{} {}", option, why)};
+    return {};
+  };
+  if (arguments.cluster.empty())
+    return refuse({"--input", "--cameras", "--rate", "--recent", "--events", "--devices", "--plan", "--device-timeout",
+                   "--timeout", "--requests", "--verify"},
+                  "needs --cluster FILE");
+  TIDELINE_CHECK_OK(refuse({"--data", "--svg"}, "belongs to the evaluation in this process: omit it, or omit --cluster"));
+  return arguments.cameras.empty() ? refuse({"--recent"}, "is the maximum age of a camera frame, and needs --cameras") : Status();
 }
 
-Status run(Context& context, const TogetherArguments& arguments) {
+Status run(Context& context, CLI::App& command, const TogetherArguments& arguments) {
+  TIDELINE_CHECK_OK(check_mode_options(command, arguments));
   if (!arguments.cluster.empty()) {
     if (arguments.input.empty() == arguments.cameras.empty())
       return Error{ErrorCode::kInvalidArgument,
                    "--cluster needs images: give --input FOLDER with one subfolder per device, or name the devices' cameras with "
                    "--cameras"};
-    return run_on_cluster(context, arguments);
+    return run_group(context, arguments);
   }
   if (arguments.data.empty())
     return Error{
@@ -305,9 +139,8 @@ void add_together_command(CLI::App& app, Context& context) {
           "Read the devices' own cameras continuously: a camera name from `tideline node --cameras`, or one name per device")
       ->delimiter(',')
       ->type_name("NAME,..");
-  command.add_option("--rate", arguments->rate, "Requests per second, with --cameras")
-      ->check(CLI::Range(1e-3, 1e3))
-      ->capture_default_str();
+  command.add_option("--rate", arguments->rate, "Requests per second (default: 1 with --cameras, unlimited with --input)")
+      ->check(CLI::Range(1e-3, 1e3));
   command.add_option("--recent", arguments->recent, "Maximum age of a camera frame")->type_name("TIME")->capture_default_str();
   add_answers_option(command, arguments->answers);
   command
@@ -338,7 +171,7 @@ void add_together_command(CLI::App& app, Context& context) {
       "  tideline multiview ddnn.onnx --config ddnn.yaml --cluster site.yaml --input views/\n"
       "  tideline multiview ddnn.onnx --config ddnn.yaml --cluster site.yaml --cameras door --rate 2 --events seen.jsonl\n"
       "  tideline multiview ddnn.onnx --config ddnn.yaml --data npy:views/test --svg dead.svg");
-  on_run(command, context, [&context, arguments] { return run(context, *arguments); });
+  on_run(command, context, [&context, &command, arguments] { return run(context, command, *arguments); });
 }
 
 }  // namespace tideline::app

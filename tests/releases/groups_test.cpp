@@ -29,9 +29,9 @@ class GroupsOfReleases : public GroupTest {
 
 TEST_F(GroupsOfReleases, OldCamerasSendTheirFeaturesAtOnce) {
   // No exit is sure, so that all features are needed.
-  const std::vector<DeviceGroup::Answer> answers = ask(load(0));
+  const std::vector<GroupResult> answers = ask(load(0));
   ASSERT_EQ(answers.size(), kQuestions);
-  for (const DeviceGroup::Answer& answer : answers) {
+  for (const GroupResult& answer : answers) {
     EXPECT_EQ(answer.behind_failure, "");
     EXPECT_EQ(answer.exit, 2U);
   }
@@ -43,7 +43,7 @@ class GatewayOfAnEarlierRelease : public GroupsOfReleases {
 };
 
 TEST_F(GatewayOfAnEarlierRelease, PassesQuestionsOnAndJoinsNothing) {
-  for (const DeviceGroup::Answer& answer : ask(load(0))) EXPECT_EQ(answer.exit, 2U);
+  for (const GroupResult& answer : ask(load(0))) EXPECT_EQ(answer.exit, 2U);
 }
 
 class GatewayOf9ef209c : public GroupsOfReleases {
@@ -52,9 +52,9 @@ class GatewayOf9ef209c : public GroupsOfReleases {
 };
 
 TEST_F(GatewayOf9ef209c, JoinsTheDevicesWithFramesThatItKnows) {
-  const std::vector<DeviceGroup::Answer> answers = ask(load(0));
+  const std::vector<GroupResult> answers = ask(load(0));
   ASSERT_EQ(answers.size(), kQuestions);
-  for (const DeviceGroup::Answer& answer : answers) EXPECT_EQ(answer.exit, 2U);
+  for (const GroupResult& answer : answers) EXPECT_EQ(answer.exit, 2U);
   EXPECT_EQ(released_.at(2).record(), std::vector<std::string>());
 }
 

@@ -9,8 +9,9 @@
 #include "core/base/backoff.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
-#include "core/platform/wall_time.h"
 #include "runtime/multiview/group_program.h"
+#include "runtime/multiview/moments.h"
+#include "runtime/pipeline/pipeline.h"
 
 namespace tideline::fleet {
 namespace {
@@ -29,6 +30,11 @@ GroupCameras::GroupCameras(Setup setup, std::shared_ptr<GroupNews> news, const S
 
 Result<std::shared_ptr<GroupCameras>> GroupCameras::make(Setup setup) {
   TIDELINE_TRY(GroupAnswers answers, GroupAnswers::load(*setup.group.model, setup.group.config, {}));
+  // Only the fleet's default sinks get here with this setting, and other tasks may use it.
+  for (const answers::AnswerSink& sink : setup.task.answers)
+    if (sink.wants_pictures())
+      log(LogLevel::kWarning, fmt::format("task '{}': the sink {} gets no images, because a group's images stay on its devices",
+                                          setup.task.name, answers::shown(sink)));
   auto news = std::make_shared<GroupNews>(GroupNews::Setup{.task = setup.task,
                                                            .model = *setup.group.model,
                                                            .behind = setup.behind,
@@ -140,40 +146,31 @@ void GroupCameras::end() {
 }
 
 void GroupCameras::work(const GroupChoice& choice, const Cluster& cluster, const CancelToken& stop) {
-  std::unique_ptr<DeviceGroup> group;
-  const auto interval = std::chrono::duration_cast<SteadyTime::duration>(std::chrono::duration<double>(1 / setup_.task.rate_hz));
-  SteadyTime due = std::chrono::steady_clock::now();
   Backoff backoff(kReachDelay, kReachDelayMax);
-  while (!stop.cancelled()) {
-    try {
-      if (!group) {
-        auto opened = DeviceGroup::open(*setup_.group.model, cluster, setup_.transport, choice, {.cancel = stop});
-        if (!opened) {
-          if (!stop.cancelled()) news_->is_away(opened.error());
-          (void)stop.wait_for(backoff.next());
-          continue;
-        }
-        group = std::move(*opened);
-      }
-      if (stop.wait_for(due - std::chrono::steady_clock::now())) return;
-      due = std::max(due + interval, std::chrono::steady_clock::now());
-      ask(*group, stop);
-      backoff.reset();
-    } catch (const std::exception&) {
-      report_exception("querying a group of devices");
-      (void)stop.wait_for(backoff.next());
-    }
-  }
+  do {
+    guarded("querying a group of devices", [&] {
+      if (const Status ended = query_devices(choice, cluster, stop); !ended && !stop.cancelled()) news_->is_away(ended.error());
+    });
+  } while (!stop.wait_for(backoff.next()));
 }
 
-void GroupCameras::ask(DeviceGroup& group, const CancelToken& stop) {
-  const std::int64_t taken_ms = wall_ms();
-  const Result<DeviceGroup::Answer> answer = group.ask_cameras(deadline_in(patience_for(setup_.task)), stop);
-  if (stop.cancelled()) return;
-  if (!answer) return news_->is_away(answer.error());
-  // A failure is counted by the task.
-  (void)news_->answered(*answer, questions_++, taken_ms);
-  if (is_passing_) news_->has_lost();
+Status GroupCameras::query_devices(const GroupChoice& choice, const Cluster& cluster, const CancelToken& stop) {
+  PipelineOptions options{
+      .source = nullptr, .executor = nullptr, .timeout = patience_for(setup_.task), .cancel = stop, .is_sequential = true};
+  TIDELINE_TRY(options.executor, GroupExecutor::open(*setup_.group.model, cluster, setup_.transport, choice, {.cancel = stop}));
+  options.source = camera_moments(choice, setup_.task.rate_hz);
+  const auto publish = [&](Completion& done) -> Status {
+    if (!done.response) {
+      news_->is_away(done.response.error());
+      return {};
+    }
+    // A failure is counted by the task.
+    (void)news_->answered({.number = questions_++}, *done.response, done.latency());
+    if (is_passing_) news_->has_lost();
+    return {};
+  };
+  const PipelineEnd end = run_pipeline(std::move(options), publish, OnFailure::kContinue);
+  return end.error ? Status(*end.error) : Status();
 }
 
 }  // namespace tideline::fleet

@@ -1,4 +1,4 @@
-// GroupCameras: a task whose devices answer together (runtime/multiview/device_group.h), as long as it has a place. The nodes
+// GroupCameras: a task whose devices answer together (runtime/multiview/group_executor.h), as long as it has a place. The nodes
 // behind them are the plan's. The node at the task's source asks them at its rate and keeps the answers, also while this program
 // is gone; where it cannot, a thread here asks. Thread-safe.
 #pragma once
@@ -14,6 +14,7 @@
 #include "control/coordinator/site_streams.h"
 #include "control/coordinator/task_cameras.h"
 #include "planning/fleet/fleet.h"
+#include "runtime/multiview/group_executor.h"
 
 namespace tideline::fleet {
 
@@ -52,7 +53,8 @@ class GroupCameras final : public TaskCameras {
   // This program asks no more. With deploying_.
   void stop_asking();
   void work(const GroupChoice& choice, const Cluster& cluster, const CancelToken& stop);
-  void ask(DeviceGroup& group, const CancelToken& stop);
+  // Until `stop`, unless no device can be reached.
+  Status query_devices(const GroupChoice& choice, const Cluster& cluster, const CancelToken& stop);
 
   const Setup setup_;
   const std::size_t node_;  // at the source

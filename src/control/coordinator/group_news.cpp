@@ -15,12 +15,12 @@
 namespace tideline::fleet {
 namespace {
 
-std::string who_is_missing(const DeviceGroup::Answer& answer) {
+std::string who_is_missing(const GroupResult& answer) {
   std::string text;
-  for (const DeviceGroup::Missing& one : answer.missing)
+  for (const GroupResult::Missing& one : answer.missing)
     text += fmt::format("{}without {}: {}", text.empty() ? "" : "; ", one.node, one.why);
   if (!answer.behind_failure.empty())
-    text += fmt::format("{}only the first exit is used: {}", text.empty() ? "" : "; ", answer.behind_failure);
+    text += fmt::format("{}an earlier exit is used: {}", text.empty() ? "" : "; ", answer.behind_failure);
   return text;
 }
 
@@ -59,24 +59,21 @@ GroupNews::GroupNews(Setup setup, GroupAnswers answers)
           event_source_of(setup_.task, setup_.cluster.nodes[setup_.task.sources[0].node].name, signature_of(answers_.loaded()))),
       left_by_(setup_.model.exits.size()) {}
 
-Status GroupNews::answered(const DeviceGroup::Answer& answer, std::uint64_t number, std::int64_t taken_ms,
-                           const std::string& id) {
+Status GroupNews::answered(const FrameInfo& frame, InferResponse& response, Millis latency, const std::string& id) {
+  const GroupResult& answer = group_result(response);
   note(false, who_is_missing(answer));
   {
     const std::lock_guard lock(mutex_);
     ++left_by_[answer.exit];
   }
   const std::lock_guard answering(answers_mutex_);
-  Result<RunAnswer> told = answers_.told(answer, {});
-  if (!told) {
-    setup_.sink.failed(told.error());
-    return told.error();
+  if (Status applied = answers_.apply(response, {}); !applied) {
+    setup_.sink.failed(applied.error());
+    return applied;
   }
-  InferResponse response(std::move(*told));
-  for (const DeviceGroup::Missing& one : answer.missing) response.missing.push_back({one.node, one.why});
-  const InferRequest request{.inputs = nullptr, .frame = {.number = number, .taken_ms = taken_ms}};
-  if (setup_.inputs.publisher) setup_.inputs.publisher->publish(events_, request, response, answer.latency, id);
-  setup_.sink.answered(answer.latency, response, true);
+  if (setup_.inputs.publisher)
+    setup_.inputs.publisher->publish(events_, {.inputs = nullptr, .frame = frame}, response, latency, id);
+  setup_.sink.answered(latency, response, true);
   return {};
 }
 
@@ -103,11 +100,13 @@ Status GroupNews::take(std::uint64_t run, const wire::StreamAnswer& answer, std:
     is_away(wire::to_error(answer.why));
     return {};
   }
-  const Result<DeviceGroup::Answer> read = [&]() -> Result<DeviceGroup::Answer> {
+  Result<InferResponse> read = [&]() -> Result<InferResponse> {
     TIDELINE_TRY(const RunAnswer came, read_stored_result(answer, payload, format_));
-    return read_group_answer(setup_.model, setup_.behind, devices_, came);
+    TIDELINE_TRY(GroupResult result, read_group_answer(setup_.model, setup_.behind, devices_, came));
+    return group_response(setup_.model, std::move(result), came.latency);
   }();
-  if (read) return answered(*read, answer.number, answer.taken_ms, event_id_of(run, answer));
+  if (read)
+    return answered({.number = answer.number, .taken_ms = answer.taken_ms}, *read, read->latency, event_id_of(run, answer));
   setup_.sink.failed(read.error());
   return read.error();
 }

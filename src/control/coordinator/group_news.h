@@ -11,7 +11,6 @@
 #include "control/tasks/task_source.h"
 #include "planning/fleet/fleet.h"
 #include "runtime/gating/gate_counts.h"
-#include "runtime/multiview/device_group.h"
 #include "runtime/multiview/group_answers.h"
 #include "runtime/pipeline/frame_feed.h"
 
@@ -30,8 +29,8 @@ class GroupNews final : public SiteStreams::Listener {
   // What `setup` refers to must outlive it.
   GroupNews(Setup setup, GroupAnswers answers);
 
-  // `number`: of the question. `id`: of the event, when it has one already.
-  Status answered(const DeviceGroup::Answer& answer, std::uint64_t number, std::int64_t taken_ms, const std::string& id = "");
+  // `response`: a group_response(). `id`: of the event, when it has one already.
+  Status answered(const FrameInfo& frame, InferResponse& response, Millis latency, const std::string& id = "");
   // Nobody answers.
   void is_away(const Error& why);
 

@@ -2,15 +2,15 @@
 // reached, by this process (GroupFromHere). Internal; used by one thread at a time.
 #pragma once
 
-#include "runtime/multiview/device_group.h"
+#include "runtime/multiview/group_executor.h"
 
 namespace tideline {
 
 class AskedGroup {
  public:
   virtual ~AskedGroup() = default;
-  // As DeviceGroup::ask(). REQUIRES: a list of pictures for each device.
-  virtual Result<DeviceGroup::Answer> ask(Moment pictures, SteadyTime deadline, const CancelToken& cancel) = 0;
+  // Errors as of GroupExecutor. REQUIRES: a tensor for each device.
+  virtual Result<GroupResult> ask(const Moment& pictures, SteadyTime deadline, const CancelToken& cancel) = 0;
 };
 
 inline constexpr const char* kNoPicture = "no picture of this moment";

@@ -30,22 +30,12 @@ Result<GroupAnswers> GroupAnswers::load(const GroupModel& model, const std::stri
   TIDELINE_TRY(LoadedModel loaded, load_configured(std::move(told), {.model = file}, control));
   auto kept = std::make_unique<LoadedModel>(std::move(loaded));
   TIDELINE_TRY(Unsplit unsplit, Unsplit::load(*kept));
-  GroupAnswers answers(std::move(kept), std::move(unsplit));
-  for (std::size_t i = 0; i + 1 < model.exits.size(); ++i) answers.early_exits_.push_back(model.exits[i].output);
-  return answers;
+  return GroupAnswers(std::move(kept), std::move(unsplit));
 }
 
-Result<RunAnswer> GroupAnswers::told(const DeviceGroup::Answer& answer, const CancelToken& cancel) {
-  const std::vector<float> row(answer.probabilities.begin(), answer.probabilities.end());
-  std::vector<Tensor> inputs;
-  Buffer numbers = Buffer::copy_of(std::as_bytes(std::span(row)));
-  inputs.push_back({loaded_->chain.cuts.front().tensors.front(), std::move(numbers)});
-  RunAnswer told;
-  TIDELINE_TRY(told.outputs, steps_.run(inputs, cancel));
-  told.stages = answer.stages;
-  told.latency = answer.latency;
-  if (answer.exit < early_exits_.size()) told.origin.exit = early_exits_[answer.exit];
-  return told;
+Status GroupAnswers::apply(InferResponse& response, const CancelToken& cancel) {
+  TIDELINE_TRY(response.outputs, steps_.run(response.outputs, cancel));
+  return {};
 }
 
 }  // namespace tideline

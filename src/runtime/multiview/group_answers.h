@@ -1,18 +1,16 @@
-// GroupAnswers: what a group says, as answers of any other model are told: classes with their names, by the output section of
-// model.yaml. Not thread-safe.
+// GroupAnswers: applies the output section of model.yaml to a group's probabilities, so that its events are those of any other
+// classifier. Not thread-safe.
 //
 //   TIDELINE_TRY(GroupAnswers answers, GroupAnswers::load(model, "ddnn.yaml", control));
-//   TIDELINE_TRY(const RunAnswer told, answers.told(answer, control.cancel));
+//   TIDELINE_CHECK_OK(answers.apply(response, control.cancel));
 #pragma once
 
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "models/load/load.h"
 #include "models/load/unsplit.h"
-#include "net/client/report.h"
-#include "runtime/multiview/device_group.h"
+#include "runtime/multiview/group_result.h"
 
 namespace tideline {
 
@@ -23,13 +21,13 @@ class GroupAnswers {
 
   // The model that the answers are of: it reads probabilities.
   const LoadedModel& loaded() const { return *loaded_; }
-  Result<RunAnswer> told(const DeviceGroup::Answer& answer, const CancelToken& cancel);
+  // Replaces the outputs of a group_response() by those of loaded().
+  Status apply(InferResponse& response, const CancelToken& cancel);
 
  private:
   GroupAnswers(std::unique_ptr<LoadedModel> loaded, Unsplit steps) : loaded_(std::move(loaded)), steps_(std::move(steps)) {}
   std::unique_ptr<LoadedModel> loaded_;
   Unsplit steps_;
-  std::vector<std::string> early_exits_;  // the outputs of GroupModel::exits but the last
 };
 
 }  // namespace tideline

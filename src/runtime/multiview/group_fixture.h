@@ -14,7 +14,7 @@
 #include "core/platform/temp_folder.h"
 #include "models/zoo/zoo.h"
 #include "node/daemon/node.h"
-#include "runtime/multiview/device_group.h"
+#include "runtime/multiview/group_executor.h"
 #include "runtime/multiview/group_reference.h"
 
 namespace tideline {
@@ -45,9 +45,9 @@ class GroupTest : public ::testing::Test {
     if (port > 1) cluster_.links.push_back({.from = NodeId{0}, .to = NodeId{port - 1U}, .bytes_per_s = 1e9});
   }
   // With the first exit as sure as that.
-  GroupModel load(double entropy) {
+  GroupModel load(double entropy, const std::string& more_gates = "") {
     const std::string config = folder_.path() + "/model.yaml";
-    EXPECT_TRUE(write_file_atomic(config, fmt::format("gates: [{{exit: local, entropy: {:.17g}}}]\n", entropy)));
+    EXPECT_TRUE(write_file_atomic(config, fmt::format("gates: [{{exit: local, entropy: {:.17g}}}{}]\n", entropy, more_gates)));
     auto model = GroupModel::load({.model = folder_.path() + "/ddnn.onnx", .config = config, .pictures = {}}, {});
     EXPECT_TRUE(model) << model.error().message;
     return std::move(*model);
@@ -58,20 +58,25 @@ class GroupTest : public ::testing::Test {
       std::vector<float> points(std::size_t{16} * 16);
       for (std::size_t i = 0; i < points.size(); ++i)
         points[i] = static_cast<float>((i * (number + 3) + device * 17) % 31) * static_cast<float>(number) / 40 - 1;
-      pictures.emplace_back();
-      pictures.back().push_back({{"", DType::kFloat32, {1, 1, 16, 16}}, Buffer::copy_of(std::as_bytes(std::span(points)))});
+      pictures.push_back({{"", DType::kFloat32, {1, 1, 16, 16}}, Buffer::copy_of(std::as_bytes(std::span(points)))});
     }
     return pictures;
   }
-  std::vector<DeviceGroup::Answer> ask(const GroupModel& model) {
-    const auto group = DeviceGroup::open(model, cluster_, *transport_,
-                                         {.devices = devices_of(cluster_), .patience = std::chrono::seconds(60)}, {});
+  static Result<GroupResult> result_of(GroupExecutor& group, Moment images) {
+    TIDELINE_TRY(const InferResponse response,
+                 group.run({.inputs = share_inputs(std::move(images)), .timeout = std::chrono::seconds(60)}));
+    EXPECT_EQ(response.missing.size(), group_result(response).missing.size());
+    return group_result(response);
+  }
+  std::vector<GroupResult> ask(const GroupModel& model) {
+    const auto group = GroupExecutor::open(model, cluster_, *transport_,
+                                           {.devices = devices_of(cluster_), .patience = std::chrono::seconds(60)}, {});
     EXPECT_TRUE(group) << group.error().message;
     auto reference = GroupReference::load(model);
     EXPECT_TRUE(reference);
-    std::vector<DeviceGroup::Answer> answers;
+    std::vector<GroupResult> answers;
     for (std::size_t i = 0; group && i < kQuestions; ++i) {
-      auto answer = (*group)->ask(moment(i), deadline_in(std::chrono::seconds(60)), {});
+      auto answer = result_of(**group, moment(i));
       EXPECT_TRUE(answer) << answer.error().message;
       if (!answer) break;
       EXPECT_TRUE(answer->missing.empty());

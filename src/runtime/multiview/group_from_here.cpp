@@ -25,14 +25,14 @@ Tensor presence_of(const TensorSpec& spec, const std::vector<float>& present) {
   return {.spec = spec, .data = Buffer::copy_of(std::as_bytes(std::span(present)))};
 }
 
-Error nobody(const std::vector<DeviceGroup::Missing>& missing) {
+Error nobody(const std::vector<GroupResult::Missing>& missing) {
   std::vector<wire::Absent> absent;
-  for (const DeviceGroup::Missing& one : missing) absent.push_back({.node = one.node, .code = one.code, .message = one.why});
+  for (const GroupResult::Missing& one : missing) absent.push_back({.node = one.node, .code = one.code, .message = one.why});
   const Error error = nobody_answers(absent);
   return {error.code, "[together] " + error.message};
 }
 
-void add_stages(const std::vector<StageReport>& stages, DeviceGroup::Answer& answer) {
+void add_stages(const std::vector<StageReport>& stages, GroupResult& answer) {
   std::copy_if(stages.begin(), stages.end(), std::back_inserter(answer.stages),
                [](const StageReport& stage) { return stage.compute.count() > 0; });
 }
@@ -78,20 +78,21 @@ Result<std::unique_ptr<GroupFromHere>> GroupFromHere::open(const GroupModel& mod
   return group;
 }
 
-DeviceGroup::Missing GroupFromHere::missing(std::size_t device, const Error& error) const {
+GroupResult::Missing GroupFromHere::missing(std::size_t device, const Error& error) const {
   wire::Absent absent = absent_node(names_[device], error);
   return {std::move(absent.node), explain_zero_features(std::move(absent.message)), absent.code};
 }
 
-Result<DeviceGroup::Answer> GroupFromHere::ask(Moment pictures, SteadyTime deadline, const CancelToken& cancel) {
-  const SteadyTime began = std::chrono::steady_clock::now();
+Result<GroupResult> GroupFromHere::ask(const Moment& pictures, SteadyTime deadline, const CancelToken& cancel) {
   const SteadyTime soon = std::min(deadline, deadline_in(patience_));
   std::vector<Fork<RunAnswer>::Call> calls(devices_.size());
   std::vector<bool> is_asked(devices_.size());
   for (std::size_t i = 0; i < devices_.size(); ++i) {
-    is_asked[i] = !pictures[i].empty();
+    is_asked[i] = has_image(pictures[i]);
     if (!is_asked[i]) continue;
-    const auto picture = std::make_shared<const std::vector<Tensor>>(std::move(pictures[i]));
+    // A late device's call outlives the request.
+    const auto picture = std::make_shared<std::vector<Tensor>>();
+    picture->push_back({pictures[i].spec, Buffer::copy_of(pictures[i].data.span())});
     calls[i] = [device = devices_[i].get(), soon, picture](const CancelToken& given_up) {
       return device->ask(*picture, soon, given_up);
     };
@@ -122,7 +123,6 @@ Result<DeviceGroup::Answer> GroupFromHere::ask(Moment pictures, SteadyTime deadl
       answer.present = answer.heard;
     }
   }
-  answer.latency = std::chrono::steady_clock::now() - began;
   return answer;
 }
 

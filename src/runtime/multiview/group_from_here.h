@@ -18,11 +18,11 @@ class GroupFromHere final : public AskedGroup {
   static Result<std::unique_ptr<GroupFromHere>> open(const GroupModel& model, const LoadedModel& behind, const Plan& plan,
                                                      const Cluster& cluster, Transport& transport, const GroupChoice& choice,
                                                      const Control& control);
-  Result<DeviceGroup::Answer> ask(Moment pictures, SteadyTime deadline, const CancelToken& cancel) override;
+  Result<GroupResult> ask(const Moment& pictures, SteadyTime deadline, const CancelToken& cancel) override;
 
  private:
-  using Answer = DeviceGroup::Answer;
-  using Missing = DeviceGroup::Missing;
+  using Answer = GroupResult;
+  using Missing = GroupResult::Missing;
   using Joined = std::vector<Result<RunAnswer>>;
   GroupFromHere(const GroupModel& model, const GroupChoice& choice);
   Missing missing(std::size_t device, const Error& error) const;

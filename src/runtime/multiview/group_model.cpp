@@ -11,6 +11,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
+#include "models/load/configured.h"
 #include "models/model/logits.h"
 #include "models/model/model_config.h"
 #include "runtime/multiview/zero_features.h"
@@ -58,7 +59,11 @@ Result<std::vector<GroupExit>> find_exits(const Graph& graph, const GroupParts& 
   }
   for (const GateSection& gate : gates) {
     const auto* const exit = std::get_if<ExitGate>(&gate);
-    if (exit == nullptr) return model_error(fmt::format("a group does not support the gate '{}': remove it", name_of(gate)));
+    if (exit == nullptr)
+      return model_error(
+          fmt::format("a group does not support the gate '{}': it needs one image per request, and a group's images stay "
+                      "on its devices; remove it",
+                      name_of(gate)));
     const auto found =
         std::find_if(exits.begin(), exits.end() - 1, [&](const GroupExit& known) { return known.output == exit->output; });
     if (found == exits.end() - 1) {
@@ -99,7 +104,14 @@ Result<GroupModel> GroupModel::load(const GroupArguments& arguments, const Contr
     TIDELINE_TRY(const std::string text, read_file(arguments.config, limits::kConfigFileBytesMax));
     TIDELINE_TRY(config, parse_model_config(text, arguments.config));
   }
-  TIDELINE_TRY(const LoadedModel whole, load_model({.model = arguments.model}, control));
+  if (!config.exits.empty() || !config.exit_curve.empty())
+    return model_error(
+        fmt::format("a group does not support `{}`, because no plan chooses its exit: remove it, and set thresholds "
+                    "under `gates`",
+                    config.exits.empty() ? "exit_curve" : "exits"));
+  Configured sizes;
+  for (const TensorSpec& spec : config.shapes) sizes.shapes[spec.name] = spec.shape;
+  TIDELINE_TRY(const LoadedModel whole, load_configured(std::move(sizes), {.model = arguments.model}, control));
   TIDELINE_TRY(GroupParts parts, take_apart(whole.model, *whole.engine));
   TIDELINE_TRY(std::vector<GroupExit> exits, find_exits(whole.model.graph(), parts, config.gates));
   TIDELINE_TRY(const PartConfig configs, PartConfig::make());

@@ -9,6 +9,7 @@
 #include "core/codec/video.h"
 #include "models/model/segment.h"
 #include "planning/choose/gated_exits.h"
+#include "planning/plan/program.h"
 
 namespace tideline {
 namespace {
@@ -51,6 +52,13 @@ wire::StageGate gate_that_asks(std::vector<std::string> tensors, wire::StageAsk 
   return gate;
 }
 
+void set_rule(const ExitRule& rule, wire::StageGate& gate) {
+  gate.measure = static_cast<std::uint8_t>(rule.measure);
+  gate.threshold = rule.threshold;
+  gate.classes.clear();
+  for (const ExitRule::OfClass& one : rule.classes) gate.classes.push_back({one.index, one.threshold});
+}
+
 // Pushes one of the models of the first exit to the source.
 struct ExitSegment {
   Sha256 hash;
@@ -72,11 +80,8 @@ Result<std::vector<TensorSpec>> push_first_exit(ClusterClient& client, const Gro
                                                 const Control& control) {
   const GroupExit& exit = program.model.exits.front();
   const GroupParts& parts = program.model.parts;
-  const ExitRule rule = exit.rule.value_or(ExitRule{.measure = ExitMeasure::kMargin, .threshold = 1});
-  gate.measure = static_cast<std::uint8_t>(rule.measure);
-  gate.threshold = rule.threshold;
+  set_rule(exit.rule.value_or(ExitRule{.measure = ExitMeasure::kMargin, .threshold = 1}), gate);
   gate.is_probability = exit.has_softmax;
-  for (const ExitRule::OfClass& one : rule.classes) gate.classes.push_back({one.index, one.threshold});
   TIDELINE_TRY(ExitSegment head, push_exit_segment(client, program.cluster, exit.rule ? parts.local : parts.tied, control));
   gate.head = head.hash;
   gate.scores = names_of(head.outputs);
@@ -85,6 +90,41 @@ Result<std::vector<TensorSpec>> push_first_exit(ClusterClient& client, const Gro
   gate.finish = finish.hash;
   gate.outputs = names_of(finish.outputs);
   return std::move(finish.outputs);
+}
+
+// As ClusterClient::push() of the upstream plan, but only its exits on the source, and no other node is contacted.
+Result<PlanParts> push_source_exits(ClusterClient& client, const GroupProgram& program, const CancelToken& cancel) {
+  const LoadedModel& behind = program.behind;
+  ProgramShape shape = shape_of(behind.chain);
+  shape.exits = gated_exits(behind);
+  TIDELINE_TRY(const Program lowered, lower(program.plan, program.cluster, shape));
+  const auto push = [&](const Chain& chain, std::uint32_t first, std::uint32_t end) -> Result<Sha256> {
+    TIDELINE_TRY(const Segment segment, extract_segment(behind.model, chain, first, end - 1));
+    TIDELINE_CHECK_OK(client.push(static_cast<std::size_t>(program.cluster.source), segment.hash, segment.bytes, cancel, {}));
+    return segment.hash;
+  };
+  wire::ProgramStage stage;
+  if (const auto share = program.shares.find(lowered.stages.front().node); share != program.shares.end())
+    stage.share = share->second;
+  std::uint32_t done = 0;
+  for (const ProgramGate& placed : lowered.stages.front().gates) {
+    const GatedExit& exit = shape.exits[placed.exit];
+    wire::StageGate& gate = stage.gates.emplace_back();
+    if (placed.after > done) {
+      TIDELINE_TRY(gate.before, push(behind.chain, done, placed.after));
+    }
+    done = placed.after;
+    TIDELINE_TRY(gate.head, push(*exit.chain, done, exit.chain->output_cut()));
+    gate.ending = static_cast<std::uint8_t>(placed.exit + 1);
+    gate.tensors = stage.outputs = names_of(behind.chain.cuts[done].tensors);
+    gate.scores = names_of(exit.chain->cuts[exit.chain->output_cut()].tensors);
+    gate.is_probability = exit.is_probability;
+    set_rule(exit.rule, gate);
+  }
+  PlanParts plan{.parts = {}, .roots = {0}, .outputs = behind.chain.cuts.back().tensors, .endings = {}};
+  for (const GatedExit& exit : shape.exits) plan.endings.push_back(exit.chain->cuts.back().tensors);
+  plan.parts.emplace_back().program.stages.push_back(std::move(stage));
+  return plan;
 }
 
 // The source's node goes on behind the devices: with the gates there, and then with its blocks or the call to the next node.
@@ -189,8 +229,9 @@ Result<PlanParts> push_group(ClusterClient& client, const GroupProgram& program,
   }
   exit.tensors.push_back(parts.present.name);
   TIDELINE_TRY(std::vector<TensorSpec> exit_outputs, push_first_exit(client, program, exit, control));
-  TIDELINE_TRY(PlanParts plan, client.push(program.behind.model, program.behind.chain, program.plan, control.cancel,
-                                           program.shares, gated_exits(program.behind)));
+  TIDELINE_TRY(PlanParts plan, program.ends_at_source ? push_source_exits(client, program, control.cancel)
+                                                      : client.push(program.behind.model, program.behind.chain, program.plan,
+                                                                    control.cancel, program.shares, gated_exits(program.behind)));
   std::vector<wire::ProgramStage>& at_source = plan.parts.front().program.stages;
   if (at_source.size() != 1) return cannot("the plan routes later blocks back to the source");
   plan.endings.push_back(std::move(exit_outputs));
@@ -198,6 +239,14 @@ Result<PlanParts> push_group(ClusterClient& client, const GroupProgram& program,
   stage.gates = {gate_that_asks(stage.inputs, std::move(scores)), std::move(exit),
                  gate_that_asks(std::move(receipts), std::move(features))};
   TIDELINE_CHECK_OK(go_on(std::move(at_source.front()), stage));
+  if (program.ends_at_source) {
+    // Without a later exit the features are of no use.
+    if (stage.gates.back().ask) {
+      stage.gates.pop_back();
+      stage.outputs = {parts.present.name};
+    }
+    set_rule({.measure = ExitMeasure::kMargin, .threshold = 0}, stage.gates.back());
+  }
   at_source = {std::move(stage)};
   TIDELINE_CHECK_OK(push_devices(client, devices, control.cancel));
   TIDELINE_CHECK_OK(control.check());

@@ -25,6 +25,9 @@ struct GroupProgram {
   // A request brings a picture for each device, the moment that each one's camera is asked for, or one for all cameras.
   enum class Brings { kPictures, kMoments, kOneMoment } brings = Brings::kPictures;
   Nanos patience = std::chrono::seconds(1);  // how long the devices' answers are waited for
+  // Only the source and the devices are used, and the last exit on the source gives every result that reaches it. The endings
+  // keep their numbers.
+  bool ends_at_source = false;
 };
 
 // The gates of the stage that asks, as wire::Absent names them. Those behind the devices are later ones.

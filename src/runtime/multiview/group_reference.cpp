@@ -4,7 +4,6 @@
 #include <cmath>
 #include <cstring>
 
-#include "models/load/inputs.h"
 #include "models/model/segment.h"
 
 namespace tideline {
@@ -57,10 +56,11 @@ Result<std::vector<std::vector<double>>> GroupReference::run(const Moment& pictu
       blank.emplace_back(byte_size(picture.dtype, picture.shape).value());
       inputs.push_back({&picture, blank.back()});
     } else if (prepare_[i]) {
-      TIDELINE_CHECK_OK(prepare_[i]->run(views_of(pictures[i]), std::span(&prepared[i], 1), {.deadline = {}, .cancel = &cancel}));
+      const std::vector<TensorView> file{view(pictures[i])};
+      TIDELINE_CHECK_OK(prepare_[i]->run(file, std::span(&prepared[i], 1), {.deadline = {}, .cancel = &cancel}));
       inputs.push_back({&picture, prepared[i].bytes});
     } else {
-      inputs.push_back(view(pictures[i].front()));
+      inputs.push_back(view(pictures[i]));
     }
   }
   std::vector<RunOutput> outputs(model_->exits.size());
@@ -73,7 +73,7 @@ Result<std::vector<std::vector<double>>> GroupReference::run(const Moment& pictu
   return exits;
 }
 
-Result<GroupReference::Verdict> GroupReference::judge(const Moment& pictures, const DeviceGroup::Answer& answer,
+Result<GroupReference::Verdict> GroupReference::judge(const Moment& pictures, const GroupResult& answer,
                                                       const CancelToken& cancel) {
   TIDELINE_TRY(std::vector<std::vector<double>> expected, run(pictures, answer.present, cancel));
   // Between the scores and the features a device may have died.

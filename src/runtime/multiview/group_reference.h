@@ -4,7 +4,7 @@
 #include <memory>
 #include <vector>
 
-#include "runtime/multiview/device_group.h"
+#include "runtime/multiview/group_executor.h"
 
 namespace tideline {
 
@@ -18,7 +18,7 @@ class GroupReference {
     double difference = 0;  // the largest between two probabilities
   };
   // Whether the answer has that exit's numbers, and left where the rules say.
-  Result<Verdict> judge(const Moment& pictures, const DeviceGroup::Answer& answer, const CancelToken& cancel);
+  Result<Verdict> judge(const Moment& pictures, const GroupResult& answer, const CancelToken& cancel);
 
  private:
   explicit GroupReference(const GroupModel& model) : model_(&model) {}

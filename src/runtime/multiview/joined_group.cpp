@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "core/tensor/lists.h"
+#include "net/client/absent.h"
 #include "planning/choose/gated_exits.h"
 #include "runtime/multiview/group_part.h"
 #include "runtime/multiview/zero_features.h"
@@ -12,16 +14,13 @@
 namespace tideline {
 namespace {
 
-// Between attempts to bring nodes the parts that they have lost.
-constexpr std::chrono::seconds kRepairPause{2};
-
 Bytes bytes_of(const TensorSpec& spec) { return byte_size(spec.dtype, spec.shape).value(); }
 
 }  // namespace
 
-Result<DeviceGroup::Answer> read_group_answer(const GroupModel& model, const LoadedModel& behind,
-                                              const std::vector<std::string>& devices, const RunAnswer& came) {
-  DeviceGroup::Answer answer;
+Result<GroupResult> read_group_answer(const GroupModel& model, const LoadedModel& behind, const std::vector<std::string>& devices,
+                                      const RunAnswer& came, const std::string& upstream_error) {
+  GroupResult answer;
   answer.heard.assign(devices.size(), 1.0F);
   std::vector<float> has_features(devices.size(), 1.0F);
   for (const wire::Absent& one : came.absent) {
@@ -45,17 +44,19 @@ Result<DeviceGroup::Answer> read_group_answer(const GroupModel& model, const Loa
   TIDELINE_TRY(answer.probabilities, class_probabilities(*exit, view(came.outputs.front())));
   answer.exit = static_cast<std::size_t>(exit - model.exits.begin());
   answer.present = answer.heard;
-  const bool is_sure = answer.exit == 0 && exit->rule && may_leave(*exit->rule, answer.probabilities);
+  const bool has_fetched = answer.exit != 0 || std::any_of(came.absent.begin(), came.absent.end(),
+                                                           [](const wire::Absent& one) { return one.gate >= kFetchesFeatures; });
   for (std::size_t i = 0; i < devices.size(); ++i) {
     if (answer.heard[i] == 0) continue;
     answer.score_bytes += bytes_of(model.parts.devices[i].scores);
-    if (is_sure || has_features[i] == 0) continue;
+    if (!has_fetched || has_features[i] == 0) continue;
     answer.feature_bytes += bytes_of(model.parts.devices[i].bits);
   }
   if (answer.exit != 0)
     for (std::size_t i = 0; i < devices.size(); ++i) answer.present[i] = std::min(answer.heard[i], has_features[i]);
-  if (answer.exit == 0 && !is_sure && answer.behind_failure.empty()) answer.behind_failure = "no device has sent its features";
-  answer.latency = came.latency;
+  const bool is_sure = came.ending == 0 || (exit->rule && may_leave(*exit->rule, answer.probabilities));
+  if (!is_sure && answer.behind_failure.empty())
+    answer.behind_failure = answer.exit == 0 && has_fetched ? "no device has sent its features" : upstream_error;
   return answer;
 }
 
@@ -74,11 +75,11 @@ Result<std::unique_ptr<JoinedGroup>> JoinedGroup::open(const GroupModel& model, 
                                                        const Control& control) {
   std::unique_ptr<JoinedGroup> group(new JoinedGroup(model, behind, plan, cluster, transport, choice));
   control.report({"Deploying to the nodes", 0, 1, ""});
-  TIDELINE_CHECK_OK(group->deploy(control));
+  TIDELINE_CHECK_OK(group->deploy(true, control));
   return group;
 }
 
-Status JoinedGroup::deploy(const Control& control) {
+Status JoinedGroup::install(bool ends_at_source, const Control& control) {
   using Brings = GroupProgram::Brings;
   const GroupProgram program{.model = model_,
                              .behind = behind_,
@@ -87,38 +88,54 @@ Status JoinedGroup::deploy(const Control& control) {
                              .cluster = cluster_,
                              .devices = choice_.devices,
                              .brings = choice_.cameras.empty() ? Brings::kPictures : Brings::kMoments,
-                             .patience = choice_.patience};
+                             .patience = choice_.patience,
+                             .ends_at_source = ends_at_source};
   TIDELINE_TRY(const PlanParts parts, push_group(client_, program, control));
-  return client_.deploy(parts, control.cancel);
+  TIDELINE_CHECK_OK(client_.deploy(parts, control.cancel));
+  ends_at_source_ = ends_at_source;
+  return {};
 }
 
-Result<DeviceGroup::Answer> JoinedGroup::ask(Moment pictures, SteadyTime deadline, const CancelToken& cancel) {
-  static const TensorSpec kNothing{"", DType::kUint8, {0}};
-  std::vector<TensorView> inputs;
-  std::vector<wire::Absent> unasked;
-  for (std::size_t i = 0; i < pictures.size(); ++i) {
-    inputs.push_back(pictures[i].empty() ? TensorView{&kNothing, {}} : view(pictures[i].front()));
-    if (pictures[i].empty()) unasked.push_back({.gate = kAsksDevices, .node = choice_.devices[i], .message = kNoPicture});
+Status JoinedGroup::deploy(bool has_lost_parts, const Control& control) {
+  Status whole = install(false, control);
+  if (whole || plan_.route.size() == 1) return whole;
+  if (whole.error().code != ErrorCode::kDisconnected && whole.error().code != ErrorCode::kDeadlineExceeded) return whole;
+  {
+    const std::lock_guard lock(mutex_);
+    upstream_error_ = reason_of(whole.error());
   }
-  Result<RunAnswer> result = client_.run(inputs, {.timeout = deadline - std::chrono::steady_clock::now(), .cancel = cancel});
+  return ends_at_source_ && !has_lost_parts ? Status() : install(true, control);
+}
+
+Result<GroupResult> JoinedGroup::ask(const Moment& pictures, SteadyTime deadline, const CancelToken& cancel) {
+  Result<RunAnswer> result =
+      client_.run(views_of(pictures), {.timeout = deadline - std::chrono::steady_clock::now(), .cancel = cancel});
   if (!result) {
     Error error = result.error();
+    // The source, or all devices, may have restarted without their segments.
+    if (error.code == ErrorCode::kNotFound || error.code == ErrorCode::kDisconnected) repair(true);
     error.message = explain_zero_features(std::move(error.message));
     return error;
   }
   RunAnswer& came = *result;
-  const auto has_lost = [](const wire::Absent& one) { return one.code == ErrorCode::kNotFound; };
-  if (std::any_of(came.absent.begin(), came.absent.end(), has_lost)) repair();
-  came.absent.insert(came.absent.end(), unasked.begin(), unasked.end());
-  return read_group_answer(model_, behind_, choice_.devices, came);
+  const bool has_lost_parts = std::any_of(came.absent.begin(), came.absent.end(),
+                                          [](const wire::Absent& one) { return one.code == ErrorCode::kNotFound; });
+  if (has_lost_parts || ends_at_source_)
+    repair(has_lost_parts);
+  else
+    repair_delay_.reset();
+  for (std::size_t i = 0; i < pictures.size(); ++i)
+    if (!has_image(pictures[i])) came.absent.push_back({.gate = kAsksDevices, .node = choice_.devices[i], .message = kNoPicture});
+  const std::lock_guard lock(mutex_);
+  return read_group_answer(model_, behind_, choice_.devices, came, upstream_error_);
 }
 
-void JoinedGroup::repair() {
+void JoinedGroup::repair(bool has_lost_parts) {
   const SteadyTime now = std::chrono::steady_clock::now();
   const bool is_repaired = !repaired_.valid() || repaired_.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
   if (!is_repaired || now < may_repair_) return;
-  may_repair_ = now + kRepairPause;
-  repaired_ = std::async(std::launch::async, [this] { return deploy({.cancel = stop_}); });
+  may_repair_ = now + repair_delay_.next();
+  repaired_ = std::async(std::launch::async, [this, has_lost_parts] { return deploy(has_lost_parts, {.cancel = stop_}); });
 }
 
 }  // namespace tideline

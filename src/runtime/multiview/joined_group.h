@@ -1,19 +1,23 @@
 // JoinedGroup: a group that the node at the source asks and joins (runtime/multiview/group_program.h).
 #pragma once
 
+#include <atomic>
 #include <future>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <vector>
 
+#include "core/base/backoff.h"
 #include "runtime/multiview/asked_group.h"
 #include "runtime/multiview/group_program.h"
 
 namespace tideline {
 
 // The answer of the node at the source, in other words. REQUIRES: it was asked by a plan of push_group() for these models.
-Result<DeviceGroup::Answer> read_group_answer(const GroupModel& model, const LoadedModel& behind,
-                                              const std::vector<std::string>& devices, const RunAnswer& came);
+// `upstream_error`: why that plan ends at the source, if it does.
+Result<GroupResult> read_group_answer(const GroupModel& model, const LoadedModel& behind, const std::vector<std::string>& devices,
+                                      const RunAnswer& came, const std::string& upstream_error = {});
 
 class JoinedGroup final : public AskedGroup {
  public:
@@ -25,15 +29,17 @@ class JoinedGroup final : public AskedGroup {
   JoinedGroup(const JoinedGroup&) = delete;
   JoinedGroup& operator=(const JoinedGroup&) = delete;
 
-  Result<DeviceGroup::Answer> ask(Moment pictures, SteadyTime deadline, const CancelToken& cancel) override;
+  Result<GroupResult> ask(const Moment& pictures, SteadyTime deadline, const CancelToken& cancel) override;
 
  private:
   JoinedGroup(const GroupModel& model, const LoadedModel& behind, const Plan& plan, const Cluster& cluster, Transport& transport,
               const GroupChoice& choice);
-  // Brings the nodes their parts.
-  Status deploy(const Control& control);
-  // The same for later questions, while others are asked.
-  void repair();
+  Status install(bool ends_at_source, const Control& control);
+  // Installs the whole plan or, while an upstream node is unreachable, the one that ends at the source. That one is installed a
+  // second time only if `has_lost_parts`.
+  Status deploy(bool has_lost_parts, const Control& control);
+  // The same in the background, while requests go on.
+  void repair(bool has_lost_parts);
 
   const GroupModel& model_;
   const LoadedModel& behind_;
@@ -43,6 +49,10 @@ class JoinedGroup final : public AskedGroup {
   const NodeShares shares_;
   ClusterClient client_;
   const CancelToken stop_;
+  std::atomic<bool> ends_at_source_ = false;
+  std::mutex mutex_;
+  std::string upstream_error_;  // of the last deploy() that ended at the source; guarded by mutex_
+  Backoff repair_delay_{std::chrono::milliseconds(500), std::chrono::seconds(4)};
   SteadyTime may_repair_{};
   std::future<Status> repaired_;  // last: its thread uses the rest
 };

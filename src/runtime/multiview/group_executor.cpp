@@ -1,7 +1,6 @@
-#include "runtime/multiview/device_group.h"
+#include "runtime/multiview/group_executor.h"
 
 #include <algorithm>
-#include <random>
 #include <utility>
 
 #include <fmt/format.h>
@@ -13,10 +12,11 @@
 #include "core/base/text.h"
 #include "core/endpoints/camera_limits.h"
 #include "planning/choose/gated_exits.h"
-#include "runtime/camera/camera_moment.h"
+#include "planning/plan/program.h"
 #include "runtime/multiview/group_from_here.h"
 #include "runtime/multiview/group_part.h"
 #include "runtime/multiview/joined_group.h"
+#include "runtime/multiview/moments.h"
 #include "runtime/multiview/picture_copy.h"
 
 namespace tideline {
@@ -42,11 +42,6 @@ Plan plan_behind(const LoadedModel& behind, const Cluster& cluster) {
   return plan;
 }
 
-Tensor words(const std::string& text) {
-  Buffer bytes = Buffer::copy_of(std::as_bytes(std::span(text)));
-  return {{"", DType::kUint8, {static_cast<std::int64_t>(text.size())}}, std::move(bytes)};
-}
-
 }  // namespace
 
 std::vector<std::string> devices_of(const Cluster& cluster) {
@@ -56,22 +51,25 @@ std::vector<std::string> devices_of(const Cluster& cluster) {
   return names;
 }
 
-DeviceGroup::DeviceGroup(const GroupModel& model, const GroupChoice& choice)
-    : model_(model), names_(choice.devices), choice_(choice) {
-  // Others may ask the same cameras.
-  std::random_device source;
-  moment_number_ = std::uint64_t{source()} << 32;
+Status check_devices(const GroupModel& model, const std::vector<std::string>& devices) {
+  if (devices.size() != model.devices.size())
+    return group_failure(ErrorCode::kInvalidArgument,
+                         fmt::format("the model is made for {} devices, not for {} ({})", model.devices.size(), devices.size(),
+                                     fmt::join(devices, ", ")));
+  for (const std::string& device : devices)
+    if (std::count(devices.begin(), devices.end(), device) > 1)
+      return group_failure(ErrorCode::kInvalidArgument, fmt::format("the device '{}' is named twice", printable(device)));
+  return {};
 }
 
-DeviceGroup::~DeviceGroup() = default;
+GroupExecutor::GroupExecutor(const GroupModel& model, GroupChoice choice) : model_(model), choice_(std::move(choice)) {}
 
-Result<std::unique_ptr<DeviceGroup>> DeviceGroup::open(const GroupModel& model, const Cluster& cluster, Transport& transport,
-                                                       const GroupChoice& choice, const Control& control) {
-  if (choice.devices.size() != model.devices.size())
-    return group_failure(ErrorCode::kInvalidArgument,
-                         fmt::format("the model is made for {} devices, not for {} ({})", model.devices.size(),
-                                     choice.devices.size(), fmt::join(choice.devices, ", ")));
-  std::unique_ptr<DeviceGroup> group(new DeviceGroup(model, choice));
+GroupExecutor::~GroupExecutor() = default;
+
+Result<std::unique_ptr<GroupExecutor>> GroupExecutor::open(const GroupModel& model, const Cluster& cluster, Transport& transport,
+                                                           const GroupChoice& choice, const Control& control) {
+  TIDELINE_CHECK_OK(check_devices(model, choice.devices));
+  std::unique_ptr<GroupExecutor> group(new GroupExecutor(model, choice));
   TIDELINE_CHECK_OK(group->check_cameras());
   if (choice.shows_pictures) {
     TIDELINE_TRY(group->copy_, load_picture_copy(control));
@@ -83,6 +81,8 @@ Result<std::unique_ptr<DeviceGroup>> DeviceGroup::open(const GroupModel& model, 
   }
   const LoadedModel& behind = choice.behind ? *choice.behind->model : model.behind;
   TIDELINE_TRY(const Plan plan, complete_plan(choice.behind ? choice.behind->plan : plan_behind(behind, cluster), cluster));
+  // Later errors of the upstream part only make an earlier exit give the result.
+  TIDELINE_CHECK_OK(lower(plan, cluster, behind.chain));
   auto joined = JoinedGroup::open(model, behind, plan, cluster, transport, choice, control);
   TIDELINE_CHECK_OK(control.check());
   if (joined) {
@@ -95,12 +95,12 @@ Result<std::unique_ptr<DeviceGroup>> DeviceGroup::open(const GroupModel& model, 
   return group;
 }
 
-Status DeviceGroup::check_cameras() const {
-  if (!is_live()) return {};
-  if (choice_.cameras.size() != names_.size())
+Status GroupExecutor::check_cameras() const {
+  if (choice_.cameras.empty()) return {};
+  if (choice_.cameras.size() != devices().size())
     return group_failure(ErrorCode::kInvalidArgument,
                          fmt::format("{} cameras for {} devices: name one per device, or one name that all devices use",
-                                     choice_.cameras.size(), names_.size()));
+                                     choice_.cameras.size(), devices().size()));
   for (const std::string& camera : choice_.cameras)
     if (!is_name(camera))
       return group_failure(ErrorCode::kInvalidArgument,
@@ -113,44 +113,35 @@ Status DeviceGroup::check_cameras() const {
   return {};
 }
 
-Moment DeviceGroup::moment_of_cameras(std::chrono::milliseconds age_max) const {
-  Moment moment(names_.size());
-  for (std::size_t i = 0; i < names_.size(); ++i)
-    moment[i].push_back(
-        words(camera::write_camera_moment({.camera = choice_.cameras[i], .age_max = age_max, .number = moment_number_})));
-  return moment;
+Result<InferResponse> GroupExecutor::execute(const InferRequest& request) {
+  if (request.inputs->size() != devices().size())
+    return group_failure(ErrorCode::kInvalidArgument,
+                         fmt::format("{} images for {} devices", request.inputs->size(), devices().size()));
+  const SteadyTime began = std::chrono::steady_clock::now();
+  TIDELINE_TRY(GroupResult result, asked_->ask(*request.inputs, deadline_in(request.timeout), request.cancel));
+  return group_response(model_, std::move(result), std::chrono::steady_clock::now() - began);
 }
 
-Result<DeviceGroup::Answer> DeviceGroup::ask(Moment pictures, SteadyTime deadline, const CancelToken& cancel) {
-  if (pictures.size() != names_.size())
-    return group_failure(ErrorCode::kInvalidArgument, fmt::format("{} images for {} devices", pictures.size(), names_.size()));
-  return asked_->ask(std::move(pictures), deadline, cancel);
-}
-
-Result<DeviceGroup::Answer> DeviceGroup::ask_cameras(SteadyTime deadline, const CancelToken& cancel) {
-  ++moment_number_;
-  const auto age_max = std::chrono::duration_cast<std::chrono::milliseconds>(choice_.age_max);
-  return ask(moment_of_cameras(std::max(age_max, std::chrono::milliseconds(1))), deadline, cancel);
-}
-
-Result<Moment> DeviceGroup::last_pictures(const Answer& answer, SteadyTime deadline, const CancelToken& cancel) {
-  Moment asked = moment_of_cameras(std::chrono::milliseconds(0));
-  Moment pictures(names_.size());
-  std::vector<Fork<RunAnswer>::Call> calls(names_.size());
-  for (std::size_t i = 0; i < names_.size(); ++i) {
-    if (answer.heard[i] == 0) continue;
-    const auto moment = std::make_shared<const std::vector<Tensor>>(std::move(asked[i]));
-    calls[i] = [part = pictures_[i].get(), deadline, moment](const CancelToken& given_up) {
-      return part->ask(*moment, deadline, given_up);
+Result<Moment> GroupExecutor::camera_images(const InferRequest& request, const GroupResult& result) {
+  const SteadyTime deadline = deadline_in(request.timeout);
+  std::vector<Fork<RunAnswer>::Call> calls(devices().size());
+  for (std::size_t i = 0; i < calls.size(); ++i) {
+    if (result.heard[i] == 0) continue;
+    TIDELINE_TRY(Tensor again, same_frame_again((*request.inputs)[i]));
+    const auto inputs = std::make_shared<std::vector<Tensor>>();
+    inputs->push_back(std::move(again));
+    calls[i] = [part = pictures_[i].get(), deadline, inputs](const CancelToken& given_up) {
+      return part->ask(*inputs, deadline, given_up);
     };
   }
-  std::vector<Result<RunAnswer>> joined = picture_fork_->join(std::move(calls), deadline, cancel);
-  for (std::size_t i = 0; i < names_.size(); ++i) {
-    if (answer.heard[i] == 0) continue;
-    if (!joined[i]) return with_context(joined[i].error(), fmt::format("the image of '{}'", names_[i]));
-    pictures[i] = std::move(joined[i]->outputs);
+  std::vector<Result<RunAnswer>> joined = picture_fork_->join(std::move(calls), deadline, request.cancel);
+  Moment images;
+  for (std::size_t i = 0; i < joined.size(); ++i) {
+    if (result.heard[i] != 0 && !joined[i])
+      return with_context(joined[i].error(), fmt::format("the image of '{}'", devices()[i]));
+    images.push_back(result.heard[i] == 0 ? no_image() : std::move(joined[i]->outputs.front()));
   }
-  return pictures;
+  return images;
 }
 
 }  // namespace tideline

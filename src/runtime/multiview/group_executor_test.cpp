@@ -1,7 +1,7 @@
 // Goal: what devices send is what the paper says, 4 |C| bytes of scores and f o / 8 of features where the first exit is not sure,
 // and a group answers whatever its devices' releases are. Method: real nodes in one process; the payloads of all frames that
 // leave a device are counted on its connections.
-#include "runtime/multiview/device_group.h"
+#include "runtime/multiview/group_executor.h"
 
 #include <algorithm>
 #include <atomic>
@@ -43,13 +43,13 @@ class Counting final : public WrappedConnection {
   Counted& counted_;
 };
 
-class DeviceGroupTest : public GroupTest {
+class GroupExecutorTest : public GroupTest {
  protected:
-  ~DeviceGroupTest() override { nodes_.clear(); }
+  ~GroupExecutorTest() override { nodes_.clear(); }
   Transport& transport_of(const std::string& name) override {
     return name.starts_with("camera") ? static_cast<Transport&>(counting_) : *transport_;
   }
-  std::vector<DeviceGroup::Answer> ask_and_count(const GroupModel& model) {
+  std::vector<GroupResult> ask_and_count(const GroupModel& model) {
     counted_.results = counted_.kept = 0;
     return ask(model);
   }
@@ -59,10 +59,10 @@ class DeviceGroupTest : public GroupTest {
       *transport_, [this](std::unique_ptr<Connection> inner) { return std::make_unique<Counting>(std::move(inner), counted_); }};
 };
 
-TEST_F(DeviceGroupTest, BytesOnTheConnectionAreThoseOfTheFormula) {
+TEST_F(GroupExecutorTest, BytesOnTheConnectionAreThoseOfTheFormula) {
   // All leave at the first exit, and say how sure they were.
   std::vector<double> entropies;
-  for (const DeviceGroup::Answer& answer : ask_and_count(load(1))) {
+  for (const GroupResult& answer : ask_and_count(load(1))) {
     EXPECT_EQ(answer.exit, 0U);
     entropies.push_back(normalised_entropy(answer.probabilities));
   }
@@ -72,13 +72,13 @@ TEST_F(DeviceGroupTest, BytesOnTheConnectionAreThoseOfTheFormula) {
   std::sort(entropies.begin(), entropies.end());
   ASSERT_GT(entropies[4] - entropies[3], 1e-6);
 
-  const std::vector<DeviceGroup::Answer> answers = ask_and_count(load((entropies[3] + entropies[4]) / 2));
+  const std::vector<GroupResult> answers = ask_and_count(load((entropies[3] + entropies[4]) / 2));
   const auto left = std::count_if(answers.begin(), answers.end(), [](const auto& answer) { return answer.exit == 0; });
   EXPECT_EQ(left, 4);
   EXPECT_EQ(counted_.results, kQuestions * kDevices * (kScoreBytes + kReceiptBytes));
   EXPECT_EQ(counted_.kept, 6 * kDevices * kFeatureBytes);
   Bytes scores = 0, features = 0;
-  for (const DeviceGroup::Answer& answer : answers) {
+  for (const GroupResult& answer : answers) {
     scores += answer.score_bytes;
     features += answer.feature_bytes;
   }
