@@ -45,7 +45,7 @@ TEST(Control, WrongLinesSayWhatIsWrong) {
   EXPECT_THAT(refusal(R"({"command":"submit","task":{},"moves":-1})"), HasSubstr("moves"));
   EXPECT_THAT(refusal(R"({"command":"submit","task":{},"evictions":99})"), HasSubstr("evictions"));
   EXPECT_THAT(refusal(R"({"command":"down","command":"down"})"), HasSubstr("command"));
-  EXPECT_THAT(refusal(std::string(limits::kControlLineBytesMax + 1, ' ')), HasSubstr("at most 65536"));
+  EXPECT_THAT(refusal(std::string(limits::kControlLineBytesMax + 1, ' ')), HasSubstr("the limit is 65536"));
 }
 
 TEST(Control, AnswersCarryResultsAndErrors) {

@@ -400,7 +400,7 @@ TEST_F(Inputs, AProfileOfOtherWeightsIsTakenWithANote) {
     ASSERT_TRUE(own);
     const auto inputs = load_plan_inputs(cluster, reuse, loaded ? &*own : nullptr, {});
     ASSERT_TRUE(inputs) << inputs.error().message;
-    EXPECT_THAT(inputs->notes, testing::Contains(HasSubstr("other weights")));
+    EXPECT_THAT(inputs->notes, testing::Contains(HasSubstr("different weights")));
     EXPECT_THAT(inputs->made_up_inputs, ElementsAre("x"));
     EXPECT_EQ(inputs->profiles[0]->model_sha256, own->model.sha256());
     EXPECT_EQ(inputs->profiles[0]->chain_sha256, own->chain.sha256);
