@@ -23,7 +23,7 @@ add_executable(tideline
   cmd_fleet.cpp fleet_delivery.cpp fleet_devices.cpp fleet_load.cpp fleet_page.cpp fleet_print.cpp fleet_run_page.cpp fleet_up.cpp task_notes.cpp
   local_fleet.cpp trial_nodes.cpp trial_report.cpp
   cmd_local.cpp
-  cmd_tiles.cpp picture_runs.cpp strips_run.cpp
+  cmd_tiles.cpp tiles_report.cpp
   cmd_together.cpp together_cluster.cpp together_run.cpp)
 target_link_libraries(tideline PRIVATE
   tideline_flags tideline_base tideline_codec tideline_platform tideline_tensor tideline_input tideline_model tideline_zoo

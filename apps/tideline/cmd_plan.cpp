@@ -102,6 +102,7 @@ Status plan(Context& context, const Options& options) {
   if (is_table && !options.video.empty()) CLI::refuse("--video", "needs a MODEL: a table has its input_bytes");
   if (is_table && !choice.result_to.empty())
     CLI::refuse("--result-to", "needs a MODEL: a table has its result_bytes, which may be 0");
+  if (is_table && choice.tiles != "auto" && choice.tiles != "off") CLI::refuse("--tiles", "needs a MODEL: a table has no image");
   if (is_table && !options.plan_out.empty()) CLI::refuse("--plan-out", "needs a MODEL: a table has no plan file");
   TIDELINE_TRY(const PlanAnswer answer, is_table ? plan_table(context, options, choice) : plan_model(context, options, choice));
   if (!answer.why_not.empty()) return print_why_not(context, answer);
@@ -140,6 +141,7 @@ void add_plan_command(CLI::App& app, Context& context) {
                    "analysed frame rate), such as 20kB")
       ->type_name("BYTES");
   add_result_option(*command, options->choice.result_to);
+  add_tiles_option(*command, options->choice.tiles);
   command->add_option("--plan-out", options->plan_out, "Write the plan, for `tideline run --plan`")->type_name("FILE");
   command
       ->add_option("--table", options->table,

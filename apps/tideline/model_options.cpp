@@ -51,7 +51,7 @@ void add_model_options(CLI::App& command, ModelArguments& arguments) {
             }
           },
           "Input values: an image (with an input section) or .npy, a folder of either with NAME.npy for other inputs, or "
-          "NAME=FILE (repeatable); the default is synthetic data. `run` and `local run` also take a camera (rtsp://.., "
+          "NAME=FILE (repeatable); the default is synthetic data. `run`, `local run` and `tiles` also take a camera (rtsp://.., "
           "http://.., /dev/video0) or a video")
       ->type_name("FILE|DIR|NAME=FILE")
       ->further(CLI::has_equals)
@@ -118,6 +118,7 @@ void add_profile_options(CLI::App& command, PlanInputArguments& arguments) {
 PlanChoice choice_by(const RunArguments& arguments, const RunSettings& settings) {
   PlanChoice choice = arguments.choice;
   choice.rate_per_s = settings.rate_per_s;
+  choice.is_pipelined = settings.in_flight > 1;
   if (settings.deadline.count() <= 0) return choice;
   choice.question = {.objective = Objective::kAccuracy, .tolerance = 0};
   choice.question.limits.by[static_cast<std::size_t>(Objective::kLatency)] = settings.deadline.count();
@@ -135,6 +136,42 @@ void add_result_option(CLI::App& command, std::string& result_to) {
                   "Where to deliver the result: source, nowhere (only an acknowledgement returns) or a node, which stores it "
                   "(tideline node --results DIR); default: as in the cluster file, else source")
       ->type_name("NODE|source|nowhere");
+}
+
+void add_tiles_option(CLI::App& command, std::string& tiles) {
+  command
+      .add_option("--tiles", tiles,
+                  "Divide each image among the nodes (docs/guides/tiles.md): auto (where notably faster, or nothing else fits), "
+                  "off, strips, or a grid such as 3x3")
+      ->type_name("MODE")
+      ->capture_default_str();
+}
+
+void add_source_options(CLI::App& command, RunArguments& arguments) {
+  command
+      .add_option("--rate", arguments.settings.rate_per_s,
+                  "Source frame rate, per second (default: as fast as frames are processed)")
+      ->check(CLI::Range(1e-3, 1e6))
+      ->type_name("PER_S");
+  command
+      .add_option("--camera-timeout", arguments.camera_timeout, "Timeout for a camera that sends no usable frame (default: 10s)")
+      ->type_name("DURATION");
+  command.add_option("--duration", arguments.duration, "Stop after this time")->type_name("DURATION");
+  command
+      .add_option("--drop", arguments.drop,
+                  "Which frames to drop when the source is too fast: none (frames wait), oldest (keep the latest) or newest "
+                  "(keep the queue)")
+      ->check(CLI::IsMember({"none", "oldest", "newest"}))
+      ->capture_default_str()
+      ->type_name("RULE");
+}
+
+void add_save_option(CLI::App& command, std::string& folder) {
+  command
+      .add_option(
+          "--save-output", folder,
+          "Folder for the results (.npy; boxes and classes also as JSON); with a folder of inputs, one subfolder per file")
+      ->type_name("DIR");
 }
 
 void add_run_options(CLI::App& command, RunArguments& arguments) {
@@ -158,6 +195,7 @@ void add_run_options(CLI::App& command, RunArguments& arguments) {
   add_limit_option(command, arguments.choice.question.limits);
   command.get_option("--limit")->excludes("--plan")->excludes("--cuts");
   add_result_option(command, arguments.choice.result_to);
+  add_tiles_option(command, arguments.choice.tiles);
   command.add_flag("--split", arguments.choice.split,
                    "Use the best plan with two or more nodes, even if not splitting is better");
   command
@@ -174,22 +212,7 @@ void add_run_options(CLI::App& command, RunArguments& arguments) {
           "Maximum number of requests in flight, so that nodes compute in parallel (default: 1, or as many as --rate needs)")
       ->check(CLI::Range(1U, limits::kStreamInFlightMax))
       ->type_name("K");
-  command
-      .add_option("--rate", arguments.settings.rate_per_s,
-                  "Source frame rate, per second (default: as fast as frames are processed)")
-      ->check(CLI::Range(1e-3, 1e6))
-      ->type_name("PER_S");
-  command
-      .add_option("--camera-timeout", arguments.camera_timeout, "Timeout for a camera that sends no usable frame (default: 10s)")
-      ->type_name("DURATION");
-  command.add_option("--duration", arguments.duration, "Stop after this time")->type_name("DURATION");
-  command
-      .add_option("--drop", arguments.drop,
-                  "Which frames to drop when the source is too fast: none (frames wait), oldest (keep the latest) or newest "
-                  "(keep the queue)")
-      ->check(CLI::IsMember({"none", "oldest", "newest"}))
-      ->capture_default_str()
-      ->type_name("RULE");
+  add_source_options(command, arguments);
   command
       .add_option("--corrected-plan", arguments.corrected_plan,
                   "If the times measured in this run lead to a different plan, write it to this file")
@@ -206,11 +229,7 @@ void add_run_options(CLI::App& command, RunArguments& arguments) {
       ->check(CLI::Range(0.0, 1e9))
       ->type_name("SHARE");
   command.add_flag("--verify", arguments.settings.verify, "Compare every output with the unsplit model's, run in this process");
-  command
-      .add_option(
-          "--save-output", arguments.settings.save_output,
-          "Folder for the results (.npy; boxes and classes also as JSON); with a folder of inputs, one subfolder per file")
-      ->type_name("DIR");
+  add_save_option(command, arguments.settings.save_output);
   add_report_option(command, arguments.report, "annotated images, placement, latency breakdown, cost of each cut");
   add_answers_option(command, arguments.answers);
   command

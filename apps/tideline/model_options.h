@@ -39,6 +39,9 @@ std::vector<std::string> codec_names(std::vector<std::string> before);
 // --result-to.
 void add_result_option(CLI::App& command, std::string& result_to);
 
+// --tiles.
+void add_tiles_option(CLI::App& command, std::string& tiles);
+
 struct RunArguments {
   PlanInputArguments inputs;  // the model, its input, and profiles
   std::string cluster;
@@ -56,6 +59,10 @@ struct RunArguments {
   std::string characters;
   std::vector<std::string> answers;  // places that are told of each answer
 };
+// --rate, --camera-timeout, --duration and --drop.
+void add_source_options(CLI::App& command, RunArguments& arguments);
+// --save-output.
+void add_save_option(CLI::App& command, std::string& folder);
 // The options of `run` that are not the model's.
 void add_run_options(CLI::App& command, RunArguments& arguments);
 // Has the model cut as the profiles, the plan or the numbers of blocks that were given mean it, unless --cut-width says how.

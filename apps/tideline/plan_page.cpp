@@ -104,6 +104,10 @@ report::SiteFigure site_of(const PlanAnswer& answer) {
 }
 
 Shares shares_of(const PlanAnswer& answer, const Candidate& one) {
+  // The times of its nodes and links overlap.
+  if (one.plan.tiling)
+    return {{{"source and busiest node compute", one.estimate.compute.count(), false},
+             {"transfer of the parts", one.estimate.transfer.count(), true}}};
   const bool is_energy = answer.question.objective == Objective::kEnergy;
   if (answer.is_of_table())
     return is_energy ? energy_shares(answer.table, one.walk->walk) : time_shares(answer.table, one.walk->walk);

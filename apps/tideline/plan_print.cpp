@@ -106,6 +106,24 @@ void print_stages(const PlanAnswer& answer) {
   }
 }
 
+// The source before, the nodes side by side, their links, and the source behind.
+void print_tiled_stages(const PlanAnswer& answer) {
+  const PlanTiling& tiling = *answer.plan.tiling;
+  fmt::print("  {}{}: {} side by side\n", answer.where, tiling.reuse ? ", reusing overlaps" : "",
+             format_millis(answer.tiles->in_tiles));
+  for (const StageEstimate& stage : answer.estimate.stages) {
+    if (!stage.has_segment) continue;
+    const bool is_divided = stage.at != kStageBeforeTiles && stage.at != kStageBehindTiles;
+    fmt::print("  {:<16} {:<45} {:>10}  {}\n", stage.node,
+               fmt::format("{}blocks {}-{}", is_divided ? "its part of " : "", stage.first_block, stage.last_block),
+               format_millis(stage.compute), format_bytes(stage.memory_bytes));
+  }
+  for (const HopEstimate& hop : answer.estimate.hops)
+    fmt::print("  {:<16} {:<45} {:>10}\n", "   |",
+               fmt::format("{} -> {}: {} up, {} back", hop.from, hop.to, format_bytes(hop.bytes), format_bytes(hop.result_bytes)),
+               format_millis(hop.forward + hop.back));
+}
+
 void print_model_plan(const PlanAnswer& answer) {
   const std::vector<std::string> counted = energy_of(answer);
   if (asks_more(answer) || !counted.empty()) {
@@ -115,7 +133,7 @@ void print_model_plan(const PlanAnswer& answer) {
                                   objective == Objective::kEnergy ? fmt::format(" of {}", fmt::join(counted, ", ")) : ""));
     fmt::print("  {}\n", fmt::join(parts, "; "));
   }
-  print_stages(answer);
+  answer.plan.tiling ? print_tiled_stages(answer) : print_stages(answer);
 }
 
 // "ops 0-3 (c1 .. p2)" for each run of ops on one device, in the order of the chain.

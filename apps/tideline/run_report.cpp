@@ -15,7 +15,7 @@
 #include "core/platform/files.h"
 #include "core/report/table.h"
 #include "plan_print.h"
-#include "planning/plan/plan.h"
+#include "planning/plan/tiling.h"
 #include "run_page.h"
 #include "runtime/gating/gate_counts.h"
 
@@ -62,6 +62,14 @@ class Typical {
     return mean([&](std::size_t pick) {
       const std::vector<StageReport>& stages = report_.answers[pick].stages;
       return stage < stages.size() ? (stages[stage].*field).count() : 0.0;
+    });
+  }
+  // Of a tiled plan, in whose results the nodes that took part differ.
+  double mean_by_id(std::uint32_t id, Millis StageReport::*field) const {
+    return mean([&](std::size_t pick) {
+      const std::vector<StageReport>& stages = report_.answers[pick].stages;
+      const auto found = std::ranges::find(stages, id, &StageReport::stage);
+      return found != stages.end() ? ((*found).*field).count() : 0.0;
     });
   }
   double mean(Millis RunAnswer::*field) const {
@@ -145,6 +153,7 @@ nlohmann::json to_json(const RunReport& report, const std::string& emulation, co
   json["advice"] = advice.sentences;
   if (!emulation.empty()) json["emulation"] = emulation;
   json["gates"] = nlohmann::json(gates_json(report.gates));
+  if (report.tiling) json["tiling"] = nlohmann::json::parse(write_plan({.tiling = report.tiling}))["tiling"];
   if (report.deadline) json["deadline"] = deadline_json(report);
   json["made_up_inputs"] = report.made_up_inputs;
   json["notes"] = report.notes;
@@ -154,13 +163,16 @@ nlohmann::json to_json(const RunReport& report, const std::string& emulation, co
   const Typical typical(report);
   json["inject_ms"] = typical.mean(&RunAnswer::inject);
   for (std::size_t i = 0; i < shape.size(); ++i) {
+    const auto mean = [&](Millis StageReport::*field) {
+      return report.tiling ? typical.mean_by_id(shape[i].stage, field) : typical.mean(i, field);
+    };
     nlohmann::json stage{{"node", shape[i].node},
-                         {"compute_ms", typical.mean(i, &StageReport::compute)},
-                         {"send_ms", typical.mean(i, &StageReport::send)},
-                         {"wait_ms", typical.mean(i, &StageReport::queue)},
-                         {"overhead_ms", typical.mean(i, &StageReport::overhead)},
-                         {"encode_ms", typical.mean(i, &StageReport::encode)},
-                         {"decode_ms", typical.mean(i, &StageReport::decode)},
+                         {"compute_ms", mean(&StageReport::compute)},
+                         {"send_ms", mean(&StageReport::send)},
+                         {"wait_ms", mean(&StageReport::queue)},
+                         {"overhead_ms", mean(&StageReport::overhead)},
+                         {"encode_ms", mean(&StageReport::encode)},
+                         {"decode_ms", mean(&StageReport::decode)},
                          {"bytes", shape[i].bytes}};
     if (const StageEstimate* predicted = predicted_stage(report.predicted, shape[i])) {
       stage["predicted_compute_ms"] = predicted->compute.count();
@@ -168,7 +180,8 @@ nlohmann::json to_json(const RunReport& report, const std::string& emulation, co
       stage["predicted_decode_ms"] = predicted->decode.count();
       if (predicted->has_segment) stage["blocks"] = {predicted->first_block, predicted->last_block};
     }
-    if (const HopEstimate* hop = predicted_hop(report.predicted, shape[i])) stage["predicted_send_ms"] = hop->on_link().count();
+    if (const HopEstimate* hop = predicted_hop(report.predicted, shape[i]); hop != nullptr && !report.tiling)
+      stage["predicted_send_ms"] = hop->on_link().count();
     json["stages"].push_back(std::move(stage));
   }
   if (report.verification.done) {
@@ -199,8 +212,34 @@ struct TimeRow {
   bool is_link = false;
 };
 
+// The divided part is one row: its nodes and links work side by side.
+std::vector<TimeRow> tiled_time_rows(const RunReport& report) {
+  const Typical typical(report);
+  std::vector<TimeRow> rows;
+  TimeRow divided{describe(*report.tiling) + ", with transfers", typical.mean(&RunAnswer::latency) - typical.wait()};
+  if (report.predicted) divided.predicted = report.predicted->latency.count();
+  if (typical.wait() > 0.05) rows.push_back({"source queue", typical.wait()});
+  std::size_t divided_at = rows.size();
+  for (const StageReport& stage : report.stages()) {
+    const bool is_before = stage.stage == kStageBeforeTiles;
+    const double compute = typical.mean_by_id(stage.stage, &StageReport::compute);
+    if ((!is_before && stage.stage != kStageBehindTiles) || compute <= 0) continue;
+    TimeRow row{fmt::format("{} computes the {} blocks", stage.node, is_before ? "first" : "remaining"), compute};
+    divided.measured -= compute;
+    if (const StageEstimate* predicted = predicted_stage(report.predicted, stage); predicted != nullptr && divided.predicted) {
+      row.predicted = predicted->compute.count();
+      *divided.predicted -= predicted->compute.count();
+    }
+    rows.push_back(std::move(row));
+    if (is_before) divided_at = rows.size();
+  }
+  rows.insert(rows.begin() + static_cast<std::ptrdiff_t>(divided_at), std::move(divided));
+  return rows;
+}
+
 // Of each stage, hop and wait; together they are what a request takes.
 std::vector<TimeRow> time_rows(const RunReport& report) {
+  if (report.tiling) return tiled_time_rows(report);
   const std::optional<Estimate>& predicted = report.predicted;
   const std::vector<StageReport>& shape = report.stages();
   const Typical typical(report);
@@ -383,9 +422,7 @@ void print_choice(const Context& context, const PlanAnswer& chosen) {
   for (const std::string& note : chosen.inputs.notes) fmt::print(stderr, "note: {}\n", note);
 }
 
-namespace {
-
-void print_run(const Context& context, const RunReport& report, const std::string& emulation, const Advice& advice) {
+void print_run_notes(const Context& context, const RunReport& report) {
   if (report.ended)
     fmt::print(stderr, "tideline: stopped after {}; the figures cover only those: {}\n", progress_of(report),
                printable(report.ended->message, kMessageBytesMax));
@@ -396,6 +433,12 @@ void print_run(const Context& context, const RunReport& report, const std::strin
                report.unread.size() == 1 ? "" : "s");
   if (!context.quiet)
     for (const std::string& note : report.notes) fmt::print(stderr, "note: {}\n", printable(note, kMessageBytesMax));
+}
+
+namespace {
+
+void print_run(const Context& context, const RunReport& report, const std::string& emulation, const Advice& advice) {
+  print_run_notes(context, report);
   if (context.output == Output::kJson) {
     fmt::print("{}\n", to_json(report, emulation, advice).dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
     return;
@@ -418,13 +461,13 @@ void print_run(const Context& context, const RunReport& report, const std::strin
   if (report.ended) fmt::print("\nstopped after {}: the figures cover only those\n", progress_of(report));
 }
 
+}  // namespace
+
 int exit_code_after(const RunReport& report) {
   if (report.ended) return exit_code_of(report.ended->code);
   if (report.verification.done && !report.verification.holds()) return kExitThresholdMissed;
   return report.unread.empty() ? kExitOk : kExitBadInput;
 }
-
-}  // namespace
 
 Status finish_run(Context& context, const RunArguments& arguments, const RunReport& report, const PlanAnswer& chosen,
                   const Cluster& cluster, const std::string& emulation, const std::string& answers) {

@@ -23,6 +23,10 @@ std::string verification_text(const RunReport& report);
 // The plan and its candidates on a table (nothing with -o json, or when there is nothing to predict from), and notes.
 void print_choice(const Context& context, const PlanAnswer& chosen);
 
+// On standard error: why it ended early, inputs that were skipped, and notes.
+void print_run_notes(const Context& context, const RunReport& report);
+int exit_code_after(const RunReport& report);
+
 // After a run: what it says about its prediction, everything on standard output, the corrected plan where it was asked for, and
 // the exit code: kExitThresholdMissed when --verify found a difference, that of the error when it ended early. `cluster` is the
 // one that was planned for; `emulation` says how the links were made, empty for real ones; `answers` is where the answers are.

@@ -75,7 +75,7 @@ TEST_F(TilesCli, SeveralNodesAnswerAsOne) {
   EXPECT_EQ(strips.json()["last_block"], 12);
 }
 
-TEST_F(TilesCli, AModelThatIsCutWideByDefaultIsTiledAtWidthOne) {
+TEST_F(TilesCli, AModelThatIsCutWideByDefaultIsTiledAsItIs) {
   const char* packages = std::getenv("TIDELINE_THIRD_PARTY");
   ASSERT_NE(packages, nullptr) << "run this with ctest, which sets its environment";
   const std::string command = "tiles " + std::string(packages) +
@@ -85,10 +85,6 @@ TEST_F(TilesCli, AModelThatIsCutWideByDefaultIsTiledAtWidthOne) {
   const Outcome chosen = run(command);
   ASSERT_EQ(chosen.exit_code, 0) << chosen.err;
   EXPECT_EQ(chosen.json()["verified"], true);
-  EXPECT_THAT(chosen.err, HasSubstr("as with --cut-width 1"));
-  const Outcome wide = run(command + " --cut-width 4");
-  EXPECT_EQ(wide.exit_code, 3);
-  EXPECT_THAT(wide.err, HasSubstr("With --cut-width 1"));
 }
 
 TEST_F(TilesCli, ANodeThatIsKilledOrFrozenIsDoneWithout) {

@@ -19,8 +19,8 @@
 #include "node/daemon/request_window_fixture.h"
 #include "planning/choose/gated_exits.h"
 #include "planning/plan/program.h"
-#include "runtime/executors/strip_model.h"
-#include "runtime/executors/tiled_model.h"
+#include "planning/plan/tiling.h"
+#include "runtime/executors/tiling_executor.h"
 
 namespace tideline::releases {
 namespace {
@@ -199,18 +199,21 @@ TEST_F(Mixes, StripsStayOnNodesThatCanKeepThemAndOldNodesAreDoneWithout) {
   const auto loaded = load_model_bytes(*zoo_model("lenet5", 1), "lenet5", {}, {});
   ASSERT_TRUE(loaded) << loaded.error().message;
   for_each_mix([&](const std::array<Kind, 3>& kinds) {
-    const auto strips = StripModel::open(*loaded, cluster_, *transport_, {}, {});
+    const Plan in_strips =
+        make_tiled_plan({.kind = PlanTiling::Kind::kStrips}, cluster_, loaded->chain.model_sha256, shape_of(loaded->chain));
+    DeployReport deployed;
+    const auto strips = open_tiling_executor(*loaded, cluster_, *transport_, in_strips, {.runs_rest_here = true}, {}, deployed);
     if (!strips) {
       EXPECT_FALSE(has(kinds[0], wire::kCapRecalls));
       return expect_too_old(strips);
     }
-    const auto answer = (*strips)->run(loaded->sample, deadline_in(20s), {});
+    const auto answer = (*strips)->run({.inputs = borrow_inputs(loaded->sample)});
     ASSERT_TRUE(answer) << answer.error().message;
     expect_whole_models(answer->outputs[0]);
     bool is_behind_old = false;
     for (std::size_t i = 0; i < kinds.size(); ++i) {
       is_behind_old = is_behind_old || !has(kinds[i], wire::kCapRecalls);
-      const StripModel::Share& share = answer->shares[i];
+      const TilingDetails::NodeWork& share = std::any_cast<const TilingDetails&>(answer->details).nodes[i];
       if (!is_behind_old) {
         EXPECT_GT(share.lines, 0) << kNames[i];
       }
@@ -218,7 +221,9 @@ TEST_F(Mixes, StripsStayOnNodesThatCanKeepThemAndOldNodesAreDoneWithout) {
         EXPECT_EQ(share.lines, 0) << kNames[i];
       }
       if (share.lines == 0) {
-        EXPECT_THAT(share.failure, HasSubstr("too old")) << kNames[i];
+        const auto missing = std::ranges::find(answer->missing, share.node, &MissingNode::node);
+        ASSERT_NE(missing, answer->missing.end()) << kNames[i];
+        EXPECT_THAT(missing->why, HasSubstr("too old")) << kNames[i];
       }
     }
     for (const auto& released : released_)
@@ -232,13 +237,15 @@ TEST_F(Mixes, TilesAreComputedByNodesOfEveryRelease) {
   ASSERT_TRUE(loaded) << loaded.error().message;
   for_each_mix([&](const std::array<Kind, 3>&) {
     for (const bool reuse : {false, true}) {
-      const TilingChoice choice{.grid = {.rows = 2, .columns = 2}, .last_block = 3, .reuse = reuse};
-      const auto tiled = TiledModel::open(*loaded, cluster_, *transport_, choice, {});
+      const Plan in_tiles = make_tiled_plan({.rows = 2, .columns = 2, .reuse = reuse, .last_block = 3}, cluster_,
+                                            loaded->chain.model_sha256, shape_of(loaded->chain));
+      DeployReport deployed;
+      const auto tiled = open_tiling_executor(*loaded, cluster_, *transport_, in_tiles, {}, {}, deployed);
       ASSERT_TRUE(tiled) << tiled.error().message;
-      const auto answer = (*tiled)->run(loaded->sample, deadline_in(20s), {});
+      const auto answer = (*tiled)->run({.inputs = borrow_inputs(loaded->sample)});
       ASSERT_TRUE(answer) << answer.error().message;
       expect_whole_models(answer->outputs[0]);
-      for (const TileCrew::Share& share : answer->shares) EXPECT_EQ(share.failure, "") << share.worker;
+      for (const MissingNode& missing : answer->missing) ADD_FAILURE() << missing.node << ": " << missing.why;
     }
   });
 }

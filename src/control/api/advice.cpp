@@ -75,6 +75,9 @@ Result<Advice> advise(const RunReport& report, const PlanAnswer& chosen, const C
   const std::optional<Bill>& to_the_end = report.predicted->to_the_end;
   advice.ratio = median(latencies) / (to_the_end ? to_the_end->latency_ms() : report.predicted->latency.count());
 
+  // Tiles go to whichever node is free, so the times of single nodes say nothing about their profiles.
+  if (chosen.plan.tiling) return advice;
+
   for (HostFactor& host : host_factors(stage_times(report))) {
     if (!host.is_notable) continue;
     advice.sentences.push_back(describe(host));

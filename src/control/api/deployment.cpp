@@ -22,6 +22,18 @@ bool can_follow_result_to(std::string_view place, const LoadedModel& loaded) {
   return place == ResultTo::kSource.place || (place != ResultTo::kNowhere.place && loaded.gates.empty());
 }
 
+std::vector<Deployment::Placed> placement_of(const PlanAnswer& chosen) {
+  std::vector<Deployment::Placed> placed;
+  if (chosen.plan.tiling && chosen.is_predicted) {
+    for (const StageEstimate& stage : chosen.estimate.stages)
+      if (stage.has_segment) placed.push_back({stage.node, stage.first_block, stage.last_block});
+    return placed;
+  }
+  for (const PlanSegment& segment : chosen.plan.segments)
+    placed.push_back({segment.node, segment.first_block, segment.last_block});
+  return placed;
+}
+
 }  // namespace
 
 struct Deployment::State {
@@ -57,14 +69,20 @@ Result<Deployment> Deployment::open(const DeploymentOptions& options, const Cont
   arguments.profile_seconds = options.profile_seconds;
   TIDELINE_TRY(Cluster cluster, read_cluster(options.cluster));
   TIDELINE_CHECK_OK(check_single_view(options.model));
+  // Commands may have chosen a wider cut for the plan or the profiles.
+  arguments.model.known_chains = known_chains(cluster, options.profiles, options.plan);
+  if (!arguments.model.known_chains.empty()) arguments.model.cut_width.reset();
   TIDELINE_TRY(LoadedModel loaded, load_model(arguments.model, control));
   std::vector<std::string> notes;
   const auto choose = [&](const std::string& overridden) {
     if (!overridden.empty())
       notes.push_back("`result_to: " + overridden + "` is not used: run() returns the results, at the source");
-    return choose_plan(
-        {.plan = options.plan, .cuts = options.cuts, .codecs = options.codecs, .result_to = overridden.empty() ? "" : "source"},
-        arguments, &loaded, cluster, control);
+    return choose_plan({.plan = options.plan,
+                        .cuts = options.cuts,
+                        .codecs = options.codecs,
+                        .result_to = overridden.empty() ? "" : "source",
+                        .tiles = options.tiles},
+                       arguments, &loaded, cluster, control);
   };
   TIDELINE_TRY(PlanAnswer chosen, choose(can_follow_result_to(cluster.result_to, loaded) ? "" : cluster.result_to));
   if (const std::string place = chosen.plan.result_to.place; !can_follow_result_to(place, loaded)) {
@@ -72,8 +90,7 @@ Result<Deployment> Deployment::open(const DeploymentOptions& options, const Cont
   }
   auto state = std::unique_ptr<State>(new State{std::move(loaded), std::move(chosen), std::move(notes)});
   state->timeout = std::chrono::duration_cast<Nanos>(std::min<Millis>(options.timeout, limits::kRequestDeadlineMax));
-  for (const PlanSegment& segment : state->chosen.plan.segments)
-    state->placed.push_back({segment.node, segment.first_block, segment.last_block});
+  state->placed = placement_of(state->chosen);
   TIDELINE_TRY(state->model, ModelExecutor::make(state->loaded, cluster, *state->transport,
                                                  {.connect_timeout = state->timeout, .fetches = true}));
   TIDELINE_TRY([[maybe_unused]] const DeployReport report, state->model->deploy(state->chosen.plan, {}, control));

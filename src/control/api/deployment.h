@@ -36,6 +36,8 @@ struct DeploymentOptions {
   std::vector<std::string> profiles{};  // FILE for every node, or NODE=FILE
   double profile_seconds = 5;           // how long to measure where a profile is missing
   Millis timeout{30'000};               // of one request
+  // As `run --tiles`: "auto", "off", "strips" or a grid such as "3x3". A tiled plan runs one request at a time, also in stream().
+  std::string tiles = "auto";
 };
 
 class Deployment {
@@ -70,6 +72,7 @@ class Deployment {
   Deployment& operator=(Deployment&&) noexcept;
   ~Deployment();
 
+  // Of a tiled plan the divided blocks are listed once for each of their nodes, where there is a prediction.
   const std::vector<Placed>& placed() const;
   std::optional<Millis> predicted() const;  // the latency of a request; nothing without profiles
   // Settings that this deployment cannot follow, and why.

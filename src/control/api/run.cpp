@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -221,6 +222,9 @@ class Run {
       if (!response.stages.empty()) events_.source = response.stages.front().node;
       settings_.publisher->publish(events_, done);
     }
+    for (const MissingNode& missing : response.missing)
+      if (missed_.insert(missing.node).second)
+        report_.notes.push_back(fmt::format("results were computed without node '{}': {}", missing.node, missing.why));
     if (settings_.observe) settings_.observe(response);
     // The same doubt about every result is reported once.
     if (!has_doubt_) {
@@ -267,6 +271,7 @@ class Run {
       .task = settings_.task,
       .signature = signature_of(loaded_),
       .sinks = settings_.publisher != nullptr ? settings_.publisher->sinks() : std::vector<answers::AnswerSink>()};
+  std::set<std::string> missed_;  // nodes that a note names
   bool has_room_ = false;
   bool has_doubt_ = false;
   EvenSample kept_{kRunAnswersKept};
@@ -334,7 +339,8 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
                    .planner = chosen.plan.planner,
                    .exit = chosen.plan.exit,
                    .result_to = chosen.plan.result_to,
-                   .settings = settings};
+                   .settings = settings,
+                   .tiling = chosen.plan.tiling};
   TIDELINE_TRY(std::vector<Request> requests, read_requests(input, loaded, report.unread, control));
   report.verification.narrowest = narrowest_float(loaded.model.graph());
   report.verification.lossy_codecs = lossy_codecs(chosen.plan);
@@ -345,7 +351,8 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
   TIDELINE_TRY(const auto model, ModelExecutor::make(loaded, cluster, transport,
                                                      {.connect_timeout = clamped(settings.timeout),
                                                       .fetches = wants_answers(settings),
-                                                      .by_deadline = has_deadline}));
+                                                      .by_deadline = has_deadline,
+                                                      .runs_untiled_here = settings.runs_untiled_here}));
   const std::vector<GatedExit>& exits = model->endings();
   std::optional<GatedReference> unsplit;
   if (settings.verify) {
@@ -362,6 +369,8 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
   } else {
     TIDELINE_TRY(report.deployed, model->deploy(chosen.plan, {}, control));
   }
+  if (chosen.plan.tiling && settings.in_flight > 1)
+    report.notes.emplace_back("tiles and strips run one request at a time: --in-flight has no effect");
   if (!loaded.labels_note.empty()) report.notes.push_back(loaded.labels_note);
   Run run(settings, loaded, std::move(requests), model, report, control, live, unsplit ? &*unsplit : nullptr, by_deadline.get());
   TIDELINE_CHECK_OK(run.warm_up());

@@ -45,6 +45,8 @@ struct RunSettings {
   std::string task;
   // Called with each measured response, on the calling thread; may be empty.
   std::function<void(const InferResponse&)> observe = {};
+  // Of a tiled plan: the blocks before and behind the tiles run in this process instead of on the source.
+  bool runs_untiled_here = false;
 
   // A stream; with these defaults each request waits for the answer of the one before.
   std::uint32_t in_flight = 1;
@@ -91,6 +93,7 @@ struct RunReport {
   std::vector<std::string> notes;           // what may be wrong with the answers
   std::vector<GateCount> gates = {};        // those of model.yaml, in its order
   std::optional<DeadlineReport> deadline = {};
+  std::optional<PlanTiling> tiling = {};  // of the plan
 
   // Whether some answers came early: latencies are then no longer those of the plan alone.
   bool has_early_answers() const;

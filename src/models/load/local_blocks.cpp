@@ -7,8 +7,8 @@ namespace tideline {
 
 Result<std::unique_ptr<Session>> load_here(const LoadedModel& loaded, std::uint32_t first_block, std::uint32_t last_block) {
   TIDELINE_TRY(const Segment segment, extract_segment(loaded.model, loaded.chain, first_block, last_block));
-  if (segment.inputs.size() != 1)
-    return Error{ErrorCode::kUnsupported, "[tiles] more than one tensor crosses the end of the part that is cut"};
+  if (segment.inputs.size() != loaded.chain.cuts[first_block].tensors.size())
+    return Error{ErrorCode::kUnsupported, "[tiles] the model has an input that its first blocks do not read"};
   return loaded.engine->load(segment.bytes, {});
 }
 

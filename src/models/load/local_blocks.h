@@ -9,7 +9,7 @@
 
 namespace tideline {
 
-// kUnsupported when more than one tensor goes into the first of them.
+// kUnsupported when they do not read all tensors of the cut before them.
 Result<std::unique_ptr<Session>> load_here(const LoadedModel& loaded, std::uint32_t first_block, std::uint32_t last_block);
 Result<std::vector<Tensor>> run_here(Session& session, const std::vector<Tensor>& inputs, SteadyTime deadline,
                                      const CancelToken& cancel);

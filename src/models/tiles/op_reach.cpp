@@ -44,6 +44,8 @@ Status check_pointwise(const onnx::NodeProto& node, const ShapeOf& shape_of, con
     const std::int64_t axis = integer_attribute(node, "axis", 0);
     if (axis != 1 && axis != 1 - static_cast<std::int64_t>(kPictureRank))
       return unsupported_op(node, "does not work along channels");
+    if (std::find(node.output().begin(), node.output().end(), "") != node.output().end())
+      return unsupported_op(node, "has an output without a name");
   }
   if (node.op_type() == "BatchNormalization" && integer_attribute(node, "training_mode", 0) != 0)
     return unsupported_op(node, "trains");

@@ -421,6 +421,7 @@ void each_line(const TensorSpec& whole, const std::array<PointSpan, 2>& region, 
 Result<OverlapTiles> make_overlap_tiles(const Model& model, const Chain& chain, std::uint32_t first_block,
                                         std::uint32_t last_block, const TileGrid& grid) {
   TIDELINE_TRY(PicturePart part, PicturePart::make(model, chain, first_block, last_block));
+  if (part.opset() >= kOpsetLeast) part.replace_splits();
   return OverlapMaker(std::move(part), grid).make();
 }
 

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
+#include "models/model/onnx_nodes.h"
 #include "models/model/segment.h"
 #include "models/tiles/zero_pad.h"
 
@@ -48,8 +49,7 @@ double PicturePart::flops(const std::string& name) const {
 Status PicturePart::look(const Model& whole, const Chain& chain) {
   if (graph().input_size() != 1 || graph().output_size() != 1)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[tiles] these blocks do not begin and end with one tensor each: they read {} and write {}. With "
-                             "--cut-width 1, a single tensor passes between blocks",
+                 fmt::format("[tiles] these blocks do not begin and end with one tensor each: they read {} and write {}",
                              graph().input_size(), graph().output_size())};
   for (const onnx::ValueInfoProto* end : {&graph().input(0), &graph().output(0)}) {
     const TensorSpec spec = spec_of(end->name());
@@ -86,6 +86,34 @@ Status PicturePart::look(const Model& whole, const Chain& chain) {
     reaches_.push_back(reach);
   }
   return {};
+}
+
+void PicturePart::replace_splits() {
+  onnx::GraphProto& graph = *part_.mutable_graph();
+  google::protobuf::RepeatedPtrField<onnx::NodeProto> nodes;
+  nodes.Swap(graph.mutable_node());
+  const std::vector<OpReach> reaches = std::exchange(reaches_, {});
+  for (int n = 0; n < nodes.size(); ++n) {
+    onnx::NodeProto& node = nodes[n];
+    if (node.op_type() != "Split" || is_constant(node.output(0))) {
+      *graph.add_node() = std::move(node);
+      reaches_.push_back(reaches[static_cast<std::size_t>(n)]);
+      continue;
+    }
+    std::int64_t channel = 0;
+    for (const std::string& output : node.output()) {
+      const auto number = [&](const char* role, std::int64_t value) {
+        std::string name = fmt::format("tideline/{}/{}", role, output);
+        add_constant(graph, name, std::vector<std::int64_t>{value}, {1});
+        constants_.insert(name);
+        return name;
+      };
+      const std::int64_t end = channel + shape(output)[1];
+      add_node(graph, "Slice", {node.input(0), number("start", channel), number("end", end), number("axis", 1)}, output);
+      reaches_.emplace_back();
+      channel = end;
+    }
+  }
 }
 
 void leave_out_padding(onnx::NodeProto& node) {

@@ -32,6 +32,8 @@ class PicturePart {
   double flops(const std::string& name) const;
   // By the place of the op in the graph; of constant ones without meaning.
   const OpReach& reach(int op) const { return reaches_[static_cast<std::size_t>(op)]; }
+  // Replaces each Split with one Slice for each of its outputs. REQUIRES: opset 10 or later.
+  void replace_splits();
 
  private:
   PicturePart(const Model& model, onnx::ModelProto part);

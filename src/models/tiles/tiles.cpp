@@ -339,6 +339,16 @@ Shared shared_part(const TileSpan& span, std::int64_t tile, std::int64_t size) {
   return {first, first - begin, std::clamp<std::int64_t>(begin + span.length, first, size) - first};
 }
 
+// The group that starts with `block`, if it can be divided.
+std::optional<PicturePart> group_at(const Model& model, const Chain& chain, std::uint32_t block) {
+  const std::uint32_t last = end_of_group(chain, block);
+  // Before its weights are copied.
+  for (const Cut* cut : {&chain.cuts[block], &chain.cuts[last + 1]})
+    if (cut->tensors.size() != 1 || cut->tensors.front().shape.size() != 4) return std::nullopt;
+  auto part = PicturePart::make(model, chain, block, last);
+  return part ? std::optional(std::move(*part)) : std::nullopt;
+}
+
 }  // namespace
 
 Result<TiledPart> make_tiles(const Model& model, const Chain& chain, std::uint32_t first_block, std::uint32_t last_block,
@@ -347,25 +357,40 @@ Result<TiledPart> make_tiles(const Model& model, const Chain& chain, std::uint32
   return TileMaker(std::move(part)).make(grid);
 }
 
+std::uint32_t end_of_group(const Chain& chain, std::uint32_t block) {
+  while (block + 1 < chain.output_cut() && chain.cuts[block + 1].tensors.size() > 1) ++block;
+  return block;
+}
+
+std::uint32_t first_tiled_block(const Model& model, const Chain& chain) {
+  const std::uint32_t first_op = chain.input ? kInputSteps : 0;
+  std::uint32_t first = first_op;
+  for (std::uint32_t block = first_op; block < chain.output_cut(); block = end_of_group(chain, block) + 1) {
+    const std::optional<PicturePart> part = group_at(model, chain, block);
+    if (!part) first = end_of_group(chain, block) + 1;
+    for (int op = 0; part && op < part->graph().node_size(); ++op)
+      if (!part->reach(op).is_pointwise) return first;
+  }
+  return first_op;
+}
+
 std::optional<std::uint32_t> last_tiled_block(const Model& model, const Chain& chain, std::uint32_t first_block) {
   std::optional<std::uint32_t> last;
-  for (std::uint32_t block = first_block; block < chain.output_cut(); ++block) {
-    if (!PicturePart::make(model, chain, block, block)) break;
-    last = block;
-  }
+  for (std::uint32_t block = first_block; block < chain.output_cut() && group_at(model, chain, block); block = *last + 1)
+    last = end_of_group(chain, block);
   return last;
 }
 
-std::vector<std::array<BlockSight, 2>> sight_of(const Model& model, const Chain& chain, std::uint32_t first_block) {
-  std::vector<std::array<BlockSight, 2>> blocks;
-  for (std::uint32_t block = first_block; block < chain.output_cut(); ++block) {
-    auto part = PicturePart::make(model, chain, block, block);
+std::vector<GroupSight> sight_of(const Model& model, const Chain& chain, std::uint32_t first_block) {
+  std::vector<GroupSight> groups;
+  for (std::uint32_t block = first_block; block < chain.output_cut(); block = groups.back().last_block + 1) {
+    std::optional<PicturePart> part = group_at(model, chain, block);
     if (!part) break;
     const auto sight = TileMaker(std::move(*part)).sight();
     if (!sight) break;
-    blocks.push_back(*sight);
+    groups.push_back({end_of_group(chain, block), *sight});
   }
-  return blocks;
+  return groups;
 }
 
 std::vector<Tensor> tile_inputs(const TiledPart& part, const Tile& tile, std::span<const std::byte> input) {

@@ -29,6 +29,7 @@ namespace tideline {
 struct TileGrid {
   std::uint32_t rows = 1;
   std::uint32_t columns = 1;
+  bool operator==(const TileGrid&) const = default;
 };
 
 // Where a tile begins in the part's result.
@@ -68,18 +69,28 @@ struct TiledPart {
 Result<TiledPart> make_tiles(const Model& model, const Chain& chain, std::uint32_t first_block, std::uint32_t last_block,
                              const TileGrid& grid);
 
+// The blocks between two cuts with a single tensor are a group, and are divided together or not at all. This is the last block of
+// the group of `block`. REQUIRES: block < chain.output_cut().
+std::uint32_t end_of_group(const Chain& chain, std::uint32_t block);
+// Where the divided part starts: behind the input steps, and behind leading ops that cannot be divided, such as a Transpose.
+std::uint32_t first_tiled_block(const Model& model, const Chain& chain);
 // The last block up to which the chain can be cut into tiles from `first_block` on; nullopt when not even that one can.
 std::optional<std::uint32_t> last_tiled_block(const Model& model, const Chain& chain, std::uint32_t first_block);
 
-// How far one block looks along a side of the picture: a tile of its result needs of its input what `reach` says for `length` 1.
+// How far one group of blocks looks along a side of the picture: a tile of its result needs of its input what `reach` says for
+// `length` 1.
 struct BlockSight {
   TileSpan reach;         // scale: its stride
   std::int64_t read = 0;  // points of the whole input
   std::int64_t made = 0;  // and of the whole result
   double wider = 0;       // points of the result by which its ops compute more than a tile of it, weighted by their work
 };
-// Rows and columns of each block from `first_block` on, up to the first that cannot be cut into tiles.
-std::vector<std::array<BlockSight, 2>> sight_of(const Model& model, const Chain& chain, std::uint32_t first_block);
+struct GroupSight {
+  std::uint32_t last_block = 0;
+  std::array<BlockSight, 2> sides;  // rows, columns
+};
+// Of each group from `first_block` on, up to the first that cannot be cut into tiles.
+std::vector<GroupSight> sight_of(const Model& model, const Chain& chain, std::uint32_t first_block);
 
 // The region of the input, with zeros beyond its border, and where the tile begins. REQUIRES: `input` has the part's type and
 // shape.

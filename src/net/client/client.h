@@ -86,7 +86,8 @@ class ClusterClient {
   // plans have in common are pushed and loaded once. kOverloaded when a node takes no more; kUnsupported when it is too old for
   // what is staying there. REQUIRES: without output steps where something stays.
   Result<std::uint32_t> deploy_beside(const Model& model, const Chain& chain, const Plan& plan, const CancelToken& cancel,
-                                      const Progress& progress, DeployReport& report, const Staying& staying = {});
+                                      const Progress& progress, DeployReport& report, const Staying& staying = {},
+                                      const NodeShares& shares = {});
   // Only the first half: the segments are on the nodes, and nothing is installed. kUnsupported when the answer stays elsewhere.
   Result<PlanParts> push(const Model& model, const Chain& chain, const Plan& plan, const CancelToken& cancel,
                          const NodeShares& shares = {}, const std::vector<GatedExit>& exits = {},

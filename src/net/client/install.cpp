@@ -264,8 +264,8 @@ bool ClusterClient::Deployed::has_expiring_caches() const {
 
 Result<std::uint32_t> ClusterClient::deploy_beside(const Model& model, const Chain& chain, const Plan& plan,
                                                    const CancelToken& cancel, const Progress& progress, DeployReport& report,
-                                                   const Staying& staying) {
-  TIDELINE_TRY(const auto next, prepare(model, chain, plan, {}, {}, cancel, progress, {}, report, 0, staying));
+                                                   const Staying& staying, const NodeShares& shares) {
+  TIDELINE_TRY(const auto next, prepare(model, chain, plan, {}, {}, cancel, progress, shares, report, 0, staying));
   next->epoch = ++epochs_;
   if (Status installed = install(*next, {kNoDeadline, cancel}); !installed)
     return explain_old_steps(std::move(installed).error());

@@ -15,6 +15,7 @@ PlannedWay site_path_of(const Candidate& plan) {
 
 Result<PlanAnswer> answer_of(const PlanQuery& query, const Control& control) {
   PlanChoice choice{.planner = query.planner, .question = query.question};
+  choice.tiles = "off";  // a PlannedWay cannot express them
   choice.with_candidates = choice.with_routes = choice.with_changes = true;
   if (!query.table.empty()) {
     TIDELINE_TRY(const Table table, read_table(query.table));

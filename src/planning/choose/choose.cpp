@@ -14,8 +14,9 @@
 #include "core/platform/source.h"
 #include "planning/choose/exit_curve.h"
 #include "planning/choose/op_cuts.h"
-#include "planning/choose/tile_offer.h"
+#include "planning/choose/tiled_choice.h"
 #include "planning/plan/program.h"
+#include "planning/plan/tiling.h"
 #include "planning/planner/ties.h"
 #include "planning/profile/input_codec.h"
 
@@ -216,47 +217,13 @@ Status plan_into(PlanAnswer& answer, const PlanChoice& choice, std::optional<Pla
   return estimate_given(answer);
 }
 
-// The nodes' memory alone is too little for any plan: the tiles that would fit, if there are any.
-Error or_in_tiles(const Error& error, const PlanAnswer& answer, ModelArguments model, const LoadedModel* loaded,
-                  const Control& control) {
-  if (error.code != ErrorCode::kInfeasible) return error;
-  const auto with = [&](const std::optional<TileOffer>& offer) {
-    return offer ? Error{error.code, fmt::format("{}; {}", error.message, in_words(*offer))} : error;
-  };
-  const CostInput cost = answer.inputs.cost(answer.cluster);
-  const auto says_reach = [](const Profile* profile) {
-    return std::any_of(profile->blocks.begin(), profile->blocks.end(), [](const auto& block) { return !block.reach.empty(); });
-  };
-  if (std::all_of(cost.profiles.begin(), cost.profiles.end(), says_reach)) return with(offer_tiles(cost));
-  // Measured by an earlier release: the model says it.
-  std::optional<LoadedModel> read;
-  if (loaded == nullptr) {
-    if (model.model.empty()) return error;
-    model.known_chains.push_back(answer.profile().chain_sha256);
-    auto found = load_model(model, control);
-    if (!found) return error;
-    loaded = &read.emplace(std::move(*found));
-  }
-  if (loaded->chain.sha256 != answer.profile().chain_sha256) return error;
-  for (const auto& profile : answer.inputs.profiles) add_reach(*loaded, *profile);
-  return with(offer_tiles(cost));
-}
-
-// Tiles compute the whole model, everywhere, and answer on the source; nobody counts what else they take.
-std::optional<TileOffer> tiles_beside(const PlanAnswer& answer) {
-  // An estimate that is as far off as this would make the offer a bad advice.
-  constexpr double kNotably = 0.9;
-  const Question& question = answer.question;
-  Question of_latency;
-  of_latency.limits.by[static_cast<std::size_t>(Objective::kLatency)] = question.limits.of(Objective::kLatency);
-  if (question.objective != Objective::kLatency || !(question.limits == of_latency.limits) || !question.pareto.empty() ||
-      question.keep_on_source.value_or(0) > 0 || answer.inputs.result_to != ResultTo::kSource || answer.profile().exit)
-    return std::nullopt;
-  auto offer = offer_tiles(answer.inputs.cost(answer.cluster));
-  if (!offer) return std::nullopt;
-  const auto limit = question.limits.of(Objective::kLatency);
-  const double most = answer.why_not.empty() ? kNotably * answer.values.latency_ms : limit.value_or(0);
-  return offer->latency.count() <= most ? std::move(offer) : std::nullopt;
+// A plan file's tiling with the rest of the choice.
+Status check_given_tiling(const Plan& plan, const PlanChoice& choice, const TilesMode& tiles, const LoadedModel& loaded,
+                          const Cluster& cluster) {
+  if (tiles.is_off || !choice.codecs.empty())
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the plan file has {}: leave out {}", describe(*plan.tiling),
+                                                          tiles.is_off ? "--tiles off" : "--codec")};
+  return check_tiled_plan(plan, cluster, shape_of(loaded.chain));
 }
 
 bool is_same_plan(const Plan& chosen, const Candidate& candidate) {
@@ -378,6 +345,7 @@ Result<PlanAnswer> prepare_plan(const PlanChoice& choice, const PlanInputArgumen
 
 Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArguments& arguments, LoadedModel* loaded,
                                Cluster& cluster, const Control& control) {
+  TIDELINE_TRY(const TilesMode tiles, tiles_mode_of(choice));
   std::optional<Plan> given;
   PlanChoice wanted = choice;
   if (loaded != nullptr) {
@@ -388,7 +356,8 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
     if (choice.result_to.empty()) wanted.result_to = given->result_to.place;
     TIDELINE_TRY(const ResultTo result_to, result_to_in(cluster, wanted.result_to));
     TIDELINE_TRY(given, deliver_to(std::move(*given), cluster, result_to));
-    TIDELINE_CHECK_OK(put_codecs(choice.codecs, *given));
+    TIDELINE_CHECK_OK(given->tiling ? check_given_tiling(*given, choice, tiles, *loaded, cluster)
+                                    : put_codecs(choice.codecs, *given));
   }
   PlanAnswer answer;
   // With a plan in hand nothing needs to be measured; without profiles there is then nothing to predict from.
@@ -401,6 +370,11 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
   PlanInputArguments measured = arguments;
   measured.codecs.insert(measured.codecs.end(), choice.codecs.begin(), choice.codecs.end());
   TIDELINE_TRY(answer, prepare_plan(wanted, measured, loaded, cluster, control));
+  if (given && given->tiling) {
+    answer.plan = std::move(*given);
+    predict_given_tiling(answer);
+    return answer;
+  }
   const auto accuracy = answer.question.limits.of(Objective::kAccuracy);
   std::optional<ExitCurve> curve;
   if (accuracy && !given && choice.exit.empty()) {
@@ -412,12 +386,13 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
     note_unknown_shares(answer.inputs);
   if (given || !choice.exit.empty())
     TIDELINE_CHECK_OK(end_and_cut(given ? *given : Plan{.exit = choice.exit}, *loaded, answer.inputs));
-  if (const Status planned = plan_into(answer, choice, std::move(given), loaded, control.cancel); !planned)
-    return or_in_tiles(planned.error(), answer, arguments.model, loaded, control);
-  if (!answer.why_not.empty()) answer.tiles = tiles_beside(answer);
-  if (!answer.is_predicted || !answer.front.empty() || !answer.why_not.empty()) return answer;
-  TIDELINE_CHECK_OK(look_beside(answer, choice, cluster, control.cancel));
-  if (choice.with_candidates) answer.tiles = tiles_beside(answer);
+  const Status planned = plan_into(answer, choice, std::move(given), loaded, control.cancel);
+  if (!planned && planned.error().code != ErrorCode::kInfeasible) return planned.error();
+  if (planned && answer.why_not.empty()) {
+    if (!answer.is_predicted || !answer.front.empty()) return answer;
+    TIDELINE_CHECK_OK(look_beside(answer, choice, cluster, control.cancel));
+  }
+  TIDELINE_CHECK_OK(consider_tiles(tiles, choice, planned, arguments.model, loaded, control, answer));
   return answer;
 }
 

@@ -42,6 +42,10 @@ struct PlanChoice {
   bool with_changes = false;
   bool with_pairs = false;
   std::vector<std::string> compare = {};  // plans of the user's own: plan files, or of a table answers of `plan --table -o json`
+
+  // "auto": a tiled plan where it is notably faster, or keeps limits that no cut keeps; "off"; or forced: "strips", "3x4".
+  std::string tiles = "auto";
+  bool is_pipelined = false;  // several requests will be in flight, so that tiles must not lower the throughput
 };
 
 // The names of the codecs of a plan that lose something, each once.

@@ -43,8 +43,10 @@ struct PlanAnswer : Candidate {
   std::vector<HostFactor> slower = {};
   std::optional<Correction> correction = {};
   bool none_keeps_limits = false;  // with those times
-  // Tiles on several nodes that answer notably sooner than the plan, or within limits that no plan keeps.
+  // Tiles on several nodes that answer notably sooner than the plan, or within limits that no plan keeps. With plan.tiling they
+  // are the plan, and `best_cuts` is the one that they have replaced, if any.
   std::optional<TileOffer> tiles = {};
+  std::optional<Candidate> best_cuts = {};
 
   bool is_of_table() const { return !table.devices.empty(); }
   bool splits() const { return plan.segments.size() > 1; }
@@ -80,7 +82,8 @@ std::vector<std::string> compared_lines(const PlanAnswer& answer);
 // That this host is slower now than in its profile, and what follows; empty when it is not.
 std::string slower_text(const PlanAnswer& answer);
 
-// "In 4x1 tiles on gateway, left, right it takes about 120 ms, 80 ms less than this plan, ..."; empty without an offer.
+// "In 4x1 tiles on gateway, left, right it takes about 120 ms, 80 ms less than this plan, ..."; empty without an offer, and
+// for a tiled plan.
 std::string tiles_text(const PlanAnswer& answer);
 
 // docs/reference/plan.md has the keys: of one plan, of a trade-off, and of limits that clash.

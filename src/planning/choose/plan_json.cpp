@@ -230,11 +230,12 @@ Json head_json(const PlanAnswer& answer) {
             {"segments", segments_json(answer.plan)},
             {"estimate", times_json(answer.estimate)},
             {"inner_cuts", answer.plan.inner_cuts},
-            {"do_not_split", !answer.splits()},
+            {"do_not_split", !answer.splits() && !answer.plan.tiling},
             {"made_up_inputs", answer.inputs.made_up_inputs},
             {"best_split_loss_ms", nullptr}};
   const auto split = std::find_if(answer.candidates.begin(), answer.candidates.end(),
                                   [](const Candidate& one) { return one.kind == Candidate::Kind::kSplit; });
+  if (answer.plan.tiling) json["tiling"] = Json::parse(write_plan(answer.plan))["tiling"];
   if (!answer.splits() && split != answer.candidates.end())
     json["best_split_loss_ms"] = (split->estimate.latency - answer.estimate.latency).count();
   json.update(shared_json(answer, answer));
@@ -302,7 +303,7 @@ Json json_of(const PlanAnswer& answer) {
   json["what_if_complete"] = answer.what_if.has_value() && answer.what_if->is_complete;
   for (const Candidate& pair : answer.pairs) json["pairs"].push_back(candidate_json(answer, pair));
   if (!answer.given.empty()) json["compared"] = compared_json(answer);
-  if (answer.tiles) json["tiles"] = tiles_json(*answer.tiles);
+  if (answer.tiles && !answer.tiles->is_strips) json["tiles"] = tiles_json(*answer.tiles);
   if (answer.is_of_table()) return json;
   const PlannerStats& stats = answer.stats;
   json["stats"] = {{"considered", stats.considered}, {"pruned_memory", stats.pruned_memory}, {"note", stats.note}};

@@ -93,6 +93,16 @@ std::string verdict_within(const PlanAnswer& answer) {
   return text;
 }
 
+std::string tiled_verdict(const PlanAnswer& answer) {
+  if (!answer.best_cuts) return fmt::format("Divide the image: {}.", answer.where);
+  const Objective objective = answer.question.objective;
+  const double gain = answer.best_cuts->values.of(objective) - answer.values.of(objective);
+  if (gain < 0)
+    return fmt::format("Not the best plan: {} would be {} faster.", answer.best_cuts->where, format_value(objective, -gain));
+  return fmt::format("Divide the image: {} are {} faster than the best plan without them ({}).", answer.where,
+                     format_value(objective, gain), answer.best_cuts->where);
+}
+
 // Of a link, of a node, of a limit.
 int group_of(const Parameter& parameter) {
   switch (parameter.kind) {
@@ -180,6 +190,7 @@ std::vector<Objective> shown_quantities(const PlanAnswer& answer) {
 }
 
 std::string verdict_of(const PlanAnswer& answer) {
+  if (answer.plan.tiling) return tiled_verdict(answer);
   const bool is_of_walks = answer.is_of_table() && !answer.is_placement;  // of any quantity, in the same words
   if (!answer.is_of_table() && asks_more(answer)) return verdict_within(answer);
   const Objective objective = answer.question.objective;
@@ -256,7 +267,7 @@ std::vector<std::string> compared_lines(const PlanAnswer& answer) {
 }
 
 std::string tiles_text(const PlanAnswer& answer) {
-  if (!answer.tiles) return "";
+  if (!answer.tiles || answer.plan.tiling) return "";
   const TileOffer& offer = *answer.tiles;
   const std::string sooner =
       answer.why_not.empty() ? format_millis(Millis(answer.values.latency_ms) - offer.latency) + " less than this plan" : "";
@@ -267,6 +278,8 @@ std::string tiles_text(const PlanAnswer& answer) {
 
 std::string slower_text(const PlanAnswer& answer) {
   if (answer.slower.empty()) return "";
+  if (answer.plan.tiling)
+    return fmt::format("This host is now {:.2g} times slower than in its profile.", answer.slower[0].factor);
   return fmt::format("This host is now {:.2g} times slower than in its profile; {}.", answer.slower[0].factor,
                      answer.correction          ? describe(*answer.correction)
                      : answer.none_keeps_limits ? "with these times no plan meets the limits"

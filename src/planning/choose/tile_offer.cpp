@@ -1,20 +1,20 @@
 #include "planning/choose/tile_offer.h"
 
 #include <algorithm>
-#include <array>
 #include <cmath>
-#include <iterator>
-#include <limits>
 #include <map>
-#include <set>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "core/base/limits.h"
 #include "core/base/units.h"
+#include "models/tiles/overlaps.h"
+#include "models/tiles/strips.h"
+#include "models/tiles/tiling.h"
+#include "planning/choose/divided_cost.h"
 #include "planning/choose/tile_shape.h"
-#include "planning/plan/program.h"
+#include "planning/plan/tiling.h"
 
 namespace tideline {
 namespace {
@@ -26,45 +26,8 @@ constexpr double kTileOverhead = 1.05;
 constexpr double kOverlapOverhead = 1.3;
 constexpr double kHandOnMs = 0.2;
 
-// A link in one direction.
-struct Way {
-  std::uint32_t link = 0;
-  bool is_back = false;
-  double ms_per_byte = 0;
-  auto operator<=>(const Way& other) const { return std::pair(link, is_back) <=> std::pair(other.link, other.is_back); }
-};
-struct Worker {
-  std::size_t node = 0;
-  std::vector<Way> ways;
-  double fixed_ms = 0;  // of a request, there and back
-};
-
-// The nodes that a request can reach, each with its way there. Errors of the plan or its estimate leave a node out.
-std::vector<Worker> workers_of(const CostInput& cost) {
-  constexpr Bytes kProbe = 1'000'000;
-  const Profile probe{.blocks = {{.name = "tile"}}, .cuts = {{.bytes = kProbe}, {.bytes = kProbe}}};
-  const CostInput of_probe{.cluster = cost.cluster,
-                           .profiles = std::vector<const Profile*>(cost.profiles.size(), &probe),
-                           .hop_overhead = cost.hop_overhead};
-  std::vector<Worker> workers;
-  for (std::size_t node = 0; node < cost.cluster->nodes.size(); ++node) {
-    const Plan there{.planner = "tiles",
-                     .model_sha256 = probe.model_sha256,
-                     .chain_sha256 = probe.chain_sha256,
-                     .segments = {{.node = cost.cluster->nodes[node].name, .first_block = 0, .last_block = 0}}};
-    const auto plan = complete_plan(there, *cost.cluster);
-    const auto estimated = plan ? estimate(of_probe, *plan) : Result<Estimate>(plan.error());
-    if (!estimated) continue;
-    Worker worker{.node = node, .ways = {}};
-    for (const HopEstimate& hop : estimated->hops) {
-      worker.ways.push_back({hop.link, false, hop.forward.count() / kProbe});
-      worker.ways.push_back({hop.link, true, hop.back.count() / kProbe});
-      worker.fixed_ms += (hop.rtt + hop.overhead).count();
-    }
-    workers.push_back(std::move(worker));
-  }
-  return workers;
-}
+using Way = DividedCost::Way;
+using Worker = DividedCost::Worker;
 
 // The nodes that compute the tiles of one shape, and when all are back.
 class Crew {
@@ -79,7 +42,7 @@ class Crew {
       const auto [found, is_new] = rest_.try_emplace(way, each - time_on(way));
       if (!is_new) found->second = std::min(found->second, each - time_on(way));
     }
-    members_.push_back({&worker, each});
+    members_.push_back({&worker, each, compute_ms});
   }
   std::size_t size() const { return members_.size(); }
   // The fastest first: they leave as little as can be to the others.
@@ -116,12 +79,25 @@ class Crew {
     return most_ms;
   }
   double one_by_one(std::size_t tiles) const { return members_.front().each_ms * static_cast<double>(tiles) * (1 + 1e-9); }
-  std::size_t node(std::size_t member) const { return members_[member].worker->node; }
+  // What the members do for `tiles` tiles that are back after `ms`.
+  void add_loads(double ms, std::size_t tiles, DividedCost::Loads& loads) const {
+    const std::vector<std::size_t> done = done_within(ms, tiles);
+    for (std::size_t i = 0; i < done.size(); ++i) {
+      if (done[i] == 0) continue;
+      const auto count = static_cast<double>(done[i]);
+      DividedCost::Load& load = loads[members_[i].worker->node];
+      load.worker = members_[i].worker;
+      load.compute_ms += count * members_[i].compute_ms;
+      load.sent_bytes += count * region_;
+      load.back_bytes += count * result_;
+    }
+  }
 
  private:
   struct Member {
     const Worker* worker = nullptr;
     double each_ms = 0;
+    double compute_ms = 0;
   };
   static constexpr double kShortest = 1e-9;
   static double whole(double count) { return std::max(0.0, std::floor(count)); }
@@ -136,124 +112,155 @@ class Crew {
 // Looks through all grids and ends.
 class Search {
  public:
-  Search(const CostInput& cost, std::uint32_t first, std::uint32_t furthest)
-      : cost_(cost),
-        here_(*cost.profiles[index(cost.cluster->source)]),
-        first_(first),
-        furthest_(furthest),
-        workers_(workers_of(cost)) {}
+  Search(const DividedCost& cost, const TileConstraints& constraints) : cost_(cost), constraints_(constraints) {}
 
   std::optional<TileOffer> run() {
-    for (std::uint32_t last = first_; last <= furthest_; ++last) {
-      // Where less crosses than before: behind a pool, and at the end.
-      if (last < furthest_ && here_.cuts[last + 1].bytes >= here_.cuts[last].bytes) continue;
-      const TileArithmetic tiles(here_, first_, last, kGridMost);
-      for (std::uint32_t rows = 1; rows <= kGridMost; ++rows)
-        for (std::uint32_t columns = 1; columns <= kGridMost; ++columns)
-          for (const bool reuse : {false, true})
-            if (const auto shapes = rows * columns > 1 ? tiles.shapes({rows, columns}, reuse) : std::nullopt)
-              look_at(*shapes, {rows, columns}, last, reuse);
+    const std::vector<TileGrid> all = grids();
+    const std::uint32_t parts_most = std::max(all.back().rows, all.back().columns);
+    for (const std::uint32_t last : cost_.ends()) {
+      const TileArithmetic tiles(cost_.of_source(), cost_.first(), last, parts_most);
+      for (const TileGrid& grid : all)
+        for (const bool reuse : {false, true})
+          if (const auto shapes = constraints_.reuse.value_or(reuse) == reuse ? tiles.shapes(grid, reuse) : std::nullopt)
+            look_at(*shapes, grid, last, reuse);
     }
     return std::move(best_);
   }
 
  private:
-  static std::size_t index(NodeId node) { return static_cast<std::size_t>(node); }
+  // The largest last.
+  std::vector<TileGrid> grids() const {
+    if (constraints_.grid) return {*constraints_.grid};
+    std::vector<TileGrid> all;
+    for (std::uint32_t rows = 1; rows <= kGridMost; ++rows)
+      for (std::uint32_t columns = rows == 1 ? 2 : 1; columns <= kGridMost; ++columns) all.push_back({rows, columns});
+    return all;
+  }
 
-  // What the source does alone.
-  Millis time_alone(std::uint32_t last) const {
-    const auto blocks = static_cast<std::uint32_t>(here_.blocks.size());
-    Millis time{0};
-    if (first_ > 0) time += segment_time(here_, 0, first_ - 1);
-    if (last + 1 < blocks) time += segment_time(here_, last + 1, blocks - 1);
-    return time * cost_.cluster->nodes[index(cost_.cluster->source)].slowdown;
+  Crew crew_for(const TileShape& shape, Bytes each, std::uint32_t last) const {
+    Crew crew(shape.sent_bytes, shape.back_bytes);
+    std::map<const Profile*, double> computed;
+    for (const Worker& worker : cost_.workers()) {
+      if (!cost_.can_hold(worker.node, each, last)) continue;
+      const Profile& profile = cost_.profile(worker.node);
+      const auto [time, is_new] = computed.try_emplace(&profile, 0);
+      if (is_new) time->second = compute_ms(profile, shape);
+      crew.add(worker, time->second * cost_.slowdown(worker.node));
+    }
+    crew.sort();
+    return crew;
   }
 
   void look_at(const TileShapes& shapes, const TileGrid& grid, std::uint32_t last, bool reuse) {
-    const Millis alone = time_alone(last);
+    const Millis alone = cost_.time_alone(last);
     if (best_ && alone >= best_->latency) return;
-    const auto blocks = static_cast<std::uint32_t>(here_.blocks.size());
-    const std::size_t source = index(cost_.cluster->source);
     const Bytes each = shapes.parameter_bytes + shapes.activation_bytes;
-    const Bytes behind = last + 1 < blocks ? segment_memory_bytes(here_, last + 1, blocks - 1) : 0;
-    if (behind > memory_of(source)) return;
     // The second colour begins when the first is done: later than it does, and never too early.
     double ms = 0;
-    std::set<std::size_t> nodes;
+    DividedCost::Loads loads;
     for (const TileShape& shape : shapes.kinds) {
-      Crew crew(shape.sent_bytes, shape.back_bytes);
-      std::map<const Profile*, double> computed;
-      for (const Worker& worker : workers_) {
-        if (each + (worker.node == source ? behind : 0) > memory_of(worker.node)) continue;
-        const Profile& profile = *cost_.profiles[worker.node];
-        const auto [time, is_new] = computed.try_emplace(&profile, 0);
-        if (is_new) time->second = compute_ms(profile, shape);
-        crew.add(worker, time->second * cost_.cluster->nodes[worker.node].slowdown);
-      }
+      const Crew crew = crew_for(shape, each, last);
       if (crew.size() == 0) return;
-      crew.sort();
       const double most = best_ ? (best_->latency - alone).count() - ms : crew.one_by_one(shape.count);
       if (!crew.is_done_within(most, shape.count)) return;
       const double time = crew.time_of(shape.count, most);
-      const std::vector<std::size_t> done = crew.done_within(time, shape.count);
-      for (std::size_t member = 0; member < done.size(); ++member)
-        if (done[member] > 0) nodes.insert(crew.node(member));
+      crew.add_loads(time, shape.count, loads);
       ms += time;
     }
     if (best_ && Millis(ms) + alone >= best_->latency) return;
-    best_ = TileOffer{.grid = grid,
-                      .last_block = last,
-                      .reuse = reuse,
-                      .nodes = {},
-                      .bytes_each = each,
-                      .bytes_behind = behind,
-                      .latency = Millis(ms) + alone,
-                      .in_tiles = Millis(ms)};
-    for (const std::size_t node : nodes) best_->nodes.push_back(cost_.cluster->nodes[node].name);
+    best_ = cost_.offer(last, Millis(ms), each, loads);
+    best_->grid = grid;
+    best_->reuse = reuse;
   }
 
   double compute_ms(const Profile& profile, const TileShape& shape) const {
     Millis time{0};
-    for (std::size_t i = 0; i < shape.shares.size(); ++i) time += profile.blocks[first_ + i].time * shape.shares[i];
+    for (std::size_t i = 0; i < shape.shares.size(); ++i) time += profile.blocks[cost_.first() + i].time * shape.shares[i];
     if (shape.handed == 0) return (profile.segment_overhead + kTileOverhead * time).count();
     return (profile.segment_overhead + kOverlapOverhead * time).count() + kHandOnMs * static_cast<double>(shape.handed);
   }
-  Bytes memory_of(std::size_t node) const {
-    return cost_.cluster->nodes[node].memory_bytes.value_or(std::numeric_limits<Bytes>::max());
-  }
 
-  const CostInput& cost_;
-  const Profile& here_;
-  const std::uint32_t first_;
-  const std::uint32_t furthest_;
-  const std::vector<Worker> workers_;
+  const DividedCost& cost_;
+  const TileConstraints& constraints_;
   std::optional<TileOffer> best_;
 };
 
+// Whether the model can be divided so.
+Status check_division(const LoadedModel& loaded, const TileConstraints& how) {
+  if (how.is_strips) {
+    TIDELINE_TRY(const BlockRange blocks, divided_blocks(loaded.model, loaded.chain, how.last_block, "strips"));
+    TIDELINE_TRY([[maybe_unused]] const StripPart part, make_strips(loaded.model, loaded.chain, blocks.first, blocks.last));
+    return {};
+  }
+  const TileGrid grid = how.grid.value_or(TileGrid{});
+  TIDELINE_TRY(const Tiling tiling, best_tiling(loaded.model, loaded.chain, grid, how.last_block, 1));
+  if (!how.reuse.value_or(false)) return {};
+  TIDELINE_TRY(const OverlapTiles part,
+               make_overlap_tiles(loaded.model, loaded.chain, tiling.first_block, tiling.last_block, grid));
+  // The prediction counts one exchange for each group of blocks, and nodes of the first release take no more tensors.
+  if (part.borders.size() + 2 > limits::kFrameTensorsAlways)
+    return Error{ErrorCode::kUnsupported, "[tiles] reusing overlaps would exchange too many tensors"};
+  return {};
+}
+
+PlanTiling tiling_of(const TileOffer& offer) {
+  return {.kind = offer.is_strips ? PlanTiling::Kind::kStrips : PlanTiling::Kind::kTiles,
+          .rows = offer.grid.rows,
+          .columns = offer.grid.columns,
+          .reuse = offer.reuse,
+          .last_block = offer.last_block,
+          .nodes = offer.nodes};
+}
+
 }  // namespace
 
-std::optional<TileOffer> offer_tiles(const CostInput& cost) {
-  const std::vector<BlockProfile>& blocks = cost.profiles[static_cast<std::size_t>(cost.cluster->source)]->blocks;
-  const auto can_be_cut = [](const BlockProfile& block) { return block.reach.size() == 2; };
-  const auto first = std::find_if(blocks.begin(), blocks.end(), can_be_cut);
-  if (first == blocks.end()) return std::nullopt;
-  const auto end = std::find_if_not(first, blocks.end(), can_be_cut);
-  return Search(cost, static_cast<std::uint32_t>(first - blocks.begin()), static_cast<std::uint32_t>(end - blocks.begin()) - 1)
-      .run();
+std::optional<TileOffer> offer_tiles(const CostInput& cost, const TileConstraints& constraints) {
+  const DividedCost divided(cost, constraints);
+  return constraints.is_strips ? offer_strips(divided) : Search(divided, constraints).run();
+}
+
+Result<TileOffer> offer_tiles(const CostInput& cost, TileConstraints constraints, const LoadedModel& loaded) {
+  // A profile of an earlier release has no reach, or that of single blocks.
+  const auto source = static_cast<std::size_t>(cost.cluster->source);
+  Profile with_reach = *cost.profiles[source];
+  add_reach(loaded, with_reach);
+  CostInput current = cost;
+  std::ranges::replace(current.profiles, cost.profiles[source], &with_reach);
+  while (auto offer = offer_tiles(current, constraints)) {
+    const Status possible = check_division(loaded, {offer->is_strips, offer->grid, offer->reuse, offer->last_block});
+    if (possible) return std::move(*offer);
+    if (!offer->reuse || constraints.reuse) return possible.error();
+    constraints.reuse = false;
+  }
+  TIDELINE_CHECK_OK(check_division(loaded, constraints));
+  return Error{ErrorCode::kInfeasible,
+               "[tiles] the nodes have too little memory for the divided blocks, or the source for the rest"};
+}
+
+Plan plan_of(const TileOffer& offer, const CostInput& cost) {
+  const Profile& profile = *cost.profiles.front();
+  return make_tiled_plan(
+      tiling_of(offer), *cost.cluster, profile.model_sha256,
+      {.chain_sha256 = profile.chain_sha256, .block_count = static_cast<std::uint32_t>(profile.blocks.size())});
+}
+
+bool has_fixed_input_size(const LoadedModel& loaded) {
+  if (loaded.chain.input) return !loaded.chain.input->follow;
+  const Graph& graph = loaded.model.graph();
+  return std::ranges::none_of(graph.inputs,
+                              [&](TensorId id) { return std::ranges::count(graph.tensor(id).spec.shape, kUnknownDim) > 0; });
 }
 
 void add_reach(const LoadedModel& loaded, Profile& profile) {
-  const std::uint32_t first = loaded.chain.blocks.front().step ? kInputSteps : 0;
   const auto in_a_file = [](const BlockSight& side) {
     return std::max({side.reach.length, side.reach.scale, side.reach.before, side.read, side.made}) <= limits::kImageSideMax &&
            side.wider <= limits::kImageSideMax;
   };
-  std::uint32_t block = first;
-  for (const std::array<BlockSight, 2>& sight : sight_of(loaded.model, loaded.chain, first)) {
-    if (!std::all_of(sight.begin(), sight.end(), in_a_file)) break;
-    std::vector<BlockReach>& reach = profile.blocks[block++].reach;
-    reach.clear();
-    for (const BlockSight& side : sight)
+  for (BlockProfile& block : profile.blocks) block.reach.clear();
+  for (const GroupSight& group : sight_of(loaded.model, loaded.chain, first_tiled_block(loaded.model, loaded.chain))) {
+    if (!std::ranges::all_of(group.sides, in_a_file)) break;
+    std::vector<BlockReach>& reach = profile.blocks[group.last_block].reach;
+    for (const BlockSight& side : group.sides)
       reach.push_back({.extent = side.reach.length,
                        .stride = side.reach.scale,
                        .padding = side.reach.before,
@@ -264,14 +271,14 @@ void add_reach(const LoadedModel& loaded, Profile& profile) {
 }
 
 std::string command_of(const TileOffer& offer) {
-  return fmt::format("tideline tiles MODEL --cluster FILE --grid {}x{} --last-block {} --nodes {}{}", offer.grid.rows,
-                     offer.grid.columns, offer.last_block, fmt::join(offer.nodes, ","), offer.reuse ? " --reuse yes" : "");
+  const std::string how = offer.is_strips ? "--strips" : fmt::format("--grid {}x{}", offer.grid.rows, offer.grid.columns);
+  return fmt::format("tideline tiles MODEL --cluster FILE {} --last-block {} --nodes {}{}", how, offer.last_block,
+                     fmt::join(offer.nodes, ","), offer.reuse ? " --reuse yes" : "");
 }
 
 std::string in_words(const TileOffer& offer) {
-  return fmt::format("in {}x{} tiles on {} it fits, with {} each, and takes about {}: {}", offer.grid.rows, offer.grid.columns,
-                     fmt::join(offer.nodes, ", "), format_bytes(offer.bytes_each), format_millis(offer.latency),
-                     command_of(offer));
+  return fmt::format("in {} it fits, with {} each, and takes about {}: {}", describe(tiling_of(offer)),
+                     format_bytes(offer.bytes_each), format_millis(offer.latency), command_of(offer));
 }
 
 }  // namespace tideline

@@ -9,9 +9,10 @@
 
 #include "core/base/rounds_fixture.h"
 #include "models/model/test_models.h"
+#include "models/tiles/overlaps.h"
+#include "models/tiles/tiling.h"
 #include "planning/choose/tile_shape.h"
 #include "planning/planner/planner.h"
-#include "runtime/executors/tiled_model.h"
 
 namespace tideline {
 namespace {
@@ -84,7 +85,7 @@ TEST(TileOffer, FitsWhereNoPlanDoes) {
   ASSERT_TRUE(offer);
   EXPECT_EQ(offer->nodes, (std::vector<std::string>{"gateway", "board1", "board2"}));
   EXPECT_LE(offer->bytes_each, kSmall);
-  const auto tiling = best_tiling(loaded, {.grid = offer->grid, .last_block = offer->last_block}, 3);
+  const auto tiling = best_tiling(loaded.model, loaded.chain, offer->grid, offer->last_block, 3);
   ASSERT_TRUE(tiling) << tiling.error().message;
   EXPECT_LE(tiling->part.tile_bytes + tiling->part.parameter_bytes, kSmall);
   // With more memory never later; with too little for any tile, nothing.
@@ -139,6 +140,42 @@ TEST(TileOffer, ThreeBoardsShareTheWork) {
   ASSERT_TRUE(offer);
   EXPECT_GT(offer->latency, whole / 3);
   EXPECT_LT(offer->latency, whole / 2);
+}
+
+TEST(TileOffer, ItsEstimateHasEachNodeAndLink) {
+  const Profile profile = profile_of(wide());
+  const Cluster cluster = star(2, 1e10);
+  for (const TileConstraints& how : {TileConstraints{.grid = TileGrid{3, 1}}, TileConstraints{.is_strips = true}}) {
+    const auto offer = offer_tiles(cost_of(cluster, profile), how);
+    ASSERT_TRUE(offer);
+    EXPECT_EQ(offer, offer_tiles(cost_of(cluster, profile), how));
+    EXPECT_EQ(offer->nodes.size(), 3U);
+    EXPECT_EQ(offer->estimate.hops.size(), 2U);
+    EXPECT_NEAR(offer->estimate.bill.latency_ms(), offer->latency.count(), 1e-9);
+    const double whole = segment_time(profile, 0, 2).count();
+    for (const Bill::NodeShare& node : offer->estimate.bill.nodes) EXPECT_NEAR(node.busy_ms, whole / 3, whole / 10);
+  }
+}
+
+TEST(TileOffer, IsTheSameAtAnyCutWidth) {
+  onnx::ModelProto model = wide_network();
+  model.mutable_graph()->clear_output();
+  test::add_node(model, "Sigmoid", {"y"}, {"gate"});
+  test::add_node(model, "Mul", {"y", "gate"}, {"silu"});
+  test::add_output(model, "silu", {1, 16, 32, 32});
+  const Cluster cluster = star(2, 1e9);
+  std::vector<double> latencies;
+  for (const std::uint32_t width : {1U, 4U}) {
+    const LoadedModel loaded = load_model_bytes(model.SerializeAsString(), "wide", {.cut_width = width}, {}).value();
+    const Profile profile = profile_of(loaded);
+    const auto offer = offer_tiles(cost_of(cluster, profile), {.last_block = loaded.chain.block_count() - 1}, loaded);
+    ASSERT_TRUE(offer) << offer.error().message;
+    latencies.push_back(offer->latency.count());
+    if (width > 1) {
+      EXPECT_FALSE(offer_tiles(cost_of(cluster, profile), {.last_block = 3}));
+    }
+  }
+  EXPECT_NEAR(latencies[0], latencies[1], 1e-6);
 }
 
 TEST(TileOffer, MoreBandwidthAndMoreNodesNeverMakeItLater) {

@@ -86,6 +86,7 @@ TileArithmetic::Cut TileArithmetic::cut(std::size_t side, std::int64_t parts) co
 std::optional<TileShapes> TileArithmetic::shapes(const TileGrid& grid, bool reuse) const {
   const Cut& rows = cuts_[0][grid.rows - 1];
   const Cut& columns = cuts_[1][grid.columns - 1];
+  if (reuse && grid == TileGrid{}) return std::nullopt;
   if (rows.parts == 0 || columns.parts == 0 || (reuse && (rows.sharing.empty() || columns.sharing.empty()))) return std::nullopt;
   const double picture = static_cast<double>(profile_.cuts[first_].bytes);
   const double result = static_cast<double>(profile_.cuts[last_ + 1].bytes);

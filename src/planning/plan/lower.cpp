@@ -261,6 +261,8 @@ Result<Plan> complete_plan(const Plan& plan, const Cluster& cluster) {
 }
 
 Result<Program> lower(const Plan& plan, const Cluster& cluster, const ProgramShape& shape) {
+  if (plan.tiling)
+    return Error{ErrorCode::kUnsupported, "[plan] a plan with tiles or strips cannot be used here: give a plan with cuts"};
   if (cluster.nodes.empty() || std::size_t(cluster.source) >= cluster.nodes.size()) return wrong("the cluster has no source");
   TIDELINE_CHECK_OK(check_segments(plan, shape));
   if (plan.route.empty()) {

@@ -9,11 +9,12 @@
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/codec/video.h"
+#include "planning/plan/tiling.h"
 
 namespace tideline {
 namespace {
 
-constexpr std::int64_t kVersionMax = 2;
+constexpr std::int64_t kTilingVersion = 3;  // the latest; only plans with a tiling have it
 
 Result<Sha256> read_hash(JsonMap& map, std::string_view key) {
   TIDELINE_TRY(const std::string hex, map.text(key));
@@ -129,6 +130,51 @@ Status read_segments(JsonMap& map, const nlohmann::json& list, std::string_view 
   return {};
 }
 
+Status read_tiling_nodes(JsonMap& map, PlanTiling& tiling) {
+  if (!map.has("nodes")) return {};
+  TIDELINE_TRY(tiling.nodes, read_names(map, "nodes", limits::kClusterNodesMax, kClusterNameBytesMax));
+  for (const std::string& node : tiling.nodes) {
+    if (!is_cluster_name(node)) return map.error("nodes", fmt::format("a node's name must be {}", kClusterNameRule));
+    if (std::count(tiling.nodes.begin(), tiling.nodes.end(), node) > 1)
+      return map.error("nodes", fmt::format("'{}' is named twice", node));
+  }
+  return {};
+}
+
+Result<PlanTiling> read_tiling(JsonMap& parent) {
+  TIDELINE_TRY(const nlohmann::json* json, parent.object("tiling"));
+  JsonMap map(*json, parent.file(), "tiling");
+  PlanTiling tiling;
+  TIDELINE_TRY(const std::string kind, map.text("kind"));
+  if (kind == "tiles") {
+    TIDELINE_TRY(const std::int64_t rows, map.integer("rows", 1, kTileGridMax));
+    TIDELINE_TRY(const std::int64_t columns, map.integer("columns", 1, kTileGridMax));
+    tiling.rows = static_cast<std::uint32_t>(rows);
+    tiling.columns = static_cast<std::uint32_t>(columns);
+    TIDELINE_TRY(tiling.reuse, map.boolean_or("reuse", false));
+  } else if (kind == "strips") {
+    tiling.kind = PlanTiling::Kind::kStrips;
+  } else {
+    return map.error("kind", fmt::format("expected tiles or strips, found '{}'", printable(kind)));
+  }
+  if (map.has("last_block")) {
+    TIDELINE_TRY(const std::int64_t last, map.integer("last_block", 0, static_cast<std::int64_t>(limits::kOpsMax)));
+    tiling.last_block = static_cast<std::uint32_t>(last);
+  }
+  TIDELINE_CHECK_OK(read_tiling_nodes(map, tiling));
+  TIDELINE_CHECK_OK(map.finish());
+  return tiling;
+}
+
+nlohmann::ordered_json tiling_object(const PlanTiling& tiling) {
+  const bool is_tiles = tiling.kind == PlanTiling::Kind::kTiles;
+  nlohmann::ordered_json json{{"kind", is_tiles ? "tiles" : "strips"}};
+  if (is_tiles) json.update({{"rows", tiling.rows}, {"columns", tiling.columns}, {"reuse", tiling.reuse}});
+  if (tiling.last_block) json["last_block"] = *tiling.last_block;
+  if (!tiling.nodes.empty()) json["nodes"] = tiling.nodes;
+  return json;
+}
+
 }  // namespace
 
 Result<ResultTo> result_to_from(std::string_view word) {
@@ -138,7 +184,13 @@ Result<ResultTo> result_to_from(std::string_view word) {
 }
 
 std::string write_plan(const Plan& plan) {
+  if (plan.tiling && plan.route.empty() && !plan.segments.empty()) {
+    Plan complete = plan;
+    complete.route = {plan.segments.front().node};
+    return write_plan(complete);
+  }
   const bool has_route = !plan.route.empty();
+  const std::int64_t version = has_route ? 2 : 1;
   nlohmann::ordered_json segments = nlohmann::ordered_json::array();
   for (const PlanSegment& segment : plan.segments) {
     nlohmann::ordered_json entry;
@@ -148,7 +200,7 @@ std::string write_plan(const Plan& plan) {
     entry["last_block"] = segment.last_block;
     segments.push_back(std::move(entry));
   }
-  nlohmann::ordered_json json{{"version", has_route ? 2 : 1},
+  nlohmann::ordered_json json{{"version", plan.tiling ? kTilingVersion : version},
                               {"planner", plan.planner},
                               {"model_sha256", plan.model_sha256.hex()},
                               {"chain_sha256", plan.chain_sha256.hex()}};
@@ -159,6 +211,7 @@ std::string write_plan(const Plan& plan) {
   if (plan.exit) json["exit"] = *plan.exit;
   if (!plan.inner_cuts.empty()) json["inner_cuts"] = plan.inner_cuts;
   if (plan.result_to != ResultTo::kSource) json["result_to"] = plan.result_to.place;
+  if (plan.tiling) json["tiling"] = tiling_object(*plan.tiling);
   return json.dump(2, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
 }
 
@@ -166,8 +219,8 @@ Result<Plan> parse_plan(std::string_view json, std::string_view name) {
   TIDELINE_TRY(const nlohmann::json document, parse_json(json, name));
   JsonMap map(document, std::string(name), "");
   TIDELINE_TRY(const std::int64_t version, map.integer("version", 0, 1'000'000));
-  if (version < 1 || version > kVersionMax)
-    return map.error("version", fmt::format("this build reads versions 1 and {}, found {}", kVersionMax, version));
+  if (version < 1 || version > kTilingVersion)
+    return map.error("version", fmt::format("this build reads versions 1 to {}, found {}", kTilingVersion, version));
   Plan plan;
   TIDELINE_TRY(plan.planner, map.text("planner"));
   TIDELINE_TRY(plan.model_sha256, read_hash(map, "model_sha256"));
@@ -203,8 +256,12 @@ Result<Plan> parse_plan(std::string_view json, std::string_view name) {
     if (!result_to) return map.error("result_to", result_to.error().message);
     plan.result_to = *result_to;
   }
+  if (version == kTilingVersion) {
+    TIDELINE_TRY(plan.tiling, read_tiling(map));
+  }
   TIDELINE_CHECK_OK(map.finish());
   TIDELINE_CHECK_OK(read_segments(map, *list, name, plan));
+  if (const std::string conflict = tiling_conflict(plan); !conflict.empty()) return map.error("tiling", conflict);
   return plan;
 }
 

@@ -64,6 +64,31 @@ TEST(Plan, KeepsItsCutsInsideBlocks) {
   EXPECT_THAT(parse_plan(write_plan(plan), "p.plan.json").error().message, HasSubstr("inner_cuts[0]: at most 512 entries"));
 }
 
+TEST(Plan, OnlyATiledPlanHasVersion3) {
+  Plan plan{.planner = "tiles", .route = {"camera"}, .segments = {{0, "camera", 0, 9}}};
+  EXPECT_THAT(write_plan(plan), HasSubstr("\"version\": 2"));
+  plan.tiling = PlanTiling{.kind = PlanTiling::Kind::kStrips};
+  EXPECT_EQ(parse_plan(write_plan(plan), "p").value(), plan);
+  plan.tiling = PlanTiling{.rows = 3, .columns = 2, .reuse = true, .last_block = 7, .nodes = {"left", "right"}};
+  const std::string text = write_plan(plan);
+  EXPECT_EQ(parse_plan(text, "p").value(), plan);
+  const auto refusal = [&](const std::string& from, const std::string& to) {
+    const auto read = parse_plan(std::string(text).replace(text.find(from), from.size(), to), "p");
+    return read ? "accepted" : read.error().message;
+  };
+  EXPECT_THAT(refusal("\"version\": 3", "\"version\": 2"), HasSubstr("tiling"));
+  EXPECT_THAT(refusal("\"rows\": 3", "\"rows\": 65"), HasSubstr("tiling.rows"));
+  EXPECT_THAT(refusal("\"kind\": \"tiles\"", "\"kind\": \"rings\""), HasSubstr("expected tiles or strips"));
+  EXPECT_THAT(refusal("\"kind\": \"tiles\"", "\"kind\": \"strips\""), HasSubstr("columns"));
+  EXPECT_THAT(refusal("\"last_block\": 7", "\"last_block\": 10"), HasSubstr("must be 0 to 9, not 10"));
+  EXPECT_THAT(refusal("right", "left"), HasSubstr("'left' is named twice"));
+  EXPECT_THAT(refusal("\"tiling\"", "\"exit\": \"e\", \"tiling\""), HasSubstr("has no exit"));
+  EXPECT_THAT(refusal("\"tiling\"", "\"result_to\": \"nowhere\", \"tiling\""), HasSubstr("at the source"));
+  Plan of_walk = walk();
+  of_walk.tiling = plan.tiling;
+  EXPECT_THAT(parse_plan(write_plan(of_walk), "p").error().message, HasSubstr("one segment"));
+}
+
 struct Bad {
   const char* what;
   const char* from;
@@ -102,7 +127,7 @@ TEST_P(PlanRefuses, WithPlaceAndSentence) {
 
 INSTANTIATE_TEST_SUITE_P(
     Every, PlanRefuses,
-    testing::Values(Bad{"version", "\"version\": 1", "\"version\": 3", "versions 1 and 2"},
+    testing::Values(Bad{"version", "\"version\": 1", "\"version\": 4", "versions 1 to 3"},
                     Bad{"route_of_version_1", "\"planner\"", "\"route\": [\"camera\"], \"planner\"", "route"},
                     Bad{"no_route", "\"version\": 1", "\"version\": 2", "route"},
                     Bad{"no_version", "\"version\": 1,", "", "version"}, Bad{"unknown_key", "\"planner\"", "\"by\"", "planner"},

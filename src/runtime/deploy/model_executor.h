@@ -30,8 +30,9 @@ struct ModelExecutorOptions {
   // A gate that cannot work is switched off, with a warning in the log and in notes(), so that an unattended task keeps running.
   // Otherwise it is an error.
   bool is_unattended = false;
-  bool has_one_camera = true;  // false: frames of several cameras are mixed, and a motion filter has no previous frame
-  bool by_deadline = false;    // deploy_for_deadline() will be called instead of deploy()
+  bool has_one_camera = true;      // false: frames of several cameras are mixed, and a motion filter has no previous frame
+  bool by_deadline = false;        // deploy_for_deadline() will be called instead of deploy()
+  bool runs_untiled_here = false;  // TilingOptions::runs_rest_here
 };
 
 class ModelExecutor final : public Executor {

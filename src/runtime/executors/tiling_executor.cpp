@@ -1,39 +1,41 @@
 #include "runtime/executors/tiling_executor.h"
 
-#include "runtime/executors/strip_model.h"
-#include "runtime/executors/tiled_model.h"
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "core/base/text.h"
+#include "planning/plan/tiling.h"
+#include "runtime/executors/strip_executor.h"
+#include "runtime/executors/tile_executor.h"
 
 namespace tideline {
 namespace {
 
-template <typename Divided>
-class DividedExecutor final : public BlockingExecutor {
- public:
-  explicit DividedExecutor(std::unique_ptr<Divided> model) : model_(std::move(model)) {}
-  std::uint32_t max_in_flight() const override { return 1; }
-
- private:
-  Result<InferResponse> execute(const InferRequest& request) override {
-    TIDELINE_TRY(auto answer, model_->run(*request.inputs, deadline_in(request.timeout), request.cancel));
-    return InferResponse(RunAnswer{.outputs = std::move(answer.outputs), .stages = {}, .latency = answer.latency});
+Result<std::vector<std::string>> tiling_nodes(const PlanTiling& tiling, const Cluster& cluster) {
+  std::vector<std::string> names = tiling.nodes;
+  if (names.empty())
+    for (const Node& node : cluster.nodes) names.push_back(node.name);
+  for (const std::string& name : names) {
+    if (node_index(cluster, name) == cluster.nodes.size())
+      return Error{ErrorCode::kInvalidArgument, fmt::format("[tiles] the cluster has no node '{}'", printable(name))};
+    if (std::count(names.begin(), names.end(), name) > 1)
+      return Error{ErrorCode::kInvalidArgument, fmt::format("[tiles] node '{}' is named twice", name)};
   }
-
-  const std::unique_ptr<Divided> model_;
-};
+  return names;
+}
 
 }  // namespace
 
 Result<std::shared_ptr<Executor>> open_tiling_executor(const LoadedModel& loaded, const Cluster& cluster, Transport& transport,
-                                                       const Plan& plan, const NodeShares& /*shares*/, const Control& control,
-                                                       DeployReport& /*deployed*/) {
-  const PlanTiling& tiling = *plan.tiling;
-  if (tiling.kind == PlanTiling::Kind::kStrips) {
-    TIDELINE_TRY(auto strips, StripModel::open(loaded, cluster, transport, {tiling.last_block, tiling.nodes}, control));
-    return std::shared_ptr<Executor>(std::make_shared<DividedExecutor<StripModel>>(std::move(strips)));
-  }
-  const TilingChoice choice{{.rows = tiling.rows, .columns = tiling.columns}, tiling.last_block, tiling.nodes, tiling.reuse};
-  TIDELINE_TRY(auto tiles, TiledModel::open(loaded, cluster, transport, choice, control));
-  return std::shared_ptr<Executor>(std::make_shared<DividedExecutor<TiledModel>>(std::move(tiles)));
+                                                       const Plan& plan, const TilingOptions& options, const Control& control,
+                                                       DeployReport& deployed) {
+  TIDELINE_CHECK_OK(check_tiled_plan(plan, cluster, shape_of(loaded.chain)));
+  TIDELINE_TRY(std::vector<std::string> nodes, tiling_nodes(*plan.tiling, cluster));
+  const DividedExecutor::Site site{
+      .loaded = loaded, .cluster = cluster, .transport = transport, .nodes = std::move(nodes), .options = options};
+  if (plan.tiling->kind == PlanTiling::Kind::kStrips) return StripExecutor::open(site, *plan.tiling, control, deployed);
+  return TileExecutor::open(site, *plan.tiling, control, deployed);
 }
 
 }  // namespace tideline

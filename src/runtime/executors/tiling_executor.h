@@ -1,7 +1,13 @@
-// The executor of a plan with a tiling: tiles or strips on several nodes.
+// The executor of a plan with a tiling: tiles or strips on several nodes (docs/internals/tiles.md).
+//
+// A response has these stages: the source with the blocks before the divided part, each node that computed some of it, and the
+// source with the blocks behind it, if any. They are numbered as in the prediction (planning/choose/tile_offer.h). Nodes that
+// failed are in `missing`, and `details` is a TilingDetails.
 #pragma once
 
 #include <memory>
+#include <string>
+#include <vector>
 
 #include "core/base/control.h"
 #include "models/load/load.h"
@@ -10,10 +16,48 @@
 
 namespace tideline {
 
-// Deploys the parts and adds what it pushed to `deployed`. `loaded` and `transport` must outlive the executor. REQUIRES:
-// plan.tiling.
+struct TilingDetails {
+  struct NodeWork {
+    std::string node;
+    std::size_t tiles = 0;   // whose result was used
+    std::int64_t lines = 0;  // of the image, in its strip
+    Millis busy{0};          // tiles: with their transfer; strips: computing
+    Bytes sent_bytes = 0;    // to the node, along its route
+    Bytes returned_bytes = 0;
+  };
+  std::uint32_t first_block = 0;
+  std::uint32_t last_block = 0;
+  Millis until_merged{0};            // from the start of the request
+  std::vector<NodeWork> nodes = {};  // all of the tiling, in its order
+
+  // Tiles:
+  std::size_t taken_over = 0;  // tiles that a second node started
+  std::size_t shared = 0;      // tiles that reused overlaps
+  double work = 0;             // computation of all tiles, relative to the undivided blocks
+
+  // Strips:
+  bool cuts_rows = true;
+  std::size_t exchanges = 0;
+  Bytes parameter_bytes = 0;
+  Bytes border_bytes = 0;
+  std::size_t restarts = 0;  // because a node failed
+};
+
+struct TilingOptions {
+  // A node's link share holds on each link over which it calls, unless that link has an entry under link_share_key(). Nodes that
+  // are reached over the same link get equal parts of it.
+  NodeShares shares = {};
+  Nanos connect_timeout = limits::kRequestDeadlineDefault;
+  // The blocks before and behind the divided part run in this process instead of on the source.
+  bool runs_rest_here = false;
+};
+inline std::string link_share_key(const std::string& from, const std::string& to) { return from + ">" + to; }
+
+// Deploys the parts and adds what it pushed to `deployed`. A node that fails, now or later, is left out and deployed again in the
+// background. It is an error if the source fails, or all others. `loaded` and `transport` must outlive the executor.
+// REQUIRES: plan.tiling.
 Result<std::shared_ptr<Executor>> open_tiling_executor(const LoadedModel& loaded, const Cluster& cluster, Transport& transport,
-                                                       const Plan& plan, const NodeShares& shares, const Control& control,
+                                                       const Plan& plan, const TilingOptions& options, const Control& control,
                                                        DeployReport& deployed);
 
 }  // namespace tideline

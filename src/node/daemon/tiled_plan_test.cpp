@@ -1,8 +1,6 @@
-// Goal: nodes keep tensors from one request to the next for their own caller alone, and a network whose layers are computed by
-// several nodes at once answers as it does on one, with nodes of any speed, and when one is lost. Method: three nodes in one
+// Goal: nodes keep tensors from one request to the next for their own caller alone, and a network in tiles or strips
+// gives the results of the whole, with nodes of any speed, and while nodes fail and return. Method: three nodes in one
 // process.
-#include "runtime/executors/strip_model.h"
-
 #include <cstring>
 
 #include <gmock/gmock.h>
@@ -13,6 +11,9 @@
 #include "models/model/segment.h"
 #include "models/model/test_models.h"
 #include "node/daemon/nodes_fixture.h"
+#include "planning/choose/tile_offer.h"
+#include "planning/plan/tiling.h"
+#include "runtime/executors/tiling_executor.h"
 
 namespace tideline {
 namespace {
@@ -158,73 +159,180 @@ TEST_F(KeptInputs, AnOldNodeIsNamed) {
   EXPECT_THAT(refused.error().message, HasSubstr("'old' is too old to retain tensors between requests; update it"));
 }
 
-class StripNodes : public NodesTest {
+// The parameter: strips, or tiles.
+class TiledPlan : public NodesTest, public testing::WithParamInterface<bool> {
  protected:
   void change(NodeOptions& options) override {
-    if (options.name == "gateway") options.slowdown = 4;
+    if (options.name == "gateway") options.slowdown = 2;
   }
-  void expect_same(const std::vector<Tensor>& outputs) const {
-    ASSERT_EQ(outputs.size(), reference_.size());
-    for (std::size_t i = 0; i < outputs.size(); ++i) {
-      EXPECT_EQ(outputs[i].spec, reference_[i].spec);
-      const Difference difference = compare(reference_[i], outputs[i]);
-      EXPECT_TRUE(difference.is_within_tolerance) << difference.relative;
-    }
-  }
-  void load(const std::string& name) {
-    auto loaded = load_model_bytes(*zoo_model(name, 1), name, {}, {});
+  void load(const std::string& onnx, const ModelArguments& arguments = {}) {
+    auto loaded = load_model_bytes(onnx, "model", arguments, {});
     ASSERT_TRUE(loaded) << loaded.error().message;
     loaded_ = std::make_unique<LoadedModel>(std::move(*loaded));
     reference_ = Unsplit::load(*loaded_)->run(loaded_->sample, {}).value();
   }
+  Plan tiled(std::vector<std::string> nodes = {}) const {
+    PlanTiling tiling{.rows = 2, .columns = 2, .nodes = std::move(nodes)};
+    if (GetParam()) tiling = {.kind = PlanTiling::Kind::kStrips, .nodes = tiling.nodes};
+    return make_tiled_plan(std::move(tiling), cluster_, loaded_->chain.model_sha256, shape_of(loaded_->chain));
+  }
+  Result<std::shared_ptr<Executor>> open(const Plan& plan, const TilingOptions& options = {}) {
+    return open_tiling_executor(*loaded_, cluster_, *transport_, plan, options, {}, deployed_);
+  }
+  // Compared with the unsplit model.
+  InferResponse ask(Executor& executor) const {
+    auto response = executor.run({.inputs = borrow_inputs(loaded_->sample), .timeout = std::chrono::seconds(60)});
+    EXPECT_TRUE(response) << response.error().message;
+    if (!response) return {};
+    EXPECT_EQ(response->outputs.size(), 1U);
+    EXPECT_EQ(response->outputs.at(0).spec, reference_[0].spec);
+    EXPECT_TRUE(compare(reference_[0], response->outputs.at(0)).is_within_tolerance);
+    return std::move(*response);
+  }
+  static bool has_computed(const InferResponse& response, std::size_t node) {
+    return std::ranges::count(response.stages, divided_stage(node), &StageReport::stage) == 1;
+  }
+  void restart_without_segments(std::size_t node) {
+    nodes_[node].reset();
+    std::filesystem::remove_all(options_[node].store_folder);
+    start(node);
+  }
 
   std::unique_ptr<LoadedModel> loaded_;
   std::vector<Tensor> reference_;
+  DeployReport deployed_;
 };
 
-TEST_F(StripNodes, AnswerAsOneWhateverTheirSpeed) {
+TEST_P(TiledPlan, GivesTheResultsOfTheWholeModel) {
   for (const char* name : {"lenet5", "mobilenet-v2"}) {
     SCOPED_TRACE(name);
-    load(name);
-    const auto strips = StripModel::open(*loaded_, cluster_, *transport_, {}, {});
-    ASSERT_TRUE(strips) << strips.error().message;
-    for (int picture = 0; picture < 3; ++picture) {
-      const auto answer = (*strips)->run(loaded_->sample, deadline_in(std::chrono::seconds(60)), {});
-      ASSERT_TRUE(answer) << answer.error().message;
-      expect_same(answer->outputs);
-      EXPECT_EQ(answer->begun_again, 0u);
-      std::int64_t lines = 0;
-      for (const StripModel::Share& share : answer->shares) lines += share.lines;
-      const StripPart& part = (*strips)->part();
-      EXPECT_EQ(lines, part.tensors.front().spec.shape[part.axis]);
+    load(*zoo_model(name, 1));
+    const auto executor = open(tiled());
+    ASSERT_TRUE(executor) << executor.error().message;
+    for (int frame = 0; frame < 3; ++frame) {
+      const InferResponse response = ask(**executor);
+      EXPECT_TRUE(response.missing.empty());
+      const auto& details = std::any_cast<const TilingDetails&>(response.details);
+      std::int64_t parts = 0;
+      for (const auto& node : details.nodes) parts += node.lines + static_cast<std::int64_t>(node.tiles);
+      EXPECT_EQ(parts, GetParam() ? loaded_->sample[0].spec.shape[2] : 4);
+      EXPECT_EQ(details.restarts, 0U);
     }
+  }
+  EXPECT_GT(deployed_.bytes_pushed, 0U);
+}
+
+// Channels last, then a SiLU and a Split, whose cuts have several tensors.
+onnx::ModelProto exported_detector() {
+  onnx::ModelProto model = test::empty_model();
+  const auto convolve = [&](const std::string& from, const std::string& to, std::int64_t channels) {
+    test::add_weight(model, to + ".w", {4, channels, 3, 3}, 0.1F);
+    test::set_ints(test::add_node(model, "Conv", {from, to + ".w"}, {to}), "pads", {1, 1, 1, 1});
+  };
+  test::add_input(model, "x", {1, 32, 32, 3});
+  test::set_ints(test::add_node(model, "Transpose", {"x"}, {"image"}), "perm", {0, 3, 1, 2});
+  convolve("image", "a", 3);
+  test::add_node(model, "Sigmoid", {"a"}, {"gate"});
+  test::add_node(model, "Mul", {"a", "gate"}, {"silu"});
+  test::add_attribute(test::add_node(model, "Split", {"silu"}, {"left", "right"}), "axis", onnx::AttributeProto::INT)->set_i(1);
+  convolve("right", "b", 2);
+  test::add_attribute(test::add_node(model, "Concat", {"left", "b"}, {"both"}), "axis", onnx::AttributeProto::INT)->set_i(1);
+  convolve("both", "c", 6);
+  test::add_node(model, "Flatten", {"c"}, {"y"});
+  test::add_output(model, "y", {1, 4096});
+  return model;
+}
+
+TEST_P(TiledPlan, RunsTheUndividedBlocksOnTheSourceAtAnyCutWidth) {
+  for (const std::uint32_t width : {1U, 4U}) {
+    load(exported_detector().SerializeAsString(), {.cut_width = width});
+    Plan plan = tiled({"gateway", "server"});
+    plan.tiling->reuse = !GetParam();
+    plan.tiling->last_block = loaded_->chain.block_count() - 2;
+    const auto executor = open(plan);
+    ASSERT_TRUE(executor) << executor.error().message;
+    const InferResponse response = ask(**executor);
+    EXPECT_EQ(std::any_cast<const TilingDetails&>(response.details).first_block, 1U);
+    for (const StageReport* stage : {&response.stages.front(), &response.stages.back()}) {
+      EXPECT_EQ(stage->node, "camera");
+      EXPECT_GT(stage->compute.count(), 0);
+    }
+    EXPECT_FALSE(has_computed(response, 0));
+  }
+  Plan inside = tiled();
+  inside.tiling->last_block = 2;
+  EXPECT_THAT(open(inside).error().message, HasSubstr("must end in one tensor, but 2 cross behind block 2: try block 1"));
+}
+
+TEST_P(TiledPlan, ANodeThatIsDownAtTheStartOrLaterIsNamedAndComesBack) {
+  load(*zoo_model("lenet5", 1));
+  nodes_[2].reset();
+  const auto executor = open(tiled({"gateway", "server"}));
+  ASSERT_TRUE(executor) << executor.error().message;
+  const auto is_missing = [&] {
+    const InferResponse response = ask(**executor);
+    return response.missing.size() == 1 && response.missing[0].node == "server";
+  };
+  const auto is_back = [&] {
+    const InferResponse response = ask(**executor);
+    return response.missing.empty() && has_computed(response, 2);
+  };
+  EXPECT_TRUE(is_missing());
+  start(2);
+  EXPECT_TRUE(soon(is_back));
+  nodes_[2].reset();
+  EXPECT_TRUE(soon(is_missing));
+  restart_without_segments(2);
+  EXPECT_TRUE(soon(is_back));
+}
+
+TEST_P(TiledPlan, RequestsSucceedAgainWhenTheSourceHasRestarted) {
+  load(*zoo_model("lenet5", 1));
+  const auto executor = open(tiled());
+  ASSERT_TRUE(executor) << executor.error().message;
+  const InferRequest request{.inputs = borrow_inputs(loaded_->sample)};
+  ask(**executor);
+  nodes_[0].reset();
+  const auto without = (*executor)->run(request);
+  ASSERT_FALSE(without);
+  EXPECT_THAT(without.error().message, HasSubstr("camera"));
+  restart_without_segments(0);
+  ASSERT_TRUE(soon([&] { return (*executor)->run(request).has_value(); }));
+  EXPECT_TRUE(soon([&] { return ask(**executor).missing.empty(); }));
+}
+
+TEST_P(TiledPlan, ReservesItsSharesOnce) {
+  load(*zoo_model("lenet5", 1));
+  const wire::Share most{
+      .compute_ppm = 700'000, .burst_ms = 100, .link_bytes_per_s = 70'000'000, .link_total_bytes_per_s = 100'000'000};
+  const auto first = open(tiled(), {.shares = {{"camera", most}, {"gateway", most}, {"server", most}}});
+  ASSERT_TRUE(first) << first.error().message;
+  EXPECT_TRUE(ask(**first).missing.empty());
+  for (const auto& [node, reserved] :
+       {std::pair("camera", "70.0 % is already reserved"), std::pair("server", "70.0 % is already reserved"),
+        std::pair("camera>gateway", "560.000 is already reserved")}) {
+    const auto second = open(tiled({"server"}), {.shares = {{node, most}}});
+    ASSERT_FALSE(second) << node;
+    EXPECT_THAT(second.error().message, HasSubstr(reserved));
   }
 }
 
-TEST_F(StripNodes, ALostNodeIsNamedAndComesBack) {
-  load("squeezenet");
-  const auto strips = StripModel::open(*loaded_, cluster_, *transport_, {.nodes = {"camera", "gateway"}}, {});
-  ASSERT_TRUE(strips) << strips.error().message;
-  const auto ask = [&] {
-    auto answer = (*strips)->run(loaded_->sample, deadline_in(std::chrono::seconds(60)), {});
-    EXPECT_TRUE(answer) << answer.error().message;
-    if (answer) expect_same(answer->outputs);
-    return answer ? std::move(*answer) : StripModel::Answer{};
-  };
-  ASSERT_EQ(ask().shares.size(), 2u);
-  nodes_[1].reset();
-  const StripModel::Answer without = ask();
-  ASSERT_EQ(without.shares.size(), 2u);
-  EXPECT_EQ(without.begun_again, 1u);
-  EXPECT_EQ(without.shares[1].lines, 0);
-  EXPECT_THAT(without.shares[1].failure, HasSubstr("gateway"));
-  start(1);
-  EXPECT_TRUE(soon([&] { return ask().shares[1].lines > 0; }));
-  nodes_[0].reset();
-  const auto nobody = (*strips)->run(loaded_->sample, deadline_in(std::chrono::seconds(60)), {});
-  ASSERT_FALSE(nobody);
-  EXPECT_THAT(nobody.error().message, HasSubstr("[strips] no node is left"));
+TEST_P(TiledPlan, WhatDoesNotFitIsRefused) {
+  load(*zoo_model("lenet5", 1));
+  EXPECT_THAT(open(tiled({"nobody"})).error().message, HasSubstr("no node 'nobody'"));
+  Plan other = tiled();
+  other.chain_sha256 = sha256("another");
+  EXPECT_THAT(open(other).error().message, HasSubstr("another model"));
+  ClusterClient client(*transport_, cluster_);
+  EXPECT_THAT(deploy(client, tiled()).error().message, HasSubstr("tiles or strips cannot be used here"));
+  const auto executor = open(tiled());
+  ASSERT_TRUE(executor) << executor.error().message;
+  EXPECT_THAT((*executor)->run({.inputs = share_inputs(list_of(tensor_of("x", {1})))}).error().message,
+              HasSubstr("have a fixed size"));
+  ask(**executor);
 }
+
+INSTANTIATE_TEST_SUITE_P(Modes, TiledPlan, testing::Bool(), [](const auto& mode) { return mode.param ? "Strips" : "Tiles"; });
 
 }  // namespace
 }  // namespace tideline

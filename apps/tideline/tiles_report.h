@@ -1,0 +1,37 @@
+// What `tideline tiles` prints after a run.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "command.h"
+#include "control/api/run.h"
+#include "core/base/statistics.h"
+#include "runtime/executors/tiling_executor.h"
+
+namespace tideline::app {
+
+// Sums the responses of a tiled plan, in bounded memory.
+class TilesReport {
+ public:
+  void add(const InferResponse& response);
+  bool is_empty() const { return frames_ == 0; }
+  // REQUIRES: !is_empty(). `json`: the keys that are known before the run.
+  void print_tiles(const Context& context, const LoadedModel& loaded, const RunReport& report, nlohmann::json json) const;
+  void print_strips(const Context& context, const LoadedModel& loaded, const RunReport& report) const;
+
+ private:
+  void print_json(const RunReport& report, const char* divided_key, nlohmann::json& json) const;
+
+  TilingDetails last_;
+  TilingDetails sum_;
+  std::vector<std::string> failures_;  // the latest of each node, also if it has come back
+  std::size_t frames_ = 0;
+  std::vector<double> latencies_ms_;
+  std::vector<double> divided_ms_;
+  EvenSample kept_{kRunAnswersKept};
+};
+
+}  // namespace tideline::app

@@ -1,0 +1,206 @@
+#include "planning/choose/tiled_choice.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/text.h"
+#include "planning/choose/node_caches.h"
+#include "planning/plan/tiling.h"
+
+namespace tideline {
+namespace {
+
+// A prediction that is as far off as this would make tiles the wrong choice.
+constexpr double kNotablySooner = 0.9;
+
+// What tiles are predicted for: the whole model, with the result at the source, by latency and period alone.
+std::string question_conflict(const Question& question) {
+  if (!question.pareto.empty()) return "--pareto";
+  if (question.objective != Objective::kLatency && question.objective != Objective::kPeriod)
+    return "--deadline, or an objective other than latency and period";
+  for (const Objective objective : {Objective::kEnergy, Objective::kUpload, Objective::kAccuracy})
+    if (question.limits.of(objective)) return fmt::format("a limit on {}", to_string(objective));
+  return question.keep_on_source.value_or(0) > 0 ? "--keep-on-source" : "";
+}
+
+std::string answer_conflict(const PlanAnswer& answer) {
+  if (answer.inputs.result_to != ResultTo::kSource) return "a result that is not returned to the source";
+  if (answer.profile().exit) return "--exit";
+  return question_conflict(answer.question);
+}
+
+// The option that asks for a plan with cuts; empty: none.
+std::string choice_conflict(const PlanChoice& choice) {
+  if (!choice.plan.empty()) return "--plan";
+  if (!choice.cuts.empty()) return "--cuts";
+  if (!choice.codecs.empty()) return "--codec";
+  if (!choice.exit.empty()) return "--exit";
+  if (choice.split) return "--split";
+  if (choice.video_bytes > 0) return "--video";
+  return choice.planner == "auto" ? "" : "--planner";
+}
+
+Error tiles_conflict(const PlanChoice& choice, const std::string& other) {
+  return Error{ErrorCode::kInvalidArgument, fmt::format("--tiles {} cannot be combined with {}", choice.tiles, other)};
+}
+
+Values values_with(const TileOffer& offer) {
+  Values values = values_of(offer.estimate);
+  values.period_ms = values.latency_ms;
+  return values;
+}
+
+void take_offer(const TileOffer& offer, PlanAnswer& answer) {
+  answer.tiles = offer;
+  answer.estimate = offer.estimate;
+  answer.values = values_with(offer);
+  answer.is_predicted = true;
+  answer.name = answer.where = describe(*answer.plan.tiling);
+  answer.sends.clear();
+}
+
+class TiledChoice {
+ public:
+  TiledChoice(const PlanChoice& choice, const Status& planned, ModelArguments model, const LoadedModel* loaded,
+              const Control& control, PlanAnswer& answer)
+      : choice_(choice),
+        has_cuts_(planned && answer.why_not.empty()),
+        arguments_(std::move(model)),
+        loaded_(loaded),
+        control_(control),
+        answer_(answer),
+        cost_(answer.inputs.cost(answer.cluster)) {}
+
+  Status force(const TileConstraints& constraints) {
+    if (const std::string other = answer_conflict(answer_); !other.empty()) return tiles_conflict(choice_, other);
+    if (has_node_gates()) return tiles_conflict(choice_, "early exits and feature caches in model.yaml");
+    TIDELINE_TRY(const TileOffer offer, checked_offer(constraints));
+    if (!keeps_limits(answer_.question, values_with(offer)))
+      return Error{ErrorCode::kInfeasible, fmt::format("--tiles {} would take {}, which is above the limit", choice_.tiles,
+                                                       format_millis(offer.latency))};
+    adopt(offer);
+    return {};
+  }
+
+  // The best tiles whatever the question, if it is worth looking for them.
+  std::optional<TileOffer> prefer(bool is_allowed) {
+    const bool is_comparable = answer_conflict(answer_).empty();
+    if (has_cuts_ && !(is_comparable && (is_allowed || choice_.with_candidates))) return std::nullopt;
+    // Loading the model and making its tiles takes a while: only where the profiles promise something, or nothing else works.
+    if (has_cuts_ && !wins(offer_tiles(cost_))) return std::nullopt;
+    auto offer = checked_offer({});
+    if (!offer) return std::nullopt;
+    if (!is_comparable || !wins(*offer)) return std::move(*offer);
+    answer_.tiles = *offer;
+    if (is_allowed && !has_node_gates() && (model() == nullptr || has_fixed_input_size(*model()))) adopt(*offer);
+    return std::move(*offer);
+  }
+
+ private:
+  // Null where the profiles are all that there is.
+  const LoadedModel* model() {
+    const Sha256& chain = answer_.profile().chain_sha256;
+    if (loaded_ == nullptr && !arguments_.model.empty()) {
+      arguments_.known_chains.push_back(chain);
+      if (auto read = load_model(arguments_, control_)) loaded_ = &own_.emplace(std::move(*read));
+      arguments_.model.clear();
+    }
+    return loaded_ != nullptr && loaded_->chain.sha256 == chain ? loaded_ : nullptr;
+  }
+
+  bool has_node_gates() {
+    if (model() == nullptr) return !answer_.profile().gates.empty();
+    const auto caches = gated_caches(*model());
+    return !model()->exit_gates.empty() || !caches || !caches->empty();
+  }
+
+  Result<TileOffer> checked_offer(const TileConstraints& constraints) {
+    if (model() != nullptr) return offer_tiles(cost_, constraints, *model());
+    if (auto offer = offer_tiles(cost_, constraints)) return std::move(*offer);
+    return Error{ErrorCode::kInfeasible,
+                 "[tiles] the profiles show no such tiles that fit the nodes; with the MODEL, the reason is named"};
+  }
+
+  bool wins(const std::optional<TileOffer>& offer) const {
+    if (!offer || !keeps_limits(answer_.question, values_with(*offer))) return false;
+    if (!has_cuts_) return true;
+    const double time_ms = offer->latency.count();
+    // A plan with cuts works on several frames at once; tiles do not.
+    const bool is_fast_enough = choice_.rate_per_s > 0 ? time_ms <= 1e3 / choice_.rate_per_s : !choice_.is_pipelined;
+    return time_ms <= kNotablySooner * answer_.values.of(answer_.question.objective) &&
+           (is_fast_enough || time_ms <= answer_.values.period_ms);
+  }
+
+  void adopt(const TileOffer& offer) {
+    if (has_cuts_) answer_.best_cuts = static_cast<const Candidate&>(answer_);
+    answer_.plan = plan_of(offer, cost_);
+    take_offer(offer, answer_);
+    // All of this was relative to the plan with cuts.
+    answer_.why_not.clear();
+    answer_.stats = {};
+    answer_.what_if.reset();
+    answer_.correction.reset();
+    answer_.none_keeps_limits = false;
+    for (auto* list : {&answer_.candidates, &answer_.pairs})
+      for (Candidate& candidate : *list) candidate.is_chosen = candidate.is_tie = false;
+  }
+
+  const PlanChoice& choice_;
+  const bool has_cuts_;  // a plan with cuts keeps the limits
+  ModelArguments arguments_;
+  std::optional<LoadedModel> own_;
+  const LoadedModel* loaded_;
+  const Control& control_;
+  PlanAnswer& answer_;
+  const CostInput cost_;
+};
+
+}  // namespace
+
+std::optional<TileGrid> parse_tile_grid(std::string_view text) {
+  TileGrid grid;
+  const char* const end = text.data() + text.size();
+  const auto rows = std::from_chars(text.data(), end, grid.rows);
+  if (rows.ec != std::errc() || rows.ptr == end || *rows.ptr != 'x') return std::nullopt;
+  const auto columns = std::from_chars(rows.ptr + 1, end, grid.columns);
+  const bool is_in_range = std::min(grid.rows, grid.columns) >= 1 && std::max(grid.rows, grid.columns) <= kTileGridMax;
+  return columns.ec == std::errc() && columns.ptr == end && is_in_range ? std::optional(grid) : std::nullopt;
+}
+
+Result<TilesMode> tiles_mode_of(const PlanChoice& choice) {
+  if (choice.tiles == "auto" || choice.tiles == "off") return TilesMode{.is_off = choice.tiles == "off"};
+  const TileConstraints forced{.is_strips = choice.tiles == "strips", .grid = parse_tile_grid(choice.tiles)};
+  if (!forced.is_strips && !forced.grid)
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("--tiles takes auto, off, strips or ROWSxCOLUMNS, each 1 to {}, as in 3x4; found '{}'", kTileGridMax,
+                             printable(choice.tiles))};
+  for (const std::string& other : {choice_conflict(choice), question_conflict(choice.question)})
+    if (!other.empty()) return tiles_conflict(choice, other);
+  return TilesMode{.forced = forced};
+}
+
+void predict_given_tiling(PlanAnswer& answer) {
+  const PlanTiling& tiling = *answer.plan.tiling;
+  const TileConstraints given{tiling.kind == PlanTiling::Kind::kStrips, TileGrid{tiling.rows, tiling.columns}, tiling.reuse,
+                              tiling.last_block, tiling.nodes};
+  if (const auto offer = tiling.last_block ? offer_tiles(answer.inputs.cost(answer.cluster), given) : std::nullopt)
+    return take_offer(*offer, answer);
+  answer.inputs.notes.emplace_back(
+      "no prediction: the tiling has no last_block, exceeds the nodes' memory, or needs a profile of this release");
+}
+
+Status consider_tiles(const TilesMode& mode, const PlanChoice& choice, const Status& planned, const ModelArguments& model,
+                      const LoadedModel* loaded, const Control& control, PlanAnswer& answer) {
+  TiledChoice tiled(choice, planned, model, loaded, control, answer);
+  if (mode.forced) return tiled.force(*mode.forced);
+  const std::optional<TileOffer> offer = tiled.prefer(!mode.is_off && choice_conflict(choice).empty());
+  TIDELINE_CHECK_OK(control.check());
+  if (planned || answer.plan.tiling) return {};
+  const Error& error = planned.error();
+  return offer ? Error{error.code, fmt::format("{}; {}", error.message, in_words(*offer))} : error;
+}
+
+}  // namespace tideline

@@ -1,0 +1,25 @@
+// Plans with a tiling. They have no program: lower() refuses them, and runtime/executors/tiling_executor.h runs them.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "planning/plan/program.h"
+
+namespace tideline {
+
+// Rows or columns of tiles. Finer grids have more overlap than result.
+inline constexpr std::uint32_t kTileGridMax = 64;
+
+// What in the plan does not combine with its tiling; empty: nothing, or it has none.
+std::string tiling_conflict(const Plan& plan);
+// kInvalidArgument for such a conflict, and as lower() when the plan does not fit cluster or chain.
+Status check_tiled_plan(const Plan& plan, const Cluster& cluster, const ProgramShape& shape);
+
+// Of the cluster's source, with all blocks.
+Plan make_tiled_plan(PlanTiling tiling, const Cluster& cluster, const Sha256& model_sha256, const ProgramShape& shape);
+
+// "3x3 tiles on left, right", "strips".
+std::string describe(const PlanTiling& tiling);
+
+}  // namespace tideline

@@ -1,0 +1,91 @@
+// DividedExecutor: what tiles and strips have in common. The blocks before and behind the divided part run on the source; a
+// subclass computes that part with its workers. One request at a time.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/platform/thread_pool.h"
+#include "models/engine/engine.h"
+#include "runtime/executors/tiling_executor.h"
+#include "runtime/executors/tiling_node.h"
+
+namespace tideline {
+
+class DividedExecutor : public BlockingExecutor {
+ public:
+  struct Site {
+    const LoadedModel& loaded;
+    const Cluster& cluster;
+    Transport& transport;
+    std::vector<std::string> nodes;  // the workers: nodes of the cluster, each once
+    const TilingOptions& options;
+  };
+
+  ~DividedExecutor() override;
+  std::uint32_t max_in_flight() const final { return 1; }
+
+ protected:
+  // `image`: the input of blocks first..last, the divided part.
+  DividedExecutor(const Site& site, std::uint32_t first_block, std::uint32_t last_block, TensorSpec image);
+
+  // A generated model as a part. `sample` gives its shapes.
+  static Result<NodePart> make_part(const LoadedModel& loaded, const std::string& onnx, const std::string& name,
+                                    const std::vector<Tensor>& sample, const Control& control);
+  // Once, before the first request. Each worker gets all `steps`.
+  Status deploy(const Site& site, const std::vector<NodePart>& steps, const Control& control, DeployReport& report);
+
+  struct Merged {
+    Tensor output;
+    TilingDetails details;              // `nodes` has an entry for each worker; names and bytes are filled in afterwards
+    std::vector<std::string> failures;  // by worker; empty: none
+  };
+  virtual Result<Merged> compute(Tensor image, SteadyTime deadline, const CancelToken& cancel) = 0;
+
+  std::size_t worker_count() const { return worker_count_; }
+  const TilingNode& worker(std::size_t index) const { return *nodes_[index]; }
+  // Thread-safe. What it takes is reported with the next response, also if its own request has ended.
+  Result<RunAnswer> run_step(std::size_t index, std::size_t step, const std::vector<Tensor>& inputs, const RunRequest& request);
+  ThreadPool& pool() { return pool_; }
+
+ private:
+  // Blocks that are not divided: a session in this process, or a part of the source's node.
+  struct Undivided {
+    std::unique_ptr<Session> here;
+    std::size_t part = 0;
+  };
+  struct Usage {
+    bool has_computed = false;
+    Millis queue{0};
+    Millis compute{0};
+    Bytes sent_bytes = 0;
+    Bytes returned_bytes = 0;
+  };
+
+  Result<InferResponse> execute(const InferRequest& request) final;
+  Status deploy_nodes(const Control& control, DeployReport& report);
+  // Starts the recovery of failed nodes, and waits for it only if no worker is left.
+  Status recover_workers(SteadyTime deadline, const CancelToken& cancel);
+  Result<std::vector<Tensor>> run_undivided(const Undivided& blocks, const std::vector<Tensor>& inputs, SteadyTime deadline,
+                                            const CancelToken& cancel, StageReport& stage);
+  void add_workers(Merged& merged, InferResponse& response);
+
+  const LoadedModel& loaded_;
+  const Cluster cluster_;
+  const std::uint32_t first_block_;
+  const std::uint32_t last_block_;
+  const TensorSpec image_;
+  const std::size_t worker_count_;
+  std::vector<std::unique_ptr<TilingNode>> nodes_;  // the workers, then the source if it has parts and is no worker
+  TilingNode* source_ = nullptr;                    // null: no undivided blocks run on it
+  std::optional<Undivided> before_;
+  std::optional<Undivided> behind_;
+  Mutex mutex_;
+  std::vector<Usage> usage_ TIDELINE_GUARDED_BY(mutex_);  // by worker, since the last response
+  const CancelToken stop_;
+  ThreadPool pool_;  // last: its jobs use the nodes
+};
+
+}  // namespace tideline

@@ -1,0 +1,63 @@
+#include "runtime/executors/tile_executor.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace tideline {
+
+TileExecutor::TileExecutor(const Site& site, Tiling tiling, std::shared_ptr<const OverlapTiles> overlapping)
+    : DividedExecutor(site, tiling.first_block, tiling.last_block, tiling.part.input),
+      part_(std::make_shared<const TiledPart>(std::move(tiling.part))),
+      overlapping_(std::move(overlapping)) {}
+
+Result<std::shared_ptr<Executor>> TileExecutor::open(const Site& site, const PlanTiling& planned, const Control& control,
+                                                     DeployReport& report) {
+  const LoadedModel& loaded = site.loaded;
+  const TileGrid grid{.rows = planned.rows, .columns = planned.columns};
+  TIDELINE_TRY(Tiling tiling, best_tiling(loaded.model, loaded.chain, grid, planned.last_block, site.nodes.size()));
+  std::shared_ptr<const OverlapTiles> overlapping;
+  if (planned.reuse) {
+    TIDELINE_TRY(OverlapTiles part, make_overlap_tiles(loaded.model, loaded.chain, tiling.first_block, tiling.last_block, grid));
+    overlapping = std::make_shared<const OverlapTiles>(std::move(part));
+  }
+  const std::shared_ptr<TileExecutor> executor(new TileExecutor(site, std::move(tiling), std::move(overlapping)));
+  TIDELINE_TRY(const NodePart step, executor->make_step(loaded, control));
+  TIDELINE_CHECK_OK(executor->deploy(site, {step}, control, report));
+  std::vector<TileCrew::Worker> workers;
+  for (std::size_t i = 0; i < site.nodes.size(); ++i) {
+    const auto run_tile = [self = executor.get(), i](const std::vector<Tensor>& inputs,
+                                                     const CancelToken& cancel) -> Result<std::vector<Tensor>> {
+      TIDELINE_TRY(RunAnswer answer, self->run_step(i, 0, inputs, {.timeout = self->tile_timeout_.load(), .cancel = cancel}));
+      return std::move(answer.outputs);
+    };
+    workers.push_back({.name = site.nodes[i], .compute = run_tile});
+  }
+  executor->crew_ = std::make_unique<TileCrew>(std::move(workers));
+  return std::shared_ptr<Executor>(executor);
+}
+
+Result<NodePart> TileExecutor::make_step(const LoadedModel& loaded, const Control& control) const {
+  TIDELINE_TRY(const Bytes image_bytes, byte_size(part_->input.dtype, part_->input.shape));
+  const std::vector<std::byte> blank(image_bytes);
+  const std::string name = loaded.chain.model_name + " in tiles";
+  if (!overlapping_) return make_part(loaded, part_->onnx, name, tile_inputs(*part_, part_->tiles.front(), blank), control);
+  TIDELINE_TRY(const std::vector<Tensor> sample, overlap_inputs(*overlapping_, overlapping_->tiles.front().alone, blank, {}));
+  return make_part(loaded, overlapping_->onnx, name, sample, control);
+}
+
+Result<DividedExecutor::Merged> TileExecutor::compute(Tensor image, SteadyTime deadline, const CancelToken& cancel) {
+  // A tile may outlast its request: a slow node has not failed.
+  tile_timeout_ = std::max<Nanos>(deadline - std::chrono::steady_clock::now(), limits::kRequestDeadlineDefault);
+  TIDELINE_TRY(TileCrew::Answer answer, overlapping_ ? crew_->run(overlapping_, std::move(image), deadline, cancel)
+                                                     : crew_->run(part_, std::move(image), deadline, cancel));
+  Merged merged{.output = std::move(answer.output),
+                .details = {.taken_over = answer.taken_over, .shared = answer.shared, .work = answer.work},
+                .failures = {}};
+  for (TileCrew::Share& share : answer.shares) {
+    merged.details.nodes.push_back({.node = {}, .tiles = share.tiles, .busy = share.busy});
+    merged.failures.push_back(std::move(share.failure));
+  }
+  return merged;
+}
+
+}  // namespace tideline

@@ -1,0 +1,31 @@
+// TileExecutor: computes the divided part in a grid of tiles, which the workers pull from a queue (DeepThings;
+// docs/internals/tiles.md).
+#pragma once
+
+#include <atomic>
+#include <memory>
+
+#include "models/tiles/tile_crew.h"
+#include "models/tiles/tiling.h"
+#include "runtime/executors/divided_executor.h"
+
+namespace tideline {
+
+class TileExecutor final : public DividedExecutor {
+ public:
+  static Result<std::shared_ptr<Executor>> open(const Site& site, const PlanTiling& planned, const Control& control,
+                                                DeployReport& report);
+
+ private:
+  TileExecutor(const Site& site, Tiling tiling, std::shared_ptr<const OverlapTiles> overlapping);
+  // The model of all tiles.
+  Result<NodePart> make_step(const LoadedModel& loaded, const Control& control) const;
+  Result<Merged> compute(Tensor image, SteadyTime deadline, const CancelToken& cancel) override;
+
+  const std::shared_ptr<const TiledPart> part_;
+  const std::shared_ptr<const OverlapTiles> overlapping_;  // null: overlaps are not reused
+  std::atomic<Nanos> tile_timeout_{limits::kRequestDeadlineDefault};
+  std::unique_ptr<TileCrew> crew_;  // last: its threads use the rest
+};
+
+}  // namespace tideline
