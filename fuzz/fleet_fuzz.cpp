@@ -22,7 +22,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   for (const fleet::FleetTask& task : fleet->tasks) {
     double shares = 0;
     for (const fleet::FleetSource& source : task.sources) {
-      if (!fleet::way_of(fleet->cluster, source.node)) std::abort();
+      if (!fleet::site_path_of(fleet->cluster, source.node)) std::abort();
       shares += source.share;
     }
     if (task.model >= fleet->models.size() || !(shares > 0.99 && shares < 1.01) || !(task.rate_hz > 0) ||

@@ -178,6 +178,8 @@ Validated validated(const fleet::Fleet& fleet) {
                      {"codec", task.codec},
                      {"tolerance", task.tolerance},
                      {"drop", task.drop}});
+    if (task.forced_tiling || !task.allows_tiles)
+      tasks.back()["tiles"] = task.forced_tiling ? fleet::tiles_word(*task.forced_tiling) : "off";
     if (task.frames.kind != fleet::FrameOrigin::Kind::kModel) tasks.back()["frames"] = to_json(task.frames);
     if (task.frames.kind == fleet::FrameOrigin::Kind::kAddress) note_variables(task.frames.text, result);
     note_variables(task.answers, result);

@@ -82,13 +82,18 @@ void print_carriages(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
 
 }  // namespace
 
-std::string placement_text(const std::string& cut) {
+std::string placement_text(const std::string& cut, const std::string& tiles) {
+  if (!tiles.empty()) return tiles == "strips" ? "in strips" : fmt::format("in {} tiles", tiles);
   if (cut == "the output") return "runs on gateway";
   if (cut == "the input") return "runs on server";
   return cut.empty() ? "-" : "split after " + cut;
 }
 
-report::Table::Cell placement_cell(const std::string& cut) { return {placement_text(cut), cut}; }
+report::Table::Cell placement_cell(const std::string& cut, const std::string& tiles) {
+  return {placement_text(cut, tiles), tiles.empty() ? cut : tiles};
+}
+
+std::string tiles_of(const fleet::FleetTaskPlan& task) { return task.tiled ? fleet::tiles_word(task.tiled->tiling) : ""; }
 
 void add_fleet_plan_options(CLI::App& command, FleetPlanArguments& arguments) {
   command
@@ -149,6 +154,7 @@ Json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
                {"why", task.admitted ? Json(nullptr) : Json(task.why)},
                {"shares", Json::array()},
                {"needs", Json::array()}};
+    if (task.tiled) entry["tiles"] = tiles_of(task);
     for (const fleet::FleetCarriage& way : task.carriages)
       entry["carriages"].push_back(
           {{"as", way.what}, {"cut", way.cut}, {"bytes", way.bytes}, {"predicted_ms", way.predicted.count()}});
@@ -185,9 +191,10 @@ void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
       mbit_s += share.mbit_s;
       cores += share.cores;
     }
-    std::string rest = fmt::format(" {:<28} {:<24} {:>10} {:>10} {:>9.3f} {:>7.3f}", printable(placement_text(task.cut), 28),
-                                   fmt::format("{}", fmt::join(names_of(fleet, task.nodes), ", ")),
-                                   format_millis(*task.predicted), task.bound ? format_millis(*task.bound) : "-", mbit_s, cores);
+    std::string rest =
+        fmt::format(" {:<28} {:<24} {:>10} {:>10} {:>9.3f} {:>7.3f}", printable(placement_text(task.cut, tiles_of(task)), 28),
+                    fmt::format("{}", fmt::join(names_of(fleet, task.nodes), ", ")), format_millis(*task.predicted),
+                    task.bound ? format_millis(*task.bound) : "-", mbit_s, cores);
     const std::string key = fmt::format("{} {}", fleet.tasks[j].model, rest);
     const auto [at, is_new] = known.try_emplace(key, lines.size());
     if (is_new) lines.push_back({.key = std::move(rest), .first = fleet.tasks[j].name});

@@ -27,8 +27,10 @@ nlohmann::ordered_json fleet_plan_json(const fleet::Fleet& fleet, const fleet::F
 void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan);
 
 // A task's `cut` as tables show it: "runs on gateway", "runs on server" or "split after BLOCK". CSV keeps the `cut` itself.
-std::string placement_text(const std::string& cut);
-report::Table::Cell placement_cell(const std::string& cut);
+std::string placement_text(const std::string& cut, const std::string& tiles);
+report::Table::Cell placement_cell(const std::string& cut, const std::string& tiles);
+// fleet::tiles_word() of a task in tiles, otherwise empty.
+std::string tiles_of(const fleet::FleetTaskPlan& task);
 
 // Of tasks that listen for pictures beyond loopback, in the log.
 void warn_of_listeners(const fleet::Fleet& fleet);

@@ -108,7 +108,7 @@ report::Table fleet_table(const TrialReport& facts) {
     }
     const fleet::TaskFigures& seen = facts.run.tasks[j].figures;
     std::vector<report::Table::Cell> cells{name,
-                                           placement_cell(task.cut),
+                                           placement_cell(task.cut, tiles_of(task)),
                                            seen.requests,
                                            seen.late,
                                            seen.dropped,
@@ -117,7 +117,8 @@ report::Table fleet_table(const TrialReport& facts) {
                                            time(seen.p95_ms),
                                            time(seen.p99_ms),
                                            time(facts.fleet.tasks[j].deadline.count())};
-    if (!facts.simulated.empty()) cells.push_back(time(facts.simulated[j].median_ms));
+    if (!facts.simulated.empty())
+      cells.push_back(task.tiled ? report::Table::Cell(std::string("-")) : time(facts.simulated[j].median_ms));
     if (facts.is_verified) cells.emplace_back(facts.run.tasks[j].verified ? "yes" : "NO");
     table.add(std::move(cells));
   }

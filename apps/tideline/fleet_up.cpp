@@ -152,11 +152,16 @@ void merge(std::string& shown, const std::string& other, bool is_first) {
     shown = "various";
 }
 
+// Empty for a task that is cut, and for a coordinator of an earlier release.
+std::string tiles_in(const UpJson& task) {
+  return task.contains("tiles") && task["tiles"].is_string() ? task["tiles"].get<std::string>() : "";
+}
+
 void add_to(Group& group, const UpJson& task) {
   const bool is_first = group.count++ == 0;
   std::vector<std::string> nodes;
   for (const UpJson& node : task["nodes"]) nodes.push_back(node);
-  merge(group.cut, group.runs() ? placement_text(task["cut"].get<std::string>()) : "-", is_first);
+  merge(group.cut, group.runs() ? placement_text(task["cut"].get<std::string>(), tiles_in(task)) : "-", is_first);
   merge(group.nodes, group.runs() ? fmt::format("{}", fmt::join(nodes, ", ")) : "-", is_first);
   merge(group.deadline, time_of(task["deadline_ms"]), is_first);
   group.requests += task["requests"].get<std::uint64_t>();
@@ -295,11 +300,12 @@ report::Table report_table(const UpJson& status) {
   for (const UpJson& task : status["tasks"]) {
     const UpJson& seen = task["latency_ms"];
     const auto latency = [&](const char* key) { return cell(seen.is_null() ? UpJson(nullptr) : seen[key]); };
-    table.add({task["name"].get<std::string>(), task["state"].get<std::string>(),
-               task["cut"].is_string() ? placement_cell(task["cut"].get<std::string>()) : Table::Cell(std::string("-")),
-               task["requests"].get<std::uint64_t>(), task["late"].get<std::uint64_t>(), task["dropped"].get<std::uint64_t>(),
-               cell(task["predicted_ms"]), latency("median"), latency("p95"), latency("p99"), cell(task["bound_ms"]),
-               cell(task["deadline_ms"])});
+    table.add(
+        {task["name"].get<std::string>(), task["state"].get<std::string>(),
+         task["cut"].is_string() ? placement_cell(task["cut"].get<std::string>(), tiles_in(task)) : Table::Cell(std::string("-")),
+         task["requests"].get<std::uint64_t>(), task["late"].get<std::uint64_t>(), task["dropped"].get<std::uint64_t>(),
+         cell(task["predicted_ms"]), latency("median"), latency("p95"), latency("p99"), cell(task["bound_ms"]),
+         cell(task["deadline_ms"])});
   }
   return table;
 }
@@ -395,7 +401,7 @@ Status submit(Context& context, const UpArguments& arguments) {
     if (!admitted) context.exit_code = kExitInfeasible;
     if (context.output == Output::kJson) continue;
     fmt::print("{}: {}\n", each["name"].get<std::string>(),
-               admitted ? fmt::format("admitted, {}", placement_text(each["cut"].get<std::string>()))
+               admitted ? fmt::format("admitted, {}", placement_text(each["cut"].get<std::string>(), tiles_in(each)))
                         : fmt::format("refused: {}", each["why"].get<std::string>()));
     for (const char* kind : {"moved", "evicted"})
       for (const UpJson& other : each[kind])
@@ -471,6 +477,8 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
   submit_command->add_option("--frames", arguments->task["frames"],
                              "Read frames from a camera that another task already uses: its address, without user and password");
   submit_command->add_option("--codec", arguments->task["codec"], "Codec for the tensors that the gateway forwards");
+  submit_command->add_option("--tiles", arguments->task["tiles"],
+                             "auto (default), off, strips or ROWSxCOLUMNS, as in the fleet file");
   submit_command
       ->add_option("--tolerance", arguments->tolerance,
                    "Error allowed for a lossy codec, as a fraction of the largest output value")

@@ -31,9 +31,14 @@ std::vector<double> alone_by_task(const fleet::Fleet& fleet, const fleet::FleetP
   std::vector<double> alone_ms(alone.empty() ? 0 : plan.tasks.size());
   std::size_t source = 0;
   for (std::size_t j = 0; j < alone_ms.size(); ++j)
-    for (std::size_t i = 0; plan.tasks[j].admitted && i < fleet.tasks[j].sources.size(); ++i)
+    for (std::size_t i = 0; plan.tasks[j].admitted && !plan.tasks[j].tiled && i < fleet.tasks[j].sources.size(); ++i)
       alone_ms[j] = std::max(alone_ms[j], alone[source++].total().count());
   return alone_ms;
+}
+
+// Tasks in tiles are not simulated.
+bool has_simulated_tasks(const Simulated& simulated) {
+  return std::any_of(simulated.begin(), simulated.end(), [](const fleet::TaskFigures& task) { return task.requests > 0; });
 }
 
 // How far a run was from its simulation, over the tasks that ran.
@@ -133,7 +138,7 @@ FleetJson trial_json(const TrialReport& facts) {
       {"duration_s", run.seconds},   {"time_scale", scale},
       {"tasks", FleetJson::array()}, {"links", FleetJson::array()},
       {"nodes", FleetJson::array()}};
-  if (!simulated.empty()) {
+  if (has_simulated_tasks(simulated)) {
     const SimulatedDifference difference = difference_of(plan, run, simulated);
     json["simulated"] = {{"late_points_max", difference.late_points_max},
                          {"median_error", difference.median_error},
@@ -164,7 +169,10 @@ FleetJson trial_json(const TrialReport& facts) {
          {"frames", frames_json(run.tasks[j].frames)},
          {"gates", gates_json(run.tasks[j].gates)},
          {"notes", run.tasks[j].notes}});
+    if (task.tiled) json["tasks"].back()["tiles"] = tiles_of(task);
     if (simulated.empty()) continue;
+    json["tasks"].back()["simulated"] = nullptr;
+    if (task.tiled) continue;
     const fleet::TaskFigures& should = simulated[j];
     json["tasks"].back()["simulated"] = {{"requests", should.requests},
                                          {"late", should.late},
@@ -202,7 +210,7 @@ void print_trial(const TrialReport& facts) {
   fmt::print("admitted    {} of {} tasks ({}, {} model)\n", plan.admitted(), plan.tasks.size(), plan.policy,
              to_string(plan.model));
   fmt::print("on time     {} of them: at most 1 % of their requests late or dropped, in {:.0f} s\n\n", run.on_time, run.seconds);
-  if (!simulated.empty()) {
+  if (has_simulated_tasks(simulated)) {
     const SimulatedDifference difference = difference_of(plan, run, simulated);
     fmt::print(
         "simulated   late-request rates differ by at most {:.1f} points; median latencies by {:.1f} % (typical task), {:.1f} % "
@@ -217,14 +225,15 @@ void print_trial(const TrialReport& facts) {
     if (!plan.tasks[j].admitted) continue;
     ++lines;
     const fleet::TaskFigures& seen = run.tasks[j].figures;
-    fmt::print("{:<20} {:<24} {:>8} {:>6} {:>7} {:>10} {:>10} {:>10} {:>10} {:>10} {}\n", fleet.tasks[j].name,
-               placement_text(plan.tasks[j].cut).substr(0, 24), seen.requests, seen.late, seen.dropped,
-               shown(plan.tasks[j].predicted->count()), shown(seen.median_ms), shown(seen.p95_ms), shown(seen.p99_ms),
-               shown(fleet.tasks[j].deadline.count()),
-               (simulated.empty() ? std::string() : fmt::format("{:>10}", shown(simulated[j].median_ms))) +
-                   (!facts.is_verified      ? ""
-                    : run.tasks[j].verified ? " yes"
-                                            : " NO"));
+    fmt::print(
+        "{:<20} {:<24} {:>8} {:>6} {:>7} {:>10} {:>10} {:>10} {:>10} {:>10} {}\n", fleet.tasks[j].name,
+        placement_text(plan.tasks[j].cut, tiles_of(plan.tasks[j])).substr(0, 24), seen.requests, seen.late, seen.dropped,
+        shown(plan.tasks[j].predicted->count()), shown(seen.median_ms), shown(seen.p95_ms), shown(seen.p99_ms),
+        shown(fleet.tasks[j].deadline.count()),
+        (simulated.empty() ? std::string() : fmt::format("{:>10}", plan.tasks[j].tiled ? "-" : shown(simulated[j].median_ms))) +
+            (!facts.is_verified      ? ""
+             : run.tasks[j].verified ? " yes"
+                                     : " NO"));
   }
   if (lines < plan.admitted()) fmt::print("and {} more (-o json has all tasks)\n", plan.admitted() - lines);
   for (std::size_t j = 0; j < plan.tasks.size(); ++j)

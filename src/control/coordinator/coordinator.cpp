@@ -101,7 +101,10 @@ Status Coordinator::open() {
   for (const LoadedModel& model : setup_.models) model_keys_.push_back(model_key(model));
   plan_inputs_ = plan_inputs_key(setup_.file_sha256, setup_.fleet.cluster, model_keys_, setup_.profiles, setup_.plan);
   if (stored.plan_inputs_sha256 != plan_inputs_)
-    for (StoredTask& task : stored.tasks) task.blocks.reset();
+    for (StoredTask& task : stored.tasks) {
+      task.blocks.reset();
+      task.tile_nodes.clear();
+    }
   const bool verify = setup_.trial && setup_.trial->settings.verify;
   for (const FleetModel& model : setup_.fleet.models) {
     TIDELINE_TRY(ModelInputs inputs, read_inputs(model, setup_.models[inputs_.size()], verify, control_));
@@ -124,7 +127,10 @@ Status Coordinator::open() {
   TIDELINE_CHECK_OK(adopt_stored(std::move(stored)));
   begin_streams();
   watch_ = std::make_unique<NodeWatch>(transport_, setup_.fleet.cluster);
-  for (const auto& task : tasks_) TIDELINE_CHECK_OK(watch(task->task));
+  for (const auto& task : tasks_) {
+    TIDELINE_CHECK_OK(watch(task->task));
+    if (!task->tile_nodes.empty()) TIDELINE_CHECK_OK(watch_tile_nodes(task->task));
+  }
   take_snapshot();
   make_known();
   return {};
@@ -162,6 +168,7 @@ Status Coordinator::adopt(const FleetTask& task, std::string spec, const StoredT
     counters = before->counters;
     if (!before->model_sha256.empty() && before->model_sha256 != model_keys_[task.model]) counters.latencies = {};
     if (before->blocks && *before->blocks <= setup_.models[task.model].chain.block_count()) added->blocks = before->blocks;
+    added->tile_nodes = before->tile_nodes;
     added->removed = is_same_file && before->removed;
   }
   added->tally = std::make_shared<TaskTally>(std::move(counters), *setup_.clock);
@@ -209,8 +216,8 @@ Status Coordinator::feed(Task& task) {
 RequestSink Coordinator::sink_of(const Task& task, std::shared_ptr<const Cluster> cluster) const {
   const auto observer = setup_.trial ? setup_.trial->on_result : nullptr;
   return {.answered =
-              [own = task.task, tally = task.tally, use = use_, cluster = std::move(cluster), observer](
-                  Millis latency, const RunAnswer& answer, bool is_right) {
+              [own = task.task, tally = task.tally, use = use_, cluster, observer](Millis latency, const RunAnswer& answer,
+                                                                                   bool is_right) {
                 tally->answered(latency, own.deadline, is_right);
                 add_use(*cluster, answer, [&](bool is_link, std::size_t index, double amount) {
                   use->add(is_link ? link_name(*cluster, index) : cluster->nodes[index].name, amount);
@@ -218,7 +225,9 @@ RequestSink Coordinator::sink_of(const Task& task, std::shared_ptr<const Cluster
                 if (observer) observer(own, latency, answer);
               },
           .failed = [tally = task.tally](const Error& error) { tally->failed(error); },
-          .dropped = [tally = task.tally](std::uint64_t count) { tally->dropped(count); }};
+          .dropped = [tally = task.tally](std::uint64_t count) { tally->dropped(count); },
+          .sent_tiles = [use = use_, cluster](std::size_t link,
+                                              Bytes bytes) { use->add(link_name(*cluster, link), static_cast<double>(bytes)); }};
 }
 
 void Coordinator::rest(Task& task) {
@@ -289,7 +298,8 @@ Status Coordinator::watch(const FleetTask& task) {
         TIDELINE_CHECK_OK(watch_->add({.source = source.node, .node = cloud, .gateway = gateway}));
     }
   }
-  return {};
+  // Those of other tasks are watched once they are in tiles.
+  return task.forced_tiling ? watch_tile_nodes(task) : Status();
 }
 
 void Coordinator::work() {
@@ -525,7 +535,8 @@ void Coordinator::take_snapshot() {
                             .blocks = task->blocks,
                             .removed = task->removed,
                             .counters = task->tally->counters(),
-                            .model_sha256 = model_keys_[task->task.model]});
+                            .model_sha256 = model_keys_[task->task.model],
+                            .tile_nodes = task->tile_nodes});
   for (const UnfitTask& task : unfit_) stored.tasks.push_back(task.stored);
   sinks_ = publisher_->sink_statuses();
   for (answers::SinkStatus& sink : sinks_) {

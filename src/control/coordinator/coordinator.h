@@ -121,6 +121,7 @@ class Coordinator {
     std::string why;
     ErrorCode why_code = ErrorCode::kInternal;  // of the last deployment that failed
     std::optional<std::uint32_t> blocks;        // where it is cut, or was when it ran last and all nodes answered
+    std::vector<std::string> tile_nodes;        // the workers of its last tiles; none once it is cut
     FleetTaskPlan plan;                         // of a task that has a place
     std::optional<Place> place;
     std::vector<std::size_t> nodes;                // of its place, or of the last one that it had
@@ -201,11 +202,22 @@ class Coordinator {
   // The tasks of what runs go on, the others are let in where there is room, by falling priority; then everything is as the plan
   // says.
   void reconcile(const ReadmitLimits& limits);
-  void place_others(const Reachable& now, Placement& placement, const ReadmitLimits& limits);
+  void place_others(Reachable& now, Placement& placement, const ReadmitLimits& limits);
   std::optional<FleetPlan> plan_that_fits(const Reachable& now, Placement& placement);
   // Where tasks are now, as far as that is still possible.
   Placement placement_now(const Reachable& now) const;
   void apply(const Reachable& now, const FleetPlan& plan);
+
+  // Tasks in tiles. Their placements are in now.fleet.
+  Status watch_tile_nodes(const FleetTask& task);
+  // A node that could compute tiles of the task and does not answer; empty: none.
+  std::string silent_tile_node(const FleetTask& task) const;
+  // On the stored nodes.
+  void restore_tiles(Reachable& now, const Placement& placement);
+  void release_tiles_for_returning(Reachable& now) const;
+  // Each running one gets a cut if one fits now, or else the tiles that suit the site; then the others get tiles.
+  void place_tiles(Reachable& now, Placement& placement);
+  Place tiled_place(const FleetTask& task, const TiledPlacement& tiled, std::shared_ptr<const Cluster> cluster) const;
 
   // Begins whatever brings the task to its place, unless that is under way.
   void advance(Task& task);

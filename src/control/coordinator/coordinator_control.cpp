@@ -150,6 +150,11 @@ Result<nlohmann::json> Coordinator::submit(Asked& asked) {
         added.push_back(std::move(task));
         said["admitted"] = true;
         said["cut"] = in->plan->tasks.back().cut;
+        now.fleet.tasks.back().tiled = in->plan->tasks.back().tiled;
+        if (const auto& tiled = now.fleet.tasks.back().tiled) {
+          added.back()->tile_nodes = tiled->tiling.nodes;
+          said["tiles"] = tiles_word(tiled->tiling);
+        }
         for (const auto& [kind, which] : {std::pair{"moved", &in->moved}, {"evicted", &in->evicted}})
           for (const std::size_t e : *which) said[kind].push_back(now.fleet.tasks[e].name);
         for (const std::size_t e : in->evicted) put_off[e] = each.name;

@@ -32,7 +32,8 @@ std::string names(const std::vector<std::string>& all) {
 std::string fate(const TaskView& task) {
   switch (task.state) {
     case TaskState::kRunning:
-      return fmt::format("running via {} on {}", fmt::join(task.gateways, ", "), fmt::join(task.nodes, ", "));
+      return fmt::format("running via {} on {}{}", fmt::join(task.gateways, ", "), fmt::join(task.nodes, ", "),
+                         task.tiles.empty() ? "" : fmt::format(" (tiles: {})", task.tiles));
     case TaskState::kEnded: return fmt::format("ended: {}; no more requests are sent", task.why);
     default: return fmt::format("{}: {}", to_string(task.state), task.why);
   }
@@ -102,6 +103,7 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
   }
   if (task.state != TaskState::kRunning) return view;
   view.cut = task.plan.cut;
+  if (task.plan.tiled) view.tiles = tiles_word(task.plan.tiled->tiling);
   for (const std::size_t node : task.plan.nodes) view.nodes.push_back(setup_.fleet.cluster.nodes[node].name);
   for (const FleetShare& share : task.plan.shares) view.gateways.push_back(setup_.fleet.cluster.nodes[share.gateway].name);
   if (view.frames && view.frames->ended) {

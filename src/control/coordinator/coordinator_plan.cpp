@@ -7,7 +7,9 @@
 
 #include "control/coordinator/coordinator.h"
 #include "core/base/limits.h"
+#include "core/base/log.h"
 #include "planning/fleet/site.h"
+#include "planning/fleet/site_use.h"
 
 namespace tideline::fleet {
 namespace {
@@ -19,8 +21,9 @@ constexpr std::chrono::milliseconds kReadmitSearch{50};
 auto likeness(const FleetTask& task) {
   std::vector<std::pair<std::size_t, double>> sources;
   for (const FleetSource& source : task.sources) sources.emplace_back(source.node, source.share);
+  const PlanTiling forced = task.forced_tiling.value_or(PlanTiling{.rows = 0});
   return std::tuple(task.model, sources, task.rate_hz, task.deadline.count(), task.priority, task.keep_on_source, task.codec,
-                    task.tolerance);
+                    task.tolerance, task.frames.kind, task.allows_tiles, forced.kind, forced.rows, forced.columns);
 }
 
 std::size_t index_of(NodeId node) { return static_cast<std::size_t>(node); }
@@ -102,6 +105,8 @@ std::string Coordinator::what_stops(const Reachable& now, const FleetTask& task)
     if (!way) return silent;
     if (way->gateway != planned->gateway) elsewhere = silent;
   }
+  if (const std::string node = silent_tile_node(task); elsewhere.empty() && !node.empty())
+    elsewhere = fmt::format("node '{}' cannot be reached", node);
   if (const std::string cloud = silent_cloud(now, task); !cloud.empty())
     elsewhere = fmt::format("node '{}' cannot be reached", cloud);
   // Another gateway than the one it had may never have been measured.
@@ -134,12 +139,14 @@ Coordinator::Reachable Coordinator::reachable() {
     if (!way) continue;
     links.push_back(whole.links[way->uplink]);
     now.alone.insert(node);
+    now.fleet.down.push_back({node, way->cloud});
   }
   std::map<decltype(likeness(FleetTask{})), std::string> known;
   for (std::size_t t = 0; t < tasks_.size(); ++t) {
     Task& task = *tasks_[t];
     if (task.removed) continue;
     FleetTask asked = task.task;
+    if (task.place) asked.tiled = task.plan.tiled;
     if (!silent_cloud(now, asked).empty())
       asked.keep_on_source = static_cast<std::uint32_t>(setup_.models[asked.model].chain.block_count());
     const auto [why, is_new] = known.try_emplace(likeness(asked));
@@ -159,7 +166,7 @@ Coordinator::Reachable Coordinator::reachable() {
 
 Status Coordinator::first_plan() {
   (void)look();
-  const Reachable now = reachable();
+  Reachable now = reachable();
   if (!now.tasks.empty()) {
     TIDELINE_CHECK_OK(check_profiles(now.fleet, setup_.profiles));
     Placement placement(now.tasks.size());
@@ -169,9 +176,10 @@ Status Coordinator::first_plan() {
       if (blocks && *blocks >= now.fleet.tasks[e].keep_on_source) placement[e] = blocks;
       is_known = is_known || placement[e].has_value();
     }
+    restore_tiles(now, placement);
     std::optional<FleetPlan> plan;
     // Where it was, if that still holds.
-    if (is_known) {
+    if (is_known || has_tiled_tasks(now.fleet)) {
       TIDELINE_TRY(plan, plan_as(now.fleet, setup_.profiles, placement, quick_search()));
     }
     // Tasks without a stored cut: their node was down, or there was no capacity then.
@@ -180,7 +188,9 @@ Status Coordinator::first_plan() {
       plan = plan_that_fits(now, placement);
     }
     if (!plan) {
+      for (FleetTask& task : now.fleet.tasks) task.tiled.reset();
       TIDELINE_TRY(plan, plan_fleet(now.fleet, setup_.profiles, setup_.plan));
+      for (std::size_t e = 0; e < now.tasks.size(); ++e) now.fleet.tasks[e].tiled = plan->tasks[e].tiled;
       placement = placement_of(*plan);
       TIDELINE_TRY(auto exact, plan_as(now.fleet, setup_.profiles, placement, quick_search()));
       if (exact) plan = std::move(exact);
@@ -207,11 +217,13 @@ std::optional<FleetPlan> Coordinator::plan_that_fits(const Reachable& now, Place
   }
 }
 
-void Coordinator::place_others(const Reachable& now, Placement& placement, const ReadmitLimits& limits) {
+void Coordinator::place_others(Reachable& now, Placement& placement, const ReadmitLimits& limits) {
+  const ReadmitLimits cuts_only{.moves = limits.moves, .evictions = limits.evictions, .may_tile = false};
   const auto as_it_was = [&](std::size_t e) {
     const auto& blocks = tasks_[now.tasks[e]]->blocks;
     // Where a cloud is silent, everything is on the gateway.
-    return blocks ? std::optional(std::max(*blocks, now.fleet.tasks[e].keep_on_source)) : std::nullopt;
+    return blocks && !now.fleet.tasks[e].tiled ? std::optional(std::max(*blocks, now.fleet.tasks[e].keep_on_source))
+                                               : std::nullopt;
   };
   // All as they were: for most nodes that come and go that is the answer, and it takes no search. Or at least those that run,
   // which may be elsewhere because a cloud was silent.
@@ -232,7 +244,7 @@ void Coordinator::place_others(const Reachable& now, Placement& placement, const
   // Only now: a task that has never run with its cloud has lost its cut above.
   std::vector<std::size_t> others;
   for (std::size_t e = 0; e < placement.size(); ++e)
-    if (!placement[e]) others.push_back(e);
+    if (!placement[e] && !now.fleet.tasks[e].tiled) others.push_back(e);
   std::stable_sort(others.begin(), others.end(),
                    [&](std::size_t a, std::size_t b) { return now.fleet.tasks[a].priority > now.fleet.tasks[b].priority; });
   std::map<decltype(likeness(FleetTask{})), std::string> refused;
@@ -254,7 +266,7 @@ void Coordinator::place_others(const Reachable& now, Placement& placement, const
         continue;
       }
     }
-    const auto in = readmit(now.fleet, setup_.profiles, placement, e, limits, quick_search());
+    const auto in = readmit(now.fleet, setup_.profiles, placement, e, cuts_only, quick_search());
     if (in && in->admitted) {
       placement = in->placement;
       for (const std::size_t put_off : in->evicted)
@@ -264,13 +276,14 @@ void Coordinator::place_others(const Reachable& now, Placement& placement, const
     task.why = in ? in->why : in.error().message;
     refused[key] = task.why;
   }
+  place_tiles(now, placement);
 }
 
 Placement Coordinator::placement_now(const Reachable& now) const {
   Placement placement(now.tasks.size());
   for (std::size_t e = 0; e < now.tasks.size(); ++e) {
     const Task& task = *tasks_[now.tasks[e]];
-    if (task.place && task.place->blocks >= now.fleet.tasks[e].keep_on_source &&
+    if (task.place && !task.plan.tiled && task.place->blocks >= now.fleet.tasks[e].keep_on_source &&
         task.place->nodes == nodes_of(now, now.fleet.tasks[e], task.place->blocks))
       placement[e] = task.place->blocks;
   }
@@ -278,7 +291,8 @@ Placement Coordinator::placement_now(const Reachable& now) const {
 }
 
 void Coordinator::reconcile(const ReadmitLimits& limits) {
-  const Reachable now = reachable();
+  Reachable now = reachable();
+  release_tiles_for_returning(now);
   Placement placement = placement_now(now);
   (void)plan_that_fits(now, placement);
   place_others(now, placement, limits);
@@ -305,16 +319,29 @@ void Coordinator::apply(const Reachable& now, const FleetPlan& plan) {
         task.why = fmt::format("node '{}' cannot be reached, and without it: {}", silent, plan.tasks[e].why);
       }
       task.place.reset();
+      task.tile_nodes.clear();
       advance(task);
       continue;
     }
     Place place{
         .ways = {}, .nodes = nodes_of(now, asked, plan.tasks[e].blocks), .blocks = plan.tasks[e].blocks, .cluster = cluster};
-    for (std::size_t i = 0; i < asked.sources.size(); ++i)
+    const std::optional<TiledPlacement>& tiled = plan.tasks[e].tiled;
+    task.tile_nodes.clear();
+    if (tiled) {
+      place = tiled_place(asked, *tiled, cluster);
+      task.tile_nodes = tiled->tiling.nodes;
+      // place_others() refused it a cut, and it may keep the tiles that it has.
+      if (task.runner && task.state == TaskState::kRefused) {
+        task.state = TaskState::kRunning;
+        task.why.clear();
+      }
+      if (const Status watched = watch_tile_nodes(asked); !watched) log(LogLevel::kWarning, watched.error().message);
+    }
+    for (std::size_t i = 0; i < asked.sources.size() && !tiled; ++i)
       place.ways.push_back({plan_of(now.fleet, setup_.profiles, asked, asked.sources[i], place.blocks),
                             shares_of(now.fleet, setup_.profiles, plan, e, i)});
     // Otherwise it is not where it belongs.
-    if (silent.empty()) task.blocks = place.blocks;
+    if (silent.empty()) task.blocks = tiled ? std::nullopt : std::optional(place.blocks);
     steps.emplace_back(sum_of(place.ways) - (task.runner && !task.deployment ? sum_of(task.runner->ways()) : 0), &task);
     task.nodes = place.nodes;
     task.place = std::move(place);

@@ -46,6 +46,7 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
           {"priority", task.task.priority},
           {"submitted", task.submitted},
           {"cut", task.runs() ? Json(task.cut) : Json(nullptr)},
+          {"tiles", text_or_null(task.runs() ? task.tiles : "")},
           {"gateways", task.runs() ? Json(task.gateways) : Json::array()},
           {"nodes", task.runs() ? Json(task.nodes) : Json::array()},
           {"rate_hz", task.task.rate_hz},

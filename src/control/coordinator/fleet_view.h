@@ -37,6 +37,7 @@ struct TaskView {
   bool is_starting = false;
   // Of the plan, when it runs():
   std::string cut;
+  std::string tiles = {};  // tiles_word(); empty: it is cut
   std::vector<std::string> gateways;
   std::vector<std::string> nodes;
   std::optional<Millis> predicted;

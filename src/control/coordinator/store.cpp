@@ -42,6 +42,7 @@ constexpr const char* kLaterTables =
     "CREATE TABLE IF NOT EXISTS lost_results (task TEXT PRIMARY KEY, count INTEGER NOT NULL) WITHOUT ROWID;"
     "CREATE TABLE IF NOT EXISTS plan (id INTEGER PRIMARY KEY CHECK (id = 1), inputs_sha256 TEXT NOT NULL);"
     "CREATE TABLE IF NOT EXISTS task_models (name TEXT PRIMARY KEY, sha256 TEXT NOT NULL);"
+    "CREATE TABLE IF NOT EXISTS tile_nodes (task TEXT, node TEXT, PRIMARY KEY (task, node)) WITHOUT ROWID;"
     "CREATE TABLE IF NOT EXISTS sinks (name TEXT PRIMARY KEY, delivered INTEGER NOT NULL, lost INTEGER NOT NULL,"
     " last_error TEXT NOT NULL) WITHOUT ROWID;";
 
@@ -134,6 +135,9 @@ Status read_state(sqlite::Database& database, StoredFleet& fleet) {
   std::map<std::string, std::string> models;
   read("task_models", "SELECT name, sha256 FROM task_models",
        [&](SQLite::Statement& row) { models[row.getColumn(0).getString()] = row.getColumn(1).getString(); });
+  std::map<std::string, std::vector<std::string>> tile_nodes;
+  read("tile_nodes", "SELECT task, node FROM tile_nodes ORDER BY task, node",
+       [&](SQLite::Statement& row) { tile_nodes[row.getColumn(0).getString()].push_back(row.getColumn(1).getString()); });
   read("tasks", "SELECT name, spec, blocks, removed, requests, late, dropped, failed, latencies FROM tasks ORDER BY place",
        [&](SQLite::Statement& row) {
          if (fleet.tasks.size() >= limits::kFleetTasksMax) throw SQLite::Exception("more tasks than a fleet may have");
@@ -152,6 +156,7 @@ Status read_state(sqlite::Database& database, StoredFleet& fleet) {
          else if (first)
            first = latencies.error();
          task.model_sha256 = models[task.name];
+         task.tile_nodes = tile_nodes[task.name];
          fleet.tasks.push_back(std::move(task));
        });
   return first;
@@ -198,10 +203,15 @@ void write_tasks(SQLite::Database& db, const std::vector<StoredTask>& tasks, con
     upsert.exec();
     if (old == nullptr || old->model_sha256 != task.model_sha256)
       execute(db, "INSERT OR REPLACE INTO task_models VALUES (?, ?)", task.name, task.model_sha256);
+    if (old != nullptr && old->tile_nodes == task.tile_nodes) continue;
+    execute(db, "DELETE FROM tile_nodes WHERE task = ?", task.name);
+    for (const std::string& node : task.tile_nodes)
+      execute(db, "INSERT OR REPLACE INTO tile_nodes VALUES (?, ?)", task.name, node);
   }
   for (const auto& [name, n] : before) {
     execute(db, "DELETE FROM tasks WHERE name = ?", written[n].name);
     execute(db, "DELETE FROM task_models WHERE name = ?", written[n].name);
+    execute(db, "DELETE FROM tile_nodes WHERE task = ?", written[n].name);
   }
 }
 

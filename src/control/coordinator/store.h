@@ -39,7 +39,8 @@ struct StoredTask {
   std::optional<std::uint32_t> blocks;  // where it was cut when it last ran
   bool removed = false;                 // of the file, and not wanted any more
   TaskCounters counters;
-  std::string model_sha256 = {};  // model_key() of the model that the latencies were measured with; empty: unknown
+  std::string model_sha256 = {};             // model_key() of the model that the latencies were measured with; empty: unknown
+  std::vector<std::string> tile_nodes = {};  // that computed its tiles when it last ran
   bool operator==(const StoredTask&) const = default;
 };
 

@@ -30,6 +30,7 @@ class StoreTest : public testing::Test {
     fleet.tasks.push_back({.name = "door", .spec = "", .blocks = 3, .removed = false, .counters = {}});
     fleet.tasks.push_back({.name = "late", .spec = R"({"name":"late"})", .blocks = {}, .removed = true, .counters = {}});
     fleet.tasks[0].model_sha256 = "def";
+    fleet.tasks[1].tile_nodes = {"gw1", "left"};
     fleet.plan_inputs_sha256 = "123";
     fleet.streams["ab"] = {
         .node = "gw1", .task = "door", .format = "cd", .order = 1, .acknowledged = {2, 3}, .last_unread = {4, 5}, .node_lost = 6};

@@ -125,6 +125,7 @@ class SiteWriter {
     if (task.task.priority != 0) json["priority"] = task.task.priority;
     if (task.runs()) {
       json["cut"] = task.cut;
+      set_text(json, "tiles", task.tiles);
       json["gateways"] = task.gateways;
       json["nodes"] = task.nodes;
       json["links"] = links_of(sources, task);

@@ -69,7 +69,8 @@ Status change(fleet::Fleet& fleet, std::string_view text) {
 auto kind_of(const fleet::FleetTask& task) {
   std::vector<std::pair<std::size_t, double>> sources;
   for (const fleet::FleetSource& source : task.sources) sources.emplace_back(source.node, source.share);
-  return std::tuple(task.model, sources, task.rate_hz, task.deadline.count(), task.keep_on_source, task.codec, task.tolerance);
+  return std::tuple(task.model, sources, task.rate_hz, task.deadline.count(), task.keep_on_source, task.codec, task.tolerance,
+                    task.frames.kind, task.allows_tiles, task.forced_tiling ? fleet::tiles_word(*task.forced_tiling) : "");
 }
 
 // The plan of those tasks that could run alone; the others would spoil it for all.
@@ -106,6 +107,7 @@ Result<Json> plan_json(const fleet::Fleet& fleet, const fleet::FleetProfiles& pr
         continue;
       }
       json["cut"] = task.cut;
+      if (task.tiled) json["tiles"] = fleet::tiles_word(task.tiled->tiling);
       json["nodes"] = Json::array();
       for (const std::size_t node : task.nodes) json["nodes"].push_back(fleet.cluster.nodes[node].name);
       if (task.bound) json["bound_ms"] = std::round(10 * task.bound->count()) / 10;

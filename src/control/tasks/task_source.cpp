@@ -15,9 +15,11 @@
 #include "models/load/inputs.h"
 #include "models/load/verdict.h"
 #include "planning/choose/gated_exits.h"
+#include "planning/cluster/routes.h"
 #include "planning/fleet/site.h"
 #include "planning/plan/program.h"
 #include "planning/schedule/random.h"
+#include "runtime/executors/tiling_executor.h"
 #include "runtime/pipeline/live_source.h"
 
 namespace tideline::fleet {
@@ -56,7 +58,7 @@ Spare spare_of(const Fleet& fleet, const FleetPlan& plan, std::size_t node) {
   Spare spare;
   for (std::size_t j = 0; j < plan.tasks.size(); ++j) {
     const FleetTaskPlan& task = plan.tasks[j];
-    if (!task.admitted) continue;
+    if (!task.admitted || task.tiled) continue;
     for (std::size_t i = 0; i < task.shares.size(); ++i) {
       const FleetSource& source = fleet.tasks[j].sources[i];
       const bool is_gateway = task.shares[i].gateway == node;
@@ -103,6 +105,19 @@ std::string left_out(const FleetModel& model, const LoadedModel& loaded, const s
   for (std::size_t i = 0; i < std::min(unread.size(), kNamedMost); ++i) text += (i == 0 ? "" : ", ") + unread[i].why;
   if (unread.size() > kNamedMost) text += ", ..";
   return text.empty() ? text : fmt::format("{}: {}", model.name, text);
+}
+
+// A node is reached by the first of its shortest routes.
+void count_tile_bytes(const Cluster& cluster, const TilingDetails& tiling, const RequestSink& sink) {
+  const auto routes = routes_of(cluster);
+  if (!routes) return;
+  const auto& places = routes->places;
+  for (const TilingDetails::NodeWork& work : tiling.nodes) {
+    const auto node = static_cast<NodeId>(node_index(cluster, work.node));
+    auto place = std::find_if(places.begin(), places.end(), [&](const auto& other) { return other.node == node; });
+    for (; place != places.end() && place->depth > 0; place = places.begin() + place->parent)
+      sink.sent_tiles(place->link, work.sent_bytes);
+  }
 }
 
 }  // namespace
@@ -194,7 +209,7 @@ NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
   for (std::size_t j = 0; j < fleet.tasks.size(); ++j)
     for (const FleetSource& other : fleet.tasks[j].sources)
       if (const auto other_way = site_path_of(fleet.cluster, other.node);
-          plan.tasks[j].admitted && other_way && other_way->access == way->access)
+          plan.tasks[j].admitted && !plan.tasks[j].tiled && other_way && other_way->access == way->access)
         all_bytes_per_s += raw_bytes_per_s(profiles, fleet.tasks[j], other, *other_way);
   const double total = fleet.cluster.links[way->access].bytes_per_s;
   wire::Share& device = shares[name_of(own.sources[source].node)];
@@ -310,6 +325,8 @@ void TaskSource::report(Completion& done, const RequestSink& sink) const {
   const bool is_right =
       response.is_from_source() || response.origin.is_repeated || inputs_.is_answer(frame.number, response, task_.tolerance);
   sink.answered(done.latency(), response, is_right);
+  if (const auto* tiling = std::any_cast<TilingDetails>(&response.details); tiling != nullptr && sink.sent_tiles)
+    count_tile_bytes(cluster_, *tiling, sink);
 }
 
 void add_use(const Cluster& cluster, const RunAnswer& answer,

@@ -73,6 +73,8 @@ struct RequestSink {
   std::function<void(Millis latency, const RunAnswer& answer, bool is_right)> answered;
   std::function<void(const Error& error)> failed;
   std::function<void(std::uint64_t count)> dropped;
+  // Bytes of tiles and strips, which no stage reports, by link of the source's cluster; may be empty.
+  std::function<void(std::size_t link, Bytes bytes)> sent_tiles = {};
 };
 
 class TaskSource : public std::enable_shared_from_this<TaskSource> {

@@ -28,7 +28,7 @@ Result<std::unique_ptr<LoneRequestMeter>> LoneRequestMeter::make(const Fleet& fl
                                                                  const FleetPlan& plan) {
   std::unique_ptr<LoneRequestMeter> meter(new LoneRequestMeter(fleet));
   for (std::size_t j = 0; j < fleet.tasks.size(); ++j) {
-    if (!plan.tasks[j].admitted) continue;
+    if (!plan.tasks[j].admitted || plan.tasks[j].tiled) continue;
     const FleetTask& task = fleet.tasks[j];
     meter->first_source_[task.name] = meter->sources_.size();
     for (const FleetSource& source : task.sources) {
@@ -43,6 +43,8 @@ Result<std::unique_ptr<LoneRequestMeter>> LoneRequestMeter::make(const Fleet& fl
 void LoneRequestMeter::add(const FleetTask& task, Millis latency, const RunAnswer& answer) {
   // A result that a filter or a cache gave says nothing of the engines.
   if (answer.stages.empty() || answer.origin.is_repeated) return;
+  // Tasks in tiles are not simulated.
+  if (!first_source_.contains(task.name)) return;
   // A request's first stage is on the node of its source.
   std::size_t source = first_source_.at(task.name);
   for (std::size_t i = 0; i < task.sources.size(); ++i) {

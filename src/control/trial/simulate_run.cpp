@@ -57,7 +57,7 @@ Result<std::vector<TaskFigures>> simulate_run(const Fleet& fleet, const FleetPro
   for (const Link& link : fleet.cluster.links) site.link_bytes_per_s.push_back(link.back_bytes_per_s);
   std::vector<std::size_t> task_of;
   for (std::size_t j = 0, number = 0; j < fleet.tasks.size(); number += fleet.tasks[j++].sources.size()) {
-    if (!plan.tasks[j].admitted) continue;
+    if (!plan.tasks[j].admitted || plan.tasks[j].tiled) continue;
     const FleetTask& task = fleet.tasks[j];
     for (std::size_t i = 0; i < task.sources.size(); ++i) {
       const SourcePace pace = pace_of(task, i, settings.timing(fleet, task, number + i));

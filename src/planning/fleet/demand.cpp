@@ -32,15 +32,17 @@ bool beats(const Cut& a, const Cut& b) {
 Demands::Demands(const Fleet& fleet, const FleetProfiles& profiles)
     : fleet_(fleet), profiles_(profiles), ways_(site_paths_of(fleet.cluster)) {
   std::map<std::tuple<std::size_t, std::vector<std::pair<std::size_t, double>>, double, double, std::uint32_t, std::string,
-                      double, double>,
+                      double, double, bool>,
            std::uint32_t>
       kinds;
+  if (has_tiled_tasks(fleet)) reserved_.emplace(fleet, profiles);
   for (const FleetTask& task : fleet.tasks) {
     std::vector<std::pair<std::size_t, double>> sources;
     for (const FleetSource& source : task.sources) sources.emplace_back(source.node, source.share);
+    const bool has_no_cuts = task.tiled || task.forced_tiling || (reserved_ && reserved_->conflict(task, std::nullopt));
     const auto [entry, is_new] =
         kinds.try_emplace(std::tuple(task.model, std::move(sources), task.rate_hz, task.time_left().count(), task.keep_on_source,
-                                     task.codec, task.tolerance, video_bytes(task)),
+                                     task.codec, task.tolerance, video_bytes(task), has_no_cuts),
                           static_cast<std::uint32_t>(cuts_.size()));
     kind_of_.push_back(entry->second);
     if (!is_new) continue;
@@ -76,6 +78,7 @@ std::optional<std::uint32_t> Demands::with_blocks(std::size_t task, std::uint32_
 }
 
 std::optional<Cut> Demands::cut(const FleetTask& task, std::uint32_t blocks) {
+  if (task.tiled || task.forced_tiling || (reserved_ && reserved_->conflict(task, blocks))) return std::nullopt;
   Cut result{.blocks = blocks, .streams = {}};
   for (const FleetSource& source : task.sources) {
     const std::optional<StreamDemand>& known = stream(task, source, blocks);

@@ -13,6 +13,7 @@
 
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/profiles.h"
+#include "planning/fleet/site_use.h"
 
 namespace tideline::fleet {
 
@@ -54,7 +55,8 @@ class Demands {
   std::size_t kinds() const { return cuts_.size(); }
   // The cuts with which a request that meets no other is in time, but for those that another beats at every place.
   const std::vector<Cut>& cuts(std::size_t task) const { return cuts_[kind_of_[task]]; }
-  // The number among cuts() of exactly so many blocks, which may be one that is late. Nothing: its nodes lack the memory.
+  // The number among cuts() of exactly so many blocks, which may be one that is late. Nothing: its nodes lack the memory, or
+  // tiles rule it out.
   std::optional<std::uint32_t> with_blocks(std::size_t task, std::uint32_t blocks);
 
  private:
@@ -65,6 +67,7 @@ class Demands {
   const Fleet& fleet_;
   const FleetProfiles& profiles_;
   const std::vector<std::optional<SitePath>> ways_;  // by node
+  std::optional<SiteUse> reserved_;                  // by tasks in tiles, if there are any
   std::vector<std::uint32_t> kind_of_;               // by task
   std::vector<std::vector<Cut>> cuts_;               // by kind
   std::map<std::tuple<std::size_t, std::size_t, std::uint32_t, std::string, double, double>, std::optional<StreamDemand>> known_;

@@ -14,6 +14,7 @@
 // arise at a device or at a gateway; the gateway runs the first layers, the cloud the rest.
 #pragma once
 
+#include <compare>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -27,6 +28,7 @@
 #include "core/endpoints/answer_sink.h"
 #include "planning/cluster/cluster.h"
 #include "planning/fleet/frame_origin.h"
+#include "planning/plan/plan.h"
 
 namespace tideline::fleet {
 
@@ -38,7 +40,9 @@ struct FleetModel {
   bool is_live = false;  // one task sends frames that come on standard input; `input` says what they are like
   std::string profile;   // a *.profile.json for every node; empty: none
   std::map<std::string, std::string> profiles;  // ... for single nodes
-  bool has_image_gates = false;  // a motion filter or an image cache, which cannot inspect video; set by load_fleet()
+  bool has_image_gates = false;     // a motion filter or an image cache, which cannot inspect video; set by load_fleet()
+  bool has_node_gates = false;      // an early exit or a feature cache; the same
+  bool follows_image_size = false;  // its input has no fixed size; the same
   bool operator==(const FleetModel&) const = default;
 };
 
@@ -47,6 +51,24 @@ struct FleetSource {
   std::size_t node = 0;  // of the cluster
   double share = 1;
   bool operator==(const FleetSource&) const = default;
+};
+
+// The link between two nodes of the cluster or, if both are the same, that node's engine.
+struct SiteResource {
+  std::size_t from = 0;
+  std::size_t to = 0;
+  static SiteResource engine(std::size_t node) { return {node, node}; }
+  bool is_link() const { return from != to; }
+  auto operator<=>(const SiteResource&) const = default;
+};
+
+// Where a task runs in tiles or strips (tile_admission.h).
+struct TiledPlacement {
+  PlanTiling tiling = {};
+  std::vector<SiteResource> resources = {};  // that no other task may use
+  Millis predicted{0};
+  Millis bound{0};  // with the wait for the task's earlier requests
+  bool operator==(const TiledPlacement&) const = default;
 };
 
 struct FleetTask {
@@ -68,6 +90,9 @@ struct FleetTask {
   Millis devices_take{0};                          // before the source has their answers
   std::vector<answers::NodeSink> node_sinks = {};  // to which the node that reads its camera publishes
   bool has_image_gates = false;                    // as its model
+  bool allows_tiles = true;                        // if no cut is admitted
+  std::optional<PlanTiling> forced_tiling = {};    // its kind and grid; the task is then never cut
+  std::optional<TiledPlacement> tiled = {};        // set by whoever plans: the task runs there, and has no cut
 
   Millis time_left() const { return deadline - devices_take; }
   bool operator==(const FleetTask&) const = default;
@@ -86,7 +111,8 @@ struct Fleet {
   std::vector<answers::NodeSink> node_sinks = {};  // the same
   std::string policy = "price";
   FleetModelKind model = FleetModelKind::kQueueing;
-  bool periodic = true;  // requests come evenly spaced, else at random
+  bool periodic = true;                 // requests come evenly spaced, else at random
+  std::vector<SiteResource> down = {};  // links that the cluster lists and that do not work
   bool operator==(const Fleet&) const = default;
 };
 
@@ -99,6 +125,9 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
 Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_view name, const Fleet& fleet);
 // Relative names in the file are relative to it.
 Result<Fleet> load_fleet(const std::string& path);
+
+// As `tiles:` of a task has it: "2x3", "strips".
+std::string tiles_word(const PlanTiling& tiling);
 
 // "5/s", "30/min", "0.5/h" -> per second.
 Result<double> parse_rate_hz(std::string_view text);

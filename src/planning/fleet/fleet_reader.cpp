@@ -18,8 +18,11 @@
 #include "core/endpoints/camera_address.h"
 #include "core/platform/files.h"
 #include "models/model/model_config.h"
+#include "planning/choose/tiled_choice.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/plan_fleet.h"
+#include "planning/fleet/tile_admission.h"
+#include "planning/plan/tiling.h"
 
 namespace tideline::fleet {
 namespace {
@@ -194,15 +197,18 @@ Status check_node_camera(const YamlNode& entry, const Cluster& cluster, const Fl
 }
 
 // A file that cannot be read is reported when the model is loaded.
-bool has_image_gates(const FleetModel& model) {
-  if (model.config.empty()) return false;
+void read_model_traits(FleetModel& model) {
+  if (model.config.empty()) return;
   const auto text = read_file(model.config, limits::kYamlFileBytesMax);
-  if (!text) return false;
+  if (!text) return;
   const auto config = parse_model_config(*text, model.config);
+  if (!config) return;
+  model.follows_image_size = config->input && config->input->follow;
+  model.has_node_gates = !std::all_of(config->gates.begin(), config->gates.end(), stands_at_source);
   // Filter models do not run on a node's camera.
-  return config && std::any_of(config->gates.begin(), config->gates.end(), [](const GateSection& gate) {
-           return stands_at_source(gate) && !std::holds_alternative<ModelGate>(gate);
-         });
+  model.has_image_gates = std::any_of(config->gates.begin(), config->gates.end(), [](const GateSection& gate) {
+    return stands_at_source(gate) && !std::holds_alternative<ModelGate>(gate);
+  });
 }
 
 // Every place that the fleet's file names, each once: they are opened when it starts.
@@ -249,6 +255,26 @@ Status check_group(YamlMap& map, const FleetTask& task) {
   TIDELINE_TRY(const YamlNode own, sinks_node(map));
   if (own.present() && std::ranges::any_of(task.answers, &answers::AnswerSink::wants_pictures))
     return own.error("`pictures` and `picture` are not supported with `devices`: a group's images stay on its devices");
+  return {};
+}
+
+// REQUIRES: the other keys of the task are read.
+Status read_tiles(const YamlNode& yaml, const Fleet& fleet, FleetTask& task) {
+  TIDELINE_TRY(const std::string word, yaml.text_or("auto"));
+  if (word == "strips") {
+    task.forced_tiling = PlanTiling{.kind = PlanTiling::Kind::kStrips};
+  } else if (const std::optional<TileGrid> grid = parse_tile_grid(word)) {
+    task.forced_tiling = PlanTiling{.rows = grid->rows, .columns = grid->columns};
+  } else if (word != "auto" && word != "off") {
+    return yaml.error(fmt::format("expected auto, off, strips or ROWSxCOLUMNS, each 1 to {}, as in 3x4; found '{}'", kTileGridMax,
+                                  printable(word)));
+  }
+  // Tiles are parts of the raw frame.
+  task.allows_tiles = word != "off" && task.keep_on_source == 0;
+  if (!task.forced_tiling) return {};
+  if (task.keep_on_source > 0)
+    return yaml.error("tiles send parts of the frame to other nodes and cannot be used with `keep_on_source`");
+  if (const std::string conflict = tiles_conflict(fleet, task); !conflict.empty()) return yaml.error(conflict);
   return {};
 }
 
@@ -310,6 +336,7 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   TIDELINE_CHECK_OK(read_codec(map, task));
   if (const YamlNode devices = map.optional("devices"); devices.present())
     TIDELINE_CHECK_OK(read_devices(devices, fleet.cluster, task));
+  TIDELINE_CHECK_OK(read_tiles(map.optional("tiles"), fleet, task));
   task.has_image_gates = fleet.models[task.model].has_image_gates;
   task.answers = fleet.answers;
   task.node_sinks = fleet.node_sinks;
@@ -362,6 +389,10 @@ Status read_tasks(const YamlNode& yaml, Fleet& fleet) {
 }  // namespace
 
 std::string_view to_string(FleetModelKind kind) { return kKindNames[static_cast<std::size_t>(kind)]; }
+
+std::string tiles_word(const PlanTiling& tiling) {
+  return tiling.kind == PlanTiling::Kind::kStrips ? "strips" : fmt::format("{}x{}", tiling.rows, tiling.columns);
+}
 
 Result<double> parse_rate_hz(std::string_view text) {
   const auto wrong = [&] {
@@ -507,10 +538,13 @@ Result<Fleet> load_fleet(const std::string& path) {
   for (FleetModel& model : fleet.models) {
     for (std::string* file : {&model.file, &model.config, &model.input, &model.profile}) *file = beside(*file);
     for (auto& [node, file] : model.profiles) file = beside(file);
-    model.has_image_gates = has_image_gates(model);
+    read_model_traits(model);
   }
   for (answers::AnswerSink& sink : fleet.answers) answers::resolve_paths(sink, fleet.folder);
   for (FleetTask& task : fleet.tasks) {
+    // model.yaml was read only now.
+    if (const std::string conflict = tiles_conflict(fleet, task); task.forced_tiling && !conflict.empty())
+      return Error{ErrorCode::kInvalidArgument, fmt::format("{}: task '{}': {}", path, task.name, conflict)};
     task.has_image_gates = fleet.models[task.model].has_image_gates;
     for (answers::AnswerSink& sink : task.answers) answers::resolve_paths(sink, fleet.folder);
     if (task.frames.kind == FrameOrigin::Kind::kAddress && !is_camera_address(task.frames.text))

@@ -11,6 +11,7 @@
 #include "planning/fleet/mean_site.h"
 #include "planning/fleet/plan_report.h"
 #include "planning/fleet/site_policies.h"
+#include "planning/fleet/tile_admission.h"
 
 namespace tideline::fleet {
 namespace {
@@ -80,7 +81,11 @@ class Planning {
     }
     Lacking lacking(fleet_, profiles_, demands_, now_, steps_);
     const InTimeReport in_time{demands_, now_, lacking};
-    return plan_report(fleet_, profiles_, options_, site, schedule, &in_time);
+    TIDELINE_TRY(FleetPlan plan, plan_report(fleet_, profiles_, options_, site, schedule, &in_time));
+    std::vector<bool> has_cut(fleet_.tasks.size());
+    for (std::size_t j = 0; j < has_cut.size(); ++j) has_cut[j] = !demands_.cuts(j).empty();
+    report_tiles(fleet_, profiles_, has_cut, plan);
+    return plan;
   }
 
   const Fleet& fleet_;
@@ -91,6 +96,32 @@ class Planning {
   LetIn steps_;
 };
 
+// The plan of the cuts, and tiles for the tasks that it refuses.
+Result<FleetPlan> with_tiles(Fleet fleet, const FleetProfiles& profiles, const FleetPlanOptions& options, FleetPlan cuts) {
+  const Placement placement = placement_of(cuts);
+  tile_others(fleet, profiles, placement);
+  if (!has_tiled_tasks(fleet)) return cuts;
+  // What refused tasks need has changed, and the upper bound is one of cuts alone.
+  TIDELINE_TRY(std::optional<FleetPlan> plan, plan_as(fleet, profiles, placement, options));
+  if (!plan) return cuts;
+  // Those of the tiles come behind the same resources.
+  for (std::size_t r = 0; r < cuts.resources.size(); ++r) plan->resources[r].price = cuts.resources[r].price;
+  return std::move(*plan);
+}
+
+// For the models and policies that know cuts only.
+Result<SiteInstance> site_without_tiles(Fleet fleet, const FleetProfiles& profiles) {
+  for (FleetTask& task : fleet.tasks) {
+    if (task.forced_tiling)
+      return Error{
+          ErrorCode::kInvalidArgument,
+          fmt::format("[fleet] task '{}': tiles require `model: queueing` and a policy other than all-edge and all-cloud",
+                      task.name)};
+    task.allows_tiles = false;
+  }
+  return site_instance(fleet, profiles);
+}
+
 }  // namespace
 
 std::uint32_t FleetPlan::admitted() const {
@@ -99,7 +130,8 @@ std::uint32_t FleetPlan::admitted() const {
 
 Placement placement_of(const FleetPlan& plan) {
   Placement placement;
-  for (const FleetTaskPlan& task : plan.tasks) placement.push_back(task.admitted ? std::optional(task.blocks) : std::nullopt);
+  for (const FleetTaskPlan& task : plan.tasks)
+    placement.push_back(task.admitted && !task.tiled ? std::optional(task.blocks) : std::nullopt);
   return placement;
 }
 
@@ -115,10 +147,13 @@ Result<FleetPlan> plan_fleet(const Fleet& fleet, const FleetProfiles& profiles, 
   if (options.model != FleetModelKind::kPaper && options.policy.starts_with("fixed"))
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[fleet] policy '{}' requires `model: paper` (--model paper)", options.policy)};
-  TIDELINE_TRY(const SiteInstance site, site_instance(fleet, profiles));
   const SitePolicies policies(fleet, options);
-  if (options.model == FleetModelKind::kQueueing && !policies.is_everywhere())
-    return Planning(fleet, profiles, options).plan(site);
+  if (options.model == FleetModelKind::kQueueing && !policies.is_everywhere()) {
+    TIDELINE_TRY(const SiteInstance site, site_instance(fleet, profiles));
+    TIDELINE_TRY(FleetPlan cuts, Planning(fleet, profiles, options).plan(site));
+    return with_tiles(fleet, profiles, options, std::move(cuts));
+  }
+  TIDELINE_TRY(const SiteInstance site, site_without_tiles(fleet, profiles));
   TIDELINE_TRY(const SiteSchedule schedule, policies.decide(site, Demands(fleet, profiles)));
   return plan_report(fleet, profiles, options, site, schedule, nullptr);
 }

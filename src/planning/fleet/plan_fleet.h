@@ -2,7 +2,8 @@
 //
 // In the queueing model a plan lets in whom in_time.h finds in time beside those that run, and let_in.h looks for the most of
 // them (docs/internals/admission.md); a policy other than `price` and `exhaustive` says first which tasks are to run, and only
-// those do. In the paper's and the extended model the policies of schedule/ decide alone, on the instance of site.h.
+// those do. The others then get tiles where possible (tile_admission.h). In the paper's and the extended model the policies of
+// schedule/ decide alone, on the instance of site.h.
 //
 // Pure functions; thread-safe.
 //
@@ -80,6 +81,8 @@ struct FleetTaskPlan {
   std::vector<FleetCarriage> carriages;  // of a task whose camera's video may travel; to compare
   std::string why;                       // it was refused
   std::vector<FleetNeed> needs;
+  // Of a task in tiles. It then has all blocks at its source, and one share: the sum of its engines and links.
+  std::optional<TiledPlacement> tiled = {};
 };
 
 struct FleetResource {
@@ -103,7 +106,7 @@ struct FleetPlan {
 // Errors as of site_instance() and run_policy().
 Result<FleetPlan> plan_fleet(const Fleet& fleet, const FleetProfiles& profiles, const FleetPlanOptions& options);
 
-// Where each task of a fleet is: so many blocks on its gateway; nothing: it does not run.
+// Where each task of a fleet is: so many blocks on its gateway; nothing: it does not run, or in tiles (FleetTask::tiled).
 using Placement = std::vector<std::optional<std::uint32_t>>;
 Placement placement_of(const FleetPlan& plan);
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "planning/fleet/in_time.h"
-#include "planning/fleet/lacking.h"
 #include "planning/fleet/let_in.h"
+#include "planning/fleet/tile_admission.h"
 
 namespace tideline::fleet {
 namespace {
@@ -29,11 +29,14 @@ class Readmitting {
       if (before_[j]) cuts[j] = demands_.with_blocks(j, *before_[j]);
     now_.start(cuts);
     if (!now_.holds()) return refused("the running tasks no longer fit together");
-    if (steps_.one_with_moves(task_, limits.moves) || put_others_off(limits.evictions)) return admitted();
-    now_.start(cuts);
-    Lacking lacking(fleet_, profiles_, demands_, now_, steps_);
-    Readmission refusal = refused(lacking.of(task_).why);
+    if (steps_.one_with_moves(task_, limits.moves)) return admitted();
+    if (limits.may_tile && may_tile(fleet_, profiles_, fleet_.tasks[task_]))
+      if (auto tiled = find_tiles(fleet_, profiles_, fleet_.tasks[task_], SiteUse(fleet_, profiles_, before_)))
+        return admitted_in(std::move(*tiled));
+    if (put_others_off(limits.evictions)) return admitted();
+    Readmission refusal = refused("");
     TIDELINE_TRY(refusal.plan, plan_as(fleet_, profiles_, before_, options_));
+    if (refusal.plan) refusal.why = refusal.plan->tasks[task_].why;
     return refusal;
   }
 
@@ -69,6 +72,14 @@ class Readmitting {
       return true;
     }
     return false;
+  }
+
+  Result<Readmission> admitted_in(TiledPlacement tiled) const {
+    Fleet fleet = fleet_;
+    fleet.tasks[task_].tiled = std::move(tiled);
+    Readmission in{.admitted = true, .placement = before_, .plan = {}, .moved = {}, .evicted = {}, .why = ""};
+    TIDELINE_TRY(in.plan, plan_as(fleet, profiles_, before_, options_));
+    return in;
   }
 
   Result<Readmission> admitted() {

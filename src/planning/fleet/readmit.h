@@ -23,6 +23,7 @@ namespace tideline::fleet {
 struct ReadmitLimits {
   std::uint32_t moves = 0;      // other tasks that may be cut anew
   std::uint32_t evictions = 0;  // tasks of a lower priority that may be put off
+  bool may_tile = true;         // if no cut fits, before any eviction; the tiles are in the plan, not in the placement
 };
 
 struct Readmission {

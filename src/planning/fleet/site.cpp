@@ -11,6 +11,7 @@
 
 #include "core/codec/video.h"
 #include "planning/cost/cost.h"
+#include "planning/fleet/tile_admission.h"
 #include "planning/profile/input_codec.h"
 
 namespace tideline::fleet {
@@ -67,9 +68,21 @@ class SiteBuilder {
   // What no schedule can help.
   Status check_alone(const Placed& placed) {
     const FleetTask& task = *placed.task;
+    const Status cut = task.forced_tiling ? Status() : check_cuts_alone(placed);
+    if (!task.forced_tiling && (cut || cut.error().code != ErrorCode::kInfeasible || !may_tile(fleet_, profiles_, task)))
+      return cut;
+    const auto tiled = find_tiles_alone(fleet_, profiles_, task);
+    if (tiled) return {};
+    if (!task.forced_tiling) return cut;
+    return infeasible(
+        fmt::format("task '{}' cannot run in tiles even without other tasks: {}", task.name, tiled.error().message));
+  }
+
+  Status check_cuts_alone(const Placed& placed) {
+    const FleetTask& task = *placed.task;
     const auto key = std::tuple(task.model, task.sources.front().node, task.keep_on_source, task.time_left().count(),
                                 task.rate_hz, task.sources.size(), video_bytes(task));
-    if (!checked_.insert(key).second) return {};
+    if (checked_.contains(key)) return {};
     for (std::size_t i = 0; i < placed.ways.size(); ++i) {
       const SitePath& way = placed.ways[i];
       const std::string& gateway = fleet_.cluster.nodes[way.gateway].name;
@@ -101,6 +114,7 @@ class SiteBuilder {
             "is cut: lower its rate, or give it more sources",
             task.name, task.rate_hz * task.sources[i].share, gateway, gateway, cloud, rate_most, fleet_.models[task.model].name));
     }
+    checked_.insert(key);
     return {};
   }
 

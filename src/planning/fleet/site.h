@@ -33,7 +33,8 @@ struct SiteInstance {
 };
 
 // REQUIRES: check_profiles(). kInvalidArgument for a task that keeps more blocks than its model has; kInfeasible, naming the
-// task, for a deadline below the latency that the task has alone on the site, and for a rate above what its nodes compute.
+// task, for a deadline below the latency that the task has alone on the site, and for a rate above what its nodes compute,
+// unless it could run in tiles.
 Result<SiteInstance> site_instance(const Fleet& fleet, const FleetProfiles& profiles);
 // The same also where a task could not even run alone.
 Result<SiteInstance> unchecked_site_instance(const Fleet& fleet, const FleetProfiles& profiles);

@@ -124,9 +124,10 @@ function whereOf({ tasks }) {
   if (tasks.length > 1) used.sort(byName);
   const nodes = used.length > 4 ? `${used.length} nodes` : used.join(', ');
   const cuts = oneOrMany(
-    running.map(({ task }) =>
-      task.cut === 'the output' ? 'not split' : task.cut === 'the input' ? 'fully offloaded' : `split after ${task.cut}`,
-    ),
+    running.map(({ task }) => {
+      if (task.tiles) return task.tiles === 'strips' ? 'in strips' : `in ${task.tiles} tiles`;
+      return task.cut === 'the output' ? 'not split' : task.cut === 'the input' ? 'fully offloaded' : `split after ${task.cut}`;
+    }),
   );
   return [...trouble, ...(running.length > 0 ? [`on ${nodes}`, cuts, ...earlyOf(running)] : [])].join('; ');
 }

@@ -145,8 +145,9 @@ function tell({ ms, now, then }) {
 }
 
 /** @param {Fits} task @returns {string} */
-function placeOf({ cut, nodes }) {
+function placeOf({ cut, tiles, nodes }) {
   const where = nodes.join(' and ');
+  if (tiles) return `in ${tiles === 'strips' ? tiles : `${tiles} tiles`} on ${where}`;
   return cut === 'the output' || cut === 'the input' ? `all on ${where}` : `split after ${cut} (${where})`;
 }
 

@@ -1,0 +1,295 @@
+#include "planning/fleet/tile_admission.h"
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <set>
+#include <tuple>
+
+#include <fmt/format.h>
+
+#include "planning/choose/tile_offer.h"
+#include "planning/cluster/routes.h"
+#include "planning/fleet/site.h"
+#include "planning/fleet/site_schedule.h"
+#include "planning/plan/tiling.h"
+
+namespace tideline::fleet {
+namespace {
+
+// A worker is left to other tasks only if requests could take this much longer without it: tile times are extrapolated.
+constexpr double kTileHeadroom = 1.5;
+// The share of late requests that in_time.h allows with random arrivals.
+constexpr double kTiledLateShare = 0.004;
+
+// What all but kTiledLateShare of the requests stay below when they run one at a time; infinite if the queue grows without limit.
+Millis queueing_bound(Millis service, double rate_hz, bool periodic) {
+  const double load = rate_hz * service.count() / kMsPerSecond;
+  if (load >= 1) return Millis(std::numeric_limits<double>::infinity());
+  if (periodic || load <= kTiledLateShare) return service;
+  // Kingman's bound for M/D/1: P(wait > n x service) <= exp(-decay x n), where load x (exp(decay) - 1) = decay.
+  double low = 0, high = 16;
+  for (int halving = 0; halving < 50; ++halving) {
+    const double decay = (low + high) / 2;
+    (load * std::expm1(decay) < decay ? low : high) = decay;
+  }
+  return service * (1 - std::log(kTiledLateShare) / low);
+}
+
+std::optional<std::size_t> link_index(const Cluster& cluster, const SiteResource& link) {
+  for (std::size_t i = 0; i < cluster.links.size(); ++i)
+    if (cluster.links[i].from == static_cast<NodeId>(link.from) && cluster.links[i].to == static_cast<NodeId>(link.to)) return i;
+  return std::nullopt;
+}
+
+std::vector<SiteResource> resources_along(std::size_t source, const TileRoute& route) {
+  std::vector<SiteResource> resources{SiteResource::engine(route.node), {route.via, route.node}};
+  if (route.via != source) resources.push_back({source, route.via});
+  return resources;
+}
+
+bool has_reach(const Profile* profile) {
+  return profile != nullptr && std::any_of(profile->blocks.begin(), profile->blocks.end(),
+                                           [](const BlockProfile& block) { return !block.reach.empty(); });
+}
+
+class TileSearch {
+ public:
+  TileSearch(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task)
+      : fleet_(fleet), profiles_(profiles), task_(task), source_(task.sources.front().node) {}
+
+  Result<TiledPlacement> run(const SiteUse& use, const std::vector<std::string>& workers) const {
+    if (std::string conflict = tiles_conflict(fleet_, task_); !conflict.empty()) return refusal(std::move(conflict));
+    if (!has_reach(profiles_.of[task_.model][source_]))
+      return refusal(fmt::format("model '{}' has no profile for '{}' with blocks that can be tiled",
+                                 fleet_.models[task_.model].name, name_of(source_)));
+    if (const auto engine = SiteResource::engine(source_); !use.is_free(engine))
+      return refusal(fmt::format("tiles need their source for themselves, and {}", use.user_of(engine)));
+    std::string busy;
+    std::vector<TileRoute> routes = tile_routes(fleet_, profiles_, task_);
+    std::erase_if(routes, [&](const TileRoute& route) {
+      if (!workers.empty() && std::find(workers.begin(), workers.end(), name_of(route.node)) == workers.end()) return true;
+      for (const SiteResource& resource : resources_along(source_, route)) {
+        if (use.is_free(resource)) continue;
+        if (busy.empty()) busy = "; " + use.user_of(resource);
+        return true;
+      }
+      return false;
+    });
+    const std::optional<TiledPlacement> fastest = fastest_on(routes);
+    if (!fastest) return refusal("the model does not divide into tiles that fit the memory of the free nodes" + busy);
+    if (!is_in_time(fastest->predicted)) return refusal(why_late(*fastest) + busy);
+    return with_fewer_workers(*fastest, std::move(routes));
+  }
+
+ private:
+  static Error refusal(std::string why) { return {ErrorCode::kInfeasible, std::move(why)}; }
+  const std::string& name_of(std::size_t node) const { return fleet_.cluster.nodes[node].name; }
+  Millis bound_of(Millis latency) const { return queueing_bound(latency, task_.rate_hz, fleet_.periodic); }
+  bool is_in_time(Millis latency) const { return bound_of(latency) <= task_.deadline; }
+
+  std::string why_late(const TiledPlacement& tiled) const {
+    const std::string takes = fmt::format("in {} a request takes {}", describe(tiled.tiling), format_millis(tiled.predicted));
+    if (!std::isfinite(tiled.bound.count()))
+      return fmt::format("{}, too long for {:g} requests per second, one at a time", takes, task_.rate_hz);
+    return fmt::format("{}{}, and the deadline is {}", takes,
+                       tiled.bound > tiled.predicted ? fmt::format(" ({} with queueing)", format_millis(tiled.bound)) : "",
+                       format_millis(task_.deadline));
+  }
+
+  // The nodes that other tasks need most are given up first: clouds, then gateways.
+  TiledPlacement with_fewer_workers(TiledPlacement tiled, std::vector<TileRoute> routes) const {
+    const auto tier_of = [&](const TileRoute& route) { return fleet_.cluster.nodes[route.node].tier; };
+    std::stable_sort(routes.begin(), routes.end(), [&](const auto& a, const auto& b) { return tier_of(a) < tier_of(b); });
+    if (!is_in_time(kTileHeadroom * tiled.predicted)) return tiled;
+    for (std::size_t i = routes.size(); i-- > 0;) {
+      std::vector<TileRoute> fewer = routes;
+      fewer.erase(fewer.begin() + static_cast<std::ptrdiff_t>(i));
+      std::optional<TiledPlacement> other = fastest_on(fewer);
+      if (!other || other->tiling.nodes.size() < 2 || !is_in_time(kTileHeadroom * other->predicted)) continue;
+      tiled = std::move(*other);
+      routes = std::move(fewer);
+    }
+    return tiled;
+  }
+
+  // The source and these routes as a cluster of their own.
+  Cluster cluster_of(const std::vector<TileRoute>& routes) const {
+    Cluster cluster{.nodes = {fleet_.cluster.nodes[source_]}, .links = {}};
+    for (const TileRoute& route : routes) cluster.nodes.push_back(fleet_.cluster.nodes[route.node]);
+    std::set<SiteResource> links;
+    for (const TileRoute& route : routes) {
+      if (node_index(cluster, name_of(route.via)) == cluster.nodes.size())
+        cluster.nodes.push_back(fleet_.cluster.nodes[route.via]);
+      for (const SiteResource& resource : resources_along(source_, route))
+        if (resource.is_link()) links.insert(resource);
+    }
+    for (const SiteResource& ends : links) {
+      Link& link = cluster.links.emplace_back(fleet_.cluster.links[*link_index(fleet_.cluster, ends)]);
+      link.from = static_cast<NodeId>(node_index(cluster, name_of(ends.from)));
+      link.to = static_cast<NodeId>(node_index(cluster, name_of(ends.to)));
+    }
+    std::sort(cluster.links.begin(), cluster.links.end(),
+              [](const Link& a, const Link& b) { return std::tie(a.from, a.to) < std::tie(b.from, b.to); });
+    return cluster;
+  }
+
+  std::optional<TiledPlacement> fastest_on(const std::vector<TileRoute>& routes) const {
+    const Cluster cluster = cluster_of(routes);
+    CostInput cost{.cluster = &cluster, .profiles = {}};
+    for (const Node& node : cluster.nodes) {
+      const Profile* profile = profiles_.of[task_.model][node_index(fleet_.cluster, node.name)];
+      cost.profiles.push_back(profile != nullptr ? profile : profiles_.of[task_.model][source_]);
+    }
+    // Profiles do not show whether a model's overlaps can be reused.
+    TileConstraints constraints{.reuse = false, .nodes = {name_of(source_)}};
+    for (const TileRoute& route : routes) constraints.nodes.push_back(name_of(route.node));
+    if (const auto& forced = task_.forced_tiling) {
+      constraints.is_strips = forced->kind == PlanTiling::Kind::kStrips;
+      if (!constraints.is_strips) constraints.grid = TileGrid{forced->rows, forced->columns};
+    }
+    const std::optional<TileOffer> offer = offer_tiles(cost, constraints);
+    if (!offer) return std::nullopt;
+    TiledPlacement tiled{
+        .tiling = tideline::plan_of(*offer, cost).tiling.value(), .predicted = offer->latency, .bound = bound_of(offer->latency)};
+    std::set<SiteResource> resources{SiteResource::engine(source_)};
+    for (const TileRoute& route : routes)
+      if (std::find(tiled.tiling.nodes.begin(), tiled.tiling.nodes.end(), name_of(route.node)) != tiled.tiling.nodes.end())
+        for (const SiteResource& resource : resources_along(source_, route)) resources.insert(resource);
+    tiled.resources.assign(resources.begin(), resources.end());
+    return tiled;
+  }
+
+  const Fleet& fleet_;
+  const FleetProfiles& profiles_;
+  const FleetTask& task_;
+  const std::size_t source_;
+};
+
+// Enters the whole capacity of an engine or a link as reserved, and returns it.
+double reserve_whole(const Cluster& cluster, const SiteResource& resource, FleetPlan& plan) {
+  const std::optional<std::size_t> index = resource.is_link() ? link_index(cluster, resource) : resource.from;
+  // A link that has failed since the tiles were chosen.
+  if (!index) return 0;
+  const double capacity = resource.is_link() ? 8e-6 * cluster.links[*index].bytes_per_s : 1;
+  const auto listed = std::find_if(plan.resources.begin(), plan.resources.end(), [&](const FleetResource& other) {
+    return other.is_link == resource.is_link() && other.index == *index;
+  });
+  if (listed != plan.resources.end())
+    listed->reserved = listed->capacity;
+  else
+    plan.resources.push_back({resource.is_link(), *index,
+                              resource.is_link() ? link_name(cluster, *index) : cluster.nodes[*index].name, capacity, capacity,
+                              0});
+  return capacity;
+}
+
+FleetTaskPlan tiled_task_plan(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, FleetPlan& plan) {
+  const std::size_t source = task.sources.front().node;
+  const Profile& profile = *profiles.of[task.model][source];
+  FleetTaskPlan own{.admitted = true,
+                    .blocks = static_cast<std::uint32_t>(profile.blocks.size()),
+                    .nodes = {source},
+                    .predicted = task.tiled->predicted,
+                    .bound = task.tiled->bound,
+                    .tiled = task.tiled};
+  own.cut = cut_name(profile, own.blocks);
+  FleetShare& share = own.shares.emplace_back(FleetShare{.gateway = source, .uplink = SitePath::kNoLink});
+  for (const SiteResource& resource : task.tiled->resources) {
+    (resource.is_link() ? share.mbit_s : share.cores) += reserve_whole(fleet.cluster, resource, plan);
+    if (!resource.is_link() && resource.from != source) own.nodes.push_back(resource.from);
+  }
+  return own;
+}
+
+}  // namespace
+
+std::string tiles_conflict(const Fleet& fleet, const FleetTask& task) {
+  if (!task.devices.empty()) return "tiles cannot be used with `devices`";
+  if (task.frames.kind == FrameOrigin::Kind::kCamera)
+    return "tiles cannot be used with a camera that a node reads: give its address under `frames`";
+  if (task.sources.size() > 1) return "tiles need a single source";
+  if (task.codec != "raw") return "tiles are sent uncompressed and cannot be used with `codec`";
+  if (fleet.cluster.result_to != "source") return "tiles return their result at the source and cannot be used with `result_to`";
+  if (fleet.models[task.model].has_node_gates) return "tiles cannot be used with early exits or feature caches";
+  if (fleet.models[task.model].follows_image_size) return "tiles have a fixed size, and the model's input size follows the image";
+  return "";
+}
+
+bool may_tile(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
+  if (task.forced_tiling) return true;
+  const std::size_t source = task.sources.front().node;
+  // A device computes only if the task demands it.
+  return task.allows_tiles && fleet.cluster.nodes[source].tier == Tier::kEdge && has_reach(profiles.of[task.model][source]) &&
+         tiles_conflict(fleet, task).empty();
+}
+
+// Requests take the first of the shortest routes, as complete_plan() has it.
+std::vector<TileRoute> tile_routes(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
+  const std::size_t source = task.sources.front().node;
+  Cluster cluster = fleet.cluster;
+  cluster.source = static_cast<NodeId>(source);
+  const auto all = routes_of(cluster);
+  std::vector<TileRoute> routes;
+  if (!all) return routes;
+  std::set<std::size_t> reached{source};
+  const auto is_down = [&](const SiteResource& link) { return std::count(fleet.down.begin(), fleet.down.end(), link) > 0; };
+  for (const auto& place : all->places) {
+    const auto node = static_cast<std::size_t>(place.node);
+    if (place.depth > 2 || !reached.insert(node).second || profiles.of[task.model][node] == nullptr) continue;
+    const TileRoute route{.via = static_cast<std::size_t>(all->places[place.parent].node), .node = node};
+    if (!is_down({route.via, node}) && !is_down({source, route.via})) routes.push_back(route);
+  }
+  return routes;
+}
+
+Result<TiledPlacement> find_tiles(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const SiteUse& use,
+                                  const std::vector<std::string>& workers) {
+  return TileSearch(fleet, profiles, task).run(use, workers);
+}
+
+Result<TiledPlacement> find_tiles_alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
+  Fleet empty;
+  empty.cluster = fleet.cluster;
+  return find_tiles(fleet, profiles, task, SiteUse(empty, profiles));
+}
+
+void tile_others(Fleet& fleet, const FleetProfiles& profiles, const Placement& placement) {
+  std::vector<FleetTask*> others;
+  for (std::size_t j = 0; j < placement.size(); ++j)
+    if (!placement[j] && !fleet.tasks[j].tiled && may_tile(fleet, profiles, fleet.tasks[j])) others.push_back(&fleet.tasks[j]);
+  if (others.empty()) return;
+  std::sort(others.begin(), others.end(), [](const FleetTask* a, const FleetTask* b) {
+    return std::tie(b->priority, a->name) < std::tie(a->priority, b->name);
+  });
+  SiteUse use(fleet, profiles, placement);
+  for (FleetTask* task : others) {
+    auto tiled = find_tiles(fleet, profiles, *task, use);
+    if (!tiled) continue;
+    use.add(*task, tiled->resources);
+    task->tiled = std::move(*tiled);
+  }
+}
+
+void report_tiles(const Fleet& fleet, const FleetProfiles& profiles, const std::vector<bool>& has_cut, FleetPlan& plan) {
+  const Placement placement = placement_of(plan);
+  std::optional<SiteUse> reserved, use;
+  if (has_tiled_tasks(fleet)) reserved.emplace(fleet, profiles);
+  for (std::size_t j = 0; j < fleet.tasks.size(); ++j) {
+    const FleetTask& task = fleet.tasks[j];
+    if (task.tiled) plan.tasks[j] = tiled_task_plan(fleet, profiles, task, plan);
+    if (plan.tasks[j].admitted) continue;
+    std::string& why = plan.tasks[j].why;
+    std::optional<SiteResource> taken;
+    // All blocks in the cloud, and all on the gateway: between them they need everything that a cut does.
+    for (const std::uint32_t blocks : {task.keep_on_source, std::numeric_limits<std::uint32_t>::max()})
+      if (reserved && !taken && !task.forced_tiling) taken = reserved->conflict(task, blocks);
+    if (taken) why = fmt::format("{} for its tiles{}", reserved->user_of(*taken), has_cut[j] ? "; otherwise " + why : "");
+    if (has_cut[j] || taken || !may_tile(fleet, profiles, task)) continue;
+    if (!use) use.emplace(fleet, profiles, placement);
+    if (const auto tiled = find_tiles(fleet, profiles, task, *use); !tiled)
+      why = (task.forced_tiling ? "" : "no cut fits its nodes and meets its deadline; ") + tiled.error().message;
+  }
+}
+
+}  // namespace tideline::fleet

@@ -1,0 +1,45 @@
+// Admission of tasks in tiles or strips (docs/internals/admission.md). Such a task has its source, its workers and the links
+// between them to itself, so it waits only for its own earlier requests and delays no other task. Pure functions; thread-safe.
+//
+//   TIDELINE_TRY(fleet.tasks[j].tiled, find_tiles(fleet, profiles, fleet.tasks[j], SiteUse(fleet, profiles, placement)));
+//   TIDELINE_TRY(const auto plan, plan_as(fleet, profiles, placement, options));
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "core/base/result.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/plan_fleet.h"
+#include "planning/fleet/site_use.h"
+
+namespace tideline::fleet {
+
+// Which setting of the task, its model or the cluster rules tiles out; empty: none.
+std::string tiles_conflict(const Fleet& fleet, const FleetTask& task);
+// Whether tiles are considered for the task: it demands them, or nothing rules them out.
+bool may_tile(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task);
+
+// The route to a node that could compute tiles.
+struct TileRoute {
+  std::size_t via = 0;  // the source, or the one node between
+  std::size_t node = 0;
+};
+// To the nodes that have a profile of the task's model and are at most two links from its source.
+std::vector<TileRoute> tile_routes(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task);
+
+// Tiles that meet the task's deadline and rate on what `use` leaves free; only on `workers`, if any are named. Nodes that it does
+// not need are left to other tasks. kInfeasible with the reason.
+Result<TiledPlacement> find_tiles(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const SiteUse& use,
+                                  const std::vector<std::string>& workers = {});
+// The same without other tasks.
+Result<TiledPlacement> find_tiles_alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task);
+
+// Sets FleetTask::tiled of the tasks without a placement for which there are tiles, by falling priority and then by name.
+void tile_others(Fleet& fleet, const FleetProfiles& profiles, const Placement& placement);
+
+// Enters the tasks in tiles and their resources into a plan of the cuts, and completes the reasons of refused tasks.
+// `has_cut`: by task, whether a cut was considered.
+void report_tiles(const Fleet& fleet, const FleetProfiles& profiles, const std::vector<bool>& has_cut, FleetPlan& plan);
+
+}  // namespace tideline::fleet

@@ -1,0 +1,222 @@
+#include "planning/fleet/tile_admission.h"
+
+#include <algorithm>
+#include <random>
+#include <set>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "planning/fleet/readmit.h"
+#include "planning/fleet/test_site.h"
+
+namespace tideline::fleet {
+namespace {
+
+using ::testing::HasSubstr;
+
+// Two convolutions of 400 ms on 128 x 128 points, the second with stride 4, and a dense layer of 4 ms.
+Profile convolutions_profile() {
+  const auto convolution = [](const char* name, std::int64_t stride) {
+    const BlockReach side{.extent = stride + 2, .stride = stride, .padding = 1, .read = 128, .made = 128 / stride};
+    return BlockProfile{.name = name, .time = Millis(400), .activation_bytes = 8'000'000, .reach = {side, side}};
+  };
+  Profile profile{.model_name = "net", .host = "test"};
+  profile.blocks = {convolution("conv1", 1), convolution("conv2", 4), {.name = "dense", .time = Millis(4)}};
+  for (const Bytes bytes : {200'000, 1'000'000, 100'000, 100}) profile.cuts.push_back({.bytes = bytes});
+  return profile;
+}
+
+// Gateways gw1 and gw2 share their boards, which are gateways too. The uplinks are too slow for an image.
+struct BoardSite {
+  int boards = 3;
+  double mbit_s = 1000;
+  std::string memory = "1GB";
+  std::string more = {};  // keys of the fleet
+
+  Result<Fleet> with(const std::string& tasks) const {
+    std::string nodes = "  - {name: cloud, tier: cloud, address: 127.0.0.1:1, memory: " + memory + "}\n";
+    std::string links;
+    int port = 1;
+    const auto add = [&](const std::string& name) {
+      nodes += fmt::format("  - {{name: {}, tier: edge, address: 127.0.0.1:{}, memory: {}}}\n", name, ++port, memory);
+      links += fmt::format("  - {{from: {}, to: cloud, bandwidth: 100kbit/s, rtt: 20ms}}\n", name);
+    };
+    add("gw1");
+    add("gw2");
+    for (int board = 1; board <= boards; ++board) {
+      add(fmt::format("b{}", board));
+      for (const char* gateway : {"gw1", "gw2"})
+        links += fmt::format("  - {{from: {}, to: b{}, bandwidth: {}Mbit/s, rtt: 1ms}}\n", gateway, board, mbit_s);
+    }
+    const std::string site = fmt::format("version: 2\nnodes:\n{}links:\n{}source: gw1\n", nodes, links);
+    return parse_fleet(
+        fmt::format("version: 1\ncluster: site.yaml\nmodels:\n  - {{name: net, file: net.onnx, profiles: p.json}}\n"
+                    "{}\ntasks:\n{}",
+                    more, tasks),
+        "fleet.yaml", [&](const std::string&) { return parse_cluster(site, "site.yaml"); });
+  }
+
+  Result<FleetPlan> plan(const std::string& tasks) const {
+    TIDELINE_TRY(const Fleet fleet, with(tasks));
+    return plan_fleet(fleet, everywhere(fleet, convolutions_profile()), {});
+  }
+};
+
+std::string task_line(const std::string& name, const std::string& source, int deadline_ms, const std::string& more = "",
+                      double rate_hz = 0.5) {
+  return fmt::format("  - {{name: {}, model: net, source: {}, rate: {}/s, deadline: {}ms{}}}\n", name, source, rate_hz,
+                     deadline_ms, more);
+}
+
+template <typename T>
+std::string error_text(const Result<T>& result) {
+  return result ? "no error" : result.error().message;
+}
+
+TEST(TileAdmission, ATaskThatNoCutAdmitsRunsInTiles) {
+  const auto plan = BoardSite().plan(task_line("a", "gw1", 300));
+  ASSERT_TRUE(plan) << error_text(plan);
+  const FleetTaskPlan& task = plan->tasks[0];
+  ASSERT_TRUE(task.admitted && task.tiled);
+  EXPECT_THAT(task.tiled->tiling.nodes, ::testing::ElementsAre("gw1", "b1", "b2", "b3"));
+  EXPECT_GT(*task.predicted, Millis(800.0 / 4));
+  EXPECT_LE(*task.bound, Millis(300));
+  EXPECT_THAT(error_text(BoardSite().plan(task_line("a", "gw1", 300, ", tiles: off"))), HasSubstr("give it a longer deadline"));
+  EXPECT_FALSE(BoardSite().plan(task_line("a", "gw1", 300, ", keep_on_source: 1")));
+  EXPECT_FALSE(BoardSite().plan(task_line("a", "gw1", 300, ", frames: {camera: door}")));
+  EXPECT_FALSE(BoardSite().plan(task_line("a", "gw1", 150)));
+}
+
+TEST(TileAdmission, AModelThatFitsNoNodeRunsInTiles) {
+  const BoardSite site{.memory = "4MB"};
+  const auto plan = site.plan(task_line("a", "gw1", 2000));
+  ASSERT_TRUE(plan) << error_text(plan);
+  EXPECT_TRUE(plan->tasks[0].tiled);
+  EXPECT_THAT(error_text(site.plan(task_line("a", "gw1", 2000, ", tiles: off"))), HasSubstr("enough memory"));
+}
+
+TEST(TileAdmission, ACutIsPreferredUnlessTilesAreForced) {
+  EXPECT_FALSE(BoardSite().plan(task_line("a", "gw1", 2000)).value().tasks[0].tiled);
+  for (const std::string word : {"2x3", "strips"}) {
+    const auto plan = BoardSite().plan(task_line("a", "gw1", 2000, ", tiles: " + word));
+    ASSERT_TRUE(plan && plan->tasks[0].tiled) << error_text(plan);
+    EXPECT_EQ(tiles_word(plan->tasks[0].tiled->tiling), word);
+    EXPECT_EQ(plan->tasks[0].tiled->tiling.nodes.size(), 2U) << "it needs no more";
+  }
+}
+
+TEST(TileAdmission, ForcedTilesAreRefusedWithTheReason) {
+  const auto refusal = [](const std::string& more) { return error_text(BoardSite().plan(task_line("a", "gw1", 2000, more))); };
+  EXPECT_THAT(refusal(", tiles: 0x2"), HasSubstr("auto, off, strips or ROWSxCOLUMNS"));
+  EXPECT_THAT(refusal(", tiles: 2x2, frames: {camera: door}"), HasSubstr("a camera that a node reads"));
+  EXPECT_THAT(refusal(", tiles: 2x2, frames: {camera: door}, devices: [b1]"), HasSubstr("`devices`"));
+  EXPECT_THAT(refusal(", tiles: 2x2, keep_on_source: 1"), HasSubstr("`keep_on_source`"));
+  EXPECT_THAT(error_text(BoardSite().plan(task_line("a", "gw1", 300, ", tiles: 1x2"))), HasSubstr("the deadline is 300"));
+  Fleet fleet = BoardSite().with(task_line("a", "gw1", 2000, ", tiles: 2x2")).value();
+  const FleetProfiles profiles = everywhere(fleet, convolutions_profile());
+  EXPECT_THAT(error_text(plan_fleet(fleet, profiles, {.model = FleetModelKind::kPaper})), HasSubstr("`model: queueing`"));
+  fleet.models[0].has_node_gates = true;
+  EXPECT_THAT(error_text(plan_fleet(fleet, profiles, {})), HasSubstr("early exits"));
+  fleet.cluster.result_to = "cloud";
+  EXPECT_THAT(error_text(plan_fleet(fleet, profiles, {})), HasSubstr("`result_to`"));
+}
+
+TEST(TileAdmission, RequestsRunOneAtATime) {
+  EXPECT_TRUE(BoardSite().plan(task_line("a", "gw1", 5000, ", tiles: 2x2", 4)));
+  EXPECT_THAT(error_text(BoardSite().plan(task_line("a", "gw1", 5000, ", tiles: 2x2", 5))), HasSubstr("one at a time"));
+  // Lindley's recursion for the wait, with random arrivals.
+  const auto plan = BoardSite{.more = "arrivals: poisson"}.plan(task_line("a", "gw1", 2000, ", tiles: 2x2", 2));
+  ASSERT_TRUE(plan) << error_text(plan);
+  const double service_ms = plan->tasks[0].predicted->count();
+  std::mt19937 random(plan->admitted());
+  std::exponential_distribution<double> gap_ms(2e-3);
+  constexpr int kRequests = 200'000;
+  int late = 0;
+  double wait_ms = 0;
+  for (int n = 0; n < kRequests; ++n) {
+    late += wait_ms + service_ms > plan->tasks[0].bound->count() ? 1 : 0;
+    wait_ms = std::max(0.0, wait_ms + service_ms - gap_ms(random));
+  }
+  EXPECT_GT(late, 0);
+  EXPECT_LT(late, 0.004 * kRequests);
+}
+
+TEST(TileAdmission, LaterTasksDoNotGetTheReservedNodes) {
+  Fleet fleet =
+      BoardSite{.boards = 4}.with(task_line("a", "gw1", 300) + task_line("b", "b1", 2000) + task_line("c", "b4", 2000)).value();
+  const FleetProfiles profiles = everywhere(fleet, convolutions_profile());
+  fleet.tasks[0].tiled = find_tiles(fleet, profiles, fleet.tasks[0], SiteUse(fleet, profiles), {"b1", "b2", "b3"}).value();
+  const Placement none(3);
+  const Readmission refused = readmit(fleet, profiles, none, 1, {}, {}).value();
+  EXPECT_FALSE(refused.admitted);
+  EXPECT_THAT(refused.why, HasSubstr("node 'b1' is used by task 'a' for its tiles"));
+  const Readmission admitted = readmit(fleet, profiles, none, 2, {}, {}).value();
+  ASSERT_TRUE(admitted.admitted);
+  EXPECT_EQ(admitted.plan->tasks[0].tiled, fleet.tasks[0].tiled);
+}
+
+TEST(TileAdmission, ALaterTaskGetsTilesOnTheFreeNodes) {
+  const Fleet fleet =
+      BoardSite()
+          .with(task_line("a", "b1", 2000) + task_line("b", "gw1", 400) + task_line("c", "b1", 2000, ", tiles: 2x2"))
+          .value();
+  const FleetProfiles profiles = everywhere(fleet, convolutions_profile());
+  const Placement placement{3U, std::nullopt, std::nullopt};
+  const Readmission in = readmit(fleet, profiles, placement, 1, {}, {}).value();
+  ASSERT_TRUE(in.admitted);
+  EXPECT_THAT(in.plan->tasks[1].tiled.value().tiling.nodes, ::testing::ElementsAre("gw1", "b2", "b3"));
+  EXPECT_THAT(readmit(fleet, profiles, placement, 2, {}, {}).value().why, HasSubstr("node 'b1' is used by task 'a'"));
+}
+
+TEST(TileAdmission, MoreBandwidthOrAnotherNodeNeverRefusesTheTask) {
+  for (const int deadline_ms : {250, 400, 600}) {
+    const auto is_admitted = [&](int boards, double mbit_s) {
+      const auto plan = BoardSite{.boards = boards, .mbit_s = mbit_s}.plan(task_line("a", "gw1", deadline_ms));
+      return plan && plan->tasks[0].admitted;
+    };
+    for (int boards = 0; boards < 4; ++boards)
+      for (const double mbit_s : {1, 5, 25, 125}) {
+        if (!is_admitted(boards, mbit_s)) continue;
+        EXPECT_TRUE(is_admitted(boards + 1, mbit_s)) << deadline_ms << " " << boards << " " << mbit_s;
+        EXPECT_TRUE(is_admitted(boards, 5 * mbit_s)) << deadline_ms << " " << boards << " " << mbit_s;
+      }
+    EXPECT_FALSE(is_admitted(0, 125));
+    EXPECT_TRUE(is_admitted(3, 125));
+  }
+}
+
+TEST(TileAdmission, TilesShareNothingAndChangeNoCut) {
+  const std::vector<std::string> sources{"gw1", "gw2", "b1", "b2"};
+  std::size_t tiled = 0;
+  for (unsigned seed = 0; seed < 40; ++seed) {
+    std::mt19937 random(seed);
+    std::string tasks;
+    for (int j = 0; j < 4; ++j) {
+      const std::size_t source = random() % sources.size();
+      tasks += task_line(fmt::format("t{}", j), sources[source], source < 2 && random() % 3 > 0 ? 750 : 2000, "", 0.25);
+    }
+    SCOPED_TRACE(tasks);
+    Fleet fleet = BoardSite{.boards = 4}.with(tasks).value();
+    const FleetProfiles profiles = everywhere(fleet, convolutions_profile());
+    const FleetPlan plan = plan_fleet(fleet, profiles, {}).value();
+    for (const FleetResource& resource : plan.resources) EXPECT_LE(resource.reserved, resource.capacity * (1 + 1e-9));
+    std::multiset<std::size_t> nodes;
+    for (const FleetTaskPlan& task : plan.tasks) nodes.insert(task.nodes.begin(), task.nodes.end());
+    const FleetPlan cuts = plan_as(fleet, profiles, placement_of(plan), {}).value().value();
+    for (std::size_t j = 0; j < plan.tasks.size(); ++j) {
+      const FleetTaskPlan& task = plan.tasks[j];
+      if (!task.tiled) {
+        EXPECT_EQ(task.bound, cuts.tasks[j].bound);
+        continue;
+      }
+      ++tiled;
+      EXPECT_LE(*task.bound, fleet.tasks[j].deadline);
+      for (const std::size_t node : task.nodes) EXPECT_EQ(nodes.count(node), 1U);
+    }
+  }
+  EXPECT_GT(tiled, 10U);
+}
+
+}  // namespace
+}  // namespace tideline::fleet
