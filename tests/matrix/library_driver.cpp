@@ -1,0 +1,76 @@
+// The library as an entry point of the feature matrix. It uses the installed headers only.
+//
+//   matrix_driver MODEL CONFIG CLUSTER TILES IMAGE...
+//
+// The model must end with `topk`. Prints one JSON line for each image, with the keys of an event, and the notes on standard
+// error.
+#include <cstdint>
+#include <cstring>
+#include <iostream>
+#include <set>
+#include <string>
+#include <vector>
+
+#include <tideline/tideline.h>
+#include <nlohmann/json.hpp>
+
+namespace tideline {
+namespace {
+
+constexpr std::size_t kFirstImageArgument = 5;
+
+template <typename T>
+std::vector<T> elements_of(const Tensor& tensor) {
+  std::vector<T> elements(tensor.data.span().size() / sizeof(T));
+  std::memcpy(elements.data(), tensor.data.span().data(), elements.size() * sizeof(T));
+  return elements;
+}
+
+nlohmann::json event_of(const Deployment& deployment, std::uint64_t number, const Deployment::Answer& answer) {
+  std::set<std::string> nodes;
+  for (const Deployment::Placed& part : deployment.placed()) nodes.insert(part.node);
+  nlohmann::json event{{"number", number}, {"nodes", nodes}};
+  if (!answer.exit.empty()) event["exit"] = answer.exit;
+  if (answer.left_by != answer.exit) event["gate"] = answer.left_by;
+  if (answer.is_repeated) event["repeated"] = true;
+  const std::vector<float> scores = elements_of<float>(answer.outputs.at(0));
+  const std::vector<std::int64_t> classes = elements_of<std::int64_t>(answer.outputs.at(1));
+  for (std::size_t i = 0; i < scores.size(); ++i)
+    event["answer"]["classes"].push_back({{"class", classes.at(i)}, {"score", scores[i]}});
+  return event;
+}
+
+Status run_images(const std::vector<std::string>& arguments) {
+  const DeploymentOptions options{.model = arguments[1],
+                                  .config = arguments[2],
+                                  .sample = arguments[kFirstImageArgument],
+                                  .cluster = arguments[3],
+                                  .tiles = arguments[4]};
+  TIDELINE_TRY(const Deployment deployment, Deployment::open(options, {}));
+  for (const std::string& note : deployment.notes()) std::cerr << "note: " << note << '\n';
+  const auto read = [&](std::uint64_t number) { return deployment.read(arguments[kFirstImageArgument + number]); };
+  const auto print = [&](std::uint64_t number, const Deployment::Answer& answer) {
+    std::cout << event_of(deployment, number, answer).dump() << '\n';
+    return Status();
+  };
+  TIDELINE_TRY([[maybe_unused]] const Deployment::StreamResult result,
+               deployment.stream({.in_flight = 1, .frames = arguments.size() - kFirstImageArgument}, read, print, {}));
+  return {};
+}
+
+}  // namespace
+}  // namespace tideline
+
+int main(int argc, char** argv) try {
+  const std::vector<std::string> arguments(argv, argv + argc);
+  if (arguments.size() <= tideline::kFirstImageArgument) {
+    std::cerr << "usage: matrix_driver MODEL CONFIG CLUSTER TILES IMAGE...\n";
+    return 2;
+  }
+  const tideline::Status status = tideline::run_images(arguments);
+  if (!status) std::cerr << status.error().message << '\n';
+  return status ? 0 : 3;
+} catch (const std::exception& error) {
+  std::cerr << error.what() << '\n';
+  return 1;
+}
