@@ -34,10 +34,17 @@ void describe_value(onnx::ValueInfoProto& info, const TensorSpec& spec) {
   for (const std::int64_t dim : spec.shape) type.mutable_shape()->add_dim()->set_dim_value(dim);
 }
 
+// Before opset 10 the range of a Slice is in its attributes.
+bool has_slice_inputs(const onnx::ModelProto& model) {
+  return std::ranges::any_of(model.opset_import(), [](const onnx::OperatorSetIdProto& opset) {
+    return (opset.domain().empty() || opset.domain() == "ai.onnx") && opset.version() >= 10;
+  });
+}
+
 // Adds nodes to the end of a part, or to its beginning.
 class Nodes {
  public:
-  explicit Nodes(onnx::GraphProto& graph) : graph_(graph) {}
+  explicit Nodes(onnx::ModelProto& model) : graph_(*model.mutable_graph()), has_slice_inputs_(has_slice_inputs(model)) {}
 
   std::string add(const char* type, const std::vector<std::string>& inputs, std::string output = "") {
     if (output.empty()) output = fmt::format("tideline/bits/{}", next_++);
@@ -54,7 +61,12 @@ class Nodes {
   }
   // Numbers [first, last) of a row [1, n].
   std::string slice(const std::string& x, std::int64_t first, std::int64_t last) {
-    return add("Slice", {x, integers({first}), integers({last}), integers({1})});
+    if (has_slice_inputs_) return add("Slice", {x, integers({first}), integers({last}), integers({1})});
+    std::string made = add("Slice", {x});
+    set_attribute(*added_.rbegin(), "starts", std::vector<std::int64_t>{first});
+    set_attribute(*added_.rbegin(), "ends", std::vector<std::int64_t>{last});
+    set_attribute(*added_.rbegin(), "axes", std::vector<std::int64_t>{1});
+    return made;
   }
   std::string numbers(const std::vector<float>& values, const std::vector<std::int64_t>& shape) {
     onnx::TensorProto& tensor = constant(onnx::TensorProto::FLOAT, shape);
@@ -85,6 +97,7 @@ class Nodes {
   }
 
   onnx::GraphProto& graph_;
+  bool has_slice_inputs_;
   google::protobuf::RepeatedPtrField<onnx::NodeProto> added_;
   int next_ = 0;
 };
@@ -254,7 +267,7 @@ class Group {
     const std::int64_t classes = numbers_of(exit);
     const TensorSpec tied{"tideline/tied", exit.dtype, {1, 2 * classes}};
     onnx::GraphProto& graph = *local.mutable_graph();
-    Nodes doubling(graph);
+    Nodes doubling(local);
     const std::string row = doubling.reshape(exit.name, {1, classes});
     doubling.add("Concat", {row, row}, tied.name);
     doubling.set("axis", 1);
@@ -264,7 +277,7 @@ class Group {
     parts.tied = local.SerializeAsString();
     graph.Clear();
     graph.set_name(proto_.graph().name());
-    Nodes halving(graph);
+    Nodes halving(local);
     halving.reshape(halving.slice(tied.name, 0, classes), exit.shape, exit.name);
     halving.append();
     describe_value(*graph.add_input(), tied);
@@ -286,7 +299,7 @@ class Group {
   static void pack(const TensorSpec& features, const GroupDevice& device, onnx::ModelProto& part) {
     const TensorSpec& bits = device.bits;
     onnx::GraphProto& graph = *part.mutable_graph();
-    Nodes nodes(graph);
+    Nodes nodes(part);
     const std::int64_t count = numbers_of(features), bytes = bits.shape.back();
     std::string x = nodes.cast(nodes.add("Greater", {features.name, nodes.numbers({-0.5F}, {1})}), DType::kFloat32);
     x = nodes.reshape(x, {1, count});
@@ -309,7 +322,7 @@ class Group {
   // In place of the features of each device the bits of all.
   void unpack(const std::vector<GroupDevice>& devices, onnx::ModelProto& part) const {
     onnx::GraphProto& graph = *part.mutable_graph();
-    Nodes nodes(graph);
+    Nodes nodes(part);
     std::int64_t bytes = 0;
     for (const GroupDevice& device : devices) bytes += device.bits.shape.back();
     // floor(byte / 2^k) is odd where bit k is set.
