@@ -158,7 +158,7 @@ class LocalFleet(unittest.TestCase):
 
     def test_a_site_shows_notes_and_is_not_disturbed_by_a_trial(self):
         addresses = [self.start(name, [BINARY, "node", "--name", name, "--listen", "127.0.0.1:0", "--store", name],
-                                r"is ready.* (127\.0\.0\.1:\d+)\n")[1] for name in ("gw", "server")]
+                                r"listening on (\S+)\n")[1] for name in ("gw", "server")]
         self.write_fleet([POSTED_TASK], addresses)
         _, page = self.start("up", [BINARY, "fleet", "up", "fleet.yaml", "--page", "127.0.0.1:0"],
                              r"(?s)page at (\S+)\n.*control at")
