@@ -545,7 +545,7 @@ Message sink_seed(const std::string& source) {
   std::ifstream file(source + "/fuzz/seeds/frame/" + std::string(to_string(Message::kType)) + "-sinks", std::ios::binary);
   const std::string text{std::istreambuf_iterator<char>(file), {}};
   const auto bytes = std::as_bytes(std::span(text)).subspan(1);  // the fuzz target's own byte
-  const FrameHeader header = decode_frame_header(bytes.first<kFrameHeaderBytes>()).value();
+  const FrameHeader header = decode_frame_header(bytes.template first<kFrameHeaderBytes>()).value();
   return decode<Message>(bytes.subspan(kFrameHeaderBytes, header.meta_bytes), header.payload_bytes).value();
 }
 
