@@ -39,7 +39,7 @@ class FleetTiles(unittest.TestCase):
         write_json(folder / "site.yaml", {"version": 2, "nodes": nodes, "links": links, "source": "gateway"})
         # One node is too slow for four requests a second, and two are enough.
         profile = json.loads((folder / "gateway.profile.json").read_text())
-        next(block for block in profile["blocks"] if block.get("reach"))["time_ms"] = 270
+        next(block for block in profile["blocks"] if block["name"].startswith("AveragePool"))["time_ms"] = 270
         write_json(folder / "profile.json", profile)
         self.fleet = json.loads((folder / "fleet.yaml").read_text())
         self.fleet["models"][0]["profiles"] = "profile.json"

@@ -125,7 +125,7 @@ class TileSearch {
         if (resource.is_link()) links.insert(resource);
     }
     for (const SiteResource& ends : links) {
-      Link& link = cluster.links.emplace_back(fleet_.cluster.links[*link_index(fleet_.cluster, ends)]);
+      Link& link = cluster.links.emplace_back(fleet_.cluster.links[link_index(fleet_.cluster, ends).value()]);
       link.from = static_cast<NodeId>(node_index(cluster, name_of(ends.from)));
       link.to = static_cast<NodeId>(node_index(cluster, name_of(ends.to)));
     }
@@ -134,7 +134,31 @@ class TileSearch {
     return cluster;
   }
 
-  std::optional<TiledPlacement> fastest_on(const std::vector<TileRoute>& routes) const {
+  // Strips use every node that they are given and wait for the furthest, so the nearest few are tried.
+  std::optional<TiledPlacement> fastest_on(std::vector<TileRoute> routes) const {
+    if (!task_.forced_tiling || task_.forced_tiling->kind != PlanTiling::Kind::kStrips) return offer_on(routes);
+    std::stable_sort(routes.begin(), routes.end(), [&](const auto& a, const auto& b) { return input_ms(a) < input_ms(b); });
+    std::optional<TiledPlacement> best = offer_on(routes);
+    while (routes.size() > 1) {
+      routes.pop_back();
+      if (auto other = offer_on(routes); other && (!best || other->predicted < best->predicted)) best = std::move(other);
+    }
+    return best;
+  }
+
+  // For a request's input to reach the node, with the round trips.
+  double input_ms(const TileRoute& route) const {
+    const auto bytes = static_cast<double>(profiles_.of[task_.model][source_]->cuts.front().bytes);
+    double ms = 0;
+    for (const SiteResource& resource : resources_along(source_, route)) {
+      if (!resource.is_link()) continue;
+      const Link& link = fleet_.cluster.links[link_index(fleet_.cluster, resource).value()];
+      ms += link.rtt.count() + kMsPerSecond * bytes / link.bytes_per_s;
+    }
+    return ms;
+  }
+
+  std::optional<TiledPlacement> offer_on(const std::vector<TileRoute>& routes) const {
     const Cluster cluster = cluster_of(routes);
     CostInput cost{.cluster = &cluster, .profiles = {}};
     for (const Node& node : cluster.nodes) {
