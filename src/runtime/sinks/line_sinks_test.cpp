@@ -2,6 +2,7 @@
 #include <fstream>
 
 #include "runtime/sinks/delivery_fixture.h"
+#include "runtime/sinks/event_fixture.h"
 
 namespace tideline::answers {
 namespace {
@@ -95,14 +96,14 @@ TEST_F(LineSinksTest, AStuckCommandHoldsUpNeitherOtherSinksNorTheWatermarkNorShu
 TEST_F(LineSinksTest, APersonWhoLeavesDuringARestartIsReportedAsGone) {
   AnswerSink alerts = file("alerts");
   alerts.filter.changes = true;
-  const std::string person = R"({"answer":{"boxes":[{"label":"person"}]}})";
-  const std::string nobody = R"({"answer":{"boxes":[]}})";
-  for (const std::string& line : {person, nobody, nobody}) {
+  const Event person = with_result({.task = "door", .source = "cam1"}, one_frame({box_named("person", 0.9)}));
+  const Event nobody = with_result({.task = "door", .source = "cam1"}, one_frame({}));
+  for (const Event& event : {person, nobody, nobody}) {
     const auto outlet = open({alerts}, site());
-    outlet->publish(0, {.task = "door", .source = "cam1", .line = line});
+    outlet->publish(0, event);
     ASSERT_TRUE(eventually([&] { return status(*outlet).queued == 0; }));
   }
-  EXPECT_EQ(slurp("alerts"), person + "\n" + nobody + "\n");
+  EXPECT_EQ(slurp("alerts"), person.line + "\n" + nobody.line + "\n");
   for (const std::string& damaged :
        {std::string(R"({"version": 1, "reported": {"a": [1, "x"], "b": 7}})"), std::string(100'000, '[')}) {
     std::ofstream(path("store.changes")) << damaged;
