@@ -6,6 +6,7 @@ import pathlib
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import tempfile
 import time
@@ -140,6 +141,14 @@ class LocalFleet(unittest.TestCase):
         trial.send_signal(signal.SIGINT)
         trial.wait(TIMEOUT_S)
         self.assert_nothing_is_left()
+
+    def test_a_camera_that_is_offline_fails_even_a_short_trial(self):
+        with socket.socket() as unused:
+            unused.bind(("127.0.0.1", 0))
+            (self.folder / "cameras.yaml").write_text(f"door: rtsp://127.0.0.1:{unused.getsockname()[1]}/stream\n")
+            self.write_fleet([VIDEO_TASK])
+            said = self.tideline("local fleet fleet.yaml --cameras cameras.yaml --duration 0.2s --page off", exit_code=5)
+        self.assertIn("task 'door' had no frame to send", said)
 
     def test_the_calibration_is_neither_published_nor_counted(self):
         self.write_fleet([PLAIN_TASK, POSTED_TASK])

@@ -13,6 +13,8 @@ namespace {
 constexpr std::chrono::milliseconds kTrialStartDelay{200};
 // For nodes to pause their cameras and hand over the last results. A node that has died never does.
 constexpr std::chrono::seconds kTrialDrainTimeout{10};
+// A node reports a camera that sends nothing only every two seconds. A shorter trial waits up to this long to learn why.
+constexpr std::chrono::seconds kTrialCameraStateTimeout{7};
 
 }  // namespace
 
@@ -92,17 +94,26 @@ void Coordinator::run_trial(SteadyTime now) {
   if (std::any_of(tasks_.begin(), tasks_.end(), [](const auto& task) { return task->deployment != nullptr; })) return;
   // A stream that has ended has neither a state nor a count of lost results.
   take_snapshot();
+  bool is_waiting = false;
   for (std::size_t t = 0; t < tasks_.size(); ++t) {
     Task& task = *tasks_[t];
     // Other sources know their duration, and still send the frames that are waiting.
     if (task.runner && task.task.frames.kind == FrameOrigin::Kind::kListen) task.runner->stop();
-    if (!task.cameras) continue;
-    if (task.plan.admitted) trial_.result.tasks[t].frames = task.cameras->counts();
+    if (!task.cameras || trial_.result.tasks[t].frames) continue;
+    if (task.plan.admitted) {
+      const FrameCounts frames = task.cameras->counts();
+      if (frames.read == 0 && !frames.is_away && !frames.ended && now < trial_.start + kTrialCameraStateTimeout) {
+        is_waiting = true;
+        continue;
+      }
+      trial_.result.tasks[t].frames = frames;
+    }
     if (const auto lost = told_->lost.find(task.task.name); lost != told_->lost.end())
       trial_.result.tasks[t].figures.lost = lost->second;
     task.cameras->end();
     task.rests = true;
   }
+  if (is_waiting) return;
   trial_.phase = TrialPhase::kDraining;
   trial_.drained_by = now + kTrialDrainTimeout;
 }
