@@ -81,7 +81,8 @@ Result<Deployment> Deployment::open(const DeploymentOptions& options, const Cont
                         .cuts = options.cuts,
                         .codecs = options.codecs,
                         .result_to = overridden.empty() ? "" : "source",
-                        .tiles = options.tiles},
+                        .tiles = options.tiles,
+                        .is_pipelined = true},  // for stream()
                        arguments, &loaded, cluster, control);
   };
   TIDELINE_TRY(PlanAnswer chosen, choose(can_follow_result_to(cluster.result_to, loaded) ? "" : cluster.result_to));
