@@ -1,0 +1,147 @@
+"""Tiles are planned, saved and run like any plan, and are not chosen where they cannot hold."""
+import json
+import os
+import pathlib
+import random
+import shutil
+import struct
+import subprocess
+import tempfile
+import time
+import unittest
+import zlib
+
+BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+NODES = ["gateway", "left", "right"]
+SITE = {
+    "version": 2,
+    "source": "gateway",
+    "nodes": [{"name": name, "tier": "edge", "address": f"127.0.0.1:{port}"} for port, name in enumerate(NODES, 1)],
+    "links": [{"from": "gateway", "to": name, "bandwidth": "1Gbit/s", "rtt": "1ms"} for name in NODES[1:]],
+}
+CONFIG = {"input": {"size": [32, 32], "channels": "grey"}, "output": {"steps": [{"topk": {"k": 3}}]}}
+MODEL = "lenet5.onnx --config model.yaml --input images"
+PLAN = "plan --profile slow.json --cluster site.yaml"
+RUN = f"run {MODEL} --cluster up.yaml -n 3 --warmup 0 --verify -o json"
+
+
+def png(seed):
+    def chunk(kind, data):
+        return struct.pack(">I", len(data)) + kind + data + struct.pack(">I", zlib.crc32(kind + data))
+
+    noise = random.Random(seed)
+    rows = b"".join(b"\0" + noise.randbytes(32) for _ in range(32))
+    header = struct.pack(">IIBBBBB", 32, 32, 8, 0, 0, 0, 0)
+    return b"\x89PNG\r\n\x1a\n" + chunk(b"IHDR", header) + chunk(b"IDAT", zlib.compress(rows)) + chunk(b"IEND", b"")
+
+
+class TiledPlans(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = pathlib.Path(tempfile.mkdtemp())
+        cls.addClassCleanup(shutil.rmtree, cls.folder)
+        cls.tideline("zoo lenet5 -o lenet5.onnx")
+        cls.write("site.yaml", SITE)
+        cls.write("model.yaml", CONFIG)
+        (cls.folder / "images").mkdir()
+        for number in range(3):
+            (cls.folder / f"images/{number}.png").write_bytes(png(number))
+        cls.tideline(f"plan {MODEL} --cluster site.yaml --profile-out slow.json --profile-time 0.1")
+        # The choice must not depend on this machine: the first convolution takes 300 ms, and all else nothing.
+        profile = cls.read("slow.json")
+        first = next(block for block in profile["blocks"] if "reach_rows" in block)
+        for block in profile["blocks"]:
+            block["time_ms"] = 300 if block is first else 0.01
+        for cut in profile["cuts"]:
+            cut.update(start_ms=0, end_ms=0)
+        cls.write("slow.json", profile | {"segment_overhead_ms": 0, "host": "board"})
+        site = subprocess.Popen([BINARY, "local", "up", "site.yaml", "--links", "none", "--out", "up.yaml"], cwd=cls.folder,
+                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        cls.addClassCleanup(site.wait)
+        cls.addClassCleanup(site.terminate)
+        deadline = time.monotonic() + 120
+        while not (cls.folder / "up.yaml").exists():
+            assert site.poll() is None
+            assert time.monotonic() < deadline
+            time.sleep(0.05)
+        cls.tideline(f"{RUN} --profile slow.json --tiles off --save-output whole")
+
+    @classmethod
+    def write(cls, name, value):
+        (cls.folder / name).write_text(json.dumps(value))
+
+    @classmethod
+    def read(cls, name):
+        return json.loads((cls.folder / name).read_text())
+
+    @classmethod
+    def tideline(cls, arguments, exit_code=0):
+        done = subprocess.run([BINARY, *arguments.split()], cwd=cls.folder, capture_output=True, text=True, timeout=300,
+                              check=False)
+        assert done.returncode == exit_code, f"{arguments}: {done.returncode}: {done.stdout}{done.stderr}"
+        return done
+
+    def json(self, arguments):
+        return json.loads(self.tideline(arguments).stdout)
+
+    def expect_results_of_the_whole(self, folder):
+        for number in range(3):
+            ours, whole = (self.read(f"{name}/{number}.png/answer.json")["classes"] for name in (folder, "whole"))
+            self.assertEqual([one["class"] for one in ours], [one["class"] for one in whole])
+            self.assertAlmostEqual(ours[0]["score"], whole[0]["score"], places=4)
+
+    def test_the_planner_prefers_tiles_and_saves_them(self):
+        plan = self.json(f"{PLAN} --plan-out tiled.json -o json")
+        self.assertEqual(plan["tiling"]["nodes"], NODES)
+        self.assertEqual(plan["latency_ms"], plan["tiles"]["latency_ms"])
+        self.assertEqual(plan["period_ms"], plan["latency_ms"])
+        self.assertTrue(100 < plan["latency_ms"] < 200)
+        self.assertFalse(plan["do_not_split"] or any(one["chosen"] for one in plan["candidates"]))
+        self.assertEqual(self.read("tiled.json")["version"], 3)
+        self.assertIn("Divide the image", self.tideline(f"{PLAN} --report plan.html --out figures").stdout)
+        self.tideline("config validate tiled.json")
+        run = self.json(f"{RUN} --plan tiled.json --profile slow.json --save-output saved")
+        self.assertEqual((run["tiling"], run["verified"]), (plan["tiling"], True))
+        self.assertAlmostEqual(run["predicted_ms"], plan["latency_ms"], places=3)
+        self.expect_results_of_the_whole("saved")
+        self.assertIn("leave out --tiles off", self.tideline(f"{RUN} --plan tiled.json --tiles off", 3).stderr)
+        self.assertIn("cannot be used here", self.tideline(f"{PLAN} --compare tiled.json", 3).stderr)
+
+    def test_tiles_keep_a_limit_that_no_cut_keeps(self):
+        self.assertIn("tiling", self.json(f"{PLAN} --limit latency=200ms -o json"))
+        self.tideline(f"{PLAN} --limit latency=200ms --tiles off", 4)
+        self.tideline(f"{PLAN} --limit latency=50ms", 4)
+        self.tideline(f"{PLAN} --limit latency=50ms --tiles 2x2", 4)
+
+    def test_other_wishes_exclude_tiles(self):
+        self.assertNotIn("tiling", self.json(f"{PLAN} --tiles off -o json"))
+        planned = [f"{PLAN} -o json {more}" for more in ("--result-to left", "--objective upload", "--keep-on-source 4")]
+        run = [f"{RUN} --profile slow.json {more}" for more in ("--cuts 4", "--deadline 10s", "--split")]
+        for command in planned + run:
+            with self.subTest(command):
+                self.assertNotIn("tiling", self.json(command))
+                self.assertIn("cannot be combined", self.tideline(f"{command} --tiles 2x2", 3).stderr)
+        self.assertIn("--tiles takes auto, off", self.tideline(f"{PLAN} --tiles 0x2", 3).stderr)
+
+    def test_every_mode_returns_results_and_events(self):
+        commands = [f"{RUN} --profile slow.json --tiles {mode}" for mode in ("auto", "2x1", "strips")]
+        commands += [f"tiles {MODEL} --cluster up.yaml -n 3 --verify -o json {more}" for more in ("", "--strips")]
+        for number, command in enumerate(commands):
+            with self.subTest(command):
+                report = self.json(f"{command} --save-output out{number} --events events{number}.jsonl")
+                self.assertTrue(report["verified"])
+                self.assertTrue({"tiling", "in_tiles_ms", "in_strips_ms"} & report.keys())
+                self.expect_results_of_the_whole(f"out{number}")
+                lines = (self.folder / f"events{number}.jsonl").read_text().splitlines()
+                self.assertEqual([json.loads(line)["source"] for line in lines], ["gateway"] * 3)
+
+    def test_a_gate_at_the_source_stands_before_the_tiles(self):
+        self.write("gated.yaml", CONFIG | {"gates": [{"filter": "motion"}]})
+        run = self.json("run lenet5.onnx --config gated.yaml --input images/0.png --cluster up.yaml --profile slow.json "
+                        "-n 4 -o json")
+        self.assertIn("tiling", run)
+        self.assertGreater(run["gates"][0]["answered"], 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
