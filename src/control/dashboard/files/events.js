@@ -61,7 +61,7 @@ export function showNotes(site) {
   }
   for (const [why, names] of [...reasons].slice(0, 5))
     notes.push([why, { text: `${some(names)} ${names.length === 1 ? 'is' : 'are'} ${why}`, kind: 'bad' }]);
-  if (reasons.size > 5) notes.push(['more', { text: `${reasons.size - 5} more problems are shown in the task list.`, kind: 'bad' }]);
+  if (reasons.size > 5) notes.push(['more', { text: `${reasons.size - 5} more problems: see the task list.`, kind: 'bad' }]);
   if (late.length > 0)
     notes.push(['late', { text: `${some(late)} missed more than 1 % of their requests in the last 5 minutes.`, kind: 'late' }]);
   if (notes.length === 0 && Object.keys(site.tasks).length > 0)
