@@ -282,7 +282,7 @@ TEST_F(RunCli, AStreamIsPlannedForItsRate) {
   write("p.json", profile.dump());
   const auto nodes_at = [&](const std::string& rate) {
     const Outcome outcome = run("local run " + path("cluster.yaml") + " " + path("lenet5.onnx") + " --links none -n 5 -o json " +
-                                "--profile " + path("p.json") + " " + rate);
+                                "--tiles off --profile " + path("p.json") + " " + rate);
     EXPECT_EQ(outcome.exit_code, 0) << outcome.err;
     const nlohmann::json json = outcome.json();
     std::size_t computing = 0;

@@ -113,6 +113,11 @@ class TiledPlans(unittest.TestCase):
         self.tideline(f"{PLAN} --limit latency=50ms", 4)
         self.tideline(f"{PLAN} --limit latency=50ms --tiles 2x2", 4)
 
+    def test_tiles_may_replace_the_plan_for_a_rate(self):
+        done = self.tideline(f"{RUN} --profile slow.json --rate 5")
+        self.assertIn("tiling", json.loads(done.stdout))
+        self.assertNotIn("planned for", done.stderr)
+
     def test_other_wishes_exclude_tiles(self):
         self.assertNotIn("tiling", self.json(f"{PLAN} --tiles off -o json"))
         planned = [f"{PLAN} -o json {more}" for more in ("--result-to left", "--objective upload", "--keep-on-source 4")]

@@ -139,6 +139,7 @@ class TiledChoice {
     answer_.plan = plan_of(offer, cost_);
     take_offer(offer, answer_);
     // All of this was relative to the plan with cuts.
+    std::erase_if(answer_.inputs.notes, [](const std::string& note) { return note.starts_with(kRateNoteStart); });
     answer_.why_not.clear();
     answer_.stats = {};
     answer_.what_if.reset();
