@@ -33,11 +33,12 @@ class Service:
         self.name, self.command, self.ready, self.log, self.folder = name, command, ready, log, folder
         self.process, self.reader, self.last_line = None, None, ""
 
-    def start(self, *options):
+    def start(self, *options, has_input=False):
+        """Waits for the `ready` text, if there is one."""
         # setpriv: the child dies with the test. restore_signals: SIGXFSZ stays ignored, as Disk needs it.
         self.process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *map(str, self.command), *options], cwd=self.folder,
-                                        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                        text=True, errors="replace", restore_signals=False)
+                                        stdin=subprocess.PIPE if has_input else subprocess.DEVNULL, stdout=subprocess.PIPE,
+                                        stderr=subprocess.STDOUT, text=True, errors="replace", restore_signals=False)
         is_ready = threading.Event()
 
         def read(output):
@@ -50,7 +51,7 @@ class Service:
 
         self.reader = threading.Thread(target=read, args=(self.process.stdout,), daemon=True)
         self.reader.start()
-        wait_for(f"{self.name} does not start", lambda: self.check_alive() or is_ready.is_set())
+        wait_for(f"{self.name} does not start", lambda: not self.ready or self.check_alive() or is_ready.is_set())
 
     def check_alive(self):
         if self.process and self.process.poll() is not None:
