@@ -75,7 +75,8 @@ class FleetTiles(unittest.TestCase):
 
         # It would fit on the idle gateway.
         words = "fleet submit fleet.yaml late --model detector --source gateway --rate 1/min --deadline 10s"
-        refused = subprocess.run([BINARY, *words.split()], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
+        refused = subprocess.run([BINARY, *words.split()], cwd=self.folder, capture_output=True, text=True, timeout=300,
+                                 check=False)
         self.assertIn("is used by task 'door' for its tiles", refused.stdout + refused.stderr)
 
         services[first].stop(signal.SIGKILL)
