@@ -136,7 +136,7 @@ TEST_F(Recorders, FindAFleetThatIsKeptUp) {
 }
 
 TEST_F(Recorders, AreAnsweredByALocalFleetToo) {
-  write("cls.yaml", slurp(path("cls.yaml")) + "gates: [{filter: motion, max_age: 1h}]\n");
+  write("cls.yaml", slurp(path("cls.yaml")) + "gates: [{cache: picture, check: 0}]\n");
   ASSERT_NO_FATAL_FAILURE(measure("cls"));
   const int port = free_port();
   const std::string file = fleet(
@@ -148,7 +148,7 @@ TEST_F(Recorders, AreAnsweredByALocalFleetToo) {
     const json reply = json::parse(curl(port, "/v1/vision/scene", "text.jpg"), nullptr, false);
     if (reply.is_object() && reply["success"] == true) {
       // All but the first repeat its result, and say so.
-      EXPECT_EQ(reply.value("gate", "") == "filter motion" && reply.contains("age_ms"), answered > 0) << reply;
+      EXPECT_EQ(reply.value("gate", "") == "cache picture" && reply.contains("age_ms"), answered > 0) << reply;
       ++answered;
     }
     // Until the fleet has ended.
