@@ -87,7 +87,8 @@ class Multiview(unittest.TestCase):
         events = [json.loads(line) for line in (self.folder / "seen.jsonl").read_text().splitlines()]
         self.assertEqual([event["number"] for event in events], [0, 1, 3])
         self.assertIn("camera-2/0.npy", events[0]["missing"][0]["why"])
-        self.assertEqual([event["answer"]["classes"][0]["class"] for event in events], [one["class"] for one in report["answers"]])
+        classes = [event["answer"]["classes"][0]["class"] for event in events]
+        self.assertEqual(classes, [one["class"] for one in report["answers"]])
 
     def test_other_commands_name_the_right_one(self):
         for command in ("run ddnn.onnx --cluster site.yaml", "local run ddnn.onnx --cluster site.yaml"):
@@ -109,7 +110,7 @@ class Multiview(unittest.TestCase):
         self.write_fleet({"devices": DEVICES})
         for config, reason in (({"gates": [{"filter": "motion"}]}, "does not support the gate"),
                                ({"gates": [{"cache": "picture"}]}, "does not support the gate"),
-                               ({"gates": [{"filter": "ddnn.onnx"}]}, "does not support the gate"),
+                               ({"gates": [{"filter": "ddnn.onnx", "no": 0.1}]}, "does not support the gate"),
                                ({"accuracy": 0.9, "exits": [{"output": "edge", "accuracy": 0.8}]}, "does not support `exits`")):
             self.write("ddnn.yaml", {"input": INPUT} | config)
             self.refused(FILES + " --config ddnn.yaml", reason)
