@@ -6,6 +6,11 @@
 
 namespace tideline {
 
+Tensor no_image() {
+  Buffer none(0);
+  return {{"", DType::kUint8, {0}}, std::move(none)};
+}
+
 InferResponse group_response(const GroupModel& model, GroupResult result, Millis latency) {
   InferResponse response;
   const std::vector<float> row(result.probabilities.begin(), result.probabilities.end());

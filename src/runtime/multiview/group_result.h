@@ -12,7 +12,7 @@ namespace tideline {
 // One tensor for each device: its cut 0, no_image(), or the name of a frame of its own camera (runtime/camera/camera_moment.h).
 using Moment = std::vector<Tensor>;
 // For a device that is left out of a request.
-inline Tensor no_image() { return {{"", DType::kUint8, {0}}, Buffer(0)}; }
+Tensor no_image();
 inline bool has_image(const Tensor& input) { return input.data.size() > 0; }
 
 struct GroupResult {
