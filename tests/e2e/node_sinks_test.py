@@ -30,9 +30,8 @@ class NodeSinks(unittest.TestCase):
         site.write_fleet(Fleet(sinks=("file",), tasks=(Task("door", 0, "gateway"), Task("hall", 2, "coordinator", ("mqtt-a",)))))
         write_json(self.folder / "sinks.yaml",
                    {"alarm": site.sink("mqtt-a"), "hook": site.sink("http-a"), "snapshots": {"pictures": "snapshots"}})
-        # Every frame is within this distance of every other, so most results are repeated.
-        write_json(self.folder / "gated.yaml",
-                   {**frames.model_config(False), "gates": [{"cache": "picture", "distance": 64, "size": 4}]})
+        # No frame differs this much from another, so most results are repeated.
+        write_json(self.folder / "gated.yaml", {**frames.model_config(False), "gates": [{"filter": "motion", "least": 0.5}]})
         self.fleet = json.loads((self.folder / "fleet.yaml").read_text())
         self.fleet["models"].append({**self.fleet["models"][0], "name": "gated", "config": "gated.yaml"})
         self.door = self.fleet["tasks"][0]
@@ -93,7 +92,7 @@ class NodeSinks(unittest.TestCase):
 
         published = {task: self.events("mqtt-a", task) for task in ("door", "porch")}
         self.assertEqual(len({event["id"].split("-")[0] for event in published["door"]}), 2, "one run for each start")
-        self.assertTrue(any(event.get("gate") == "cache picture" for event in published["porch"]))
+        self.assertTrue(any(event.get("gate") == "filter motion" for event in published["porch"]))
         coordinator.start()
         for task, events in published.items():
             self.wait_for(f"the file lacks events of {task}", lambda t=task, e=events: len(self.events("file", t)) >= len(e))
