@@ -53,7 +53,7 @@ class NodeSinks(unittest.TestCase):
         return next(task for task in self.site.status()["tasks"] if task["name"] == name)
 
     def refusal(self, *arguments):
-        done = subprocess.run([BINARY, *arguments], cwd=self.folder, capture_output=True, text=True, timeout=300)
+        done = subprocess.run([BINARY, *arguments], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
         self.assertNotEqual(done.returncode, 0, done.stdout)
         return done.stderr
 
