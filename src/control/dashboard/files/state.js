@@ -20,6 +20,7 @@
  * @property {string[]} [nodes] that compute
  * @property {string[]} [links] that its data take
  * @property {string} [cut]
+ * @property {string} [tiles]
  * @property {number} rate_hz
  * @property {number} deadline_ms
  * @property {number} [bound_ms]

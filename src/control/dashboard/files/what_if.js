@@ -4,7 +4,7 @@ import { groupOf } from './tasks.js';
 
 /**
  * @typedef {import('./state.js').Site} Site
- * @typedef {{cut: string, nodes: string[], bound_ms?: number, why?: undefined}} Fits
+ * @typedef {{cut: string, tiles?: string, nodes: string[], bound_ms?: number, why?: undefined}} Fits
  * @typedef {{why: string, cut?: undefined}} Refused
  * @typedef {{fit: number, tasks: Record<string, Fits | Refused>, reserved: Record<string, number>}} Plan
  * @typedef {{ms: number, now: Plan, then: Plan}} WhatIf
