@@ -96,11 +96,16 @@ class ServersHome final : public ModelHome {
                               std::span<const TrainApply::Share> all_shares) override {
     std::vector<TrainApply::Share> shares(all_shares.begin(), all_shares.end());
     std::uint64_t oldest = 0;
+    // An asynchronous update may have waited for its turn while a server was lost.
+    bool may_move = std::none_of(shares.begin(), shares.end(),
+                                 [&](const TrainApply::Share& share) { return unconfirmed_.contains(share.worker); });
     while (true) {
-      const auto is_done = move_ranges(round, shares, oldest);
-      if (!is_done && std::none_of(moved_.begin(), moved_.end(), [](bool moved) { return moved; })) return is_done.error();
-      if (!is_done) return half_moved(is_done.error().message);
-      if (*is_done) break;
+      if (std::exchange(may_move, true)) {
+        const auto is_done = move_ranges(round, shares, oldest);
+        if (!is_done && std::none_of(moved_.begin(), moved_.end(), [](bool moved) { return moved; })) return is_done.error();
+        if (!is_done) return half_moved(is_done.error().message);
+        if (*is_done) break;
+      }
       // The next of the chain may lack what only the lost one had. Who is gone too counts for the ranges that have moved already.
       TIDELINE_CHECK_OK(gather(answers));
       std::erase_if(shares, [&](const TrainApply::Share& share) {
@@ -213,6 +218,7 @@ class ServersHome final : public ModelHome {
     if (!std::exchange(server.is_there, false)) return;
     server.channel->shutdown();
     for (auto& chain : chains_) std::erase(chain, s);
+    for (std::uint32_t worker = 0; worker < job_.workers; ++worker) unconfirmed_.insert(worker);
     crew_.tell(fmt::format("server {} is lost: {}", s, why));
   }
 
@@ -311,6 +317,7 @@ class ServersHome final : public ModelHome {
     if (!have_all) return true;
     missing_.clear();
     for (Answer& answer : answers) {
+      unconfirmed_.erase(answer.worker);
       if (!answer.status && !may_ask_again(answer)) continue;  // judged already
       if (!answer.status || found[answer.worker].places < needed)
         missing_.insert(answer.worker);
@@ -411,6 +418,7 @@ class ServersHome final : public ModelHome {
   std::vector<bool> moved_;                       // ranges that have taken the step under way
   std::vector<TrainWork> orders_;                 // the last one of each worker
   std::set<std::uint32_t> missing_;
+  std::set<std::uint32_t> unconfirmed_;      // workers whose update was not looked for since a server was lost
   const std::chrono::nanoseconds patience_;  // for an answer that waits for no other server
 };
 
