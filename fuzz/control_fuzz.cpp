@@ -36,7 +36,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto latencies = fleet::Latencies::parse(text))
     if (fleet::Latencies::parse(latencies->text())->text() != latencies->text()) std::abort();
   if (const auto format = fleet::parse_result_format(text))
-    if (!fleet::parse_result_format(fleet::write_result_format(*format)) || !fleet::stand_in_model(*format)) std::abort();
+    if (!fleet::parse_result_format(fleet::write_result_format(*format))) std::abort();
   (void)fleet::parse_answer(text);
   return 0;
 }

@@ -154,7 +154,7 @@ TEST(SiteQueues, WrongNumbersAreSentences) {
   EXPECT_THAT(refused(site), HasSubstr("its gap above 0"));
   site = good;
   site.streams[0].steps[0].where = 1;
-  EXPECT_THAT(refused(site), HasSubstr("nowhere"));
+  EXPECT_THAT(refused(site), HasSubstr("no resource"));
   site = good;
   site.streams[0].steps[0].amount = std::nan("");
   EXPECT_THAT(refused(site), HasSubstr("seconds or bytes"));
