@@ -96,7 +96,6 @@ void FramePipe::bad(std::string why) {
 }
 
 void FramePipe::put(const std::string& frame) {
-  const std::int64_t taken_ms = wall_ms();
   auto values = decode_(frame);
   if (!values) return bad(std::move(values).error().message);
   std::unique_lock lock(mutex_);
@@ -107,7 +106,7 @@ void FramePipe::put(const std::string& frame) {
   if (waiting_) ++counts_.dropped;
   if (waiting_ && rule_ == DropRule::kNewest) return;
   waiting_ = FedFrame{.values = std::move(*values),
-                      .taken_ms = taken_ms,
+                      .taken_ms = wall_ms(),
                       .arrived = std::chrono::steady_clock::now(),
                       .kind = rule_ == DropRule::kNone ? FedFrame::Kind::kThrottled : FedFrame::Kind::kInOrder};
   changed_.notify_all();

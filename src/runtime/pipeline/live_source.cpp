@@ -63,6 +63,8 @@ SourceFrame LiveSource::release(SteadyTime now) {
   held_.reset();
   const bool is_throttled = frame.kind == FedFrame::Kind::kThrottled;
   const SteadyTime arrived = std::max(frame.arrived, is_throttled ? opens_ : begin_);
+  // Such a frame arrives when the rate admits it, for its time as for its latency.
+  if (is_throttled) frame.taken_ms += std::chrono::duration_cast<std::chrono::milliseconds>(arrived - frame.arrived).count();
   const Nanos gap = options_.gap ? options_.gap() : period();
   // The tolerance for an early frame is granted once; a throttled writer needs none.
   opens_ = number_ == 0 ? now + (is_throttled ? gap : gap / 2) : std::max(opens_ + gap, now - period() / 2);

@@ -76,6 +76,13 @@ TEST_F(LiveSourceTest, TheLastFrameOfAFileIsSentHoweverStale) {
   EXPECT_FALSE(last_.again);
 }
 
+TEST_F(LiveSourceTest, TheTimeAndTheLatencyOfAThrottledFrameStartTogether) {
+  feed_->add(begin_ - minutes(1), FedFrame::Kind::kThrottled);
+  const FrameInfo sent = poll();
+  EXPECT_EQ(sent.arrived, begin_);
+  EXPECT_EQ(sent.taken_ms, 1 + 60'000);
+}
+
 TEST_F(LiveSourceTest, VideoIsNeverSkipped) {
   feed_->add(begin_ - minutes(20), FedFrame::Kind::kVideo);
   EXPECT_TRUE(poll().is_video);
