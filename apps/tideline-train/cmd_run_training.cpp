@@ -43,8 +43,8 @@ void print_run(const Context& context, const train::TrainedRun& run) {
     up += round.bytes_up;
     down += round.bytes_down;
   }
-  fmt::print("\n{} by {} workers over {}: {} sent, {} received\n", job.strategy.name, job.workers, to_string(job.exchange),
-             format_bytes(up), format_bytes(down));
+  fmt::print("\n{} by {} worker{} over {}: {} sent, {} received\n", job.strategy.name, job.workers, job.workers == 1 ? "" : "s",
+             to_string(job.exchange), format_bytes(up), format_bytes(down));
   if (!epsilons.empty())
     fmt::print("the model is ({:.2f}, {:g})-differentially private with respect to each worker{}\n", epsilons.back(),
                job.privacy->delta, job.privacy->seed ? ", provided that the job's seed stays secret" : "");

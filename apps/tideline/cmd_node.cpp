@@ -217,7 +217,7 @@ void add_node_command(CLI::App& app, Context& context) {
       ->capture_default_str();
   command
       ->add_option("--connections", options->connections,
-                   "Maximum number of client connections; each fleet task that a gateway forwards to this node uses three")
+                   "Maximum number of client connections; allow four per offloaded task source")
       ->check(CLI::Range(std::size_t{16}, kConnectionsMost))
       ->capture_default_str();
   command->add_option("--store", options->store, "Folder for model segments; kept between runs")->capture_default_str();

@@ -92,7 +92,7 @@ Status compare_runs(const Context& context, const TrainCommandArguments& argumen
                {fmt::format("{:.1f}", seconds), seconds}});
   }
   print_table(context, table);
-  if (is_prose(context)) fmt::print("figures in {}\n", arguments.train.out);
+  if (is_prose(context)) fmt::print("wrote figures to {}\n", arguments.train.out);
   report::Page page("Training runs compared");
   page.table(table);
   train::add_curves(page, runs);

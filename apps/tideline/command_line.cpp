@@ -11,11 +11,35 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "option_value.h"
 #include "pages.h"
 #include "usage_secrets.h"
 
 namespace tideline::app::cli {
 namespace {
+
+// Shows an option's value as the manual does, "--threads INT [1 - 1024]", and its default after the description.
+class HelpFormatter final : public ::CLI::Formatter {
+ public:
+  std::string make_option_opts(const ::CLI::Option* option) const override {
+    std::string text = option_value(*option);
+    // A positional's name already says what it is; only its limits are added.
+    if (option->get_positional()) text.erase(0, std::min(text.find(" {"), text.find(" [")));
+    if (option->get_type_size() != 0 && option->get_expected_max() == ::CLI::detail::expected_max_vector_size) text += " ...";
+    return text;
+  }
+
+  std::string make_option_desc(const ::CLI::Option* option) const override {
+    std::string text = option->get_description();
+    if (option->get_required()) text += " (required)";
+    if (option->get_items_expected_max() != 0 && !option->get_default_str().empty())
+      text += fmt::format(" (default: {})", option->get_default_str());
+    if (!option->get_envname().empty()) text += fmt::format(" (environment: {})", option->get_envname());
+    for (const ::CLI::Option* other : option->get_needs()) text += fmt::format(" (needs {})", other->get_name());
+    for (const ::CLI::Option* other : option->get_excludes()) text += fmt::format(" (not with {})", other->get_name());
+    return text;
+  }
+};
 
 template <class V>
 Check made(V validator) {
@@ -204,6 +228,7 @@ class FreeWords {
 
 App::App(const std::string& description, const std::string& name)
     : root_(std::make_unique<::CLI::App>(description, name)), app_(root_.get()) {
+  app_->formatter(std::make_shared<HelpFormatter>());
   app_->get_formatter()->column_width(40);
 }
 App::App(::CLI::App* app) : app_(app) {}

@@ -100,7 +100,7 @@ void add_fleet_plan_options(CLI::App& command, FleetPlanArguments& arguments) {
       .add_option("--policy", arguments.policy,
                   "Override the file's policy: a policy of tideline schedule (price, li2018, fixed:K ..), all-edge or all-cloud")
       ->type_name("POLICY");
-  command.add_option("--model", arguments.model, "Override the file's latency model")
+  command.add_option("--latency-model,--model", arguments.model, "Override the file's latency model")
       ->check(CLI::IsMember({"paper", "extended", "queueing"}))
       ->type_name("paper|extended|queueing");
   command.add_option("--seed", arguments.seed, "Random seed for search policies")->capture_default_str();
@@ -179,8 +179,8 @@ void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
                                                             : ": no queueing delay");
   fmt::print("admitted    {} of {} tasks", plan.admitted(), plan.tasks.size());
   if (plan.upper_bound && plan.admitted() < plan.tasks.size()) fmt::print("; upper bound {:.2f}", *plan.upper_bound);
-  fmt::print("\n\n{:<24} {:<28} {:<24} {:>10} {:>10} {:>9} {:>7}\n", "task", "placement", "nodes", "predicted", "bound", "Mbit/s",
-             "cores");
+  fmt::print("\n\n{:<24} {:<28} {:<24} {:>10} {:>10} {:>9} {:>13}\n", "task", "placement", "nodes", "predicted", "bound",
+             "Mbit/s", "gateway cores");
   std::vector<Line> lines;
   std::map<std::string, std::size_t> known;
   for (std::size_t j = 0; j < plan.tasks.size(); ++j) {
@@ -192,7 +192,7 @@ void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
       cores += share.cores;
     }
     std::string rest =
-        fmt::format(" {:<28} {:<24} {:>10} {:>10} {:>9.3f} {:>7.3f}", printable(placement_text(task.cut, tiles_of(task)), 28),
+        fmt::format(" {:<28} {:<24} {:>10} {:>10} {:>9.3f} {:>13.3f}", printable(placement_text(task.cut, tiles_of(task)), 28),
                     fmt::format("{}", fmt::join(names_of(fleet, task.nodes), ", ")), format_millis(*task.predicted),
                     task.bound ? format_millis(*task.bound) : "-", mbit_s, cores);
     const std::string key = fmt::format("{} {}", fleet.tasks[j].model, rest);

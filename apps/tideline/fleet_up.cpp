@@ -129,6 +129,8 @@ Result<UpJson> ask(const UpArguments& arguments, const fleet::ControlRequest& re
 
 std::string time_of(const UpJson& value) { return value.is_number() ? format_millis(Millis(value.get<double>())) : "-"; }
 
+std::string tasks_text(std::size_t count) { return fmt::format("{} task{}", count, count == 1 ? "" : "s"); }
+
 // Tasks of one group, as the file has them, that are of one model and in one state.
 struct Group {
   std::string name, state, model;
@@ -199,6 +201,7 @@ void print_uses(const UpJson& status) {
     uses.push_back({link["name"], link["used_mbit_s"], link["reserved_mbit_s"], link["capacity_mbit_s"], "Mbit/s"});
   for (const UpJson& node : status["nodes"])
     uses.push_back({node["name"], node["used_cores"], node["reserved_cores"], node["capacity_cores"], "cores"});
+  if (uses.empty()) return;
   std::stable_sort(uses.begin(), uses.end(), [](const Use& a, const Use& b) { return a.reserved / a.of > b.reserved / b.of; });
   fmt::print("\n{:<32} {:>10} {:>10} {:>10}\n", "link or node", "used", "reserved", "capacity");
   for (std::size_t n = 0; n < std::min(uses.size(), kUsesShown); ++n)
@@ -216,7 +219,7 @@ std::string silent_nodes(const UpJson& status) {
   }
   for (const UpJson& node : status["silent"])
     shown.push_back(fmt::format("{} (silent for {:.0f} s{})", node["node"].get<std::string>(), node["for_s"].get<double>(),
-                                node["tasks"].empty() ? "" : fmt::format("; had {} tasks", node["tasks"].size())));
+                                node["tasks"].empty() ? "" : fmt::format("; {} affected", tasks_text(node["tasks"].size()))));
   return fmt::format("{}", fmt::join(shown, ", "));
 }
 
@@ -243,12 +246,11 @@ void print_status(const UpJson& status) {
   const auto count = [&](const char* key) { return status.value(key, std::size_t{0}); };
   const std::size_t failing = count("failing"), away = count("away"), ended = count("ended");
   if (status.contains("recent_on_time"))
-    fmt::print(
-        "running     {} tasks, {} of them on time in the last {} minutes (at most 1 % of their requests late or dropped)\n",
-        count("admitted") - failing - away - ended, count("recent_on_time"), count("recent_s") / 60);
+    fmt::print("running     {}, {} of them on time in the last {} minutes (at most 1 % of their requests late or dropped)\n",
+               tasks_text(count("admitted") - failing - away - ended), count("recent_on_time"), count("recent_s") / 60);
   else
-    fmt::print("running     {} tasks, {} of them on time (at most 1 % of their requests late or dropped)\n", count("admitted"),
-               count("on_time"));
+    fmt::print("running     {}, {} of them on time (at most 1 % of their requests late or dropped)\n",
+               tasks_text(count("admitted")), count("on_time"));
   if (failing > 0) fmt::print("failing     {}: no request succeeds\n", failing);
   if (away > 0) fmt::print("away        {}: cameras offline\n", away);
   if (ended > 0) fmt::print("ended       {}\n", ended);

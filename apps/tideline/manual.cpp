@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 
 #include "core/base/text.h"
+#include "option_value.h"
 
 namespace tideline::app {
 namespace {
@@ -38,16 +39,6 @@ std::string option_names(const ::CLI::Option& option) {
   for (const std::string& name : option.get_snames()) names += (names.empty() ? "-" : ", -") + name;
   for (const std::string& name : option.get_lnames()) names += (names.empty() ? "--" : ", --") + name;
   return names.empty() ? option.get_name() : names;
-}
-
-// " FILE", " N [1 - 64]", " {yes,no}", or nothing for a flag. CLI11 writes the value's name, a colon and what its check allows.
-std::string option_value(const ::CLI::Option& option) {
-  const std::string type = option.get_type_name();
-  if (option.get_items_expected_max() == 0 || type.empty()) return "";
-  if (const std::size_t members = type.find(":{"); members != std::string::npos) return " " + type.substr(members + 1);
-  if (const std::size_t range = type.find(" in ["); range != std::string::npos)
-    return " " + type.substr(0, type.find(':')) + type.substr(type.find(" [", range));
-  return " " + type;
 }
 
 std::vector<const ::CLI::Option*> documented_options(const ::CLI::App& app) {

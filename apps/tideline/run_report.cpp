@@ -482,7 +482,7 @@ Status finish_run(Context& context, const RunArguments& arguments, const RunRepo
   TIDELINE_CHECK_OK(write_run_page(context, arguments, report, chosen, advice.sentences, answers));
   if (!advice.correction) return {};
   if (arguments.corrected_plan.empty()) {
-    if (is_prose(context)) fmt::print("(--corrected-plan FILE writes it, for --plan)\n");
+    if (is_prose(context)) fmt::print("Save that plan with --corrected-plan FILE, and run it with --plan FILE.\n");
     return {};
   }
   TIDELINE_CHECK_OK(write_file_atomic(arguments.corrected_plan, write_plan(advice.correction->plan)));

@@ -81,7 +81,7 @@ void TilesReport::print_tiles(const Context& context, const LoadedModel& loaded,
                format_millis(Millis(median(latencies_ms_))), format_millis(Millis(median(divided_ms_))), tiles, last_.first_block,
                last_.last_block);
   report::Table table({{"node", "node", report::Table::kLeft},
-                       {"tiles", "tiles"},
+                       {frames_ == 1 ? "tiles" : fmt::format("tiles ({} frames)", frames_), "tiles"},
                        {"per tile", "tile_ms"},
                        {"", "failure", report::Table::kLeft}});
   for (std::size_t i = 0; i < last_.nodes.size(); ++i) {

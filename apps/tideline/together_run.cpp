@@ -69,7 +69,7 @@ void GroupRun::print(Context& context, const std::vector<UnreadFile>& unread) co
     fmt::print("{} frame sets, {} each; the devices sent {} of scores and {} of features\n", count_,
                format_millis(Millis(latency_ms)), format_bytes(score_bytes_), format_bytes(feature_bytes_));
     for (std::size_t i = 0; i < model_.exits.size(); ++i)
-      fmt::print("  {} answered {}\n", printable(model_.exits[i].output), left_[i]);
+      fmt::print("  exit {}: {} result{}\n", printable(model_.exits[i].output), left_[i], left_[i] == 1 ? "" : "s");
     fmt::print("\n");
   }
   report::Table table({{"device", "device", report::Table::kLeft}, {"missing", "missing"}, {"", "why", report::Table::kLeft}});
@@ -82,7 +82,9 @@ void GroupRun::print(Context& context, const std::vector<UnreadFile>& unread) co
                printable(behind_failure_, 300));
   if (unverified_ > 0) fmt::print("\n{} results are unverified: their images could not be fetched.\n", unverified_);
   if (is_verified_ && is_right())
-    fmt::print("\nThe results match the unsplit model without the missing devices, within {:.2g}.\n", difference_);
+    fmt::print("\nThe results {} (missing devices excluded).\n",
+               difference_ == 0 ? "are identical to the unsplit model's"
+                                : fmt::format("match the unsplit model's within {:.2g}", difference_));
   if (wrong_ > 0) fmt::print("\n{} results DIFFER from the unsplit model by up to {:.2g}.\n", wrong_, difference_);
 }
 

@@ -142,6 +142,15 @@ class LocalFleet(unittest.TestCase):
         trial.wait(TIMEOUT_S)
         self.assert_nothing_is_left()
 
+    def test_the_report_lists_node_sinks(self):
+        self.start_camera()
+        self.write_fleet([VIDEO_TASK | {"events": [{"node_sink": "alarm"}]}])
+        (self.folder / "sinks.yaml").write_text("alarm: {file: alarms.jsonl}\n")
+        command = "local fleet fleet.yaml --cameras cameras.yaml --sinks sinks.yaml --duration 3s --page off"
+        trial, sink = self.start("trial", [BINARY, *command.split()], r"events to (gw/\S+): \d+ delivered")
+        self.assertEqual(sink, "gw/alarm")
+        trial.wait(TIMEOUT_S)
+
     def test_a_camera_that_is_offline_fails_even_a_short_trial(self):
         with socket.socket() as unused:
             unused.bind(("127.0.0.1", 0))

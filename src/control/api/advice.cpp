@@ -1,6 +1,7 @@
 #include "control/api/advice.h"
 
 #include <algorithm>
+#include <cmath>
 #include <memory>
 
 #include <fmt/format.h>
@@ -10,6 +11,9 @@
 
 namespace tideline {
 namespace {
+
+// A smaller difference from the prediction is the fixed cost of a request, whatever the ratio.
+constexpr double kLatencyDifferenceMinMs = 1;
 
 // Stages are predicted for a request that leaves by no gate.
 bool is_whole(const RunAnswer& answer) { return answer.ending == 0; }
@@ -73,7 +77,9 @@ Result<Advice> advise(const RunReport& report, const PlanAnswer& chosen, const C
       latencies.push_back(report.answers[i].latency.count() - (i < report.waits_ms.size() ? report.waits_ms[i] : 0));
   if (latencies.empty()) return advice;
   const std::optional<Bill>& to_the_end = report.predicted->to_the_end;
-  advice.ratio = median(latencies) / (to_the_end ? to_the_end->latency_ms() : report.predicted->latency.count());
+  const double measured_ms = median(latencies);
+  const double predicted_ms = to_the_end ? to_the_end->latency_ms() : report.predicted->latency.count();
+  advice.ratio = measured_ms / predicted_ms;
 
   // Tiles go to whichever node is free, so the times of single nodes say nothing about their profiles.
   if (chosen.plan.tiling) return advice;
@@ -85,11 +91,15 @@ Result<Advice> advise(const RunReport& report, const PlanAnswer& chosen, const C
   }
   // With several requests in flight a latency is also the others'.
   const bool alone = report.settings.in_flight == 1;
-  if (alone && (advice.ratio > kRatioNotable || advice.ratio < 1 / kRatioNotable)) {
+  if (alone && std::abs(measured_ms - predicted_ms) >= kLatencyDifferenceMinMs &&
+      (advice.ratio > kRatioNotable || advice.ratio < 1 / kRatioNotable)) {
     std::string sentence = fmt::format("measured {:.2f} times the predicted latency", advice.ratio);
     if (const std::string share = largest_share(report); advice.ratio > 1 && !share.empty())
       sentence += ", most of it for " + share;
-    if (advice.hosts.empty()) sentence += "; measure the links (`bandwidth` and `rtt` in the cluster file) or the profile again";
+    if (advice.hosts.empty())
+      sentence += report.predicted->hops.empty()
+                      ? "; profile the model again"
+                      : "; check the links (`bandwidth` and `rtt` in the cluster file) or profile the model again";
     advice.sentences.push_back(std::move(sentence));
   }
   if (advice.hosts.empty()) return advice;

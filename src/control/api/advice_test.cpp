@@ -83,7 +83,7 @@ TEST_F(AdviceTest, ASlowHostIsNamedAndAnotherPlanOffered) {
   EXPECT_NEAR(given.correction->as_it_is.count(), 76, 0.1);
   EXPECT_THAT(given.sentences, testing::Contains(HasSubstr("1.9 times slower")));
   EXPECT_THAT(given.sentences, testing::Contains(HasSubstr("times the predicted latency")));
-  EXPECT_THAT(given.sentences, testing::Contains(HasSubstr("the best plan is server 0-3")));
+  EXPECT_THAT(given.sentences, testing::Contains(HasSubstr("a better plan is server 0-3")));
 }
 
 TEST_F(AdviceTest, ASlowHostThatIsStillTheBestKeepsItsPlan) {
@@ -102,6 +102,15 @@ TEST_F(AdviceTest, WaitingForOthersIsNotTheHosts) {
   report_.settings.in_flight = 1;
   ASSERT_EQ(advice().sentences.size(), 1u);
   EXPECT_THAT(advice().sentences[0], HasSubstr("10.00 times the predicted latency"));
+  EXPECT_THAT(advice().sentences[0], testing::Not(HasSubstr("links")));  // the plan uses none
+}
+
+TEST_F(AdviceTest, ADifferenceBelowAMillisecondIsNotReported) {
+  measure(1);
+  report_.predicted->latency = Millis(0.02);
+  for (RunAnswer& answer : report_.answers) answer.latency = Millis(0.4);
+  EXPECT_NEAR(advice().ratio, 20, 0.01);
+  EXPECT_TRUE(advice().sentences.empty());
 }
 
 TEST_F(AdviceTest, WithoutAPredictionThereIsNothingToSay) {

@@ -383,7 +383,7 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
   if (by_deadline) {
     report.deadline = by_deadline->finish();
     if (loaded.exits.empty())
-      report.notes.emplace_back("model.yaml names no exits: with --deadline the whole model is cut where the links want it");
+      report.notes.emplace_back("the model has no exits, so --deadline adapts only the split to the measured bandwidth");
     if (!chosen.why_not.empty())
       report.notes.push_back(
           fmt::format("over links as in the cluster file no exit is predicted to finish within {}: requests take "

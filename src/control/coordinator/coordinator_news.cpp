@@ -31,9 +31,13 @@ std::string names(const std::vector<std::string>& all) {
 // What has become of a task, as a line says it behind the names of those that it became of.
 std::string fate(const TaskView& task) {
   switch (task.state) {
-    case TaskState::kRunning:
-      return fmt::format("running via {} on {}{}", fmt::join(task.gateways, ", "), fmt::join(task.nodes, ", "),
+    case TaskState::kRunning: {
+      const bool gateways_compute = std::ranges::all_of(
+          task.gateways, [&](const std::string& gateway) { return std::ranges::find(task.nodes, gateway) != task.nodes.end(); });
+      return fmt::format("running on {}{}{}", fmt::join(task.nodes, ", "),
+                         gateways_compute ? "" : fmt::format(" via {}", fmt::join(task.gateways, ", ")),
                          task.tiles.empty() ? "" : fmt::format(" (tiles: {})", task.tiles));
+    }
     case TaskState::kEnded: return fmt::format("ended: {}; no more requests are sent", task.why);
     default: return fmt::format("{}: {}", to_string(task.state), task.why);
   }

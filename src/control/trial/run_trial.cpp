@@ -1,6 +1,7 @@
 #include "control/trial/run_trial.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include <fmt/format.h>
@@ -16,6 +17,14 @@ constexpr double kCalibrationPart = 0.25;
 constexpr Millis kCalibrationMin{2'000};
 constexpr Millis kCalibrationMax{10'000};
 
+// Keeps a summary line for each node sink. The view lists a node's sinks only while the node has streams.
+void note_node_sinks(const FleetView& view, std::map<std::string, std::string>& lines) {
+  for (const answers::SinkStatus& sink : view.sinks)
+    if (sink.id.empty() && sink.kind != "orphan")
+      lines[sink.name] = fmt::format("{}: {} delivered, {} queued, {} lost at the node's last report{}", sink.name,
+                                     sink.delivered, sink.queued, sink.lost, sink.error.empty() ? "" : " (" + sink.error + ")");
+}
+
 // `step`: for the progress bar.
 Result<TrialResult> run_coordinator(CoordinatorSetup setup, const char* step, Transport& transport, const TrialHooks& hooks,
                                     const Control& control) {
@@ -29,13 +38,17 @@ Result<TrialResult> run_coordinator(CoordinatorSetup setup, const char* step, Tr
   const auto pass_on_news = [&] {
     if (const auto news = coordinator->take_news(); hooks.on_news && !news.empty()) hooks.on_news(news);
   };
+  std::map<std::string, std::string> node_sinks;  // by name
   while (true) {
     TIDELINE_CHECK_OK(control.check());
     if (const auto failure = coordinator->failure()) return *failure;
     pass_on_news();
     TrialProgress progress = coordinator->trial_progress();
+    note_node_sinks(*coordinator->view(), node_sinks);
     if (progress.result) {
       progress.result->sinks = coordinator->stop();
+      note_node_sinks(*coordinator->view(), node_sinks);
+      for (const auto& [name, line] : node_sinks) progress.result->sinks.push_back(line);
       pass_on_news();
       return std::move(*progress.result);
     }

@@ -323,7 +323,7 @@ Result<Chain> cut_by_work(const Model& model, ChainOptions& options, std::string
   }
   options.cut_width = chosen;
   if (chosen > 1)
-    note = fmt::format("cut where up to {0} tensors cross (--cut-width {0}): {1} blocks instead of {2}", chosen,
+    note = fmt::format("allowing cuts of up to {0} tensors (--cut-width {0}), which gives {1} blocks instead of {2}", chosen,
                        chain.blocks.size(), narrow);
   return chain;
 }

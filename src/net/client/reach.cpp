@@ -126,10 +126,18 @@ Result<std::shared_ptr<Peer>> ClusterClient::peer(std::size_t node, const Patien
   lock.lock();
   slot.connecting = false;
   connected_.notify_all();
-  if (!connected)
-    return with_context(
-        std::move(connected).error(),
-        fmt::format("cannot reach node '{}' (is `tideline node --name {}` running there?)", entry.name, entry.name));
+  if (!connected) {
+    const std::string address = to_string(Address{entry.host, entry.port});
+    std::string cause = connected.error().message;
+    // The layers below name the node and its address too.
+    for (const std::string& prefix :
+         {fmt::format("[peer] node '{}' at {}: ", entry.name, address), fmt::format("[transport] connecting to {}: ", address)})
+      if (cause.starts_with(prefix)) cause.erase(0, prefix.size());
+    Error error = std::move(connected).error();
+    error.message = fmt::format("cannot reach node '{0}' at {1}: {2} (is `tideline node --name {0}` running there?)", entry.name,
+                                address, cause);
+    return error;
+  }
   slot.peer = std::move(*connected);
   passes_on_[node] = slot.peer->flows() ? PassesOn::kYes : PassesOn::kNo;
   return slot.peer;

@@ -40,7 +40,7 @@ std::string describe(const Correction& correction) {
   std::string placement;
   for (const PlanSegment& segment : correction.plan.segments)
     placement += fmt::format("{}{} {}-{}", placement.empty() ? "" : " | ", segment.node, segment.first_block, segment.last_block);
-  return fmt::format("with these times the best plan is {}: {}", placement, correction.gain);
+  return fmt::format("with the measured times, a better plan is {}: {}", placement, correction.gain);
 }
 
 }  // namespace tideline

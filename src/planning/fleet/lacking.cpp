@@ -132,23 +132,18 @@ Refusal Lacking::find(std::size_t task) {
 std::optional<Refusal> Lacking::with_more_time(std::size_t task) {
   const Millis deadline = fleet_.tasks[task].deadline;
   std::optional<double> best_ms;
-  std::uint32_t blocks = 0;
   for (std::uint32_t c = 0; c < demands_.cuts(task).size(); ++c) {
     now_.put(task, c);
-    if (now_.holds_but_for(task) && (!best_ms || kMsPerS * now_.latency_s(task) < *best_ms)) {
+    if (now_.holds_but_for(task) && (!best_ms || kMsPerS * now_.latency_s(task) < *best_ms))
       best_ms = kMsPerS * now_.latency_s(task);
-      blocks = demands_.cuts(task)[c].blocks;
-    }
     now_.remove(task);
   }
   if (!best_ms) return std::nullopt;
   const FleetNeed need{.what = "deadline", .unit = "ms", .needs = rounded(*best_ms * kNear, true), .free = deadline.count()};
-  const auto way = site_path_of(fleet_.cluster, fleet_.tasks[task].sources.front().node);
-  return Refusal{
-      .why = fmt::format("would miss its deadline beside the other tasks: cut at {} it would need a deadline of {:.4g} ms, and "
-                         "has one of {:.4g} ms",
-                         cut_name(*profiles_.of[fleet_.tasks[task].model][way->gateway], blocks), need.needs, need.free),
-      .needs = {need}};
+  return Refusal{.why = fmt::format(
+                     "would miss its deadline beside the other tasks: it would need a deadline of {:.4g} ms instead of {:.4g} ms",
+                     need.needs, need.free),
+                 .needs = {need}};
 }
 
 Refusal Lacking::say(std::size_t task, const std::vector<Part>& parts, std::uint32_t blocks) const {

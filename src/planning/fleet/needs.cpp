@@ -67,11 +67,14 @@ Shortage Shortages::of(std::size_t task) const {
 }
 
 std::string why_refused(const std::vector<FleetNeed>& needs, const std::string& cut) {
-  std::string text = fmt::format("not enough capacity: cut at {} it would need ", cut);
+  const std::string placement = cut == "the output"  ? "running on the gateway"
+                                : cut == "the input" ? "running on the server"
+                                                     : "a split after " + cut;
+  std::string text = fmt::format("not enough capacity: {} would need ", placement);
   const char* comma = "";
   for (const FleetNeed& need : needs) {
-    text += fmt::format("{}{:.3g} {} of {}, where {:.3g} are free", comma, need.needs, need.unit, need.what, need.free);
-    comma = ", and ";
+    text += fmt::format("{}{:.3g} {} of {} ({:.3g} free)", comma, need.needs, need.unit, need.what, need.free);
+    comma = " and ";
   }
   return text;
 }

@@ -60,8 +60,8 @@ TEST(FleetInstance, WhatNoScheduleCanHelpIsSaid) {
   // All on gw1: 24 + 2 + 10 + 0.01.
   EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 1/s, deadline: 20ms"),
               HasSubstr("'a' has a deadline of 20.0 ms, but even without other tasks its fastest placement takes 36.0 ms (model "
-                        "'net' cut at the output"));
-  EXPECT_THAT(refusal("name: a, model: net, source: gw1, rate: 1000/s, deadline: 1s"), HasSubstr("compute at most"));
+                        "'net' on gw1)"));
+  EXPECT_THAT(refusal("name: a, model: net, source: gw1, rate: 1000/s, deadline: 1s"), HasSubstr("can run model 'net' at most"));
   EXPECT_THAT(refusal("name: a, model: net, source: gw1, rate: 1/s, deadline: 1s, keep_on_source: 4"),
               HasSubstr("keeps 4 blocks at its source (keep_on_source), and model 'net' has 3"));
 }

@@ -102,17 +102,22 @@ class SiteBuilder {
       if (!std::isfinite(best.count()))
         return infeasible(fmt::format("task '{}': neither {} nor {} has enough memory for any part of model '{}'", task.name,
                                       gateway, cloud, fleet_.models[task.model].name));
-      if (best > task.time_left())
+      if (best > task.time_left()) {
+        const std::string placement = best_blocks == placed.blocks ? "on " + gateway
+                                      : best_blocks == 0           ? "on " + cloud
+                                                                   : fmt::format("split after {} between {} and {}",
+                                                                                 cut_name(*placed.profile, best_blocks), gateway, cloud);
         return infeasible(
             fmt::format("task '{}' has a deadline of {}, but even without other tasks its fastest placement takes {} (model '{}' "
-                        "cut at {}, on {} and {}): give it a longer deadline",
+                        "{}): give it a longer deadline",
                         task.name, format_millis(task.deadline), format_millis(best + task.devices_take),
-                        fleet_.models[task.model].name, cut_name(*placed.profile, best_blocks), gateway, cloud));
+                        fleet_.models[task.model].name, placement));
+      }
       if (task.rate_hz * task.sources[i].share > rate_most)
         return infeasible(fmt::format(
-            "task '{}' sends {:.6g} requests per second to '{}', and {} and {} compute at most {:.6g} of model '{}', wherever it "
-            "is cut: lower its rate, or give it more sources",
-            task.name, task.rate_hz * task.sources[i].share, gateway, gateway, cloud, rate_most, fleet_.models[task.model].name));
+            "task '{}' needs {:.6g} requests per second, but {} and {} can run model '{}' at most {:.4g} times per second: "
+            "lower its rate or spread it over more sources",
+            task.name, task.rate_hz * task.sources[i].share, gateway, cloud, fleet_.models[task.model].name, rate_most));
     }
     checked_.insert(key);
     return {};

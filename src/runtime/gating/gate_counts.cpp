@@ -131,7 +131,8 @@ nlohmann::ordered_json gates_json(const std::vector<GateCount>& gates) {
 }
 
 std::string gate_text(const GateCount& gate) {
-  std::string text = fmt::format("{}: {} of {} answered", printable(gate.gate), gate.answered, gate.seen);
+  std::string text = fmt::format("{}: {} hit{} in {} request{}", printable(gate.gate), gate.answered,
+                                 gate.answered == 1 ? "" : "s", gate.seen, gate.seen == 1 ? "" : "s");
   if (gate.checked > 0) text += fmt::format(", {} of {} wrong", gate.wrong, gate.checked);
   if (gate.missed > 0) text += fmt::format(", {} of them missed", gate.missed);
   std::vector<std::string> saved;

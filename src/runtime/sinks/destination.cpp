@@ -114,7 +114,11 @@ std::vector<std::string> distinct_sink_names(const std::vector<AnswerSink>& sink
   std::map<std::string, std::map<std::string, std::size_t>> numbers;  // by name, then by spool
   std::vector<std::string> names;
   for (const AnswerSink& sink : sinks) {
-    const std::string name = sink_name(sink);
+    std::string name = sink_name(sink);
+    const bool shares_broker = sink.kind == AnswerSink::Kind::kMqtt && std::ranges::any_of(sinks, [&](const AnswerSink& other) {
+                                 return other.kind == sink.kind && other.target == sink.target && other.topic != sink.topic;
+                               });
+    if (shares_broker) name += " " + printable(sink.topic, 200);
     auto& alike = numbers[name];
     const std::size_t number = alike.try_emplace(spool_path(store, destination_of(sink, store)), alike.size() + 1).first->second;
     names.push_back(number == 1 ? name : fmt::format("{} #{}", name, number));

@@ -41,8 +41,8 @@ report::Page page_of(const Job& job, const TrainReport& report, const std::strin
     page.lead(fmt::format("Accuracy {:.2f} % {}.", 100 * *accuracy, after));
   else if (!report.rounds.empty())
     page.lead(fmt::format("Loss {:.4f} {}.", report.rounds.back().loss, after));
-  page.paragraph(fmt::format("{} by {} workers over {}: {} sent, {} received.", job.strategy.name, job.workers,
-                             to_string(job.exchange), format_bytes(up), format_bytes(down)));
+  page.paragraph(fmt::format("{} by {} worker{} over {}: {} sent, {} received.", job.strategy.name, job.workers,
+                             job.workers == 1 ? "" : "s", to_string(job.exchange), format_bytes(up), format_bytes(down)));
   page.heading("Curves");
   add_curves(page, {{"this run", report.rounds}});
   page.heading("Rounds");

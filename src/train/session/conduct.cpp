@@ -260,10 +260,9 @@ Status take_classes(const Job& job, NetModel& model, const std::vector<std::stri
     return Error{ErrorCode::kInvalidArgument, fmt::format("{} has {} classes, but there are {} image folders: {}",
                                                           printable(job.model), known, classes.size(), all)};
   if (classes.size() < known)
-    tell(control,
-         fmt::format("the model has {} classes and the data {}, which are numbered in this order: {}; `classes` in the job "
-                     "gives another one",
-                     known, classes.size(), all));
+    tell(control, fmt::format("the model has {} classes and the data has {}, in this order: {}; set `classes` in the job to "
+                              "change the order",
+                              known, classes.size(), all));
   return test.size() == 0 ? Status() : renumber(test, classes);
 }
 
