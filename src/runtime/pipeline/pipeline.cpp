@@ -184,9 +184,9 @@ PipelineEnd run_pipeline(PipelineOptions options, const std::function<Status(Com
   const auto fail = [&](const Error& error) {
     std::unique_lock lock(mutex);
     if (!end.error) end.error = error;
-    const std::shared_ptr<Pipeline> running = pipeline;
+    Pipeline* const running = pipeline.get();
     lock.unlock();
-    if (running) running->stop();
+    if (running != nullptr) running->stop();
     abort.cancel();
   };
   bool is_over = false, skips = false;  // of the calling thread
