@@ -103,10 +103,9 @@ class SiteBuilder {
         return infeasible(fmt::format("task '{}': neither {} nor {} has enough memory for any part of model '{}'", task.name,
                                       gateway, cloud, fleet_.models[task.model].name));
       if (best > task.time_left()) {
-        const std::string placement = best_blocks == placed.blocks ? "on " + gateway
-                                      : best_blocks == 0           ? "on " + cloud
-                                                                   : fmt::format("split after {} between {} and {}",
-                                                                                 cut_name(*placed.profile, best_blocks), gateway, cloud);
+        std::string placement = "on " + (best_blocks == 0 ? cloud : gateway);
+        if (best_blocks > 0 && best_blocks < placed.blocks)
+          placement = fmt::format("split after {} between {} and {}", cut_name(*placed.profile, best_blocks), gateway, cloud);
         return infeasible(
             fmt::format("task '{}' has a deadline of {}, but even without other tasks its fastest placement takes {} (model '{}' "
                         "{}): give it a longer deadline",
