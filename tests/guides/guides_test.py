@@ -18,7 +18,8 @@ RECORDERS = "docs/guides/recorders.md"
 def keys_of(value):
     if isinstance(value, dict):
         return {key: keys_of(item) for key, item in value.items()}
-    return [keys_of(item) for item in value] if isinstance(value, list) else None
+    # Only objects count: the length of `nodes` depends on the measured plan.
+    return [keys_of(item) for item in value if isinstance(item, dict)] if isinstance(value, list) else None
 
 
 class Guides(unittest.TestCase):
