@@ -10,31 +10,12 @@
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 
+#include "core/platform/full_disk.h"
 #include "core/platform/temp_folder.h"
 #include "core/sqlite/database.h"
 
 namespace tideline::streams {
 namespace {
-
-// While it lives, this process can write to no file.
-class FullDisk {
- public:
-  FullDisk() : handler_(std::signal(SIGXFSZ, SIG_IGN)) {
-    ::getrlimit(RLIMIT_FSIZE, &before_);
-    const rlimit none{0, before_.rlim_max};
-    EXPECT_EQ(::setrlimit(RLIMIT_FSIZE, &none), 0);
-  }
-  ~FullDisk() {
-    ::setrlimit(RLIMIT_FSIZE, &before_);
-    (void)std::signal(SIGXFSZ, handler_);
-  }
-  FullDisk(const FullDisk&) = delete;
-  FullDisk& operator=(const FullDisk&) = delete;
-
- private:
-  void (*handler_)(int);
-  rlimit before_{};
-};
 
 class StreamStoreTest : public testing::Test {
  protected:

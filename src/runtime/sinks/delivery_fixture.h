@@ -13,6 +13,7 @@
 #include <sys/resource.h>
 
 #include "core/platform/files.h"
+#include "core/platform/full_disk.h"
 #include "core/platform/temp_folder.h"
 #include "runtime/sinks/outlet.h"
 
@@ -25,23 +26,6 @@ inline bool eventually(const std::function<bool()>& condition) {
     if (condition()) return true;
   return false;
 }
-
-// While it lives, no file of this process grows past `bytes`, and no write past that offset succeeds.
-class FullDisk {
- public:
-  explicit FullDisk(rlim_t bytes) {
-    std::signal(SIGXFSZ, SIG_IGN);
-    ::getrlimit(RLIMIT_FSIZE, &before_);
-    const rlimit limit{bytes, before_.rlim_max};
-    ::setrlimit(RLIMIT_FSIZE, &limit);
-  }
-  ~FullDisk() { ::setrlimit(RLIMIT_FSIZE, &before_); }
-  FullDisk(const FullDisk&) = delete;
-  FullDisk& operator=(const FullDisk&) = delete;
-
- private:
-  rlimit before_{};
-};
 
 class DeliveryFixture : public testing::Test {
  protected:
