@@ -356,16 +356,16 @@ Result<std::shared_ptr<ClusterClient>> CameraStream::install(const StreamStore::
 }
 
 std::optional<SteadyTime> CameraStream::prepare() {
-  Begun again;
   {
     const std::lock_guard lock(mutex_);
     if (client_ && camera_) return std::nullopt;
-    again = now_;
   }
   {
     const std::unique_lock changing(change_mutex_, std::try_to_lock);
     // Another thread is installing it.
     if (!changing) return Clock::now() + kLook;
+    // Only a change writes now_, so it is current under this lock and not before.
+    const Begun again = now_;
     const Status changed = change(again);
     if (changed) {
       install_backoff_.reset();
