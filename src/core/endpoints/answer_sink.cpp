@@ -178,6 +178,9 @@ void resolve_paths(AnswerSink& sink, const std::string& folder) {
 
 Result<AnswerSink> read_answer_sink(const YamlNode& node) {
   TIDELINE_TRY(YamlMap map, node.map());
+  if (map.optional("node_sink").present())
+    return node.error("`node_sink` works only in a fleet file, for a camera that a node reads; here expected one of " +
+                      std::string(kPlaces));
   AnswerSink sink;
   constexpr std::array<std::pair<const char*, AnswerSink::Kind>, 5> kKinds{{{"file", AnswerSink::Kind::kFile},
                                                                             {"command", AnswerSink::Kind::kCommand},

@@ -4,8 +4,10 @@
 #include <system_error>
 #include <utility>
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <unistd.h>
 #include <nlohmann/json.hpp>
 
 #include "core/base/json.h"
@@ -22,6 +24,8 @@ namespace {
 // Between writes of the counters, which wear out a memory card. Losses are written sooner.
 constexpr std::chrono::seconds kSaveCountersPeriod{60}, kSaveLossesPeriod{5};
 constexpr Bytes kCountersFileBytesMax = 1 << 20;
+constexpr std::size_t kAbsentSinksMax = 256;
+constexpr const char* kReportedSuffix = ".reported";
 
 // Task names come from callers, so they must not decide where the node connects.
 bool has_task_in_host(const answers::AnswerSink& sink) {
@@ -62,7 +66,8 @@ Result<std::unique_ptr<NodeSinks>> NodeSinks::open(const Options& options) {
   } catch (const std::system_error& failure) {
     return Error{ErrorCode::kOverloaded, fmt::format("[streams] cannot start a thread for the sinks: {}", failure.what())};
   }
-  sinks->load_counters();
+  sinks->load_counters(sinks->counters_file_);
+  sinks->load_counters(sinks->counters_file_ + kReportedSuffix);
   return sinks;
 }
 
@@ -116,7 +121,10 @@ std::vector<answers::SinkStatus> NodeSinks::totals() const {
 std::vector<wire::StreamNews::Sink> NodeSinks::statuses() const {
   std::vector<wire::StreamNews::Sink> statuses;
   std::size_t orphans = 0;
-  for (const answers::SinkStatus& total : totals()) {
+  const std::lock_guard lock(report_mutex_);
+  const std::vector<answers::SinkStatus> all = totals();
+  if (!names_.empty()) note_reported(counters_text(all));
+  for (const answers::SinkStatus& total : all) {
     if (statuses.size() == limits::kAnswerSinksMax) break;
     const auto index = static_cast<std::size_t>(std::find(ids_.begin(), ids_.end(), total.id) - ids_.begin());
     statuses.push_back({.name = index < names_.size() ? names_[index] : fmt::format("orphan-{}", ++orphans),
@@ -141,34 +149,56 @@ void NodeSinks::close() {
   save_counters(true);
 }
 
-// The counters start at zero if the file is missing or damaged.
-void NodeSinks::load_counters() {
-  const auto text = read_file(counters_file_, kCountersFileBytesMax);
+// Keeps the higher of two counts. A file that is missing or damaged adds nothing.
+void NodeSinks::load_counters(const std::string& path) {
+  const auto text = read_file(path, kCountersFileBytesMax);
   if (!text) return;
-  const auto json = parse_json(*text, counters_file_);
+  const auto json = parse_json(*text, path);
   if (!json || !json->is_object()) return;
   const std::lock_guard lock(mutex_);
-  for (const std::string& id : ids_) {
-    const auto entry = json->find(id);
-    if (entry == json->end() || !entry->is_array() || entry->size() != 3) continue;
-    const nlohmann::json& values = *entry;
-    if (values[0].is_number_unsigned() && values[1].is_number_unsigned() && values[2].is_string())
-      carried_[id] = {values[0].get<std::uint64_t>(), values[1].get<std::uint64_t>(), values[2].get<std::string>()};
+  for (auto entry = json->begin(); entry != json->end(); ++entry) {
+    const nlohmann::json& values = entry.value();
+    if (!values.is_array() || values.size() != 3) continue;
+    if (!values[0].is_number_unsigned() || !values[1].is_number_unsigned() || !values[2].is_string()) continue;
+    const bool is_absent = std::find(ids_.begin(), ids_.end(), entry.key()) == ids_.end();
+    if (is_absent && absent_.size() == kAbsentSinksMax && !absent_.contains(entry.key())) continue;
+    Counters& counters = (is_absent ? absent_ : carried_)[entry.key()];
+    const auto delivered = values[0].get<std::uint64_t>(), lost = values[1].get<std::uint64_t>();
+    if (delivered >= counters.delivered && lost >= counters.lost) counters.last_error = values[2].get<std::string>();
+    counters.delivered = std::max(counters.delivered, delivered);
+    counters.lost = std::max(counters.lost, lost);
   }
+}
+
+std::string NodeSinks::counters_text(const std::vector<answers::SinkStatus>& totals) const {
+  nlohmann::json json = nlohmann::json::object();
+  for (const auto& [id, old] : absent_) json[id] = nlohmann::json::array({old.delivered, old.lost, old.last_error});
+  for (const answers::SinkStatus& total : totals)
+    if (!total.id.empty()) json[total.id] = nlohmann::json::array({total.delivered, total.lost, total.last_error});
+  return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+// A coordinator asks twice a second. Overwriting in place without a sync leaves it to the kernel to batch the writes to the disk.
+void NodeSinks::note_reported(std::string text) const {
+  if (text == reported_) return;
+  const int file = ::open((counters_file_ + kReportedSuffix).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+  if (file < 0) return;
+  // Spaces cover the rest of a longer text.
+  const auto before = static_cast<std::size_t>(std::clamp<off_t>(::lseek(file, 0, SEEK_END), 0, kCountersFileBytesMax));
+  const std::string padded = fmt::format("{}{}", text, std::string(before - std::min(before, text.size()), ' '));
+  const bool is_written = ::pwrite(file, padded.data(), padded.size(), 0) == static_cast<ssize_t>(padded.size());
+  ::close(file);
+  if (is_written) reported_ = std::move(text);
 }
 
 void NodeSinks::save_counters(bool is_forced) {
   const SteadyTime now = std::chrono::steady_clock::now();
   if (names_.empty() || (!is_forced && now - saved_at_ < kSaveLossesPeriod)) return;
-  nlohmann::json json = nlohmann::json::object();
+  const std::vector<answers::SinkStatus> all = totals();
   std::uint64_t lost = 0;
-  for (const answers::SinkStatus& total : totals()) {
-    if (total.id.empty()) continue;
-    json[total.id] = nlohmann::json::array({total.delivered, total.lost, total.last_error});
-    lost += total.lost;
-  }
+  for (const answers::SinkStatus& total : all) lost += total.id.empty() ? 0 : total.lost;
   if (!is_forced && lost == saved_lost_ && now - saved_at_ < kSaveCountersPeriod) return;
-  std::string text = json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  std::string text = counters_text(all);
   saved_at_ = now;
   // A disk that takes nothing is reported by the result store.
   if (text == saved_ || !write_file_atomic(counters_file_, text)) return;

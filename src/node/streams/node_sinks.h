@@ -45,7 +45,8 @@ class NodeSinks {
   // Counts a result from which no event could be built.
   void count_lost(const Subscription& subscription, const std::string& why);
 
-  // One for each destination, under the first name that has it; then orphan spools.
+  // One for each destination, under the first name that has it; then orphan spools. The counters that it returns survive
+  // a crash of the process.
   std::vector<wire::StreamNews::Sink> statuses() const;
   // Logs errors and recoveries, and saves the counters when that is due. Call it a few times a second.
   void tick();
@@ -61,7 +62,9 @@ class NodeSinks {
   explicit NodeSinks(std::string counters_file) : counters_file_(std::move(counters_file)) {}
   // Those of the outlet, plus `carried_`.
   std::vector<answers::SinkStatus> totals() const;
-  void load_counters();
+  std::string counters_text(const std::vector<answers::SinkStatus>& totals) const;
+  void load_counters(const std::string& path);
+  void note_reported(std::string text) const;
   void save_counters(bool is_forced);
 
   const std::string counters_file_;
@@ -73,6 +76,9 @@ class NodeSinks {
   std::unique_ptr<answers::FilterState> changes_;  // of the tasks' filters; null without sinks
   mutable std::mutex mutex_;
   std::map<std::string, Counters> carried_;  // guarded by mutex_; by id: what the outlet has not counted
+  std::map<std::string, Counters> absent_;   // by id: of sinks that are not configured now; constant after open()
+  mutable std::mutex report_mutex_;          // keeps reports in order
+  mutable std::string reported_;             // guarded by report_mutex_
   // Of tick() and close():
   std::string saved_;
   std::uint64_t saved_lost_ = 0;

@@ -50,7 +50,7 @@ TEST_F(NodeSinksTest, InvalidFilesAreRefusedWithTheReason) {
   EXPECT_THAT(error_of(open("{}")), HasSubstr("expected sinks"));
   EXPECT_THAT(error_of(open("a/b: {file: x}")), HasSubstr("a sink name must be"));
   EXPECT_THAT(error_of(open("log: {file: '-'}")), HasSubstr("standard output"));
-  EXPECT_THAT(error_of(open("log: {node_sink: other}")), HasSubstr("expected one of file"));
+  EXPECT_THAT(error_of(open("log: {node_sink: other}")), HasSubstr("only in a fleet file"));
   std::string many;
   for (int n = 0; n <= 32; ++n) many += "s" + std::to_string(n) + ": {file: x}\n";
   EXPECT_THAT(error_of(open(many)), HasSubstr("at most 32 sinks"));
@@ -93,6 +93,21 @@ TEST_F(NodeSinksTest, DeliveriesAndLossesAreCountedAcrossRestarts) {
     EXPECT_THAT(statuses[0].last_error, HasSubstr("which its model does not compute"));
   }
   EXPECT_THAT(read_file(path("log.jsonl"), 1 << 20).value(), HasSubstr(R"({"id":"ab-2f","task":"door","source":"gw")"));
+}
+
+TEST_F(NodeSinksTest, ReportedCountersSurviveACrashAndAStartWithoutTheSink) {
+  {
+    // Without close(), as after a crash.
+    const auto sinks = open("log: {file: log.jsonl}").value();
+    publisher(*sinks, "door").value()->publish(result(DType::kInt32), {});
+    ASSERT_EQ(sinks->statuses().at(0).lost, 1U);
+  }
+  {
+    const auto sinks = open("other: {file: other.jsonl}").value();
+    EXPECT_EQ(sinks->statuses().at(0).lost, 0U);
+    sinks->close();
+  }
+  EXPECT_EQ(open("log: {file: log.jsonl}").value()->statuses().at(0).lost, 1U);
 }
 
 }  // namespace
