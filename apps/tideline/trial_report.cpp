@@ -138,6 +138,15 @@ FleetJson trial_json(const TrialReport& facts) {
       {"duration_s", run.seconds},   {"time_scale", scale},
       {"tasks", FleetJson::array()}, {"links", FleetJson::array()},
       {"nodes", FleetJson::array()}};
+  const auto text_or_null = [](const std::string& text) { return text.empty() ? FleetJson(nullptr) : FleetJson(text); };
+  for (const answers::SinkStatus& sink : run.node_sinks)
+    json["node_sinks"].push_back({{"name", sink.name},
+                                  {"kind", sink.kind},
+                                  {"delivered", sink.delivered},
+                                  {"queued", sink.queued},
+                                  {"lost", sink.lost},
+                                  {"error", text_or_null(sink.error)},
+                                  {"last_error", text_or_null(sink.last_error)}});
   if (has_simulated_tasks(simulated)) {
     const SimulatedDifference difference = difference_of(plan, run, simulated);
     json["simulated"] = {{"late_points_max", difference.late_points_max},

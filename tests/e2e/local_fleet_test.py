@@ -151,6 +151,19 @@ class LocalFleet(unittest.TestCase):
         self.assertEqual(sink, "gw/alarm")
         trial.wait(TIMEOUT_S)
 
+    def test_a_failing_node_sink_is_reported_in_json(self):
+        self.start_camera()
+        self.write_fleet([VIDEO_TASK | {"events": [{"node_sink": "dead"}]}])
+        with socket.socket() as unused:
+            unused.bind(("127.0.0.1", 0))
+            (self.folder / "sinks.yaml").write_text(f"dead: {{mqtt: '127.0.0.1:{unused.getsockname()[1]}'}}\n")
+            command = "local fleet fleet.yaml --cameras cameras.yaml --sinks sinks.yaml --duration 3s --page off -o json"
+            done = subprocess.run([BINARY, *command.split()], cwd=self.folder, capture_output=True, text=True,
+                                  timeout=TIMEOUT_S, check=False)
+        (sink,) = json.loads(done.stdout)["node_sinks"]
+        self.assertEqual((sink["name"], sink["delivered"]), ("gw/dead", 0))
+        self.assertIn(sink["last_error"], done.stderr)
+
     def test_a_camera_that_is_offline_fails_even_a_short_trial(self):
         with socket.socket() as unused:
             unused.bind(("127.0.0.1", 0))

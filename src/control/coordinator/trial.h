@@ -11,6 +11,7 @@
 #include "control/coordinator/task_tally.h"
 #include "control/tasks/task_source.h"
 #include "planning/fleet/plan_fleet.h"
+#include "runtime/sinks/sink_status.h"
 
 namespace tideline::fleet {
 
@@ -71,6 +72,7 @@ struct TrialResult {
   std::vector<std::string> sinks;      // a summary line for each, once they are closed
   std::uint32_t on_time = 0;           // tasks
   double seconds = 0;
+  std::vector<answers::SinkStatus> node_sinks = {};  // as their nodes last reported them
 };
 
 struct TrialProgress {

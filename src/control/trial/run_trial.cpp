@@ -17,12 +17,16 @@ constexpr double kCalibrationPart = 0.25;
 constexpr Millis kCalibrationMin{2'000};
 constexpr Millis kCalibrationMax{10'000};
 
-// Keeps a summary line for each node sink. The view lists a node's sinks only while the node has streams.
-void note_node_sinks(const FleetView& view, std::map<std::string, std::string>& lines) {
+// The view lists a node's sinks only while the node has streams.
+void note_node_sinks(const FleetView& view, std::map<std::string, answers::SinkStatus>& sinks) {
   for (const answers::SinkStatus& sink : view.sinks)
-    if (sink.id.empty() && sink.kind != "orphan")
-      lines[sink.name] = fmt::format("{}: {} delivered, {} queued, {} lost at the node's last report{}", sink.name,
-                                     sink.delivered, sink.queued, sink.lost, sink.error.empty() ? "" : " (" + sink.error + ")");
+    if (sink.id.empty() && sink.kind != "orphan") sinks[sink.name] = sink;
+}
+
+std::string node_sink_summary(const answers::SinkStatus& sink) {
+  const std::string& error = sink.error.empty() ? sink.last_error : sink.error;
+  return fmt::format("{}: {} delivered, {} queued, {} lost at the node's last report{}", sink.name, sink.delivered, sink.queued,
+                     sink.lost, error.empty() ? "" : " (" + error + ")");
 }
 
 // `step`: for the progress bar.
@@ -38,7 +42,7 @@ Result<TrialResult> run_coordinator(CoordinatorSetup setup, const char* step, Tr
   const auto pass_on_news = [&] {
     if (const auto news = coordinator->take_news(); hooks.on_news && !news.empty()) hooks.on_news(news);
   };
-  std::map<std::string, std::string> node_sinks;  // by name
+  std::map<std::string, answers::SinkStatus> node_sinks;  // by name
   while (true) {
     TIDELINE_CHECK_OK(control.check());
     if (const auto failure = coordinator->failure()) return *failure;
@@ -48,7 +52,10 @@ Result<TrialResult> run_coordinator(CoordinatorSetup setup, const char* step, Tr
     if (progress.result) {
       progress.result->sinks = coordinator->stop();
       note_node_sinks(*coordinator->view(), node_sinks);
-      for (const auto& [name, line] : node_sinks) progress.result->sinks.push_back(line);
+      for (const auto& [name, sink] : node_sinks) {
+        progress.result->sinks.push_back(node_sink_summary(sink));
+        progress.result->node_sinks.push_back(sink);
+      }
       pass_on_news();
       return std::move(*progress.result);
     }
