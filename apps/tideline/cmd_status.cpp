@@ -10,6 +10,7 @@
 #include "commands.h"
 #include "core/base/text.h"
 #include "net/client/link_speed.h"
+#include "net/wire/stream_list.h"
 #include "planning/choose/read_inputs.h"
 #include "planning/cluster/routes.h"
 
@@ -17,10 +18,20 @@ namespace tideline::app {
 namespace {
 
 constexpr std::chrono::seconds kNodePatience{5};
+// A coordinator reads its streams every two seconds.
+constexpr std::chrono::seconds kUnreadTime{5};
+constexpr std::size_t kStreamIdDigits = 12;
+
+// The end of the id: streams of one source share the beginning.
+std::string short_id(const wire::ListedStream& stream) {
+  const std::string hex = stream.id.hex();
+  return hex.substr(hex.size() - kStreamIdDigits);
+}
 
 struct StatusArguments {
   std::string cluster;
   bool links = false;
+  std::vector<std::string> stop_streams;
 };
 
 nlohmann::json to_json(const wire::NodeStatus& status) {
@@ -76,7 +87,30 @@ class SiteStatus {
     for (const std::size_t i : order) {
       if (context_.interrupted.cancelled()) return;
       ask(i);
+      list_unread(i);
     }
+  }
+
+  Status stop_stream(const std::string& id) {
+    for (std::size_t i = 0; i < seen_.size(); ++i) {
+      auto& unread = seen_[i].unread;
+      const auto found = std::find_if(unread.begin(), unread.end(), [&](const auto& stream) { return short_id(stream) == id; });
+      if (found == unread.end()) continue;
+      const SteadyTime deadline = deadline_in(kNodePatience);
+      TIDELINE_TRY(const auto peer, client_.peer(i, deadline));
+      TIDELINE_CHECK_OK(peer->end_stream({.id = found->id, .keeps_answers = true}, deadline));
+      fmt::print(stderr, "stopped task '{}' on {}; the node keeps its {} results for up to a week\n", printable(found->task),
+                 cluster_.nodes[i].name, found->waiting);
+      unread.erase(found);
+      --seen_[i].status->streams;
+      return {};
+    }
+    return Error{
+        ErrorCode::kNotFound,
+        fmt::format("--stop-stream: no reachable node has an unread stream '{}'; `tideline status` lists them", printable(id))};
+  }
+
+  void report_nodes() {
     for (std::size_t i = 0; i < cluster_.nodes.size(); ++i) tell(i);
   }
 
@@ -131,7 +165,20 @@ class SiteStatus {
     std::optional<wire::NodeStatus> status;
     std::optional<Error> error;
     std::string unknown;  // why nobody could ask it
+    std::vector<wire::ListedStream> unread;
   };
+
+  // Like a coordinator, this needs a direct connection to the node.
+  void list_unread(std::size_t i) {
+    if (!seen_[i].status || seen_[i].status->streams == 0) return;
+    const SteadyTime deadline = deadline_in(kNodePatience);
+    const auto peer = client_.peer(i, deadline);
+    if (!peer) return;
+    const auto reading = (*peer)->read_streams(wire::list_request(), deadline);
+    if (!reading) return;
+    seen_[i].unread = wire::listed_streams(reading->news);
+    std::erase_if(seen_[i].unread, [](const wire::ListedStream& stream) { return stream.unread < kUnreadTime; });
+  }
 
   // By way of the nodes before it, as requests go; otherwise by any other way whose nodes answer, and at last at its own address.
   void ask(std::size_t i) {
@@ -184,6 +231,10 @@ class SiteStatus {
     json["name"] = name;
     json["up"] = status.has_value();
     json["known"] = seen_[i].unknown.empty();
+    if (status) json["unread_streams"] = nlohmann::json::array();
+    for (const wire::ListedStream& stream : seen_[i].unread)
+      json["unread_streams"].push_back(
+          {{"id", short_id(stream)}, {"task", stream.task}, {"unread_s", stream.unread.count()}, {"results", stream.waiting}});
     nodes_.push_back(std::move(json));
     if (!status) {
       node_table_.add({name, seen_[i].unknown.empty() ? "no" : "unknown"});
@@ -202,6 +253,10 @@ class SiteStatus {
                      status->requests_failed});
     for (const auto& away : status->cameras_away)
       node_table_.add_note(fmt::format("  camera '{}' of {}: {}", away.camera, name, printable(away.trouble, kMessageBytesMax)));
+    for (const wire::ListedStream& stream : seen_[i].unread)
+      node_table_.add_note(
+          fmt::format("  task '{}' runs on {}, but no coordinator has read it for {} s (--stop-stream {} stops it)",
+                      printable(stream.task), name, stream.unread.count(), short_id(stream)));
   }
 
   const Cluster& cluster_;
@@ -236,6 +291,9 @@ Status show(const StatusArguments& arguments, Context& context) {
   TIDELINE_TRY(const Cluster cluster, read_cluster(arguments.cluster));
   SiteStatus site(cluster, context);
   site.ask_nodes();
+  if (context.interrupted.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
+  for (const std::string& id : arguments.stop_streams) TIDELINE_CHECK_OK(site.stop_stream(id));
+  site.report_nodes();
   if (arguments.links) site.measure_links();
   if (context.interrupted.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
   site.print(arguments.links);
@@ -252,6 +310,9 @@ void add_status_command(CLI::App& app, Context& context) {
   command->add_option("cluster", arguments->cluster, "Cluster file (docs/formats/cluster.md)")->required()->type_name("FILE");
   command->add_flag("--links", arguments->links,
                     "Measure every link and compare it with the cluster file; sends up to 16 MB at a time over each link");
+  command
+      ->add_option("--stop-stream", arguments->stop_streams, "Stop a camera stream that no coordinator reads, by the listed id")
+      ->type_name("ID");
   add_output_option(*command, context, true);
   command->footer(
       "The exit code is 5 when a node cannot be reached.\n"

@@ -418,6 +418,8 @@ Status simple(Context& context, const UpArguments& arguments, const fleet::Contr
     fmt::print("{}\n", json.dump());
   else
     fmt::print("{}\n", said);
+  for (const std::string& warning : json.value("warnings", std::vector<std::string>()))
+    fmt::print(stderr, "tideline: warning: {}\n", printable(warning, kMessageBytesMax));
   return {};
 }
 

@@ -14,7 +14,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos")
 import frames
 from deployment import Deployment, Fleet, Task, own_loopback_address, write_json
 from PIL import Image
-from processes import wait_for
+from processes import Service, wait_for
 
 BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 ALARM = {"node_sink": "alarm"}
@@ -119,6 +119,71 @@ class NodeSinks(unittest.TestCase):
         self.wait_for("no queue is shown", lambda: (hook := sinks()["gateway/hook"])["queued"] > 0 and hook["error"])
         self.assertIn("gateway/hook", site.run("fleet", "status", "fleet.yaml"))
 
+    def test_streams_without_a_coordinator_are_reported_and_stopped(self):
+        site = self.site
+        gateway, coordinator = site.services["gateway"], site.services["coordinator"]
+
+        def write_tasks(file, *names):
+            tasks = [{**self.door, "name": name, "answers": [ALARM]} for name in names]
+            write_json(self.folder / file, {**self.fleet, "tasks": tasks})
+
+        def node(*options):
+            return json.loads(site.run("status", "site.yaml", "-o", "json", *options))["nodes"][0]
+
+        def delivered():
+            return sum(sink["delivered"] for sink in site.status()["sinks"] if sink["name"] == "gateway/alarm")
+
+        def kill_gateway():
+            gateway.stop(signal.SIGKILL)
+            self.wait_for("the node's loss is not noticed",
+                          lambda: any("unreachable" in (sink["error"] or "") for sink in site.status()["sinks"]))
+
+        def warnings(command, *arguments):
+            return " ".join(json.loads(site.run("fleet", command, "fleet.yaml", *arguments, "-o", "json"))["warnings"])
+
+        site.broker.start()
+        site.services["server"].start()
+        gateway.start("--sinks", "sinks.yaml")
+        # Another fleet, whose coordinator is down.
+        write_tasks("other.yaml", "foreign")
+        other = Service("other", [BINARY, "fleet", "up", "other.yaml", "--page", "off"], "", site.log, self.folder)
+        site.callback(other.close)
+        other.start()
+        self.wait_for_more("mqtt-a", "foreign", 1)
+        other.stop(signal.SIGKILL)
+
+        write_tasks("fleet.yaml", "old")
+        coordinator.start()
+        self.wait_for_more("mqtt-a", "old", 1)
+        coordinator.stop(signal.SIGKILL)
+        for path in (self.folder / "coordinator").glob("fleet.state*"):
+            if path.is_file():
+                path.unlink()
+        write_tasks("fleet.yaml", "door", "porch")
+        coordinator.start()
+        for task in ("door", "porch"):
+            self.wait_for_more("mqtt-a", task, 1)
+        self.assertEqual(node()["streams"], 3)
+        self.wait_for("the stop is not logged", lambda: any("task 'old': stopped its stream" in line for line in site.lines))
+
+        unread = self.wait_for("the other fleet's stream is not listed", lambda: node()["unread_streams"])
+        self.assertEqual([stream["task"] for stream in unread], ["foreign"])
+        self.assertIn(f"--stop-stream {unread[0]['id']}", site.run("status", "site.yaml"))
+        self.assertIn("no reachable node", self.refusal("status", "site.yaml", "--stop-stream", "0"))
+        node("--stop-stream", unread[0]["id"])
+        self.assertEqual(node()["streams"], 2)
+
+        self.wait_for("nothing is delivered", delivered)
+        kill_gateway()
+        shown = delivered()
+        self.assertIn("task 'porch' could not be stopped on node 'gateway'", warnings("remove", "porch"))
+        gateway.start("--sinks", "sinks.yaml")
+        self.wait_for("the removed task still runs", lambda: self.task_status("door")["state"] == "running"
+                      and node()["streams"] == 1 and not any(sink["error"] for sink in site.status()["sinks"]))
+        self.assertGreaterEqual(delivered(), shown)
+        kill_gateway()
+        self.assertIn("task 'door' could not be stopped on node 'gateway'", warnings("down"))
+
     def test_settings_that_cannot_work_are_refused(self):
         def refusal_of(**changes):
             write_json(self.folder / "fleet.yaml", {**self.fleet, "tasks": [{**self.door, **changes}]})
@@ -128,6 +193,8 @@ class NodeSinks(unittest.TestCase):
         write_json(self.folder / "wrong.yaml", {"alarm": {"mqtt": "127.0.0.1:1883", "topik": "a"}})
         self.assertIn("topik", self.refusal("config", "validate", "wrong.yaml"))
         self.assertIn("--cameras", self.refusal("node", "--listen", "127.0.0.1:0", "--sinks", "sinks.yaml"))
+        self.assertIn("only in a fleet file",
+                      self.refusal("run", "detector.onnx", "--cluster", "site.yaml", "--events", "{node_sink: a}"))
         self.assertIn("needs a camera that a node reads", refusal_of(frames="clip.mp4", answers=[ALARM]))
         self.assertIn("not supported with `devices`", refusal_of(devices=["server"], answers=[ALARM]))
         self.assertIn("topic", refusal_of(answers=[{**ALARM, "topic": "elsewhere"}]))

@@ -12,6 +12,7 @@
 #include "control/coordinator/state_keys.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
+#include "core/base/log.h"
 #include "planning/fleet/site_schedule.h"
 
 namespace tideline::fleet {
@@ -84,7 +85,10 @@ std::vector<std::string> Coordinator::stop() {
   deploying_.reset();
   ending_runners_.reset();
   pool_.reset();
-  if (streams_ && ending_) streams_->wait_until_heard(deadline_in(kLetGoTime));
+  if (streams_ && ending_) {
+    streams_->wait_until_heard(deadline_in(kLetGoTime));
+    for (const std::string& warning : streams_->unstopped()) log(LogLevel::kWarning, warning);
+  }
   if (streams_) streams_->stop();
   // So that the counters of the sinks are final.
   std::vector<std::string> summary;

@@ -17,6 +17,12 @@ std::future<std::string> at_once(std::string answer) {
   return made.get_future();
 }
 
+// `remedy` follows each warning.
+std::string with_warnings(nlohmann::json reply, const std::vector<std::string>& warnings, std::string_view remedy) {
+  for (const std::string& warning : warnings) reply["warnings"].push_back(fmt::format("{}. {}", warning, remedy));
+  return reply.dump();
+}
+
 }  // namespace
 
 std::future<std::string> Coordinator::answer(std::string_view line) {
@@ -25,8 +31,10 @@ std::future<std::string> Coordinator::answer(std::string_view line) {
     if (!request) return at_once(write_answer(request.error()));
     if (request->command == ControlCommand::kStatus) return at_once(write_answer(status_json(*saved_view())));
     if (request->command == ControlCommand::kDown) {
+      const std::string reply = with_warnings(nlohmann::json{{"ending", true}}, streams_->unstoppable(""),
+                                              "When the node is back, see `tideline status CLUSTER` to stop it");
       ending_ = true;
-      return at_once(write_answer(nlohmann::json{{"ending", true}}.dump()));
+      return at_once(write_answer(reply));
     }
     const std::lock_guard lock(mutex_);
     Asked& asked = new_requests_.emplace_back();
@@ -247,7 +255,8 @@ Result<std::string> Coordinator::remove(const std::string& name) {
   if (gone->cameras) gone->cameras->end();
   advance(*gone);
   reconcile(setup_.readmit);
-  return nlohmann::json{{"removed", name}}.dump();
+  return with_warnings(nlohmann::json{{"removed", name}}, streams_->unstoppable(name),
+                       "The coordinator stops it when the node is back");
 }
 
 }  // namespace tideline::fleet

@@ -11,6 +11,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "net/wire/stream_cursor.h"
+#include "net/wire/stream_list.h"
 
 namespace tideline::fleet {
 namespace {
@@ -33,6 +34,26 @@ constexpr std::uint32_t kFailuresCounted = 100'000;
 // in another format, even if the state has lost the stream or could not store it.
 Sha256 first_stream_id(const std::string& owner, const std::string& task, const std::string& node) {
   return sha256(fmt::format("{}\n{}\n{}", owner, task, node));
+}
+
+// All streams of one source share so many bytes of first_stream_id().
+constexpr std::ptrdiff_t kSourceIdBytes = 16;
+
+Sha256 stream_id(const Sha256& first, const std::string& format) {
+  Sha256 id = sha256(first.hex() + format);
+  std::copy_n(first.bytes.begin(), kSourceIdBytes, id.bytes.begin());
+  return id;
+}
+
+bool is_of_source(const Sha256& id, const Sha256& first) {
+  return std::equal(first.bytes.begin(), first.bytes.begin() + kSourceIdBytes, id.bytes.begin());
+}
+
+std::string not_stopped(const StoredStream& stream) {
+  return fmt::format(
+      "task '{}' could not be stopped on node '{}', which is unreachable: it may keep running there and publishing "
+      "to the node's sinks",
+      printable(stream.task), stream.node);
 }
 
 class UnpublishedResults final : public SiteStreams::Listener {
@@ -116,7 +137,7 @@ Result<Sha256> SiteStreams::listen(const Source& source, std::shared_ptr<Listene
   const std::string& node = cluster_.nodes[source.node].name;
   const std::string format = sha256(source.format).hex();
   const Sha256 first = first_stream_id(owner_, source.task, node);
-  const Sha256 other = sha256(first.hex() + format);
+  const Sha256 other = stream_id(first, format);
   const std::lock_guard lock(mutex_);
   TIDELINE_CHECK_OK(wake(source.node));
   auto& streams = site(source.node).streams;
@@ -200,10 +221,35 @@ Status SiteStreams::start(std::size_t node, const wire::StartStream& stream, Con
   const auto client = client_at(node);
   const Patience patience(deadline_in(limits::kForwardTimeout), cancel);
   TIDELINE_TRY(const auto peer, client->peer(node, patience));
+  TIDELINE_CHECK_OK(sweep(node, *peer, patience));
   TIDELINE_CHECK_OK(peer->start_stream(stream, inputs, patience));
   // There is something to hear now.
   const std::lock_guard lock(mutex_);
   site(node).news.cancel();
+  return {};
+}
+
+Status SiteStreams::sweep(std::size_t node, Peer& peer, const Patience& patience) {
+  if (!peer.knows(wire::kCapStreamSinks)) return {};
+  std::unique_lock lock(mutex_);
+  Site& at = site(node);
+  lock.unlock();
+  const std::lock_guard sweeping(at.sweeping);
+  if (at.is_swept) return {};
+  const std::string& name = cluster_.nodes[node].name;
+  TIDELINE_TRY(const auto reading, peer.read_streams(wire::list_request(), patience));
+  for (const wire::ListedStream& stream : wire::listed_streams(reading.news)) {
+    lock.lock();
+    const bool is_known = at.streams.contains(stream.id);
+    lock.unlock();
+    if (is_known || !is_of_source(stream.id, first_stream_id(owner_, stream.task, name))) continue;
+    TIDELINE_CHECK_OK(peer.end_stream({.id = stream.id, .keeps_answers = true}, patience));
+    log(LogLevel::kWarning,
+        fmt::format("task '{}': stopped its stream on node '{}', which the state file does not list; its {} unfetched results "
+                    "are lost unless the task returns with the same model within a week",
+                    printable(stream.task), name, stream.waiting));
+  }
+  at.is_swept = true;
   return {};
 }
 
@@ -234,6 +280,26 @@ void SiteStreams::wait_until_heard(SteadyTime deadline) {
         if (stream->wish != Wish::kAsItIs) return false;
     return true;
   });
+}
+
+std::vector<std::string> SiteStreams::unstoppable(const std::string& task) const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> warnings;
+  for (const auto& [node, site] : sites_)
+    for (const auto& [id, stream] : site->streams)
+      if (site->is_unreachable && (task.empty() || task == stream->stored.task) &&
+          (!stream->is_retired || stream->wish == Wish::kRest))
+        warnings.push_back(not_stopped(stream->stored));
+  return warnings;
+}
+
+std::vector<std::string> SiteStreams::unstopped() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> warnings;
+  for (const auto& [node, site] : sites_)
+    for (const auto& [id, stream] : site->streams)
+      if (stream->wish == Wish::kRest) warnings.push_back(not_stopped(stream->stored));
+  return warnings;
 }
 
 std::vector<answers::SinkStatus> SiteStreams::sink_statuses() const {
@@ -473,7 +539,12 @@ void SiteStreams::work(std::size_t node) {
     }
     bool is_there = false;
     guarded("fetching a node's results", [&] {
-      const Result<bool> heard = say_wishes(node, *client) ? read(node, *client, news) : Result<bool>(false);
+      if (!say_wishes(node, *client)) {
+        const std::lock_guard lock(mutex_);
+        site(node).is_unreachable = true;
+        return;
+      }
+      const Result<bool> heard = read(node, *client, news);
       is_there = heard && *heard;
     });
     if (is_there)

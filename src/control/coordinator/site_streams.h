@@ -5,6 +5,7 @@
 //   - A result is acknowledged when the sinks have secured it. After a crash the last ones are fetched again, with the same ids.
 //   - All results of a stream have one format (result_format.h). When a task's format changes, it gets a new stream and the old
 //     one is retired: paused, drained before its successor is read, and then ended.
+//   - A stream's id identifies its fleet, so that one which the state has lost is found on its node and paused.
 //
 // Thread-safe. Its destructor ends nothing on the nodes.
 #pragma once
@@ -89,6 +90,10 @@ class SiteStreams {
   void retire(std::size_t node, const Sha256& id);
   // Waits until the nodes have confirmed all pauses and ends.
   void wait_until_heard(SteadyTime deadline);
+  // A warning for each stream that is running, or may be, on a node that is unreachable. `task`: of that one; empty: of all.
+  std::vector<std::string> unstoppable(const std::string& task) const;
+  // A warning for each stream whose node has not confirmed the pause.
+  std::vector<std::string> unstopped() const;
   // The sinks of the nodes that have streams, named "NODE/SINK", as the nodes last reported them.
   std::vector<answers::SinkStatus> sink_statuses() const;
   // Stops fetching.
@@ -123,6 +128,9 @@ class SiteStreams {
     std::vector<wire::StreamNews::Sink> sinks;
     SteadyTime sinks_due = {};  // when to ask for them again
     bool is_unreachable = false;
+
+    std::mutex sweeping;    // no stream starts before sweep() is done
+    bool is_swept = false;  // guarded by `sweeping`
   };
   // One READ_STREAMS, and the stream of each of its entries: null for one that only acknowledges.
   struct Poll {
@@ -137,6 +145,8 @@ class SiteStreams {
   static void log_lost(Stream& stream);
   void note_state(Stream& stream, const wire::StreamNews::Stream& told, Site& at);
 
+  // Pauses the node's streams that this fleet started and no longer knows. Once for each node.
+  Status sweep(std::size_t node, Peer& peer, const Patience& patience);
   void work(std::size_t node);
   // False: the node does not answer.
   bool say_wishes(std::size_t node, ClusterClient& client);

@@ -11,6 +11,7 @@
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "net/wire/stream_cursor.h"
+#include "net/wire/stream_list.h"
 
 namespace tideline::streams {
 namespace {
@@ -213,7 +214,19 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
   return reading;
 }
 
+Streams::Reading Streams::list() const {
+  Reading reading;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [id, stream] : streams_) {
+    const StreamStore::Figures figures = store_->figures(id);
+    wire::add_listed(reading.news,
+                     {id, printable(stream->state().task, limits::kNodeNameBytesMax), figures.silent, figures.waiting});
+  }
+  return reading;
+}
+
 Streams::Reading Streams::read(const wire::ReadStreams& wanted, const std::function<bool()>& is_over) {
+  if (wanted == wire::list_request()) return list();
   const SteadyTime until = deadline_in(std::min<Nanos>(std::chrono::milliseconds(wanted.patience_ms), kPatienceMax));
   while (true) {
     std::uint64_t seen = 0;
