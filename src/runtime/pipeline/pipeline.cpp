@@ -23,30 +23,32 @@ Pipeline::Pipeline(ThreadPool& pool, PipelineOptions options) : pool_(pool), opt
 Result<std::shared_ptr<Pipeline>> Pipeline::start(ThreadPool& pool, PipelineOptions options) {
   std::shared_ptr<Pipeline> pipeline(new Pipeline(pool, std::move(options)));
   Lock lock(pipeline->mutex_);
-  if (!pipeline->options_.source) return pipeline;
-  pipeline->is_posted_ = true;
-  const auto step = [weak = pipeline->weak_from_this()] {
-    if (const auto own = weak.lock()) own->step();
-  };
-  if (!pool.post(step, pipeline->options_.begin))
+  if (pipeline->options_.source && !pipeline->post_step())
     return Error{ErrorCode::kOverloaded, "[pipeline] cannot start a thread for requests"};
   return pipeline;
 }
 
+bool Pipeline::may_poll() const {
+  if (!due_ || !options_.source || is_posted_ || is_polling_) return false;
+  const std::uint64_t window = std::max(1U, std::min(options_.in_flight, options_.executor->max_in_flight()));
+  const std::uint64_t undelivered_max = options_.is_sequential ? 1 : 2 * window + 2;
+  return in_flight_ < window && started_ - delivered_ < undelivered_max;
+}
+
+bool Pipeline::post_step() {
+  const auto run = [weak = weak_from_this()] {
+    const auto own = weak.lock();
+    while (own && own->step()) {
+    }
+  };
+  guarded("scheduling a request", [&] { is_posted_ = pool_.post(run, due_.value_or(SteadyTime{})); });
+  return is_posted_;
+}
+
 void Pipeline::advance(Lock& lock) {
   if (stop_.cancelled()) due_.reset();
-  if (due_ && options_.source && !is_posted_ && !is_polling_) {
-    const std::uint64_t window = std::max(1U, std::min(options_.in_flight, options_.executor->max_in_flight()));
-    const std::uint64_t undelivered_max = options_.is_sequential ? 1 : 2 * window + 2;
-    if (in_flight_ < window && started_ - delivered_ < undelivered_max) {
-      const auto step = [weak = weak_from_this()] {
-        if (const auto own = weak.lock()) own->step();
-      };
-      guarded("scheduling a request", [&] { is_posted_ = pool_.post(step, *due_); });
-      // The next completion tries again. Without one the pool has finished.
-      if (!is_posted_ && started_ == delivered_) due_.reset();
-    }
-  }
+  // If that fails the next completion tries again. Without one the pool has finished.
+  if (may_poll() && !post_step() && started_ == delivered_) due_.reset();
   const bool ends = !due_ && !is_polling_ && started_ == delivered_ && !std::exchange(has_ended_, true);
   if (ends) ended_.notify_all();
   lock.unlock();
@@ -93,20 +95,25 @@ void Pipeline::finish(std::unique_ptr<Executor::Pending> pending, Completion& co
   if (!completion.response && options_.on_failure) options_.on_failure(completion.response.error());
 }
 
-void Pipeline::step() {
+bool Pipeline::step() {
   Lock lock(mutex_);
   is_posted_ = false;
-  if (stop_.cancelled()) return advance(lock);
-  is_polling_ = true;
-  lock.unlock();
-  Source::Poll polled = poll();
+  Source::Poll polled;
   Completion completion;
-  auto pending = polled.frame ? begin(std::move(*polled.frame), completion) : nullptr;
-
-  lock.lock();
-  is_polling_ = false;
+  std::unique_ptr<Executor::Pending> pending;
+  if (!stop_.cancelled()) {
+    is_polling_ = true;
+    lock.unlock();
+    polled = poll();
+    if (polled.frame) pending = begin(std::move(*polled.frame), completion);
+    lock.lock();
+    is_polling_ = false;
+  }
   due_ = polled.again;
-  if (!polled.frame) return advance(lock);
+  if (!polled.frame) {
+    advance(lock);
+    return false;
+  }
   const std::uint64_t position = started_++;
   ++in_flight_;
   advance(lock);
@@ -116,10 +123,13 @@ void Pipeline::step() {
   --in_flight_;
   results_.put(position, std::move(completion));
   const bool delivers = position == delivered_ && !std::exchange(is_delivering_, true);
-  // Without a pool for deliveries this thread is busy with the sink, and another one takes the next frame.
+  // Taking the next frame here saves a thread switch, unless this thread is about to be busy with the sink.
+  const bool goes_on = (!delivers || options_.deliver_on != nullptr) && may_poll() && due_ <= std::chrono::steady_clock::now();
+  is_posted_ = is_posted_ || goes_on;
   advance(lock);
-  if (!delivers) return;
-  if (options_.deliver_on == nullptr || !options_.deliver_on->post([own = shared_from_this()] { own->deliver(); })) deliver();
+  if (delivers && (options_.deliver_on == nullptr || !options_.deliver_on->post([own = shared_from_this()] { own->deliver(); })))
+    deliver();
+  return goes_on;
 }
 
 void Pipeline::deliver() {

@@ -69,8 +69,11 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
  private:
   using Lock = std::unique_lock<std::mutex>;
   Pipeline(ThreadPool& pool, PipelineOptions options);
-  // Polls the source once, and runs the frame that it has.
-  void step();
+  // Polls the source once, and runs the frame that it has. True: the calling thread must do the next step too.
+  bool step();
+  // These two require mutex_.
+  bool may_poll() const;
+  bool post_step();
   Source::Poll poll();
   // Posts the next step if there is capacity, and reports the end. Releases the lock.
   void advance(Lock& lock);
