@@ -1,4 +1,4 @@
-// The daemon's log, on standard error. Library code outside node/ does not log: it returns errors.
+// The log of long-running components, on standard error. Other code returns errors instead.
 // Thread-safe. The level comes from set_log_level; the default is info.
 #pragma once
 
