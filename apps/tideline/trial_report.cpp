@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "control/coordinator/fleet_view.h"
 #include "core/base/text.h"
-#include "core/platform/wall_time.h"
 #include "fleet_print.h"
 
 namespace tideline::app {
@@ -67,16 +67,6 @@ SimulatedDifference difference_of(const fleet::FleetPlan& plan, const fleet::Tri
     difference.median_error_max = medians.back();
   }
   return difference;
-}
-
-FleetJson frames_json(const std::optional<FrameCounts>& frames) {
-  if (!frames) return nullptr;
-  return {{"read", frames->read},
-          {"bad", frames->bad},
-          {"dropped", frames->dropped},
-          {"ended", frames->ended},
-          {"why", frames->why.empty() ? FleetJson(nullptr) : FleetJson(frames->why)},
-          {"away_since", frames->is_away ? FleetJson(time_text(frames->away_since)) : FleetJson(nullptr)}};
 }
 
 }  // namespace
@@ -175,7 +165,7 @@ FleetJson trial_json(const TrialReport& facts) {
          {"verified", facts.is_verified && task.admitted ? FleetJson(run.tasks[j].verified) : FleetJson(nullptr)},
          {"first_failure", run.tasks[j].first_failure ? FleetJson(run.tasks[j].first_failure->message) : FleetJson(nullptr)},
          {"why", task.admitted ? FleetJson(nullptr) : FleetJson(task.why)},
-         {"frames", frames_json(run.tasks[j].frames)},
+         {"frames", fleet::frames_json(run.tasks[j].frames)},
          {"gates", gates_json(run.tasks[j].gates)},
          {"notes", run.tasks[j].notes}});
     if (task.tiled) json["tasks"].back()["tiles"] = tiles_of(task);

@@ -15,16 +15,6 @@ using Json = nlohmann::ordered_json;
 Json number_or_null(const std::optional<Millis>& time) { return time ? Json(time->count()) : Json(nullptr); }
 Json text_or_null(const std::string& text) { return text.empty() ? Json(nullptr) : Json(text); }
 
-Json frames_json(const std::optional<FrameCounts>& frames) {
-  if (!frames) return nullptr;
-  return {{"read", frames->read},
-          {"bad", frames->bad},
-          {"dropped", frames->dropped},
-          {"ended", frames->ended},
-          {"why", text_or_null(frames->why)},
-          {"away_since", frames->is_away ? Json(time_text(frames->away_since)) : Json(nullptr)}};
-}
-
 Json task_json(const TaskView& task, const StoredFleet& stored) {
   const TaskCounters& counters = stored.tasks[task.stored].counters;
   const auto lost = stored.lost.find(task.task.name);
@@ -83,6 +73,16 @@ Json segments_json(const std::optional<wire::NodeStatus>& status) {
 }
 
 }  // namespace
+
+Json frames_json(const std::optional<FrameCounts>& frames) {
+  if (!frames) return nullptr;
+  return {{"read", frames->read},
+          {"bad", frames->bad},
+          {"dropped", frames->dropped},
+          {"ended", frames->ended},
+          {"why", text_or_null(frames->why)},
+          {"away_since", frames->is_away ? Json(time_text(frames->away_since)) : Json(nullptr)}};
+}
 
 std::string_view to_string(TaskState state) {
   switch (state) {

@@ -8,6 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include <nlohmann/json_fwd.hpp>
+
 #include "control/coordinator/store.h"
 #include "control/coordinator/task_tally.h"
 #include "control/tasks/frame_pipe.h"
@@ -74,5 +76,7 @@ struct FleetView {
 
 // The keys of docs/guides/fleets.md, as JSON.
 std::string status_json(const FleetView& view);
+// The key `frames` of a task, there and in the report of `local fleet`.
+nlohmann::ordered_json frames_json(const std::optional<FrameCounts>& frames);
 
 }  // namespace tideline::fleet

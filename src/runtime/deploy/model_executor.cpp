@@ -22,12 +22,6 @@ std::vector<GatedExit> all_exits(const LoadedModel& loaded) {
   return exits;
 }
 
-ClusterClient::Progress push_progress(const Control& control) {
-  return [&control](const std::string& node, Bytes done, Bytes total) {
-    control.report({"Pushing segments", static_cast<std::size_t>(100 * done / std::max<Bytes>(1, total)), 100, node});
-  };
-}
-
 }  // namespace
 
 class ModelExecutor::Counted final : public Executor::Pending {

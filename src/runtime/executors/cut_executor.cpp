@@ -1,5 +1,7 @@
 #include "runtime/executors/cut_executor.h"
 
+#include <algorithm>
+
 #include "core/tensor/lists.h"
 
 namespace tideline {
@@ -36,6 +38,12 @@ class PendingCut final : public Executor::Pending {
 };
 
 }  // namespace
+
+ClusterClient::Progress push_progress(const Control& control) {
+  return [&control](const std::string& node, Bytes done, Bytes total) {
+    control.report({"Pushing segments", static_cast<std::size_t>(100 * done / std::max<Bytes>(1, total)), 100, node});
+  };
+}
 
 Result<std::unique_ptr<Executor::Pending>> CutExecutor::start(const InferRequest& request) {
   TIDELINE_TRY(auto ticket, client_->begin_run(views_of(*request.inputs), run_request_of(request)));

@@ -4,10 +4,14 @@
 #include <memory>
 #include <utility>
 
+#include "core/base/control.h"
 #include "net/client/client.h"
 #include "runtime/executors/executor.h"
 
 namespace tideline {
+
+// Reports the segments of a deployment as steps of `control`, which must outlive the result.
+ClusterClient::Progress push_progress(const Control& control);
 
 class CutExecutor final : public Executor {
  public:

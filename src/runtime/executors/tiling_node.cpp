@@ -1,12 +1,12 @@
 #include "runtime/executors/tiling_node.h"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "core/base/guard.h"
 #include "core/base/log.h"
+#include "runtime/executors/cut_executor.h"
 
 namespace tideline {
 namespace {
@@ -21,9 +21,7 @@ TilingNode::TilingNode(Transport& transport, const Cluster& cluster, Setup setup
 
 Result<std::shared_ptr<ClusterClient>> TilingNode::connect(const Control& control, DeployReport& report) const {
   auto client = std::make_shared<ClusterClient>(transport_, cluster_, setup_.connect_timeout);
-  const auto progress = [&control](const std::string& node, Bytes done, Bytes total) {
-    control.report({"Pushing segments", static_cast<std::size_t>(100 * done / std::max<Bytes>(1, total)), 100, node});
-  };
+  const ClusterClient::Progress progress = push_progress(control);
   for (const NodePart& part : setup_.parts) {
     const Chain& chain = *part.chain;
     const Plan plan{.planner = "tiles",
