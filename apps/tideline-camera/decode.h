@@ -3,8 +3,8 @@
 
 namespace tideline::camera {
 
-// Reads pieces from standard input, each behind its length (u32, little-endian), and answers each with a picture, or why there is
-// none (runtime/camera/camera_link.h), until nobody asks any more. The exit code.
+// Reads pieces from standard input, each behind its length (u32, little-endian), and replies to each with a frame or an error
+// (runtime/camera/camera_link.h), until the input ends. Returns the exit code.
 int decode_pieces();
 
 }  // namespace tideline::camera

@@ -1,5 +1,5 @@
 // The tideline-camera binary: reads one camera for `tideline`, which starts it (src/runtime/camera/camera.h), and dies with it.
-// Settings come on standard input, so that nobody else sees the camera's password; pictures go to standard output
+// Settings come on standard input, to keep the camera's password out of the process list; frames go to standard output
 // (runtime/camera/camera_link.h).
 #include <algorithm>
 #include <csignal>

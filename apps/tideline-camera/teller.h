@@ -1,5 +1,5 @@
-// Teller: what this program says to the one that started it (runtime/camera/camera_link.h), on standard output. Ends the program
-// when nobody listens any more. Not thread-safe.
+// Teller: writes the messages to the parent process (runtime/camera/camera_link.h), on standard output. Ends the program
+// when the parent closes the pipe. Not thread-safe.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// Profiles that a command needs and nobody has measured: the nodes are asked, or this machine is measured where the nodes are its
-// daemons. The profiles are kept beside the cluster file (control/api/site_profiles.h), and people are told how far it is.
+// Measures the profiles that a command needs and that do not exist yet: on the nodes, or on this machine if the nodes run here.
+// Stores them beside the cluster file (control/api/site_profiles.h) and reports progress.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// `--answers` of `run` and `local run`: the places that are told of each answer (docs/formats/events.md).
+// `--events` of `run` and `local run`: the sinks that receive an event for each result (docs/formats/events.md).
 #pragma once
 
 #include <memory>
