@@ -100,6 +100,8 @@ class Engine {
   virtual Result<std::unique_ptr<Session>> load_onnx(std::string_view onnx, const SessionOptions& options) = 0;
   virtual std::string version() const = 0;  // "ONNX Runtime 1.30.0"
   virtual int threads() const = 0;
+  // As --device names it. Only the sessions of "cpu" have kernel times and compute on the calling thread.
+  virtual std::string device() const { return "cpu"; }
 };
 
 // ONNX Runtime keeps one environment per process: engines that live at the same time share one arena, and its limit is what

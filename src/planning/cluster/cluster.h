@@ -53,6 +53,7 @@ struct Node {
   double slowdown = 1;                // emulated: measured compute time is stretched by this factor; 1 or more
   std::string profile;                // a *.profile.json measured on this node; empty: the one given on the command line
   std::optional<Power> power;         // none: its energy is not counted
+  std::string device = {};            // as core/base/device.h writes it; empty: not stated, which `local` takes as "cpu"
   bool operator==(const Node&) const = default;
 };
 
