@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <ctime>
 #include <fstream>
 #include <optional>
+#include <vector>
 
+#include <sched.h>
 #include <unistd.h>
 
 #include "core/base/limits.h"
@@ -36,14 +39,48 @@ std::optional<Bytes> limit_in(const std::string& file) {
   return bytes;
 }
 
-// The least of a group's limits: its own and those of the groups around it. A container sees its own group at the top, while its
-// path may be that of the host.
-void apply_limits(const std::string& hierarchy, std::string group, const char* name, Bytes& least) {
-  while (true) {
-    if (const auto limit = limit_in(hierarchy + group + "/" + name)) least = std::min(least, *limit);
-    if (group.empty()) return;
-    group.resize(group.rfind('/') == std::string::npos ? 0 : group.rfind('/'));
+// The folders of this process's control groups for a controller, and of the groups around them. A container sees its own group at
+// the top, while its path may be that of the host.
+std::vector<std::string> group_folders(const std::string& root, const std::string& controller) {
+  std::vector<std::string> folders;
+  // "0::/user.slice" of version 2; "9:memory:/docker/ab12" of version 1, where several controllers may share a line.
+  std::ifstream groups(root + "/proc/self/cgroup");
+  for (std::string line; std::getline(groups, line);) {
+    const std::size_t first = line.find(':');
+    const std::size_t second = first == std::string::npos ? first : line.find(':', first + 1);
+    if (second == std::string::npos) continue;
+    const std::string controllers = "," + line.substr(first + 1, second - first - 1) + ",";
+    const bool is_version_2 = controllers == ",,";
+    if (!is_version_2 && controllers.find("," + controller + ",") == std::string::npos) continue;
+    const std::string hierarchy = root + (is_version_2 ? "/sys/fs/cgroup" : "/sys/fs/cgroup/" + controller);
+    std::string group = line.substr(second + 1);
+    if (group == "/") group.clear();
+    while (true) {
+      folders.push_back(hierarchy + group + "/");
+      if (group.empty()) break;
+      group.resize(group.rfind('/') == std::string::npos ? 0 : group.rfind('/'));
+    }
   }
+  return folders;
+}
+
+// A group's CPU quota in cores. No quota is "max" in version 2 and -1 in version 1.
+std::optional<double> quota_in(const std::string& folder) {
+  double quota = 0;
+  double period = 0;
+  if (!(std::ifstream(folder + "cpu.max") >> quota >> period)) {
+    std::ifstream(folder + "cpu.cfs_quota_us") >> quota;
+    std::ifstream(folder + "cpu.cfs_period_us") >> period;
+  }
+  if (quota <= 0 || period <= 0) return std::nullopt;
+  return quota / period;
+}
+
+int affinity_cores() {
+  // Room for 8192 processors, the most that Linux can be configured for.
+  std::array<cpu_set_t, 8> mask{};
+  if (::sched_getaffinity(0, sizeof(mask), mask.data()) != 0) return static_cast<int>(::sysconf(_SC_NPROCESSORS_ONLN));
+  return CPU_COUNT_S(sizeof(mask), mask.data());
 }
 
 }  // namespace
@@ -56,20 +93,17 @@ Bytes host_memory_bytes(const std::string& root) {
   }
   if (Bytes kilobytes = 0; information >> kilobytes) least = kilobytes << 10;
   if (least == 0) return 0;
-  // "0::/user.slice" of version 2; "9:memory:/docker/ab12" of version 1, where several controllers may share a line.
-  std::ifstream groups(root + "/proc/self/cgroup");
-  for (std::string line; std::getline(groups, line);) {
-    const std::size_t first = line.find(':');
-    const std::size_t second = first == std::string::npos ? first : line.find(':', first + 1);
-    if (second == std::string::npos) continue;
-    const std::string controllers = "," + line.substr(first + 1, second - first - 1) + ",";
-    std::string group = line.substr(second + 1);
-    if (group == "/") group.clear();
-    if (controllers == ",,") apply_limits(root + "/sys/fs/cgroup", group, "memory.max", least);
-    if (controllers.find(",memory,") != std::string::npos)
-      apply_limits(root + "/sys/fs/cgroup/memory", group, "memory.limit_in_bytes", least);
-  }
+  for (const std::string& folder : group_folders(root, "memory"))
+    for (const char* name : {"memory.max", "memory.limit_in_bytes"})
+      if (const auto limit = limit_in(folder + name)) least = std::min(least, *limit);
   return least;
+}
+
+int allowed_cores(const std::string& root) {
+  double cores = affinity_cores();
+  for (const std::string& folder : group_folders(root, "cpu"))
+    if (const auto quota = quota_in(folder)) cores = std::min(cores, *quota);
+  return std::max(1, static_cast<int>(std::lround(cores)));
 }
 
 Bytes memory_share_bytes() {

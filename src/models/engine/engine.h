@@ -1,7 +1,7 @@
 // Engine: runs one segment. ONNX Runtime is behind it (engine/onnxruntime/), with the input steps in front.
 //
-// An Engine is shared by all sessions of a process and must outlive them; thread-safe. A Session may run from one thread at a
-// time unless said otherwise. Nothing a model does ends the process: memory is limited by the arena, time by the deadline.
+// An Engine is shared by all sessions of a process and must outlive them; thread-safe. Several threads may run one Session at
+// once. Nothing a model does ends the process: memory is limited by the arena, time by the deadline.
 //
 //   TIDELINE_TRY(auto engine, make_engine({.threads = 1}));
 //   TIDELINE_TRY(auto session, engine->load(segment.bytes, {}));
@@ -32,6 +32,8 @@ struct EngineOptions {
   // Where that is taken when others take from it too; null: the engine has its own.
   std::shared_ptr<MemoryBudget> memory = nullptr;
   bool spinning = false;  // idle threads of a run spin: a little faster alone on the machine, much slower for its neighbours
+  // Runs that the caller has under way at once. Runs of one session share its helper threads: threads - 1 for each of these.
+  int concurrent_runs = 1;
 };
 
 struct SessionOptions {
@@ -45,6 +47,8 @@ struct SessionOptions {
 struct RunOptions {
   std::optional<SteadyTime> deadline;   // the run ends with kDeadlineExceeded soon after it, whatever the model does
   const CancelToken* cancel = nullptr;  // kCancelled
+  // What Session::run_input_steps() returned for these inputs: the run skips those steps.
+  const TensorView* preprocessed = nullptr;
 };
 
 // Where an output goes. With `buffer` set and its size equal to the output's, the engine writes there and nowhere else; otherwise
@@ -84,6 +88,12 @@ class Session {
   // `inputs` in the order of inputs(), read in place; `outputs` in the order of outputs().
   // kInvalidArgument when a dtype or shape does not fit.
   virtual Status run(std::span<const TensorView> inputs, std::span<RunOutput> outputs, const RunOptions& options) = 0;
+  // Whether the segment has input steps (decode, resize, normalise) and a graph behind them, so that they can run separately.
+  virtual bool has_input_steps() const { return false; }
+  // Those steps alone, for RunOptions::preprocessed. REQUIRES: has_input_steps().
+  virtual Result<Tensor> run_input_steps(std::span<const TensorView> /*inputs*/, const RunOptions& /*options*/) const {
+    return Error{ErrorCode::kInternal, "[engine] the session has no input steps"};
+  }
   // Kernel times since load, in the order of execution, without the first run (it warms up); ends profiling.
   // kInvalidArgument without kernel_profile, or when called twice.
   virtual Result<std::vector<KernelTime>> kernel_times() = 0;

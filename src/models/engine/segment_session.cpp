@@ -4,6 +4,7 @@
 #include <new>
 #include <optional>
 
+#include "core/base/check.h"
 #include "core/base/text.h"
 #include "models/input/input_steps.h"
 #include "models/output/output_steps.h"
@@ -41,20 +42,32 @@ class SegmentSession final : public Session {
       return Error{ErrorCode::kInvalidArgument, "[engine] the segment has " + std::to_string(inputs_.size()) + " inputs and " +
                                                     std::to_string(outputs_.size()) + " outputs"};
     }
-    Tensor prepared;
-    if (!steps_.empty()) {
-      TIDELINE_TRY(prepared, run_steps(inputs[step_input_], options));
+    Tensor made;
+    if (!steps_.empty() && options.preprocessed == nullptr) {
+      TIDELINE_TRY(made, run_steps(inputs[step_input_], options));
     }
-    if (graph_ == nullptr && output_steps_.empty()) return give(std::move(prepared), 0, outputs[0]);
+    if (graph_ == nullptr && output_steps_.empty()) return give(std::move(made), 0, outputs[0]);
+    const TensorView prepared = options.preprocessed != nullptr ? *options.preprocessed : view(made);
     if (!output_steps_.empty()) return run_to_the_answer(inputs, prepared, outputs, options);
     return run_graph(inputs, prepared, outputs, options);
   }
 
-  Status run_graph(std::span<const TensorView> inputs, const Tensor& prepared, std::span<RunOutput> outputs,
+  bool has_input_steps() const override { return !steps_.empty() && graph_ != nullptr; }
+
+  Result<Tensor> run_input_steps(std::span<const TensorView> inputs, const RunOptions& options) const override {
+    TIDELINE_CHECK(has_input_steps() && inputs.size() == inputs_.size());
+    try {
+      return run_steps(inputs[step_input_], options);
+    } catch (const std::bad_alloc&) {
+      return Error{ErrorCode::kOverloaded, "[engine] out of memory while running the input steps"};
+    }
+  }
+
+  Status run_graph(std::span<const TensorView> inputs, const TensorView& prepared, std::span<RunOutput> outputs,
                    const RunOptions& options) {
     std::vector<TensorView> graph_inputs;
     for (std::size_t i = 0; i < graph_inputs_.size(); ++i) {
-      graph_inputs.push_back(graph_inputs_[i] == kFromSteps ? view(prepared) : inputs[graph_inputs_[i]]);
+      graph_inputs.push_back(graph_inputs_[i] == kFromSteps ? prepared : inputs[graph_inputs_[i]]);
     }
     if (in_order_) return graph_->run(graph_inputs, outputs, options);
     std::vector<RunOutput> graph_outputs(outputs.size());
@@ -145,7 +158,7 @@ class SegmentSession final : public Session {
     return {};
   }
 
-  Status run_to_the_answer(std::span<const TensorView> inputs, const Tensor& prepared, std::span<RunOutput> outputs,
+  Status run_to_the_answer(std::span<const TensorView> inputs, const TensorView& prepared, std::span<RunOutput> outputs,
                            const RunOptions& options) {
     std::vector<RunOutput> made(graph_ == nullptr ? 0 : graph_->outputs().size());
     if (graph_ != nullptr) TIDELINE_CHECK_OK(run_graph(inputs, prepared, made, options));

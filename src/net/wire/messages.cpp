@@ -241,7 +241,7 @@ void visit(Codec& codec, Ref<Codec, NodeStatus> message) {
   codec.flag(message.draining);
   // Behind the rest, and only as far as there is something to say.
   const bool has_more[] = {message.segments_dropped > 0 || message.segments_reloaded > 0, message.load_ppm > 0,
-                           message.memory_max_bytes > 0, message.streams > 0};
+                           message.memory_max_bytes > 0, message.streams > 0, message.workers != 1};
   const auto ends_before = [&](int part) {
     if constexpr (Codec::kReading) return codec.at_end();
     return std::none_of(has_more + part, std::end(has_more), [](bool more) { return more; });
@@ -257,11 +257,15 @@ void visit(Codec& codec, Ref<Codec, NodeStatus> message) {
   codec.number(message.memory_max_bytes);
   if (ends_before(3)) return codec.require(message.memory_max_bytes > 0, "has an invalid memory limit");
   codec.number(message.streams);
-  codec.require(message.streams > 0, "has an invalid stream count");
   codec.list(message.cameras_away, limits::kNodeConnectionsMax, [](Codec& c, auto& away) {
     c.name(away.camera);
     c.message(away.trouble, limits::kWireMessageBytesMax);
   });
+  codec.require(message.streams > 0 || message.cameras_away.empty(), "has cameras without streams");
+  if (ends_before(4)) return codec.require(message.streams > 0, "has an invalid stream count");
+  codec.number(message.workers);
+  codec.require(message.workers >= 1 && message.workers <= limits::kEngineThreadsMax, "has an invalid worker count");
+  if (ends_before(5)) return codec.require(message.workers > 1, "has an invalid worker count");
 }
 
 template <class Codec>

@@ -54,6 +54,7 @@ enum Capability : std::uint64_t {
   kCapRecalls = 1u << 12,         // stages that read what their node keeps
   kCapAsks = 1u << 13,            // gates that ask several nodes, streams of groups, and nodes that were missing
   kCapExpiry = 1u << 14,          // repeated results expire, match the geometry and report their age; motion by region
+  kCapWorkers = 1u << 15,         // `workers` in NODE_STATUS
 };
 
 // Random, made by whoever calls; ties the connections of one caller together along the whole chain.
@@ -73,7 +74,7 @@ struct Hello {
   std::uint16_t status = 0;
   std::uint64_t capabilities = kCapPayloadChecksum | kCapFlow | kCapCodecs | kCapShares | kCapAnswers | kCapManyTensors |
                                kCapStreams | kCapMeasures | kCapGates | kCapParts | kCapCaches | kCapStreamGates | kCapRecalls |
-                               kCapAsks | kCapExpiry;
+                               kCapAsks | kCapExpiry | kCapWorkers;
   SessionId session;
   std::string name;     // [A-Za-z0-9._-]{1,63}
   std::string message;  // printable ASCII, at most 147 bytes; encode cuts and cleans it
@@ -599,6 +600,7 @@ struct NodeStatus {
     bool operator==(const CameraAway&) const = default;
   };
   std::vector<CameraAway> cameras_away;  // at most limits::kNodeConnectionsMax, and only beside `streams`
+  std::uint32_t workers = 1;             // concurrent runs, 1 to limits::kEngineThreadsMax; 1 also of a node without kCapWorkers
   bool operator==(const NodeStatus&) const = default;
 };
 

@@ -79,6 +79,13 @@ Result<Node> read_node(const YamlNode& yaml, const std::vector<Node>& before, bo
   if (thread_count < 1 || thread_count > limits::kEngineThreadsMax)
     return threads.error(fmt::format("expected 1 to {} threads, found {}", limits::kEngineThreadsMax, thread_count));
   node.threads = static_cast<int>(thread_count);
+  node.omits_threads = !threads.present();
+  if (const YamlNode workers = map.optional("workers"); workers.present()) {
+    TIDELINE_TRY(const std::int64_t count, workers.integer());
+    if (count < 1 || count > limits::kEngineThreadsMax)
+      return workers.error(fmt::format("expected 1 to {} workers, found {}", limits::kEngineThreadsMax, count));
+    node.workers = static_cast<int>(count);
+  }
   const YamlNode slowdown = map.optional("slowdown");
   TIDELINE_TRY(node.slowdown, slowdown.number_or(1.0));
   if (node.slowdown < 1 || node.slowdown > limits::kNodeSlowdownMax)

@@ -54,6 +54,8 @@ struct Node {
   std::string profile;                // a *.profile.json measured on this node; empty: the one given on the command line
   std::optional<Power> power;         // none: its energy is not counted
   std::string device = {};            // as core/base/device.h writes it; empty: not stated, which `local` takes as "cpu"
+  std::optional<int> workers = {};    // concurrent runs; plans read it through workers_of() of planning/cost/workers.h
+  bool omits_threads = false;         // the file has no `threads`, so a real node with any number agrees with it
   bool operator==(const Node&) const = default;
 };
 

@@ -38,8 +38,11 @@ std::string write_cluster(const Cluster& cluster) {
   const bool is_version_1 = is_chain(cluster) && tiers_rise(cluster.nodes) && cluster.nodes.size() <= limits::kPlanHopsMax;
   std::string yaml = fmt::format("version: {}\nnodes:\n", is_version_1 ? 1 : 2);
   for (const Node& node : cluster.nodes) {
-    yaml += fmt::format("  - {{name: {}, tier: {}, address: {}, threads: {}, slowdown: {}", in_quotes(node.name),
-                        to_string(node.tier), address(node.host, node.port), node.threads, node.slowdown);
+    yaml += fmt::format("  - {{name: {}, tier: {}, address: {}", in_quotes(node.name), to_string(node.tier),
+                        address(node.host, node.port));
+    if (!node.omits_threads || node.threads != 1) yaml += fmt::format(", threads: {}", node.threads);
+    if (node.workers) yaml += fmt::format(", workers: {}", *node.workers);
+    yaml += fmt::format(", slowdown: {}", node.slowdown);
     if (node.memory_bytes) yaml += fmt::format(", memory: {}B", *node.memory_bytes);
     if (!node.profile.empty()) yaml += fmt::format(", profile: {}", in_quotes(node.profile));
     if (const auto& power = node.power)

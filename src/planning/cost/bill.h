@@ -4,8 +4,8 @@
 //   latency  computing + transfer, which is encoding, decoding, round trips and the bytes' time on links
 //   energy   for each node with power numbers: (compute - idle) * its computing, encoding and decoding + (transmit - idle) * its
 //            bytes' time on links + (receive - idle) * the same where it receives + idle * latency
-//   period   between two results of a stream: the largest of one node's computing, encoding and decoding, and of the bytes' time
-//            on one direction of one link
+//   period   between two results of a stream: the largest of one node's computing, encoding and decoding divided by its
+//            workers, and of the bytes' time on one direction of one link
 //   upload   bytes on metered links, results included
 //
 // Worked example: a camera with transmit 1 W, receive 0.5 W, idle 0.2 W sends 150,528 B at 1.25e6 B/s and gets 4,000 B back, the
@@ -29,6 +29,7 @@ struct Bill {
     double busy_ms = 0;          // computing, encoding and decoding
     double sends_ms = 0;         // its bytes' time on links
     double receives_ms = 0;
+    int workers = 1;  // requests that it computes at once
     bool operator==(const NodeShare&) const = default;
   };
   // Both directions of a link: with it and back.

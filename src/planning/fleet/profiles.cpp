@@ -1,11 +1,13 @@
 #include "planning/fleet/profiles.h"
 
+#include <algorithm>
 #include <map>
 
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
 #include "core/platform/files.h"
+#include "planning/cost/workers.h"
 
 namespace tideline::fleet {
 namespace {
@@ -63,6 +65,15 @@ Status check_profiles(const Fleet& fleet, const FleetProfiles& profiles) {
     }
   }
   return {};
+}
+
+int workers_of(const Fleet& fleet, const FleetProfiles& profiles, std::size_t node) {
+  std::optional<int> reported;
+  for (const std::vector<const Profile*>& of_model : profiles.of) {
+    const Profile* profile = node < of_model.size() ? of_model[node] : nullptr;
+    if (profile != nullptr && profile->workers) reported = std::min(*profile->workers, reported.value_or(*profile->workers));
+  }
+  return tideline::workers_of(fleet.cluster.nodes[node], reported);
 }
 
 Result<FleetProfiles> load_profiles(const Fleet& fleet) {

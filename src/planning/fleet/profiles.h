@@ -24,4 +24,14 @@ Status check_profiles(const Fleet& fleet, const FleetProfiles& profiles);
 // Whether the nodes that one task uses are measured.
 Status check_profiles(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task);
 
+// How many requests the node runs at once, at least 1: the smaller of the cluster file's `workers` and what the node reported
+// with its profiles. Profile times are of one run on one worker, so more workers raise throughput and do not shorten a run.
+//
+// A share (wire::Share::compute_ppm) is a fraction of the whole node, that is of all its workers together: share s of a node
+// with W workers is s * W seconds of run time per second, and a node's shares add up to at most 1 whatever W is. A task of r
+// requests per second that take t seconds each therefore needs r * t / W. One session may use several workers at once.
+// Requests within their share wait in one queue, by deadline, for the first free worker, and are never preempted; a run beyond
+// its share is preempted when one of them finds no free worker.
+int workers_of(const Fleet& fleet, const FleetProfiles& profiles, std::size_t node);
+
 }  // namespace tideline::fleet

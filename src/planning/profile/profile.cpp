@@ -376,6 +376,7 @@ std::string write_profile(const Profile& profile) {
   if (profile.whole_wall > Millis(0)) json["whole_wall_ms"] = profile.whole_wall.count();
   if (!profile.made_up_inputs.empty()) json["made_up_inputs"] = profile.made_up_inputs;
   put_codecs(profile.codecs, json);
+  if (profile.workers) json["workers"] = *profile.workers;
   if (profile.accuracy != 1) json["accuracy"] = profile.accuracy;
   for (const ExitProfile& exit : profile.exits) {
     nlohmann::ordered_json entry{{"output", exit.output},
@@ -426,6 +427,10 @@ Result<Profile> parse_profile(std::string_view text, std::string_view name) {
   TIDELINE_TRY(const double overhead, map.number("segment_overhead_ms", {.min = 0, .max = limits::kProfileMillisMax}));
   if (map.has("structure_sha256")) {
     TIDELINE_TRY(profile.structure_sha256, read_hash(map, "structure_sha256"));
+  }
+  if (map.has("workers")) {
+    TIDELINE_TRY(const std::int64_t workers, map.integer("workers", 1, limits::kEngineThreadsMax));
+    profile.workers = static_cast<int>(workers);
   }
   if (map.has("whole_wall_ms")) {
     TIDELINE_TRY(const double wall, map.number("whole_wall_ms", {.min = 0, .max = limits::kProfileMillisMax}));

@@ -157,6 +157,8 @@ struct Profile {
   std::vector<GateProfile> gates = {};  // in the order in which requests meet them. In no file: model.yaml has them
   std::optional<PowerProfile> power;    // none: the host does not say, or nobody asked
   std::optional<Prediction> prediction;
+  // Concurrent runs of the node that the profile was last fetched for. None: measured without a node. Times are of one run.
+  std::optional<int> workers = {};
   bool operator==(const Profile&) const = default;
 };
 

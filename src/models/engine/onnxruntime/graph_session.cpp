@@ -16,7 +16,7 @@ namespace {
 Ort::SessionOptions make_options(const Environment& environment, const SessionOptions& options,
                                  const std::string& profile_folder) {
   Ort::SessionOptions result;
-  result.SetIntraOpNumThreads(environment.options.threads);
+  result.SetIntraOpNumThreads(1 + (environment.options.threads - 1) * environment.options.concurrent_runs);
   result.SetInterOpNumThreads(1);
   result.SetExecutionMode(ORT_SEQUENTIAL);
   result.SetLogSeverityLevel(ORT_LOGGING_LEVEL_FATAL);
@@ -215,16 +215,17 @@ Status GraphSession::run(std::span<const TensorView> inputs, std::span<RunOutput
   }
   Watchdog::Reason reason = Watchdog::Reason::kNone;
   const Status done = guard("running", [&]() -> Status {
-    run_options_.UnsetTerminate();
-    Watchdog::Watch watch(environment_->watchdog, options.deadline, options.cancel, [this] {
+    // One for each run: stopping this run must not stop others of the session.
+    Ort::RunOptions run_options;
+    Watchdog::Watch watch(environment_->watchdog, options.deadline, options.cancel, [&run_options] {
       try {
-        run_options_.SetTerminate();
+        run_options.SetTerminate();
       } catch (const Ort::Exception&) {  // Nothing more can be done to stop it.
         report_exception("cancelling the engine");
       }
     });
     const Status status = guard("running", [&]() -> Status {
-      run_checked(inputs, outputs);
+      run_checked(inputs, outputs, run_options);
       return {};
     });
     reason = watch.finish();
@@ -235,7 +236,8 @@ Status GraphSession::run(std::span<const TensorView> inputs, std::span<RunOutput
   return done;
 }
 
-void GraphSession::run_checked(std::span<const TensorView> inputs, std::span<RunOutput> outputs) {
+void GraphSession::run_checked(std::span<const TensorView> inputs, std::span<RunOutput> outputs,
+                               const Ort::RunOptions& run_options) {
   std::vector<Ort::Value> values;
   values.reserve(inputs.size());
   for (const TensorView& input : inputs) {
@@ -263,7 +265,7 @@ void GraphSession::run_checked(std::span<const TensorView> inputs, std::span<Run
     }
   }
   if (!results.empty())
-    session_.Run(run_options_, input_names_.data(), values.data(), values.size(), output_names_.data(), results.data(),
+    session_.Run(run_options, input_names_.data(), values.data(), values.size(), output_names_.data(), results.data(),
                  results.size());
   for (std::size_t i = 0; i < outputs.size(); ++i) {
     const auto [from, index] = output_sources_[i];

@@ -32,7 +32,7 @@ class GraphSession final : public Session {
   void read_specs();
   Status check_inputs(std::span<const TensorView> inputs, std::span<const RunOutput> outputs) const;
   void find_sources();
-  void run_checked(std::span<const TensorView> inputs, std::span<RunOutput> outputs);
+  void run_checked(std::span<const TensorView> inputs, std::span<RunOutput> outputs, const Ort::RunOptions& run_options);
   // Gives `output` what the engine has made in memory of its own.
   void take(std::span<const TensorView> inputs, Ort::Value made, RunOutput& output) const;
 
@@ -52,7 +52,6 @@ class GraphSession final : public Session {
   std::deque<std::string> engine_names_;      // with safe names: those of inputs and outputs
   std::vector<const char*> input_names_;      // point into inputs_ or engine_names_
   std::vector<const char*> output_names_;     // ... outputs_; of those that the engine makes
-  Ort::RunOptions run_options_;
   std::optional<TempFolder> profile_folder_;  // none: no kernel profile, or ended
   bool has_safe_names_ = false;               // the engine knows the names as safe_names.h writes them
   Ort::Session session_{nullptr};

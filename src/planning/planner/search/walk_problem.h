@@ -96,6 +96,7 @@ struct WalkProblem {
   std::vector<double> begins;                         // [block * devices + device]: to begin a segment with it; empty: nothing
   std::vector<double> ends;                           // [cut * devices + device]: to end one there; empty with `begins`
   std::vector<double> millijoules_per_ms;             // [device], of computing, everybody's idling included
+  std::vector<double> workers;                        // [device], which share its load; empty: one each
   std::vector<double> cut_bytes;                      // [cut]
   std::vector<Code> codes;                            // codec number c + 1 is codes[c]; empty for tables
   double accuracy = 1;                                // the best that any leave has; losses are against it
@@ -145,6 +146,8 @@ struct WalkProblem {
     return now.share * own + now.leavers * hop.home_fixed[which] + now.leaver_bytes * hop.home_per_byte[which];
   }
 
+  // What so much computing on the device adds to the period.
+  double load_of(std::size_t device, double ms) const { return workers.empty() ? ms : ms / workers[device]; }
   double time_of(std::size_t block, std::size_t device) const { return time[block * devices + device]; }
   double begin(std::size_t block, std::size_t device) const { return begins.empty() ? 0 : begins[block * devices + device]; }
   double end(std::size_t cut, std::size_t device) const { return ends.empty() ? 0 : ends[cut * devices + device]; }
