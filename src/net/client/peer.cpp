@@ -396,6 +396,8 @@ Status Peer::start_stream(const wire::StartStream& stream, ConstPieces inputs, c
                  fmt::format("[peer] node '{}' is too old to expire repeated results; update it", name_)};
   if (stream.moment_age_ms > 0 && !asks_others())
     return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old to supervise a group of devices", name_)};
+  if (!stream.fallback_parts.empty() && !knows(wire::kCapStreamFallback))
+    return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' is too old for a fall-back plan; update it", name_)};
   const auto started = ask<wire::StreamNews>(stream, inputs, patience, {});
   return started ? Status() : started.error();
 }

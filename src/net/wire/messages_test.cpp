@@ -541,8 +541,8 @@ TEST(StreamSinks, TravelOnlyWhereThereAreAnyAndHaveLimits) {
 }
 
 template <class Message>
-Message sink_seed(const std::string& source) {
-  std::ifstream file(source + "/fuzz/seeds/frame/" + std::string(to_string(Message::kType)) + "-sinks", std::ios::binary);
+Message stream_seed(const std::string& source, const std::string& suffix) {
+  std::ifstream file(source + "/fuzz/seeds/frame/" + std::string(to_string(Message::kType)) + suffix, std::ios::binary);
   const std::string text{std::istreambuf_iterator<char>(file), {}};
   const auto bytes = std::as_bytes(std::span(text)).subspan(1);  // the fuzz target's own byte
   const FrameHeader header = decode_frame_header(bytes.template first<kFrameHeaderBytes>()).value();
@@ -554,10 +554,36 @@ TEST(StreamSinks, AreReadAsTheProtocolDescribesThem) {
   const char* source = std::getenv("TIDELINE_SOURCE_DIR");
   if (source == nullptr) GTEST_SKIP() << "TIDELINE_SOURCE_DIR is not set; ctest sets it";
   const StreamSink sink{.name = "alarm", .classes = {"person"}, .score = 0.5, .changes = true};
-  EXPECT_EQ(sink_seed<StartStream>(source).sinks, std::vector{sink});
-  EXPECT_TRUE(sink_seed<ReadStreams>(source).wants_sinks);
+  EXPECT_EQ(stream_seed<StartStream>(source, "-sinks").sinks, std::vector{sink});
+  EXPECT_TRUE(stream_seed<ReadStreams>(source, "-sinks").wants_sinks);
   const StreamNews::Sink status{.name = "alarm", .kind = "mqtt", .delivered = 3, .queued = 2, .lost = 1, .error = "down"};
-  EXPECT_EQ(sink_seed<StreamNews>(source).sinks, std::vector{status});
+  EXPECT_EQ(stream_seed<StreamNews>(source, "-sinks").sinks, std::vector{status});
+}
+
+TEST(StreamTerms, AreReadAsTheProtocolDescribesThem) {
+  const char* source = std::getenv("TIDELINE_SOURCE_DIR");
+  if (source == nullptr) GTEST_SKIP() << "TIDELINE_SOURCE_DIR is not set; ctest sets it";
+  const FleetClaim claim{.fleet = sha256("fleet"), .term = 7, .holder = 8, .uptime_ms = 9};
+  EXPECT_EQ(stream_seed<EndStream>(source, "-terms"), (EndStream{sha256("id"), true, claim}));
+  EXPECT_EQ(stream_seed<ReadStreams>(source, "-terms"), (ReadStreams{.streams = {}, .claim = claim, .wants_list = true}));
+  const ListedStream listed{sha256("id"), "door", std::chrono::seconds(5), 6, "front", true, false, 2};
+  EXPECT_EQ(stream_seed<StreamNews>(source, "-terms"),
+            (StreamNews{.streams = {}, .listed = {listed}, .refused = HeldTerm{7, true}}));
+}
+
+TEST(StreamTerms, AStartCarriesClaimDescriptionAndFallback) {
+  StartStream start = Samples(1).make<StartStream>();
+  start.tensors.clear();
+  start.claim = FleetClaim{.fleet = sha256("fleet"), .term = 7};
+  start.description_bytes = 10;
+  start.fallback_parts = {start.parts.front()};
+  start.fallback_roots = {3};
+  EXPECT_EQ(decode<StartStream>(encoded(start), 10).value(), start);
+  EXPECT_FALSE(decode<StartStream>(encoded(start), 9));
+  std::vector<std::byte> meta;
+  start.fallback_parts.front().way.push_back({"server", "127.0.0.1:1"});
+  EXPECT_FALSE(encode(start, meta)) << "the fall-back plan begins elsewhere";
+  EXPECT_FALSE(encode(EndStream{.id = {}, .claim = FleetClaim{.fleet = {}, .term = 0}}, meta));
 }
 
 TEST(List, CannotAnnounceMoreThanItsBytes) {

@@ -331,6 +331,8 @@ inline StreamNews Samples::make() {
       stream.is_up = number(1) == 0;
       stream.has_ended = number(1) == 0;
       stream.lacks_plan = number(1) == 0;
+      stream.is_on_fallback = stream.run % 2 == 0;
+      stream.lacks_fallback = stream.run % 3 == 0;
     }
     for (auto n = number(2); n > 0; --n) {
       StreamAnswer answer{.number = 9 + number(1u << 30), .taken_ms = static_cast<std::int64_t>(number(1u << 30))};

@@ -1,5 +1,6 @@
-// Listing the streams that a node runs, in the layout of READ_STREAMS and STREAM_NEWS. A node without kCapStreamSinks answers
-// that the stream does not exist, which reads as an empty list. docs/internals/protocol.md, section Streams.
+// Listing a node's streams. Between peers without kCapTerms the list travels in the entries of READ_STREAMS and STREAM_NEWS. A
+// node without kCapStreamSinks answers that the stream does not exist, which reads as an empty list. docs/internals/protocol.md,
+// section Streams.
 #pragma once
 
 #include <chrono>
@@ -13,14 +14,10 @@
 
 namespace tideline::wire {
 
-struct ListedStream {
-  Sha256 id;
-  std::string task;
-  std::chrono::seconds unread{0};  // since a coordinator last fetched its results
-  std::uint64_t waiting = 0;       // results
-};
-
-inline ReadStreams list_request() { return {.patience_ms = 0, .streams = {{Sha256{}}}}; }
+inline ReadStreams list_request(bool knows_terms) {
+  if (knows_terms) return {.patience_ms = 0, .streams = {}, .wants_list = true};
+  return {.patience_ms = 0, .streams = {{Sha256{}}}};
+}
 
 inline void add_listed(StreamNews& news, const ListedStream& stream) {
   StreamNews::Stream entry;
@@ -32,7 +29,7 @@ inline void add_listed(StreamNews& news, const ListedStream& stream) {
 
 // Skips entries that describe no stream.
 inline std::vector<ListedStream> listed_streams(const StreamNews& news) {
-  std::vector<ListedStream> streams;
+  std::vector<ListedStream> streams = news.listed;
   for (const StreamNews::Stream& entry : news.streams) {
     std::istringstream text(entry.trouble);
     std::string hex, task;

@@ -56,6 +56,36 @@ bool has_trailer([[maybe_unused]] Codec& codec, [[maybe_unused]] bool is_set) {
     return is_set;
 }
 
+// For an optional field that is known to be present: a reader creates it.
+template <class Codec, class Optional>
+auto& present_value(Optional& field) {
+  if constexpr (Codec::kReading) field.emplace();
+  return *field;
+}
+
+template <class Codec>
+void visit_claim(Codec& codec, Ref<Codec, FleetClaim> claim) {
+  codec.hash(claim.fleet);
+  codec.number(claim.term);
+  codec.number(claim.holder);
+  codec.number(claim.uptime_ms);
+  codec.require(claim.term > 0, "has a claim without a term");
+}
+
+template <class Codec>
+void visit_stream_plan(Codec& codec, Ref<Codec, std::vector<StartStream::Part>> parts,
+                       Ref<Codec, std::vector<std::uint32_t>> roots) {
+  codec.list(parts, limits::kPlanHopsMax, [](Codec& c, auto& part) {
+    c.list(part.way, limits::kForwardHopsMax, [](Codec& each, auto& hop) {
+      each.name(hop.node);
+      each.message(hop.address, limits::kWireMessageBytesMax);
+    });
+    visit(c, part.program);
+  });
+  codec.require(!parts.empty() && parts.front().way.empty(), "has a plan that does not begin at its node");
+  codec.list(roots, limits::kPlanStagesMax, [](Codec& c, auto& root) { c.number(root); });
+}
+
 template <class Codec>
 void visit(Codec& codec, Ref<Codec, StartStream> message) {
   codec.hash(message.id);
@@ -68,23 +98,17 @@ void visit(Codec& codec, Ref<Codec, StartStream> message) {
   codec.require(message.in_flight >= 1 && message.in_flight <= limits::kStreamInFlightMax,
                 "has too many requests at once, or none");
   const bool has_gates = !message.endings.empty() || !message.gates.empty();
-  auto flags = static_cast<std::uint8_t>((message.wants_pictures ? 1 : 0) | (has_gates ? 2 : 0) |
-                                         (message.moment_age_ms > 0 ? 4 : 0) | (message.sinks.empty() ? 0 : 8));
+  auto flags =
+      static_cast<std::uint8_t>((message.wants_pictures ? 1 : 0) | (has_gates ? 2 : 0) | (message.moment_age_ms > 0 ? 4 : 0) |
+                                (message.sinks.empty() ? 0 : 8) | (message.claim ? 16 : 0) |
+                                (message.description_bytes > 0 ? 32 : 0) | (message.fallback_parts.empty() ? 0 : 64));
   codec.number(flags);
-  codec.require(flags <= 15, "has unknown flags");
+  codec.require(flags <= 127, "has unknown flags");
   if constexpr (Codec::kReading) message.wants_pictures = (flags & 1) != 0;
   codec.number(message.picture);
   codec.require(message.picture < limits::kFrameTensorsMax, "has an invalid input index for its image");
   visit_tensors<Codec>(codec, message.tensors);
-  codec.list(message.parts, limits::kPlanHopsMax, [](Codec& c, auto& part) {
-    c.list(part.way, limits::kForwardHopsMax, [](Codec& each, auto& hop) {
-      each.name(hop.node);
-      each.message(hop.address, limits::kWireMessageBytesMax);
-    });
-    visit(c, part.program);
-  });
-  codec.require(!message.parts.empty() && message.parts.front().way.empty(), "has a plan that does not begin at its node");
-  codec.list(message.roots, limits::kPlanStagesMax, [](Codec& c, auto& root) { c.number(root); });
+  visit_stream_plan<Codec>(codec, message.parts, message.roots);
   codec.list(message.outputs, limits::kFrameTensorsMax, [](Codec& c, auto& spec) { visit_spec<Codec>(c, spec); });
   codec.require(!message.outputs.empty(), "has a plan without a result");
   if ((flags & 4) != 0) {
@@ -99,6 +123,12 @@ void visit(Codec& codec, Ref<Codec, StartStream> message) {
     codec.require(message.moment_age_ms == 0, "has sinks for a multi-view stream");
   }
   codec.require(message.sinks.empty() == (message.format_bytes == 0), "has sinks without a result format, or the reverse");
+  if ((flags & 16) != 0) visit_claim<Codec>(codec, present_value<Codec>(message.claim));
+  if ((flags & 32) != 0) {
+    codec.number(message.description_bytes);
+    codec.require(message.description_bytes > 0, "has the description flag but no description");
+  }
+  if ((flags & 64) != 0) visit_stream_plan<Codec>(codec, message.fallback_parts, message.fallback_roots);
   if ((flags & 2) == 0) return;
   codec.list(message.endings, limits::kExitsMax, [](Codec& c, auto& ending) {
     c.list(ending, limits::kFrameTensorsMax, [](Codec& each, auto& spec) { visit_spec<Codec>(each, spec); });
@@ -115,6 +145,7 @@ template <class Codec>
 void visit(Codec& codec, Ref<Codec, EndStream> message) {
   codec.hash(message.id);
   codec.flag(message.keeps_answers);
+  if (has_trailer(codec, message.claim.has_value())) visit_claim<Codec>(codec, present_value<Codec>(message.claim));
 }
 
 template <class Codec>
@@ -125,9 +156,15 @@ void visit(Codec& codec, Ref<Codec, ReadStreams> message) {
     c.number(wanted.run);
     c.number(wanted.done);
   });
-  if (!has_trailer(codec, message.wants_sinks)) return;
-  codec.flag(message.wants_sinks);
-  codec.require(message.wants_sinks, "has an empty request for sinks");
+  auto flags = static_cast<std::uint8_t>((message.wants_sinks ? 1 : 0) | (message.claim ? 2 : 0) | (message.wants_list ? 4 : 0));
+  if (!has_trailer(codec, flags != 0)) return;
+  codec.number(flags);
+  codec.require(flags >= 1 && flags <= 7, "has empty or unknown flags");
+  if constexpr (Codec::kReading) {
+    message.wants_sinks = (flags & 1) != 0;
+    message.wants_list = (flags & 4) != 0;
+  }
+  if ((flags & 2) != 0) visit_claim<Codec>(codec, present_value<Codec>(message.claim));
 }
 
 template <class Codec>
@@ -167,6 +204,33 @@ bool says_gates(const StreamAnswer& answer) { return answer.ending > 0 || !answe
 bool says_absent(const StreamAnswer& answer) { return !answer.absent.empty(); }
 
 template <class Codec>
+void visit_listed(Codec& codec, Ref<Codec, ListedStream> stream) {
+  codec.hash(stream.id);
+  codec.name(stream.task);
+  codec.name(stream.camera);
+  auto unread_s = static_cast<std::uint32_t>(stream.unread.count());
+  codec.number(unread_s);
+  if constexpr (Codec::kReading) stream.unread = std::chrono::seconds(unread_s);
+  codec.number(stream.waiting);
+  codec.flag(stream.is_paused);
+  codec.flag(stream.is_on_fallback);
+  codec.number(stream.description_bytes);
+}
+
+// What follows the sinks, for a caller that knows terms.
+template <class Codec>
+void visit_list_and_refusal(Codec& codec, Ref<Codec, StreamNews> message) {
+  codec.list(message.listed, limits::kNodeConnectionsMax, visit_listed<Codec>);
+  bool is_refused = message.refused.has_value();
+  codec.flag(is_refused);
+  codec.require(is_refused || !message.listed.empty(), "has an empty list of streams");
+  if (!is_refused) return;
+  auto& held = present_value<Codec>(message.refused);
+  codec.number(held.term);
+  codec.flag(held.is_holder_newer);
+}
+
+template <class Codec>
 void visit(Codec& codec, Ref<Codec, StreamNews> message) {
   int previous = -1;
   codec.list(message.streams, limits::kNodeConnectionsMax, [&previous](Codec& c, auto& stream) {
@@ -176,14 +240,17 @@ void visit(Codec& codec, Ref<Codec, StreamNews> message) {
     const bool has_gates = std::any_of(stream.answers.begin(), stream.answers.end(), says_gates);
     const bool has_absent = std::any_of(stream.answers.begin(), stream.answers.end(), says_absent);
     auto flags = static_cast<std::uint8_t>((stream.exists ? 1 : 0) | (stream.is_up ? 2 : 0) | (stream.has_ended ? 4 : 0) |
-                                           (stream.lacks_plan ? 8 : 0) | (has_gates ? 16 : 0) | (has_absent ? 32 : 0));
+                                           (stream.lacks_plan ? 8 : 0) | (has_gates ? 16 : 0) | (has_absent ? 32 : 0) |
+                                           (stream.is_on_fallback ? 64 : 0) | (stream.lacks_fallback ? 128 : 0));
     c.number(flags);
-    c.require(flags == 0 || (flags <= 63 && (flags & 1) != 0), "has a stream with unknown flags");
+    c.require(flags == 0 || (flags & 1) != 0, "has a stream with unknown flags");
     if constexpr (Codec::kReading) {
       stream.exists = (flags & 1) != 0;
       stream.is_up = (flags & 2) != 0;
       stream.has_ended = (flags & 4) != 0;
       stream.lacks_plan = (flags & 8) != 0;
+      stream.is_on_fallback = (flags & 64) != 0;
+      stream.lacks_fallback = (flags & 128) != 0;
     }
     c.number(stream.run);
     c.number(stream.pictures);
@@ -198,7 +265,8 @@ void visit(Codec& codec, Ref<Codec, StreamNews> message) {
     c.require((flags & 32) == 0 || std::any_of(stream.answers.begin(), stream.answers.end(), says_absent),
               "has the flag for missing nodes but lists none");
   });
-  if (!has_trailer(codec, !message.sinks.empty())) return;
+  const bool has_more = !message.listed.empty() || message.refused.has_value();
+  if (!has_trailer(codec, has_more || !message.sinks.empty())) return;
   codec.list(message.sinks, limits::kAnswerSinksMax, [](Codec& c, auto& sink) {
     c.name(sink.name);
     c.name(sink.kind);
@@ -208,6 +276,7 @@ void visit(Codec& codec, Ref<Codec, StreamNews> message) {
     c.message(sink.error, StreamNews::Sink::kErrorBytesMax);
     c.message(sink.last_error, StreamNews::Sink::kErrorBytesMax);
   });
+  if (has_trailer(codec, has_more)) return visit_list_and_refusal<Codec>(codec, message);
   codec.require(!message.sinks.empty(), "has an empty list of sinks");
 }
 
@@ -229,7 +298,8 @@ std::uint64_t payload_bytes_of(const StreamAnswer& answer) { return sum_of_bytes
 
 template <>
 bool fits_payload(const StartStream& message, std::uint64_t payload_bytes) {
-  return payload_bytes <= limits::kPingPayloadBytesMax && payload_bytes == sum_of_bytes(message.tensors) + message.format_bytes;
+  return payload_bytes <= limits::kPingPayloadBytesMax &&
+         payload_bytes == sum_of_bytes(message.tensors) + message.description_bytes + message.format_bytes;
 }
 template <>
 bool fits_payload(const EndStream&, std::uint64_t payload_bytes) {
@@ -245,6 +315,7 @@ bool fits_payload(const StreamNews& message, std::uint64_t payload_bytes) {
   std::uint64_t sum = 0;
   for (const StreamNews::Stream& stream : message.streams)
     for (const StreamAnswer& answer : stream.answers) sum += payload_bytes_of(answer);
+  for (const ListedStream& stream : message.listed) sum += stream.description_bytes;
   return payload_bytes <= limits::kPingPayloadBytesMax && payload_bytes == sum;
 }
 

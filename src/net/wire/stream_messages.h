@@ -4,6 +4,7 @@
 // As in net/wire/messages.h: values; a decoder reads what a stranger sent.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -15,6 +16,26 @@ namespace tideline::wire {
 
 // A capability like those of net/wire/messages.h. Only a node that keeps streams announces it.
 inline constexpr std::uint64_t kCapStreamSinks = 1U << 24U;
+// Every node announces this one: fleet terms, the detailed list of streams, and a stream's description.
+inline constexpr std::uint64_t kCapTerms = 1U << 25U;
+// Only a node that keeps streams: a second plan for a stream, and its use in STREAM_NEWS.
+inline constexpr std::uint64_t kCapStreamFallback = 1U << 26U;
+
+// A coordinator's claim to lead its fleet. A node accepts it if it is from the present holder, or has a higher term.
+struct FleetClaim {
+  Sha256 fleet;
+  std::uint64_t term = 1;       // above 0
+  std::uint64_t holder = 0;     // random, for each start of a coordinator
+  std::uint64_t uptime_ms = 0;  // of that coordinator
+  bool operator==(const FleetClaim&) const = default;
+};
+
+// Why a claim was refused.
+struct HeldTerm {
+  std::uint64_t term = 1;
+  bool is_holder_newer = false;  // the holder is known to have started after the claimant
+  bool operator==(const HeldTerm&) const = default;
+};
 
 // A sink to which the node publishes a stream's events. Its address is in a file on that node; only this name travels.
 struct StreamSink {
@@ -40,8 +61,8 @@ struct PictureGate {
   bool operator==(const PictureGate&) const = default;
 };
 
-// Begin a stream, or go on with it in another way: `id` says which. Payload: the tensors' bytes, then the result format. Answered
-// by STREAM_NEWS without any stream, once its plan is installed.
+// Begin a stream, or go on with it in another way: `id` says which. Payload: the tensors' bytes, description and result format.
+// Answered by STREAM_NEWS without any stream, once its plan is installed.
 struct StartStream {
   static constexpr FrameType kType = FrameType::kStartStream;
   Sha256 id;                      // made by who wants it; the same for one source of one task, whatever happens
@@ -72,6 +93,14 @@ struct StartStream {
   // Only to a peer with kCapStreamSinks. With sinks, the payload ends with the text from which the node builds events.
   std::vector<StreamSink> sinks = {};  // at most limits::kAnswerSinksMax
   std::uint32_t format_bytes = 0;
+  // These two only to a peer with kCapTerms. The claim is no part of the stream, and is not stored.
+  std::optional<FleetClaim> claim = {};
+  // Of a text that follows the tensors' bytes. The node stores it unread, for a coordinator that has lost its state.
+  std::uint32_t description_bytes = 0;
+  // Only to a peer with kCapStreamFallback: the plan that the node uses while the first one fails, with the same inputs, outputs
+  // and endings. Empty: there is none.
+  std::vector<Part> fallback_parts = {};
+  std::vector<std::uint32_t> fallback_roots = {};
   bool operator==(const StartStream&) const = default;
 };
 
@@ -79,7 +108,8 @@ struct StartStream {
 struct EndStream {
   static constexpr FrameType kType = FrameType::kEndStream;
   Sha256 id;
-  bool keeps_answers = false;  // those that nobody has fetched wait, and START_STREAM goes on with its numbers
+  bool keeps_answers = false;            // those that nobody has fetched wait, and START_STREAM goes on with its numbers
+  std::optional<FleetClaim> claim = {};  // only to a peer with kCapTerms
   bool operator==(const EndStream&) const = default;
 };
 
@@ -96,6 +126,10 @@ struct ReadStreams {
   };
   std::vector<Wanted> streams;  // at most limits::kNodeConnectionsMax: each has some
   bool wants_sinks = false;     // only to a peer with kCapStreamSinks
+  // These two only to a peer with kCapTerms:
+  std::optional<FleetClaim> claim = {};
+  // The reply is StreamNews::listed, at once, with the descriptions of `streams`. Nothing is read or acknowledged.
+  bool wants_list = false;
   bool operator==(const ReadStreams&) const = default;
 };
 
@@ -125,7 +159,20 @@ struct StreamAnswer {
   bool operator==(const StreamAnswer&) const = default;
 };
 
-// Payload: of each answer the tensors' bytes and the picture.
+// A stream as its node lists it. A node without kCapTerms reports the first four fields, of running streams.
+struct ListedStream {
+  Sha256 id;
+  std::string task;
+  std::chrono::seconds unread{0};  // since a coordinator last fetched its results
+  std::uint64_t waiting = 0;       // results
+  std::string camera = {};
+  bool is_paused = false;
+  bool is_on_fallback = false;
+  std::uint32_t description_bytes = 0;  // in the payload
+  bool operator==(const ListedStream&) const = default;
+};
+
+// Payload: of each answer the tensors' bytes and the picture; then the descriptions of the listed streams.
 struct StreamNews {
   static constexpr FrameType kType = FrameType::kStreamNews;
   struct Stream {
@@ -142,6 +189,9 @@ struct StreamNews {
     std::string trouble;                // why no pictures come, or why none are sent; printable ASCII
     bool lacks_plan = false;            // a node has lost a segment: the stream has to be started again
     std::vector<StreamAnswer> answers;  // at most limits::kAnswersKeptPerSession
+    // These two only in the reply to a request with a claim:
+    bool is_on_fallback = false;
+    bool lacks_fallback = false;  // it has a fall-back plan, which could not be installed
     bool operator==(const Stream&) const = default;
   };
   std::vector<Stream> streams;
@@ -157,7 +207,9 @@ struct StreamNews {
     std::string last_error = {};
     bool operator==(const Sink&) const = default;
   };
-  std::vector<Sink> sinks = {};  // of the node, if the request wants them; at most limits::kAnswerSinksMax
+  std::vector<Sink> sinks = {};           // of the node, if the request wants them; at most limits::kAnswerSinksMax
+  std::vector<ListedStream> listed = {};  // at most limits::kNodeConnectionsMax, running ones first
+  std::optional<HeldTerm> refused = {};   // the request's claim was, and nothing else has been done
   bool operator==(const StreamNews&) const = default;
 };
 

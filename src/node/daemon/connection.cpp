@@ -98,6 +98,7 @@ Status NodeConnection::greet() {
   TIDELINE_TRY(hello_, channel_.await_hello(deadline));
   heard(std::chrono::steady_clock::now());
   wire::Hello ours;
+  ours.capabilities |= wire::kCapTerms;
   if (core_.options.streams != nullptr) ours.capabilities |= wire::kCapStreamCursor | wire::kCapStreamSinks;
   ours.role = wire::Role::kNode;
   ours.kind = hello_.kind;

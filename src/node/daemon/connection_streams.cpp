@@ -1,13 +1,28 @@
 // What comes over a DATA connection about the streams of this node. Without any, its operator has named no cameras.
+#include <optional>
+#include <utility>
+
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
 #include "node/daemon/connection.h"
 
 namespace tideline {
+namespace {
+
+// Requests without a claim, as earlier releases send them, are always accepted.
+std::optional<wire::HeldTerm> refusal_of_claim(NodeCore& core, const std::optional<wire::FleetClaim>& claim) {
+  return claim ? core.terms.claim(*claim, std::chrono::steady_clock::now()) : std::nullopt;
+}
+
+Error stale_term(const wire::HeldTerm& held) {
+  return {ErrorCode::kOverloaded, fmt::format("[node] another coordinator leads this fleet, with term {}", held.term)};
+}
+
+}  // namespace
 
 Status NodeConnection::handle_start_stream(const Frame& frame) {
-  const auto request = decode<wire::StartStream>(frame);
+  auto request = decode<wire::StartStream>(frame);
   if (!request) return refuse(frame, request.error());
   const auto lent = core_.buffers.take(frame.header.payload_bytes);
   const std::span<std::byte> pieces[] = {lent.bytes};
@@ -15,9 +30,12 @@ Status NodeConnection::handle_start_stream(const Frame& frame) {
     TIDELINE_CHECK_OK(channel_.receive_payload(frame, pieces, transfer_deadline(frame.header.payload_bytes)));
   const std::uint64_t id = frame.header.request_id;
   if (core_.options.streams == nullptr) return refuse(id, reads_no_cameras(request->camera));
-  for (const wire::StartStream::Part& part : request->parts)
-    for (const wire::Forward::Hop& hop : part.way)
-      if (const Status allowed = may_call(core_, hop.node, hop.address); !allowed) return refuse(id, allowed.error());
+  if (const auto held = refusal_of_claim(core_, std::exchange(request->claim, std::nullopt)))
+    return refuse(id, stale_term(*held));
+  for (const auto* parts : {&request->parts, &request->fallback_parts})
+    for (const wire::StartStream::Part& part : *parts)
+      for (const wire::Forward::Hop& hop : part.way)
+        if (const Status allowed = may_call(core_, hop.node, hop.address); !allowed) return refuse(id, allowed.error());
   const Status started = core_.options.streams->start(*request, lent.bytes);
   if (!started) return refuse(id, started.error());
   return send(id, wire::StreamNews{}, {}, transfer_deadline(0));
@@ -26,6 +44,7 @@ Status NodeConnection::handle_start_stream(const Frame& frame) {
 Status NodeConnection::handle_end_stream(const Frame& frame) {
   const auto request = decode<wire::EndStream>(frame);
   if (!request) return refuse(frame, request.error());
+  if (const auto held = refusal_of_claim(core_, request->claim)) return refuse(frame, stale_term(*held));
   if (core_.options.streams != nullptr) core_.options.streams->end(*request);
   return send(frame.header.request_id, wire::StreamNews{}, {}, transfer_deadline(0));
 }
@@ -34,7 +53,9 @@ Status NodeConnection::handle_read_streams(const Frame& frame) {
   const auto request = decode<wire::ReadStreams>(frame);
   if (!request) return refuse(frame, request.error());
   NodeStreams::Reading reading;
-  if (core_.options.streams != nullptr) {
+  if (const auto held = refusal_of_claim(core_, request->claim)) {
+    reading.news.refused = held;
+  } else if (core_.options.streams != nullptr) {
     reading = core_.options.streams->read(*request,
                                           [this] { return core_.stopping || core_.draining || channel_.connection().ended(); });
   } else {

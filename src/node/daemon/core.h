@@ -12,6 +12,7 @@
 #include "node/daemon/buffer_pool.h"
 #include "node/daemon/caller.h"
 #include "node/daemon/compute_slot.h"
+#include "node/daemon/fleet_terms.h"
 #include "node/daemon/measurements.h"
 #include "node/daemon/next_node.h"
 #include "node/daemon/options.h"
@@ -48,6 +49,7 @@ struct NodeCore {
   BufferPool buffers;
   NextNodes next_nodes;
   Callers callers;
+  FleetTerms terms{options.store_folder, options.name};
   const SteadyTime started_at = std::chrono::steady_clock::now();
   std::atomic<bool> draining{false};
   std::atomic<bool> stopping{false};

@@ -424,7 +424,7 @@ void CameraStream::store(Completion& done) {
 
 CameraStream::State CameraStream::state() const {
   const std::lock_guard lock(mutex_);
-  State state{.name = now_->request.camera, .camera = {}, .task = now_->request.task};
+  State state{.name = now_->request.camera, .camera = {}};
   if (camera_) state.camera = camera_->state();
   state.lacks_plan = plans_missing_ >= kPlansMissingMax || (trouble_ && trouble_->code == ErrorCode::kNotFound);
   if (trouble_) state.camera.trouble = trouble_->message;

@@ -58,7 +58,6 @@ class CameraStream {
     std::string name;            // of the camera
     camera::CameraState camera;  // its trouble may also be that no plan can be installed
     bool lacks_plan = false;     // a node has lost a segment
-    std::string task = {};
   };
   State state() const;
 

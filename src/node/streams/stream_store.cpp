@@ -239,11 +239,11 @@ void StreamStore::on_write_error(const Error& error) {
   retry_at_ = clock_.now() + backoff_.next();
 }
 
-Result<std::vector<StreamStore::Stream>> StreamStore::streams() {
+Result<std::vector<StreamStore::Stream>> StreamStore::streams(bool with_paused) {
   const std::lock_guard lock(mutex_);
   std::vector<Stream> found;
   for (const auto& [id, shelf] : shelves_) {
-    if (shelf->record.is_paused) continue;
+    if (shelf->record.is_paused && !with_paused) continue;
     auto request = request_of(shelf->record);
     if (request)
       found.push_back({std::move(*request), shelf->record.inputs});

@@ -50,8 +50,7 @@ class StreamStore {
   StreamStore(const StreamStore&) = delete;
   StreamStore& operator=(const StreamStore&) = delete;
 
-  // Those that are not paused.
-  Result<std::vector<Stream>> streams();
+  Result<std::vector<Stream>> streams(bool with_paused = false);
   // Adds a stream or replaces its definition. It is on the disk on return, if the disk takes it.
   Status keep(const wire::StartStream& request, std::string_view inputs);
   // It is not resumed after a restart; its results stay.

@@ -214,19 +214,42 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
   return reading;
 }
 
-Streams::Reading Streams::list() const {
+Streams::Reading Streams::list(const wire::ReadStreams& wanted) const {
   Reading reading;
+  auto stored = store_->streams(wanted.wants_list);
+  if (!stored) return reading;
   const std::lock_guard lock(mutex_);
-  for (const auto& [id, stream] : streams_) {
-    const StreamStore::Figures figures = store_->figures(id);
-    wire::add_listed(reading.news,
-                     {id, printable(stream->state().task, limits::kNodeNameBytesMax), figures.silent, figures.waiting});
+  std::stable_partition(stored->begin(), stored->end(), [&](const auto& stream) { return streams_.contains(stream.request.id); });
+  if (stored->size() > limits::kNodeConnectionsMax) stored->resize(limits::kNodeConnectionsMax);
+  Bytes left = limits::kPingPayloadBytesMax;
+  for (const StreamStore::Stream& stream : *stored) {
+    const wire::StartStream& request = stream.request;
+    const StreamStore::Figures figures = store_->figures(request.id);
+    const auto running = streams_.find(request.id);
+    wire::ListedStream listed{.id = request.id,
+                              .task = request.task,
+                              .unread = figures.silent,
+                              .waiting = figures.waiting,
+                              .camera = request.camera,
+                              .is_paused = running == streams_.end()};
+    if (!wanted.wants_list) {
+      wire::add_listed(reading.news, listed);
+      continue;
+    }
+    const auto is_this = [&](const wire::ReadStreams::Wanted& one) { return one.id == request.id; };
+    if (request.description_bytes <= left && std::any_of(wanted.streams.begin(), wanted.streams.end(), is_this)) {
+      listed.description_bytes = request.description_bytes;
+      left -= request.description_bytes;
+      reading.payload.push_back(stream.inputs.substr(stream.inputs.size() - request.format_bytes - request.description_bytes,
+                                                     request.description_bytes));
+    }
+    reading.news.listed.push_back(std::move(listed));
   }
   return reading;
 }
 
 Streams::Reading Streams::read(const wire::ReadStreams& wanted, const std::function<bool()>& is_over) {
-  if (wanted == wire::list_request()) return list();
+  if (wanted.wants_list || wanted == wire::list_request(false)) return list(wanted);
   const SteadyTime until = deadline_in(std::min<Nanos>(std::chrono::milliseconds(wanted.patience_ms), kPatienceMax));
   while (true) {
     std::uint64_t seen = 0;

@@ -60,7 +60,7 @@ class Streams final : public NodeStreams {
       : options_(std::move(options)), store_(std::move(store)), sinks_(std::move(sinks)), transport_(transport) {}
   // What there is now; `turn` says whose answers come first.
   Reading read_now(const wire::ReadStreams& wanted, std::size_t turn);
-  Reading list() const;
+  Reading list(const wire::ReadStreams& wanted) const;
   // Starts the stored streams that are not running. With mutex_.
   void resume_stored();
   void work();
