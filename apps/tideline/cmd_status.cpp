@@ -28,6 +28,23 @@ std::string short_id(const wire::ListedStream& stream) {
   return hex.substr(hex.size() - kStreamIdDigits);
 }
 
+bool is_unread(const wire::ListedStream& stream) { return !stream.is_paused && stream.unread >= kUnreadTime; }
+
+const char* stream_state(const wire::ListedStream& stream) {
+  if (stream.is_paused) return "paused";
+  return stream.is_on_fallback ? "fallback" : "running";
+}
+
+std::string stream_note(const wire::ListedStream& stream, const std::string& node) {
+  const std::string task = printable(stream.task);
+  if (stream.is_paused) return fmt::format("  task '{}' is paused on {}; {} results wait", task, node, stream.waiting);
+  const std::string runs =
+      fmt::format("  task '{}' runs on {}{}", task, node, stream.is_on_fallback ? " under its fall-back plan" : "");
+  if (!is_unread(stream)) return fmt::format("{}; {} results wait", runs, stream.waiting);
+  return fmt::format("{}, but no coordinator has read it for {} s (--stop-stream {} stops it)", runs, stream.unread.count(),
+                     short_id(stream));
+}
+
 struct StatusArguments {
   std::string cluster;
   bool links = false;
@@ -87,21 +104,22 @@ class SiteStatus {
     for (const std::size_t i : order) {
       if (context_.interrupted.cancelled()) return;
       ask(i);
-      list_unread(i);
+      list_streams(i);
     }
   }
 
   Status stop_stream(const std::string& id) {
     for (std::size_t i = 0; i < seen_.size(); ++i) {
-      auto& unread = seen_[i].unread;
-      const auto found = std::find_if(unread.begin(), unread.end(), [&](const auto& stream) { return short_id(stream) == id; });
-      if (found == unread.end()) continue;
+      auto& streams = seen_[i].streams;
+      const auto found = std::find_if(streams.begin(), streams.end(),
+                                      [&](const auto& stream) { return is_unread(stream) && short_id(stream) == id; });
+      if (found == streams.end()) continue;
       const SteadyTime deadline = deadline_in(kNodePatience);
       TIDELINE_TRY(const auto peer, client_.peer(i, deadline));
       TIDELINE_CHECK_OK(peer->end_stream({.id = found->id, .keeps_answers = true}, deadline));
       fmt::print(stderr, "stopped task '{}' on {}; the node keeps its {} results for up to a week\n", printable(found->task),
                  cluster_.nodes[i].name, found->waiting);
-      unread.erase(found);
+      found->is_paused = true;
       --seen_[i].status->streams;
       return {};
     }
@@ -165,19 +183,18 @@ class SiteStatus {
     std::optional<wire::NodeStatus> status;
     std::optional<Error> error;
     std::string unknown;  // why nobody could ask it
-    std::vector<wire::ListedStream> unread;
+    std::vector<wire::ListedStream> streams;
   };
 
   // Like a coordinator, this needs a direct connection to the node.
-  void list_unread(std::size_t i) {
+  void list_streams(std::size_t i) {
     if (!seen_[i].status || seen_[i].status->streams == 0) return;
     const SteadyTime deadline = deadline_in(kNodePatience);
     const auto peer = client_.peer(i, deadline);
     if (!peer) return;
-    const auto reading = (*peer)->read_streams(wire::list_request(), deadline);
+    const auto reading = (*peer)->read_streams(wire::list_request((*peer)->knows(wire::kCapTerms)), deadline);
     if (!reading) return;
-    seen_[i].unread = wire::listed_streams(reading->news);
-    std::erase_if(seen_[i].unread, [](const wire::ListedStream& stream) { return stream.unread < kUnreadTime; });
+    seen_[i].streams = wire::listed_streams(reading->news);
   }
 
   // By way of the nodes before it, as requests go; otherwise by any other way whose nodes answer, and at last at its own address.
@@ -231,10 +248,15 @@ class SiteStatus {
     json["name"] = name;
     json["up"] = status.has_value();
     json["known"] = seen_[i].unknown.empty();
-    if (status) json["unread_streams"] = nlohmann::json::array();
-    for (const wire::ListedStream& stream : seen_[i].unread)
-      json["unread_streams"].push_back(
-          {{"id", short_id(stream)}, {"task", stream.task}, {"unread_s", stream.unread.count()}, {"results", stream.waiting}});
+    if (status) json["unread_streams"] = json["stream_list"] = nlohmann::json::array();
+    for (const wire::ListedStream& stream : seen_[i].streams) {
+      nlohmann::json entry{
+          {"id", short_id(stream)}, {"task", stream.task}, {"unread_s", stream.unread.count()}, {"results", stream.waiting}};
+      if (is_unread(stream)) json["unread_streams"].push_back(entry);
+      entry["camera"] = stream.camera.empty() ? nlohmann::json() : nlohmann::json(stream.camera);
+      entry["state"] = stream_state(stream);
+      json["stream_list"].push_back(std::move(entry));
+    }
     nodes_.push_back(std::move(json));
     if (!status) {
       node_table_.add({name, seen_[i].unknown.empty() ? "no" : "unknown"});
@@ -253,10 +275,7 @@ class SiteStatus {
                      status->requests_failed});
     for (const auto& away : status->cameras_away)
       node_table_.add_note(fmt::format("  camera '{}' of {}: {}", away.camera, name, printable(away.trouble, kMessageBytesMax)));
-    for (const wire::ListedStream& stream : seen_[i].unread)
-      node_table_.add_note(
-          fmt::format("  task '{}' runs on {}, but no coordinator has read it for {} s (--stop-stream {} stops it)",
-                      printable(stream.task), name, stream.unread.count(), short_id(stream)));
+    for (const wire::ListedStream& stream : seen_[i].streams) node_table_.add_note(stream_note(stream, name));
   }
 
   const Cluster& cluster_;

@@ -128,9 +128,15 @@ Status Coordinator::open() {
                               .secured = [publisher = publisher_] { return publisher->secured(); }});
   for (const FleetModel& model : setup_.fleet.models)
     is_model_unchanged_.push_back(stored.file_sha256 == setup_.file_sha256 && is_older_than_state(model, setup_.state_file));
+  const bool has_new_state = stored.owner.empty() && !setup_.trial;
   TIDELINE_CHECK_OK(adopt_stored(std::move(stored)));
+  if (has_new_state) streams_->search_orphans();
   begin_streams();
-  watch_ = std::make_unique<NodeWatch>(transport_, setup_.fleet.cluster);
+  // A connection that fails here fails the next probe too; a refusal shows in failure().
+  const auto renew_term = [term = streams_->term()](const std::string& node, Peer& peer, SteadyTime deadline) {
+    (void)term->renew(node, peer, deadline);
+  };
+  watch_ = std::make_unique<NodeWatch>(transport_, setup_.fleet.cluster, renew_term);
   for (const auto& task : tasks_) {
     TIDELINE_CHECK_OK(watch(task->task));
     if (!task->tile_nodes.empty()) TIDELINE_CHECK_OK(watch_tile_nodes(task->task));
@@ -142,15 +148,15 @@ Status Coordinator::open() {
 
 void Coordinator::begin_streams() {
   std::vector<std::string> names;
-  std::map<std::string, const Task*> by_name;
+  std::map<std::string, std::pair<FleetTask, RequestSink>> by_name;
+  const auto cluster = std::make_shared<const Cluster>(setup_.fleet.cluster);
   for (const auto& task : tasks_) {
     names.push_back(task->task.name);
-    by_name[task->task.name] = task.get();
+    by_name[task->task.name] = {task->task, sink_of(*task, cluster)};
   }
-  const auto cluster = std::make_shared<const Cluster>(setup_.fleet.cluster);
-  streams_->begin(names, [&](const SiteStreams::Retired& stream) {
-    const Task& task = *by_name.at(stream.task);
-    return retired_results(stream, task.task, cluster->nodes[stream.node].name, publisher_, sink_of(task, cluster));
+  streams_->begin(names, [by_name = std::move(by_name), cluster, publisher = publisher_](const SiteStreams::Retired& stream) {
+    const auto& [task, sink] = by_name.at(stream.task);
+    return retired_results(stream, task, cluster->nodes[stream.node].name, publisher, sink);
   });
 }
 
@@ -370,7 +376,7 @@ void Coordinator::go_on() {
 
 std::optional<Error> Coordinator::failure() const {
   const std::lock_guard lock(mutex_);
-  return failure_;
+  return failure_ ? failure_ : streams_->term()->superseded();
 }
 
 void Coordinator::let_go(std::shared_ptr<TaskRunner> runner) {

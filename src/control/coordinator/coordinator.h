@@ -91,7 +91,7 @@ class Coordinator {
   bool is_ending() const { return ending_; }
   // Every task has run, or has said why it does not.
   bool has_started() const { return has_started_; }
-  // Why it cannot go on: there is no plan to begin with.
+  // Why it cannot go on: there is no plan to begin with, or another coordinator has taken over.
   std::optional<Error> failure() const;
   // What has changed since this was asked last, a line for people each.
   std::vector<std::string> take_news();

@@ -157,7 +157,8 @@ Result<std::shared_ptr<NodeCameras>> NodeCameras::make(Setup setup) {
     TIDELINE_TRY(source->id, cameras->setup_.streams.listen({.task = cameras->setup_.task.name,
                                                              .node = source->node(),
                                                              .format = write_result_format(*cameras->format_),
-                                                             .is_model_unchanged = cameras->setup_.is_model_unchanged},
+                                                             .is_model_unchanged = cameras->setup_.is_model_unchanged,
+                                                             .camera = cameras->setup_.task.frames.text},
                                                             source));
     cameras->sources_.push_back(std::move(source));
   }

@@ -45,7 +45,8 @@ bool StartTime::has_restarted(SteadyTime asked, SteadyTime answered, Millis upti
   return later;
 }
 
-NodeWatch::NodeWatch(Transport& transport, Cluster cluster) : transport_(transport), cluster_(std::move(cluster)) {}
+NodeWatch::NodeWatch(Transport& transport, Cluster cluster, OnSource on_source)
+    : transport_(transport), cluster_(std::move(cluster)), on_source_(std::move(on_source)) {}
 
 NodeWatch::~NodeWatch() {
   stop_.cancel();
@@ -96,6 +97,10 @@ void NodeWatch::watch(Watched& watched, const WatchedWay& way) {
       answers = false;
       for (int asked = 0; !*answers && (asked < kAskedTimes || was_late) && asked < kAskedTimesMax; ++asked)
         answers = ask(restarted);
+      if (*answers && on_source_ && way.node == way.source) {
+        const SteadyTime deadline = deadline_in(kAskTimeout);
+        if (const auto peer = client.peer(way.node, deadline)) on_source_(cluster_.nodes[way.node].name, **peer, deadline);
+      }
       // Only who has just asked it can say that a cloud is silent.
       if (!*answers && way.gateway != WatchedWay::kStraight && !client.status(way.gateway, deadline_in(kAskTimeout)))
         answers = std::nullopt;

@@ -11,16 +11,19 @@
 #pragma once
 
 #include <condition_variable>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <set>
+#include <string>
 #include <thread>
 #include <utility>
 
 #include "core/base/cancel.h"
 #include "core/base/result.h"
+#include "net/client/peer.h"
 #include "net/transport/transport.h"
 #include "net/wire/messages.h"
 #include "planning/cluster/cluster.h"
@@ -56,8 +59,10 @@ class StartTime {
 
 class NodeWatch {
  public:
+  // Called after each successful probe of a source, on the probe's thread and with its connection.
+  using OnSource = std::function<void(const std::string& node, Peer& peer, SteadyTime deadline)>;
   // `transport` must outlive it.
-  NodeWatch(Transport& transport, Cluster cluster);
+  NodeWatch(Transport& transport, Cluster cluster, OnSource on_source = nullptr);
   ~NodeWatch();
   NodeWatch(const NodeWatch&) = delete;
   NodeWatch& operator=(const NodeWatch&) = delete;
@@ -92,6 +97,7 @@ class NodeWatch {
 
   Transport& transport_;
   const Cluster cluster_;
+  const OnSource on_source_;
   CancelToken stop_;
   mutable std::mutex mutex_;
   std::condition_variable changed_;

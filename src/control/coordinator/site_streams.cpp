@@ -29,6 +29,10 @@ constexpr std::chrono::milliseconds kSilentDelay{250}, kSilentDelayMax{2'000};
 constexpr std::uint64_t kUnsecuredMax = 256;
 // Of those that a node has merged: a day's, at one a second.
 constexpr std::uint32_t kFailuresCounted = 100'000;
+// A coordinator reads its streams every kNewsPeriod. A stream of another owner that has not been read for this long is orphaned;
+// one that is still read after kOrphanWatch belongs to another fleet.
+constexpr std::chrono::seconds kOrphanSilence{5}, kOrphanWatch{15};
+constexpr std::chrono::seconds kSweepPeriod{1};
 
 // The id that earlier releases gave a source's stream. New streams have their format in the id, so that results are never read
 // in another format, even if the state has lost the stream or could not store it.
@@ -54,6 +58,13 @@ std::string not_stopped(const StoredStream& stream) {
       "task '{}' could not be stopped on node '{}', which is unreachable: it may keep running there and publishing "
       "to the node's sinks",
       printable(stream.task), stream.node);
+}
+
+// Empty if the node has stored none.
+Result<std::string> stored_format(Peer& peer, const Sha256& id, const Patience& patience) {
+  if (!peer.knows(wire::kCapTerms)) return std::string();
+  TIDELINE_TRY(const auto reading, peer.read_streams({.patience_ms = 0, .streams = {{id}}, .wants_list = true}, patience));
+  return std::string(reinterpret_cast<const char*>(reading.payload.data()), reading.payload.size());
 }
 
 class UnpublishedResults final : public SiteStreams::Listener {
@@ -151,15 +162,18 @@ Result<Sha256> SiteStreams::listen(const Source& source, std::shared_ptr<Listene
   stream->stored.task = source.task;
   stream->stored.format = format;
   stream->stored.order = next_order_++;
+  stream->camera = source.camera;
   stream->listener = std::move(listener);
   stream->is_retired = stream->is_drained = stream->is_removed = false;
   formats_[format] = source.format;
   return id;
 }
 
-void SiteStreams::begin(const std::vector<std::string>& tasks, const ListenerFor& listener_for) {
+void SiteStreams::begin(const std::vector<std::string>& tasks, ListenerFor listener_for) {
   const std::lock_guard lock(mutex_);
-  const auto exists = [&](const std::string& task) { return std::find(tasks.begin(), tasks.end(), task) != tasks.end(); };
+  tasks_ = {tasks.begin(), tasks.end()};
+  listener_for_ = std::move(listener_for);
+  const auto exists = [&](const std::string& task) { return tasks_.contains(task); };
   std::map<std::string, std::string> present_formats;  // by task
   for (const auto& [node, site] : sites_)
     for (const auto& [id, stream] : site->streams)
@@ -169,7 +183,7 @@ void SiteStreams::begin(const std::vector<std::string>& tasks, const ListenerFor
     const bool is_assumed = !formats_.contains(stored.format);
     const auto format = formats_.find(is_assumed ? present_formats[stored.task] : stored.format);
     if (format == formats_.end()) return Error{ErrorCode::kNotFound, "the model that computed them is unknown"};
-    return listener_for({.task = stored.task, .node = node, .format = format->second, .is_format_assumed = is_assumed});
+    return listener_for_({.task = stored.task, .node = node, .format = format->second, .is_format_assumed = is_assumed});
   };
   for (const auto& [node, site] : sites_)
     for (const auto& [id, stream] : site->streams) {
@@ -197,13 +211,23 @@ void SiteStreams::begin(const std::vector<std::string>& tasks, const ListenerFor
   changed_.notify_all();
 }
 
+void SiteStreams::search_orphans() {
+  const std::lock_guard lock(mutex_);
+  has_new_state_ = true;
+  for (std::size_t node = 0; node < cluster_.nodes.size(); ++node) {
+    // No task has its source there.
+    if (cluster_.nodes[node].tier == Tier::kCloud) continue;
+    if (const Status woken = wake(node); !woken) log(LogLevel::kWarning, woken.error().message);
+  }
+}
+
 std::unique_ptr<ClusterClient> SiteStreams::client_at(std::size_t node) const {
   Cluster seen = cluster_;
   seen.source = static_cast<NodeId>(node);
   return std::make_unique<ClusterClient>(transport_, seen);
 }
 
-Status SiteStreams::start(std::size_t node, const wire::StartStream& stream, ConstPieces inputs, const CancelToken& cancel) {
+Status SiteStreams::start(std::size_t node, wire::StartStream stream, ConstPieces inputs, const CancelToken& cancel) {
   std::shared_ptr<Stream> own;
   {
     const std::lock_guard lock(mutex_);
@@ -213,43 +237,102 @@ Status SiteStreams::start(std::size_t node, const wire::StartStream& stream, Con
   const Error removed{ErrorCode::kCancelled, "[fleet] the task has been removed"};
   if (!own) return removed;
   const std::lock_guard saying(own->saying);
+  std::string format;
   {
     const std::lock_guard lock(mutex_);
     if (own->is_retired) return removed;
     own->wish = Wish::kAsItIs;
+    format = formats_[own->stored.format];
   }
   const auto client = client_at(node);
   const Patience patience(deadline_in(limits::kForwardTimeout), cancel);
   TIDELINE_TRY(const auto peer, client->peer(node, patience));
   TIDELINE_CHECK_OK(sweep(node, *peer, patience));
-  TIDELINE_CHECK_OK(peer->start_stream(stream, inputs, patience));
+  TIDELINE_TRY(stream.claim, term_->claim_for(cluster_.nodes[node].name, *peer, patience));
+  std::vector<std::span<const std::byte>> payload(inputs.begin(), inputs.end());
+  if (peer->knows(wire::kCapTerms)) {
+    stream.description_bytes = static_cast<std::uint32_t>(format.size());
+    payload.insert(payload.end() - (stream.format_bytes > 0 ? 1 : 0), std::as_bytes(std::span(format)));
+  }
+  TIDELINE_CHECK_OK(peer->start_stream(stream, payload, patience));
   // There is something to hear now.
   const std::lock_guard lock(mutex_);
   site(node).news.cancel();
   return {};
 }
 
+Status SiteStreams::end_stream(std::size_t node, Peer& peer, wire::EndStream request, const Patience& patience) {
+  TIDELINE_TRY(request.claim, term_->claim_for(cluster_.nodes[node].name, peer, patience));
+  return peer.end_stream(request, patience);
+}
+
+const SiteStreams::Stream* SiteStreams::twin_of(const Site& at, const wire::ListedStream& other) const {
+  if (!has_new_state_ || other.is_paused || other.camera.empty()) return nullptr;
+  for (const auto& [id, stream] : at.streams)
+    if (!stream->is_retired && stream->stored.task == other.task && stream->camera == other.camera) return stream.get();
+  return nullptr;
+}
+
 Status SiteStreams::sweep(std::size_t node, Peer& peer, const Patience& patience) {
-  if (!peer.knows(wire::kCapStreamSinks)) return {};
   std::unique_lock lock(mutex_);
   Site& at = site(node);
   lock.unlock();
   const std::lock_guard sweeping(at.sweeping);
-  if (at.is_swept) return {};
-  const std::string& name = cluster_.nodes[node].name;
-  TIDELINE_TRY(const auto reading, peer.read_streams(wire::list_request(), patience));
+  lock.lock();
+  const SteadyTime now = std::chrono::steady_clock::now();
+  if (!peer.knows(wire::kCapStreamSinks)) at.sweep_due.reset();
+  if (!at.sweep_due || now < *at.sweep_due) return {};
+  lock.unlock();
+  TIDELINE_TRY(const auto reading, peer.read_streams(wire::list_request(peer.knows(wire::kCapTerms)), patience));
+  bool has_suspect = false;
   for (const wire::ListedStream& stream : wire::listed_streams(reading.news)) {
+    const bool is_own = is_of_source(stream.id, first_stream_id(owner_, stream.task, cluster_.nodes[node].name));
     lock.lock();
     const bool is_known = at.streams.contains(stream.id);
+    const Stream* const twin = twin_of(at, stream);
+    const std::string twin_format = twin != nullptr ? twin->stored.format : "";
     lock.unlock();
-    if (is_known || !is_of_source(stream.id, first_stream_id(owner_, stream.task, name))) continue;
-    TIDELINE_CHECK_OK(peer.end_stream({.id = stream.id, .keeps_answers = true}, patience));
-    log(LogLevel::kWarning,
-        fmt::format("task '{}': stopped its stream on node '{}', which the state file does not list; its {} unfetched results "
-                    "are lost unless the task returns with the same model within a week",
-                    printable(stream.task), name, stream.waiting));
+    if (is_known || (!is_own && twin_format.empty())) continue;
+    if (!is_own && stream.unread < kOrphanSilence) {
+      has_suspect = true;
+      continue;
+    }
+    TIDELINE_TRY(const std::string format, stored_format(peer, stream.id, patience));
+    if (is_own || sha256(format).hex() == twin_format) TIDELINE_CHECK_OK(take_over(node, peer, stream, format));
   }
-  at.is_swept = true;
+  lock.lock();
+  at.first_sweep = at.first_sweep.value_or(now);
+  at.sweep_due = has_suspect && now - *at.first_sweep < kOrphanWatch ? std::optional(now + kSweepPeriod) : std::nullopt;
+  return {};
+}
+
+Status SiteStreams::take_over(std::size_t node, Peer& peer, const wire::ListedStream& orphan, const std::string& format) {
+  const std::string& name = cluster_.nodes[node].name;
+  // Not cancelled: another owner's stream is not found again once it is paused.
+  if (!orphan.is_paused)
+    TIDELINE_CHECK_OK(end_stream(node, peer, {.id = orphan.id, .keeps_answers = true}, deadline_in(kSayTimeout)));
+  const std::lock_guard lock(mutex_);
+  std::shared_ptr<Listener> listener;
+  if (tasks_.contains(orphan.task) && !format.empty())
+    if (auto made = listener_for_({.task = orphan.task, .node = node, .format = format})) listener = std::move(*made);
+  if (!listener) {
+    if (!orphan.is_paused)
+      log(LogLevel::kWarning,
+          fmt::format("task '{}': stopped its stream on node '{}', which the state file does not list; its {} unfetched results "
+                      "are lost unless the task returns with the same model within a week",
+                      printable(orphan.task), name, orphan.waiting));
+    return {};
+  }
+  const auto stream = std::make_shared<Stream>();
+  // Order 0 is before every stream that this coordinator has started.
+  stream->stored = {.node = name, .task = orphan.task, .format = sha256(format).hex(), .order = 0};
+  stream->listener = std::move(listener);
+  stream->is_retired = true;
+  formats_[stream->stored.format] = format;
+  site(node).streams.try_emplace(orphan.id, stream);
+  log(LogLevel::kWarning, fmt::format("task '{}': took over its stream on node '{}', which the state file does not list, with {} "
+                                      "unfetched results",
+                                      printable(orphan.task), name, orphan.waiting));
   return {};
 }
 
@@ -357,7 +440,7 @@ bool SiteStreams::say_wishes(std::size_t node, ClusterClient& client) {
     const SteadyTime deadline = deadline_in(kSayTimeout);
     const auto peer = client.peer(node, deadline);
     if (!peer) return false;
-    const Status said = (*peer)->end_stream({id, wish == Wish::kRest}, deadline);
+    const Status said = end_stream(node, **peer, {id, wish == Wish::kRest}, deadline);
     // One that is too old for them has none.
     if (!said && said.error().code != ErrorCode::kUnsupported) return false;
     const std::lock_guard lock(mutex_);
@@ -477,6 +560,8 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
   const Patience patience(deadline_in(kReadTimeout), news);
   const auto peer = client.peer(node, patience);
   const bool has_cursor = peer && (*peer)->knows(wire::kCapStreamCursor);
+  // First, so that an orphan's results precede its successor's. After a failure it stays due.
+  if (peer) (void)sweep(node, **peer, patience);
   if (peer) wait_for_sinks(node, has_cursor, news);
   std::unique_lock lock(mutex_);
   Poll poll = next_poll(node, has_cursor);
@@ -490,7 +575,14 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
     lock.unlock();
     listener->hear(state);
   };
-  const auto reading = peer ? (*peer)->read_streams(poll.request, patience) : Result<Peer::StreamReading>(peer.error());
+  const auto reading = [&]() -> Result<Peer::StreamReading> {
+    if (!peer) return peer.error();
+    const std::string& name = cluster_.nodes[node].name;
+    TIDELINE_TRY(poll.request.claim, term_->claim_for(name, **peer, patience));
+    TIDELINE_TRY(auto reply, (*peer)->read_streams(poll.request, patience));
+    if (reply.news.refused) TIDELINE_CHECK_OK(term_->renew(name, **peer, patience));
+    return reply;
+  }();
   lock.lock();
   Site& at = site(node);
   if (reading || !news.cancelled()) at.is_unreachable = !reading;
@@ -527,18 +619,26 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
 }
 
 void SiteStreams::work(std::size_t node) {
-  const auto client = client_at(node);
+  std::unique_ptr<ClusterClient> client;
   Backoff backoff(kSilentDelay, kSilentDelayMax);
   while (true) {
     CancelToken news;
     {
       std::unique_lock lock(mutex_);
-      changed_.wait(lock, [&] { return stop_ || (has_begun_ && !site(node).streams.empty()); });
+      const auto has_work = [&] { return stop_ || (has_begun_ && (!site(node).streams.empty() || site(node).sweep_due)); };
+      if (!has_work()) {
+        // An idle node costs no connection.
+        lock.unlock();
+        client.reset();
+        lock.lock();
+      }
+      changed_.wait(lock, has_work);
       if (stop_) return;
       site(node).news = news;
     }
     bool is_there = false;
     guarded("fetching a node's results", [&] {
+      if (!client) client = client_at(node);
       if (!say_wishes(node, *client)) {
         const std::lock_guard lock(mutex_);
         site(node).is_unreachable = true;

@@ -5,7 +5,9 @@
 //   - A result is acknowledged when the sinks have secured it. After a crash the last ones are fetched again, with the same ids.
 //   - All results of a stream have one format (result_format.h). When a task's format changes, it gets a new stream and the old
 //     one is retired: paused, drained before its successor is read, and then ended.
-//   - A stream's id identifies its fleet, so that one which the state has lost is found on its node and paused.
+//   - A stream's id identifies its fleet and its node stores its format, so that one which the state has lost is found and
+//   retired.
+//   - Every request carries the fleet's term (fleet_term.h).
 //
 // Thread-safe. Its destructor ends nothing on the nodes.
 #pragma once
@@ -16,11 +18,13 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "control/coordinator/fleet_term.h"
 #include "control/coordinator/store.h"
 #include "control/coordinator/stream_progress.h"
 #include "control/tasks/task_source.h"
@@ -67,6 +71,7 @@ class SiteStreams {
     std::string format;  // write_result_format()
     // A stream of an earlier release, whose format was not stored, is known to have this one.
     bool is_model_unchanged = false;
+    std::string camera = {};
   };
   // The id of the source's stream, whose results go to `listener` from now on. kOverloaded when no thread can be started.
   Result<Sha256> listen(const Source& source, std::shared_ptr<Listener> listener);
@@ -79,11 +84,18 @@ class SiteStreams {
   };
   using ListenerFor = std::function<Result<std::shared_ptr<Listener>>(const Retired& stream)>;
   // Call it once, when the tasks of the start are listened to. Retires all other streams and starts fetching. Results whose task
-  // is not among `tasks`, or that get no listener, are counted as lost.
-  void begin(const std::vector<std::string>& tasks, const ListenerFor& listener_for);
+  // is not among `tasks`, or that get no listener, are counted as lost. `listener_for` is also called later, by other threads,
+  // for orphaned streams of those tasks.
+  void begin(const std::vector<std::string>& tasks, ListenerFor listener_for);
+  // For a coordinator with a new state, before begin(). Looks for orphans also on nodes where it starts no stream. Its fleet may
+  // have had another owner, so a stream that nobody reads counts as an orphan too if it has the task, camera and format of a
+  // source.
+  void search_orphans();
+  const std::shared_ptr<FleetTerm>& term() const { return term_; }
 
-  // Returns when its plan is installed. kUnsupported names a node that is too old, or that reads no cameras.
-  Status start(std::size_t node, const wire::StartStream& stream, ConstPieces inputs, const CancelToken& cancel);
+  // Adds claim and description, and returns when the plan is installed. The result format is the last of `inputs`, if there is
+  // one. kUnsupported names a node that is too old, or that reads no cameras.
+  Status start(std::size_t node, wire::StartStream stream, ConstPieces inputs, const CancelToken& cancel);
   // The node stops reading the camera. Its stored results are still fetched.
   void rest(std::size_t node, const Sha256& id);
   // The same for a task that is removed; the stream ends when it is drained.
@@ -107,6 +119,7 @@ class SiteStreams {
   struct Stream {
     // Guarded by mutex_:
     StoredStream stored;
+    std::string camera;  // of one that a source listens to
     std::shared_ptr<Listener> listener;
     Wish wish = Wish::kAsItIs;  // that the node has not confirmed
     bool is_retired = false;
@@ -129,8 +142,10 @@ class SiteStreams {
     SteadyTime sinks_due = {};  // when to ask for them again
     bool is_unreachable = false;
 
-    std::mutex sweeping;    // no stream starts before sweep() is done
-    bool is_swept = false;  // guarded by `sweeping`
+    std::optional<SteadyTime> sweep_due = SteadyTime();  // nothing: no orphans are left
+    std::optional<SteadyTime> first_sweep;
+
+    std::mutex sweeping;  // no stream starts during sweep()
   };
   // One READ_STREAMS, and the stream of each of its entries: null for one that only acknowledges.
   struct Poll {
@@ -145,8 +160,13 @@ class SiteStreams {
   static void log_lost(Stream& stream);
   void note_state(Stream& stream, const wire::StreamNews::Stream& told, Site& at);
 
-  // Pauses the node's streams that this fleet started and no longer knows. Once for each node.
+  // The source's stream that a stream of another owner would duplicate; null: there is none. With mutex_.
+  const Stream* twin_of(const Site& at, const wire::ListedStream& other) const;
+  // Takes over the node's streams that this fleet started and no longer knows, if that is due.
   Status sweep(std::size_t node, Peer& peer, const Patience& patience);
+  // Pauses it, and retires it if its results can be published. `format`: empty if the node has none.
+  Status take_over(std::size_t node, Peer& peer, const wire::ListedStream& orphan, const std::string& format);
+  Status end_stream(std::size_t node, Peer& peer, wire::EndStream request, const Patience& patience);
   void work(std::size_t node);
   // False: the node does not answer.
   bool say_wishes(std::size_t node, ClusterClient& client);
@@ -160,13 +180,17 @@ class SiteStreams {
   const Cluster cluster_;
   const std::string owner_;
   const Watermarks watermarks_;
+  const std::shared_ptr<FleetTerm> term_ = std::make_shared<FleetTerm>(owner_);
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   std::condition_variable changed_;
   std::map<std::size_t, std::unique_ptr<Site>> sites_;
   std::map<std::string, std::string> formats_;
   std::map<std::string, std::uint64_t> lost_;
+  std::set<std::string> tasks_;  // of begin()
+  ListenerFor listener_for_;
   std::uint64_t next_order_ = 1;
+  bool has_new_state_ = false;
   bool has_begun_ = false;
   bool stop_ = false;
 };

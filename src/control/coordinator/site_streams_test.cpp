@@ -4,6 +4,7 @@
 
 #include <gmock/gmock.h>
 
+#include "control/coordinator/node_watch.h"
 #include "control/coordinator/result_format.h"
 #include "control/coordinator/retired_results.h"
 #include "node/daemon/nodes_fixture.h"
@@ -37,10 +38,10 @@ class SiteStreamsTest : public NodesTest {
     nodes_.clear();
   }
   // A coordinator that starts with `state_`.
-  void restart() {
+  void restart(const std::string& owner = "owner") {
     site_.reset();
     taken_.clear();
-    site_.emplace(*transport_, cluster_, "owner", state_,
+    site_.emplace(*transport_, cluster_, owner, state_,
                   SiteStreams::Watermarks{.published = [this] { return taken().size(); },
                                           .secured = [this] { return std::min<std::uint64_t>(secured_, taken().size()); }});
   }
@@ -49,13 +50,13 @@ class SiteStreamsTest : public NodesTest {
                           std::make_shared<Recorder>(*this, format));
   }
   void begin(const std::vector<std::string>& tasks = {"door"}) {
-    site_->begin(tasks, [&](const SiteStreams::Retired& stream) -> Result<std::shared_ptr<SiteStreams::Listener>> {
+    site_->begin(tasks, [this](const SiteStreams::Retired& stream) -> Result<std::shared_ptr<SiteStreams::Listener>> {
       const std::string name = (stream.is_format_assumed ? "assumed " : "retired ") + stream.format;
       return std::shared_ptr<SiteStreams::Listener>(std::make_shared<Recorder>(*this, name));
     });
   }
   // Restarts the node with so many more results of a paused stream, and `lost` more that it has dropped.
-  void store_on_node(const Sha256& id, int results, int lost = 0) {
+  void store_on_node(const Sha256& id, int results, int lost = 0, const std::string& description = "") {
     nodes_[0].reset();
     streams_.reset();
     {
@@ -63,7 +64,8 @@ class SiteStreamsTest : public NodesTest {
       wire::StartStream request{.id = id, .task = "door", .camera = "door"};
       request.parts.push_back({.way = {}, .program = {.stages = {{.inputs = {"x"}, .outputs = {"x"}}}}});
       request.outputs = {{"x", DType::kUint8, {1}}};
-      ASSERT_TRUE(store->keep(request, ""));
+      request.description_bytes = static_cast<std::uint32_t>(description.size());
+      ASSERT_TRUE(store->keep(request, description));
       store->pause(id);
       for (int i = 0; i < results; ++i) store->add(id, {}, "");
       for (int i = 0; i < lost; ++i) store->count_lost(id);
@@ -162,6 +164,54 @@ TEST_F(SiteStreamsTest, AStreamThatTheStateLacksIsReadOnlyInItsOwnFormat) {
   EXPECT_EQ(listen("a"), id);
 }
 
+TEST_F(SiteStreamsTest, AnOrphanIsDrainedInTheFormatThatItsNodeHasStored) {
+  restart("another owner");
+  const Sha256 foreign = listen("a");
+  restart();
+  const Sha256 orphan = listen("a");
+  restart();
+  const Sha256 id = listen("b");
+  store_on_node(foreign, 3, 0, "a");
+  store_on_node(orphan, 2, 0, "a");
+  store_on_node(id, 1, 0, "b");
+  site_->search_orphans();
+  begin();
+  ASSERT_TRUE(soon([&] { return taken().size() == 3 && !on_node(orphan).exists; }));
+  EXPECT_THAT(taken(), testing::ElementsAre("retired a 1", "retired a 2", "b 1"));
+  EXPECT_EQ(on_node(foreign).waiting, 3U);
+}
+
+TEST_F(SiteStreamsTest, AnOlderCoordinatorIsRefusedAndOthersAreNot) {
+  store_on_node(sha256("id"), 1);
+  const auto peer_of = [&](ClusterClient& client, std::size_t node) { return client.peer(node).value(); };
+  ClusterClient client(*transport_, cluster_);
+  const SteadyTime deadline = deadline_in(std::chrono::seconds(60));
+  const auto renew = [&](FleetTerm& term, std::size_t node) {
+    return term.renew(cluster_.nodes[node].name, *peer_of(client, node), deadline);
+  };
+  FleetTerm first("home");
+  ASSERT_TRUE(renew(first, 0));
+  ASSERT_TRUE(renew(first, 1));
+  const auto stale = first.claim_for("camera", *peer_of(client, 0), deadline).value();
+  // The node has forgotten when the holder started, as when it returns from an outage.
+  store_on_node(sha256("id"), 1);
+  FleetTerm second("home"), other("shop");
+  ASSERT_TRUE(soon([&] { return client.status(0, deadline).has_value(); }));
+  ASSERT_TRUE(renew(second, 0));
+  ASSERT_TRUE(renew(other, 0));
+
+  const auto peer = peer_of(client, 0);
+  EXPECT_FALSE(peer->end_stream({.id = sha256("id"), .claim = stale}, deadline));
+  const auto read = peer->read_streams({.streams = {{sha256("id")}}, .claim = stale}, deadline);
+  EXPECT_TRUE(read->news.refused && read->news.streams.empty());
+  EXPECT_EQ(peer->read_streams({.streams = {{sha256("id")}}}, deadline)->news.streams.at(0).waiting, 2U) << "without a claim";
+  EXPECT_TRUE(renew(first, 1)) << "a node that the second has not reached";
+  EXPECT_FALSE(renew(first, 0));
+  EXPECT_THAT(first.superseded()->message, testing::HasSubstr("node 'camera' is at term 2"));
+  EXPECT_FALSE(renew(first, 1)) << "it is final";
+  EXPECT_TRUE(renew(second, 1) && renew(second, 0) && renew(other, 0));
+}
+
 TEST_F(SiteStreamsTest, AStreamWithoutAStoredFormatContinuesOnlyWithTheSameModel) {
   const Sha256 id = sha256("owner\ndoor\ncamera");  // as 9ef209c made it
   state_.streams[id.hex()] = {.node = "camera"};
@@ -195,6 +245,18 @@ TEST_F(SiteStreamsTest, ARemovedTaskStillGetsItsResults) {
   begin();
   ASSERT_TRUE(soon([&] { return save().streams.empty(); }));
   EXPECT_EQ(taken().size(), 100U);
+}
+
+TEST_F(SiteStreamsTest, AnExceptionInTheProbeMarksNoNodeDead) {
+  std::atomic<int> probes{0};
+  NodeWatch watch(*transport_, cluster_, [&](const std::string&, Peer&, SteadyTime) {
+    ++probes;
+    throw std::bad_alloc();
+  });
+  ASSERT_TRUE(watch.add({.source = 0, .node = 0}));
+  ASSERT_TRUE(soon([&] { return probes >= 2; }));
+  EXPECT_TRUE(watch.is_settled());
+  EXPECT_EQ(watch.seen(), NodesSeen{});
 }
 
 class RetiredResultsTest : public testing::Test, public EventWatcher {
