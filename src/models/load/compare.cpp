@@ -107,23 +107,24 @@ namespace {
 
 bool is_float(DType dtype) { return tolerance_of(dtype).relative > 0; }
 
-Tolerance tolerance_of(DType dtype, DType narrowest) {
-  if (!is_float(dtype) || !is_float(narrowest)) return tolerance_of(dtype);
-  const Tolerance own = tolerance_of(dtype);
-  const Tolerance inner = tolerance_of(narrowest);
-  return inner.relative > own.relative ? inner : own;
+Tolerance tolerance_of(DType dtype, DType narrowest, bool other_engine) {
+  Tolerance widest = tolerance_of(dtype);
+  if (!is_float(dtype)) return widest;
+  for (const Tolerance& other : {tolerance_of(narrowest), other_engine ? kOtherEngineTolerance : Tolerance{}})
+    if (other.relative > widest.relative) widest = other;
+  return widest;
 }
 
 }  // namespace
 
-Difference compare(const Tensor& reference, const Tensor& output, DType narrowest) {
+Difference compare(const Tensor& reference, const Tensor& output, DType narrowest, bool other_engine) {
   if (reference.spec.dtype != output.spec.dtype || reference.spec.shape != output.spec.shape ||
       reference.data.size() != output.data.size())
     return kUnlike;
   if (reference.data.empty() || std::memcmp(reference.data.data(), output.data.data(), reference.data.size()) == 0) return {};
   const std::size_t element = element_bytes(reference.spec.dtype);
   const std::size_t count = element == 0 ? 0 : reference.data.size() / element;
-  const Tolerance tolerance = tolerance_of(reference.spec.dtype, narrowest);
+  const Tolerance tolerance = tolerance_of(reference.spec.dtype, narrowest, other_engine);
   switch (reference.spec.dtype) {
     case DType::kFloat32: return compare_rounded(reference, output, count, tolerance, value_at<float>);
     case DType::kFloat64: return compare_rounded(reference, output, count, tolerance, value_at<double>);
@@ -145,8 +146,8 @@ Difference compare(const Tensor& reference, const Tensor& output, DType narrowes
 void Verification::add(const Tensor& reference, const Tensor& output) {
   done = true;
   ++outputs;
-  difference.merge(compare(reference, output, narrowest));
-  tolerance = std::max(tolerance, tolerance_of(reference.spec.dtype, narrowest).relative);
+  difference.merge(compare(reference, output, narrowest, !other_engines.empty()));
+  tolerance = std::max(tolerance, tolerance_of(reference.spec.dtype, narrowest, !other_engines.empty()).relative);
 }
 
 void Verification::add_unlike() {

@@ -30,6 +30,9 @@ struct Tolerance {
 };
 // {0, 0} for whole numbers, booleans and every other type in which nothing rounds: only equal elements will do.
 Tolerance tolerance_of(DType dtype);
+// The least tolerance of floats when another engine than the reference's took part: its kernels sum in another order and
+// approximate functions differently.
+inline constexpr Tolerance kOtherEngineTolerance{1e-3, 1e-5};
 
 struct Difference {
   bool is_identical = true;  // every bit
@@ -40,7 +43,7 @@ struct Difference {
 };
 
 // `narrowest`: the narrowest float that the model computes in; a wider output has no more digits than that.
-Difference compare(const Tensor& reference, const Tensor& output, DType narrowest = DType::kUndefined);
+Difference compare(const Tensor& reference, const Tensor& output, DType narrowest = DType::kUndefined, bool other_engine = false);
 
 // All comparisons of a run.
 struct Verification {
@@ -58,6 +61,8 @@ struct Verification {
   // tolerances.
   std::vector<std::string> lossy_codecs;
   std::optional<double> allowed;
+  // "NODE: ENGINE" of the nodes that compute on another device than the reference; set before the first add().
+  std::vector<std::string> other_engines;
 
   // A codec has changed the answer, and nobody has said by how much it may. Another shape, or no number, is no codec's doing.
   bool is_unjudged() const {
