@@ -79,6 +79,23 @@ TEST(NodeWatch, WaysThatNobodyAnswersOnAreWaitedForTogether) {
   EXPECT_EQ(watch.seen().broken.size(), 4u);
 }
 
+TEST(NodeWatch, AnExceptionInTheProbeMarksNoNodeDead) {
+  class OutOfMemory final : public Transport {
+   public:
+    Result<std::unique_ptr<Connection>> connect(const Address& /*address*/, SteadyTime /*deadline*/,
+                                                const CancelToken* /*cancel*/) override {
+      throw std::bad_alloc();
+    }
+    Result<std::unique_ptr<Listener>> listen(const Address& /*address*/) override { throw std::bad_alloc(); }
+  } transport;
+  NodeWatch watch(transport, *parse_cluster(kSite, "site.yaml"));
+  ASSERT_TRUE(watch.add({.source = kCam1, .node = kCam1}));
+  ASSERT_TRUE(watch.add({.source = kCam1, .node = kGateway}));
+  watch.settle(deadline_in(60s));
+  ASSERT_TRUE(watch.is_settled());
+  EXPECT_EQ(watch.seen(), NodesSeen{});
+}
+
 TEST(NoThreads, NobodyIsWatched) {
   const auto transport = make_loopback_transport();
   NodeWatch watch(*transport, *parse_cluster(kSite, "site.yaml"));

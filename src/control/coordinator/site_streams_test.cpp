@@ -4,7 +4,6 @@
 
 #include <gmock/gmock.h>
 
-#include "control/coordinator/node_watch.h"
 #include "control/coordinator/result_format.h"
 #include "control/coordinator/retired_results.h"
 #include "node/daemon/nodes_fixture.h"
@@ -245,18 +244,6 @@ TEST_F(SiteStreamsTest, ARemovedTaskStillGetsItsResults) {
   begin();
   ASSERT_TRUE(soon([&] { return save().streams.empty(); }));
   EXPECT_EQ(taken().size(), 100U);
-}
-
-TEST_F(SiteStreamsTest, AnExceptionInTheProbeMarksNoNodeDead) {
-  std::atomic<int> probes{0};
-  NodeWatch watch(*transport_, cluster_, [&](const std::string&, Peer&, SteadyTime) {
-    ++probes;
-    throw std::bad_alloc();
-  });
-  ASSERT_TRUE(watch.add({.source = 0, .node = 0}));
-  ASSERT_TRUE(soon([&] { return probes >= 2; }));
-  EXPECT_TRUE(watch.is_settled());
-  EXPECT_EQ(watch.seen(), NodesSeen{});
 }
 
 class RetiredResultsTest : public testing::Test, public EventWatcher {
