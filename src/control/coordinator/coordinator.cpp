@@ -218,6 +218,7 @@ Status Coordinator::feed(Task& task) {
                                                 .inputs = inputs,
                                                 .transport = transport_,
                                                 .cluster = setup_.fleet.cluster,
+                                                .profiles = setup_.profiles,
                                                 .streams = *streams_,
                                                 .sink = sink_of(task, cluster)}));
   return {};

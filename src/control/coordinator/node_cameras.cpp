@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "control/coordinator/fallback_plan.h"
 #include "control/coordinator/result_format.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
@@ -85,6 +86,8 @@ class NodeCameras::Source final : public SiteStreams::Listener {
     counts_.read = news->pictures;
     counts_.bad = news->damaged;
     counts_.ended = news->has_ended;
+    is_on_fallback_ = news->is_on_fallback;
+    lacks_fallback_ = news->lacks_fallback;
     // One that the node does not know any more is begun anew, too.
     is_lost_ = is_lost_ || (is_begun_ && (news->lacks_plan || !news->exists));
   }
@@ -108,7 +111,10 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   }
   std::vector<std::string> notes() const {
     const std::lock_guard lock(mutex_);
-    return notes_;
+    std::vector<std::string> notes = notes_;
+    if (is_on_fallback_) notes.push_back(fmt::format("node '{}' has switched to its fall-back plan", events_.source));
+    if (lacks_fallback_) notes.push_back(fmt::format("node '{}' cannot install its fall-back plan; see its log", events_.source));
+    return notes;
   }
   FrameCounts counts() const {
     const std::lock_guard lock(mutex_);
@@ -129,6 +135,8 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   std::int64_t last_frame_ms_ = 0;  // capture time of the newest result; 0: none yet
   bool is_begun_ = false;
   bool is_lost_ = false;
+  bool is_on_fallback_ = false;
+  bool lacks_fallback_ = false;
 };
 
 NodeCameras::NodeCameras(Setup setup) : setup_(std::move(setup)), picture_(*picture_tensor(setup_.loaded.chain)) {
@@ -245,6 +253,16 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   if (!format.empty()) inputs.push_back(std::as_bytes(std::span(format)));
   if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(plan, seen, use));
   if (use == CameraGates::Use::kAll) stream.gates = gates->of_pictures();
+  TIDELINE_TRY(const auto peer, client.peer(own.node(), {deadline_in(limits::kForwardTimeout), cancel}));
+  if (const auto fallback = fallback_plan(plan, task, seen, setup_.profiles); fallback && peer->knows(wire::kCapStreamFallback)) {
+    // It has no shares, so it takes nothing that is reserved for other tasks.
+    if (auto pushed = client.push(setup_.loaded.model, setup_.loaded.chain, *fallback, cancel, {}, exits, caches)) {
+      stream.fallback_parts = std::move(pushed->parts);
+      stream.fallback_roots = std::move(pushed->roots);
+    } else if (!cancel.cancelled()) {
+      log(LogLevel::kWarning, fmt::format("task '{}' starts without a fall-back plan: {}", task.name, pushed.error().message));
+    }
+  }
   stream.parts = std::move(parts.parts);
   stream.roots = std::move(parts.roots);
   stream.outputs = std::move(parts.outputs);

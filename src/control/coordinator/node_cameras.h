@@ -15,6 +15,7 @@
 #include "control/tasks/task_source.h"
 #include "models/load/load.h"
 #include "planning/fleet/fleet.h"
+#include "planning/fleet/profiles.h"
 #include "runtime/pipeline/frame_feed.h"
 
 namespace tideline::fleet {
@@ -28,13 +29,14 @@ class NodeCameras final : public TaskCameras {
     const ModelInputs& inputs;  // its publisher
     Transport& transport;
     const Cluster& cluster;
+    const FleetProfiles& profiles;
     SiteStreams& streams;
     RequestSink sink;
   };
   // What `setup` refers to must outlive it. kUnsupported for a model that no camera's picture can be sent to.
   static Result<std::shared_ptr<NodeCameras>> make(Setup setup);
 
-  // Pushes the plan of one source, and has its node go on by it.
+  // Pushes the plan of one source and its fall-back plan (fallback_plan.h), and has its node switch to them.
   Status deploy(std::size_t source, const Plan& plan, const NodeShares& shares, const Cluster& cluster,
                 const CancelToken& cancel) override;
   // Nodes read its cameras no more; what they have answered is fetched still.
