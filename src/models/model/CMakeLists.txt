@@ -1,6 +1,6 @@
 tideline_library(model ONCE
   SOURCES chain.cpp exit_rule.cpp exits.cpp explicit_size.cpp file_facts.cpp fix_inputs.cpp flops.cpp fold_shapes.cpp gate_section.cpp graph_build.cpp graph_check.cpp inner_cuts.cpp layout_anchor.cpp logits.cpp onnx_nodes.cpp model.cpp model_config.cpp onnx_file.cpp
-          onnx_write.cpp order.cpp random_ops.cpp segment.cpp segment_header.cpp weights.cpp wire_scan.cpp
+          onnx_write.cpp order.cpp random_ops.cpp segment.cpp segment_header.cpp weight_file.cpp weights.cpp wire_scan.cpp
   DEPENDS tideline_base tideline_tensor tideline_input tideline_output
   PRIVATE tideline_platform onnx_proto nlohmann_json::nlohmann_json)
 if(TIDELINE_TESTS)
@@ -8,6 +8,6 @@ if(TIDELINE_TESTS)
   find_library(ONNX_LIBRARY onnx REQUIRED)
   tideline_test(model_test
     SOURCES model_test.cpp model_config_test.cpp external_data_test.cpp chain_test.cpp exit_rule_test.cpp exits_test.cpp explicit_size_test.cpp flops_test.cpp fold_shapes_test.cpp gate_section_test.cpp layout_anchor_test.cpp logits_test.cpp random_ops_test.cpp
-            segment_test.cpp
+            segment_test.cpp weight_file_test.cpp
     DEPENDS tideline_model tideline_platform onnx_proto "${ONNX_LIBRARY}")
 endif()

@@ -268,6 +268,7 @@ Status Model::set_default(const Tensor& value) {
 
 Result<std::string> Model::onnx_bytes(bool all_outputs) const {
   OnnxParts parts;
+  parts.stored = impl_->stored_weights.get();
   const onnx::ModelProto& proto = impl_->proto;
   // Everything but nodes and weights is small; those stay where they are.
   parts.shell.set_ir_version(proto.ir_version());

@@ -1,6 +1,7 @@
 // What a Model holds. Internal to model/.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -9,6 +10,8 @@
 #include "models/model/model.h"
 
 namespace tideline {
+
+class WeightStore;
 
 struct Model::Impl {
   std::string name;
@@ -19,6 +22,7 @@ struct Model::Impl {
   // What the sizes of this run have changed in `proto`: inputs as the file declares them, and nodes by their place.
   google::protobuf::RepeatedPtrField<onnx::ValueInfoProto> declared_inputs;
   std::vector<std::pair<int, onnx::NodeProto>> folded;
+  std::shared_ptr<const WeightStore> stored_weights;  // null: all are in `proto`
 };
 
 }  // namespace tideline

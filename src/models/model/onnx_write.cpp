@@ -4,6 +4,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/units.h"
+#include "models/model/weight_store.h"
 
 namespace tideline {
 namespace {
@@ -29,25 +30,33 @@ void append_head(std::string& bytes, int field, std::uint64_t length) {
   append_varint(bytes, length);
 }
 
+std::optional<std::uint64_t> stored_size(const OnnxParts& parts, const MessageLite& message) {
+  return parts.stored != nullptr ? parts.stored->size_of(message) : std::nullopt;
+}
+
+Error unwritable() { return {ErrorCode::kInternal, "[model] protobuf could not write the model"}; }
+
 template <typename Message>
-std::uint64_t fields_bytes(const std::vector<const Message*>& messages) {
+std::uint64_t fields_bytes(const OnnxParts& parts, const std::vector<const Message*>& messages) {
   std::uint64_t sum = 0;
-  for (const Message* message : messages) sum += field_bytes(message->ByteSizeLong());
+  for (const Message* message : messages) sum += field_bytes(stored_size(parts, *message).value_or(message->ByteSizeLong()));
   return sum;
 }
 
 std::uint64_t graph_bytes(const OnnxParts& parts) {
-  return parts.shell.graph().ByteSizeLong() + fields_bytes(parts.nodes) + fields_bytes(parts.initializers) +
-         fields_bytes(parts.sparse_initializers);
+  return parts.shell.graph().ByteSizeLong() + fields_bytes(parts, parts.nodes) + fields_bytes(parts, parts.initializers) +
+         fields_bytes(parts, parts.sparse_initializers);
 }
 
 template <typename Message>
-bool append_fields(std::string& bytes, int field, const std::vector<const Message*>& messages) {
+Status append_fields(const OnnxParts& parts, std::string& bytes, int field, const std::vector<const Message*>& messages) {
   for (const Message* message : messages) {
-    append_head(bytes, field, message->ByteSizeLong());
-    if (!message->AppendToString(&bytes)) return false;
+    const std::optional<std::uint64_t> stored = stored_size(parts, *message);
+    append_head(bytes, field, stored.value_or(message->ByteSizeLong()));
+    if (stored) TIDELINE_CHECK_OK(parts.stored->append(*message, bytes));
+    if (!stored && !message->AppendToString(&bytes)) return unwritable();
   }
-  return true;
+  return {};
 }
 
 }  // namespace
@@ -74,14 +83,12 @@ Status append_onnx(const OnnxParts& parts, std::string& bytes) {
   bytes.reserve(bytes.size() + size);
   onnx::ModelProto head = parts.shell;
   head.clear_graph();
-  bool ok = head.AppendToString(&bytes);
+  if (!head.AppendToString(&bytes)) return unwritable();
   append_head(bytes, onnx::ModelProto::kGraphFieldNumber, graph_bytes(parts));
-  ok = ok && parts.shell.graph().AppendToString(&bytes);
-  ok = ok && append_fields(bytes, onnx::GraphProto::kNodeFieldNumber, parts.nodes);
-  ok = ok && append_fields(bytes, onnx::GraphProto::kInitializerFieldNumber, parts.initializers);
-  ok = ok && append_fields(bytes, onnx::GraphProto::kSparseInitializerFieldNumber, parts.sparse_initializers);
-  if (!ok) return Error{ErrorCode::kInternal, "[model] protobuf could not write the model"};
-  return {};
+  if (!parts.shell.graph().AppendToString(&bytes)) return unwritable();
+  TIDELINE_CHECK_OK(append_fields(parts, bytes, onnx::GraphProto::kNodeFieldNumber, parts.nodes));
+  TIDELINE_CHECK_OK(append_fields(parts, bytes, onnx::GraphProto::kInitializerFieldNumber, parts.initializers));
+  return append_fields(parts, bytes, onnx::GraphProto::kSparseInitializerFieldNumber, parts.sparse_initializers);
 }
 
 }  // namespace tideline

@@ -11,12 +11,15 @@
 
 namespace tideline {
 
+class WeightStore;
+
 struct OnnxParts {
   onnx::ModelProto shell;  // everything but what follows
   std::vector<const onnx::NodeProto*> nodes;
   std::deque<onnx::NodeProto> own_nodes;  // those of `nodes` that no model has
   std::vector<const onnx::TensorProto*> initializers;
   std::vector<const onnx::SparseTensorProto*> sparse_initializers;
+  const WeightStore* stored = nullptr;  // has the full form of some nodes and initialisers
 };
 
 // What the file says of itself: metadata (class names, licences, strides), domain, version and texts, but not who wrote it.

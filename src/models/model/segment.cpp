@@ -292,6 +292,7 @@ Result<OnnxParts> onnx_parts(const Model& model, const Contents& contents, const
   const Model::Impl& impl = model.impl();
   const Graph& source = impl.built.graph;
   OnnxParts parts;
+  parts.stored = impl.stored_weights.get();
   parts.shell.set_ir_version(impl.proto.ir_version());
   parts.shell.set_producer_name("tideline");
   copy_origin(impl.proto, parts.shell);
