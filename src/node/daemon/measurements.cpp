@@ -16,6 +16,7 @@
 #include "core/platform/machine.h"
 #include "core/platform/process.h"
 #include "core/platform/temp_folder.h"
+#include "planning/profile/short_profile.h"
 
 namespace tideline {
 namespace {
@@ -135,7 +136,13 @@ struct Measurements::Job {
   std::string what = "waiting for other measurements";
   std::shared_ptr<const std::string> profile;
   std::optional<Error> failed;
+  bool is_fetched = false;
   bool has_ended() const { return profile || failed; }
+  bool is_unfetched() const { return profile && !is_fetched; }
+  bool is_short() const { return Millis(question.time_ms) <= kShortProfileTime; }
+  bool is_forgotten() const {
+    return Clock::now() - asked_at > (is_unfetched() ? std::chrono::seconds(kProfileUnfetched) : kMeasureForgotten);
+  }
 };
 
 Measurements::Measurements(const NodeOptions& options, SegmentStore& store, const Engine& engine)
@@ -184,8 +191,9 @@ Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& questio
   }
   const std::lock_guard lock(mutex_);
   for (const auto& known : jobs_)
-    if (!known->has_ended() && known->question == question) {
+    if ((!known->has_ended() || known->is_unfetched()) && known->question == question) {
       known->asked_at = Clock::now();
+      known->is_fetched = known->has_ended();
       return part_of(known.get(), 0);
     }
   if (stops_) return Error{ErrorCode::kOverloaded, "[node] this node is shutting down"};
@@ -214,26 +222,36 @@ Result<Measurements::Part> Measurements::part(std::uint64_t number, std::uint64_
   if (job == jobs_.end()) return Error{ErrorCode::kNotFound, "[node] this measurement has expired: request it again"};
   (*job)->asked_at = Clock::now();
   if ((*job)->failed) return *(*job)->failed;
+  (*job)->is_fetched = (*job)->has_ended();
   return part_of(job->get(), offset);
 }
 
 bool Measurements::is_over(const Job& job) {
   const std::lock_guard lock(mutex_);
-  return stops_ || Clock::now() - job.asked_at > kMeasureForgotten;
+  return stops_ || job.is_forgotten();
+}
+
+std::shared_ptr<Measurements::Job> Measurements::next_job() const {
+  auto next = std::ranges::find_if(jobs_, [](const auto& job) { return !job->has_ended() && job->is_short(); });
+  if (next == jobs_.end()) next = std::ranges::find_if(jobs_, [](const auto& job) { return !job->has_ended(); });
+  return next == jobs_.end() ? nullptr : *next;
+}
+
+bool Measurements::is_preempted(const Job& job) {
+  const std::lock_guard lock(mutex_);
+  return next_job().get() != &job;
 }
 
 void Measurements::work() {
   std::unique_lock lock(mutex_);
   while (!stops_) {
-    std::erase_if(jobs_, [&](const auto& job) { return Clock::now() - job->asked_at > kMeasureForgotten; });
-    const auto next = std::find_if(jobs_.begin(), jobs_.end(), [](const auto& job) { return !job->has_ended(); });
+    std::erase_if(jobs_, [&](const auto& job) { return job->is_forgotten(); });
     if (jobs_.empty()) break;
-    if (next == jobs_.end()) {
+    const std::shared_ptr<Job> job = next_job();
+    if (!job) {
       changed_.wait_for(lock, kMeasureForgotten / 4);
       continue;
     }
-    // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): the list may change without the lock
-    const std::shared_ptr<Job> job = *next;
     lock.unlock();
     Result<std::string> profile = [&]() -> Result<std::string> {
       try {
@@ -242,6 +260,10 @@ void Measurements::work() {
         return Error{ErrorCode::kOverloaded, fmt::format("[node] the measurement failed: {}", error.what())};
       }
     }();
+    if (!profile && profile.error().code == ErrorCode::kCancelled && !is_over(*job)) {
+      lock.lock();
+      continue;
+    }
     job->kept.clear();
     if (!profile) log(LogLevel::kWarning, fmt::format("a model was not measured: {}", profile.error().message));
     lock.lock();
@@ -287,7 +309,7 @@ Result<std::string> Measurements::measure(Job& job) {
     } else if (line.error().code != ErrorCode::kDeadlineExceeded) {
       break;
     }
-    if (is_over(job)) {
+    if (is_over(job) || is_preempted(job)) {
       process.end(kLastWord);
       return Error{ErrorCode::kCancelled, "[node] the measurement was cancelled, or the node is shutting down"};
     }

@@ -3,7 +3,8 @@
 // Each is `tideline profile --background` in a process of its own, at the lowest priority: requests of others have the processor
 // first, and a model that takes too much memory costs that process and nothing else. The files of a model have come as segments
 // do and are copied into a folder that goes with the process. Who asks for the same model while it is measured waits for the same
-// measurement; one for which nobody has asked for kMeasureForgotten ends. Thread-safe.
+// measurement; one for which nobody has asked for kMeasureForgotten ends. A finished profile that nobody has fetched is kept for
+// the next caller with the same request. A short measurement interrupts a full one, which starts again afterwards. Thread-safe.
 //
 //   TIDELINE_TRY(const auto begun, measurements.begin(question));
 //   TIDELINE_TRY(const auto part, measurements.part(begun.message.number, 0));   // again and again, until part.message.bytes > 0
@@ -31,6 +32,8 @@ namespace tideline {
 inline constexpr std::size_t kMeasurementsMax = 16;
 // Nobody wants a measurement any more for which nobody has asked for so long.
 inline constexpr std::chrono::seconds kMeasureForgotten{30};
+// How long a profile waits for a caller that started its measurement and left.
+inline constexpr std::chrono::hours kProfileUnfetched{24};
 
 class Measurements {
  public:
@@ -60,6 +63,9 @@ class Measurements {
   // The profile's text.
   Result<std::string> measure(Job& job);
   bool is_over(const Job& job);
+  // The job to run now; null: none. REQUIRES: mutex_ is held.
+  std::shared_ptr<Job> next_job() const;
+  bool is_preempted(const Job& job);
 
   const NodeOptions& options_;
   SegmentStore& store_;

@@ -89,6 +89,26 @@ TEST_F(MeasurementsTest, AModelIsMeasuredBehindOthersAndTwoWaitForOneMeasurement
   EXPECT_NE(client.measure(2, asked, later())->piece.number, begun->piece.number);
 }
 
+TEST_F(MeasurementsTest, AShortMeasurementGoesFirstAndAnUnfetchedProfileIsKept) {
+  ClusterClient client(*transport_, cluster_);
+  const wire::MeasureModel full = question(client, 2);
+  wire::MeasureModel brief = full;
+  brief.time_ms = 1;
+  const auto runs = [&](const char* time) { return soon([&] { return said("words").find(time) != std::string::npos; }); };
+  const std::uint64_t number = client.measure(2, full, later())->piece.number;
+  EXPECT_TRUE(runs("--time=100ms"));
+  ASSERT_TRUE(client.measure(2, brief, later()));
+  EXPECT_TRUE(runs("--time=1ms"));
+  std::ofstream(folder_ + "/go").put('!');
+  // Asking with the same request, and not by number, finds the finished profile.
+  EXPECT_TRUE(soon([&] {
+    const auto again = client.measure(2, full, later());
+    EXPECT_EQ(again->piece.number, number);
+    return again->piece.bytes > 0;
+  }));
+  EXPECT_NE(client.measure(2, full, later())->piece.number, number);
+}
+
 TEST_F(MeasurementsTest, WhyNotIsSaidWithoutTheNodesPaths) {
   ClusterClient client(*transport_, cluster_);
   const auto begun = client.measure(1, question(client, 1), later());

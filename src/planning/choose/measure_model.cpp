@@ -36,6 +36,7 @@ Result<Profile> measure_model(Engine& engine, const LoadedModel& loaded, const M
   part.time = options.time * (1 - share);
   part.progress = [&](double done, std::string_view what) { report(done * (1 - share), what); };
   TIDELINE_TRY(Profile profile, measure_profile(engine, loaded.model, loaded.chain, loaded.sample, part));
+  if (profile.is_short) part.codecs.clear();
   profile.made_up_inputs = loaded.made_up_inputs;
   profile.accuracy = loaded.accuracy.value_or(1);
   const auto count = static_cast<double>(exits.size());

@@ -278,6 +278,11 @@ Status measure_missing(const Cluster& cluster, const PlanInputArguments& argumen
 
 // Times that nobody measured are called so, with what is to be expected of them.
 void note_prediction(PlanInputs& inputs, const Profile& profile, const std::string& file) {
+  if (profile.is_short)
+    inputs.notes.push_back(
+        fmt::format("{} is a short profile, without codecs and the costs of cuts; `tideline profile` "
+                    "measures a full one",
+                    printable(file, 400)));
   if (!profile.prediction) return;
   inputs.notes.push_back(
       fmt::format("{}: the times of {} on {} are predicted ({}), not measured: typical error {:.0f} % (median), {:.0f} % (p90)",

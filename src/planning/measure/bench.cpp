@@ -14,6 +14,9 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr std::uint32_t kWarmups = 2;
+// Timed runs of advance(), after one warm-up: as many as fit into the time, and at least one.
+constexpr std::size_t kPassRunsMax = 5;
+constexpr Millis kPassTime{60};
 
 }  // namespace
 
@@ -55,8 +58,39 @@ Result<SegmentBench::Times> SegmentBench::run(Loaded& loaded) const {
   return Times{alone ? Millis(thread_cpu_time() - cpu_start) : wall, wall};
 }
 
-Status SegmentBench::fill_cuts(const std::vector<Tensor>& sample) {
+void SegmentBench::set_sample(const std::vector<Tensor>& sample) {
   for (const Tensor& tensor : sample) values_[tensor.spec.name] = {tensor.spec, Buffer::copy_of(tensor.data.span())};
+}
+
+Result<SegmentBench::Pass> SegmentBench::advance(SegmentRange range) {
+  TIDELINE_CHECK_OK(check_cancelled());
+  const bool has_kernels = !chain_.blocks[range.first].is_step();
+  const Bytes before = resident_bytes();
+  TIDELINE_TRY(Loaded loaded, load(range, {.kernel_profile = has_kernels}));
+  TIDELINE_CHECK_OK(run(loaded));
+  for (Millis spent(0); loaded.samples.size() < kPassRunsMax && spent < kPassTime;) {
+    TIDELINE_TRY(const Times times, run(loaded));
+    loaded.samples.push_back(times.time.count());
+    loaded.wall.push_back(times.wall.count());
+    spent += times.time;
+  }
+  Pass pass{.timing = {.range = range,
+                       .time = Millis(typical(loaded.samples)),
+                       .spread = Millis(half_quartiles(loaded.samples)),
+                       .wall = Millis(typical(loaded.wall))},
+            .memory_bytes = std::max(resident_bytes(), before) - before};
+  // Copied first: an output may be an input that is passed through.
+  std::vector<Tensor> outputs;
+  for (const RunOutput& output : loaded.outputs) outputs.push_back({output.spec, Buffer::copy_of(output.bytes)});
+  for (std::size_t i = 0; i < outputs.size(); ++i) values_[loaded.session->outputs()[i].name] = std::move(outputs[i]);
+  if (has_kernels) {
+    TIDELINE_TRY(pass.kernels, loaded.session->kernel_times());
+  }
+  return pass;
+}
+
+Status SegmentBench::fill_cuts(const std::vector<Tensor>& sample) {
+  set_sample(sample);
   std::uint32_t k = 0;
   for (; k < chain_.block_count() && chain_.blocks[k].step; ++k) TIDELINE_CHECK_OK(fill_from_step(k));
   if (k < chain_.block_count()) TIDELINE_CHECK_OK(fill_from_model());

@@ -44,6 +44,16 @@ class SegmentBench {
   // the segments to come.
   Status fill_cuts(const std::vector<Tensor>& sample);
 
+  // Instead of fill_cuts(), for a short profile: sets the values of cut 0, from which advance() goes through the chain.
+  void set_sample(const std::vector<Tensor>& sample);
+  struct Pass {
+    SegmentTiming timing;
+    std::vector<KernelTime> kernels = {};  // none for a step
+    Bytes memory_bytes = 0;
+  };
+  // Times a few runs of one step or of all ops, and keeps the outputs for the blocks that follow.
+  Result<Pass> advance(SegmentRange range);
+
   // Loads the whole model and keeps it loaded as the reference.
   struct Reference {
     Millis load{0};

@@ -14,6 +14,7 @@
 #include "planning/measure/codecs.h"
 #include "planning/measure/samples.h"
 #include "planning/profile/fit.h"
+#include "planning/profile/short_profile.h"
 
 namespace tideline {
 namespace {
@@ -295,6 +296,41 @@ Result<KernelShares> kernel_shares(SegmentBench& bench, const Model& model, cons
   return attribute_kernels(model.graph(), chain, kernels);
 }
 
+// Each step alone, and the ops as one segment: the engine loads the weights once.
+Result<Profile> measure_short(Engine& engine, const Model& model, const Chain& chain, const std::vector<Tensor>& sample,
+                              const MeasureOptions& options) {
+  const std::uint32_t blocks = chain.block_count();
+  SegmentBench bench(engine, model, chain, options.cancel);
+  bench.set_sample(sample);
+  SegmentFit fit{
+      .blocks = std::vector<Millis>(blocks), .starts = std::vector<Millis>(blocks + 1), .ends = std::vector<Millis>(blocks + 1)};
+  std::vector<std::vector<double>> op_shares(blocks);
+  Timings timings;
+  Bytes memory = 0;
+  for (std::uint32_t first = 0; first < blocks;) {
+    report(options, static_cast<double>(first) / blocks, "blocks");
+    const bool is_step = chain.blocks[first].is_step();
+    const std::uint32_t end = is_step ? first + 1 : chain.output_cut();
+    TIDELINE_TRY(const SegmentBench::Pass pass, bench.advance({first, end - 1}));
+    std::vector<Millis> shares(end - first);
+    if (!is_step) {
+      KernelShares kernels = attribute_kernels(model.graph(), chain, pass.kernels);
+      shares.assign(kernels.blocks.begin() + first, kernels.blocks.begin() + end);
+      op_shares = std::move(kernels.ops);
+    }
+    std::ranges::copy(scaled_priors(std::move(shares), pass.timing.time), fit.blocks.begin() + first);
+    timings.whole.time += pass.timing.time;
+    timings.whole.spread += pass.timing.spread;
+    timings.whole.wall += pass.timing.wall;
+    memory = std::max(memory, pass.memory_bytes);
+    first = end;
+  }
+  report(options, 1, "");
+  Profile profile = to_profile(engine, chain, timings, fit, std::move(op_shares), memory);
+  profile.is_short = true;
+  return profile;
+}
+
 // Windows of these many blocks around every cut say what beginning and stopping there costs.
 constexpr std::array<std::uint32_t, 3> kWindows{1, 3, 6};
 // Segments that are asked of the engine however short the time.
@@ -387,6 +423,7 @@ Error wrong_chain() {
 
 Result<Profile> measure_profile(Engine& engine, const Model& model, const Chain& chain, const std::vector<Tensor>& sample,
                                 const MeasureOptions& options) {
+  if (options.time <= kShortProfileTime) return measure_short(engine, model, chain, sample, options);
   const auto start = Clock::now();
   const std::uint32_t blocks = chain.block_count();
   SegmentBench bench(engine, model, chain, options.cancel);

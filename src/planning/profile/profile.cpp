@@ -375,6 +375,7 @@ std::string write_profile(const Profile& profile) {
   if (profile.structure_sha256 != Sha256{}) json["structure_sha256"] = profile.structure_sha256.hex();
   if (profile.whole_wall > Millis(0)) json["whole_wall_ms"] = profile.whole_wall.count();
   if (!profile.made_up_inputs.empty()) json["made_up_inputs"] = profile.made_up_inputs;
+  if (profile.is_short) json["short"] = true;
   put_codecs(profile.codecs, json);
   if (profile.workers) json["workers"] = *profile.workers;
   if (profile.accuracy != 1) json["accuracy"] = profile.accuracy;
@@ -444,6 +445,7 @@ Result<Profile> parse_profile(std::string_view text, std::string_view name) {
       profile.made_up_inputs.push_back(input.get<std::string>());
     }
   }
+  TIDELINE_TRY(profile.is_short, map.boolean_or("short", false));
   if (map.has("power")) {
     TIDELINE_TRY(const nlohmann::json* power, map.object("power"));
     TIDELINE_TRY(profile.power, read_power(*power, map.file(), map.path_of("power")));

@@ -159,6 +159,7 @@ struct Profile {
   std::optional<Prediction> prediction;
   // Concurrent runs of the node that the profile was last fetched for. None: measured without a node. Times are of one run.
   std::optional<int> workers = {};
+  bool is_short = false;  // short_profile.h
   bool operator==(const Profile&) const = default;
 };
 
