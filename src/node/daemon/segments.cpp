@@ -4,6 +4,7 @@
 #include <optional>
 
 #include <fmt/format.h>
+#include <malloc.h>
 
 #include "core/base/limits.h"
 #include "net/transport/transport.h"
@@ -175,9 +176,13 @@ Result<std::shared_ptr<SegmentInMemory>> LoadedSegments::bring(const Sha256& has
   TIDELINE_TRY(const Bytes bytes, store_.size(hash));
   TIDELINE_TRY(segment->reservation, make_room(lock, bytes, deadline, cancel));
   lock.unlock();
-  TIDELINE_TRY(const std::string package, store_.read(hash));
-  TIDELINE_TRY(segment->session,
-               engine_.load(package, {.deadline = std::min(deadline, deadline_in(limits::kSegmentLoadTimeout))}));
+  {
+    TIDELINE_TRY(const std::string package, store_.read(hash));
+    TIDELINE_TRY(segment->session,
+                 engine_.load(package, {.deadline = std::min(deadline, deadline_in(limits::kSegmentLoadTimeout))}));
+  }
+  // Loading frees several copies of the weights, which glibc would keep. A request that waits for a reload does not pay for this.
+  if (!for_request) ::malloc_trim(0);
   lock.lock();
   loading.result = segment;
   if (for_request) ++reloaded_;
