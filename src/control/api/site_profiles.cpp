@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <filesystem>
 #include <map>
 #include <mutex>
 #include <set>
@@ -13,6 +12,7 @@
 #include <fmt/ranges.h>
 
 #include "control/api/model_files.h"
+#include "control/api/profile_cache.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
@@ -22,6 +22,7 @@
 #include "planning/choose/measure_model.h"
 #include "planning/choose/tile_offer.h"
 #include "planning/profile/profile.h"
+#include "planning/profile/short_profile.h"
 
 namespace tideline {
 namespace {
@@ -32,43 +33,23 @@ using namespace std::chrono_literals;
 constexpr std::chrono::seconds kFirstWord{5};
 constexpr std::chrono::seconds kNextWord{20};
 constexpr std::chrono::milliseconds kAskAgain{250};
-constexpr std::chrono::milliseconds kReport{100};
+constexpr std::chrono::milliseconds kAskAgainShort{20};
+constexpr std::chrono::milliseconds kReport{20};
 // Hosts that are asked at the same time.
 constexpr std::size_t kHostsAtOnce = 32;
-constexpr std::string_view kEnd = ".profile.json";
 
 // What times depend on besides the model and the node's name.
 std::string kind_of(const Sha256& machine, std::uint32_t threads, const std::string& engine) {
   return sha256(fmt::format("{} {} {}", machine.hex(), threads, engine)).hex().substr(0, 8);
 }
 
-std::string model_key(const LoadedModel& loaded) { return loaded.chain.sha256.hex().substr(0, 16); }
-
-bool fits(const Profile& profile, const LoadedModel& loaded, const std::vector<std::string>& codecs) {
-  const auto has_exit = [&](const LoadedExit& exit) {
-    return std::any_of(profile.exits.begin(), profile.exits.end(),
-                       [&](const ExitProfile& known) { return known.chain_sha256 == exit.chain.sha256; });
-  };
-  // Times of made-up numbers do until there are real ones.
-  const auto is_made_up_still = [&](const std::string& input) {
-    return std::find(loaded.made_up_inputs.begin(), loaded.made_up_inputs.end(), input) != loaded.made_up_inputs.end();
-  };
-  return profile.chain_sha256 == loaded.chain.sha256 && profile.cuts.size() == loaded.chain.cuts.size() &&
-         std::all_of(loaded.exits.begin(), loaded.exits.end(), has_exit) &&
-         std::all_of(profile.made_up_inputs.begin(), profile.made_up_inputs.end(), is_made_up_still) &&
-         std::all_of(codecs.begin(), codecs.end(),
-                     [&](const std::string& codec) { return codec == "raw" || codec_profile(profile, codec) != nullptr; });
+Result<Profile> read_profile_file(const std::string& file) {
+  TIDELINE_TRY(const std::string text, read_file(file, limits::kConfigFileBytesMax));
+  return parse_profile(text, file);
 }
 
-bool is_known(const std::string& file, const LoadedModel& loaded, const std::vector<std::string>& codecs) {
-  const auto text = read_file(file, limits::kConfigFileBytesMax);
-  const auto profile = text ? parse_profile(*text, file) : Result<Profile>(text.error());
-  return profile && fits(*profile, loaded, codecs);
-}
-
-Status keep(const std::string& folder, const std::string& file, std::string_view profile) {
-  TIDELINE_CHECK_OK(make_folders(folder));
-  return write_file_atomic(file, profile);
+SiteProfile site_profile(ProfileCache::Entry entry, bool is_new) {
+  return {.file = std::move(entry.file), .is_new = is_new, .is_short = entry.is_short};
 }
 
 // The usual codecs, and those that are wanted besides; nothing when the usual ones do.
@@ -93,6 +74,7 @@ class Asking {
         cancel_(cancel),
         client_(transport, cluster),
         is_direct_(nodes.size(), 0),
+        kinds_(nodes.size()),
         found_(nodes.size()),
         percent_(nodes.size(), 0) {
     question_ = files.question;
@@ -168,33 +150,37 @@ class Asking {
   }
 
   Result<SiteProfile> find(std::size_t i, const std::vector<std::size_t>& host) {
-    const std::string before = fmt::format("{}/{}-{}-", options_.folder, model_key(loaded_), node(i).name);
+    const ProfileCache cache(options_.folder, loaded_, node(i).name, options_.codecs);
     // At its own address, or by the nodes before it where that cannot be reached from here.
     is_direct_[i] = client_.peer(nodes_[i], {deadline_in(kFirstWord), cancel_}) ? 1 : 0;
     const auto it = begin(i, {}, kFirstWord);
-    if (!it) return last_known(i, before, it.error());
-    const std::string kind = kind_of(it->piece.machine, it->piece.threads, it->piece.engine);
-    SiteProfile found{.file = before + kind + std::string(kEnd)};
-    if (!options_.anew && is_known(found.file, loaded_, options_.codecs)) return found;
-    found.is_new = true;
+    if (!it) return last_known(i, cache, it.error());
+    kinds_[i] = kind_of(it->piece.machine, it->piece.threads, it->piece.engine);
+    return find_or_measure(i, host, cache);
+  }
+
+  Result<SiteProfile> find_or_measure(std::size_t i, const std::vector<std::size_t>& host, const ProfileCache& cache) {
+    const std::string& kind = kinds_[i];
+    std::optional<ProfileCache::Entry> cached = options_.anew ? std::nullopt : cache.find(kind);
+    if (cached && !cached->is_short) return site_profile(std::move(*cached), false);
     // Daemons of one host and one kind have the same times.
     for (const std::size_t other : host) {
-      if (other >= i || found_[other].error || !found_[other].is_new || !found_[other].file.ends_with(kind + std::string(kEnd)))
-        continue;
-      TIDELINE_TRY(const std::string text, read_file(found_[other].file, limits::kConfigFileBytesMax));
-      TIDELINE_CHECK_OK(keep(options_.folder, found.file, text));
-      return found;
+      if (other >= i || found_[other].error || kinds_[other] != kind) continue;
+      if (found_[other].is_short && cached) return site_profile(std::move(*cached), false);
+      if (!found_[other].is_new && !found_[other].is_short) continue;
+      TIDELINE_TRY(const Profile profile, read_profile_file(found_[other].file));
+      TIDELINE_TRY(ProfileCache::Entry copy, cache.store(kind, profile));
+      return site_profile(std::move(copy), true);
     }
-    TIDELINE_TRY(const std::string text, measure(i));
-    auto profile = parse_profile(text, node(i).name);
-    if (!profile || !fits(*profile, loaded_, {}))
-      return Error{ErrorCode::kCorrupt, fmt::format("node '{}' profiled a different model than {}{}", node(i).name,
-                                                    loaded_.model.graph().name, profile ? "" : ": " + profile.error().message)};
-    // Nodes do not say it: callers of earlier releases would refuse the file.
-    add_reach(loaded_, *profile);
-    TIDELINE_CHECK_OK(keep(options_.folder, found.file, write_profile(*profile)));
-    forget_others(before, found.file);
-    return found;
+    if (!options_.may_be_short) return measure(i, cache, question_);
+    if (cached) return collect(i, cache, std::move(*cached));
+    if (auto derived = cache.derive(kind)) return site_profile(std::move(*derived), true);
+    // Whether a lossy codec may be used depends on measured results.
+    if (std::ranges::any_of(options_.codecs, [](const std::string& codec) { return codec != "raw"; }))
+      return measure(i, cache, question_);
+    wire::MeasureModel brief = question_;
+    brief.time_ms = static_cast<std::uint32_t>(kShortProfileTime.count());
+    return measure(i, cache, brief);
   }
 
   Result<Peer::Measured> begin(std::size_t i, const wire::MeasureModel& question, std::chrono::seconds time) {
@@ -217,15 +203,44 @@ class Asking {
     return missing.empty() ? Status() : own->push_segment(hash, bytes, missing.front().have_bytes, cancel_, {});
   }
 
-  Result<std::string> measure(std::size_t i) {
-    say(i, 0);
+  Result<Peer::Measured> start(std::size_t i, const wire::MeasureModel& question) {
     for (const auto& [hash, bytes] : files_.bytes) TIDELINE_CHECK_OK(push(i, hash, bytes));
-    TIDELINE_TRY(Peer::Measured part, begin(i, question_, kNextWord));
+    return begin(i, question, kNextWord);
+  }
+
+  Result<SiteProfile> measure(std::size_t i, const ProfileCache& cache, const wire::MeasureModel& question) {
+    say(i, 0);
+    TIDELINE_TRY(Peer::Measured part, start(i, question));
+    return finish(i, cache, std::move(part), Millis(question.time_ms) <= kShortProfileTime);
+  }
+
+  // The full profile if the node has finished it. Otherwise the node goes on measuring, and the short one serves.
+  Result<SiteProfile> collect(std::size_t i, const ProfileCache& cache, ProfileCache::Entry brief) {
+    if (auto part = start(i, question_); part && part->piece.bytes > 0)
+      if (auto full = finish(i, cache, std::move(*part), false)) return full;
+    return site_profile(std::move(brief), false);
+  }
+
+  Result<SiteProfile> finish(std::size_t i, const ProfileCache& cache, Peer::Measured part, bool is_short) {
+    TIDELINE_TRY(const std::string text, fetch(i, std::move(part), is_short ? kAskAgainShort : kAskAgain));
+    auto profile = parse_profile(text, node(i).name);
+    if (!profile || !cache.is_of_model(*profile))
+      return Error{ErrorCode::kCorrupt, fmt::format("node '{}' profiled a different model than {}{}", node(i).name,
+                                                    loaded_.model.graph().name, profile ? "" : ": " + profile.error().message)};
+    // Nodes do not say it: callers of earlier releases would refuse the file.
+    add_reach(loaded_, *profile);
+    // Nodes of earlier releases do not mark it.
+    profile->is_short = is_short;
+    TIDELINE_TRY(ProfileCache::Entry entry, cache.store(kinds_[i], *profile));
+    return site_profile(std::move(entry), true);
+  }
+
+  Result<std::string> fetch(std::size_t i, Peer::Measured part, std::chrono::milliseconds period) {
     std::string text;
     while (part.piece.bytes == 0 || text.size() < part.piece.bytes) {
       if (part.piece.bytes == 0) {
         say(i, static_cast<int>(part.piece.done_ppm / (limits::kShareMax / 100)));
-        if (cancel_.wait_for(kAskAgain)) return Error{ErrorCode::kCancelled, "interrupted"};
+        if (cancel_.wait_for(period)) return Error{ErrorCode::kCancelled, "interrupted"};
       }
       TIDELINE_TRY(part, go_on(i, {.number = part.piece.number, .offset = text.size()}));
       if (part.piece.offset != text.size() || (part.piece.bytes > 0 && part.bytes.empty()))
@@ -236,22 +251,17 @@ class Asking {
   }
 
   // Of a node that cannot be asked, the newest profile that it has given; otherwise why there is none and what to do.
-  Result<SiteProfile> last_known(std::size_t i, const std::string& before, const Error& why) {
+  Result<SiteProfile> last_known(std::size_t i, const ProfileCache& cache, const Error& why) {
     if (why.code == ErrorCode::kCancelled) return why;
     const bool is_old = why.code == ErrorCode::kUnsupported || why.code == ErrorCode::kCorrupt;
-    if (!options_.anew) {
-      std::filesystem::file_time_type newest;
-      SiteProfile found;
-      for (const std::string& file : files_like(before)) {
-        std::error_code unknown;
-        const auto time = std::filesystem::last_write_time(file, unknown);
-        if (unknown || (!found.file.empty() && time <= newest) || !is_known(file, loaded_, options_.codecs)) continue;
-        newest = time;
-        found.file = file;
-      }
-      found.note = fmt::format("node '{}' {}: using its last profile", node(i).name,
-                               is_old ? "does not report its hardware" : "is unreachable");
-      if (!found.file.empty()) return found;
+    std::optional<ProfileCache::Entry> cached = options_.anew ? std::nullopt : cache.find("");
+    if (!cached && !options_.anew) cached = cache.derive("");
+    if (cached) {
+      SiteProfile found = site_profile(std::move(*cached), false);
+      found.note =
+          fmt::format("node '{}' {}: using its last profile{}", node(i).name,
+                      is_old ? "does not report its hardware" : "is unreachable", found.is_short ? ", which is a short one" : "");
+      return found;
     }
     const std::string by_hand = fmt::format(
         "run `tideline profile {} --out FILE` on it and pass the file with --profile {}=FILE, or in a fleet with profiles: {{{}: "
@@ -265,25 +275,6 @@ class Asking {
                                        loaded_.model.graph().name, node(i).name, by_hand, why.message)};
   }
 
-  // "FOLDER/KEY-NODE-xxxxxxxx.profile.json", whatever the x are.
-  std::vector<std::string> files_like(const std::string& before) const {
-    std::vector<std::string> like;
-    const auto names = list_files(options_.folder);
-    if (!names) return like;
-    for (const std::string& name : *names) {
-      std::string file = options_.folder + "/" + name;
-      if (file.starts_with(before) && file.ends_with(kEnd) && file.size() == before.size() + 8 + kEnd.size())
-        like.push_back(std::move(file));
-    }
-    return like;
-  }
-  // The node is another machine now, or has another engine.
-  void forget_others(const std::string& before, const std::string& file) const {
-    std::error_code ignored;
-    for (const std::string& other : files_like(before))
-      if (other != file) std::filesystem::remove(other, ignored);
-  }
-
   const Cluster& cluster_;
   const std::vector<std::size_t>& nodes_;
   const LoadedModel& loaded_;
@@ -293,7 +284,8 @@ class Asking {
   ClusterClient client_;
   wire::MeasureModel question_;
   std::vector<std::vector<std::size_t>> hosts_;  // places in `nodes`
-  std::vector<char> is_direct_;                  // each written by one thread; so are those of found_
+  std::vector<char> is_direct_;                  // each written by one thread; so are those of kinds_ and found_
+  std::vector<std::string> kinds_;
   std::vector<SiteProfile> found_;
   std::mutex mutex_;
   std::vector<int> percent_;            // guarded by mutex_
@@ -324,12 +316,14 @@ Result<std::vector<SiteProfile>> local_profiles(const Cluster& cluster, const st
     SiteProfile& found = known->second;
     if (is_first) {
       const std::string kind = kind_of(machine_kind(), static_cast<std::uint32_t>(threads), loaded.engine->version());
-      found.file = fmt::format("{}/{}-{}{}", options.folder, model_key(loaded), kind, kEnd);
-      if (options.anew || !is_known(found.file, loaded, options.codecs)) {
+      const ProfileCache cache(options.folder, loaded, "", options.codecs);
+      std::optional<ProfileCache::Entry> cached = options.anew ? std::nullopt : cache.find(kind);
+      const bool is_new = !cached || cached->is_short;
+      if (is_new) {
         TIDELINE_TRY(const Profile profile, measure_here(loaded, threads, options.time, codecs, control));
-        TIDELINE_CHECK_OK(keep(options.folder, found.file, write_profile(profile)));
-        found.is_new = true;
+        TIDELINE_TRY(cached, cache.store(kind, profile));
       }
+      found = site_profile(std::move(*cached), is_new);
     }
     all.push_back(found);
   }

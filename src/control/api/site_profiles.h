@@ -1,6 +1,7 @@
 // Profiles that nobody measured by hand: the nodes of a cluster measure a model themselves when they are asked, and what they say
-// is kept in a folder beside the cluster file, under names made of what the times depend on: the model as it is cut, the node,
-// and its machine, engine and threads. Whatever changes, the next question finds no file and has it measured again.
+// is kept in a folder beside the cluster file, under names made of what the times depend on: the model as it is cut, the size
+// of its image, the node, and its machine, engine and threads. Whatever changes, the next question finds no file and has it
+// measured again.
 //
 //   const SiteProfileOptions options{.folder = "site.yaml.profiles"};
 //   TIDELINE_TRY(const auto found, site_profiles(cluster, {0, 2}, arguments, loaded, *tcp, options, control));
@@ -22,11 +23,15 @@ struct SiteProfileOptions {
   Millis time{20'000};              // that measuring takes, about
   std::vector<std::string> codecs;  // that the profiles must know besides measured_codecs()
   bool anew = false;                // also where there is a profile
+  // Without a full profile, return a short one (planning/profile/short_profile.h) instead of waiting. Once a short one is cached,
+  // the next call has the node start the full measurement, and a later call collects it. Not with `anew`.
+  bool may_be_short = false;
 };
 
 struct SiteProfile {
   std::string file;
   bool is_new = false;         // measured just now
+  bool is_short = false;       // with may_be_short, or of an unreachable node
   std::string note;            // for people; empty: nothing is odd
   std::optional<Error> error;  // why there is no file
 };

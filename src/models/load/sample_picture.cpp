@@ -1,6 +1,6 @@
 #include "models/load/sample_picture.h"
 
-#include <vector>
+#include <algorithm>
 
 #include "core/image/encode.h"
 #include "core/platform/files.h"
@@ -14,32 +14,51 @@ namespace {
 constexpr std::uint32_t kSampleWidth = 640, kSampleHeight = 360;
 constexpr int kSampleQuality = 85;
 
-// Shades with some noise, so that it takes about as many bytes as a photo.
-Result<std::vector<std::byte>> made_up_sample() {
-  std::vector<std::uint8_t> pixels;
-  pixels.reserve(std::size_t{3} * kSampleWidth * kSampleHeight);
+// Of the noise in each sample.
+constexpr unsigned kPhotoNoiseBits = 4, kNoiseBitsMax = 6;
+
+Result<std::vector<std::byte>> noisy_jpeg(std::uint32_t width, std::uint32_t height, unsigned noise_bits) {
+  std::vector<std::uint8_t> pixels(std::size_t{3} * width * height);
+  std::uint8_t* next = pixels.data();
   std::uint32_t noise = 1;
-  for (std::uint32_t y = 0; y < kSampleHeight; ++y)
-    for (std::uint32_t x = 0; x < kSampleWidth; ++x)
-      for (const std::uint32_t shade :
-           {x * 200 / kSampleWidth, y * 200 / kSampleHeight, (x + y) * 200 / (kSampleWidth + kSampleHeight)}) {
+  for (std::uint32_t y = 0; y < height; ++y)
+    for (std::uint32_t x = 0; x < width; ++x)
+      for (const std::uint32_t shade : {x * 200 / width, y * 200 / height, (x + y) * 200 / (width + height)}) {
         noise = noise * 1'664'525 + 1'013'904'223;
-        pixels.push_back(static_cast<std::uint8_t>(shade + (noise >> 28)));
+        *next++ = static_cast<std::uint8_t>(shade + (std::uint64_t{noise} >> (32 - noise_bits)));
       }
-  return encode_jpeg({.width = kSampleWidth, .height = kSampleHeight, .channels = 3, .pixels = pixels.data()}, kSampleQuality);
+  return encode_jpeg({.width = width, .height = height, .channels = 3, .pixels = pixels.data()}, kSampleQuality);
 }
 
 }  // namespace
+
+Result<std::vector<std::byte>> synthetic_jpeg(std::uint32_t width, std::uint32_t height, Bytes bytes) {
+  TIDELINE_TRY(std::vector<std::byte> best, noisy_jpeg(width, height, kPhotoNoiseBits));
+  if (bytes == 0) return best;
+  const auto distance = [&](const std::vector<std::byte>& file) {
+    return std::max<Bytes>(file.size(), bytes) - std::min<Bytes>(file.size(), bytes);
+  };
+  const bool needs_more = best.size() < bytes;
+  // Below two bits the quantisation removes the noise.
+  for (unsigned bits = kPhotoNoiseBits; needs_more ? ++bits <= kNoiseBitsMax : --bits >= 2;) {
+    TIDELINE_TRY(std::vector<std::byte> file, noisy_jpeg(width, height, bits));
+    if (distance(file) >= distance(best)) break;
+    best = std::move(file);
+  }
+  return best;
+}
 
 Result<LoadedModel> load_camera_model(ModelArguments arguments, const Control& control) {
   if (!arguments.input.empty() || arguments.config.empty()) return load_model(arguments, control);
   TIDELINE_TRY(const Configured configured, configure(arguments));
   if (!configured.section || configured.section->follow) return load_model(arguments, control);
-  TIDELINE_TRY(const std::vector<std::byte> picture, made_up_sample());
+  TIDELINE_TRY(const std::vector<std::byte> picture, synthetic_jpeg(kSampleWidth, kSampleHeight));
   TIDELINE_TRY(const TempFolder folder, TempFolder::make("tideline-sample"));
   arguments.input = folder.path() + "/camera.jpg";
   TIDELINE_CHECK_OK(write_file_atomic(arguments.input, {reinterpret_cast<const char*>(picture.data()), picture.size()}));
-  return load_model(arguments, control);
+  TIDELINE_TRY(LoadedModel loaded, load_model(arguments, control));
+  if (loaded.chain.input) loaded.made_up_inputs.push_back(loaded.chain.input->tensor);
+  return loaded;
 }
 
 }  // namespace tideline

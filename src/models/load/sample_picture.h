@@ -1,16 +1,22 @@
-// A picture for a model whose pictures come from a camera: to load it, to measure it and to warm it up before the camera has sent
-// anything. Made up, and the same every time.
+// Synthetic images for a model whose frames come from a camera: to load, profile and warm it up before the camera has sent
+// anything. They are the same every time.
 #pragma once
 
-#include <string>
+#include <cstddef>
+#include <cstdint>
+#include <vector>
 
 #include "core/base/result.h"
 #include "models/load/load.h"
 
 namespace tideline {
 
-// load_model(), with a made-up picture where the model takes one and `arguments` name none. kInvalidArgument as there when the
-// sizes of the model follow the picture.
+// Gradients with as much noise as brings the file closest to `bytes`, since decoding time depends on both size and detail. 0: as
+// much as a photo has. REQUIRES: a size within the limits of images.
+Result<std::vector<std::byte>> synthetic_jpeg(std::uint32_t width, std::uint32_t height, Bytes bytes = 0);
+
+// load_model(), with a synthetic image where the model takes one and `arguments` name none; `made_up_inputs` then lists it.
+// kInvalidArgument as there when the model's sizes follow the image.
 Result<LoadedModel> load_camera_model(ModelArguments arguments, const Control& control);
 
 }  // namespace tideline

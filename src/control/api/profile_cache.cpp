@@ -1,0 +1,143 @@
+#include "control/api/profile_cache.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <functional>
+#include <system_error>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/limits.h"
+#include "core/platform/files.h"
+#include "planning/choose/image_cost.h"
+
+namespace tideline {
+namespace {
+
+constexpr std::string_view kProfileSuffix = ".profile.json";
+constexpr std::size_t kMachineDigits = 8;
+// For one model and node; there is one for each size of image.
+constexpr std::size_t kCachedProfilesMax = 16;
+
+std::string image_size_of(const Chain& chain) {
+  const auto image = picture_tensor(chain);
+  if (!image) return "";
+  const std::vector<std::int64_t>& shape = chain.cuts[1].tensors[*image].shape;
+  // A batch has only the bytes of all its pixels.
+  return shape.size() == 1 ? fmt::format(".{}", shape[0]) : fmt::format(".{}x{}", shape[1], shape[0]);
+}
+
+}  // namespace
+
+ProfileCache::ProfileCache(std::string folder, const LoadedModel& loaded, const std::string& node,
+                           std::vector<std::string> codecs)
+    : folder_(std::move(folder)),
+      loaded_(loaded),
+      is_remote_(!node.empty()),
+      prefix_(fmt::format("{}/{}-{}{}", folder_, loaded.chain.sha256.hex().substr(0, 16), node, is_remote_ ? "-" : "")),
+      image_size_(image_size_of(loaded.chain)),
+      codecs_(std::move(codecs)) {}
+
+std::string ProfileCache::machine_of(const std::string& file) const { return file.substr(prefix_.size(), kMachineDigits); }
+
+std::string ProfileCache::file_of(const std::string& machine, bool is_short) const {
+  return fmt::format("{}{}{}{}{}", prefix_, machine, image_size_, is_short ? ".short" : "", kProfileSuffix);
+}
+
+std::vector<std::string> ProfileCache::files_of(const std::string& machine) const {
+  const auto names = list_files(folder_);
+  if (!names) return {};
+  std::vector<std::pair<std::filesystem::file_time_type, std::string>> found;
+  for (const std::string& name : *names) {
+    std::string file = folder_ + "/" + name;
+    // With another dash it belongs to a node whose name starts with this one's.
+    if (!file.starts_with(prefix_ + machine) || !file.ends_with(kProfileSuffix) ||
+        file.find_first_of("-.", prefix_.size()) != prefix_.size() + kMachineDigits ||
+        file.find('-', prefix_.size()) != std::string::npos)
+      continue;
+    std::error_code unknown;
+    const auto time = std::filesystem::last_write_time(file, unknown);
+    if (!unknown) found.emplace_back(time, std::move(file));
+  }
+  std::sort(found.begin(), found.end(), std::greater());
+  std::vector<std::string> files;
+  files.reserve(found.size());
+  for (auto& [time, file] : found) files.push_back(std::move(file));
+  return files;
+}
+
+bool ProfileCache::is_of_model(const Profile& profile) const {
+  const auto has_exit = [&](const LoadedExit& exit) {
+    return std::ranges::any_of(profile.exits, [&](const ExitProfile& known) { return known.chain_sha256 == exit.chain.sha256; });
+  };
+  return profile.chain_sha256 == loaded_.chain.sha256 && profile.cuts.size() == loaded_.chain.cuts.size() &&
+         std::ranges::all_of(loaded_.exits, has_exit);
+}
+
+std::optional<Profile> ProfileCache::read(const std::string& file) const {
+  const auto text = read_file(file, limits::kConfigFileBytesMax);
+  if (!text) return std::nullopt;
+  auto profile = parse_profile(*text, file);
+  if (!profile || !is_of_model(*profile)) return std::nullopt;
+  const auto is_measured = [&](const std::string& codec) { return codec == "raw" || codec_profile(*profile, codec) != nullptr; };
+  if (!std::ranges::all_of(codecs_, is_measured)) return std::nullopt;
+  return std::move(*profile);
+}
+
+bool ProfileCache::is_for_sample(const std::string& file, const Profile& profile) const {
+  // Times of synthetic inputs serve until there are real ones.
+  const auto is_still_synthetic = [&](const std::string& input) {
+    return std::ranges::find(loaded_.made_up_inputs, input) != loaded_.made_up_inputs.end();
+  };
+  if (!std::ranges::all_of(profile.made_up_inputs, is_still_synthetic)) return false;
+  if (file == file_of(machine_of(file), profile.is_short)) return true;
+  // Earlier releases wrote no size into the name.
+  return file == prefix_ + machine_of(file) + std::string(kProfileSuffix) && profile.cuts[1].bytes == loaded_.chain.cuts[1].bytes;
+}
+
+std::optional<ProfileCache::Entry> ProfileCache::find(const std::string& machine) const {
+  std::optional<Entry> found;
+  for (const std::string& file : files_of(machine)) {
+    const std::optional<Profile> profile = read(file);
+    if (!profile || !is_for_sample(file, *profile)) continue;
+    if (!profile->is_short) return Entry{.file = file};
+    if (!found) found = Entry{.file = file, .is_short = true};
+  }
+  return found;
+}
+
+std::optional<ProfileCache::Entry> ProfileCache::derive(const std::string& machine) const {
+  if (!has_image_steps(loaded_.chain)) return std::nullopt;
+  for (const std::string& file : files_of(machine)) {
+    std::optional<Profile> other = read(file);
+    if (!other || other->is_short) continue;
+    const auto profiled = profiled_image_cost(loaded_, *other);
+    const auto wanted = image_cost(loaded_, loaded_.sample[*picture_tensor(loaded_.chain)].data.span());
+    if (!profiled || !wanted) continue;
+    Profile profile = with_image(std::move(*other), *profiled, *wanted);
+    profile.is_short = true;
+    if (auto stored = store(machine_of(file), profile)) return std::move(*stored);
+  }
+  return std::nullopt;
+}
+
+Result<ProfileCache::Entry> ProfileCache::store(const std::string& machine, const Profile& profile) const {
+  Profile marked = profile;
+  // A node cannot know that the image which it was sent is synthetic.
+  marked.made_up_inputs = loaded_.made_up_inputs;
+  Entry entry{.file = file_of(machine, profile.is_short), .is_short = profile.is_short};
+  TIDELINE_CHECK_OK(make_folders(folder_));
+  TIDELINE_CHECK_OK(write_file_atomic(entry.file, write_profile(marked)));
+  std::size_t kept = 1;
+  for (const std::string& file : files_of("")) {
+    if (file == entry.file) continue;
+    // A node is one machine at a time, but this machine has a profile for each number of threads.
+    const bool is_superseded = file == file_of(machine, true) || (is_remote_ && machine_of(file) != machine);
+    std::error_code ignored;
+    if (is_superseded || ++kept > kCachedProfilesMax) std::filesystem::remove(file, ignored);
+  }
+  return entry;
+}
+
+}  // namespace tideline

@@ -1,0 +1,53 @@
+// The cached profiles of one model on one node, in the folder beside a cluster file:
+//
+//   CHAIN-NODE-MACHINE[.WIDTHxHEIGHT][.short].profile.json
+//
+// The name has everything that the times depend on. Not thread-safe; several processes may share the folder.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "models/load/load.h"
+#include "planning/profile/profile.h"
+
+namespace tideline {
+
+class ProfileCache {
+ public:
+  struct Entry {
+    std::string file;
+    bool is_short = false;
+  };
+
+  // `node`: empty for this machine. `codecs`: that a profile must have. `loaded` must outlive the cache.
+  ProfileCache(std::string folder, const LoadedModel& loaded, const std::string& node, std::vector<std::string> codecs);
+
+  // The profile for the model's sample, a full one if there is one. `machine`: eight hexadecimal digits; empty: any.
+  std::optional<Entry> find(const std::string& machine) const;
+  // Scales a full profile of another image to the model's sample, and stores the result as a short profile.
+  std::optional<Entry> derive(const std::string& machine) const;
+  // Also removes what the profile supersedes.
+  Result<Entry> store(const std::string& machine, const Profile& profile) const;
+  // Whether the profile is of this model and has its exits.
+  bool is_of_model(const Profile& profile) const;
+
+ private:
+  // The newest first.
+  std::vector<std::string> files_of(const std::string& machine) const;
+  std::string machine_of(const std::string& file) const;
+  std::string file_of(const std::string& machine, bool is_short) const;
+  // Nothing unless it is of this model and has the codecs.
+  std::optional<Profile> read(const std::string& file) const;
+  bool is_for_sample(const std::string& file, const Profile& profile) const;
+
+  const std::string folder_;
+  const LoadedModel& loaded_;
+  const bool is_remote_;
+  const std::string prefix_;
+  const std::string image_size_;  // ".1920x1080"; empty: the model takes no image
+  const std::vector<std::string> codecs_;
+};
+
+}  // namespace tideline
