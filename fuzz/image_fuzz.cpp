@@ -55,6 +55,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   section.width = 1 + size % 67;
   section.height = 1 + size % 41;
   section.orientation = static_cast<Orientation>(size / 9 % 2);
+  section.decode = static_cast<DecodeMode>(size / 36 % 2);
   if (size / 18 % 2 == 0)
     section.follow = FollowSize{static_cast<std::uint32_t>(1 + size % 67), static_cast<std::uint32_t>(1 + size % 5),
                                 static_cast<std::uint32_t>((1 + size % 5) * 30)};
@@ -69,7 +70,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto orientation = section.orientation == Orientation::kExif ? exif_orientation(file) : Result<int>(1);
   if (!orientation || *orientation < 1 || *orientation > 8) std::abort();
   const bool turned = *orientation >= 5;
-  if (pixels->spec.shape[turned ? 1 : 0] != info->height || pixels->spec.shape[turned ? 0 : 1] != info->width) std::abort();
+  const std::int64_t height = pixels->spec.shape[turned ? 1 : 0];
+  const std::int64_t width = pixels->spec.shape[turned ? 0 : 1];
+  const std::int64_t reduction = section.decode == DecodeMode::kScaled ? info->height / height : 1;
+  if (height * reduction != info->height || width * reduction != info->width) std::abort();
   const auto resized = run_input_step(InputStep::kResize, section, view(*pixels));
   // Only proportions beyond the limit may stop it here.
   if (!resized) return 0;

@@ -1,5 +1,5 @@
 tideline_library(image LOOPS
-  SOURCES decode.cpp draw.cpp encode.cpp exif.cpp jpeg.cpp letters.cpp png.cpp resize.cpp stb_png.cpp
+  SOURCES decode.cpp draw.cpp encode.cpp exif.cpp jpeg.cpp letters.cpp png.cpp resample.cpp resize.cpp stb_png.cpp
   DEPENDS tideline_base
   PRIVATE turbojpeg)
 # The font is part of the program, so that letters need no file where it runs. The compiler's cache leaves out what includes a file
@@ -8,4 +8,5 @@ find_file(TIDELINE_FONT DejaVuSans-Bold.ttf PATHS /usr/share/fonts/truetype/deja
           NO_DEFAULT_PATH REQUIRED)
 set_source_files_properties(letters.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON OBJECT_DEPENDS "${TIDELINE_FONT}"
                             COMPILE_DEFINITIONS "TIDELINE_FONT=\"${TIDELINE_FONT}\"")
-tideline_test(image_test SOURCES draw_test.cpp encode_test.cpp exif_test.cpp image_test.cpp DEPENDS tideline_image tideline_platform turbojpeg)
+tideline_test(image_test SOURCES draw_test.cpp encode_test.cpp exif_test.cpp image_test.cpp resample_test.cpp
+              DEPENDS tideline_image tideline_platform turbojpeg)

@@ -59,9 +59,10 @@ Result<ImageInfo> image_info(std::span<const std::byte> file) {
   return info;
 }
 
-Result<Image> decode_image(std::span<const std::byte> file, PixelOrder order) {
+Result<Image> decode_image(std::span<const std::byte> file, PixelOrder order, std::uint32_t reduction_max) {
   TIDELINE_TRY(const ImageInfo info, image_info(file));
-  return info.format == ImageFormat::kJpeg ? image::decode_jpeg(file, info, order) : image::decode_png(file, info, order);
+  return info.format == ImageFormat::kJpeg ? image::decode_jpeg(file, info, order, reduction_max)
+                                           : image::decode_png(file, info, order);
 }
 
 }  // namespace tideline

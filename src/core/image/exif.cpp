@@ -132,7 +132,8 @@ Image orient_image(Image image, int orientation) {
       if (orientation == 2 || orientation == 3 || orientation == 7 || orientation == 8) sx = w - 1 - sx;
       if (orientation == 3 || orientation == 4 || orientation == 6 || orientation == 7) sy = h - 1 - sy;
       const std::uint8_t* const pixel = from + (std::size_t{sy} * w + sx) * image.channels;
-      to = std::copy_n(pixel, image.channels, to);
+      // With a constant size the copy is not a library call.
+      to = image.channels == 3 ? std::copy_n(pixel, 3, to) : std::copy_n(pixel, image.channels, to);
     }
   return made;
 }

@@ -10,7 +10,7 @@ Result<ImageInfo> jpeg_info(std::span<const std::byte> file);
 Result<ImageInfo> png_info(std::span<const std::byte> file);
 
 // REQUIRES: `info` is what image_info() returned for `file`.
-Result<Image> decode_jpeg(std::span<const std::byte> file, const ImageInfo& info, PixelOrder order);
+Result<Image> decode_jpeg(std::span<const std::byte> file, const ImageInfo& info, PixelOrder order, std::uint32_t reduction_max);
 Result<Image> decode_png(std::span<const std::byte> file, const ImageInfo& info, PixelOrder order);
 
 }  // namespace tideline::image

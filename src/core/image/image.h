@@ -55,7 +55,10 @@ Result<ImageInfo> image_info(std::span<const std::byte> file);
 // Grey files become colour and the other way round (ITU-R BT.601 luma); an alpha channel is dropped and 16 bits become 8, as
 // OpenCV and Pillow do; the orientation in EXIF data is not applied (orient_image() does that). kCorrupt for damaged or truncated
 // files; kUnsupported for CMYK.
-Result<Image> decode_image(std::span<const std::byte> file, PixelOrder order);
+//
+// A JPEG is decoded at 1/2, 1/4 or 1/8 of its size, which is faster, if `reduction_max` allows that and the divisor divides both
+// sides, so that the aspect ratio stays exact. The largest such divisor is used.
+Result<Image> decode_image(std::span<const std::byte> file, PixelOrder order, std::uint32_t reduction_max = 1);
 
 // How a camera was held, as the EXIF data of a JPEG says (tag 0x0112 of JEITA CP-3451, "Orientation"): 1 to 8; 1, as it is
 // stored, where there is none (PNG too). Reads markers and one directory, whatever the size of the file. kCorrupt where there is

@@ -35,8 +35,16 @@ Error corrupt(const Decoder& decoder) {
 // marker, so only markers (and thumbnails inside metadata) are counted.
 std::uint64_t scans_at_most(std::span<const std::byte> file) {
   std::uint64_t scans = 0;
-  for (std::size_t i = 1; i < file.size(); ++i) scans += file[i - 1] == std::byte{0xff} && file[i] == std::byte{0xda} ? 1 : 0;
+  const std::string_view bytes(reinterpret_cast<const char*>(file.data()), file.size());
+  constexpr std::string_view kStartOfScan = "\xff\xda";
+  for (std::size_t at = bytes.find(kStartOfScan); at != std::string_view::npos; at = bytes.find(kStartOfScan, at + 2)) ++scans;
   return scans;
+}
+
+std::uint32_t reduction_of(const ImageInfo& info, std::uint32_t reduction_max) {
+  for (const std::uint32_t divisor : {8U, 4U, 2U})
+    if (divisor <= reduction_max && info.width % divisor == 0 && info.height % divisor == 0) return divisor;
+  return 1;
 }
 
 // One pass over the pixels and nothing after it: what is missing at its end is seen by the decoder. A file of several passes may
@@ -113,21 +121,23 @@ Result<ImageInfo> jpeg_info(std::span<const std::byte> file) {
   return header.info;
 }
 
-Result<Image> decode_jpeg(std::span<const std::byte> file, const ImageInfo& info, PixelOrder order) {
+Result<Image> decode_jpeg(std::span<const std::byte> file, const ImageInfo& info, PixelOrder order, std::uint32_t reduction_max) {
   const std::uint64_t pixels = std::uint64_t{info.width} * info.height;
   if (scans_at_most(file) > limits::kImageScanPixelsMax / pixels)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[image] the JPEG has too many scans for its {}x{} pixels", info.width, info.height)};
   const Decoder decoder(tjInitDecompress());
   TIDELINE_TRY(const Header header, read_header(decoder, file));
-  Image image{info.width, info.height, order == PixelOrder::kGrey ? 1u : 3u, {}};
-  image.pixels = Buffer(pixels * image.channels);
-  Buffer cmyk(header.is_cmyk ? 4 * pixels : 0);
+  const std::uint32_t reduction = reduction_of(info, reduction_max);
+  Image image{info.width / reduction, info.height / reduction, order == PixelOrder::kGrey ? 1u : 3u, {}};
+  const std::size_t decoded_pixels = std::size_t{image.width} * image.height;
+  image.pixels = Buffer(decoded_pixels * image.channels);
+  Buffer cmyk(header.is_cmyk ? 4 * decoded_pixels : 0);
   std::byte* const out = header.is_cmyk ? cmyk.data() : image.pixels.data();
   const int format = header.is_cmyk ? static_cast<int>(TJPF_CMYK) : pixel_format(order);
   const auto decode = [&](std::span<const std::byte> bytes) {
     return tjDecompress2(decoder.get(), bytes_of(bytes), bytes.size(), reinterpret_cast<unsigned char*>(out),
-                         static_cast<int>(info.width), 0, static_cast<int>(info.height), format,
+                         static_cast<int>(image.width), 0, static_cast<int>(image.height), format,
                          TJFLAG_ACCURATEDCT | TJFLAG_LIMITSCANS);
   };
   const auto warning_is = [&](std::string_view text) {

@@ -63,8 +63,11 @@ std::uint64_t picture_geometry(std::span<const std::byte> file) {
 }
 
 Result<PictureLook> look_at(std::span<const std::byte> file) {
-  TIDELINE_TRY(const Image picture, decode_image(file, PixelOrder::kRgb));
-  TIDELINE_TRY(const Image small, resize_image(picture.view(), PictureLook::kSide, PictureLook::kSide, Fit::kStretch));
+  TIDELINE_TRY(const ImageInfo picture, image_info(file));
+  // At least two decoded pixels for each one of the summary along a side, so that the resize filter still decides its values.
+  const auto reduction_max = static_cast<std::uint32_t>(std::min(picture.width, picture.height) / (2 * PictureLook::kSide));
+  TIDELINE_TRY(const Image decoded, decode_image(file, PixelOrder::kRgb, reduction_max));
+  TIDELINE_TRY(const Image small, resize_image(decoded.view(), PictureLook::kSide, PictureLook::kSide, Fit::kStretch));
   const std::uint64_t longer = std::max(picture.width, picture.height);
   const auto percent = [longer](std::uint64_t side) { return (100 * side + longer / 2) / longer; };
   PictureLook look{.geometry = pack_geometry(picture.width, picture.height, file),

@@ -21,6 +21,7 @@ constexpr std::array<std::string_view, 3> kResizes{"stretch", "crop", "letterbox
 constexpr std::array<std::string_view, 2> kAligns{"centre", "start"};
 constexpr std::array<DType, 3> kTypes{DType::kFloat32, DType::kFloat16, DType::kUint8};
 constexpr std::array<std::string_view, 2> kOrientations{"none", "exif"};
+constexpr std::array<std::string_view, 2> kDecodes{"full", "scaled"};
 constexpr std::array<std::string_view, 3> kChannels{"rgb", "bgr", "grey"};
 constexpr std::array<std::string_view, 2> kLayouts{"nchw", "nhwc"};
 constexpr std::array<std::string_view, 3> kSteps{"decode", "resize", "normalize"};
@@ -148,6 +149,10 @@ Result<InputSection> read_input_section(const YamlNode& node) {
   TIDELINE_TRY(section.tensor, map.optional("tensor").text_or(""));
   TIDELINE_TRY(section.encoding, read_word(map.optional("encoding"), kEncodings, ImageEncoding::kAny));
   TIDELINE_TRY(section.orientation, read_word(map.optional("orientation"), kOrientations, Orientation::kAsStored));
+  const YamlNode decode = map.optional("decode");
+  TIDELINE_TRY(section.decode, read_word(decode, kDecodes, DecodeMode::kFull));
+  if (section.decode == DecodeMode::kScaled && section.encoding == ImageEncoding::kPng)
+    return decode.error("only a JPEG can be decoded at a smaller size, but `encoding` is png");
   const YamlNode size = map.required("size");
   TIDELINE_TRY(section.resize, read_word(map.optional("resize"), kResizes, ResizeMode::kStretch));
   TIDELINE_TRY(section.channels, read_word(map.optional("channels"), kChannels, ChannelOrder::kRgb));
@@ -193,6 +198,7 @@ std::string write_input_section(const InputSection& section) {
     json["align"] = kAligns[static_cast<std::size_t>(section.align)];
   }
   if (section.orientation == Orientation::kExif) json["orientation"] = kOrientations[1];
+  if (section.decode == DecodeMode::kScaled) json["decode"] = kDecodes[1];
   if (section.follow)
     json["size"] = {
         {"shortest", section.follow->shortest}, {"multiple", section.follow->multiple}, {"longest", section.follow->longest}};
@@ -255,6 +261,7 @@ Result<InputSection> parse_input_section_json(std::string_view text) {
   TIDELINE_CHECK_OK(read_json_word(map, "channels", kChannels, section.channels));
   TIDELINE_CHECK_OK(read_json_word(map, "layout", kLayouts, section.layout));
   if (map.has("orientation")) TIDELINE_CHECK_OK(read_json_word(map, "orientation", kOrientations, section.orientation));
+  if (map.has("decode")) TIDELINE_CHECK_OK(read_json_word(map, "decode", kDecodes, section.decode));
   TIDELINE_CHECK_OK(read_json_size(map, json, section));
   TIDELINE_CHECK_OK(read_json_numbers(map, "mean", section.channel_count(), section.mean));
   TIDELINE_CHECK_OK(read_json_numbers(map, "std", section.channel_count(), section.std));

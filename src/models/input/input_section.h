@@ -7,6 +7,7 @@
 //     tensor: x                     # the model's input; may be left out when there is one
 //     encoding: jpeg                # jpeg | png | image (the default: either, told apart by its first bytes)
 //     orientation: none             # none | exif: turned as the EXIF data of a JPEG says
+//     decode: full                  # full | scaled: a large JPEG is decoded at 1/2, 1/4 or 1/8 of its size
 //     size: [224, 224]              # width, height; or {shortest: 736, multiple: 32, longest: 1600}: as the picture has it
 //     resize: stretch               # stretch | crop | letterbox
 //     pad: [114, 114, 114]          # of letterbox
@@ -34,6 +35,7 @@ enum class ImageEncoding { kJpeg, kPng, kAny };
 enum class ResizeMode { kStretch, kCrop, kLetterbox };
 enum class Align { kCentre, kStart };
 enum class Orientation { kAsStored, kExif };
+enum class DecodeMode { kFull, kScaled };
 enum class ChannelOrder { kRgb, kBgr, kGrey };
 enum class ImageLayout { kNchw, kNhwc };
 
@@ -50,6 +52,7 @@ struct InputSection {
   std::string tensor;
   ImageEncoding encoding = ImageEncoding::kAny;
   Orientation orientation = Orientation::kAsStored;
+  DecodeMode decode = DecodeMode::kFull;
   // What the model sees; 0 where it follows the picture.
   std::uint32_t width = 0;
   std::uint32_t height = 0;

@@ -63,6 +63,16 @@ Tensor tensor_of(Image image) {
   return tensor;
 }
 
+// By how much the decoder may shrink the image, so that the resize step still has no side to enlarge.
+Result<std::uint32_t> reduction_max(const InputSection& section, std::span<const std::byte> file, int orientation) {
+  if (section.decode == DecodeMode::kFull) return 1U;
+  TIDELINE_TRY(ImageInfo info, image_info(file));
+  if (orientation >= 5) std::swap(info.width, info.height);
+  const PictureFrame frame = picture_frame(section, info.width, info.height);
+  constexpr double kRoundingError = 1e-9;
+  return static_cast<std::uint32_t>(1 / std::max(frame.scale_x, frame.scale_y) + kRoundingError);
+}
+
 Result<Tensor> decode(const InputSection& section, const TensorView& in) {
   TIDELINE_CHECK_OK(check_flat(InputStep::kDecode, "the bytes of an image file, uint8[n]", in));
   const ImageFormat format = image_format(in.bytes);
@@ -77,7 +87,8 @@ Result<Tensor> decode(const InputSection& section, const TensorView& in) {
   if (section.orientation == Orientation::kExif) {
     TIDELINE_TRY(orientation, exif_orientation(in.bytes));
   }
-  TIDELINE_TRY(Image image, decode_image(in.bytes, pixel_order(section.channels)));
+  TIDELINE_TRY(const std::uint32_t reduction, reduction_max(section, in.bytes, orientation));
+  TIDELINE_TRY(Image image, decode_image(in.bytes, pixel_order(section.channels), reduction));
   return tensor_of(orient_image(std::move(image), orientation));
 }
 
@@ -102,15 +113,24 @@ Inner inner_of(const InputSection& section, InputSection::Size size, std::uint32
 // The whole picture in its own proportions, and padding around it or behind it.
 Result<Tensor> letterbox(const InputSection& section, InputSection::Size size, const ImageView& image) {
   const Inner place = inner_of(section, size, image.width, image.height);
-  TIDELINE_TRY(const Image inner, resize_image(image, place.size.width, place.size.height, Fit::kStretch));
-  Image made{size.width, size.height, image.channels, {}};
-  made.pixels = Buffer(std::size_t{made.width} * made.height * made.channels);
-  auto* const pixels = reinterpret_cast<std::uint8_t*>(made.pixels.data());
-  for (std::size_t i = 0; i < made.pixels.size(); ++i) pixels[i] = section.pad[i % image.channels];
-  const std::size_t row_bytes = std::size_t{inner.width} * inner.channels;
-  for (std::size_t y = 0; y < inner.height; ++y)
-    std::memcpy(pixels + ((place.top + y) * made.width + place.left) * made.channels, inner.view().pixels + y * row_bytes,
-                row_bytes);
+  TIDELINE_TRY(Image inner, resize_image(image, place.size.width, place.size.height, Fit::kStretch));
+  if (place.size == size) return tensor_of(std::move(inner));
+  const std::size_t channels = image.channels;
+  std::vector<std::uint8_t> padding(size.width * channels);
+  for (std::size_t x = 0; x < size.width; ++x) std::copy_n(section.pad.begin(), channels, &padding[x * channels]);
+  const std::size_t left_bytes = place.left * channels;
+  const std::size_t inner_bytes = inner.width * channels;
+  Image made{size.width, size.height, image.channels, Buffer(padding.size() * size.height)};
+  auto* to = reinterpret_cast<std::uint8_t*>(made.pixels.data());
+  for (std::size_t y = 0; y < size.height; ++y) {
+    if (y < place.top || y >= place.top + inner.height) {
+      to = std::copy(padding.begin(), padding.end(), to);
+      continue;
+    }
+    to = std::copy_n(padding.begin(), left_bytes, to);
+    to = std::copy_n(inner.view().pixels + (y - place.top) * inner_bytes, inner_bytes, to);
+    to = std::copy_n(padding.begin(), padding.size() - left_bytes - inner_bytes, to);
+  }
   return tensor_of(std::move(made));
 }
 
@@ -126,15 +146,19 @@ Result<Tensor> resize(const InputSection& section, const TensorView& in) {
 // Every pixel's value through a table of its channel, in the model's layout.
 template <typename T>
 void spread(const InputSection& section, const ImageView& image, const std::array<std::array<T, 256>, 3>& value_of, Buffer& out) {
-  auto* values = reinterpret_cast<T*>(out.data());
-  const std::size_t channels = image.channels;
+  T* __restrict const values = reinterpret_cast<T*>(out.data());
+  const std::uint8_t* __restrict const from = image.pixels;
   const std::size_t pixels = std::size_t{image.width} * image.height;
-  const bool is_planar = section.layout == ImageLayout::kNchw;
-  for (std::size_t c = 0; c < channels; ++c) {
-    T* to = is_planar ? values + c * pixels : values + c;
-    const std::size_t step = is_planar ? 1 : channels;
-    for (std::size_t i = 0; i < pixels; ++i) to[i * step] = value_of[c][image.pixels[i * channels + c]];
+  if (image.channels == 1) {
+    for (std::size_t i = 0; i < pixels; ++i) values[i] = value_of[0][from[i]];
+    return;
   }
+  // One pass over the pixels for all three channels.
+  const bool is_planar = section.layout == ImageLayout::kNchw;
+  const std::size_t pixel_step = is_planar ? 1 : 3;
+  const std::size_t channel_step = is_planar ? pixels : 1;
+  for (std::size_t i = 0; i < pixels; ++i)
+    for (std::size_t c = 0; c < 3; ++c) values[i * pixel_step + c * channel_step] = value_of[c][from[3 * i + c]];
 }
 
 Result<Tensor> normalize(const InputSection& section, const TensorView& in) {
@@ -152,7 +176,9 @@ Result<Tensor> normalize(const InputSection& section, const TensorView& in) {
   out.spec = {section.tensor, section.dtype, {1, image.channels, image.height, image.width}};
   if (section.layout == ImageLayout::kNhwc) out.spec.shape = {1, image.height, image.width, image.channels};
   TIDELINE_TRY(const Bytes bytes, byte_size(out.spec.dtype, out.spec.shape));
-  out.data = Buffer(bytes);
+  const bool is_unchanged = section.dtype == DType::kUint8 && (section.layout == ImageLayout::kNhwc || image.channels == 1);
+  out.data = is_unchanged ? Buffer::copy_of(in.bytes) : Buffer(bytes);
+  if (is_unchanged) return out;
   const auto table = [&]<typename T>(T, const auto& of) {
     std::array<std::array<T, 256>, 3> value_of{};
     for (std::size_t c = 0; c < image.channels; ++c)

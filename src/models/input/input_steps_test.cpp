@@ -10,6 +10,7 @@
 #include <gtest/gtest.h>
 
 #include "core/base/limits.h"
+#include "core/image/encode.h"
 #include "core/platform/files.h"
 #include "core/tensor/half.h"
 #include "models/input/picture_batch.h"
@@ -291,6 +292,35 @@ TEST(InputSteps, ABatchIsItsPictures) {
     expect_refused(InputStep::kDecode, batch, pair, ErrorCode::kInvalidArgument);
     batch.batch = 2;
     expect_refused(InputStep::kDecode, batch, china, ErrorCode::kInvalidArgument);
+  }
+}
+
+TEST(InputSteps, ScaledDecodingKeepsTheGeometryAndNearlyThePixels) {
+  const Tensor original = run_input_step(InputStep::kDecode, imagenet(), view(photo())).value();
+  const ImageView part{640, 424, 3, reinterpret_cast<const std::uint8_t*>(original.data.data())};
+  const std::vector<std::byte> file = encode_jpeg(part, 90).value();
+  const TensorSpec spec{"", DType::kUint8, {static_cast<std::int64_t>(file.size())}};
+  // The side that shrinks least decides: the width for letterbox, otherwise the height.
+  for (const auto& [mode, width] :
+       {std::pair(ResizeMode::kLetterbox, 80), {ResizeMode::kCrop, 160}, {ResizeMode::kStretch, 160}}) {
+    InputSection full = imagenet();
+    full.width = full.height = 64;
+    full.resize = mode;
+    InputSection scaled = full;
+    scaled.decode = DecodeMode::kScaled;
+    EXPECT_EQ(parse_input_section_json(write_input_section(scaled)).value(), scaled);
+    EXPECT_EQ(write_input_section(full).find("decode"), std::string::npos);
+    const Tensor large = run_input_step(InputStep::kDecode, full, {&spec, file}).value();
+    const Tensor small = run_input_step(InputStep::kDecode, scaled, {&spec, file}).value();
+    EXPECT_EQ(large.spec.shape[1], 640);
+    EXPECT_EQ(small.spec.shape[1], width);
+    const Tensor expected = run_input_step(InputStep::kResize, full, view(large)).value();
+    const Tensor found = run_input_step(InputStep::kResize, scaled, view(small)).value();
+    ASSERT_EQ(found.spec, expected.spec);
+    double difference = 0;
+    for (std::size_t i = 0; i < found.data.size(); ++i)
+      difference += std::abs(std::to_integer<int>(found.data.data()[i]) - std::to_integer<int>(expected.data.data()[i]));
+    EXPECT_LT(difference / static_cast<double>(found.data.size()), 2);
   }
 }
 
