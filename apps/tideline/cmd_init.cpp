@@ -1,4 +1,5 @@
 // tideline init: writes the model.yaml of a model, and shows on a photo whether it was read right.
+#include <charconv>
 #include <filesystem>
 #include <memory>
 #include <optional>
@@ -15,6 +16,7 @@
 #include "core/platform/temp_folder.h"
 #include "core/report/table.h"
 #include "model_options.h"
+#include "models/autoconfig/aspect_ratio.h"
 #include "models/autoconfig/reading.h"
 #include "models/load/configured.h"
 #include "photo_answer.h"
@@ -31,6 +33,7 @@ struct InitArguments {
   std::string out;
   std::string picture;
   std::string data;
+  std::string aspect;
   std::vector<std::string> shapes;
   bool force = false;
   int threads = 1;
@@ -44,6 +47,29 @@ Status check_free(const InitArguments& arguments, const std::string& path, std::
   if (arguments.force || !fs::is_regular_file(path, ignored)) return {};
   return Error{ErrorCode::kInvalidArgument, fmt::format("{} already exists: --force overwrites it, {} FILE writes another file",
                                                         printable(path, 400), option)};
+}
+
+// Of --aspect, as width over height; 0 without it.
+Result<double> requested_aspect_ratio(const InitArguments& arguments) {
+  const std::string& text = arguments.aspect;
+  if (text.empty()) return 0.0;
+  if (text == "input") {
+    if (arguments.input.empty()) return Error{ErrorCode::kInvalidArgument, "--aspect input needs an image: add --input FILE"};
+    return aspect_ratio_of(arguments.input);
+  }
+  const auto side = [](std::string_view digits) {
+    std::uint32_t value = 0;
+    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value);
+    return error == std::errc{} && end == digits.data() + digits.size() ? value : 0;
+  };
+  const std::size_t separator = text.find_first_of(":x");
+  const std::uint32_t width = side(std::string_view(text).substr(0, separator));
+  const std::uint32_t height = separator == std::string::npos ? 0 : side(std::string_view(text).substr(separator + 1));
+  if (width == 0 || height == 0)
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("--aspect: expected a ratio such as 16:9, a frame size such as 1920x1080, or `input`; found '{}'",
+                             printable(text))};
+  return 1.0 * width / height;
 }
 
 void print_reading(const Context& context, const Reading& reading) {
@@ -114,9 +140,13 @@ Status run_init(const Context& context, InitArguments arguments) {
   TIDELINE_CHECK_OK(check_free(arguments, arguments.out, "--out"));
   if (!arguments.input.empty()) TIDELINE_CHECK_OK(check_free(arguments, arguments.picture, "--picture"));
   TIDELINE_TRY(const Configured given, configure({.shapes = arguments.shapes}));
-  TIDELINE_TRY(Reading reading,
-               read_a_model(arguments.model, {.photo = arguments.input, .shapes = given.shapes, .threads = arguments.threads},
-                            context.interrupted));
+  TIDELINE_TRY(const double aspect_ratio, requested_aspect_ratio(arguments));
+  const ReadingOptions options{.photo = arguments.input,
+                               .shapes = given.shapes,
+                               .threads = arguments.threads,
+                               .aspect_ratio = aspect_ratio,
+                               .suggests_aspect_ratio = true};
+  TIDELINE_TRY(Reading reading, read_a_model(arguments.model, options, context.interrupted));
   std::vector<WayTrial> trials;
   if (!arguments.data.empty()) {
     TIDELINE_TRY(trials, try_ways(context, arguments.model, reading, arguments.data, arguments.threads));
@@ -174,6 +204,10 @@ void add_init_command(CLI::App& app, Context& context) {
       ->type_name("NAME=DIMS")
       ->further(CLI::has_equals)
       ->take_all();
+  command
+      .add_option("--aspect", arguments->aspect,
+                  "Fit a dynamic input size to the camera's aspect ratio: 16:9, 1920x1080, or `input` for that of --input")
+      ->type_name("RATIO");
   command.add_flag("--force", arguments->force, "Overwrite existing files");
   command.add_option("--threads", arguments->threads, "Threads per inference run")
       ->check(CLI::Range(1, limits::kEngineThreadsMax))

@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.h"
+#include "models/autoconfig/aspect_ratio.h"
 #include "models/autoconfig/clues.h"
 #include "models/autoconfig/first_run.h"
 #include "models/autoconfig/known_labels.h"
@@ -89,6 +90,10 @@ class Reader {
     if (given_.needs_fixed_size) clues_.follow.reset();
     reading_ = {.model = clues_.file, .notes = clues_.notes};
     if (clues_.picture && !clues_.metadata("character").empty()) return reads_text(clues_);
+    if (given_.aspect_ratio > 0 && !has_dynamic_size())
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("--aspect needs an image input with dynamic width and height, but the inputs of {} are {}",
+                               printable(clues_.file), inputs_of(model))};
     return clues_.picture ? read_picture_model(model, options) : read_array_model(model, options);
   }
 
@@ -106,11 +111,64 @@ class Reader {
       if (clues_.follow && size != usual_size(*clues_.follow)) clues_.follow.reset();
       options.input = guess_preparation(clues_, size[0], size[1], is_classifier ? nullptr : &detector).input;
       auto outputs = run(options);
-      if (outputs) return settle(*outputs, size);
+      if (outputs && given_.aspect_ratio > 0) return settle_with_aspect_ratio(options, size);
+      if (outputs) {
+        TIDELINE_TRY(Reading reading, settle(*outputs, size));
+        if (given_.suggests_aspect_ratio) TIDELINE_CHECK_OK(suggest_aspect_ratio(options, size, reading));
+        return reading;
+      }
       if (outputs.error().code == ErrorCode::kCancelled) return std::move(outputs).error();
       if (!why) why = std::move(outputs).error();
     }
     return std::move(*why);
+  }
+
+  bool has_dynamic_size() const { return clues_.picture && clues_.width == 0 && clues_.height == 0; }
+
+  struct Trial {
+    Size size;
+    std::vector<Tensor> outputs;
+  };
+
+  // At the first size with this aspect ratio that the model accepts.
+  Result<Trial> run_with_aspect_ratio(ModelOptions options, const Size& usual, double aspect_ratio) {
+    std::optional<Error> why;
+    for (const Size& size : sizes_with_aspect_ratio(usual, aspect_ratio)) {
+      options.input->width = size[0];
+      options.input->height = size[1];
+      auto outputs = run(options);
+      if (outputs) return Trial{size, std::move(*outputs)};
+      if (outputs.error().code == ErrorCode::kCancelled) return std::move(outputs).error();
+      if (!why)
+        why = with_context(std::move(outputs).error(), fmt::format("--aspect: the model fails at {} x {}", size[0], size[1]));
+    }
+    return std::move(*why);
+  }
+
+  Result<Reading> settle_with_aspect_ratio(const ModelOptions& options, const Size& usual) {
+    TIDELINE_TRY(const Trial trial, run_with_aspect_ratio(options, usual, given_.aspect_ratio));
+    TIDELINE_TRY(Reading reading, settle(trial.outputs, trial.size));
+    if (reading.config.input->follow)
+      return Error{ErrorCode::kInvalidArgument, "--aspect: the input size of this model already follows each image"};
+    for (Remark& remark : reading.remarks)
+      if (remark.setting == "size") remark.why = fmt::format("{} x {}, fitted to --aspect", usual[0], usual[1]);
+    return reading;
+  }
+
+  // Only where the usual size computes on padding.
+  Status suggest_aspect_ratio(const ModelOptions& options, const Size& usual, Reading& reading) {
+    const InputSection& input = *reading.config.input;
+    if (given_.photo.empty() || !has_dynamic_size() || input.follow || input.resize != ResizeMode::kLetterbox) return {};
+    TIDELINE_TRY(const double aspect_ratio, aspect_ratio_of(given_.photo));
+    const auto trial = run_with_aspect_ratio(options, usual, aspect_ratio);
+    if (!trial) return trial.error().code == ErrorCode::kCancelled ? Status(trial.error()) : Status();
+    const double share = 1.0 * trial->size[0] * trial->size[1] / usual[0] / usual[1];
+    if (share < 1)
+      reading.notes.push_back(fmt::format(
+          "if your camera has this image's aspect ratio, --aspect input sets the size to {} x {}: the same scale with less "
+          "padding, and {:.0f}% of the pixels to compute on",
+          trial->size[0], trial->size[1], 100 * share));
+    return {};
   }
 
   Result<std::vector<Tensor>> run(const ModelOptions& options) {

@@ -48,6 +48,9 @@ struct ReadingOptions {
   std::map<std::string, std::vector<std::int64_t>> shapes;  // of inputs that the file leaves open
   int threads = 1;
   bool needs_fixed_size = false;  // no sample will say how large pictures are, so a hub's sizes cannot follow them
+  // Width over height of the camera's frames, for an input size without needless padding. 0: the model's usual size.
+  double aspect_ratio = 0;
+  bool suggests_aspect_ratio = false;  // a note names the size with the photo's aspect ratio, where the model runs at it
 };
 
 // Loads the model and runs it once, or a few times where its sizes have to be found. kUnsupported names what the model is when
