@@ -219,5 +219,54 @@ TEST(PlanRelations, WhatIsSaidToMakeAnotherPeriodWinDoes) {
   EXPECT_GT(checked, rounds(50));
 }
 
+// Its best plan passes d1 and d4 twice, and with both codecs there are too many such routes to search all.
+constexpr std::string_view kTableWithManyRoutes = R"({
+  "version": 2,
+  "devices": [
+    {"name": "d0"},
+    {"name": "d1", "compute_w": 1, "transmit_w": 0.1, "idle_w": 1},
+    {"name": "d2"},
+    {"name": "d3", "memory_bytes": 200},
+    {"name": "d4"}],
+  "source": 0,
+  "links": [
+    {"from": 0, "to": 4, "bytes_per_s": 10000.0, "metered": false},
+    {"from": 4, "to": 1, "bytes_per_s": 1000000.0, "back_bytes_per_s": 100000.0, "rtt_ms": 1},
+    {"from": 1, "to": 2, "bytes_per_s": 10000.0, "metered": false},
+    {"from": 0, "to": 3, "bytes_per_s": 100000.0, "rtt_ms": 4},
+    {"from": 1, "to": 3, "bytes_per_s": 100000.0, "back_bytes_per_s": 50000.0, "rtt_ms": 1, "metered": false},
+    {"from": 0, "to": 4, "bytes_per_s": 10000.0, "rtt_ms": 0, "metered": false}],
+  "ops": [
+    {"name": "o0", "runtime_ms": [2.5, 5, 0.5, 2.5, 0.8], "output_bytes": 100, "memory_bytes": 50},
+    {"name": "o1", "runtime_ms": [20.0, 40, 4.0, 16.0, 8.0], "output_bytes": 3000, "memory_bytes": 100},
+    {"name": "o3", "runtime_ms": [2.5, 5, 0.4, 2.5, 1.0], "output_bytes": 100, "memory_bytes": 200},
+    {"name": "o7", "runtime_ms": [2.0, 4.0, 0.5, 2.5, 0.8], "output_bytes": 1000, "memory_bytes": 50},
+    {"name": "o8", "runtime_ms": [2.0, 5, 0.5, 2.0, 1.0], "output_bytes": 0, "memory_bytes": 100}],
+  "input_bytes": 10000,
+  "accuracy": 0.9,
+  "codecs": [
+    {"name": "c0", "ratio": 0.25, "encode_ms_per_mb": [0, 1000, 1000, 0, 3000], "decode_ms_per_mb": [0, 0, 1000, 1000, 100]},
+    {"name": "c1", "ratio": 0.3, "encode_ms_per_mb": [500, 500, 500, 500, 500], "decode_ms_per_mb": [500, 500, 500, 500, 500]}]
+})";
+
+TEST(PlanRelations, OneMoreCodecMakesNoPlanWorseWhenTheSearchIsCutShort) {
+  const Table both = parse_table(kTableWithManyRoutes, "table").value();
+  Question period{.objective = Objective::kPeriod};
+  period.limits.by[std::size_t(Objective::kEnergy)] = 0.1;
+  Question energy{.objective = Objective::kEnergy};
+  energy.limits.by[std::size_t(Objective::kPeriod)] = 8;
+  EXPECT_NE(plan_walk(both, period, "auto", {}).value().note, "");
+  for (const Question& question : {period, energy}) {
+    const double with_both = plan_walk(both, question, "auto", {}).value().value.total.of(question.objective);
+    for (const TableCodec& codec : both.codecs) {
+      Table one = both;
+      one.codecs = {codec};
+      const auto with_one = plan_walk(one, question, "auto", {});
+      ASSERT_TRUE(with_one) << with_one.error().message;
+      EXPECT_TRUE(is_no_worse(with_both, with_one->value.total.of(question.objective))) << codec.name << ": " << with_both;
+    }
+  }
+}
+
 }  // namespace
 }  // namespace tideline::plan_relations

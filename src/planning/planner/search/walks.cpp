@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/limits.h"
+#include "planning/planner/search/fewer_codecs.h"
 #include "planning/planner/search/pipeline.h"
 
 namespace tideline {
@@ -256,14 +257,34 @@ bool takes_two_devices(const WalkProblem& problem, const Steps& steps) {
 
 bool is_near(double left, double right) { return std::abs(left - right) <= 1e-9 * (1 + std::abs(left)); }
 
+constexpr const char* kFewerCodecs = "found by a search with fewer codecs: there are too many routes to search all";
+
+// Where the search was cut short, what it finds with fewer codecs follows its own walks.
+Result<FoundWalks> search_monotone(const WalkProblem& problem, const LabelQuestion& labels, const WalkSearch& search) {
+  TIDELINE_TRY(FoundWalks found, search(problem));
+  if (found.note.empty() || labels.no_return) return found;
+  TIDELINE_TRY(const std::vector<FoundWalk> simpler, walks_with_fewer_codecs(problem, search));
+  found.walks.insert(found.walks.end(), simpler.begin(), simpler.end());
+  return found;
+}
+
 }  // namespace
 
 Result<FoundWalks> best_walk(const WalkProblem& problem, const Question& question, const CancelToken& cancel) {
   LabelQuestion labels;
   set_limits(problem, question, labels);
-  if (question.objective == Objective::kPeriod) return with_sentences(question, least_period(problem, labels, cancel));
-  labels.minimise = {*amount_of(question.objective)};
-  return with_sentences(question, search_loads(problem, labels, cancel));
+  const std::optional<std::size_t> amount = amount_of(question.objective);
+  if (amount) labels.minimise = {*amount};
+  const auto search = [&](const WalkProblem& walks) { return (amount ? search_loads : least_period)(walks, labels, cancel); };
+  TIDELINE_TRY(FoundWalks found, with_sentences(question, search_monotone(problem, labels, search)));
+  const auto value = [&](const FoundWalk& walk) { return amount ? walk.sums[*amount] : walk.period; };
+  for (std::size_t i = 1; i < found.walks.size(); ++i) {
+    if (value(found.walks[i]) >= value(found.walks[0]) * (1 - kSameValue)) continue;
+    found.walks[0] = found.walks[i];
+    found.note = kFewerCodecs;
+  }
+  found.walks.resize(1);
+  return found;
 }
 
 Result<std::optional<FoundWalk>> any_walk_within(const WalkProblem& problem, const Question& question, double period_ms,
@@ -303,7 +324,10 @@ Result<FoundWalks> tradeoff_walks(const WalkProblem& problem, const Question& qu
   for (const Objective objective : question.pareto)
     if (const auto amount = amount_of(objective)) labels.minimise.push_back(*amount);
   const bool has_period = labels.minimise.size() < question.pareto.size();
-  return with_sentences(question, (has_period ? front_with_period : search_loads)(problem, labels, cancel));
+  const auto search = [&](const WalkProblem& walks) {
+    return (has_period ? front_with_period : search_loads)(walks, labels, cancel);
+  };
+  return with_sentences(question, search_monotone(problem, labels, search));
 }
 
 std::vector<std::size_t> front_of(const Question& question, const std::vector<Values>& values) {
