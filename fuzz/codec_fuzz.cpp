@@ -38,6 +38,8 @@ void as_encoded(std::span<const std::byte> bytes) {
   }
   const EncodedHead head = *read_encoded_head(bytes);
   if (!same_bytes(through({Scheme::kRaw, head.used.packing}, *decoded), *decoded)) std::abort();
+  if (holds_images(decoded->spec.dtype, decoded->spec.shape))
+    (void)through({.scheme = Scheme::kJpeg, .quality = static_cast<std::uint8_t>(1 + bytes.size() % 100)}, *decoded);
   // Numbers that were float16 once lose nothing a second time, but for the NaN that are made quiet.
   if (head.used.scheme == Scheme::kFloat16) {
     const Tensor once = through({Scheme::kFloat16, Packing::kNone}, *decoded);

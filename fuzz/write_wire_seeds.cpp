@@ -105,6 +105,15 @@ void write_codecs(const std::string& folder) {
     for (const int byte : {1, static_cast<int>(i), 0, 0, 3}) tensor.put(static_cast<char>(byte));
     tensor.write(reinterpret_cast<const char*>(numbers.data()), static_cast<std::streamsize>(numbers.size() * sizeof(float)));
   }
+  for (const TensorSpec& images :
+       {TensorSpec{"colour", DType::kUint8, {24, 32, 3}}, {"grey-batch", DType::kUint8, {2, 32, 40, 1}}}) {
+    std::vector<std::byte> pixels(byte_size(images.dtype, images.shape).value());
+    for (std::size_t i = 0; i < pixels.size(); ++i) pixels[i] = static_cast<std::byte>(i / 12);
+    const auto encoded = encode(find_codec(kDefaultJpegCodec).value(), {&images, pixels});
+    std::ofstream file(folder + "/codec/jpeg-" + images.name, std::ios::binary);
+    file.put(0);
+    file.write(reinterpret_cast<const char*>(encoded->data()), static_cast<std::streamsize>(encoded->size()));
+  }
 }
 
 template <class... Messages>

@@ -14,6 +14,7 @@
 #include "core/base/text.h"
 #include "core/base/units.h"
 #include "core/codec/codec.h"
+#include "core/image/image.h"
 #include "core/platform/files.h"
 #include "core/platform/source.h"
 #include "core/report/table.h"
@@ -132,15 +133,17 @@ void print_figures(const Context& context, const CodecArguments& arguments, cons
   const Codec asked = find_codec(arguments.name).value();
   if (is_prose(context) && figures.used.scheme != asked.scheme)
     fmt::print("{} cannot encode this array: used {} instead ({})\n", arguments.name, name_of(figures.used),
-               tensor.spec.dtype != DType::kFloat32  ? "its values are not float32"
-               : figures.used.scheme == Scheme::kRaw ? "it has non-finite values, or is too small"
-                                                     : "its channels are too small for per-channel scales");
+               asked.scheme == Scheme::kJpeg          ? "its JPEG would not be smaller"
+               : tensor.spec.dtype != DType::kFloat32 ? "its values are not float32"
+               : figures.used.scheme == Scheme::kRaw  ? "it has non-finite values, or is too small"
+                                                      : "its channels are too small for per-channel scales");
 }
 
 Status print_list(const Context& context) {
   if (context.output == Output::kJson) {
     nlohmann::json list = nlohmann::json::array();
     for (const NamedCodec& known : codecs()) list.push_back({{"name", known.name}, {"lossless", !known.codec.is_lossy()}});
+    list.push_back({{"name", kDefaultJpegCodec}, {"lossless", false}});
     fmt::print("{}\n", nlohmann::json{{"codecs", std::move(list)}}.dump(2));
     return {};
   }
@@ -153,8 +156,18 @@ Status print_list(const Context& context) {
   for (const NamedCodec& known : codecs())
     table.add({known.name, kSchemes[static_cast<std::size_t>(known.codec.scheme)],
                kPackings[static_cast<std::size_t>(known.codec.packing)]});
+  table.add({kDefaultJpegCodec, "images only, as JPEG of this quality (1 to 100)", ""});
   print_table(context, table);
   return {};
+}
+
+// An .npy file, or the pixels of an image file.
+Result<Tensor> parse_array(const std::string& file) {
+  const auto bytes = std::as_bytes(std::span(file));
+  if (image_format(bytes) == ImageFormat::kUnknown) return parse_npy(file, "x");
+  TIDELINE_TRY(Image image, decode_image(bytes, PixelOrder::kRgb));
+  TensorSpec spec{"x", DType::kUint8, {image.height, image.width, image.channels}};
+  return Tensor{std::move(spec), std::move(image.pixels)};
 }
 
 Status run(const Context& context, const CodecArguments& arguments) {
@@ -164,8 +177,12 @@ Status run(const Context& context, const CodecArguments& arguments) {
                  "codec needs a codec's name and an .npy file; `tideline codec --list` shows the codecs"};
   TIDELINE_TRY(const Codec codec, find_codec(arguments.name));
   TIDELINE_TRY(const std::string bytes, read_source(arguments.file, limits::kFramePayloadBytesMax));
-  auto tensor = parse_npy(bytes, "x");
+  auto tensor = parse_array(bytes);
   if (!tensor) return with_context(std::move(tensor).error(), source_name(arguments.file));
+  if (codec.scheme == Scheme::kJpeg && !holds_images(tensor->spec.dtype, tensor->spec.shape))
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("{} encodes images, uint8[height,width,1 or 3] or a batch of them, with sides up to {}; {} is {}",
+                             arguments.name, limits::kImageSideMax, source_name(arguments.file), describe(tensor->spec))};
   Tensor decoded;
   TIDELINE_TRY(const Figures figures, measure(codec, *tensor, decoded, context.interrupted));
   if (!arguments.out.empty()) {
@@ -182,8 +199,9 @@ Status run(const Context& context, const CodecArguments& arguments) {
 void add_codec_command(CLI::App& app, Context& context) {
   CLI::App& command = *app.add_subcommand("codec", "Encode and decode one array; show its size, largest error and codec speed");
   const auto arguments = std::make_shared<CodecArguments>();
-  command.add_option("name", arguments->name, "The codec; see --list")->check(CLI::IsMember(codec_names({})))->type_name("NAME");
-  command.add_option("file", arguments->file, "The array, as numpy.save writes it; \"-\": standard input")->type_name("FILE.npy");
+  command.add_option("name", arguments->name, "The codec; see --list")->check(is_codec())->type_name("NAME");
+  command.add_option("file", arguments->file, "The array, as numpy.save writes it, or a JPEG or PNG; \"-\": standard input")
+      ->type_name("FILE.npy");
   command.add_option("--out", arguments->out, "Where to write the decoded array (.npy)")->type_name("FILE");
   command.add_flag("--list", arguments->list, "Show all codecs");
   add_output_option(command, context, true);
@@ -192,6 +210,7 @@ void add_codec_command(CLI::App& app, Context& context) {
       "Examples:\n"
       "  tideline codec --list\n"
       "  tideline codec int8c activations.npy\n"
+      "  tideline codec jpeg:75 resized.png\n"
       "  tideline codec fp16+zstd x.npy --out y.npy -o json");
   on_run(command, context, [&context, arguments] { return run(context, *arguments); });
 }

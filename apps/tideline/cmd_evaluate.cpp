@@ -31,6 +31,7 @@ struct EvaluateArguments {
   std::string data;
   std::string config;
   std::string exit;
+  std::string codec = "raw";
   bool exits = false;
   std::string measure = "entropy";
   std::string svg;
@@ -110,6 +111,13 @@ Result<train::EvaluateOptions> options_of(const Context& context, const Evaluate
 // With the numbers that the model has for its classes, where it says their names.
 Result<train::DataSet> read_samples(const Context& context, const EvaluateArguments& arguments,
                                     const std::optional<InputSection>& section, const std::vector<std::string>& labels) {
+  TIDELINE_TRY(const Codec codec, find_codec(arguments.codec));
+  if (!codec.is_raw() && codec.scheme != Scheme::kJpeg)
+    return Error{
+        ErrorCode::kInvalidArgument,
+        fmt::format("--codec: evaluate does not split the model, so only jpeg:QUALITY applies; `tideline profile --codecs {}` "
+                    "measures that codec at every cut",
+                    arguments.codec)};
   std::vector<std::string> notes, classes;
   if (!labels.empty()) {
     TIDELINE_TRY(const std::vector<std::string> folders, train::class_names(arguments.data));
@@ -117,7 +125,7 @@ Result<train::DataSet> read_samples(const Context& context, const EvaluateArgume
       TIDELINE_TRY(classes, train::classes_by_labels(folders, labels, notes));
     }
   }
-  TIDELINE_TRY(train::DataSet data, train::read_data(arguments.data, section ? &*section : nullptr, classes));
+  TIDELINE_TRY(train::DataSet data, train::read_data(arguments.data, section ? &*section : nullptr, classes, codec));
   data.notes.insert(data.notes.end(), notes.begin(), notes.end());
   for (const std::string& text : data.notes) print_note(context, text);
   return data;
@@ -209,6 +217,9 @@ void add_evaluate_command(CLI::App& app, Context& context) {
   command.add_option("--by", arguments->measure, "With --exits: the confidence measure that the threshold applies to")
       ->check(CLI::IsMember(measures))
       ->capture_default_str();
+  command
+      .add_option("--codec", arguments->codec, "Pass each resized image through this codec, as a hop does; needs images:FOLDER")
+      ->type_name("jpeg:QUALITY");
   command.add_option("--svg", arguments->svg, "Also write a figure, with --exits")->type_name("FILE");
   command
       .add_option("--curve", arguments->curve,

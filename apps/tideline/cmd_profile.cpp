@@ -133,8 +133,8 @@ void print_codecs(const Context& context, const Profile& profile, bool chosen) {
   print_table(context, codec_table(profile));
   const std::size_t unknown = unknown_answers(profile);
   if (unknown == 0) return;
-  fmt::print("?: no plan uses the codec at that cut ({} of {} cuts), because its error is too large there", unknown,
-             profile.cuts.size());
+  fmt::print("?: no plan uses the codec at that cut ({} of {} cuts), because it does not apply or its error is too large there",
+             unknown, profile.cuts.size());
   if (!chosen) fmt::print(" or time ran out before it was measured; --codecs {} measures all", fmt::join(measured_codecs(), ","));
   fmt::print("\n");
 }
@@ -443,10 +443,11 @@ void add_profile_command(CLI::App& app, Context& context) {
       ->add_option(
           "--codecs", arguments->codecs,
           fmt::format("Codecs to measure at every cut, including their effect on the result: none, all, or names "
-                      "(docs/internals/codecs.md); not limited by --time. Default: {} within --time, smallest cuts first",
-                      fmt::join(measured_codecs(), ",")))
+                      "(docs/internals/codecs.md); not limited by --time. Default: {} within --time, smallest cuts first. "
+                      "With these, a model that takes images is also measured in {}",
+                      fmt::join(measured_codecs(), ","), kDefaultJpegCodec))
       ->delimiter(',')
-      ->check(CLI::IsMember(codec_names({"none", "all"})))
+      ->check(is_codec({"none", "all"}))
       ->type_name("NAME,...");
   command->add_flag(
       "--check", arguments->check,

@@ -54,6 +54,15 @@ Check Range(std::size_t min, std::size_t max) { return made(::CLI::Range(min, ma
 Check Range(double min, double max) { return made(::CLI::Range(min, max)); }
 void refuse(const std::string& option, const std::string& why) { throw ::CLI::ValidationError(option, why); }
 Check IsMember(std::vector<std::string> values) { return made(::CLI::IsMember(std::move(values))); }
+Check IsMemberOr(std::vector<std::string> values, const std::string& pattern,
+                 std::function<std::string(const std::string&)> problem) {
+  values.push_back(pattern);
+  const ::CLI::Validator member = ::CLI::IsMember(std::move(values));
+  const auto check = [member, prefix = pattern.substr(0, pattern.find(':')), of_pattern = std::move(problem)](std::string& word) {
+    return word.starts_with(prefix) ? of_pattern(word) : member(word);
+  };
+  return made(::CLI::Validator(check, member.get_description()));
+}
 
 Option* Option::required(bool value) {
   option_->required(value);

@@ -33,6 +33,10 @@ Check Range(unsigned min, unsigned max);
 Check Range(std::size_t min, std::size_t max);
 Check Range(double min, double max);
 Check IsMember(std::vector<std::string> values);
+// One of `values`, or PREFIX:PARAMETER as `pattern` shows it. `problem` says what is wrong with a word that begins with PREFIX;
+// empty: nothing.
+Check IsMemberOr(std::vector<std::string> values, const std::string& pattern,
+                 std::function<std::string(const std::string&)> problem);
 // From a function that takes an option's value: parse() then refuses the command line.
 [[noreturn]] void refuse(const std::string& option, const std::string& why);
 

@@ -130,6 +130,13 @@ std::vector<std::string> codec_names(std::vector<std::string> before) {
   return before;
 }
 
+CLI::Check is_codec(std::vector<std::string> before) {
+  return CLI::IsMemberOr(codec_names(std::move(before)), "jpeg:QUALITY", [](const std::string& name) {
+    const auto codec = find_codec(name);
+    return codec ? std::string() : codec.error().message;
+  });
+}
+
 void add_result_option(CLI::App& command, std::string& result_to) {
   command
       .add_option("--result-to", result_to,
@@ -221,7 +228,7 @@ void add_run_options(CLI::App& command, RunArguments& arguments) {
       .add_option("--codec", arguments.choice.codecs,
                   "Set the codecs manually (`tideline codec --list`): one for all hops up to the last block, or one per hop")
       ->delimiter(',')
-      ->check(CLI::IsMember(codec_names({})))
+      ->check(is_codec())
       ->type_name("NAME,...");
   command
       .add_option("--tolerance", arguments.tolerance,

@@ -35,6 +35,8 @@ void add_profile_options(CLI::App& command, PlanInputArguments& arguments);
 
 // What an option that takes codecs may be given: those, and the names of codecs().
 std::vector<std::string> codec_names(std::vector<std::string> before);
+// Accepts those, and jpeg:QUALITY.
+CLI::Check is_codec(std::vector<std::string> before = {});
 
 // --result-to.
 void add_result_option(CLI::App& command, std::string& result_to);

@@ -31,18 +31,45 @@ static_assert(kCodecs.size() <= limits::kCodecsMax);
 static_assert(std::all_of(kCodecs.begin(), kCodecs.end(),
                           [](const NamedCodec& codec) { return codec.name.size() <= limits::kCodecNameBytesMax; }));
 
+constexpr std::size_t kJpegQualityMax = 100;
+
+// [quality - 1]
+const std::vector<std::string>& jpeg_names() {
+  static const std::vector<std::string> names = [] {
+    std::vector<std::string> all;
+    for (std::size_t quality = 1; quality <= kJpegQualityMax; ++quality) all.push_back(fmt::format("jpeg:{}", quality));
+    return all;
+  }();
+  return names;
+}
+
+bool is_valid_jpeg(const Codec& codec) {
+  return codec.scheme == Scheme::kJpeg && codec.packing == Packing::kNone && codec.quality >= 1 &&
+         codec.quality <= kJpegQualityMax;
+}
+
+Result<Codec> find_jpeg(std::string_view name) {
+  const auto found = std::find(jpeg_names().begin(), jpeg_names().end(), name);
+  if (found == jpeg_names().end())
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("[codec] '{}': expected jpeg:QUALITY with a quality from 1 to {}, such as {}", printable(name),
+                             kJpegQualityMax, kDefaultJpegCodec)};
+  return Codec{.scheme = Scheme::kJpeg, .quality = static_cast<std::uint8_t>(found - jpeg_names().begin() + 1)};
+}
+
 }  // namespace
 
 std::span<const NamedCodec> codecs() { return kCodecs; }
 
 Result<Codec> find_codec(std::string_view name) {
+  if (name.starts_with("jpeg")) return find_jpeg(name);
   std::vector<std::string_view> names;
   for (const NamedCodec& known : kCodecs) {
     if (known.name == name) return known.codec;
     names.push_back(known.name);
   }
-  return Error{ErrorCode::kUnsupported,
-               fmt::format("[codec] there is no codec '{}'; there are {}", printable(name), fmt::join(names, ", "))};
+  return Error{ErrorCode::kUnsupported, fmt::format("[codec] there is no codec '{}'; there are {}, jpeg:QUALITY", printable(name),
+                                                    fmt::join(names, ", "))};
 }
 
 Result<Codec> find_hop_codec(std::string_view name) {
@@ -52,6 +79,7 @@ Result<Codec> find_hop_codec(std::string_view name) {
 }
 
 std::string_view name_of(const Codec& codec) {
+  if (is_valid_jpeg(codec)) return jpeg_names()[codec.quality - 1U];
   for (const std::span<const NamedCodec> list : {codecs(), std::span<const NamedCodec>(kCameraCodecs)})
     for (const NamedCodec& known : list)
       if (known.codec == codec) return known.name;
@@ -59,11 +87,12 @@ std::string_view name_of(const Codec& codec) {
 }
 
 bool is_known(const Codec& codec) {
-  return std::any_of(kCodecs.begin(), kCodecs.end(), [&](const NamedCodec& known) { return known.codec == codec; });
+  return is_valid_jpeg(codec) ||
+         std::any_of(kCodecs.begin(), kCodecs.end(), [&](const NamedCodec& known) { return known.codec == codec; });
 }
 
 bool may_become(const Codec& codec, const Codec& used) {
-  const bool scheme = used.scheme == codec.scheme || used.scheme == Scheme::kRaw ||
+  const bool scheme = (used.scheme == codec.scheme && used.quality == codec.quality) || used.scheme == Scheme::kRaw ||
                       (used.scheme == Scheme::kInt8 && codec.scheme == Scheme::kInt8PerChannel);
   return scheme && (used.packing == codec.packing || used.packing == Packing::kNone);
 }

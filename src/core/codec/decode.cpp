@@ -8,6 +8,7 @@
 
 #include "core/codec/body.h"
 #include "core/codec/codec.h"
+#include "core/codec/jpeg_body.h"
 #include "core/codec/kernels.h"
 
 namespace tideline {
@@ -62,10 +63,12 @@ Result<EncodedHead> read_encoded_head(std::span<const std::byte> encoded) {
   if (start[3] != 1)
     return Error{ErrorCode::kUnsupported,
                  fmt::format("[codec] an encoded tensor is version {}, this build reads version 1", start[3])};
-  if (start[4] > static_cast<std::uint8_t>(Scheme::kInt8PerChannel) || start[5] > static_cast<std::uint8_t>(Packing::kZstd))
-    return corrupt(fmt::format("has an unknown scheme {} or packing {}", start[4], start[5]));
   EncodedHead head;
-  head.used = {static_cast<Scheme>(start[4]), static_cast<Packing>(start[5])};
+  const auto scheme = static_cast<Scheme>(start[4]);
+  const bool is_jpeg = scheme == Scheme::kJpeg;
+  head.used = is_jpeg ? Codec{.scheme = scheme, .quality = start[5]} : Codec{scheme, static_cast<Packing>(start[5])};
+  if (!is_known(head.used))
+    return corrupt(fmt::format("has an unknown scheme {} or {} {}", start[4], is_jpeg ? "quality" : "packing", start[5]));
   head.dtype = static_cast<DType>(start[6]);
   const std::size_t rank = start[7];
   if (rank > limits::kTensorRankMax) return corrupt(fmt::format("has {} dimensions", rank));
@@ -77,9 +80,11 @@ Result<EncodedHead> read_encoded_head(std::span<const std::byte> encoded) {
   if (!bytes) return corrupt("has an invalid type or shape");
   head.bytes = *bytes;
   const std::uint64_t numbers = head.bytes / sizeof(float);
-  if (head.used.is_lossy() && head.dtype != DType::kFloat32) return corrupt("of that type can only be raw");
+  if (is_jpeg ? !holds_images(head.dtype, head.shape) : head.used.is_lossy() && head.dtype != DType::kFloat32)
+    return corrupt("of that type can only be raw");
   switch (head.used.scheme) {
     case Scheme::kRaw: head.body_bytes = head.bytes; break;
+    case Scheme::kJpeg: head.body_bytes = encoded.size() - head_bytes; break;
     case Scheme::kFloat16: head.body_bytes = 2 * numbers; break;
     case Scheme::kInt8: head.body_bytes = int8_body_bytes(1, numbers); break;
     case Scheme::kInt8PerChannel: {
@@ -120,6 +125,7 @@ Status decode(const EncodedHead& head, std::span<const std::byte> encoded, std::
     case Scheme::kFloat16:
       kernels::from_float16(reinterpret_cast<const std::uint16_t*>(body.data()), into.size() / sizeof(float), numbers);
       return {};
+    case Scheme::kJpeg: return read_jpeg_body(head, body, into);
     default: return read_int8(head, body, numbers);
   }
 }
@@ -139,6 +145,11 @@ Result<Tensor> decode(std::span<const std::byte> encoded, std::string_view name,
   Buffer scratch(head.used.packing == Packing::kNone ? 0 : head.body_bytes);
   TIDELINE_CHECK_OK(decode(head, encoded, tensor.data.span(), scratch.span()));
   return tensor;
+}
+
+Result<Tensor> round_trip(const Codec& codec, const TensorView& tensor) {
+  TIDELINE_TRY(const Buffer encoded, encode(codec, tensor));
+  return decode(encoded.span(), tensor.spec->name, tensor.bytes.size());
 }
 
 }  // namespace tideline

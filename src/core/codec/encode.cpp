@@ -10,6 +10,7 @@
 
 #include "core/codec/body.h"
 #include "core/codec/codec.h"
+#include "core/codec/jpeg_body.h"
 #include "core/codec/kernels.h"
 
 namespace tideline {
@@ -31,7 +32,8 @@ Choice choose(Scheme scheme, DType dtype, std::span<const std::int64_t> shape, B
   const std::uint64_t numbers = raw_bytes / sizeof(float);
   Choice choice{scheme, raw_bytes, {.inner = numbers}};
   switch (scheme) {
-    case Scheme::kRaw: return raw;
+    case Scheme::kRaw:
+    case Scheme::kJpeg: return raw;
     case Scheme::kFloat16: choice.bytes = 2 * numbers; break;
     case Scheme::kInt8PerChannel:
       if (const auto channels = channels_of(shape)) {
@@ -121,7 +123,7 @@ void write_head(const Codec& used, const TensorSpec& spec, std::uint64_t body_by
                                  'C',
                                  1,
                                  static_cast<std::uint8_t>(used.scheme),
-                                 static_cast<std::uint8_t>(used.packing),
+                                 used.scheme == Scheme::kJpeg ? used.quality : static_cast<std::uint8_t>(used.packing),
                                  static_cast<std::uint8_t>(spec.dtype),
                                  static_cast<std::uint8_t>(spec.shape.size())};
   std::memcpy(to, start, sizeof start);
@@ -152,6 +154,13 @@ Result<std::size_t> encode(const Codec& codec, const TensorView& tensor, std::sp
                  fmt::format("[codec] a tensor of {} has {} bytes, expected {}", describe(spec), tensor.bytes.size(), raw_bytes)};
   const std::size_t head = encoded_head_bytes(spec.shape.size());
   if (into.size() < head + raw_bytes) return no_room();
+  if (codec.scheme == Scheme::kJpeg && holds_images(spec.dtype, spec.shape)) {
+    TIDELINE_TRY(const std::size_t jpeg_bytes, write_jpeg_body(tensor, codec.quality, into.subspan(head)));
+    if (jpeg_bytes > 0) {
+      write_head(codec, spec, jpeg_bytes, into.data());
+      return head + jpeg_bytes;
+    }
+  }
   Choice choice = choose(codec.scheme, spec.dtype, spec.shape, raw_bytes);
   std::byte* const body = into.data() + head;
   Codec used{choice.scheme, Packing::kNone};

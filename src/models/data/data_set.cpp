@@ -150,13 +150,14 @@ std::vector<std::int64_t> sample_shape(const Tensor& samples) {
   return shape;
 }
 
-Result<Tensor> prepare_picture(const std::string& path, const InputSection& section) {
+Result<Tensor> prepare_picture(const std::string& path, const InputSection& section, const Codec& codec) {
   TIDELINE_TRY(const std::string file, read_file(path, limits::kImageFileBytesMax));
   const TensorSpec encoded{"", DType::kUint8, {static_cast<std::int64_t>(file.size())}};
   TensorView in{&encoded, std::as_bytes(std::span(file))};
   Tensor made;
   for (const InputStep step : {InputStep::kDecode, InputStep::kResize, InputStep::kNormalize}) {
     auto next = run_input_step(step, section, in);
+    if (next && step == InputStep::kResize && !codec.is_raw()) next = round_trip(codec, view(*next));
     if (!next) return with_context(std::move(next).error(), fmt::format("'{}'", printable(path)));
     made = std::move(next).value();
     in = view(made);
@@ -201,14 +202,15 @@ Result<std::vector<std::int32_t>> number_folders(const std::string& folder, cons
   return numbers;
 }
 
-Result<DataSet> read_pictures(const std::string& folder, InputSection section, std::span<const std::string> classes) {
+Result<DataSet> read_pictures(const std::string& folder, InputSection section, std::span<const std::string> classes,
+                              const Codec& codec) {
   section.batch = 1;  // of a request; here each picture is a sample
   TIDELINE_TRY(ClassFolders found, list_class_folders(folder));
   DataSet data;
   TIDELINE_TRY(const std::vector<std::int32_t> numbers, number_folders(folder, found, classes, data));
   std::size_t filled = 0;
   for (const ClassPicture& picture : found.pictures) {
-    auto one = prepare_picture(folder + "/" + picture.name, section);
+    auto one = prepare_picture(folder + "/" + picture.name, section, codec);
     if (!one) {
       found.left_out.push_back({.name = picture.name, .why = std::move(one).error().message, .is_picture = true});
       continue;
@@ -235,12 +237,15 @@ Result<DataSet> read_pictures(const std::string& folder, InputSection section, s
 
 }  // namespace
 
-Result<DataSet> read_data(const std::string& where, const InputSection* section, std::span<const std::string> classes) {
+Result<DataSet> read_data(const std::string& where, const InputSection* section, std::span<const std::string> classes,
+                          const Codec& codec) {
   if (where.starts_with("images:") && where.size() > 7) {
     if (section == nullptr)
       return data_error("images need an input section (model.yaml) with their size, mean and std: give it with --config");
-    return read_pictures(where.substr(7), *section, classes);
+    return read_pictures(where.substr(7), *section, classes, codec);
   }
+  if (!codec.is_raw())
+    return data_error(fmt::format("the codec {} applies to resized images: give the data as images:FOLDER", name_of(codec)));
   DataSet data;
   Tensor labels;
   if (where.starts_with("idx:") && where.size() > 4) {

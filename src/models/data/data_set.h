@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "core/base/result.h"
+#include "core/codec/codec.h"
 #include "core/tensor/tensor.h"
 #include "models/input/input_section.h"
 
@@ -30,11 +31,11 @@ struct DataSet {
 // zeros with a one for each sample).
 // "images:FOLDER": a folder of JPEG and PNG files for each class; `section` makes float32 samples of them, step by step as when
 // the model serves. Classes are numbered as `classes` lists them; without a list in the order of their names. What cannot be read
-// is left out and told.
+// is left out and told. Each image passes through `codec` after the resize step, as on a hop at that cut.
 // kInvalidArgument when the words are none of these, counts differ, pictures come out in different sizes, there is no sample, a
 // label is negative, or a folder is none of `classes`; as the readers otherwise.
 Result<DataSet> read_data(const std::string& where, const InputSection* section = nullptr,
-                          std::span<const std::string> classes = {});
+                          std::span<const std::string> classes = {}, const Codec& codec = {});
 
 // Numbers the classes of pictures anew. kInvalidArgument when one of them is not in the list.
 Status renumber(DataSet& data, std::span<const std::string> classes);

@@ -38,6 +38,10 @@ bool has_many_tensors(const wire::ProgramStage& stage) {
 
 bool uses_codecs(const wire::ProgramStage& stage) { return !stage.codec_in.is_raw() || !stage.codec_out.is_raw(); }
 
+bool uses_jpeg(const wire::ProgramStage& stage) {
+  return stage.codec_in.scheme == Scheme::kJpeg || stage.codec_out.scheme == Scheme::kJpeg;
+}
+
 // For a peer that may know no programs: the one stage, or nothing when one INSTALL cannot say it.
 std::optional<wire::Install> plain_install(std::uint64_t epoch, const std::vector<wire::ProgramStage>& stages) {
   const wire::ProgramStage& stage = stages.front();
@@ -111,6 +115,8 @@ Status ClusterClient::install_part(const Peer::Path& via, Peer& target, const De
     if (any(has_caches) && !via.empty() && error.code == ErrorCode::kCorrupt) return no_caches;
     if (any(has_gates) && !via.empty() && error.code == ErrorCode::kCorrupt) return no_gates;
     if (any(keeps_part) && !via.empty() && error.code == ErrorCode::kCorrupt) return no_parts;
+    if (any(uses_jpeg) && error.code == ErrorCode::kUnsupported && error.message.find("scheme 7") != std::string::npos)
+      return too_old("for the JPEG codec; update it, or plan without");
     const bool is_younger =
         error.message.find("[segment]") != std::string::npos &&
         (error.message.find("unknown key") != std::string::npos || error.message.find("output steps:") != std::string::npos);

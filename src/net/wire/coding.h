@@ -25,6 +25,16 @@ void visit(Codec& codec, Ref<Codec, ErrorMessage> message) {
   codec.message(message.message, limits::kWireMessageBytesMax);
 }
 
+// Always two bytes, so that a node that does not know the scheme can still read the message and refuse the stage.
+template <class Codec>
+void visit_hop_codec(Codec& codec, Ref<Codec, tideline::Codec> hop) {
+  codec.number(hop.scheme);
+  if (hop.scheme == Scheme::kJpeg)
+    codec.number(hop.quality);
+  else
+    codec.number(hop.packing);
+}
+
 template <class Codec>
 void visit_names(Codec& codec, Ref<Codec, std::vector<std::string>> names) {
   codec.list(names, limits::kFrameTensorsMax, [](Codec& c, auto& text) { c.text(text, limits::kWireTextBytesMax); });
@@ -140,8 +150,7 @@ void visit_ask(Codec& codec, Ref<Codec, StageAsk> ask, std::size_t tensors) {
   codec.require(ask.what <= StageAsk::What::kAnswer, "asks for something unknown");
   const bool is_answer = ask.what == StageAsk::What::kAnswer;
   codec.number(ask.patience_ms);
-  codec.number(ask.codec.scheme);
-  codec.number(ask.codec.packing);
+  visit_hop_codec<Codec>(codec, ask.codec);
   visit_spec<Codec>(codec, ask.present);
   codec.number(ask.endings);
   codec.require(ask.endings <= limits::kExitsMax && (is_answer ? ask.present == TensorSpec{} : ask.endings == 0),
@@ -253,10 +262,8 @@ void visit(Codec& codec, Ref<Codec, InstallProgram> message) {
     c.require(stage.calls ? stage.next > stage.id && stage.next < limits::kPlanStagesMax : stage.next == 0,
               "calls a stage that has been passed already");
     if ((flags & 2) != 0) {
-      for (auto* end : {&stage.codec_in, &stage.codec_out}) {
-        c.number(end->scheme);
-        c.number(end->packing);
-      }
+      visit_hop_codec<Codec>(c, stage.codec_in);
+      visit_hop_codec<Codec>(c, stage.codec_out);
       c.require(stage.codec_in != kNone || stage.codec_out != kNone, "says that it has codecs, and has none");
     }
     if ((flags & 4) != 0) visit_share<Codec>(c, stage.share, stage.calls);

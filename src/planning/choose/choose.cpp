@@ -15,6 +15,7 @@
 #include "planning/choose/exit_curve.h"
 #include "planning/choose/op_cuts.h"
 #include "planning/choose/tiled_choice.h"
+#include "planning/plan/image_cuts.h"
 #include "planning/plan/program.h"
 #include "planning/plan/tiling.h"
 #include "planning/planner/ties.h"
@@ -213,6 +214,10 @@ Status plan_into(PlanAnswer& answer, const PlanChoice& choice, std::optional<Pla
   }
   take(std::move(*result), answer);
   if (choice.codecs.empty()) return {};
+  // The JPEG codec stands for "resize, then JPEG": a plan that would send the camera's file resizes first.
+  if (const auto first = find_codec(choice.codecs.front());
+      first && first->scheme == Scheme::kJpeg && answer.profile().blocks.front().name == to_string(InputStep::kDecode))
+    resize_on_source(answer.plan);
   TIDELINE_CHECK_OK(put_codecs(choice.codecs, answer.plan));
   return estimate_given(answer);
 }

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/codec/codec.h"
 #include "planning/choose/tile_offer.h"
 #include "planning/measure/measure_exit.h"
 
@@ -24,6 +25,16 @@ std::vector<std::pair<const Chain*, double>> exits_of(const LoadedModel& loaded)
   return exits;
 }
 
+// Added by the process that measures, not by its caller, who may be asking a node of an earlier release.
+MeasureOptions with_default_jpeg(MeasureOptions options, const Chain& chain) {
+  const auto has = [&](std::string_view name) {
+    return std::find(options.codecs.begin(), options.codecs.end(), name) != options.codecs.end();
+  };
+  if (chain.input && std::all_of(measured_codecs().begin(), measured_codecs().end(), has) && !has(kDefaultJpegCodec))
+    options.codecs.emplace_back(kDefaultJpegCodec);
+  return options;
+}
+
 }  // namespace
 
 Result<Profile> measure_model(Engine& engine, const LoadedModel& loaded, const MeasureOptions& options) {
@@ -32,7 +43,7 @@ Result<Profile> measure_model(Engine& engine, const LoadedModel& loaded, const M
   const auto report = [&](double done, std::string_view what) {
     if (options.progress) options.progress(done, what);
   };
-  MeasureOptions part = options;
+  MeasureOptions part = with_default_jpeg(options, loaded.chain);
   part.time = options.time * (1 - share);
   part.progress = [&](double done, std::string_view what) { report(done * (1 - share), what); };
   TIDELINE_TRY(Profile profile, measure_profile(engine, loaded.model, loaded.chain, loaded.sample, part));

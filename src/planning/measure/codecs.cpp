@@ -5,12 +5,14 @@
 #include <cmath>
 #include <cstring>
 #include <limits>
+#include <map>
 #include <numeric>
 #include <optional>
 
 #include "core/codec/codec.h"
 #include "core/platform/host.h"
 #include "core/tensor/half.h"
+#include "planning/plan/image_cuts.h"
 
 namespace tideline {
 namespace {
@@ -151,11 +153,14 @@ Result<Coded> code(const Codec& codec, const std::vector<const Tensor*>& tensors
 }
 
 // The order in which answers are measured: where the least is sent a plan is most likely to cut.
-std::vector<std::size_t> by_bytes(const Chain& chain) {
+std::vector<std::size_t> by_bytes(const Chain& chain, bool has_jpeg) {
   std::vector<std::size_t> order(chain.cuts.size());
   std::iota(order.begin(), order.end(), std::size_t{0});
   std::stable_sort(order.begin(), order.end(),
                    [&](std::size_t a, std::size_t b) { return chain.cuts[a].bytes < chain.cuts[b].bytes; });
+  // As a JPEG the resized image is among the smallest.
+  if (has_jpeg && chain.input)
+    std::stable_partition(order.begin(), order.end(), [](std::size_t cut) { return cut == kResizedCut; });
   return order;
 }
 
@@ -193,6 +198,10 @@ class Measurement {
       TIDELINE_CHECK_OK(step(0.5 * static_cast<double>(cut) / static_cast<double>(cuts)));
       TIDELINE_TRY(const std::vector<const Tensor*> tensors, bench_.cut_values(cut));
       for (std::size_t k = 0; k < codecs_.size(); ++k) {
+        if (codecs_[k].scheme == Scheme::kJpeg && !is_image_cut(chain_, cut)) {
+          for (const Tensor* tensor : tensors) result_[k].bytes[cut] += tensor->data.size();
+          continue;
+        }
         TIDELINE_TRY(const Coded coded, code(codecs_[k], tensors, options_.threads == 1));
         result_[k].bytes[cut] = coded.bytes;
         result_[k].encode[cut] = coded.encode;
@@ -214,7 +223,9 @@ class Measurement {
   Status measure_answers() {
     const SteadyTime end = Clock::now() + std::chrono::duration_cast<Clock::duration>(std::max(options_.answers_time, Millis(0)));
     std::size_t done = 0;
-    for (const std::size_t cut : by_bytes(chain_)) {
+    const bool has_jpeg =
+        std::any_of(codecs_.begin(), codecs_.end(), [](const Codec& one) { return one.scheme == Scheme::kJpeg; });
+    for (const std::size_t cut : by_bytes(chain_, has_jpeg)) {
       TIDELINE_CHECK_OK(step(0.5 + 0.5 * static_cast<double>(done++) / static_cast<double>(chain_.cuts.size())));
       // The result itself costs no run.
       const bool is_result = cut + 1 == chain_.cuts.size();
@@ -236,16 +247,17 @@ class Measurement {
     } else {
       for (const Tensor* tensor : tensors) reference.push_back(copy_of(*tensor));
     }
-    std::vector<std::optional<AnswerDifference>> by_scheme(4);
+    std::map<std::string_view, std::optional<AnswerDifference>> by_scheme;
     for (std::size_t k = 0; k < codecs_.size(); ++k) {
       if (!codecs_[k].is_lossy()) {
         set_top1(k, cut, {.rows = rows_of(reference), .same_rows = rows_of(reference)});
         continue;
       }
       // A packing changes nothing.
-      auto& known = by_scheme[static_cast<std::size_t>(codecs_[k].scheme)];
+      const Codec unpacked{.scheme = codecs_[k].scheme, .quality = codecs_[k].quality};
+      auto& known = by_scheme[name_of(unpacked)];
       if (!known) {
-        TIDELINE_TRY(known, difference_with(codecs_[k].scheme, cut, tensors, tail, reference));
+        TIDELINE_TRY(known, difference_with(unpacked, cut, tensors, tail, reference));
       }
       result_[k].max_abs_error[cut] = known->absolute;
       result_[k].max_rel_error[cut] = known->relative;
@@ -264,14 +276,14 @@ class Measurement {
   }
 
   // What a lossy scheme at this cut does to the result; kUnusable where it spoils it, or the sample cannot show that it does not.
-  Result<AnswerDifference> difference_with(Scheme scheme, std::size_t cut, const std::vector<const Tensor*>& tensors,
+  Result<AnswerDifference> difference_with(const Codec& codec, std::size_t cut, const std::vector<const Tensor*>& tensors,
                                            std::optional<SegmentBench::Tail>& tail, const std::vector<Tensor>& reference) {
+    if (codec.scheme == Scheme::kJpeg && !is_image_cut(chain_, cut)) return kUnusable;
     // Eight bits may keep the ids of this sample, but not those of every frame.
-    if (scheme != Scheme::kFloat16 && carries_class_ids(cut)) return kUnusable;
+    if (codec.scheme != Scheme::kFloat16 && carries_class_ids(cut)) return kUnusable;
     std::vector<Tensor> coded;
     for (const Tensor* tensor : tensors) {
-      TIDELINE_TRY(const Buffer form, encode({scheme, Packing::kNone}, view(*tensor)));
-      TIDELINE_TRY(Tensor decoded, decode(form.span(), tensor->spec.name));
+      TIDELINE_TRY(Tensor decoded, round_trip(codec, view(*tensor)));
       coded.push_back(std::move(decoded));
     }
     const auto is_empty = [](const Tensor* tensor) { return tensor->spec.dtype == DType::kFloat32 && tensor->data.empty(); };

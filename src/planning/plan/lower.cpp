@@ -7,6 +7,7 @@
 #include "core/base/text.h"
 #include "core/codec/video.h"
 #include "planning/cluster/routes.h"
+#include "planning/plan/image_cuts.h"
 #include "planning/plan/program.h"
 
 namespace tideline {
@@ -174,6 +175,7 @@ Status place_segments(const Plan& plan, const ProgramShape& shape, Program& prog
     is_kept = is_kept || stage.keeps_answer;
     // Only a receipt travels on.
     if (done == shape.block_count && (is_kept || program.result_to == ResultTo::kNowhere)) stage.codec = "raw";
+    TIDELINE_CHECK_OK(check_codec_at_cut(stage.codec, shape.chain, done));
   }
   if (next != plan.segments.size())
     return wrong(

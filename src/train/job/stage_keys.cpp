@@ -70,6 +70,8 @@ Status read_stage_keys(YamlMap& strategy, Job& job) {
     TIDELINE_TRY(settings.codec, codec.text());
     const auto found = find_codec(settings.codec);
     if (!found) return codec.error(found.error().message);
+    if (found->scheme == Scheme::kJpeg)
+      return codec.error("stages exchange activations and gradients, not images: use fp16 or int8");
     if (found->scheme == Scheme::kInt8PerChannel)
       return codec.error("per-channel scales do not pay off for the few values of a batch: use int8");
   }
