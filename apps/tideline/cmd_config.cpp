@@ -59,6 +59,7 @@ Json to_json(const Cluster& cluster) {
                {"address", address_of(node.host, node.port)},
                {"threads", node.threads},
                {"slowdown", node.slowdown}};
+    if (node.workers) entry["workers"] = *node.workers;
     entry["memory_bytes"] = node.memory_bytes ? Json(*node.memory_bytes) : Json(nullptr);
     entry["profile"] = node.profile.empty() ? Json(nullptr) : Json(node.profile);
     nodes.push_back(std::move(entry));

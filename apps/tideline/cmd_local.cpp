@@ -102,6 +102,7 @@ Status run(LocalArguments arguments, Context& context) {
   TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, inputs.model));
   inputs.find_profiles = profiles_of_this_machine(context, arguments.cluster);
   TIDELINE_TRY(Cluster file, read_cluster(arguments.cluster));
+  state_local_workers(file);
   keep_known_cuts(file, arguments.run);
   TIDELINE_TRY(LoadedModel loaded, load_model(inputs.model, StepBar(context).control()));
   note_made_up(context, loaded.made_up_inputs);

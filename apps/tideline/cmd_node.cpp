@@ -42,7 +42,8 @@ struct NodeArguments {
   std::string log_level = "info";
   std::string drain = "5s";
   std::vector<std::string> allow_next;
-  int threads = 1;
+  std::optional<int> threads;
+  std::optional<int> workers;
   std::size_t connections = limits::kNodeConnectionsMax;
   double slowdown = 1;
 };
@@ -107,6 +108,15 @@ LogLevel log_level_of(const std::string& name) {
   return LogLevel::kInfo;
 }
 
+// One worker for each core by default. --threads and --slowdown each describe one run at a time, whatever the host has.
+void set_workers(const NodeArguments& options, NodeOptions& node) {
+  const int cores = std::min(allowed_cores(), limits::kEngineThreadsMax);
+  const int threads = options.threads.value_or(1);
+  node.workers = options.workers.value_or(options.threads || options.slowdown > 1 ? 1 : cores);
+  // Input steps use one thread, and would leave the other threads of their run idle. An emulated host does one thing at a time.
+  if (threads > 1 && options.slowdown <= 1) node.input_workers = std::min(cores, node.workers * threads);
+}
+
 Status run_node(const NodeArguments& options, Context& context) {
   set_log_level(context.quiet ? LogLevel::kError : log_level_of(options.log_level));
   if (!is_node_name(options.name))
@@ -115,6 +125,7 @@ Status run_node(const NodeArguments& options, Context& context) {
   node_options.name = options.name;
   node_options.store_folder = options.store;
   node_options.slowdown = options.slowdown;
+  set_workers(options, node_options);
   node_options.connections_max = options.connections;
   // The others stay for everybody else.
   node_options.connections_per_address_max = options.connections * 3 / 4;
@@ -147,7 +158,8 @@ Status run_node(const NodeArguments& options, Context& context) {
   TIDELINE_TRY(const LinkShape shape, link_shape(options));
 
   EngineOptions engine_options;
-  engine_options.threads = options.threads;
+  engine_options.threads = options.threads.value_or(1);
+  engine_options.concurrent_runs = node_options.workers;
   engine_options.memory = node_options.memory;
   // What other threads have freed glibc gives back from its first arena only: a hundred megabytes after a few sessions.
   // One arena for all has cost a stream no processor time that could be told from noise.
@@ -193,8 +205,8 @@ Status run_node(const NodeArguments& options, Context& context) {
   std::fflush(stdout);
   if (!is_loopback(node_options.listen))
     log(LogLevel::kWarning, "listening on a non-loopback address without authentication: use only on a trusted network");
-  log(LogLevel::kInfo, fmt::format("node '{}' is ready: {}, {} thread(s), slowdown {}", options.name, engine->version(),
-                                   options.threads, options.slowdown));
+  log(LogLevel::kInfo, fmt::format("node '{}' is ready: {}, {} worker(s) of {} thread(s), slowdown {}", options.name,
+                                   engine->version(), node_options.workers, engine->threads(), options.slowdown));
 
   while (!context.interrupted.wait_for(std::chrono::hours(1))) {
   }
@@ -212,9 +224,13 @@ void add_node_command(CLI::App& app, Context& context) {
   command->add_option("--name", options->name, "This node's name in the cluster file")->capture_default_str();
   command->add_option("--listen", options->listen, "Address to listen on; use a non-loopback address only on a trusted network")
       ->capture_default_str();
-  command->add_option("--threads", options->threads, "Threads per inference run")
-      ->check(CLI::Range(1, limits::kEngineThreadsMax))
-      ->capture_default_str();
+  command->add_option("--threads", options->threads, "Threads per inference run (default: 1)")
+      ->check(CLI::Range(1, limits::kEngineThreadsMax));
+  command
+      ->add_option("--workers", options->workers,
+                   "Inference runs at once, which share weights (default: one per core that the CPU quota and affinity allow; 1 "
+                   "with --threads or --slowdown)")
+      ->check(CLI::Range(1, limits::kEngineThreadsMax));
   command
       ->add_option("--connections", options->connections,
                    "Maximum number of client connections; allow four per offloaded task source")

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
+#include "control/api/node_settings.h"
 #include "core/base/text.h"
 #include "net/client/link_speed.h"
 #include "net/wire/stream_list.h"
@@ -57,6 +58,7 @@ nlohmann::json to_json(const wire::NodeStatus& status) {
   return {{"version", status.version},
           {"engine", status.engine},
           {"threads", status.threads},
+          {"workers", status.workers},
           {"uptime_ms", status.uptime_ms},
           {"memory_bytes", status.memory_bytes},
           {"memory_limit_bytes", status.memory_limit_bytes},
@@ -248,6 +250,7 @@ class SiteStatus {
     json["name"] = name;
     json["up"] = status.has_value();
     json["known"] = seen_[i].unknown.empty();
+    if (status) json["notes"] = setting_mismatches(cluster_.nodes[i], *status);
     if (status) json["unread_streams"] = json["stream_list"] = nlohmann::json::array();
     for (const wire::ListedStream& stream : seen_[i].streams) {
       nlohmann::json entry{
@@ -267,12 +270,14 @@ class SiteStatus {
     node_table_.add({name,
                      status->draining ? "drains" : "yes",
                      status->engine,
+                     status->workers,
                      status->threads,
                      {memory_text(*status), static_cast<double>(status->memory_bytes)},
                      status->segments_loaded,
                      status->requests_running,
                      status->requests_done,
                      status->requests_failed});
+    for (const std::string& note : setting_mismatches(cluster_.nodes[i], *status)) node_table_.add_note("  " + note);
     for (const auto& away : status->cameras_away)
       node_table_.add_note(fmt::format("  camera '{}' of {}: {}", away.camera, name, printable(away.trouble, kMessageBytesMax)));
     for (const wire::ListedStream& stream : seen_[i].streams) node_table_.add_note(stream_note(stream, name));
@@ -289,6 +294,7 @@ class SiteStatus {
   Table node_table_{{{"node", "node", Table::kLeft},
                      {"up", "up", Table::kLeft},
                      {"engine", "engine", Table::kLeft},
+                     {"workers", "workers"},
                      {"threads", "threads"},
                      {"memory", "memory_bytes"},
                      {"segments", "segments_loaded"},

@@ -90,6 +90,7 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
   TIDELINE_TRY(settings.duration, parse_duration(arguments.duration));
   TIDELINE_TRY(settings.overdrive, overdrive_of(arguments.overdrive));
   TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(arguments.file));
+  state_local_workers(parsed.cluster);
   TIDELINE_CHECK_OK(fleet::check_trial(parsed, settings));
   TIDELINE_TRY(const LoadedFleet loaded, load_fleet_to_run(context, std::move(parsed), true, arguments.plan.profile_seconds));
   const fleet::Fleet fleet = fleet::stretched(loaded.fleet, arguments.time_scale);

@@ -97,6 +97,7 @@ struct Generator {
       profile.segment_overhead = Millis{static_cast<double>(below(3))};
       instance.profiles.push_back(std::move(profile));
       Node node{.name = fmt::format("n{}", j)};
+      if (spread % 3 == 0) node.workers = 1 << ((blocks + j) % 3);
       if (has_memory && below(3) > 0) node.memory_bytes = 8 + below(40);
       if (j == 0 || below(2) == 0) node.power = Power{1.0 + below(6), 1.0 * below(4), 1.0 * below(4), 0.5 * below(3)};
       instance.cluster.nodes.push_back(node);

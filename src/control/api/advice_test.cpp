@@ -138,6 +138,7 @@ TEST(BottleneckTest, IsTheSlowestEngineOrDirection) {
   answers[1].stages[1].compute = Millis(35);
   EXPECT_EQ(bottleneck_of(answers).what, "server computes");
   EXPECT_EQ(bottleneck_of(answers).time, Millis(15));
+  EXPECT_EQ(bottleneck_of(answers, {{"server", 4}}).what, "camera computes");
 }
 
 }  // namespace

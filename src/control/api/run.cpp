@@ -299,7 +299,7 @@ const std::vector<StageReport>& RunReport::stages() const {
   return std::max_element(answers.begin(), answers.end(), fewer)->stages;
 }
 
-Bottleneck bottleneck_of(const std::vector<RunAnswer>& answers) {
+Bottleneck bottleneck_of(const std::vector<RunAnswer>& answers, const std::map<std::string, int>& workers) {
   // By name in the order of the route: what each request took of a node's engine, all its stages together, and of each direction
   // of a call.
   std::vector<std::pair<std::string, std::vector<double>>> parts;
@@ -313,7 +313,9 @@ Bottleneck bottleneck_of(const std::vector<RunAnswer>& answers) {
     const std::vector<StageReport>& stages = answers[k].stages;
     for (std::size_t i = 0; i < stages.size(); ++i) {
       // A node's codecs take their turn with its engine.
-      add(stages[i].node + " computes", k, stages[i].compute + stages[i].decode + stages[i].encode);
+      const auto known = workers.find(stages[i].node);
+      add(stages[i].node + " computes", k,
+          (stages[i].compute + stages[i].decode + stages[i].encode) / (known == workers.end() ? 1 : known->second));
       // What the caller sends to the first node is no link of the cluster.
       if (i > 0) add(fmt::format("{} -> {}", stages[i - 1].node, stages[i].node), k, stages[i].receive);
       if (i + 1 < stages.size()) add(fmt::format("{} <- {}", stages[i].node, stages[i + 1].node), k, stages[i].back);
@@ -395,7 +397,11 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
     report.exit = most_taken.plan.exit;
   }
   report.throughput_per_s = run.throughput_per_s();
-  report.bottleneck = bottleneck_of(report.answers);
+  std::map<std::string, int> workers;
+  for (std::size_t i = 0; i < cluster.nodes.size(); ++i)
+    workers[cluster.nodes[i].name] =
+        i < chosen.estimate.bill.nodes.size() ? chosen.estimate.bill.nodes[i].workers : cluster.nodes[i].workers.value_or(1);
+  report.bottleneck = bottleneck_of(report.answers, workers);
   TIDELINE_CHECK_OK(find_cause(loaded, control.cancel, report.verification));
   report.made_up_inputs = loaded.made_up_inputs;
   return report;

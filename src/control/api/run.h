@@ -6,6 +6,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -61,8 +62,8 @@ struct RunSettings {
 // requests. Not the median: where times vary, a pipeline pays for the long ones too.
 struct Bottleneck {
   std::string what;  // "gateway computes", "camera -> gateway", "camera <- gateway"
-  // Median of the requests: of a node what its engine took, all its stages together; of a link from the header of the tensors to
-  // their last byte, as the receiving node saw them.
+  // Median of the requests: of a node what its stages took together, divided by its workers; of a link from the header of the
+  // tensors to their last byte, as the receiving node saw them.
   Millis time{0};
 };
 
@@ -112,6 +113,6 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
                                LiveInput* live = nullptr);
 
 // REQUIRES: !answers.empty().
-Bottleneck bottleneck_of(const std::vector<RunAnswer>& answers);
+Bottleneck bottleneck_of(const std::vector<RunAnswer>& answers, const std::map<std::string, int>& workers = {});
 
 }  // namespace tideline

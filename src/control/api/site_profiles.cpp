@@ -12,6 +12,7 @@
 #include <fmt/ranges.h>
 
 #include "control/api/model_files.h"
+#include "control/api/node_settings.h"
 #include "control/api/profile_cache.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
@@ -143,10 +144,25 @@ class Asking {
         found = std::move(*done);
       else
         found.error = std::move(done).error();
+      if (!found.error && found.note.empty()) compare_settings(i);
     } catch (const std::exception& error) {
       found.error = Error{ErrorCode::kOverloaded, fmt::format("[profiles] {}", error.what())};
     }
     say(i, 100, false);
+  }
+
+  // Times are of one run, so a change of the node's workers needs no new measurement.
+  void compare_settings(std::size_t i) {
+    const SteadyTime deadline = deadline_in(kFirstWord);
+    const auto status = [&]() -> Result<wire::NodeStatus> {
+      if (is_direct_[i] == 0) return client_.status(nodes_[i], deadline);
+      TIDELINE_TRY(const auto own, client_.peer(nodes_[i], {deadline, cancel_}));
+      return own->status(deadline);
+    }();
+    std::vector<std::string> notes = status ? setting_mismatches(node(i), *status) : std::vector<std::string>();
+    if (const Status recorded = status ? record_workers(found_[i].file, node(i), *status) : Status(status.error()); !recorded)
+      notes.push_back(fmt::format("cannot update the worker count of node '{}': {}", node(i).name, recorded.error().message));
+    found_[i].note = fmt::format("{}", fmt::join(notes, ". "));
   }
 
   Result<SiteProfile> find(std::size_t i, const std::vector<std::size_t>& host) {

@@ -220,7 +220,8 @@ Status Coordinator::feed(Task& task) {
                                                 .cluster = setup_.fleet.cluster,
                                                 .profiles = setup_.profiles,
                                                 .streams = *streams_,
-                                                .sink = sink_of(task, cluster)}));
+                                                .sink = sink_of(task, cluster),
+                                                .in_flight_max = in_flight_max_of(setup_.fleet, setup_.profiles)}));
   return {};
 }
 
@@ -432,7 +433,8 @@ void Coordinator::begin(Task& task) {
                                 .pool = *pool_,
                                 .cluster = task.place->cluster,
                                 .sink = sink_of(task, task.place->cluster)};
-  const SourceTiming timing{.number = task.number, .periodic = setup_.fleet.periodic};
+  const SourceTiming timing{
+      .number = task.number, .periodic = setup_.fleet.periodic, .in_flight_max = in_flight_max_of(setup_.fleet, setup_.profiles)};
   if (!task.runner) {
     task.state = TaskState::kDown;
     if (!task.without_room_since) task.why = "starting";

@@ -78,7 +78,7 @@ void Coordinator::start_trial_sources(SteadyTime now) {
   const SteadyTime start = std::max(now, trial_.start);
   for (const auto& task : tasks_) {
     if (!task->runner || task->runner->is_started()) continue;
-    SourceTiming timing = setup_.trial->settings.timing(setup_.fleet, task->task, task->number);
+    SourceTiming timing = setup_.trial->settings.timing(setup_.fleet, setup_.profiles, task->task, task->number);
     timing.duration = trial_.end - start;
     if (task->task.frames.kind != FrameOrigin::Kind::kModel) timing.times_rate = 1;  // adopt() has raised its rate
     if (const Status started = task->runner->start(start, timing); !started) task->tally->failed(started.error());

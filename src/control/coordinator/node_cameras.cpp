@@ -234,7 +234,7 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   wire::StartStream stream{.id = own.id, .task = task.name, .camera = task.frames.text};
   stream.interval_us = static_cast<std::uint64_t>(std::max(1.0, 1e6 / rate_hz));
   stream.patience_us = static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(patience).count());
-  stream.in_flight = pace_of(task, source, {}).in_flight;
+  stream.in_flight = pace_of(task, source, {.in_flight_max = setup_.in_flight_max}).in_flight;
   stream.wants_pictures = format_->with_pictures;
   stream.picture = static_cast<std::uint16_t>(picture_);
   std::vector<std::span<const std::byte>> inputs;

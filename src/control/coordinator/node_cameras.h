@@ -32,6 +32,7 @@ class NodeCameras final : public TaskCameras {
     const FleetProfiles& profiles;
     SiteStreams& streams;
     RequestSink sink;
+    std::uint32_t in_flight_max = limits::kFleetInFlightMax;  // of each source
   };
   // What `setup` refers to must outlive it. kUnsupported for a model that no camera's picture can be sent to.
   static Result<std::shared_ptr<NodeCameras>> make(Setup setup);

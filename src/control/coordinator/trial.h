@@ -26,12 +26,13 @@ struct TrialSettings {
     return found == overdrive.end() ? 1 : found->second;
   }
   // `number`: of the source among those of all tasks, refused ones included.
-  SourceTiming timing(const Fleet& fleet, const FleetTask& task, std::size_t number) const {
+  SourceTiming timing(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, std::size_t number) const {
     return {.number = number,
             .duration = std::chrono::duration_cast<Nanos>(duration),
             .times_rate = times_rate(task),
             .periodic = fleet.periodic,
-            .drifts = true};
+            .drifts = true,
+            .in_flight_max = in_flight_max_of(fleet, profiles)};
   }
 };
 

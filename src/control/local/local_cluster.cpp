@@ -48,6 +48,8 @@ Status LocalCluster::start_daemon(std::size_t i, const LocalOptions& options, co
                                 listen, "--threads", std::to_string(node.threads), "--slowdown", fmt::format("{}", node.slowdown),
                                 "--store", fmt::format("{}/{}", options.store_folder, file_name_of_node(node.name))})
     process.words.push_back(word);
+  // Without it, --threads means one worker.
+  if (node.workers) process.words.insert(process.words.end(), {"--workers", std::to_string(*node.workers)});
   if (node.memory_bytes)
     process.words.insert(process.words.end(),
                          {"--memory", std::to_string(std::max<Bytes>(*node.memory_bytes, limits::kNodeMemoryBytesMin))});

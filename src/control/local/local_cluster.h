@@ -45,6 +45,11 @@ struct LocalOptions {
   std::size_t connections = 0;  // that each daemon takes at most; 0: as it does by itself
 };
 
+// A local node has the workers that the file states, or one. Call before planning: a profile may name those of a real node.
+inline void state_local_workers(Cluster& cluster) {
+  for (Node& node : cluster.nodes) node.workers = node.workers.value_or(1);
+}
+
 class LocalCluster {
  public:
   // kUnsupported when kNamespaces is asked for and cannot be had; kDisconnected when a daemon does not come up.

@@ -250,6 +250,14 @@ Status TaskSource::deploy(const LoadedModel& loaded, const Plan& plan, const Nod
   return {};
 }
 
+std::uint32_t in_flight_max_of(const Fleet& fleet, const FleetProfiles& profiles) {
+  int workers = 1;
+  for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node)
+    workers = std::max(workers, workers_of(fleet, profiles, node));
+  // As many again are on the links meanwhile.
+  return std::clamp(2 * static_cast<std::uint32_t>(workers), limits::kFleetInFlightMax, limits::kStreamInFlightMax);
+}
+
 SourcePace pace_of(const FleetTask& task, std::size_t source, const SourceTiming& timing) {
   const double said_hz = task.rate_hz * task.sources[source].share;
   double ignored = 0;
@@ -265,7 +273,7 @@ SourcePace pace_of(const FleetTask& task, std::size_t source, const SourceTiming
       return Millis(-mean_ms * std::log1p(-random.unit()));
     };
   const double in_flight = std::ceil(kDeadlinesInFlight * pace.rate_hz * task.deadline.count() / 1e3) + 1;
-  pace.in_flight = static_cast<std::uint32_t>(std::min<double>(in_flight, limits::kFleetInFlightMax));
+  pace.in_flight = static_cast<std::uint32_t>(std::min<double>(in_flight, timing.in_flight_max));
   return pace;
 }
 
@@ -299,7 +307,7 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
   // The nodes run what is posted beyond the task's rate as far as they have capacity.
   TIDELINE_TRY(auto pipeline, Pipeline::start(pool, {.source = posted != nullptr ? nullptr : make_source(start, timing, pace),
                                                      .executor = model_,
-                                                     .in_flight = posted != nullptr ? limits::kFleetInFlightMax : pace.in_flight,
+                                                     .in_flight = posted != nullptr ? timing.in_flight_max : pace.in_flight,
                                                      .timeout = timeout_of(task_),
                                                      .begin = start,
                                                      .cancel = cancel,

@@ -60,7 +60,10 @@ struct SourceTiming {
   // Each source sends a little more rarely than it has said, by a part of its own, so that no two keep in step: clocks of cameras
   // do not either. Otherwise whether two meet, always or never, is decided by the milliseconds in which they began.
   bool drifts = false;
+  std::uint32_t in_flight_max = limits::kFleetInFlightMax;
 };
+// The limit on one source's requests in flight: enough to keep the workers of the fleet's largest node busy.
+std::uint32_t in_flight_max_of(const Fleet& fleet, const FleetProfiles& profiles);
 struct SourcePace {
   double rate_hz = 0;
   Millis late_start{0};

@@ -53,6 +53,7 @@ Result<std::vector<TaskFigures>> simulate_run(const Fleet& fleet, const FleetPro
                        .streams = {},
                        .duration_s = settings.duration.count() / 1e3,
                        .cancel = cancel};
+  for (std::size_t node = 0; node < site.engines; ++node) site.workers.push_back(workers_of(fleet, profiles, node));
   for (const Link& link : fleet.cluster.links) site.link_bytes_per_s.push_back(link.bytes_per_s);
   for (const Link& link : fleet.cluster.links) site.link_bytes_per_s.push_back(link.back_bytes_per_s);
   std::vector<std::size_t> task_of;
@@ -60,7 +61,7 @@ Result<std::vector<TaskFigures>> simulate_run(const Fleet& fleet, const FleetPro
     if (!plan.tasks[j].admitted || plan.tasks[j].tiled) continue;
     const FleetTask& task = fleet.tasks[j];
     for (std::size_t i = 0; i < task.sources.size(); ++i) {
-      const SourcePace pace = pace_of(task, i, settings.timing(fleet, task, number + i));
+      const SourcePace pace = pace_of(task, i, settings.timing(fleet, profiles, task, number + i));
       sim::SiteStream stream{.first_s = pace.late_start.count() / 1e3,
                              .gap_s = 1 / pace.rate_hz,
                              .gap = {},

@@ -41,6 +41,7 @@ class Host {
     std::ofstream(folder_.path() + path) << text;
   }
   Bytes memory() const { return host_memory_bytes(folder_.path()); }
+  int cores() const { return allowed_cores(folder_.path()); }
 
  private:
   TempFolder folder_ = std::move(*TempFolder::make("tideline-host"));
@@ -68,6 +69,23 @@ TEST(HostMemory, IsTheLeastOfTheMachineAndTheGroupsAroundUs) {
   EXPECT_EQ(old.memory(), 8'192'000'000U);
   old.write("/sys/fs/cgroup/memory/memory.limit_in_bytes", "300000000\n");
   EXPECT_EQ(old.memory(), 300'000'000U);
+}
+
+TEST(AllowedCores, AreTheLeastOfTheAffinityAndTheQuotas) {
+  const int all = allowed_cores("/nowhere");
+  Host service("1", "0::/system.slice/tideline.service\n");
+  service.write("/sys/fs/cgroup/system.slice/tideline.service/cpu.max", "max 100000\n");
+  EXPECT_EQ(service.cores(), all);
+  for (const auto& [quota, cores] : {std::pair{"900000000", all}, {"160000", std::min(all, 2)}, {"140000", 1}, {"1000", 1}}) {
+    service.write("/sys/fs/cgroup/system.slice/cpu.max", std::string(quota) + " 100000\n");
+    EXPECT_EQ(service.cores(), cores) << quota;
+  }
+  Host version_1("1", "12:cpu,cpuacct:/docker/ab\n3:cpuset:/docker/ab\n");
+  version_1.write("/sys/fs/cgroup/cpu/cpu.cfs_period_us", "50000\n");
+  version_1.write("/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "-1\n");
+  EXPECT_EQ(version_1.cores(), all);
+  version_1.write("/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "50000\n");
+  EXPECT_EQ(version_1.cores(), 1);
 }
 
 TEST(Clock, TheRealOneGoesOnAndTheOtherWhenTold) {

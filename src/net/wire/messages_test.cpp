@@ -822,6 +822,23 @@ TEST(NodeStatusTail, StreamsStandBehindTheRest) {
   }
 }
 
+TEST(NodeStatusTail, WorkersFollowTheStreamsAndDefaultToOne) {
+  NodeStatus status = Samples(12).make<NodeStatus>();
+  EXPECT_EQ(decode<NodeStatus>(encoded(status), 0)->workers, 1U);
+  status.workers = 8;
+  for (const std::uint32_t streams : {0, 2}) {
+    status.streams = streams;
+    const auto back = decode<NodeStatus>(encoded(status), 0);
+    ASSERT_TRUE(back) << back.error().message;
+    EXPECT_EQ(*back, status);
+  }
+  for (const std::uint32_t workers : {0, limits::kEngineThreadsMax + 1}) {
+    status.workers = workers;
+    std::vector<std::byte> meta;
+    EXPECT_FALSE(encode(status, meta)) << workers;
+  }
+}
+
 TEST(NodeStatusTail, TheLoadStandsBehindTheCounts) {
   Samples samples(10);
   NodeStatus status = samples.make<NodeStatus>();

@@ -4,23 +4,53 @@
 
 #include <fmt/format.h>
 
+#include "core/base/guard.h"
+
 namespace tideline {
 
-ComputeSlot::Turn ComputeSlot::give(const std::shared_ptr<Shared>& shared, bool beyond_share) {
-  shared->busy = true;
-  shared->load.set(std::chrono::steady_clock::now(), true);
+ComputeSlot::Turn ComputeSlot::give(const std::shared_ptr<Shared>& shared, const QueuePosition& position) {
+  // What can throw comes first: a Turn that is destroyed here would take the mutex again.
+  const std::uint64_t number = shared->next_ticket++;
+  std::optional<CancelToken> wanted;
+  if (position.beyond_share) {
+    wanted = CancelToken();
+    shared->preemptible.emplace(number, Preemptible{.wanted = *wanted, .workers = position.workers});
+  }
+  shared->free -= position.workers;
+  shared->load.set(std::chrono::steady_clock::now(), 1 - static_cast<double>(shared->free) / shared->workers);
   Turn turn(shared);
-  if (beyond_share) shared->wanted = turn.wanted_ = CancelToken();
+  turn.wanted_ = std::move(wanted);
+  turn.number_ = number;
+  turn.workers_ = position.workers;
   return turn;
 }
 
+std::vector<CancelToken> ComputeSlot::choose_preempted(Shared& shared) {
+  std::vector<CancelToken> chosen;
+  if (shared.preemptible.empty()) return chosen;
+  int lacking = -shared.free;
+  for (const QueuePosition& position : shared.waiting)
+    if (!position.beyond_share) lacking += position.workers;
+  for (const auto& [number, run] : shared.preemptible)
+    if (run.is_preempted) lacking -= run.workers;
+  for (auto it = shared.preemptible.rbegin(); it != shared.preemptible.rend() && lacking > 0; ++it) {
+    Preemptible& run = it->second;
+    if (run.is_preempted) continue;
+    // Without memory for the list the run goes on, and the request waits for its end.
+    if (!guarded("preempting a run", [&] { chosen.push_back(run.wanted); })) break;
+    run.is_preempted = true;
+    lacking -= run.workers;
+  }
+  return chosen;
+}
+
 Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const CancelToken& cancel, std::size_t waiting_max,
-                                               const std::optional<Beyond>& beyond) {
-  QueuePosition place{beyond.has_value(), deadline, 0};
-  std::optional<CancelToken> interrupted;
+                                               const std::optional<Beyond>& beyond, bool is_exclusive) {
+  QueuePosition place{beyond.has_value(), deadline, 0, is_exclusive ? shared_->workers : 1};
+  std::vector<CancelToken> preempted;
   {
     const std::lock_guard lock(shared_->mutex);
-    if (!shared_->busy && shared_->waiting.empty()) return give(shared_, place.beyond_share);
+    if (shared_->free >= place.workers && shared_->waiting.empty()) return give(shared_, place);
     // Those beyond their share are behind this one if it is within its own: they do not keep it out.
     const auto behind = shared_->waiting.lower_bound(QueuePosition{true, SteadyTime::min(), 0});
     const auto ahead =
@@ -30,17 +60,19 @@ Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const Cancel
                    fmt::format("[node] the queue is full ({} requests); send fewer at once", waiting_max)};
     place.ticket = shared_->next_ticket++;
     shared_->waiting.insert(place);
-    if (!place.beyond_share) interrupted = shared_->wanted;
+    if (!place.beyond_share) preempted = choose_preempted(*shared_);
   }
   // Without the mutex: what waits for the word may be anybody's.
-  if (interrupted) interrupted->cancel();
+  for (const CancelToken& run : preempted) run.cancel();
   const auto watch = cancel.watch([shared = shared_] {
     const std::lock_guard guard(shared->mutex);
     shared->changed.notify_all();
   });
   // After the watch, so that it is given back before the watch waits for a callback that wants it.
   std::unique_lock lock(shared_->mutex);
-  const auto is_over = [&] { return cancel.cancelled() || (!shared_->busy && *shared_->waiting.begin() == place); };
+  const auto is_over = [&] {
+    return cancel.cancelled() || (shared_->free >= place.workers && *shared_->waiting.begin() == place);
+  };
   bool in_time = false;
   while (place.beyond_share) {
     const SteadyTime due = beyond->share->due();
@@ -50,19 +82,19 @@ Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const Cancel
     shared_->waiting.erase(place);
     place.beyond_share = false;
     shared_->waiting.insert(place);
-    interrupted = shared_->wanted;
+    preempted = choose_preempted(*shared_);
     shared_->changed.notify_all();
     lock.unlock();
-    if (interrupted) interrupted->cancel();
+    for (const CancelToken& run : preempted) run.cancel();
     lock.lock();
   }
   if (!place.beyond_share) in_time = shared_->changed.wait_until(lock, deadline, is_over);
   const bool ours = in_time && !cancel.cancelled();
   shared_->waiting.erase(place);
-  if (ours) return give(shared_, place.beyond_share);
+  // The next in the queue may find a free worker too, or the one that was ours.
+  if (!ours || shared_->free > place.workers) shared_->changed.notify_all();
+  if (ours) return give(shared_, place);
   if (beyond && !place.beyond_share) beyond->share->correct(std::chrono::steady_clock::now(), -beyond->amount);
-  // The turn may have been ours: pass it on.
-  shared_->changed.notify_all();
   if (cancel.cancelled())
     return Error{ErrorCode::kCancelled, "[node] the client cancelled the request while it waited for the engine"};
   return Error{ErrorCode::kDeadlineExceeded, "[node] the deadline passed while the request waited for the engine"};
@@ -80,9 +112,9 @@ ComputeSlot::Turn::~Turn() {
 void ComputeSlot::Turn::end(SteadyTime now) {
   const auto shared = std::exchange(shared_, nullptr);
   const std::lock_guard lock(shared->mutex);
-  shared->busy = false;
-  shared->load.set(now, false);
-  shared->wanted.reset();
+  shared->free += workers_;
+  shared->load.set(now, 1 - static_cast<double>(shared->free) / shared->workers);
+  shared->preemptible.erase(number_);
   shared->changed.notify_all();
 }
 

@@ -1,16 +1,19 @@
-// ComputeSlot: one engine run at a time on a node. Of those that wait, those within their share go before the others
-// (node/daemon/shares.h), then the one with the earliest deadline; of equal ones, which requests without a deadline are, the one
-// that came first. A run within its share is not interrupted. One beyond it is as soon as somebody within theirs asks: it then
-// gives its turn back, and its work is lost. Who waits beyond their share is within it when that has caught up. Thread-safe.
+// ComputeSlot: a node's workers, and the queue in front of them. Of the requests that wait, those within their share go before
+// the others (node/daemon/shares.h), then the one with the earliest deadline; of equal ones, which requests without a deadline
+// are, the one that came first. A run within its share is never preempted. One beyond it is when a request within its share finds
+// no free worker: it then gives its turn back, and its work is lost. A request that waits beyond its share is within it once that
+// has caught up. Thread-safe.
 #pragma once
 
 #include <compare>
 #include <condition_variable>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <set>
+#include <vector>
 
 #include "core/base/cancel.h"
 #include "core/base/result.h"
@@ -24,7 +27,11 @@ class ComputeSlot {
   struct Shared;
 
  public:
-  // The engine is whoever's holds it, until it goes, by whatever way.
+  // REQUIRES: workers >= 1.
+  explicit ComputeSlot(int workers = 1) : shared_(std::make_shared<Shared>(workers)) {}
+  int workers() const { return shared_->workers; }
+
+  // Holds its workers until it ends or is destroyed.
   class Turn {
    public:
     explicit Turn(std::shared_ptr<Shared> shared) : shared_(std::move(shared)) {}
@@ -41,12 +48,15 @@ class ComputeSlot {
     friend class ComputeSlot;
     std::shared_ptr<Shared> shared_;
     std::optional<CancelToken> wanted_;
+    std::uint64_t number_ = 0;
+    int workers_ = 1;
   };
   // Where a request stands among those that wait: the least goes first.
   struct QueuePosition {
     bool beyond_share = false;
     SteadyTime deadline;
     std::uint64_t ticket = 0;
+    int workers = 1;  // that it needs
     auto operator<=>(const QueuePosition&) const = default;
   };
   // A request that its share did not have room for: which share, and for how much of the engine.
@@ -54,27 +64,38 @@ class ComputeSlot {
     std::shared_ptr<RateShare> share;
     double amount = 0;
   };
-  // Waits for the turn. kDeadlineExceeded, kCancelled, or kOverloaded when `waiting_max` wait already.
+  // Waits for the turn. kDeadlineExceeded, kCancelled, or kOverloaded when `waiting_max` wait already. An exclusive turn
+  // takes all workers.
   Result<Turn> acquire(SteadyTime deadline, const CancelToken& cancel, std::size_t waiting_max,
-                       const std::optional<Beyond>& beyond = std::nullopt);
-  // How much of the last seconds somebody had the engine, 0 to 1.
+                       const std::optional<Beyond>& beyond = std::nullopt, bool is_exclusive = false);
+  // The utilisation of all workers together over the last seconds, 0 to 1.
   double load() const;
 
  private:
-  // With the mutex.
-  static Turn give(const std::shared_ptr<Shared>& shared, bool beyond_share);
+  // Both with the mutex.
+  static Turn give(const std::shared_ptr<Shared>& shared, const QueuePosition& position);
+  // The runs that must stop so that every waiting request within its share gets a worker; the newest, which lose least.
+  static std::vector<CancelToken> choose_preempted(Shared& shared);
 
+  struct Preemptible {
+    CancelToken wanted;
+    int workers = 1;
+    bool is_preempted = false;
+  };
   struct Shared {
+    explicit Shared(int count) : workers(count), free(count) {}
+    const int workers;
     std::mutex mutex;
     std::condition_variable changed;
-    bool busy = false;
+    // Guarded by mutex:
+    int free;
     LoadMeter load;
-    std::optional<CancelToken> wanted;  // of the turn that is given, if it is beyond its share
+    std::map<std::uint64_t, Preemptible> preemptible;  // the turns beyond their share, by number
     std::uint64_t next_ticket = 0;
     std::set<QueuePosition> waiting;
   };
   // Shared with cancellation callbacks, which may fire after the slot is gone.
-  std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
+  const std::shared_ptr<Shared> shared_;
 };
 
 }  // namespace tideline

@@ -264,6 +264,7 @@ wire::NodeStatus NodeConnection::status() const {
     status.streams = figures.streams;
     if (figures.streams > 0) status.cameras_away = std::move(figures.away);
   }
+  if (knows_workers()) status.workers = static_cast<std::uint32_t>(core_.options.workers);
   return status;
 }
 

@@ -230,7 +230,8 @@ Status NodeConnection::handle_forward(const Frame& frame) {
   auto answer = forward->path.empty() ? (*peer)->relay(forward->inner, forward->meta, inner, deadline_in(limits::kForwardTimeout))
                                       : (*peer)->relay(*forward, inner, deadline_in(limits::kForwardTimeout));
   if (!answer) return refuse(id, answer.error());
-  if (answer->type == wire::FrameType::kNodeStatus && !(knows_answers() && takes_many_tensors() && knows_streams())) {
+  if (answer->type == wire::FrameType::kNodeStatus &&
+      !(knows_answers() && takes_many_tensors() && knows_streams() && knows_workers())) {
     // That node has told us more than this caller can read.
     auto status = wire::decode<wire::NodeStatus>(answer->meta, answer->payload.size());
     if (!status) return refuse(id, status.error());
@@ -239,7 +240,11 @@ Status NodeConnection::handle_forward(const Frame& frame) {
       status->load_ppm = 0;
     }
     if (!takes_many_tensors()) status->memory_max_bytes = 0;
-    if (!knows_streams()) status->streams = 0;
+    if (!knows_streams()) {
+      status->streams = 0;
+      status->cameras_away.clear();
+    }
+    if (!knows_workers()) status->workers = 1;
     return send(id, *status, {}, transfer_deadline(0));
   }
   const std::span<const std::byte> answered[] = {answer->payload.span()};
@@ -260,8 +265,9 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
   StageOptions stage_options;
   stage_options.node_name = core_.options.name;
   stage_options.slowdown = core_.options.slowdown;
-  // A connection has one that waits, so whoever was let in may ask.
-  stage_options.waiting_max = core_.options.connections_max;
+  // Every turn of every connection may wait.
+  stage_options.waiting_max = core_.options.connections_max * core_.options.connection_turns();
+  stage_options.input_slot = core_.input_slot.get();
   stage_options.shares = &core_.shares;
   std::map<std::uint32_t, std::shared_ptr<Stage>> made;
   for (const wire::ProgramStage& program : stages) {

@@ -34,6 +34,9 @@ struct NodeCore {
         segments(engine, *store, options.memory_bytes, options.memory),
         answers(std::move(kept_answers)),
         measurements(options, *store, engine),
+        slot(options.workers),
+        input_slot(options.input_workers > 0 ? std::make_unique<ComputeSlot>(options.input_workers) : nullptr),
+        shares(options.workers),
         buffers(options.buffers_bytes > 0 ? std::make_shared<MemoryBudget>(options.buffers_bytes) : nullptr) {}
 
   const NodeOptions options;
@@ -45,6 +48,7 @@ struct NodeCore {
   const std::unique_ptr<KeptAnswers> answers;
   Measurements measurements;
   ComputeSlot slot;
+  const std::unique_ptr<ComputeSlot> input_slot;  // null without input workers
   ShareBook shares;
   BufferPool buffers;
   NextNodes next_nodes;

@@ -101,7 +101,7 @@ Result<TensorSet> compute(Request& request, Stage& stage, BufferPool& buffers, b
 
 }  // namespace
 
-void execute(std::unique_ptr<Request> request) {
+void execute(std::unique_ptr<Request> request, std::uint64_t turn) {
   try {
     NodeCore& core = request->from()->core();
     if (auto over = request->over(Clock::now())) return Request::fail(std::move(request), *over);
@@ -112,8 +112,11 @@ void execute(std::unique_ptr<Request> request) {
     if (stage.kept_inputs() > 0)
       if (const Status recalled = recall(*request, stage, core); !recalled)
         return Request::fail(std::move(request), recalled.error());
+    // Up to here, and again after computing, the requests of a connection keep their order.
+    if (turn != 0 && stage.may_overlap()) request->from()->allow_next(turn);
     bool is_answer = false;
     auto outputs = compute(*request, stage, core.buffers, is_answer);
+    if (turn != 0) request->timing.queue_ns += nanoseconds(request->from()->wait_for_earlier(turn));
     if (!outputs) return Request::fail(std::move(request), outputs.error());
     if (stage.keeps_answer()) {
       outputs = keep_answer(*request, stage, core, std::move(*outputs));

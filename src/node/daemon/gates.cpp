@@ -79,6 +79,10 @@ bool StageGates::answers_last() const {
   return !gates_.empty() && gates_.back().nodes != nullptr && gates_.back().nodes->is_answer();
 }
 
+bool StageGates::keeps_state() const {
+  return std::any_of(gates_.begin(), gates_.end(), [](const Gate& gate) { return gate.cache || gate.nodes; });
+}
+
 const Stage& StageGates::first() const { return *gates_.front().before; }
 
 struct StageGates::Passage {

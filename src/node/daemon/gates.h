@@ -27,6 +27,8 @@ class StageGates {
 
   // The piece that gets what arrives.
   const Stage& first() const;
+  // Whether a request's result depends on those before it: a feature cache learns from them, and asked nodes expect their order.
+  bool keeps_state() const;
   struct Outcome {
     TensorSet tensors;                             // the stage's outputs as they leave, or the early answer, raw
     std::uint8_t ending = 0;                       // by which exit it left; 0: by none

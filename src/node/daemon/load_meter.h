@@ -2,6 +2,7 @@
 // exp(-t / 10). Not thread-safe.
 #pragma once
 
+#include <algorithm>
 #include <cmath>
 
 #include "core/base/units.h"
@@ -10,8 +11,9 @@ namespace tideline {
 
 class LoadMeter {
  public:
-  // From now on busy, or not.
-  void set(SteadyTime now, bool busy) {
+  // From now on this fraction of it is busy. Threads read the clock before they get here, so `now` may be a little old.
+  void set(SteadyTime now, double busy) {
+    now = std::max(now, since_);
     share_ = at(now);
     since_ = now;
     busy_ = busy;
@@ -19,13 +21,12 @@ class LoadMeter {
   // 0 to 1. `now` never goes back.
   double at(SteadyTime now) const {
     constexpr double kForgetsIn = 10;  // seconds
-    const double to = busy_ ? 1 : 0;
-    return to + (share_ - to) * std::exp(-std::chrono::duration<double>(now - since_).count() / kForgetsIn);
+    return busy_ + (share_ - busy_) * std::exp(-std::chrono::duration<double>(now - since_).count() / kForgetsIn);
   }
 
  private:
   double share_ = 0;
-  bool busy_ = false;
+  double busy_ = 0;
   SteadyTime since_{};
 };
 

@@ -47,6 +47,14 @@ struct NodeOptions {
   NodeStreams* streams = nullptr;  // of cameras that this node reads; null: none. They outlive the server
   NodeVideo* video = nullptr;      // that makes pictures of cameras' video; null: none. Outlives the server, too
   Bytes buffers_bytes = 0;         // of the tensors of all requests under way; 0: no limit
+  int workers = 1;                 // runs at once
+  // Requests whose input steps run at once beside those runs. 0: a run's worker does them, which is right where a worker is one
+  // core.
+  int input_workers = 0;
+
+  // How many requests of one connection are executed at once. More than the workers, so that a request that has finished and
+  // waits for an earlier one leaves no worker idle.
+  std::size_t connection_turns() const { return static_cast<std::size_t>(workers + workers / 2 + input_workers); }
 };
 
 }  // namespace tideline

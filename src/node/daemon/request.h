@@ -69,6 +69,7 @@ class Request {
 };
 
 // Computes the request's stage, then answers or calls on: on this thread, as far as it can. Never throws.
-void execute(std::unique_ptr<Request> request);
+// `turn`: the request's turn at its Upstream; 0 for a response that is only passed back, which needs none.
+void execute(std::unique_ptr<Request> request, std::uint64_t turn = 0);
 
 }  // namespace tideline

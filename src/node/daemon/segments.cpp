@@ -43,7 +43,12 @@ std::shared_ptr<SegmentInMemory> LoadedSegments::lend(std::shared_ptr<SegmentInM
 }
 
 LoadedSegment::LoadedSegment(LoadedSegments& all, const Sha256& hash, const Session& session, std::shared_ptr<void> kept)
-    : all_(all), hash_(hash), inputs_(session.inputs()), outputs_(session.outputs()), kept_(std::move(kept)) {}
+    : all_(all),
+      hash_(hash),
+      inputs_(session.inputs()),
+      outputs_(session.outputs()),
+      has_input_steps_(session.has_input_steps()),
+      kept_(std::move(kept)) {}
 
 LoadedSegment::~LoadedSegment() { all_.forget(hash_); }
 

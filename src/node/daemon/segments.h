@@ -46,6 +46,7 @@ class LoadedSegment {
   const Sha256& hash() const { return hash_; }
   const std::vector<TensorSpec>& inputs() const { return inputs_; }
   const std::vector<TensorSpec>& outputs() const { return outputs_; }
+  bool has_input_steps() const { return has_input_steps_; }
   // In memory as long as the answer lives; loaded again when it was dropped. kDeadlineExceeded or kCancelled while it waits for
   // others that are in use, kNotFound when the store has lost it, or what the engine says.
   Result<std::shared_ptr<SegmentInMemory>> use(SteadyTime deadline, const CancelToken& cancel);
@@ -57,6 +58,7 @@ class LoadedSegment {
   const Sha256 hash_;
   const std::vector<TensorSpec> inputs_;
   const std::vector<TensorSpec> outputs_;
+  const bool has_input_steps_;
   const std::shared_ptr<void> kept_;  // in the store, for when it is loaded again
 };
 

@@ -130,16 +130,16 @@ double ShareBook::held(Held& all, const wire::SessionId* except) {
 Result<std::shared_ptr<RateShare>> ShareBook::engine(const wire::SessionId& session, const wire::Share& share) {
   const double part = static_cast<double>(share.compute_ppm) / limits::kShareMax;
   const std::lock_guard lock(mutex_);
-  const double others = held(engine_, &session) / kNsPerSecond;
+  const double others = held(engine_, &session) / engine_ns_per_second_;
   if (others + part > kTotalMost)
     return Error{ErrorCode::kOverloaded, fmt::format("[node] cannot reserve {:.1f} % of this node's engine: {:.1f} % is already "
                                                      "reserved; request less, or stop other tasks",
                                                      100 * part, 100 * others)};
   if (auto known = engine_[session].lock()) {
-    known->change(part * kNsPerSecond, burst_of(share));
+    known->change(part * engine_ns_per_second_, burst_of(share));
     return known;
   }
-  auto made = std::make_shared<RateShare>(part * kNsPerSecond, burst_of(share));
+  auto made = std::make_shared<RateShare>(part * engine_ns_per_second_, burst_of(share));
   engine_[session] = made;
   return made;
 }
@@ -169,16 +169,16 @@ Result<std::shared_ptr<LinkShare>> ShareBook::link(const wire::SessionId& sessio
 std::shared_ptr<RateShare> ShareBook::rest_of_engine() {
   const std::lock_guard lock(mutex_);
   if (engine_.empty()) return nullptr;
-  const double others = held(engine_, nullptr) / kNsPerSecond;
+  const double others = held(engine_, nullptr) / engine_ns_per_second_;
   if (engine_.empty()) {
     rest_ = nullptr;
     return nullptr;
   }
   const double part = std::max(kRestLeast, 1 - others);
   if (rest_)
-    rest_->change(part * kNsPerSecond, Nanos(0));
+    rest_->change(part * engine_ns_per_second_, Nanos(0));
   else
-    rest_ = std::make_shared<RateShare>(part * kNsPerSecond, Nanos(0));
+    rest_ = std::make_shared<RateShare>(part * engine_ns_per_second_, Nanos(0));
   return rest_;
 }
 

@@ -90,6 +90,9 @@ struct LinkShare {
 // The shares of one node. What it gives is kept by the stages of a session, and free again with the last of them.
 class ShareBook {
  public:
+  // A share of the engine is a fraction of all its workers together.
+  explicit ShareBook(int workers = 1) : engine_ns_per_second_(1e9 * workers) {}
+
   // The engine's share of a session: one for all its stages here, as it said last. kOverloaded when all together would be more
   // than there is.
   Result<std::shared_ptr<RateShare>> engine(const wire::SessionId& session, const wire::Share& share);
@@ -105,6 +108,7 @@ class ShareBook {
   // What sessions but `except` hold. Forgets those that are gone.
   static double held(Held& all, const wire::SessionId* except);
 
+  const double engine_ns_per_second_;
   std::mutex mutex_;
   // Guarded by mutex_:
   Held engine_;

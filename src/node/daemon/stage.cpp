@@ -15,6 +15,9 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
+// A hand-over between threads takes some tens of microseconds.
+constexpr double kBriefRunNs = 1e6;
+
 std::size_t index_of(const std::vector<std::string>& names, const std::string& name) {
   return static_cast<std::size_t>(std::find(names.begin(), names.end(), name) - names.begin());
 }
@@ -118,55 +121,93 @@ Leave Stage::leave(SteadyTime now, std::uint64_t bytes) const {
   return load ? leave_when_free(load, now, static_cast<double>(bytes)) : Leave{now};
 }
 
-Status Stage::run_in_turn(const std::vector<TensorView>& inputs, std::vector<RunOutput>& outputs, wire::StageTiming& timing,
-                          SteadyTime deadline, const CancelToken& cancel) {
-  const SteadyTime asked = Clock::now();
-  const std::shared_ptr<RateShare> share = options_.engine_share ? options_.engine_share
-                                           : options_.shares     ? options_.shares->rest_of_engine()
-                                                                 : nullptr;
-  const double expected = last_run_ns_.load(std::memory_order_relaxed);
-  std::optional<ComputeSlot::Beyond> beyond;
-  if (share && !share->take(asked, expected)) beyond = {share, expected};
-  const auto not_run = [&](const Error& error) {
-    if (share && !beyond) share->correct(Clock::now(), -expected);
-    return error;
-  };
+bool Stage::may_overlap() const { return gates_ ? !gates_->keeps_state() : segment_ != nullptr; }
+
+bool Stage::is_brief() const {
+  const double last = last_run_ns_.load(std::memory_order_relaxed);
+  return last > 0 && last < kBriefRunNs;
+}
+
+template <class Work>
+Status Stage::run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Work work) {
   while (true) {
-    auto turn = slot_.acquire(deadline, cancel, options_.waiting_max, beyond);
-    if (!turn) return not_run(turn.error());
-    if (!turn->wanted()) beyond.reset();
+    auto turn = slot.acquire(claim.deadline, claim.cancel, options_.waiting_max, claim.beyond, is_exclusive);
+    if (!turn) return turn.error();
+    if (!turn->wanted()) claim.beyond.reset();
     // In its turn: what waits for the engine may be dropped for what runs, and so nobody waits for memory in a circle.
-    const auto in_use = segment_->use(deadline, cancel);
-    if (!in_use) return not_run(in_use.error());
+    TIDELINE_TRY(const auto in_use, segment_->use(claim.deadline, claim.cancel));
     const SteadyTime started = Clock::now();
     // What other segments have in memory may be what this run lacks.
-    const auto run = [&](const RunOptions& run_options) {
+    const auto run = [&](const CancelToken& cancel) {
       while (true) {
-        Status ran = (*in_use)->session->run(inputs, outputs, run_options);
+        Status ran = work(*in_use->session, RunOptions{.deadline = claim.deadline, .cancel = &cancel});
         if (ran || ran.error().code != ErrorCode::kOverloaded || !segment_->drop_another()) return ran;
       }
     };
     Status ran;
     if (turn->wanted()) {
       // Beyond its share, it ends when the caller gives up, and begins anew when somebody within theirs wants the engine.
-      const auto watch = cancel.watch([wanted = *turn->wanted()] { wanted.cancel(); });
-      ran = run({.deadline = deadline, .cancel = &*turn->wanted()});
-      if (!ran && ran.error().code == ErrorCode::kCancelled && turn->wanted()->cancelled() && !cancel.cancelled()) continue;
+      const auto watch = claim.cancel.watch([wanted = *turn->wanted()] { wanted.cancel(); });
+      ran = run(*turn->wanted());
+      if (!ran && ran.error().code == ErrorCode::kCancelled && turn->wanted()->cancelled() && !claim.cancel.cancelled()) continue;
     } else {
-      ran = run({.deadline = deadline, .cancel = &cancel});
+      ran = run(claim.cancel);
     }
     const SteadyTime ended = Clock::now();
     turn->end(ended);
-    timing.queue_ns = nanoseconds(started - asked);
-    timing.compute_ns = nanoseconds(ended - started);
-    const auto took = static_cast<double>(timing.compute_ns);
-    if (beyond)
-      share->add_rest(ended, took);
-    else if (share)
-      share->correct(ended, took - expected);
-    last_run_ns_.store(took, std::memory_order_relaxed);
+    claim.has_run = true;
+    claim.computed += ended - started;
     return ran;
   }
+}
+
+Status Stage::run_on_workers(const std::vector<TensorView>& inputs, std::vector<RunOutput>& outputs, BufferPool& buffers,
+                             Claim& claim) {
+  TensorSet made;  // by the input steps; it waits for the engine in the budgeted memory of requests
+  if (options_.input_slot != nullptr && segment_->has_input_steps()) {
+    const auto preprocess = [&](Session& session, const RunOptions& run_options) -> Status {
+      TIDELINE_TRY(Tensor tensor, session.run_input_steps(inputs, run_options));
+      auto lent = buffers.take(tensor.data.size());
+      std::ranges::copy(tensor.data.span(), lent.bytes.begin());
+      made.add(std::move(tensor.spec), lent.bytes, std::move(lent.owner));
+      return {};
+    };
+    TIDELINE_CHECK_OK(run_in_turn(*options_.input_slot, false, claim, preprocess));
+  }
+  const TensorView preprocessed = made.size() == 0 ? TensorView{} : TensorView{&made.about[0].spec, made.bytes[0]};
+  bool is_out_of_memory = false;
+  const auto run = [&](Session& session, RunOptions run_options) {
+    if (made.size() > 0) run_options.preprocessed = &preprocessed;
+    Status ran = session.run(inputs, outputs, run_options);
+    is_out_of_memory = !ran && ran.error().code == ErrorCode::kOverloaded;
+    return ran;
+  };
+  Status ran = run_in_turn(slot_, false, claim, run);
+  // Concurrent runs share one memory budget: a request that fits it alone must not fail because of them.
+  if (is_out_of_memory && slot_.workers() > 1) return run_in_turn(slot_, true, claim, run);
+  return ran;
+}
+
+Status Stage::run_segment(const std::vector<TensorView>& inputs, std::vector<RunOutput>& outputs, wire::StageTiming& timing,
+                          BufferPool& buffers, SteadyTime deadline, const CancelToken& cancel) {
+  const SteadyTime asked = Clock::now();
+  const std::shared_ptr<RateShare> share = options_.engine_share ? options_.engine_share
+                                           : options_.shares     ? options_.shares->rest_of_engine()
+                                                                 : nullptr;
+  const double expected = last_run_ns_.load(std::memory_order_relaxed);
+  Claim claim{.deadline = deadline, .cancel = cancel};
+  if (share && !share->take(asked, expected)) claim.beyond = {share, expected};
+  Status ran = run_on_workers(inputs, outputs, buffers, claim);
+  const SteadyTime ended = Clock::now();
+  timing.compute_ns = nanoseconds(claim.computed);
+  timing.queue_ns = nanoseconds(ended - asked - claim.computed);
+  const auto took = static_cast<double>(timing.compute_ns);
+  if (share && !claim.beyond)
+    share->correct(ended, took - expected);
+  else if (share && claim.has_run)
+    share->add_rest(ended, took);
+  if (claim.has_run) last_run_ns_.store(took, std::memory_order_relaxed);
+  return ran;
 }
 
 Status Stage::open_video(ConnectionVideo& video, TensorSet& inputs, wire::StageTiming& timing, BufferPool& buffers,
@@ -210,7 +251,7 @@ Result<TensorSet> Stage::compute(TensorSet& inputs, wire::StageTiming& timing, B
       made[i].buffer = lent.bytes;
       loans[i] = std::move(lent.owner);
     }
-    TIDELINE_CHECK_OK(run_in_turn(views, made, timing, deadline, cancel));
+    TIDELINE_CHECK_OK(run_segment(views, made, timing, buffers, deadline, cancel));
   }
   TensorSet outputs;
   for (const int source : output_sources_) {

@@ -1,6 +1,6 @@
 // Stage: what one node does at one position of a plan's route: run a segment or pass tensors on, and then answer, or call the
 // next node; in between it takes its tensors out of their codec, and puts them into the next one. Installed once, run by any
-// number of requests; the engine is entered one request at a time. Thread-safe.
+// number of requests; each run takes one of the node's workers. Thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -58,6 +58,7 @@ struct StageOptions {
   std::shared_ptr<RateShare> engine_share;
   std::shared_ptr<LinkShare> link_share;
   ShareBook* shares = nullptr;
+  ComputeSlot* input_slot = nullptr;  // for input steps; null: they are part of the run. Outlives the stage
 };
 
 class Stage {
@@ -76,6 +77,10 @@ class Stage {
   std::uint32_t next_stage() const { return program_.next; }
   NextNode* next() const { return next_.get(); }
   bool computes() const { return segment_ != nullptr || gates_ != nullptr; }
+  // Whether the next request of a connection may begin while this stage computes one.
+  bool may_overlap() const;
+  // Whether its last run was so short that handing a request to another thread would add noticeably to it.
+  bool is_brief() const;
   // What runs in place of compute(); null: nothing does.
   const StageGates* gates() const { return gates_.get(); }
   // The largest ending that an answer to its call may have.
@@ -117,9 +122,23 @@ class Stage {
         ComputeSlot& slot, StageOptions options)
       : program_(program), segment_(std::move(segment)), next_(std::move(next)), slot_(slot), options_(std::move(options)) {}
 
-  // An engine run in its turn.
-  Status run_in_turn(const std::vector<TensorView>& inputs, std::vector<RunOutput>& outputs, wire::StageTiming& timing,
-                     SteadyTime deadline, const CancelToken& cancel);
+  // One request's claim on the node's workers.
+  struct Claim {
+    SteadyTime deadline;
+    const CancelToken& cancel;
+    std::optional<ComputeSlot::Beyond> beyond = {};
+    bool has_run = false;
+    Nanos computed{0};
+  };
+  // Runs the segment, and charges its time to the session's share.
+  Status run_segment(const std::vector<TensorView>& inputs, std::vector<RunOutput>& outputs, wire::StageTiming& timing,
+                     BufferPool& buffers, SteadyTime deadline, const CancelToken& cancel);
+  // The input steps and the graph, each on its kind of worker.
+  Status run_on_workers(const std::vector<TensorView>& inputs, std::vector<RunOutput>& outputs, BufferPool& buffers,
+                        Claim& claim);
+  // Calls work(session, options) in a turn of `slot`, again after each preemption.
+  template <class Work>
+  Status run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Work work);
   // Runs it, as slowly as the node is, and adds its time.
   template <class Code>
   Status timed(Code code, std::uint64_t& ns, SteadyTime deadline, const CancelToken& cancel) const;

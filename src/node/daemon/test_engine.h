@@ -13,6 +13,7 @@ class HookedEngine final : public Engine {
   explicit HookedEngine(Engine& inner) : inner_(inner) {}
   // Called on the thread that loads or runs; their error is the load's or run's. Set before the nodes use the engine.
   std::function<Status()> before_load = [] { return Status(); };
+  std::function<Status()> before_input_steps = [] { return Status(); };  // where they run apart from the graph
   std::function<Status(const RunOptions&)> before_run = [](const RunOptions&) { return Status(); };
 
   Result<std::unique_ptr<Session>> load(std::string_view package, const SessionOptions& options) override {
@@ -35,6 +36,11 @@ class HookedEngine final : public Engine {
     Status run(std::span<const TensorView> inputs, std::span<RunOutput> outputs, const RunOptions& options) override {
       TIDELINE_CHECK_OK(engine_.before_run(options));
       return inner_->run(inputs, outputs, options);
+    }
+    bool has_input_steps() const override { return inner_->has_input_steps(); }
+    Result<Tensor> run_input_steps(std::span<const TensorView> inputs, const RunOptions& options) const override {
+      TIDELINE_CHECK_OK(engine_.before_input_steps());
+      return inner_->run_input_steps(inputs, options);
     }
     Result<std::vector<KernelTime>> kernel_times() override { return inner_->kernel_times(); }
 

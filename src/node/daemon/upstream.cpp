@@ -31,10 +31,16 @@ Upstream::Upstream(NodeCore& core, std::shared_ptr<Caller> caller, Channel& chan
       channel_(channel),
       flow_((capabilities & wire::kCapFlow) != 0),
       knows_codecs_((capabilities & wire::kCapCodecs) != 0),
-      outbox_(channel, false) {}
+      turns_max_(core.options.connection_turns()),
+      credit_requests_(static_cast<std::uint32_t>(
+          std::clamp<std::size_t>(2 * turns_max_, wire::kCreditRequests, limits::kNodeRequestsPerCallerMax))),
+      outbox_(channel, false) {
+  // So that beginning a turn cannot fail.
+  turns_.reserve(turns_max_);
+}
 
 void Upstream::open() {
-  if (flow_) outbox_.post(std::make_unique<OutgoingCredit>(*this, 0, wire::Credit{wire::kCreditRequests, wire::kCreditBytes}));
+  if (flow_) outbox_.post(std::make_unique<OutgoingCredit>(*this, 0, wire::Credit{credit_requests_, wire::kCreditBytes}));
 }
 
 Result<CancelToken> Upstream::begin(std::uint64_t id, std::uint64_t bytes, SteadyTime deadline) {
@@ -42,7 +48,7 @@ Result<CancelToken> Upstream::begin(std::uint64_t id, std::uint64_t bytes, Stead
   std::vector<Due> due;
   {
     const MutexLock lock(mutex_);
-    if (flow_ && !out_.empty() && (out_.size() >= wire::kCreditRequests || bytes > wire::kCreditBytes - out_bytes_))
+    if (flow_ && !out_.empty() && (out_.size() >= credit_requests_ || bytes > wire::kCreditBytes - out_bytes_))
       return Error{ErrorCode::kOverloaded,
                    fmt::format("[node] {} requests of {} are already in flight, which uses all flow-control credit", out_.size(),
                                format_bytes(out_bytes_))};
@@ -71,7 +77,9 @@ void Upstream::end(std::uint64_t id) {
       out_bytes_ -= found->bytes;
       out_.erase(found);
     }
-    if (computing_ == id) free_turn();
+    // The newest: a request that has come back from the next node may have its first turn still.
+    const auto turn = std::find_if(turns_.rbegin(), turns_.rend(), [&](const Turn& one) { return one.request_id == id; });
+    if (turn != turns_.rend()) end_turn(turn->number);
     changed_.notify_all();
   }
 }
@@ -80,9 +88,36 @@ std::vector<Upstream::Out>::iterator Upstream::find_out(std::uint64_t id) {
   return std::find_if(out_.begin(), out_.end(), [&](const Out& request) { return request.id == id; });
 }
 
-void Upstream::free_turn() {
-  computing_.reset();
+void Upstream::end_turn(std::uint64_t turn) {
+  if (std::erase_if(turns_, [&](const Turn& one) { return one.number == turn; }) == 0) return;
+  if (beginning_ == turn) beginning_ = 0;
   if (!queue_.empty()) queued_.notify_one();
+}
+
+void Upstream::allow_next(std::uint64_t turn) {
+  if (turns_max_ == 1) return;
+  const MutexLock lock(mutex_);
+  if (beginning_ == turn) beginning_ = 0;
+  if (!queue_.empty()) queued_.notify_one();
+}
+
+Nanos Upstream::wait_for_earlier(std::uint64_t turn) {
+  if (turns_max_ == 1) return Nanos(0);
+  const SteadyTime since = std::chrono::steady_clock::now();
+  MutexLock lock(mutex_);
+  while (!closed_ && !turns_.empty() && turns_.front().number < turn) changed_.wait(lock);
+  return std::chrono::steady_clock::now() - since;
+}
+
+void Upstream::add_thread() {
+  if (idle_threads_ > queue_.size() || threads_.size() >= turns_max_) return;
+  const auto start = [this]() TIDELINE_REQUIRES(mutex_) {
+    threads_.emplace_back([this] { run(); });
+    ++idle_threads_;
+  };
+  if (threads_.empty()) return start();
+  // The others do its work.
+  guarded("starting a request thread", start);
 }
 
 void Upstream::answered() {
@@ -114,7 +149,7 @@ void Upstream::passed_on(std::uint64_t id) {
 std::vector<Upstream::Due> Upstream::due_credits() {
   std::vector<Due> due;
   // One request at a time needs none: its answer gives the credit back.
-  if (!flow_ || (out_.size() < wire::kCreditRequests / 2 && out_bytes_ < wire::kCreditBytes / 2)) return due;
+  if (!flow_ || (out_.size() < credit_requests_ / 2 && out_bytes_ < wire::kCreditBytes / 2)) return due;
   std::erase_if(out_, [&](const Out& request) TIDELINE_REQUIRES(mutex_) {
     if (request.left) {
       due.push_back({request.id, request.bytes});
@@ -132,7 +167,7 @@ void Upstream::send_credits(const std::vector<Due>& due) {
 void Upstream::wait_for_room() {
   if (flow_) return;
   MutexLock lock(mutex_);
-  while (!closed_ && in_queue_ >= wire::kCreditRequests) changed_.wait(lock);
+  while (!closed_ && in_queue_ >= credit_requests_) changed_.wait(lock);
 }
 
 bool Upstream::busy() const {
@@ -148,11 +183,14 @@ bool Upstream::has_more() const {
 void Upstream::post(std::unique_ptr<Request> request, bool answered, bool may_run_here) {
   MutexLock lock(mutex_);
   while (answered && !closed_ && answered_waiting_ >= limits::kAnswersWaitingMax) changed_.wait(lock);
-  bool here = may_run_here && queue_.empty() && !computing_;
+  // This thread reads the connection: while it computes, no further request gets to the other workers.
+  const Stage& stage = *request->stage;
+  const bool blocks_others = turns_max_ > 1 && stage.may_overlap() && !stage.is_brief();
+  const bool here = may_run_here && !blocks_others && queue_.empty() && turns_.empty();
   if (!closed_ && !here) {
     Waiting waiting{std::move(request), answered};
     try {
-      if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+      add_thread();
       // Takes it when there is room for it and not before.
       queue_.push_back(std::move(waiting));
       answered_waiting_ += answered ? 1 : 0;
@@ -162,8 +200,7 @@ void Upstream::post(std::unique_ptr<Request> request, bool answered, bool may_ru
       report_exception("queuing a request");
       // No thread or memory to be had: in turn, on this one.
       request = std::move(waiting.request);
-      while (!closed_ && computing_) changed_.wait(lock);
-      here = true;
+      while (!closed_ && !turns_.empty()) changed_.wait(lock);
     }
   }
   if (closed_) {
@@ -174,27 +211,29 @@ void Upstream::post(std::unique_ptr<Request> request, bool answered, bool may_ru
 }
 
 void Upstream::run_in_turn(std::unique_ptr<Request> request) {
-  computing_ = request->id();
-  const std::uint64_t turn = ++turn_;
+  const std::uint64_t turn = beginning_ = ++last_turn_;
+  turns_.push_back({turn, request->id()});
   {
     const MutexPause pause(mutex_);
-    execute(std::move(request));
+    execute(std::move(request), turn);
   }
-  // Answered, it has given its turn back already, and another may have it.
-  if (turn == turn_ && computing_) free_turn();
+  // If it was answered, its turn has ended already.
+  end_turn(turn);
   changed_.notify_all();
 }
 
 void Upstream::run() {
   MutexLock lock(mutex_);
   while (true) {
-    while (!closed_ && (computing_ || queue_.empty())) queued_.wait(lock);
+    while (!closed_ && (queue_.empty() || !may_begin_turn())) queued_.wait(lock);
     if (closed_) return;
     Waiting next = std::move(queue_.front());
     queue_.pop_front();
     if (next.answered) --answered_waiting_;
     changed_.notify_all();
+    --idle_threads_;
     run_in_turn(std::move(next.request));
+    ++idle_threads_;
   }
 }
 
@@ -217,16 +256,16 @@ void Upstream::shut_down() {
 
 void Upstream::close() {
   std::deque<Waiting> left;
-  std::thread thread;
+  std::vector<std::thread> threads;
   {
     MutexLock lock(mutex_);
     closed_ = true;
     left.swap(queue_);
-    thread.swap(thread_);
+    threads.swap(threads_);
     changed_.notify_all();
     queued_.notify_all();
   }
-  if (thread.joinable()) thread.join();
+  for (std::thread& thread : threads) thread.join();
   {
     const MutexLock lock(video_mutex_);
     video_.reset();

@@ -1,10 +1,12 @@
 // Upstream: the calling end of one DATA connection, as its requests see it: where their answers go, how much of them there may
-// be, and the thread that computes when several are there at once. Shared by the connection and its requests; thread-safe.
+// be, and the threads that compute when several are there at once. Shared by the connection and its requests; thread-safe.
+//
+// Each request is executed in a turn. Turns begin in the order of arrival, one at a time, so that video is decoded in order. Only
+// their computing overlaps: results leave, and calls go to the next node, in the same order again.
 #pragma once
 
 #include <deque>
 #include <memory>
-#include <optional>
 #include <thread>
 #include <vector>
 
@@ -53,10 +55,14 @@ class Upstream {
   bool busy() const;
   // A request has come whose answer is not on its way yet. Who sends one at a time never sees that when the next comes.
   bool has_more() const;
-  // Computes it in its turn: on this thread when it may and nothing else is there, else on the thread of this upstream. Waits
+  // Computes it in its turn: on this thread when it may and nothing else is there, else on a thread of this upstream. Waits
   // only with `answered` (an answer has come back and is to be computed on), while many such wait already: so the next node is
   // slowed down.
   void post(std::unique_ptr<Request> request, bool answered, bool may_run_here);
+  // The next turn may begin while this one computes.
+  void allow_next(std::uint64_t turn);
+  // Until all earlier turns have ended; returns how long that took.
+  Nanos wait_for_earlier(std::uint64_t turn);
   // Makes pictures of the video that a request has brought, for a stage that takes video.
   Status open_video(Request& request);
   // Until all requests are answered.
@@ -73,8 +79,10 @@ class Upstream {
   };
   std::vector<Out>::iterator find_out(std::uint64_t id) TIDELINE_REQUIRES(mutex_);
   void run();
-  // Gives the turn to the next that waits for it.
-  void free_turn() TIDELINE_REQUIRES(mutex_);
+  bool may_begin_turn() const TIDELINE_REQUIRES(mutex_) { return beginning_ == 0 && turns_.size() < turns_max_; }
+  void end_turn(std::uint64_t turn) TIDELINE_REQUIRES(mutex_);
+  // Starts a thread if the queue needs one more. Throws when there is none and none can be started.
+  void add_thread() TIDELINE_REQUIRES(mutex_);
   // Runs it without the mutex. The turn ends with the request's answer, if it is answered
   // here, else when it has been passed on: a caller that is quick finds it free.
   void run_in_turn(std::unique_ptr<Request> request) TIDELINE_REQUIRES(mutex_);
@@ -91,6 +99,8 @@ class Upstream {
   Channel& channel_;
   const bool flow_;  // the peer keeps to credits and understands CREDIT
   const bool knows_codecs_;
+  const std::size_t turns_max_;
+  const std::uint32_t credit_requests_;
   Outbox outbox_;
   Mutex video_mutex_;
   std::unique_ptr<ConnectionVideo> video_ TIDELINE_GUARDED_BY(video_mutex_);  // null until there is some
@@ -98,7 +108,7 @@ class Upstream {
 
   mutable Mutex mutex_;
   Condition changed_;
-  // Of the thread alone, which would otherwise be woken by every request that it has nothing to do with.
+  // Of the threads alone, which would otherwise be woken by every request that it has nothing to do with.
   Condition queued_;
   std::vector<Out> out_ TIDELINE_GUARDED_BY(mutex_);  // what counts against the peer's credit; few
   std::uint64_t out_bytes_ TIDELINE_GUARDED_BY(mutex_) = 0;
@@ -111,10 +121,16 @@ class Upstream {
   };
   std::deque<Waiting> queue_ TIDELINE_GUARDED_BY(mutex_);
   std::size_t answered_waiting_ TIDELINE_GUARDED_BY(mutex_) = 0;
-  std::optional<std::uint64_t> computing_ TIDELINE_GUARDED_BY(mutex_);  // the request whose turn it is
-  std::uint64_t turn_ TIDELINE_GUARDED_BY(mutex_) = 0;
+  struct Turn {
+    std::uint64_t number;  // from 1
+    std::uint64_t request_id;
+  };
+  std::vector<Turn> turns_ TIDELINE_GUARDED_BY(mutex_);  // under way, oldest first
+  std::uint64_t last_turn_ TIDELINE_GUARDED_BY(mutex_) = 0;
+  std::uint64_t beginning_ TIDELINE_GUARDED_BY(mutex_) = 0;  // the turn that has not allowed the next yet; 0: none
   bool closed_ TIDELINE_GUARDED_BY(mutex_) = false;
-  std::thread thread_ TIDELINE_GUARDED_BY(mutex_);
+  std::vector<std::thread> threads_ TIDELINE_GUARDED_BY(mutex_);  // at most turns_max_
+  std::size_t idle_threads_ TIDELINE_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace tideline

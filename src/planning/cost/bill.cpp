@@ -37,7 +37,7 @@ void Bill::add(const Bill& other, double share) {
 
 double Bill::period_ms() const {
   double largest = 0;
-  for (const NodeShare& node : nodes) largest = std::max(largest, node.busy_ms);
+  for (const NodeShare& node : nodes) largest = std::max(largest, node.busy_ms / node.workers);
   for (const LinkShare& link : links) largest = std::max({largest, link.ms[0], link.ms[1]});
   return largest;
 }

@@ -8,6 +8,7 @@
 
 #include "core/base/text.h"
 #include "core/codec/codec.h"
+#include "planning/cost/workers.h"
 #include "planning/profile/gates.h"
 
 namespace tideline {
@@ -190,7 +191,8 @@ Result<Estimate> estimate(const CostInput& input, const Program& program) {
   const std::vector<CutProfile>& cuts = input.profiles[0]->cuts;
   Estimate result;
   Bill& bill = result.bill;
-  for (const Node& node : cluster.nodes) bill.nodes.push_back({.power = node.power});
+  for (std::size_t i = 0; i < cluster.nodes.size(); ++i)
+    bill.nodes.push_back({.power = cluster.nodes[i].power, .workers = workers_of(cluster.nodes[i], *input.profiles[i])});
   bill.links.resize(cluster.links.size());
   std::vector<Bytes> needs(cluster.nodes.size(), 0);
   MeanBill mean(input, result);

@@ -51,6 +51,23 @@ TEST(Cost, WorkedExample) {
   EXPECT_EQ(result->hops[0].result_bytes, 4'000u);
 }
 
+TEST(Cost, WorkersDivideThePeriodAndNotTheLatency) {
+  Profile profile = profile_of({12}, {100, 100});
+  Cluster cluster = cluster_of(1);
+  const auto period = [&] {
+    const Bill bill = estimate({.cluster = &cluster, .profiles = {&profile}}, plan_of({{0, "n0", 0, 0}})).value().bill;
+    EXPECT_EQ(bill.latency_ms(), 12);
+    return bill.period_ms();
+  };
+  EXPECT_EQ(period(), 12);
+  cluster.nodes[0].workers = 4;
+  EXPECT_EQ(period(), 3);
+  profile.workers = 2;
+  EXPECT_EQ(period(), 6) << "the node reports fewer than the file states";
+  profile.workers = 6;
+  EXPECT_EQ(period(), 3);
+}
+
 // Up to n1 with block 0 done, back with block 1 done, and the last block at home: the way back carries cut 2, at its own
 // bandwidth.
 TEST(Cost, AWalkThatComesBackWithBlocksLeft) {

@@ -27,6 +27,8 @@ Status check(const SiteQueues& site) {
   if (!is_amount(site.duration_s)) return invalid("the duration must be a number of seconds");
   for (const double speed : site.link_bytes_per_s)
     if (!is_amount(speed) || speed <= 0) return invalid("a link must have a speed above 0");
+  if (!site.workers.empty() && (site.workers.size() != site.engines || std::ranges::min(site.workers) < 1))
+    return invalid("each engine must have at least one worker");
   double requests = 0;
   for (const SiteStream& stream : site.streams) {
     if (!is_amount(stream.first_s) || !is_amount(stream.gap_s) || stream.gap_s <= 0 || !is_amount(stream.deadline_s))
@@ -102,7 +104,7 @@ class LinkDirection {
 };
 
 struct Engine {
-  bool busy = false;
+  int free_workers = 1;
   std::set<std::tuple<double, std::uint64_t, std::size_t>> waiting;  // deadline, ticket, request
 };
 
@@ -117,6 +119,7 @@ class Simulation {
         arisen_(site.streams.size()),
         outcomes_(site.streams.size()) {
     for (const double speed : site.link_bytes_per_s) links_.emplace_back(speed, site.streams.size());
+    for (std::size_t engine = 0; engine < site.workers.size(); ++engine) engines_[engine].free_workers = site.workers[engine];
   }
 
   Result<std::vector<StreamOutcome>> run() {
@@ -186,7 +189,7 @@ class Simulation {
     }
     Engine& engine = engines_[step.where];
     engine.waiting.insert({it.arose_s + stream.deadline_s, tickets_++, request});
-    if (!engine.busy) start(step.where);
+    if (engine.free_workers > 0) start(step.where);
   }
 
   void start(std::size_t engine) {
@@ -194,13 +197,13 @@ class Simulation {
     if (waiting.empty()) return;
     const std::size_t request = std::get<2>(*waiting.begin());
     waiting.erase(waiting.begin());
-    engines_[engine].busy = true;
+    --engines_[engine].free_workers;
     later(now_ + step_of(request).amount, Event::kComputed, request);
   }
 
   void computed(std::size_t request) {
     const SiteStep& step = step_of(request);
-    engines_[step.where].busy = false;
+    ++engines_[step.where].free_workers;
     start(step.where);
     after(request);
   }

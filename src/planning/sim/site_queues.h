@@ -1,11 +1,11 @@
 // Streams of requests over engines and links that they share, in virtual time: what nodes and links do to each other's requests,
 // without running any.
 //
-// An engine runs one thing at a time, and every request is taken to be within its share, so none is interrupted; of those that
-// wait the one with the earliest deadline goes first, of equal ones the one that came first (node/daemon/compute_slot.h). One
-// direction of a link carries all streams that have something to send at once, each at an equal share of its speed, as TCP
-// connections do; within a stream things go in their order. A request goes through its steps one by one. Where edge_queues.h
-// judges a schedule of the abstract problem, this is held against a run of the same site on real nodes
+// An engine runs as many requests at once as it has workers, and every request is taken to be within its share, so none is
+// interrupted; of those that wait the one with the earliest deadline goes first, of equal ones the one that came first
+// (node/daemon/compute_slot.h). One direction of a link carries all streams that have something to send at once, each at an equal
+// share of its speed, as TCP connections do; within a stream things go in their order. A request goes through its steps one by
+// one. Where edge_queues.h judges a schedule of the abstract problem, this is held against a run of the same site on real nodes
 // (control/trial/simulate_run.h).
 //
 // A discrete-event simulation; deterministic. Pure function. Not modelled: packets, losses, congestion control, the processors
@@ -55,6 +55,7 @@ struct SiteQueues {
   std::vector<SiteStream> streams;
   double duration_s = 0;  // no request arises after it; all that have are finished
   CancelToken cancel = {};
+  std::vector<int> workers = {};  // of each engine, at least 1; empty: one each
 };
 
 struct StreamOutcome {

@@ -52,6 +52,18 @@ TEST(SiteQueues, AnEngineIsNotInterruptedAndThenTakesTheEarliestDeadline) {
   EXPECT_THAT(seen[1].latency_s, ElementsAre(near(2.9)));
 }
 
+TEST(SiteQueues, TheFirstFreeWorkerTakesTheEarliestDeadline) {
+  const auto seen = run({.engines = 1,
+                         .link_bytes_per_s = {},
+                         .streams = {once(0, {compute(0, 2)}), once(0, {compute(0, 1)}), once(0.1, {compute(0, 2)}, 5),
+                                     once(0.3, {compute(0, 2)}, 1)},
+                         .duration_s = 10,
+                         .workers = {2}});
+  EXPECT_THAT(seen[1].latency_s, ElementsAre(near(1)));
+  EXPECT_THAT(seen[3].latency_s, ElementsAre(near(2.7)));
+  EXPECT_THAT(seen[2].latency_s, ElementsAre(near(3.9)));
+}
+
 TEST(SiteQueues, EqualDeadlinesGoByArrival) {
   const auto seen = run({.engines = 1,
                          .link_bytes_per_s = {},

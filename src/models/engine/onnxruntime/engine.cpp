@@ -40,6 +40,10 @@ Result<std::unique_ptr<Engine>> make_engine(const EngineOptions& options) {
     return Error{ErrorCode::kInvalidArgument, "[engine] threads must be 1 to " + std::to_string(limits::kEngineThreadsMax) +
                                                   ", not " + std::to_string(options.threads)};
   }
+  if (options.concurrent_runs < 1 || options.concurrent_runs > limits::kEngineThreadsMax / options.threads) {
+    return Error{ErrorCode::kInvalidArgument,
+                 "[engine] workers times threads must be 1 to " + std::to_string(limits::kEngineThreadsMax)};
+  }
   return ort::guard("starting", [&]() -> Result<std::unique_ptr<Engine>> {
     TIDELINE_TRY(auto process, ort::ProcessEnvironment::get(options));
     return std::unique_ptr<Engine>(

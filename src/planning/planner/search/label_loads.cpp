@@ -83,6 +83,8 @@ void LabelLoads::set_growth() {
                 std::abs(problem_.begin(cut, device)) + std::abs(problem_.end(cut + 1, device)) + most_coding(cut, device);
     }
   }
+  for (std::size_t i = 0; i < device_growth_.size(); ++i)
+    device_growth_[i] = problem_.load_of(i % problem_.devices, device_growth_[i]);
 }
 
 // Corrections may be negative: a load can still shrink by these.
@@ -94,6 +96,7 @@ void LabelLoads::set_relief() {
       relief_[cut * problem_.devices + device] = relief_[(cut + 1) * problem_.devices + device] +
                                                  std::max(0.0, -problem_.begin(cut, device)) +
                                                  std::max(0.0, -problem_.end(cut, device));
+  for (std::size_t i = 0; i < relief_.size(); ++i) relief_[i] = problem_.load_of(i % problem_.devices, relief_[i]);
 }
 
 // The blocks that are left, each at its quickest, must go into what the devices have left: a device that is never less than r

@@ -19,7 +19,9 @@ class LabelLoads {
   LabelLoads(const WalkProblem& problem, double period, bool no_return, std::size_t from);
   std::size_t end() const { return end_; }
 
-  void run(double* row, std::size_t device, double ms) const { row[from_ + (no_return_ ? 0 : device)] += ms; }
+  void run(double* row, std::size_t device, double ms) const {
+    row[from_ + (no_return_ ? 0 : device)] += problem_.load_of(device, ms);
+  }
   // A hop's loads, before the segment ends at its beginning and after. False when one that is not kept is over the limit.
   bool send(double* row, const WalkProblem::Hop& hop, double bytes) const;
   bool arrive(double* row, const WalkProblem::Hop& hop, double bytes) const;

@@ -10,6 +10,7 @@
 
 #include "core/base/limits.h"
 #include "core/codec/video.h"
+#include "planning/cost/workers.h"
 
 namespace tideline {
 namespace {
@@ -44,6 +45,8 @@ class Maker {
     walks_.accuracy = cost_.profiles[0]->accuracy;
     walks_.leaves.push_back({.after = problem_.blocks, .bytes = problem_.result_bytes});
     for (const std::uint32_t node : problem_.node_ids) walks_.millijoules_per_ms.push_back(watts_.computing(node));
+    for (const std::uint32_t node : problem_.node_ids)
+      walks_.workers.push_back(workers_of(cost_.cluster->nodes[node], *cost_.profiles[node]));
     add_codes(question);
     if (cost_.result_to.is_node()) keep_answer();
     walks_.start = risen(0, 0);

@@ -199,7 +199,8 @@ WalkAmounts measure(const WalkProblem& problem, const Steps& steps) {
       seen[problem.stations[at].device] = true;
     }
   }
-  for (const double load : busy) amounts.period = std::max(amounts.period, load);
+  for (std::size_t device = 0; device < busy.size(); ++device)
+    amounts.period = std::max(amounts.period, problem.load_of(device, busy[device]));
   for (const double load : ways) amounts.period = std::max(amounts.period, load);
   return amounts;
 }

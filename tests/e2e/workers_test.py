@@ -1,0 +1,89 @@
+"""A node's workers: the default, the flags, and how they reach status, profiles and plans."""
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+
+
+class Workers(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.folder)
+        self.address = "127.0.0.1:1"
+
+    def tideline(self, *words, exit_code=0):
+        done = subprocess.run([BINARY, *words], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
+        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
+        return done
+
+    def start(self, *options, before=()):
+        store = tempfile.mkdtemp(dir=self.folder)
+        node = subprocess.Popen([*before, BINARY, "-q", "node", "--listen", "127.0.0.1:0", "--store", store, *options],
+                                stdout=subprocess.PIPE, text=True)
+        self.addCleanup(node.communicate)
+        self.addCleanup(node.terminate)
+        self.address = node.stdout.readline().split()[-1]
+        self.describe()
+
+    def describe(self, **keys):
+        nodes = [{"name": "node", "tier": "edge", "address": self.address, **keys}]
+        (self.folder / "site.yaml").write_text(json.dumps({"version": 2, "nodes": nodes}), encoding="utf-8")
+
+    def status(self):
+        return json.loads(self.tideline("status", "site.yaml", "-o", "json").stdout)["nodes"][0]
+
+    def planned_workers(self):
+        done = self.tideline("plan", "site.yaml", "m.onnx", "--profile-time", "0.1", "-o", "json")
+        values = json.loads(done.stdout)["values"]
+        return round(values["latency_ms"] / values["period_ms"]), done.stderr
+
+    def test_the_default_follows_the_affinity_and_flags_override_it(self):
+        one = ("taskset", "-c", str(min(os.sched_getaffinity(0))))
+        for options, before, workers, threads in (
+                ((), one, 1, 1), (("--threads", "2"), (), 1, 2), (("--slowdown", "2"), (), 1, 1),
+                (("--workers", "3"), one, 3, 1), (("--workers", "2", "--threads", "2"), (), 2, 2)):
+            with self.subTest(options=options):
+                self.start(*options, before=before)
+                status = self.status()
+                self.assertEqual((status["workers"], status["threads"], status["notes"]), (workers, threads, []))
+
+    def test_impossible_counts_are_refused(self):
+        self.assertIn("--workers", self.tideline("node", "--workers", "0", exit_code=2).stderr)
+        too_many = self.tideline("node", "--workers", "64", "--threads", "64", exit_code=3)
+        self.assertIn("workers times threads", too_many.stderr)
+        self.describe(workers=0)
+        self.assertIn("expected 1 to 1024 workers", self.tideline("config", "validate", "site.yaml", exit_code=3).stderr)
+
+    def test_plans_count_the_workers_of_the_running_node(self):
+        self.tideline("zoo", "lenet5", "-o", "m.onnx")
+        self.start("--workers", "4")
+        self.assertEqual(self.planned_workers()[0], 4)
+        for stated, planned in ((2, 2), (8, 4)):
+            self.describe(workers=stated, threads=2)
+            workers, notes = self.planned_workers()
+            self.assertEqual(workers, planned)
+            self.assertIn(f"runs with --workers 4, but the cluster file says workers: {stated}", notes)
+            self.assertIn("runs with --threads 1, but the cluster file says threads: 2", notes)
+            self.assertEqual(len(self.status()["notes"]), 2)
+        self.start("--workers", "1")
+        workers, notes = self.planned_workers()
+        self.assertEqual(workers, 1)
+        self.assertNotIn("profiled", notes)
+
+    def test_local_nodes_have_the_workers_of_the_file(self):
+        self.tideline("zoo", "lenet5", "-o", "m.onnx")
+        for keys, workers in (({}, 1), ({"workers": 3}, 3)):
+            self.describe(**keys)
+            self.tideline("local", "run", "site.yaml", "m.onnx", "--profile-time", "0.1", "--links", "none",
+                          "--logs", str(workers), "-n", "20", "--in-flight", "4", "--verify")
+            log = (self.folder / f"{workers}/node.log").read_text(encoding="utf-8")
+            self.assertIn(f"{workers} worker(s) of 1 thread(s)", log)
+
+
+if __name__ == "__main__":
+    unittest.main()
