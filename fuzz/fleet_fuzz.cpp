@@ -3,7 +3,7 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "planning/fleet/fleet.h"
+#include "planning/fleet/task_routes.h"
 
 using namespace tideline;
 
@@ -21,9 +21,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   // What later code relies on.
   for (const fleet::FleetTask& task : fleet->tasks) {
     double shares = 0;
-    for (const fleet::FleetSource& source : task.sources) {
-      if (!fleet::site_path_of(fleet->cluster, source.node)) std::abort();
-      shares += source.share;
+    for (std::size_t i = 0; i < task.sources.size(); ++i) {
+      if (fleet::paths_of(*fleet, task, i).empty()) std::abort();
+      shares += task.sources[i].share;
     }
     if (task.model >= fleet->models.size() || !(shares > 0.99 && shares < 1.01) || !(task.rate_hz > 0) ||
         task.deadline.count() <= 0)

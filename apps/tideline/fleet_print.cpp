@@ -152,6 +152,7 @@ Json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
                {"bound_ms", task.bound ? Json(task.bound->count()) : Json(nullptr)},
                {"deadline_ms", fleet.tasks[j].deadline.count()},
                {"why", task.admitted ? Json(nullptr) : Json(task.why)},
+               {"routes", Json::array()},
                {"shares", Json::array()},
                {"needs", Json::array()}};
     if (task.tiled) entry["tiles"] = tiles_of(task);
@@ -161,6 +162,12 @@ Json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
     for (const fleet::FleetShare& share : task.shares)
       entry["shares"].push_back(
           {{"gateway", fleet.cluster.nodes[share.gateway].name}, {"mbit_s", share.mbit_s}, {"cores", share.cores}});
+    for (const fleet::TaskRoute& route : task.routes)
+      entry["routes"].push_back({{"source", fleet.cluster.nodes[fleet.tasks[j].sources[route.source].node].name},
+                                 {"gateway", fleet.cluster.nodes[route.gateway].name},
+                                 {"server", fleet.cluster.nodes[route.server].name},
+                                 {"blocks_on_gateway", route.blocks},
+                                 {"rate_hz", fleet::rate_on(fleet.tasks[j], task.routes, route)}});
     for (const fleet::FleetNeed& need : task.needs)
       entry["needs"].push_back({{"name", need.what}, {"unit", need.unit}, {"needs", need.needs}, {"free", need.free}});
     json["tasks"].push_back(std::move(entry));
@@ -191,10 +198,12 @@ void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
       mbit_s += share.mbit_s;
       cores += share.cores;
     }
-    std::string rest =
-        fmt::format(" {:<28} {:<24} {:>10} {:>10} {:>9.3f} {:>13.3f}", printable(placement_text(task.cut, tiles_of(task)), 28),
-                    fmt::format("{}", fmt::join(names_of(fleet, task.nodes), ", ")), format_millis(*task.predicted),
-                    task.bound ? format_millis(*task.bound) : "-", mbit_s, cores);
+    const bool has_replicas = task.routes.size() > fleet.tasks[j].sources.size();
+    const std::string placement =
+        has_replicas ? fmt::format("{} replicas", task.routes.size()) : placement_text(task.cut, tiles_of(task));
+    std::string rest = fmt::format(" {:<28} {:<24} {:>10} {:>10} {:>9.3f} {:>13.3f}", printable(placement, 28),
+                                   fmt::format("{}", fmt::join(names_of(fleet, task.nodes), ", ")),
+                                   format_millis(*task.predicted), task.bound ? format_millis(*task.bound) : "-", mbit_s, cores);
     const std::string key = fmt::format("{} {}", fleet.tasks[j].model, rest);
     const auto [at, is_new] = known.try_emplace(key, lines.size());
     if (is_new) lines.push_back({.key = std::move(rest), .first = fleet.tasks[j].name});

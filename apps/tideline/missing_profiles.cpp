@@ -11,6 +11,7 @@
 #include "control/tasks/fleet_models.h"
 #include "core/base/text.h"
 #include "model_options.h"
+#include "planning/fleet/task_routes.h"
 
 namespace tideline::app {
 namespace {
@@ -65,35 +66,27 @@ FindProfiles finder(const Context& context, const std::string& cluster_file, boo
 // Nodes without a profile of a model, and the codecs that its tasks send in.
 struct Missing {
   std::set<std::size_t> needed;  // by a task
-  std::set<std::size_t> others;  // where a device's task goes when its gateway or the cloud is gone
+  std::set<std::size_t> others;  // on the tasks' other paths
   std::set<std::string> codecs;
 };
 
-Result<Missing> missing_of(const fleet::Fleet& fleet, std::size_t model) {
+Missing missing_of(const fleet::Fleet& fleet, std::size_t model) {
   const Cluster& cluster = fleet.cluster;
   const auto has_profile = [&](std::size_t node) {
     const fleet::FleetModel& of = fleet.models[model];
     return !of.profile.empty() || of.profiles.contains(cluster.nodes[node].name);
   };
-  const auto behind = [&](std::size_t node, Tier tier) {
-    std::vector<std::size_t> nodes;
-    for (const Link& link : cluster.links)
-      if (static_cast<std::size_t>(link.from) == node && cluster.nodes[static_cast<std::size_t>(link.to)].tier == tier)
-        nodes.push_back(static_cast<std::size_t>(link.to));
-    return nodes;
-  };
   Missing missing;
   for (const fleet::FleetTask& task : fleet.tasks) {
     if (task.model != model) continue;
     missing.codecs.insert(task.codec);
-    for (const fleet::FleetSource& source : task.sources) {
-      TIDELINE_TRY(const fleet::SitePath way, fleet::site_path_of(cluster, source.node));
-      missing.needed.insert({way.gateway, way.cloud});
-      std::vector<std::size_t> gateways = behind(source.node, Tier::kEdge);
-      gateways.push_back(way.gateway);
-      missing.others.insert(gateways.begin(), gateways.end());
-      for (const std::size_t gateway : gateways)
-        for (const std::size_t cloud : behind(gateway, Tier::kCloud)) missing.others.insert(cloud);
+    for (std::size_t i = 0; i < task.sources.size(); ++i) {
+      // The first path is needed, and the others are optional.
+      auto* nodes = &missing.needed;
+      for (const fleet::SitePath& way : fleet::paths_of(fleet, task, i)) {
+        nodes->insert({way.gateway_computes ? way.gateway : way.cloud, way.cloud});
+        nodes = &missing.others;
+      }
     }
   }
   std::erase_if(missing.others, [&](std::size_t node) { return missing.needed.contains(node) || has_profile(node); });
@@ -115,7 +108,7 @@ Status add_missing_profiles(const Context& context, fleet::Fleet& fleet, bool is
   const auto transport = make_tcp_transport({});
   for (std::size_t m = 0; m < fleet.models.size(); ++m) {
     fleet::FleetModel& model = fleet.models[m];
-    TIDELINE_TRY(const Missing missing, missing_of(fleet, m));
+    const Missing missing = missing_of(fleet, m);
     if (missing.needed.empty()) continue;
     const ModelArguments arguments = fleet::arguments_of(model);
     TIDELINE_TRY(const LoadedModel loaded, fleet::load_model_of(fleet, m, StepBar(context).control()));

@@ -10,6 +10,7 @@
 #include "control/coordinator/node_cameras.h"
 #include "control/coordinator/retired_results.h"
 #include "control/coordinator/state_keys.h"
+#include "control/coordinator/stored_routes.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
@@ -107,6 +108,7 @@ Status Coordinator::open() {
   if (stored.plan_inputs_sha256 != plan_inputs_)
     for (StoredTask& task : stored.tasks) {
       task.blocks.reset();
+      task.routes.clear();
       task.tile_nodes.clear();
     }
   const bool verify = setup_.trial && setup_.trial->settings.verify;
@@ -177,7 +179,7 @@ Status Coordinator::adopt(const FleetTask& task, std::string spec, const StoredT
   if (before != nullptr) {
     counters = before->counters;
     if (!before->model_sha256.empty() && before->model_sha256 != model_keys_[task.model]) counters.latencies = {};
-    if (before->blocks && *before->blocks <= setup_.models[task.model].chain.block_count()) added->blocks = before->blocks;
+    added->home = stored_placement(setup_.fleet, setup_.profiles, task, *before);
     added->tile_nodes = before->tile_nodes;
     added->removed = is_same_file && before->removed;
   }
@@ -291,25 +293,16 @@ Status Coordinator::adopt_stored(StoredFleet stored) {
   return {};
 }
 
+Status Coordinator::watch_path(std::size_t source, std::size_t gateway, std::size_t server) {
+  TIDELINE_CHECK_OK(watch_->add({.source = source, .node = source}));
+  TIDELINE_CHECK_OK(watch_->add({.source = source, .node = gateway}));
+  return server == gateway ? Status() : watch_->add({.source = source, .node = server, .gateway = gateway});
+}
+
 Status Coordinator::watch(const FleetTask& task) {
-  const Cluster& cluster = setup_.fleet.cluster;
-  const auto links_from = [&](std::size_t node, Tier tier) {
-    std::set<std::size_t> others;
-    for (const Link& link : cluster.links)
-      if (static_cast<std::size_t>(link.from) == node && cluster.nodes[static_cast<std::size_t>(link.to)].tier == tier)
-        others.insert(static_cast<std::size_t>(link.to));
-    return others;
-  };
-  for (const FleetSource& source : task.sources) {
-    TIDELINE_CHECK_OK(watch_->add({.source = source.node, .node = source.node}));
-    std::set<std::size_t> gateways{source.node};
-    if (cluster.nodes[source.node].tier == Tier::kDevice) gateways = links_from(source.node, Tier::kEdge);
-    for (const std::size_t gateway : gateways) {
-      TIDELINE_CHECK_OK(watch_->add({.source = source.node, .node = gateway}));
-      for (const std::size_t cloud : links_from(gateway, Tier::kCloud))
-        TIDELINE_CHECK_OK(watch_->add({.source = source.node, .node = cloud, .gateway = gateway}));
-    }
-  }
+  for (std::size_t i = 0; i < task.sources.size(); ++i)
+    for (const SitePath& path : paths_of(setup_.fleet, task, i))
+      TIDELINE_CHECK_OK(watch_path(task.sources[i].node, path.gateway, path.cloud));
   // Those of other tasks are watched once they are in tiles.
   return task.forced_tiling ? watch_tile_nodes(task) : Status();
 }
@@ -542,14 +535,16 @@ void Coordinator::take_snapshot() {
                      .plan_inputs_sha256 = plan_inputs_};
   streams_->save_to(stored);
   stored.seconds = seconds_before_ + std::chrono::duration<double>(setup_.clock->now() - started_).count();
-  for (const auto& task : tasks_)
+  for (const auto& task : tasks_) {
     stored.tasks.push_back({.name = task->task.name,
                             .spec = task->spec,
-                            .blocks = task->blocks,
+                            .blocks = {},
                             .removed = task->removed,
                             .counters = task->tally->counters(),
                             .model_sha256 = model_keys_[task->task.model],
                             .tile_nodes = task->tile_nodes});
+    if (task->home) store_placement(setup_.fleet, setup_.profiles, task->task, *task->home, stored.tasks.back());
+  }
   for (const UnfitTask& task : unfit_) stored.tasks.push_back(task.stored);
   sinks_ = publisher_->sink_statuses();
   for (answers::SinkStatus& sink : sinks_) {

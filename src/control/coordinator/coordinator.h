@@ -4,9 +4,8 @@
 //   - A task runs where a plan of the queueing model holds (plan_as()), or is refused with what it lacks, or is down because a
 //     node that it needs does not answer. It is let in, or back, by readmit(), and others are moved or put off for it as the
 //     limits say.
-//   - A node that does not answer is found within a few seconds. The tasks of a gateway whose source has a link to another one
-//     are placed there when there is room; those of a cloud run whole on their gateways where these can do that; the others are
-//     down. All return when the node does.
+//   - A node that does not answer is found within a few seconds. The site is then planned without it (replan.h): its
+//     tasks move to another server or gateway where there is room, and the others are down. All return when the node does.
 //   - A node that has started anew has lost what was installed: its tasks are installed there again at once.
 //   - Nothing here ends for want of threads, memory or descriptors: the task or request that lacks them says so, and is tried
 //     again.
@@ -49,8 +48,9 @@
 #include "control/tasks/task_feeds.h"
 #include "core/platform/clock.h"
 #include "core/platform/thread_pool.h"
+#include "planning/fleet/outage.h"
 #include "planning/fleet/profiles.h"
-#include "planning/fleet/readmit.h"
+#include "planning/fleet/replan.h"
 
 namespace tideline::fleet {
 
@@ -103,7 +103,6 @@ class Coordinator {
   struct Place {
     std::vector<TaskRunner::SourcePlan> ways;
     std::vector<std::size_t> nodes;  // on them
-    std::uint32_t blocks = 0;
     std::shared_ptr<const Cluster> cluster;
   };
   // What a crew does for one task.
@@ -120,7 +119,7 @@ class Coordinator {
     TaskState state = TaskState::kDown;
     std::string why;
     ErrorCode why_code = ErrorCode::kInternal;  // of the last deployment that failed
-    std::optional<std::uint32_t> blocks;        // where it is cut, or was when it ran last and all nodes answered
+    std::optional<TaskPlacement> home;          // as in TaskHistory
     std::vector<std::string> tile_nodes;        // the workers of its last tiles; none once it is cut
     FleetTaskPlan plan;                         // of a task that has a place
     std::optional<Place> place;
@@ -147,7 +146,8 @@ class Coordinator {
   struct Reachable {
     Fleet fleet;
     std::vector<std::size_t> tasks;
-    std::set<std::size_t> alone;  // gateways that reach no cloud: all of their tasks' blocks stay there
+    std::vector<TaskHistory> history = {};
+    Outage outage = {};
   };
   // A request that changes something, until it has its answer.
   struct Asked {
@@ -183,6 +183,7 @@ class Coordinator {
   void rest(Task& task);
   // Has the nodes of a task watched; kOverloaded when the system gives no threads for that.
   Status watch(const FleetTask& task);
+  Status watch_path(std::size_t source, std::size_t gateway, std::size_t server);
 
   // The thread that decides.
   void work();
@@ -193,30 +194,17 @@ class Coordinator {
   // Whether nodes have died or come back.
   bool look();
   void note_silence(const NodesSeen& before);
+  // Stops the tasks that cannot run there.
   Reachable reachable();
-  // The cloud that a task does without, because its gateway does not reach it; empty: none.
-  std::string silent_cloud(const Reachable& now, const FleetTask& task) const;
-  // Why a task cannot run on what answers; empty: it may.
-  std::string what_stops(const Reachable& now, const FleetTask& task) const;
-  std::vector<std::size_t> nodes_of(const Reachable& now, const FleetTask& task, std::uint32_t blocks) const;
   // The tasks of what runs go on, the others are let in where there is room, by falling priority; then everything is as the plan
   // says.
   void reconcile(const ReadmitLimits& limits);
-  void place_others(Reachable& now, Placement& placement, const ReadmitLimits& limits);
-  std::optional<FleetPlan> plan_that_fits(const Reachable& now, Placement& placement);
-  // Where tasks are now, as far as that is still possible.
-  Placement placement_now(const Reachable& now) const;
+  void adopt_plan(Reachable& now, Replanned next);
   void apply(const Reachable& now, const FleetPlan& plan);
+  Place routed_place(const Reachable& now, const FleetPlan& plan, std::size_t task, std::shared_ptr<const Cluster> cluster);
 
-  // Tasks in tiles. Their placements are in now.fleet.
+  // Tasks in tiles.
   Status watch_tile_nodes(const FleetTask& task);
-  // A node that could compute tiles of the task and does not answer; empty: none.
-  std::string silent_tile_node(const FleetTask& task) const;
-  // On the stored nodes.
-  void restore_tiles(Reachable& now, const Placement& placement);
-  void release_tiles_for_returning(Reachable& now) const;
-  // Each running one gets a cut if one fits now, or else the tiles that suit the site; then the others get tiles.
-  void place_tiles(Reachable& now, Placement& placement);
   Place tiled_place(const FleetTask& task, const TiledPlacement& tiled, std::shared_ptr<const Cluster> cluster) const;
 
   // Begins whatever brings the task to its place, unless that is under way.

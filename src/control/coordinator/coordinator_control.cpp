@@ -122,7 +122,7 @@ Result<nlohmann::json> Coordinator::submit(Asked& asked) {
         return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] task '{}' already exists", each.name)};
   const ReadmitLimits limits{.moves = asked.request.moves, .evictions = asked.request.evictions};
   Reachable now = reachable();
-  Placement placement = placement_now(now);
+  Placement placement = current_placement(now.fleet, setup_.profiles, now.history);
   std::optional<FleetPlan> plan;
   std::map<std::size_t, std::string> put_off;  // by place in `now`: for whom
   std::vector<std::unique_ptr<Task>> added;
@@ -135,21 +135,22 @@ Result<nlohmann::json> Coordinator::submit(Asked& asked) {
                         {"cut", nullptr},
                         {"moved", nlohmann::json::array()},
                         {"evicted", nlohmann::json::array()}};
-    FleetTask wanted = each;
-    if (!silent_cloud(now, each).empty())
-      wanted.keep_on_source = static_cast<std::uint32_t>(setup_.models[each.model].chain.block_count());
     // The others of a group are like the first.
-    std::string why = first_refusal.empty() ? what_stops(now, wanted) : first_refusal;
+    std::string why = first_refusal;
+    if (const auto stop = why.empty() ? what_stops(setup_.fleet, now.fleet, setup_.profiles, now.outage, each) : std::nullopt) {
+      // What could not run at all is an error of who asks.
+      if (!stop->is_outage && asked.tasks.size() == 1) return stop->error;
+      why = stop->error.message;
+    }
     if (why.empty()) {
-      now.fleet.tasks.push_back(wanted);
+      now.fleet.tasks.push_back(each);
       placement.push_back(std::nullopt);
       auto in = readmit(now.fleet, setup_.profiles, placement, placement.size() - 1, limits, quick_search());
-      // What could not run at all is an error of who asks.
       if (!in && asked.tasks.size() == 1) return in.error();
       if (in && in->admitted) {
         auto task = std::make_unique<Task>();
         task->task = each;
-        task->blocks = in->placement.back();
+        if (loss_of(setup_.fleet, now.outage, each).empty()) task->home = in->placement.back();
         nlohmann::json spec = nlohmann::json::parse(asked.request.task, nullptr, false);
         spec.erase("count");
         spec["name"] = each.name;

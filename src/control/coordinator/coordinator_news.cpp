@@ -109,7 +109,18 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
   view.cut = task.plan.cut;
   if (task.plan.tiled) view.tiles = tiles_word(task.plan.tiled->tiling);
   for (const std::size_t node : task.plan.nodes) view.nodes.push_back(setup_.fleet.cluster.nodes[node].name);
-  for (const FleetShare& share : task.plan.shares) view.gateways.push_back(setup_.fleet.cluster.nodes[share.gateway].name);
+  const auto name_of = [&](std::size_t node) { return setup_.fleet.cluster.nodes[node].name; };
+  if (task.plan.tiled) view.gateways = {name_of(task.task.sources.front().node)};
+  for (const TaskRoute& route : task.plan.routes) {
+    // Replicas name a common gateway once.
+    if (task.task.sources.size() > 1 || view.gateways.empty() || view.gateways.back() != name_of(route.gateway))
+      view.gateways.push_back(name_of(route.gateway));
+    view.routes.push_back({.source = name_of(task.task.sources[route.source].node),
+                           .gateway = name_of(route.gateway),
+                           .server = name_of(route.server),
+                           .cut = cut_name(*setup_.profiles.of[task.task.model][route.server], route.blocks),
+                           .rate_hz = rate_on(task.task, task.plan.routes, route)});
+  }
   if (view.frames && view.frames->ended) {
     view.state = TaskState::kEnded;
     view.why = fmt::format("{} has ended after {} frames{}{}",

@@ -10,7 +10,7 @@ namespace tideline::fleet {
 std::optional<Plan> fallback_plan(const Plan& plan, const FleetTask& task, const Cluster& cluster,
                                   const FleetProfiles& profiles) {
   const auto is_video_hop = [](const std::string& codec) { return codec == name_of(kVideo) || codec == name_of(kKeyFrames); };
-  if (plan.route.size() < 3 || plan.tiling || std::ranges::any_of(plan.codecs, is_video_hop)) return std::nullopt;
+  if (plan.route.size() < 3 || plan.tiling || task.node || std::ranges::any_of(plan.codecs, is_video_hop)) return std::nullopt;
   // A fleet's route leads out to its last node and returns the same way.
   const auto last = static_cast<std::ptrdiff_t>(plan.route.size() / 2);
   Plan fallback = plan;
@@ -21,7 +21,7 @@ std::optional<Plan> fallback_plan(const Plan& plan, const FleetTask& task, const
 
   CostInput input{.cluster = &cluster, .profiles = profiles.of[task.model]};
   const Profile* const profile = input.profiles[node_index(cluster, plan.route[at])];
-  if (profile == nullptr) return std::nullopt;
+  if (profile == nullptr || cluster.nodes[node_index(cluster, plan.route[at])].tier == Tier::kDevice) return std::nullopt;
   // The others only forward.
   std::replace(input.profiles.begin(), input.profiles.end(), static_cast<const Profile*>(nullptr), profile);
   const Result<Estimate> alone = estimate(input, fallback);

@@ -23,6 +23,13 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
                           .dropped = counters.dropped,
                           .failed = counters.failed,
                           .lost = lost == stored.lost.end() ? 0 : lost->second};
+  Json routes = Json::array();
+  for (const RouteView& route : task.routes)
+    routes.push_back({{"source", route.source},
+                      {"gateway", route.gateway},
+                      {"server", route.server},
+                      {"cut", route.cut},
+                      {"rate_hz", route.rate_hz}});
   Json latency = nullptr;
   if (counters.latencies.count() > 0)
     latency = {{"median", counters.latencies.quantile(0.5)},
@@ -39,6 +46,7 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
           {"tiles", text_or_null(task.runs() ? task.tiles : "")},
           {"gateways", task.runs() ? Json(task.gateways) : Json::array()},
           {"nodes", task.runs() ? Json(task.nodes) : Json::array()},
+          {"routes", task.runs() ? std::move(routes) : Json::array()},
           {"rate_hz", task.task.rate_hz},
           {"requests", counters.requests},
           {"late", counters.late},

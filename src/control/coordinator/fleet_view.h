@@ -30,6 +30,15 @@ enum class TaskState : std::uint8_t {
 };
 std::string_view to_string(TaskState state);
 
+// A TaskRoute, with names.
+struct RouteView {
+  std::string source;
+  std::string gateway;
+  std::string server;
+  std::string cut;
+  double rate_hz = 0;
+};
+
 struct TaskView {
   FleetTask task;
   std::string model;
@@ -42,6 +51,7 @@ struct TaskView {
   std::string tiles = {};  // tiles_word(); empty: it is cut
   std::vector<std::string> gateways;
   std::vector<std::string> nodes;
+  std::vector<RouteView> routes = {};  // none in tiles
   std::optional<Millis> predicted;
   std::optional<Millis> bound;
 

@@ -43,6 +43,8 @@ constexpr const char* kLaterTables =
     "CREATE TABLE IF NOT EXISTS plan (id INTEGER PRIMARY KEY CHECK (id = 1), inputs_sha256 TEXT NOT NULL);"
     "CREATE TABLE IF NOT EXISTS task_models (name TEXT PRIMARY KEY, sha256 TEXT NOT NULL);"
     "CREATE TABLE IF NOT EXISTS tile_nodes (task TEXT, node TEXT, PRIMARY KEY (task, node)) WITHOUT ROWID;"
+    "CREATE TABLE IF NOT EXISTS task_routes (task TEXT, place INTEGER, source INTEGER NOT NULL, gateway TEXT NOT NULL,"
+    " server TEXT NOT NULL, blocks INTEGER NOT NULL, PRIMARY KEY (task, place)) WITHOUT ROWID;"
     "CREATE TABLE IF NOT EXISTS sinks (name TEXT PRIMARY KEY, delivered INTEGER NOT NULL, lost INTEGER NOT NULL,"
     " last_error TEXT NOT NULL) WITHOUT ROWID;";
 
@@ -138,6 +140,14 @@ Status read_state(sqlite::Database& database, StoredFleet& fleet) {
   std::map<std::string, std::vector<std::string>> tile_nodes;
   read("tile_nodes", "SELECT task, node FROM tile_nodes ORDER BY task, node",
        [&](SQLite::Statement& row) { tile_nodes[row.getColumn(0).getString()].push_back(row.getColumn(1).getString()); });
+  std::map<std::string, std::vector<StoredRoute>> routes;
+  read("task_routes", "SELECT task, source, gateway, server, blocks FROM task_routes ORDER BY task, place",
+       [&](SQLite::Statement& row) {
+         routes[row.getColumn(0).getString()].push_back({.source = row.getColumn(1).getUInt(),
+                                                         .gateway = row.getColumn(2).getString(),
+                                                         .server = row.getColumn(3).getString(),
+                                                         .blocks = row.getColumn(4).getUInt()});
+       });
   read("tasks", "SELECT name, spec, blocks, removed, requests, late, dropped, failed, latencies FROM tasks ORDER BY place",
        [&](SQLite::Statement& row) {
          if (fleet.tasks.size() >= limits::kFleetTasksMax) throw SQLite::Exception("more tasks than a fleet may have");
@@ -157,6 +167,7 @@ Status read_state(sqlite::Database& database, StoredFleet& fleet) {
            first = latencies.error();
          task.model_sha256 = models[task.name];
          task.tile_nodes = tile_nodes[task.name];
+         task.routes = routes[task.name];
          fleet.tasks.push_back(std::move(task));
        });
   return first;
@@ -181,6 +192,13 @@ StoredFleet read_copy(const std::string& path) {
   return fleet;
 }
 
+void write_routes(SQLite::Database& db, const std::string& task, const std::vector<StoredRoute>& routes) {
+  execute(db, "DELETE FROM task_routes WHERE task = ?", task);
+  for (std::size_t n = 0; n < routes.size(); ++n)
+    execute(db, "INSERT INTO task_routes VALUES (?, ?, ?, ?, ?, ?)", task, as_column(n), as_column(routes[n].source),
+            routes[n].gateway, routes[n].server, as_column(routes[n].blocks));
+}
+
 // Rows are updated in place: replacing them would write their index pages too.
 void write_tasks(SQLite::Database& db, const std::vector<StoredTask>& tasks, const std::vector<StoredTask>& written) {
   std::map<std::string_view, std::size_t> before;
@@ -203,6 +221,7 @@ void write_tasks(SQLite::Database& db, const std::vector<StoredTask>& tasks, con
     upsert.exec();
     if (old == nullptr || old->model_sha256 != task.model_sha256)
       execute(db, "INSERT OR REPLACE INTO task_models VALUES (?, ?)", task.name, task.model_sha256);
+    if (old == nullptr || old->routes != task.routes) write_routes(db, task.name, task.routes);
     if (old != nullptr && old->tile_nodes == task.tile_nodes) continue;
     execute(db, "DELETE FROM tile_nodes WHERE task = ?", task.name);
     for (const std::string& node : task.tile_nodes)
@@ -212,6 +231,7 @@ void write_tasks(SQLite::Database& db, const std::vector<StoredTask>& tasks, con
     execute(db, "DELETE FROM tasks WHERE name = ?", written[n].name);
     execute(db, "DELETE FROM task_models WHERE name = ?", written[n].name);
     execute(db, "DELETE FROM tile_nodes WHERE task = ?", written[n].name);
+    write_routes(db, written[n].name, {});
   }
 }
 

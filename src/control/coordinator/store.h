@@ -33,14 +33,24 @@ struct TaskCounters {
   bool operator==(const TaskCounters&) const = default;
 };
 
+// A TaskRoute, with the names of its nodes.
+struct StoredRoute {
+  std::size_t source = 0;
+  std::string gateway;
+  std::string server;
+  std::uint32_t blocks = 0;
+  bool operator==(const StoredRoute&) const = default;
+};
+
 struct StoredTask {
   std::string name;
   std::string spec;                     // as submitted; empty: it stands in the fleet's file
-  std::optional<std::uint32_t> blocks;  // where it was cut when it last ran
+  std::optional<std::uint32_t> blocks;  // where it was cut when it last ran, if that was on its default paths
   bool removed = false;                 // of the file, and not wanted any more
   TaskCounters counters;
   std::string model_sha256 = {};             // model_key() of the model that the latencies were measured with; empty: unknown
   std::vector<std::string> tile_nodes = {};  // that computed its tiles when it last ran
+  std::vector<StoredRoute> routes = {};      // where it last ran otherwise. `blocks` wins: earlier releases write only that
   bool operator==(const StoredTask&) const = default;
 };
 

@@ -4,23 +4,25 @@
 
 namespace tideline::fleet {
 
-TaskRunner::TaskRunner(Setup setup) : setup_(std::move(setup)) {
-  for (std::size_t i = 0; i < setup_.task.sources.size() && !setup_.cameras; ++i)
+TaskRunner::TaskRunner(Setup setup, const std::vector<SourcePlan>& ways) : setup_(std::move(setup)) {
+  for (std::size_t i = 0; i < setup_.task.sources.size() && !setup_.cameras; ++i) {
+    const auto replicas = static_cast<std::size_t>(std::ranges::count(ways, i, &SourcePlan::source));
     sources_.push_back(
-        std::make_shared<TaskSource>(setup_.task, i, setup_.inputs, setup_.feed, setup_.transport, *setup_.cluster));
+        std::make_shared<TaskSource>(setup_.task, i, replicas, setup_.inputs, setup_.feed, setup_.transport, *setup_.cluster));
+  }
 }
 
 Result<std::shared_ptr<TaskRunner>> TaskRunner::deploy(Setup setup, std::vector<SourcePlan> ways, const CancelToken& cancel) {
-  std::shared_ptr<TaskRunner> runner(new TaskRunner(std::move(setup)));
-  for (std::size_t i = 0; i < ways.size(); ++i) TIDELINE_CHECK_OK(runner->deploy_source(i, ways[i], cancel));
+  std::shared_ptr<TaskRunner> runner(new TaskRunner(std::move(setup), ways));
+  for (const SourcePlan& way : ways) TIDELINE_CHECK_OK(runner->deploy_source(way, cancel));
   runner->ways_ = std::move(ways);
   return runner;
 }
 
-Status TaskRunner::deploy_source(std::size_t source, const SourcePlan& way, const CancelToken& cancel) {
+Status TaskRunner::deploy_source(const SourcePlan& way, const CancelToken& cancel) {
   const NodeShares shares = setup_.with_shares ? way.shares : NodeShares{};
-  if (setup_.cameras) return setup_.cameras->deploy(source, way.plan, shares, *setup_.cluster, cancel);
-  return sources_[source]->deploy(setup_.loaded, way.plan, shares, cancel);
+  if (setup_.cameras) return setup_.cameras->deploy(way.source, way.plan, shares, *setup_.cluster, cancel);
+  return sources_[way.source]->deploy(way.replica, setup_.loaded, way.plan, shares, cancel);
 }
 
 Status TaskRunner::start(SteadyTime at, const SourceTiming& timing) {
@@ -51,7 +53,7 @@ Status TaskRunner::change(std::vector<SourcePlan> ways, bool anew, const CancelT
   if (anew) *lost_ = false;
   for (std::size_t i = 0; i < ways.size(); ++i) {
     if (ways_[i] == ways[i] && !anew) continue;
-    TIDELINE_CHECK_OK(deploy_source(i, ways[i], cancel));
+    TIDELINE_CHECK_OK(deploy_source(ways[i], cancel));
     ways_[i] = std::move(ways[i]);
   }
   return {};

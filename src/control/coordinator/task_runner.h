@@ -18,10 +18,12 @@ namespace tideline::fleet {
 
 class TaskRunner {
  public:
-  // What one source is to do.
+  // What one source is to do on one of its routes.
   struct SourcePlan {
     Plan plan;
     NodeShares shares;
+    std::size_t source = 0;   // position in FleetTask::sources
+    std::size_t replica = 0;  // among its routes
     bool operator==(const SourcePlan&) const = default;
   };
   struct Setup {
@@ -63,9 +65,9 @@ class TaskRunner {
   void stop();
 
  private:
-  explicit TaskRunner(Setup setup);
+  TaskRunner(Setup setup, const std::vector<SourcePlan>& ways);
   // Of one source, or the reason why it is not.
-  Status deploy_source(std::size_t source, const SourcePlan& way, const CancelToken& cancel);
+  Status deploy_source(const SourcePlan& way, const CancelToken& cancel);
   RequestSink sink() const;
 
   const Setup setup_;

@@ -91,16 +91,18 @@ class SiteWriter {
     return links;
   }
 
-  // The links that the data of a task take, by its sources and the gateways that it has.
+  // The links that the data of a task take.
   std::set<std::string> links_of(const std::vector<std::string>& sources, const fleet::TaskView& task) const {
     std::set<std::string> names;
     const auto add = [&](const std::string& from, const std::string& to) {
       if (const auto found = links_.find({from, to}); found != links_.end()) names.insert(found->second);
     };
-    for (std::size_t i = 0; i < std::min(sources.size(), task.gateways.size()); ++i) {
-      add(sources[i], task.gateways[i]);
-      for (const std::string& node : task.nodes) add(task.gateways[i], node);
+    for (const fleet::RouteView& route : task.routes) {
+      add(route.source, route.gateway);
+      add(route.gateway, route.server);
     }
+    if (!task.tiles.empty())
+      for (const std::string& node : task.nodes) add(sources.front(), node);
     return names;
   }
 

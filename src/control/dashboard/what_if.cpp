@@ -11,6 +11,7 @@
 #include "core/base/json.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "planning/fleet/alone.h"
 #include "planning/fleet/site_schedule.h"
 
 namespace tideline::page {
@@ -65,28 +66,16 @@ Status change(fleet::Fleet& fleet, std::string_view text) {
   return question.finish();
 }
 
-// Tasks of which all run alone when one does.
-auto kind_of(const fleet::FleetTask& task) {
-  std::vector<std::pair<std::size_t, double>> sources;
-  for (const fleet::FleetSource& source : task.sources) sources.emplace_back(source.node, source.share);
-  return std::tuple(task.model, sources, task.rate_hz, task.deadline.count(), task.keep_on_source, task.codec, task.tolerance,
-                    task.frames.kind, task.allows_tiles, task.forced_tiling ? fleet::tiles_word(*task.forced_tiling) : "");
-}
-
 // The plan of those tasks that could run alone; the others would spoil it for all.
 Result<Json> plan_json(const fleet::Fleet& fleet, const fleet::FleetProfiles& profiles, const fleet::FleetPlanOptions& options) {
   Json tasks = Json::object();
   fleet::Fleet possible = fleet;
   possible.tasks.clear();
-  fleet::Fleet alone = possible;
-  std::map<decltype(kind_of(fleet::FleetTask{})), std::string> known;
+  std::map<fleet::TaskKind, std::string> known;
   for (const fleet::FleetTask& task : fleet.tasks) {
     const auto [why, is_new] = known.try_emplace(kind_of(task));
     if (is_new) {
-      alone.tasks = {task};
-      Status can = fleet::check_profiles(alone, profiles, task);
-      if (can)
-        if (const auto site = fleet::site_instance(alone, profiles); !site) can = site.error();
+      const Status can = fleet::check_alone(fleet, profiles, task);
       why->second = can ? "" : can.error().message;
     }
     if (why->second.empty())

@@ -19,6 +19,7 @@
 #include "planning/fleet/site.h"
 #include "planning/plan/program.h"
 #include "planning/schedule/random.h"
+#include "runtime/executors/replica_executor.h"
 #include "runtime/executors/tiling_executor.h"
 #include "runtime/pipeline/live_source.h"
 
@@ -35,8 +36,6 @@ constexpr double kDriftMost = 0.05;
 constexpr std::uint64_t kArrivalSeed = 1;
 // Answers that must arrive before sources start: connections are made and engines warm.
 constexpr int kWarmUps = 2;
-// What a task has of its cloud over its mean, as far as the cloud has it.
-constexpr double kCloudRoom = 1.25;
 // What a periodic task has of its gateway and uplink over what its rate needs. Its slice of the plan, which is as wide as a
 // single request in a hurry needs, would let it send several times as often.
 constexpr double kPeriodicRoom = 1.25;
@@ -54,17 +53,16 @@ struct Spare {
   double room() const { return least <= 0 ? 0 : std::min(1.0, 0.5 * std::max(0.0, 1 - reserved) / least); }
 };
 
-Spare spare_of(const Fleet& fleet, const FleetPlan& plan, std::size_t node) {
+Spare spare_of(const Fleet& fleet, const FleetPlan& plan, std::size_t node, double workers) {
   Spare spare;
   for (std::size_t j = 0; j < plan.tasks.size(); ++j) {
     const FleetTaskPlan& task = plan.tasks[j];
-    if (!task.admitted || task.tiled) continue;
-    for (std::size_t i = 0; i < task.shares.size(); ++i) {
-      const FleetSource& source = fleet.tasks[j].sources[i];
-      const bool is_gateway = task.shares[i].gateway == node;
-      const bool is_cloud = task.cloud_cores > 0 && site_path_of(fleet.cluster, source.node)->cloud == node;
-      if ((is_gateway && task.blocks > 0) || is_cloud) spare.least += kRunLeastS * fleet.tasks[j].rate_hz * source.share;
-      spare.reserved += is_gateway ? task.shares[i].cores : is_cloud ? kCloudRoom * task.cloud_cores * source.share : 0;
+    for (std::size_t r = 0; r < task.routes.size(); ++r) {
+      const TaskRoute& route = task.routes[r];
+      const bool is_gateway = route.gateway == node && route.blocks > 0;
+      if (!is_gateway && route.server != node) continue;
+      spare.least += kRunLeastS * rate_on(fleet.tasks[j], task.routes, route) / workers;
+      spare.reserved += (is_gateway ? task.shares[r].cores : task.shares[r].server_cores) / workers;
     }
   }
   return spare;
@@ -86,11 +84,6 @@ void share_link(wire::Share& share, double bytes_per_s, double total_bytes_per_s
 }
 
 Nanos timeout_of(const FleetTask& task) { return std::chrono::duration_cast<Nanos>(task.deadline) + kGrace; }
-
-// Bytes per second that a task's source sends over the link to its gateway.
-double raw_bytes_per_s(const FleetProfiles& profiles, const FleetTask& task, const FleetSource& source, const SitePath& way) {
-  return task.rate_hz * source.share * picture_form(task, *profiles.of[task.model][way.gateway]).bytes;
-}
 
 // Of a folder of inputs, in one line: "door: 1 of 9 files was left out: ..".
 std::string left_out(const FleetModel& model, const LoadedModel& loaded, const std::vector<UnreadFile>& unread) {
@@ -175,78 +168,74 @@ Result<ModelInputs> read_inputs(const FleetModel& model, const LoadedModel& load
 }
 
 NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetPlan& plan, std::size_t task,
-                     std::size_t source) {
+                     std::size_t route) {
   const FleetTask& own = fleet.tasks[task];
   const FleetTaskPlan& planned = plan.tasks[task];
   // What other models reserve promises nothing, and may be more than there is.
   if (!planned.bound) return {};
-  const auto way = site_path_of(fleet.cluster, own.sources[source].node);
-  const FleetShare& reserved = planned.shares[source];
+  const TaskRoute& taken = planned.routes[route];
+  const SitePath way = path_of(fleet.cluster, own, taken).value();
+  const FleetShare& reserved = planned.shares[route];
+  const double rate_hz = rate_on(own, planned.routes, taken);
   const auto name_of = [&](std::size_t node) { return fleet.cluster.nodes[node].name; };
+  // A node's shares are parts of all its workers together.
+  const auto engine_ppm = [&](std::size_t node, double cores) {
+    const double workers = workers_of(fleet, profiles, node);
+    return ppm_of((cores + kRunLeastS * rate_hz * spare_of(fleet, plan, node, workers).room()) / workers);
+  };
   NodeShares shares;
-  wire::Share& gateway = shares[name_of(way->gateway)];
-  const double rate_hz = own.rate_hz * own.sources[source].share;
-  const double least = kRunLeastS * rate_hz;
+  wire::Share& gateway = shares[name_of(way.gateway)];
   double cores = reserved.cores, bytes_per_s = 1e6 / 8 * reserved.mbit_s;
   if (fleet.periodic) {
-    const double run_s = run_ms(fleet, profiles, own.model, way->gateway, 0, planned.blocks) / 1e3;
+    const double run_s = run_ms(fleet, profiles, own.model, way.gateway, 0, taken.blocks) / 1e3;
     cores = std::min(cores, kPeriodicRoom * rate_hz * run_s);
-    bytes_per_s = std::min(bytes_per_s, kPeriodicRoom * rate_hz * crossing_of(fleet, profiles, own, *way, planned.blocks).bytes);
+    bytes_per_s = std::min(bytes_per_s, kPeriodicRoom * rate_hz * crossing_of(fleet, profiles, own, way, taken.blocks).bytes);
   }
-  if (planned.blocks > 0) gateway.compute_ppm = ppm_of(cores + least * spare_of(fleet, plan, way->gateway).room());
-  if (bytes_per_s > 0) share_link(gateway, bytes_per_s, fleet.cluster.links[way->uplink].bytes_per_s);
+  if (taken.blocks > 0) gateway.compute_ppm = engine_ppm(way.gateway, cores);
+  if (bytes_per_s > 0) share_link(gateway, bytes_per_s, fleet.cluster.links[way.uplink].bytes_per_s);
   gateway.burst_ms = burst_of(own.deadline);
-  if (planned.cloud_cores > 0) {
-    // A cloud may be fuller than 80 %, and its node refuses shares that add up to more than it has.
-    const Spare spare = spare_of(fleet, plan, way->cloud);
-    const double cloud_cores = kCloudRoom * planned.cloud_cores * own.sources[source].share / std::max(1.0, spare.reserved);
-    shares[name_of(way->cloud)] = {
-        .compute_ppm = ppm_of(cloud_cores + least * spare.room()),
-        .burst_ms = burst_of(own.deadline + Millis(1e3 * kCloudBurstRequests / (own.rate_hz * own.sources[source].share)))};
-  }
-  if (way->access == SitePath::kNoLink) return shares;
-  double all_bytes_per_s = 0;
-  for (std::size_t j = 0; j < fleet.tasks.size(); ++j)
-    for (const FleetSource& other : fleet.tasks[j].sources)
-      if (const auto other_way = site_path_of(fleet.cluster, other.node);
-          plan.tasks[j].admitted && !plan.tasks[j].tiled && other_way && other_way->access == way->access)
-        all_bytes_per_s += raw_bytes_per_s(profiles, fleet.tasks[j], other, *other_way);
-  const double total = fleet.cluster.links[way->access].bytes_per_s;
-  wire::Share& device = shares[name_of(own.sources[source].node)];
-  share_link(device, total * raw_bytes_per_s(profiles, own, own.sources[source], *way) / all_bytes_per_s, total);
-  device.burst_ms = burst_of(own.deadline);
+  if (reserved.server_cores > 0)
+    shares[name_of(way.cloud)] = {.compute_ppm = engine_ppm(way.cloud, reserved.server_cores),
+                                  .burst_ms = burst_of(own.deadline + Millis(1e3 * kCloudBurstRequests / rate_hz))};
+  if (way.access == SitePath::kNoLink) return shares;
+  wire::Share& source = shares[name_of(own.sources[taken.source].node)];
+  share_link(source, 1e6 / 8 * reserved.access_mbit_s, fleet.cluster.links[way.access].bytes_per_s);
+  source.burst_ms = burst_of(own.deadline);
   return shares;
 }
 
-TaskSource::TaskSource(FleetTask task, std::size_t source, const ModelInputs& inputs, std::shared_ptr<FrameFeed> feed,
-                       Transport& transport, Cluster cluster)
+TaskSource::TaskSource(FleetTask task, std::size_t source, std::size_t replicas, const ModelInputs& inputs,
+                       std::shared_ptr<FrameFeed> feed, Transport& transport, Cluster cluster)
     : task_(std::move(task)),
       source_(source),
       inputs_(inputs),
       feed_(std::move(feed)),
       transport_(transport),
-      cluster_(std::move(cluster)) {
+      cluster_(std::move(cluster)),
+      replicas_(replicas) {
   cluster_.source = static_cast<NodeId>(task_.sources[source_].node);
   if (inputs_.publisher)
     events_ = event_source_of(task_, cluster_.nodes[task_.sources[source_].node].name, signature_of(*inputs_.loaded));
 }
 
-Status TaskSource::deploy(const LoadedModel& loaded, const Plan& plan, const NodeShares& shares, const CancelToken& cancel) {
-  if (!model_) {
+Status TaskSource::deploy(std::size_t replica, const LoadedModel& loaded, const Plan& plan, const NodeShares& shares,
+                          const CancelToken& cancel) {
+  std::shared_ptr<ModelExecutor>& model = replicas_[replica];
+  if (!model) {
     const bool is_posted = task_.frames.kind == FrameOrigin::Kind::kListen;
-    TIDELINE_TRY(model_, ModelExecutor::make(loaded, cluster_, transport_,
-                                             {.fetches = is_posted || !task_.answers.empty() || !inputs_.references.empty(),
-                                              .is_unattended = true,
-                                              .has_one_camera = !is_posted}));
+    TIDELINE_TRY(model, ModelExecutor::make(loaded, cluster_, transport_,
+                                            {.fetches = is_posted || !task_.answers.empty() || !inputs_.references.empty(),
+                                             .is_unattended = true,
+                                             .has_one_camera = !is_posted}));
   }
   Plan wanted = plan;
   if (cluster_.result_to != ResultTo::kSource.place) {
     TIDELINE_TRY(wanted, deliver_to(plan, cluster_, {cluster_.result_to}));
   }
-  if (const auto deployed = model_->deploy(wanted, shares, {.cancel = cancel}); !deployed) return deployed.error();
+  if (const auto deployed = model->deploy(wanted, shares, {.cancel = cancel}); !deployed) return deployed.error();
   const InferRequest warm_up{.inputs = borrow_inputs(inputs_.values.front()), .timeout = timeout_of(task_), .cancel = cancel};
   for (int n = 0; n < kWarmUps; ++n)
-    if (const auto response = model_->warm_up(warm_up); !response) return response.error();
+    if (const auto response = model->warm_up(warm_up); !response) return response.error();
   return {};
 }
 
@@ -256,6 +245,19 @@ std::uint32_t in_flight_max_of(const Fleet& fleet, const FleetProfiles& profiles
     workers = std::max(workers, workers_of(fleet, profiles, node));
   // As many again are on the links meanwhile.
   return std::clamp(2 * static_cast<std::uint32_t>(workers), limits::kFleetInFlightMax, limits::kStreamInFlightMax);
+}
+
+std::vector<GateCount> TaskSource::gates() const {
+  std::vector<GateCount> sum;
+  for (const auto& replica : replicas_) add_counts(sum, replica->tally().counts());
+  return sum;
+}
+
+std::vector<std::string> TaskSource::notes() const {
+  std::vector<std::string> all;
+  for (const auto& replica : replicas_)
+    for (std::string& note : replica->notes()) all.push_back(std::move(note));
+  return all;
 }
 
 SourcePace pace_of(const FleetTask& task, std::size_t source, const SourceTiming& timing) {
@@ -304,9 +306,12 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
   const SourcePace pace = pace_of(task_, source_, timing);
   auto* const posted = dynamic_cast<PostedFrames*>(feed_.get());
   auto on_dropped = sink.dropped;
+  std::shared_ptr<Executor> executor = replicas_.front();
+  if (replicas_.size() > 1)
+    executor = std::make_shared<ReplicaExecutor>(std::vector<std::shared_ptr<Executor>>(replicas_.begin(), replicas_.end()));
   // The nodes run what is posted beyond the task's rate as far as they have capacity.
   TIDELINE_TRY(auto pipeline, Pipeline::start(pool, {.source = posted != nullptr ? nullptr : make_source(start, timing, pace),
-                                                     .executor = model_,
+                                                     .executor = executor,
                                                      .in_flight = posted != nullptr ? timing.in_flight_max : pace.in_flight,
                                                      .timeout = timeout_of(task_),
                                                      .begin = start,

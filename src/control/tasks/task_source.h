@@ -44,12 +44,10 @@ struct ModelInputs {
 // A damaged file is left out as long as there are others. kInvalidArgument to verify what comes on standard input.
 Result<ModelInputs> read_inputs(const FleetModel& model, const LoadedModel& loaded, bool verify, const Control& control);
 
-// What requests of one source of a task have of the nodes on their way, as the plan reserves it: of the gateway's engine and its
-// uplink its share, of a periodic task no more than a quarter over what its rate needs, of the cloud a quarter more than the
-// mean, of the link to the gateway the part that the task's data are of all. Nothing where the plan reserves nothing: it must be
-// of the queueing model.
+// What the requests on one route of a task have of its nodes and links, as the plan reserves it; of a periodic task no more than
+// a quarter over what its rate needs. Nothing where the plan reserves nothing: it must be of the queueing model.
 NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetPlan& plan, std::size_t task,
-                     std::size_t source);
+                     std::size_t route);
 
 // When a source sends: sources of one fleet do not start in step.
 struct SourceTiming {
@@ -84,21 +82,22 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
  public:
   // `inputs` and `transport` must outlive it. `feed`: null when the task sends its model's input in turn. `cluster`: with
   // addresses that work from here.
-  TaskSource(FleetTask task, std::size_t source, const ModelInputs& inputs, std::shared_ptr<FrameFeed> feed, Transport& transport,
-             Cluster cluster);
+  TaskSource(FleetTask task, std::size_t source, std::size_t replicas, const ModelInputs& inputs, std::shared_ptr<FrameFeed> feed,
+             Transport& transport, Cluster cluster);
 
   // Pushes and installs, and runs a few requests so that connections are made and engines warm.
-  Status deploy(const LoadedModel& loaded, const Plan& plan, const NodeShares& shares, const CancelToken& cancel);
+  Status deploy(std::size_t replica, const LoadedModel& loaded, const Plan& plan, const NodeShares& shares,
+                const CancelToken& cancel);
 
   // Sends from `start` on until the duration is over or the pipeline is stopped; `cancel` ends the requests in flight. A pipeline
-  // for frames that arrive by HTTP ends only when it is stopped. REQUIRES: deploy(); a shared pointer owns this.
+  // for frames that arrive by HTTP ends only when it is stopped. REQUIRES: deploy() of every replica; a shared pointer owns this.
   Result<std::shared_ptr<Pipeline>> stream(ThreadPool& pool, SteadyTime start, const SourceTiming& timing, RequestSink sink,
                                            const CancelToken& cancel);
 
   // What the model's gates have done, by position in loaded.gates; empty: it has none. REQUIRES: deploy(), as the next.
-  std::vector<GateCount> gates() const { return model_->tally().counts(); }
+  std::vector<GateCount> gates() const;
   // The settings that are switched off, and why.
-  std::vector<std::string> notes() const { return model_->notes(); }
+  std::vector<std::string> notes() const;
 
  private:
   std::shared_ptr<Source> make_source(SteadyTime start, const SourceTiming& timing, const SourcePace& pace) const;
@@ -110,8 +109,8 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   const ModelInputs& inputs_;
   const std::shared_ptr<FrameFeed> feed_;
   Transport& transport_;
-  Cluster cluster_;                       // as this source sees it
-  std::shared_ptr<ModelExecutor> model_;  // from the first deploy() on
+  Cluster cluster_;                                       // as this source sees it
+  std::vector<std::shared_ptr<ModelExecutor>> replicas_;  // each from its first deploy() on
   EventSource events_;
 };
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include <algorithm>
+
 #include "control/trial/quantile.h"
 #include "planning/fleet/site.h"
 
@@ -30,11 +32,14 @@ Result<std::unique_ptr<LoneRequestMeter>> LoneRequestMeter::make(const Fleet& fl
   for (std::size_t j = 0; j < fleet.tasks.size(); ++j) {
     if (!plan.tasks[j].admitted || plan.tasks[j].tiled) continue;
     const FleetTask& task = fleet.tasks[j];
-    meter->first_source_[task.name] = meter->sources_.size();
-    for (const FleetSource& source : task.sources) {
-      TIDELINE_TRY(const Estimate estimate, estimate_alone(fleet, profiles, task, source, plan.tasks[j].blocks));
+    for (const TaskRoute& route : plan.tasks[j].routes) {
+      TIDELINE_TRY(const Estimate estimate, estimate_alone(fleet, profiles, task, route));
       const LoneRequest expected = lone_request(fleet, estimate);
-      meter->sources_.push_back({expected, {task.model, plan.tasks[j].blocks, expected.total()}});
+      meter->of_task_[task.name].push_back(meter->sources_.size());
+      meter->sources_.push_back({.expected = expected,
+                                 .kind = {task.model, route.blocks, expected.total()},
+                                 .first_node = fleet.cluster.nodes[task.sources[route.source].node].name,
+                                 .last_node = fleet.cluster.nodes[route.server].name});
     }
   }
   return meter;
@@ -44,14 +49,15 @@ void LoneRequestMeter::add(const FleetTask& task, Millis latency, const RunAnswe
   // A result that a filter or a cache gave says nothing of the engines.
   if (answer.stages.empty() || answer.origin.is_repeated) return;
   // Tasks in tiles are not simulated.
-  if (!first_source_.contains(task.name)) return;
-  // A request's first stage is on the node of its source.
-  std::size_t source = first_source_.at(task.name);
-  for (std::size_t i = 0; i < task.sources.size(); ++i) {
-    if (fleet_.cluster.nodes[task.sources[i].node].name != answer.stages.front().node) continue;
-    source += i;
-    break;
-  }
+  const auto routes = of_task_.find(task.name);
+  if (routes == of_task_.end()) return;
+  // A request's first stage is on the node of its source, and replicas end at different nodes.
+  const auto likeness = [&](std::size_t i) {
+    const auto is_last = [&](const StageReport& stage) { return stage.node == sources_[i].last_node; };
+    return std::tuple(sources_[i].first_node == answer.stages.front().node, is_last(answer.stages.back()),
+                      std::ranges::any_of(answer.stages, is_last));
+  };
+  const std::size_t source = std::ranges::max(routes->second, {}, likeness);
   LoneRequest took{.rest = latency};
   Millis send{0};
   for (const StageReport& stage : answer.stages) {

@@ -22,7 +22,7 @@ struct LoneRequest {
   Millis cloud{0};
   Millis rest{0};  // links, codecs, and what the programs themselves take
   Millis total() const { return gateway + cloud + rest; }
-  // Of the engine of a node of that tier: a task computes on one gateway and in one cloud.
+  // Of the engine of a node of that tier: the sum, if two gateways compute.
   Millis& engine(Tier tier) { return tier == Tier::kCloud ? cloud : gateway; }
 };
 // By the cost model.
@@ -37,7 +37,7 @@ class LoneRequestMeter {
 
   // REQUIRES: `task` is admitted.
   void add(const FleetTask& task, Millis latency, const RunAnswer& answer);
-  // For each source of the admitted tasks; the cost model's figures where there is no sample.
+  // For each route of the admitted tasks; the cost model's figures where there is no sample.
   std::vector<LoneRequest> measured() const;
 
  private:
@@ -45,6 +45,7 @@ class LoneRequestMeter {
   struct MeteredSource {
     LoneRequest expected;
     Kind kind;
+    std::string first_node, last_node;
   };
   struct Samples {
     std::vector<double> gateway_ms, cloud_ms;  // in their engines
@@ -56,7 +57,7 @@ class LoneRequestMeter {
   const Fleet& fleet_;
   // Constant after make():
   std::vector<MeteredSource> sources_;
-  std::map<std::string, std::size_t> first_source_;  // by task
+  std::map<std::string, std::vector<std::size_t>> of_task_;  // positions in sources_
   mutable Mutex mutex_;
   std::map<Kind, Samples> samples_ TIDELINE_GUARDED_BY(mutex_);
 };

@@ -14,15 +14,20 @@ namespace {
 // The steps of one request: computing and calls on the way up, the answers on the way back. With `measured`, what it took alone,
 // engines take what they took, and what the rest took over what the cost model says comes on top.
 Result<std::vector<sim::SiteStep>> steps_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task,
-                                            const FleetSource& source, std::uint32_t blocks, const LoneRequest* measured) {
-  TIDELINE_TRY(const Estimate alone, estimate_alone(fleet, profiles, task, source, blocks));
+                                            const TaskRoute& route, const LoneRequest* measured) {
+  TIDELINE_TRY(const Estimate alone, estimate_alone(fleet, profiles, task, route));
   const std::size_t links = fleet.cluster.links.size();
   std::vector<sim::SiteStep> steps;
-  const LoneRequest expected = lone_request(fleet, alone);
+  LoneRequest expected = lone_request(fleet, alone);
   LoneRequest takes = measured == nullptr ? expected : *measured;
   for (const StageEstimate& stage : alone.stages) {
     const std::size_t node = node_index(fleet.cluster, stage.node);
-    if (stage.has_segment) steps.push_back({.where = node, .amount = takes.engine(fleet.cluster.nodes[node].tier).count() / 1e3});
+    if (stage.has_segment) {
+      // Two nodes of one tier divide its time as the cost model does.
+      const Tier tier = fleet.cluster.nodes[node].tier;
+      const double part = stage.compute < expected.engine(tier) ? stage.compute / expected.engine(tier) : 1;
+      steps.push_back({.where = node, .amount = part * takes.engine(tier).count() / 1e3});
+    }
     for (const HopEstimate& hop : alone.hops)
       if (hop.at == stage.at)
         steps.push_back({.is_link = true,
@@ -60,17 +65,26 @@ Result<std::vector<TaskFigures>> simulate_run(const Fleet& fleet, const FleetPro
   for (std::size_t j = 0, number = 0; j < fleet.tasks.size(); number += fleet.tasks[j++].sources.size()) {
     if (!plan.tasks[j].admitted || plan.tasks[j].tiled) continue;
     const FleetTask& task = fleet.tasks[j];
-    for (std::size_t i = 0; i < task.sources.size(); ++i) {
-      const SourcePace pace = pace_of(task, i, settings.timing(fleet, profiles, task, number + i));
+    const TaskPlacement& routes = plan.tasks[j].routes;
+    for (std::size_t r = 0; r < routes.size(); ++r) {
+      const std::size_t i = routes[r].source, replicas = replicas_of(routes, i);
+      SourcePace pace = pace_of(task, i, settings.timing(fleet, profiles, task, number + i));
+      // A replica takes every n-th request of its source; only a task with one source has several.
+      for (std::size_t turn = 0; turn < r % replicas; ++turn)
+        pace.late_start += pace.gap ? pace.gap() : Millis(1e3 / pace.rate_hz);
       sim::SiteStream stream{.first_s = pace.late_start.count() / 1e3,
-                             .gap_s = 1 / pace.rate_hz,
+                             .gap_s = static_cast<double>(replicas) / pace.rate_hz,
                              .gap = {},
                              .deadline_s = task.deadline.count() / 1e3,
                              .in_flight = pace.in_flight,
                              .drop = drop_of(task)};
-      if (pace.gap) stream.gap = [gap = pace.gap] { return gap().count() / 1e3; };
-      TIDELINE_TRY(stream.steps, steps_of(fleet, profiles, task, task.sources[i], plan.tasks[j].blocks,
-                                          alone.empty() ? nullptr : &alone[task_of.size()]));
+      if (pace.gap)
+        stream.gap = [gap = pace.gap, replicas]() {
+          Millis sum{0};
+          for (std::size_t turn = 0; turn < replicas; ++turn) sum += gap();
+          return sum.count() / 1e3;
+        };
+      TIDELINE_TRY(stream.steps, steps_of(fleet, profiles, task, routes[r], alone.empty() ? nullptr : &alone[task_of.size()]));
       site.streams.push_back(std::move(stream));
       task_of.push_back(j);
     }

@@ -38,7 +38,7 @@ SimulatedFleet simulated(const std::string& tasks) {
 TEST(SimulateRun, ALoneTaskTakesWhatTheCostModelSays) {
   SimulatedFleet one = simulated("  - {name: door, model: net, source: cam1, rate: 2/s, deadline: 250ms}");
   // All on its gateway.
-  const auto whole = plan_as(one.fleet, one.profiles, {3u}, {});
+  const auto whole = plan_as(one.fleet, one.profiles, cut_at(one.fleet, one.profiles, {3u}), {});
   ASSERT_TRUE(whole && *whole);
   one.plan = **whole;
   const TaskFigures figures = one.run({.duration = Millis(30'000)})[0];

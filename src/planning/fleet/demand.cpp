@@ -1,6 +1,8 @@
 #include "planning/fleet/demand.h"
 
 #include <algorithm>
+#include <limits>
+#include <set>
 #include <utility>
 
 #include "planning/cost/cost.h"
@@ -9,6 +11,10 @@
 
 namespace tideline::fleet {
 namespace {
+
+constexpr std::size_t kReplicasMax = 8;
+// Replicas cost memory and deployment time, so more are offered only while the task keeps some place busier than this.
+constexpr double kHeavyLoad = 0.5;
 
 // Whether requests with `a` are never longer at any place, nor in all, than with `b`.
 bool beats(const StreamDemand& a, const StreamDemand& b) {
@@ -21,100 +27,196 @@ bool beats(const StreamDemand& a, const StreamDemand& b) {
   return true;
 }
 
+// REQUIRES: neither has replicas.
 bool beats(const Cut& a, const Cut& b) {
   for (std::size_t i = 0; i < a.streams.size(); ++i)
     if (!beats(a.streams[i], b.streams[i])) return false;
-  return true;
+  return std::ranges::all_of(a.memory, [&](const SegmentMemory& own) {
+    return std::ranges::any_of(b.memory,
+                               [&](const SegmentMemory& other) { return other.node == own.node && other.bytes >= own.bytes; });
+  });
 }
+
+// Of equals the first stays.
+void add_unless_beaten(std::vector<Cut>& cuts, Cut cut) {
+  if (std::ranges::any_of(cuts, [&](const Cut& other) { return beats(other, cut); })) return;
+  std::erase_if(cuts, [&](const Cut& other) { return beats(cut, other); });
+  cuts.push_back(std::move(cut));
+}
+
+// Chooses routes that share a source's requests equally and end at different nodes, so that the busiest place has least to do.
+class ReplicaSearch {
+ public:
+  // `singles`: cuts of one route each.
+  ReplicaSearch(const Demands& demands, std::vector<Cut> singles) : demands_(demands), singles_(std::move(singles)) {}
+
+  struct Found {
+    TaskPlacement routes;
+    double load = 0;  // of the busiest place
+  };
+  // Greedy, and then each replica is chosen again beside the others. Nothing: there are not so many nodes.
+  std::optional<Found> find(std::size_t count) const {
+    std::vector<const Cut*> chosen(count);
+    double load = 0;
+    for (std::size_t turn = 0; turn < 2 * count; ++turn) {
+      const Cut*& slot = chosen[turn % count];
+      slot = nullptr;
+      std::tie(slot, load) = best_beside(chosen);
+      if (slot == nullptr) return std::nullopt;
+    }
+    Found found{.routes = {}, .load = load};
+    for (const Cut* cut : chosen) found.routes.push_back(cut->routes.front());
+    std::ranges::sort(found.routes);
+    return found;
+  }
+
+ private:
+  // Of those that leave the same load, the fastest. `others` has null for open slots.
+  std::pair<const Cut*, double> best_beside(const std::vector<const Cut*>& others) const {
+    const auto load_of = [&](const Visit& visit) {
+      return visit.busy_s * visit.rate_hz / demands_.capacity(visit.place) / static_cast<double>(others.size());
+    };
+    std::map<std::uint32_t, double> loads;
+    std::set<std::size_t> taken;
+    double before = 0;
+    for (const Cut* other : others) {
+      if (other == nullptr) continue;
+      taken.insert(other->routes.front().server);
+      for (const Visit& visit : other->streams.front().visits) before = std::max(before, loads[visit.place] += load_of(visit));
+    }
+    const Cut* best = nullptr;
+    std::pair least(std::numeric_limits<double>::infinity(), 0.0);
+    for (const Cut& cut : singles_) {
+      if (taken.contains(cut.routes.front().server)) continue;
+      std::pair own(before, cut.streams.front().alone_s);
+      for (const Visit& visit : cut.streams.front().visits) own.first = std::max(own.first, loads[visit.place] + load_of(visit));
+      if (own < least) std::tie(best, least) = std::pair(&cut, own);
+    }
+    return {best, least.first};
+  }
+
+  const Demands& demands_;
+  const std::vector<Cut> singles_;
+};
 
 }  // namespace
 
-Demands::Demands(const Fleet& fleet, const FleetProfiles& profiles)
-    : fleet_(fleet), profiles_(profiles), ways_(site_paths_of(fleet.cluster)) {
-  std::map<std::tuple<std::size_t, std::vector<std::pair<std::size_t, double>>, double, double, std::uint32_t, std::string,
-                      double, double, bool>,
-           std::uint32_t>
-      kinds;
-  if (has_tiled_tasks(fleet)) reserved_.emplace(fleet, profiles);
+Demands::Demands(const Fleet& fleet, const FleetProfiles& profiles) : fleet_(fleet), profiles_(profiles) {
+  for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node) workers_.push_back(workers_of(fleet, profiles, node));
+  if (has_tiled_tasks(fleet)) reserved_.emplace(fleet);
+  std::map<std::pair<TaskKind, bool>, std::uint32_t> kinds;
   for (const FleetTask& task : fleet.tasks) {
-    std::vector<std::pair<std::size_t, double>> sources;
-    for (const FleetSource& source : task.sources) sources.emplace_back(source.node, source.share);
-    const bool has_no_cuts = task.tiled || task.forced_tiling || (reserved_ && reserved_->conflict(task, std::nullopt));
-    const auto [entry, is_new] =
-        kinds.try_emplace(std::tuple(task.model, std::move(sources), task.rate_hz, task.time_left().count(), task.keep_on_source,
-                                     task.codec, task.tolerance, video_bytes(task), has_no_cuts),
-                          static_cast<std::uint32_t>(cuts_.size()));
+    const bool has_no_cuts = task.tiled || task.forced_tiling || (reserved_ && reserved_->conflict(task, {}));
+    const auto [entry, is_new] = kinds.try_emplace({kind_of(task), has_no_cuts}, static_cast<std::uint32_t>(cuts_.size()));
     kind_of_.push_back(entry->second);
-    if (!is_new) continue;
-    std::vector<Cut> in_time;
-    const std::size_t gateway = ways_[task.sources.front().node]->gateway;
-    const auto blocks = static_cast<std::uint32_t>(profiles.of[task.model][gateway]->blocks.size());
-    for (std::uint32_t k = task.keep_on_source; k <= blocks; ++k) {
-      std::optional<Cut> each = cut(task, k);
-      if (each && std::all_of(each->streams.begin(), each->streams.end(), [&](const StreamDemand& stream) {
-            return kMsPerS * stream.alone_s <= task.time_left().count() * (1 + kRounding);
-          }))
-        in_time.push_back(std::move(*each));
-    }
-    std::vector<Cut>& kept = cuts_.emplace_back();
-    for (std::size_t a = 0; a < in_time.size(); ++a) {
-      bool is_beaten = false;
-      for (std::size_t b = 0; b < in_time.size() && !is_beaten; ++b)
-        // Of equals the first stays.
-        is_beaten = b != a && beats(in_time[b], in_time[a]) && (b < a || !beats(in_time[a], in_time[b]));
-      if (!is_beaten) kept.push_back(in_time[a]);
-    }
+    if (is_new) cuts_.push_back(has_no_cuts ? std::vector<Cut>() : cuts_in_time(task));
   }
 }
 
-std::optional<std::uint32_t> Demands::with_blocks(std::size_t task, std::uint32_t blocks) {
+// Several sources take their paths of the same rank and the same cut: all combinations would be too many.
+std::vector<Cut> Demands::cuts_in_time(const FleetTask& task) {
+  std::vector<std::vector<SitePath>> paths;
+  std::size_t ranks = 0;
+  for (std::size_t i = 0; i < task.sources.size(); ++i) {
+    if (paths.emplace_back(measured_paths_of(fleet_, profiles_, task, i)).empty()) return {};
+    ranks = std::max(ranks, paths.back().size());
+  }
+  const std::uint32_t count = block_count(profiles_, task, paths.front().front());
+  const auto is_in_time = [&](const StreamDemand& stream) {
+    return kMsPerS * stream.alone_s <= task.time_left().count() * (1 + kRounding);
+  };
+  std::vector<Cut> cuts;
+  for (std::size_t rank = 0; rank < ranks; ++rank)
+    for (std::uint32_t k = task.keep_on_source; k <= count; ++k) {
+      TaskPlacement routes;
+      for (std::size_t i = 0; i < paths.size(); ++i)
+        if (const auto route = route_on(task, i, paths[i][rank % paths[i].size()], k, count)) routes.push_back(*route);
+      if (routes.size() < paths.size()) continue;
+      if (auto each = cut(task, std::move(routes)); each && std::ranges::all_of(each->streams, is_in_time))
+        add_unless_beaten(cuts, std::move(*each));
+    }
+  if (replicas_conflict(task).empty()) add_replicas(task, cuts);
+  return cuts;
+}
+
+void Demands::add_replicas(const FleetTask& task, std::vector<Cut>& cuts) {
+  const ReplicaSearch search(*this, cuts);
+  double least = std::numeric_limits<double>::infinity();
+  for (std::size_t count = 1; count <= kReplicasMax && least > kHeavyLoad; ++count) {
+    auto found = search.find(count);
+    if (!found) return;
+    // The same load in other roundings is no gain.
+    if (found->load >= least * (1 - kRounding)) continue;
+    least = found->load;
+    if (count == 1) continue;
+    if (auto replicas = cut(task, std::move(found->routes))) cuts.push_back(std::move(*replicas));
+  }
+}
+
+std::optional<std::uint32_t> Demands::with_routes(std::size_t task, const TaskPlacement& routes) {
   std::vector<Cut>& cuts = cuts_[kind_of_[task]];
   for (std::uint32_t c = 0; c < cuts.size(); ++c)
-    if (cuts[c].blocks == blocks) return c;
-  std::optional<Cut> added = cut(fleet_.tasks[task], blocks);
+    if (cuts[c].routes == routes) return c;
+  const FleetTask& own = fleet_.tasks[task];
+  if (own.tiled || own.forced_tiling || !is_valid(fleet_, profiles_, own, routes)) return std::nullopt;
+  std::optional<Cut> added = cut(own, routes);
   if (!added) return std::nullopt;
   cuts.push_back(std::move(*added));
   return static_cast<std::uint32_t>(cuts.size() - 1);
 }
 
-std::optional<Cut> Demands::cut(const FleetTask& task, std::uint32_t blocks) {
-  if (task.tiled || task.forced_tiling || (reserved_ && reserved_->conflict(task, blocks))) return std::nullopt;
-  Cut result{.blocks = blocks, .streams = {}};
-  for (const FleetSource& source : task.sources) {
-    const std::optional<StreamDemand>& known = stream(task, source, blocks);
+std::optional<Cut> Demands::cut(const FleetTask& task, TaskPlacement routes) {
+  if (reserved_ && reserved_->conflict(task, routes)) return std::nullopt;
+  Cut result{.blocks = routes.front().blocks, .streams = {}, .routes = std::move(routes)};
+  for (const TaskRoute& route : result.routes) {
+    const std::optional<RouteDemand>& known = demand_on(task, route);
     if (!known) return std::nullopt;
-    StreamDemand& own = result.streams.emplace_back(*known);
-    const SitePath& way = *ways_[source.node];
+    result.memory.insert(result.memory.end(), known->memory.begin(), known->memory.end());
+    const std::size_t uplink = link_between(fleet_.cluster, route.gateway, route.server);
+    const double rate_hz = rate_on(task, result.routes, route);
     // A gateway and its uplink have room for the task's full rate: a share may grow at the cost of another's.
-    for (Visit& visit : own.visits) {
-      const bool is_gateways = visit.place == way.gateway || (!is_engine(visit.place) && link_of(visit.place) == way.uplink);
-      visit.rate_hz = task.rate_hz * (is_gateways ? 1 : source.share);
+    for (Visit& visit : result.streams.emplace_back(known->stream).visits) {
+      const bool is_gateways = visit.place == route.gateway || (!is_engine(visit.place) && link_of(visit.place) == uplink);
+      visit.rate_hz = is_gateways ? task.rate_hz / static_cast<double>(replicas_of(result.routes, route.source)) : rate_hz;
     }
   }
+  std::ranges::sort(result.memory);
+  result.memory.erase(std::unique(result.memory.begin(), result.memory.end()), result.memory.end());
+  std::map<std::uint32_t, Bytes> used;
+  for (const SegmentMemory& segment : result.memory)
+    if ((used[segment.node] += segment.bytes) > *fleet_.cluster.nodes[segment.node].memory_bytes) return std::nullopt;
   return result;
 }
 
-const std::optional<StreamDemand>& Demands::stream(const FleetTask& task, const FleetSource& source, std::uint32_t blocks) {
+const std::optional<Demands::RouteDemand>& Demands::demand_on(const FleetTask& task, const TaskRoute& route) {
   const auto [entry, is_new] =
-      known_.try_emplace({task.model, source.node, blocks, task.codec, task.tolerance, video_bytes(task)});
+      known_.try_emplace({task.model, task.sources[route.source].node, route, task.codec, task.tolerance, video_bytes(task)});
   if (!is_new) return entry->second;
-  const auto estimated = estimate_alone(fleet_, profiles_, task, source, blocks);
+  const auto estimated = estimate_alone(fleet_, profiles_, task, route);
   if (!estimated) return entry->second;
-  StreamDemand demand{.alone_s = estimated->latency.count() / kMsPerS, .visits = {}};
+  RouteDemand demand{.stream = {.alone_s = estimated->latency.count() / kMsPerS, .visits = {}}, .memory = {}};
+  std::vector<Visit>& visits = demand.stream.visits;
   const auto add = [&](std::uint32_t place, double busy_s) {
-    if (busy_s > 0) demand.visits.push_back({.place = place, .busy_s = busy_s});
+    if (busy_s > 0) visits.push_back({.place = place, .busy_s = busy_s, .step = static_cast<std::uint32_t>(visits.size())});
   };
-  const SitePath& way = *ways_[source.node];
-  for (const StageEstimate& stage : estimated->stages)
-    if (stage.has_segment)
-      add(static_cast<std::uint32_t>(stage.node == fleet_.cluster.nodes[way.gateway].name ? way.gateway : way.cloud),
-          stage.compute.count() / kMsPerS);
-  for (const HopEstimate& hop : estimated->hops) {
-    const Link& link = fleet_.cluster.links[hop.link];
-    add(up(hop.link), static_cast<double>(hop.bytes) / link.bytes_per_s);
-    add(back(hop.link), static_cast<double>(hop.result_bytes) / link.back_bytes_per_s);
+  const std::vector<Link>& links = fleet_.cluster.links;
+  for (const StageEstimate& stage : estimated->stages) {
+    if (stage.has_segment) {
+      const auto node =
+          static_cast<std::uint32_t>(stage.node == fleet_.cluster.nodes[route.gateway].name ? route.gateway : route.server);
+      add(node, stage.compute.count() / kMsPerS);
+      if (fleet_.cluster.nodes[node].memory_bytes) {
+        const auto segment = segments_.try_emplace({task.model, stage.first_block, stage.last_block},
+                                                   static_cast<std::uint32_t>(segments_.size()));
+        demand.memory.push_back({.node = node, .segment = segment.first->second, .bytes = stage.memory_bytes});
+      }
+    }
+    for (const HopEstimate& hop : estimated->hops)
+      if (hop.at == stage.at) add(up(hop.link), static_cast<double>(hop.bytes) / links[hop.link].bytes_per_s);
   }
-  std::sort(demand.visits.begin(), demand.visits.end(), [](const Visit& a, const Visit& b) { return a.place < b.place; });
+  for (auto hop = estimated->hops.rbegin(); hop != estimated->hops.rend(); ++hop)
+    add(back(hop->link), static_cast<double>(hop->result_bytes) / links[hop->link].back_bytes_per_s);
+  std::ranges::sort(visits, {}, &Visit::place);
   entry->second = std::move(demand);
   return entry->second;
 }

@@ -1,7 +1,7 @@
-// What the requests of a fleet's tasks take of a site: for every cut that a task may have, how long each engine and each
-// direction of a link is busy with one request, and how long a request takes that meets no other (planning/cost/cost.h).
+// What the requests of a fleet's tasks take of a site: for every way to run a task, how long each engine and each direction of a
+// link is busy with one request, how long a request takes that meets no other (planning/cost/cost.h), and the memory.
 //
-// Pure; thread-safe once made, but for with_blocks(). Refers to the fleet and its profiles.
+// Pure; thread-safe once made, but for with_routes(). Refers to the fleet and its profiles.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +14,7 @@
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/profiles.h"
 #include "planning/fleet/site_use.h"
+#include "planning/fleet/task_routes.h"
 
 namespace tideline::fleet {
 
@@ -21,25 +22,36 @@ namespace tideline::fleet {
 struct Visit {
   std::uint32_t place = 0;
   double busy_s = 0;
-  double rate_hz = 0;  // of the requests that the plan counts on there
+  double rate_hz = 0;      // of the requests that the plan counts on there
+  std::uint32_t step = 0;  // a request makes its visits in the order of this number
   bool operator==(const Visit&) const = default;
 };
 
-// The requests of one source of a task, at one cut.
+// The requests on one route of a task.
 struct StreamDemand {
   double alone_s = 0;
-  std::vector<Visit> visits;  // by rising place
+  std::vector<Visit> visits;  // by rising place, each place once
+};
+
+// A segment that a node has loaded. Tasks with the same `segment` on a node share one copy of it.
+struct SegmentMemory {
+  std::uint32_t node = 0;
+  std::uint32_t segment = 0;  // identifies the model and its range of blocks
+  Bytes bytes = 0;
+  auto operator<=>(const SegmentMemory&) const = default;
 };
 
 // One way to run a task.
 struct Cut {
-  std::uint32_t blocks = 0;           // on the gateway
-  std::vector<StreamDemand> streams;  // by source
+  std::uint32_t blocks = 0;           // on the gateway of its first route
+  std::vector<StreamDemand> streams;  // by route; a replica is a stream with its part of the source's rate
+  TaskPlacement routes = {};
+  std::vector<SegmentMemory> memory = {};  // sorted, each once; only on nodes that have a memory limit, which it keeps alone
 };
 
 class Demands {
  public:
-  // REQUIRES: check_profiles(), and a way for every source (site_path_of()).
+  // REQUIRES: check_profiles().
   Demands(const Fleet& fleet, const FleetProfiles& profiles);
 
   // Places are the nodes, then the links upwards, then the links back.
@@ -49,28 +61,43 @@ class Demands {
   std::size_t link_of(std::uint32_t place) const { return (place - fleet_.cluster.nodes.size()) % fleet_.cluster.links.size(); }
   std::uint32_t up(std::size_t link) const { return static_cast<std::uint32_t>(fleet_.cluster.nodes.size() + link); }
   std::uint32_t back(std::size_t link) const { return up(link + fleet_.cluster.links.size()); }
+  // The requests that a place serves at once: the workers of an engine, and 1 for a link.
+  double capacity(std::uint32_t place) const { return is_engine(place) ? workers_[place] : 1; }
 
   // Tasks that ask the same of the same places are of one kind.
   std::uint32_t kind(std::size_t task) const { return kind_of_[task]; }
   std::size_t kinds() const { return cuts_.size(); }
-  // The cuts with which a request that meets no other is in time, but for those that another beats at every place.
+  // The ways with which a request that meets no other is in time, but for those that another beats at every place: the cuts on
+  // each of the task's paths and then, for a heavy task, sets of replicas.
   const std::vector<Cut>& cuts(std::size_t task) const { return cuts_[kind_of_[task]]; }
-  // The number among cuts() of exactly so many blocks, which may be one that is late. Nothing: its nodes lack the memory, or
-  // tiles rule it out.
-  std::optional<std::uint32_t> with_blocks(std::size_t task, std::uint32_t blocks);
+  // Whether one of the task's cuts takes only the default path of each source.
+  bool is_default(std::size_t task, const Cut& cut) const {
+    return default_placement(fleet_, profiles_, fleet_.tasks[task], cut.blocks) == cut.routes;
+  }
+  // The number among cuts() of exactly this placement, which is added if need be and may be one that is late. Nothing: it is not
+  // valid on this cluster, its nodes lack the memory, or tiles rule it out.
+  std::optional<std::uint32_t> with_routes(std::size_t task, const TaskPlacement& routes);
 
  private:
-  std::optional<Cut> cut(const FleetTask& task, std::uint32_t blocks);
-  // Without the rates; nothing where the nodes lack the memory.
-  const std::optional<StreamDemand>& stream(const FleetTask& task, const FleetSource& source, std::uint32_t blocks);
+  // Of one route, without the rates.
+  struct RouteDemand {
+    StreamDemand stream;
+    std::vector<SegmentMemory> memory;
+  };
+  std::vector<Cut> cuts_in_time(const FleetTask& task);
+  void add_replicas(const FleetTask& task, std::vector<Cut>& cuts);
+  std::optional<Cut> cut(const FleetTask& task, TaskPlacement routes);
+  // Nothing where the nodes lack the memory.
+  const std::optional<RouteDemand>& demand_on(const FleetTask& task, const TaskRoute& route);
 
   const Fleet& fleet_;
   const FleetProfiles& profiles_;
-  const std::vector<std::optional<SitePath>> ways_;  // by node
-  std::optional<SiteUse> reserved_;                  // by tasks in tiles, if there are any
-  std::vector<std::uint32_t> kind_of_;               // by task
-  std::vector<std::vector<Cut>> cuts_;               // by kind
-  std::map<std::tuple<std::size_t, std::size_t, std::uint32_t, std::string, double, double>, std::optional<StreamDemand>> known_;
+  std::vector<double> workers_;         // by node
+  std::optional<SiteUse> reserved_;     // by tasks in tiles, if there are any
+  std::vector<std::uint32_t> kind_of_;  // by task
+  std::vector<std::vector<Cut>> cuts_;  // by kind
+  std::map<std::tuple<std::size_t, std::size_t, TaskRoute, std::string, double, double>, std::optional<RouteDemand>> known_;
+  std::map<std::tuple<std::size_t, std::uint32_t, std::uint32_t>, std::uint32_t> segments_;  // model, first and last block
 };
 
 }  // namespace tideline::fleet

@@ -10,8 +10,7 @@
 //   policy: price
 //   model: queueing
 //
-// What a site is here: devices have a link to a node of tier edge, their gateway, and gateways one to a node of tier cloud. Data
-// arise at a device or at a gateway; the gateway runs the first layers, the cloud the rest.
+// Data arise at a source, a gateway runs the first layers and a server the rest; task_routes.h says which nodes these can be.
 #pragma once
 
 #include <compare>
@@ -92,6 +91,7 @@ struct FleetTask {
   bool has_image_gates = false;                    // as its model
   bool allows_tiles = true;                        // if no cut is admitted
   std::optional<PlanTiling> forced_tiling = {};    // its kind and grid; the task is then never cut
+  std::optional<std::size_t> node = {};            // that it is pinned to: it runs all blocks but those of keep_on_source
   std::optional<TiledPlacement> tiled = {};        // set by whoever plans: the task runs there, and has no cut
 
   Millis time_left() const { return deadline - devices_take; }
@@ -112,14 +112,14 @@ struct Fleet {
   std::string policy = "price";
   FleetModelKind model = FleetModelKind::kQueueing;
   bool periodic = true;                 // requests come evenly spaced, else at random
-  std::vector<SiteResource> down = {};  // links that the cluster lists and that do not work
+  std::vector<SiteResource> down = {};  // links that `cluster` lacks because they failed, and unreachable sources (outage.h)
   bool operator==(const Fleet&) const = default;
 };
 
 // How the reader gets the cluster that the file names.
 using ClusterOf = std::function<Result<Cluster>(const std::string& file)>;
-// Every error names line, column and key, and says what to write: an unknown key or name, a source that is no node or reaches no
-// cloud, shares that do not add up, rates, deadlines and counts out of range, groups that give a name twice.
+// Every error names line, column and key, and says what to write: an unknown key or name, a source that is no node, a pin out of
+// reach, shares that do not add up, rates, deadlines and counts out of range, groups that give a name twice.
 Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const ClusterOf& cluster_of);
 // Tasks that come later, as the list of the file has them: one, or a group, for a fleet that is there. Errors as above.
 Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_view name, const Fleet& fleet);
@@ -134,16 +134,16 @@ Result<double> parse_rate_hz(std::string_view text);
 
 // The links of a site that a source's data take.
 struct SitePath {
-  std::size_t gateway = 0;  // node
-  std::size_t cloud = 0;
-  std::size_t access = kNoLink;  // link from the device to its gateway; kNoLink: they arise at the gateway
-  std::size_t uplink = 0;
+  std::size_t gateway = 0;       // node
+  std::size_t cloud = 0;         // its server, of any tier; the gateway if there is none
+  std::size_t access = kNoLink;  // link from the source to the gateway; kNoLink: they arise at the gateway
+  std::size_t uplink = kNoLink;
+  bool gateway_computes = true;  // false: it only sends
   static constexpr std::size_t kNoLink = static_cast<std::size_t>(-1);
+  bool operator==(const SitePath&) const = default;
 };
-// kInvalidArgument in words for people when there is none: the node is of tier cloud, or a link is missing. The widest link wins,
-// of equal ones the first.
+// The default path of a source, through nodes of tiers edge and cloud: the only one in the paper's model. The widest link wins,
+// of equal ones the first. kInvalidArgument with the reason if there is none. For all paths see paths_of() in task_routes.h.
 Result<SitePath> site_path_of(const Cluster& cluster, std::size_t source);
-// The same of every node, for those who ask for many tasks; nothing for a node that has none.
-std::vector<std::optional<SitePath>> site_paths_of(const Cluster& cluster);
 
 }  // namespace tideline::fleet

@@ -21,6 +21,7 @@
 #include "planning/choose/tiled_choice.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/plan_fleet.h"
+#include "planning/fleet/task_routes.h"
 #include "planning/fleet/tile_admission.h"
 #include "planning/plan/tiling.h"
 
@@ -95,15 +96,10 @@ Result<FleetModel> read_model(const YamlNode& yaml, const std::vector<FleetModel
 
 Result<std::vector<FleetSource>> read_sources(const YamlNode& yaml, const Cluster& cluster) {
   std::vector<FleetSource> sources;
-  const auto check_way = [&](const YamlNode& at, std::size_t node) -> Status {
-    if (const auto way = site_path_of(cluster, node); !way) return at.error(way.error().message);
-    return {};
-  };
   auto shares = yaml.map();
   if (!shares) {
     TIDELINE_TRY(const std::string text, yaml.text());
     TIDELINE_TRY(const std::size_t node, read_node(yaml, text, cluster));
-    TIDELINE_CHECK_OK(check_way(yaml, node));
     return std::vector<FleetSource>{{.node = node}};
   }
   const auto entries = shares->entries();
@@ -114,7 +110,6 @@ Result<std::vector<FleetSource>> read_sources(const YamlNode& yaml, const Cluste
   for (const auto& [name, value] : entries) {
     FleetSource source;
     TIDELINE_TRY(source.node, read_node(value, name, cluster));
-    TIDELINE_CHECK_OK(check_way(value, source.node));
     TIDELINE_TRY(source.share, value.number());
     if (!(source.share > 0 && source.share <= 1))
       return value.error(fmt::format("a share must be above 0 and at most 1, found {}", source.share));
@@ -126,7 +121,7 @@ Result<std::vector<FleetSource>> read_sources(const YamlNode& yaml, const Cluste
   std::sort(sources.begin(), sources.end(), [](const FleetSource& a, const FleetSource& b) { return a.node < b.node; });
   std::set<std::size_t> gateways;
   for (const FleetSource& source : sources)
-    if (!gateways.insert(site_path_of(cluster, source.node)->gateway).second)
+    if (const auto way = site_path_of(cluster, source.node); way && !gateways.insert(way->gateway).second)
       return yaml.error("two of the sources have the same gateway: write one task for each of them");
   return sources;
 }
@@ -258,6 +253,18 @@ Status check_group(YamlMap& map, const FleetTask& task) {
   return {};
 }
 
+// REQUIRES: the task's sources, keep_on_source and devices are read.
+Status read_pin(const YamlNode& yaml, const Fleet& fleet, FleetTask& task) {
+  TIDELINE_TRY(const std::string name, yaml.text());
+  TIDELINE_TRY(task.node, read_node(yaml, name, fleet.cluster));
+  for (std::size_t i = 0; i < task.sources.size(); ++i)
+    if (paths_of(fleet, task, i).empty())
+      return yaml.error(fmt::format("no link leads from the source '{}' to '{}'{}",
+                                    fleet.cluster.nodes[task.sources[i].node].name, name,
+                                    task.keep_on_source > 0 || !task.devices.empty() ? "" : ", directly or through one gateway"));
+  return {};
+}
+
 // REQUIRES: the other keys of the task are read.
 Status read_tiles(const YamlNode& yaml, const Fleet& fleet, FleetTask& task) {
   TIDELINE_TRY(const std::string word, yaml.text_or("auto"));
@@ -270,8 +277,9 @@ Status read_tiles(const YamlNode& yaml, const Fleet& fleet, FleetTask& task) {
                                   printable(word)));
   }
   // Tiles are parts of the raw frame.
-  task.allows_tiles = word != "off" && task.keep_on_source == 0;
+  task.allows_tiles = word != "off" && task.keep_on_source == 0 && !task.node;
   if (!task.forced_tiling) return {};
+  if (task.node) return yaml.error("tiles run on several nodes and cannot be used with `node`");
   if (task.keep_on_source > 0)
     return yaml.error("tiles send parts of the frame to other nodes and cannot be used with `keep_on_source`");
   if (const std::string conflict = tiles_conflict(fleet, task); !conflict.empty()) return yaml.error(conflict);
@@ -336,6 +344,7 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   TIDELINE_CHECK_OK(read_codec(map, task));
   if (const YamlNode devices = map.optional("devices"); devices.present())
     TIDELINE_CHECK_OK(read_devices(devices, fleet.cluster, task));
+  if (const YamlNode pin = map.optional("node"); pin.present()) TIDELINE_CHECK_OK(read_pin(pin, fleet, task));
   TIDELINE_CHECK_OK(read_tiles(map.optional("tiles"), fleet, task));
   task.has_image_gates = fleet.models[task.model].has_image_gates;
   task.answers = fleet.answers;
@@ -411,44 +420,6 @@ Result<double> parse_rate_hz(std::string_view text) {
     return Error{ErrorCode::kInvalidArgument, fmt::format("a rate must be {:g}/s to {:g}/s, found '{}'", limits::kFleetRateMin,
                                                           limits::kFleetRateMax, printable(text))};
   return value / seconds;
-}
-
-Result<SitePath> site_path_of(const Cluster& cluster, std::size_t source) {
-  const auto widest = [&](std::size_t from, Tier tier) {
-    std::size_t best = SitePath::kNoLink;
-    for (std::size_t j = 0; j < cluster.links.size(); ++j)
-      if (static_cast<std::size_t>(cluster.links[j].from) == from &&
-          cluster.nodes[static_cast<std::size_t>(cluster.links[j].to)].tier == tier &&
-          (best == SitePath::kNoLink || cluster.links[j].bytes_per_s > cluster.links[best].bytes_per_s))
-        best = j;
-    return best;
-  };
-  const Node& node = cluster.nodes[source];
-  const auto none = [](std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; };
-  SitePath way{.gateway = source};
-  if (node.tier == Tier::kCloud)
-    return none(fmt::format("'{}' is of tier cloud: a source must be a node of tier device or edge", node.name));
-  if (node.tier == Tier::kDevice) {
-    way.access = widest(source, Tier::kEdge);
-    if (way.access == SitePath::kNoLink)
-      return none(
-          fmt::format("no link of the cluster leads from '{}' to a node of tier edge, which would be its gateway", node.name));
-    way.gateway = static_cast<std::size_t>(cluster.links[way.access].to);
-  }
-  way.uplink = widest(way.gateway, Tier::kCloud);
-  if (way.uplink == SitePath::kNoLink)
-    return none(fmt::format("no link of the cluster leads from '{}' to a node of tier cloud", cluster.nodes[way.gateway].name));
-  way.cloud = static_cast<std::size_t>(cluster.links[way.uplink].to);
-  return way;
-}
-
-std::vector<std::optional<SitePath>> site_paths_of(const Cluster& cluster) {
-  std::vector<std::optional<SitePath>> ways;
-  for (std::size_t node = 0; node < cluster.nodes.size(); ++node) {
-    const auto way = site_path_of(cluster, node);
-    ways.push_back(way ? std::optional(*way) : std::nullopt);
-  }
-  return ways;
 }
 
 Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const ClusterOf& cluster_of) {

@@ -62,8 +62,8 @@ TEST(FleetFile, EveryWrongTaskNamesKeyAndRemedy) {
   EXPECT_THAT(refusal(group + "[], source: gw1, frames: {camera: door}"), HasSubstr("expected 1 to 64 devices, found 0"));
   EXPECT_THAT(refusal(group + "[cam1], source: gw1, frames: {camera: door}"),
               HasSubstr("no link leads from the source 'gw1' to 'cam1'"));
-  EXPECT_THAT(refusal("name: a, model: net, source: lost, rate: 1/s, deadline: 1s"), HasSubstr("would be its gateway"));
-  EXPECT_THAT(refusal("name: a, model: net, source: cloud, rate: 1/s, deadline: 1s"), HasSubstr("'cloud' is of tier cloud"));
+  EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 1/s, deadline: 1s, node: gw2"), HasSubstr("no link leads from"));
+  EXPECT_THAT(refusal("name: a, model: net, source: gw1, rate: 1/s, deadline: 1s, node: gw1, tiles: 2x2"), HasSubstr("`node`"));
   EXPECT_THAT(refusal("name: a, model: net, source: {gw1: 0.6, gw2: 0.6}, rate: 1/s, deadline: 1s"),
               HasSubstr("the shares add up to 1.2; write shares that add up to 1"));
   EXPECT_THAT(refusal("name: a, model: net, source: {gw1: 1.6, gw2: -0.6}, rate: 1/s, deadline: 1s"), HasSubstr("above 0"));

@@ -97,12 +97,13 @@ InTime::InTime(const Fleet& fleet, const Demands& demands)
   for (const FleetTask& task : fleet.tasks) {
     std::vector<std::uint64_t>& keys = keys_.emplace_back();
     for (const FleetSource& source : task.sources) keys.push_back(key_of(task.name, fleet.cluster.nodes[source.node].name));
+    for (std::size_t replica = 1; replica < kPathsMax; ++replica) keys.push_back(key_of(task.name, std::to_string(replica)));
   }
 }
 
 void InTime::enter(std::size_t task, std::uint32_t cut) {
   cuts_[task] = cut;
-  for (std::size_t i = 0; i < keys_[task].size(); ++i)
+  for (std::size_t i = 0; i < demands_.cuts(task)[*cuts_[task]].streams.size(); ++i)
     for (const Visit& visit : demand(task, i).visits) {
       std::vector<Visitor>& visitors = places_[visit.place].visitors;
       const Visitor visitor{.key = keys_[task][i], .task = task, .busy_s = visit.busy_s, .gap_s = 1 / visit.rate_hz};
@@ -112,7 +113,7 @@ void InTime::enter(std::size_t task, std::uint32_t cut) {
 }
 
 void InTime::leave(std::size_t task) {
-  for (std::size_t i = 0; i < keys_[task].size(); ++i)
+  for (std::size_t i = 0; i < demands_.cuts(task)[*cuts_[task]].streams.size(); ++i)
     for (const Visit& visit : demand(task, i).visits) {
       std::vector<Visitor>& visitors = places_[visit.place].visitors;
       const auto self = std::lower_bound(visitors.begin(), visitors.end(), Visitor{.key = keys_[task][i], .task = task});
@@ -133,7 +134,7 @@ void InTime::count_load(Place& place) {
 
 std::vector<std::uint32_t> InTime::places_of(std::size_t task) const {
   std::vector<std::uint32_t> places;
-  for (std::size_t i = 0; i < keys_[task].size(); ++i)
+  for (std::size_t i = 0; i < demands_.cuts(task)[*cuts_[task]].streams.size(); ++i)
     for (const Visit& visit : demand(task, i).visits) places.push_back(visit.place);
   std::sort(places.begin(), places.end());
   places.erase(std::unique(places.begin(), places.end()), places.end());
@@ -173,7 +174,7 @@ bool InTime::add(std::size_t task, std::uint32_t cut) {
 }
 
 bool InTime::waits_like_its_kind(std::size_t task) const {
-  for (std::size_t i = 0; i < keys_[task].size(); ++i)
+  for (std::size_t i = 0; i < demands_.cuts(task)[*cuts_[task]].streams.size(); ++i)
     for (const Visit& visit : demand(task, i).visits)
       if (const Look& look = places_[visit.place].look; !look.is_common && !look.waits_s.empty()) return false;
   return true;
@@ -425,7 +426,7 @@ std::vector<double> InTime::latencies_s(std::size_t task, std::size_t source, bo
 
 bool InTime::is_late(std::size_t task, bool only_common) const {
   const double most_s = fleet_.tasks[task].time_left().count() / kMsPerS * (1 + kRounding);
-  for (std::size_t i = 0; i < keys_[task].size(); ++i) {
+  for (std::size_t i = 0; i < demands_.cuts(task)[*cuts_[task]].streams.size(); ++i) {
     const std::vector<double> all_s = latencies_s(task, i, only_common);
     if (std::count_if(all_s.begin(), all_s.end(), [&](double each) { return each > most_s; }) > kLateMost) return true;
   }
@@ -434,7 +435,7 @@ bool InTime::is_late(std::size_t task, bool only_common) const {
 
 double InTime::latency_s(std::size_t task) const {
   double longest_s = 0;
-  for (std::size_t i = 0; i < keys_[task].size(); ++i) {
+  for (std::size_t i = 0; i < demands_.cuts(task)[*cuts_[task]].streams.size(); ++i) {
     std::vector<double> all_s = latencies_s(task, i);
     const auto nth = all_s.begin() + kLateMost;
     std::nth_element(all_s.begin(), nth, all_s.end(), std::greater<>());

@@ -158,8 +158,8 @@ Refusal Lacking::say(std::size_t task, const std::vector<Part>& parts, std::uint
                              .needs = rounded(free + capacity * (part.times - 1), true),
                              .free = free});
   }
-  const auto way = site_path_of(fleet_.cluster, fleet_.tasks[task].sources.front().node);
-  refusal.why = why_refused(refusal.needs, cut_name(*profiles_.of[fleet_.tasks[task].model][way->gateway], blocks));
+  const std::size_t node = demands_.cuts(task).front().routes.front().server;
+  refusal.why = why_refused(refusal.needs, cut_name(*profiles_.of[fleet_.tasks[task].model][node], blocks));
   return refusal;
 }
 

@@ -3,7 +3,11 @@
 #include <algorithm>
 #include <limits>
 #include <map>
+#include <numeric>
 
+#include "planning/fleet/plan_report.h"
+#include "planning/fleet/site.h"
+#include "planning/fleet/site_policies.h"
 #include "planning/fleet/sums.h"
 #include "planning/schedule/certify.h"
 #include "planning/schedule/dual.h"
@@ -44,21 +48,28 @@ std::size_t without_room(const Fleet& fleet, const Demands& demands, bool of_clo
   for (auto& [place, all] : loads) {
     std::sort(all.begin(), all.end());
     double load = 0;
-    for (const double each : all) out += (load += each) > 1 ? 1 : 0;
+    for (const double each : all) out += (load += each) > demands.capacity(place) ? 1 : 0;
   }
   return out;
 }
 
-}  // namespace
+// With the cuts on the default paths.
+struct MeanSite {
+  schedule::Instance instance;                   // servers as the site's
+  std::vector<std::size_t> tasks;                // of the fleet: those that have such a cut
+  std::vector<std::vector<std::uint32_t>> cuts;  // [model][layers - 1]: of Demands::cuts()
+};
 
 MeanSite mean_site(const Fleet& fleet, const Demands& demands, const SiteInstance& site) {
   MeanSite mean;
   mean.instance.bandwidth_share = site.instance.bandwidth_share;
   mean.instance.servers = site.instance.servers;
+  for (std::size_t i = 0; i < site.gateways.size(); ++i)
+    mean.instance.servers[i].capacity_gflop_s *= demands.capacity(static_cast<std::uint32_t>(site.gateways[i]));
   std::vector<std::uint32_t> model_of(demands.kinds(), kNoModel);
   for (std::size_t j = 0; j < fleet.tasks.size(); ++j) {
     const std::vector<Cut>& cuts = demands.cuts(j);
-    if (cuts.empty()) continue;
+    if (std::ranges::none_of(cuts, [&](const Cut& cut) { return demands.is_default(j, cut); })) continue;
     schedule::Task task = site.instance.tasks[j];
     const auto touches = site.instance.touches_of(task);
     const double input_mb = touches.front().data_mb_s / fleet.tasks[j].rate_hz;
@@ -71,6 +82,7 @@ MeanSite mean_site(const Fleet& fleet, const Demands& demands, const SiteInstanc
       };
       std::vector<CutLayer> ways;
       for (std::uint32_t c = 0; c < cuts.size(); ++c) {
+        if (!demands.is_default(j, cuts[c])) continue;
         // A task has one number for all its gateways: the least of them promises no task too few.
         double compute_ms = std::numeric_limits<double>::infinity(), sent_mb = compute_ms;
         for (const StreamDemand& stream : cuts[c].streams) {
@@ -111,17 +123,121 @@ MeanSite mean_site(const Fleet& fleet, const Demands& demands, const SiteInstanc
   return mean;
 }
 
-MeanBound bound_of(const Fleet& fleet, const Demands& demands, const MeanSite& mean, const FleetPlanOptions& options) {
-  MeanBound bound;
-  bound.prices = schedule::solve_dual(mean.instance, schedule::CutTable(mean.instance),
-                                      {.threads = options.threads, .cancel = options.cancel})
-                     .multipliers;
-  bound.tasks_most =
-      std::min(schedule::bound_of(mean.instance, bound.prices).upper_bound, static_cast<double>(mean.tasks.size()));
-  for (const bool of_clouds : {false, true})
-    bound.tasks_most =
-        std::min(bound.tasks_most, static_cast<double>(mean.tasks.size() - without_room(fleet, demands, of_clouds)));
-  return bound;
+// The bound of any site. For prices p >= 0 of the places, no plan has more tasks than
+//   sum of p + sum over tasks of max(0, 1 - the price of its cheapest cut),
+// which is minimised by subgradient steps of Polyak's length.
+class RouteBound {
+ public:
+  RouteBound(const Fleet& fleet, const Demands& demands) : demands_(demands), kinds_(demands.kinds()) {
+    for (std::size_t j = 0; j < fleet.tasks.size(); ++j) kinds_[demands.kind(j)] = {j, kinds_[demands.kind(j)].count + 1};
+  }
+
+  void add_to(FleetPlan& plan, const CancelToken& cancel) const {
+    const double admitted = plan.admitted();
+    std::vector<double> prices(demands_.places()), best_prices = prices;
+    double best = std::numeric_limits<double>::infinity(), damping = 1;
+    for (int step = 0; step < kSteps; ++step) {
+      std::vector<double> excess(prices.size(), -1);
+      const double bound = value_at(prices, excess);
+      if (bound < best)
+        std::tie(best, best_prices) = std::pair(bound, prices);
+      else
+        damping *= kDamping;
+      double squares = 0;
+      for (std::size_t p = 0; p < prices.size(); ++p)
+        if (prices[p] > 0 || excess[p] > 0) squares += excess[p] * excess[p];
+      if (squares == 0 || best <= admitted || cancel.cancelled()) break;
+      for (std::size_t p = 0; p < prices.size(); ++p)
+        prices[p] = std::max(0.0, prices[p] + damping * (bound - admitted) / squares * excess[p]);
+    }
+    plan.upper_bound = best;
+    for (FleetResource& resource : plan.resources)
+      resource.price = best_prices[resource.is_link ? demands_.up(resource.index) : resource.index] / resource.capacity;
+  }
+
+ private:
+  static constexpr int kSteps = 120;
+  static constexpr double kDamping = 0.93;  // after a step that did not lower the bound
+  struct Kind {
+    std::size_t task = 0;
+    double count = 0;
+  };
+
+  template <class Add>
+  void each_load(const Cut& cut, const Add& add) const {
+    for (const StreamDemand& stream : cut.streams)
+      for (const Visit& visit : stream.visits) add(visit.place, visit.busy_s * visit.rate_hz / demands_.capacity(visit.place));
+  }
+
+  // Adds the loads of the cheapest cuts to `excess`.
+  double value_at(const std::vector<double>& prices, std::vector<double>& excess) const {
+    double value = std::accumulate(prices.begin(), prices.end(), 0.0);
+    for (const Kind& kind : kinds_) {
+      const Cut* cheapest = nullptr;
+      double least = 1;
+      for (const Cut& cut : demands_.cuts(kind.task)) {
+        double price = 0;
+        each_load(cut, [&](std::uint32_t place, double load) { price += prices[place] * load; });
+        if (price < least) std::tie(cheapest, least) = std::pair(&cut, price);
+      }
+      if (cheapest == nullptr) continue;
+      value += kind.count * (1 - least);
+      each_load(*cheapest, [&](std::uint32_t place, double load) { excess[place] += kind.count * load; });
+    }
+    return value;
+  }
+
+  const Demands& demands_;
+  std::vector<Kind> kinds_;
+};
+
+bool has_only_default_cuts(const Fleet& fleet, const Demands& demands) {
+  std::vector<bool> is_checked(demands.kinds());
+  for (std::size_t j = 0; j < fleet.tasks.size(); ++j) {
+    if (is_checked[demands.kind(j)]) continue;
+    is_checked[demands.kind(j)] = true;
+    if (!std::ranges::all_of(demands.cuts(j), [&](const Cut& cut) { return demands.is_default(j, cut); })) return false;
+  }
+  return true;
+}
+
+}  // namespace
+
+Status add_bound(const Fleet& fleet, const FleetProfiles& profiles, const Demands& demands, const FleetPlanOptions& options,
+                 FleetPlan& plan) {
+  const auto site = unchecked_site_instance(fleet, profiles);
+  if (!site || !has_only_default_cuts(fleet, demands)) {
+    RouteBound(fleet, demands).add_to(plan, options.cancel);
+  } else {
+    const MeanSite mean = mean_site(fleet, demands, *site);
+    const schedule::Multipliers prices = schedule::solve_dual(mean.instance, schedule::CutTable(mean.instance),
+                                                              {.threads = options.threads, .cancel = options.cancel})
+                                             .multipliers;
+    double most = schedule::bound_of(mean.instance, prices).upper_bound;
+    for (const bool of_clouds : {false, true})
+      most = std::min(most, static_cast<double>(mean.tasks.size() - without_room(fleet, demands, of_clouds)));
+    plan.upper_bound = most;
+    set_prices(*site, prices, plan);
+  }
+  if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] interrupted"};
+  return {};
+}
+
+Result<std::vector<PolicyChoice>> policy_choices(const Fleet& fleet, const FleetProfiles& profiles, const Demands& demands,
+                                                 const FleetPlanOptions& options) {
+  TIDELINE_TRY(const SiteInstance site, unchecked_site_instance(fleet, profiles));
+  const MeanSite mean = mean_site(fleet, demands, site);
+  std::vector<PolicyChoice> choices;
+  if (mean.tasks.empty()) return choices;
+  std::vector<std::int64_t> priorities;
+  priorities.reserve(mean.tasks.size());
+  for (const std::size_t j : mean.tasks) priorities.push_back(fleet.tasks[j].priority);
+  TIDELINE_TRY(const std::vector<std::uint32_t> layers, run_by_priority(mean.instance, priorities, options));
+  for (std::size_t n = 0; n < layers.size(); ++n)
+    if (layers[n] > 0) choices.push_back({.task = mean.tasks[n], .cut = mean.cuts[mean.instance.tasks[n].model][layers[n] - 1]});
+  std::ranges::stable_sort(choices, std::greater<>(),
+                           [&](const PolicyChoice& choice) { return fleet.tasks[choice.task].priority; });
+  return choices;
 }
 
 }  // namespace tideline::fleet

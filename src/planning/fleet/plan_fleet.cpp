@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "planning/fleet/alone.h"
 #include "planning/fleet/in_time.h"
 #include "planning/fleet/lacking.h"
 #include "planning/fleet/let_in.h"
@@ -27,61 +28,40 @@ class Planning {
         now_(fleet, demands_),
         steps_(fleet, demands_, now_, options.cancel) {}
 
-  Result<FleetPlan> plan(const SiteInstance& site) {
-    const MeanSite mean = mean_site(fleet_, demands_, site);
+  Result<FleetPlan> plan() {
     if (options_.policy == "price" || options_.policy == "exhaustive") {
       steps_.all();
     } else {
-      TIDELINE_CHECK_OK(follow_policy(mean));
+      // The tasks that the policy takes, with its cuts or others, as far as they are in time.
+      TIDELINE_TRY(const std::vector<PolicyChoice> choices, policy_choices(fleet_, profiles_, demands_, options_));
+      for (const PolicyChoice& choice : choices)
+        if (!now_.add(choice.task, choice.cut)) steps_.one(choice.task);
     }
     if (options_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] interrupted"};
     now_.settle();
-    const MeanBound bound = bound_of(fleet_, demands_, mean, options_);
-    return report(site, bound.prices, bound.tasks_most);
+    TIDELINE_TRY(FleetPlan plan, report());
+    TIDELINE_CHECK_OK(add_bound(fleet_, profiles_, demands_, options_, plan));
+    return plan;
   }
 
-  Result<std::optional<FleetPlan>> plan_as(const SiteInstance& site, const Placement& placement) {
+  Result<std::optional<FleetPlan>> plan_as(const Placement& placement) {
     std::vector<std::optional<std::uint32_t>> cuts(placement.size());
     for (std::size_t j = 0; j < placement.size(); ++j)
-      if (placement[j] && !(cuts[j] = demands_.with_blocks(j, *placement[j]))) return std::optional<FleetPlan>();
+      if (placement[j] && !(cuts[j] = demands_.with_routes(j, *placement[j]))) return std::optional<FleetPlan>();
     now_.start(cuts);
     if (!now_.holds()) return std::optional<FleetPlan>();
-    const std::vector<double> none(site.instance.servers.size());
-    TIDELINE_TRY(FleetPlan plan, report(site, {none, none}, 0));
-    plan.upper_bound.reset();
+    TIDELINE_TRY(FleetPlan plan, report());
     return std::optional(std::move(plan));
   }
 
  private:
-  // The tasks that the policy takes, with its cuts or others, as far as they are in time.
-  Status follow_policy(const MeanSite& mean) {
-    if (mean.tasks.empty()) return {};
-    std::vector<std::int64_t> priorities;
-    for (const std::size_t j : mean.tasks) priorities.push_back(fleet_.tasks[j].priority);
-    TIDELINE_TRY(const std::vector<std::uint32_t> layers, run_by_priority(mean.instance, priorities, options_));
-    std::vector<std::size_t> order(mean.tasks.size());
-    for (std::size_t n = 0; n < order.size(); ++n) order[n] = n;
-    std::stable_sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) { return priorities[a] > priorities[b]; });
-    for (const std::size_t n : order)
-      if (layers[n] > 0 && !now_.add(mean.tasks[n], mean.cuts[mean.instance.tasks[n].model][layers[n] - 1]))
-        steps_.one(mean.tasks[n]);
-    return {};
-  }
-
-  Result<FleetPlan> report(const SiteInstance& site, const schedule::Multipliers& prices, double tasks_most) {
-    SiteSchedule schedule{.grants = std::vector<schedule::Grant>(fleet_.tasks.size()),
-                          .choices = {},
-                          .choices_of = std::vector<std::uint32_t>(fleet_.tasks.size(), SiteSchedule::kNoChoice),
-                          .multipliers = prices,
-                          .upper_bound = tasks_most};
-    for (std::size_t j = 0; j < fleet_.tasks.size(); ++j) {
-      if (!now_.runs(j)) continue;
-      const std::uint32_t blocks = demands_.cuts(j)[now_.cut(j)].blocks;
-      schedule.grants[j] = {.admitted = true, .layers = blocks == 0 ? 0 : blocks + 1 - site.first_blocks[j]};
-    }
+  Result<FleetPlan> report() {
     Lacking lacking(fleet_, profiles_, demands_, now_, steps_);
-    const InTimeReport in_time{demands_, now_, lacking};
-    TIDELINE_TRY(FleetPlan plan, plan_report(fleet_, profiles_, options_, site, schedule, &in_time));
+    std::vector<TaskVerdict> verdicts;
+    for (std::size_t j = 0; j < fleet_.tasks.size(); ++j)
+      verdicts.push_back(now_.runs(j) ? TaskVerdict{.cut = now_.cut(j), .bound = Millis(kMsPerSecond * now_.latency_s(j))}
+                                      : TaskVerdict{.why = lacking.of(j).why, .needs = lacking.of(j).needs});
+    TIDELINE_TRY(FleetPlan plan, plan_report(fleet_, profiles_, options_, demands_, verdicts));
     std::vector<bool> has_cut(fleet_.tasks.size());
     for (std::size_t j = 0; j < has_cut.size(); ++j) has_cut[j] = !demands_.cuts(j).empty();
     report_tiles(fleet_, profiles_, has_cut, plan);
@@ -131,14 +111,13 @@ std::uint32_t FleetPlan::admitted() const {
 Placement placement_of(const FleetPlan& plan) {
   Placement placement;
   for (const FleetTaskPlan& task : plan.tasks)
-    placement.push_back(task.admitted && !task.tiled ? std::optional(task.blocks) : std::nullopt);
+    placement.push_back(task.admitted && !task.tiled ? std::optional(task.routes) : std::nullopt);
   return placement;
 }
 
 Result<std::optional<FleetPlan>> plan_as(const Fleet& fleet, const FleetProfiles& profiles, const Placement& placement,
                                          const FleetPlanOptions& options) {
-  TIDELINE_TRY(const SiteInstance site, unchecked_site_instance(fleet, profiles));
-  return Planning(fleet, profiles, options).plan_as(site, placement);
+  return Planning(fleet, profiles, options).plan_as(placement);
 }
 
 Result<FleetPlan> plan_fleet(const Fleet& fleet, const FleetProfiles& profiles, const FleetPlanOptions& options) {
@@ -149,13 +128,13 @@ Result<FleetPlan> plan_fleet(const Fleet& fleet, const FleetProfiles& profiles, 
                  fmt::format("[fleet] policy '{}' requires `model: paper` (--model paper)", options.policy)};
   const SitePolicies policies(fleet, options);
   if (options.model == FleetModelKind::kQueueing && !policies.is_everywhere()) {
-    TIDELINE_TRY(const SiteInstance site, site_instance(fleet, profiles));
-    TIDELINE_TRY(FleetPlan cuts, Planning(fleet, profiles, options).plan(site));
+    TIDELINE_CHECK_OK(check_alone(fleet, profiles));
+    TIDELINE_TRY(FleetPlan cuts, Planning(fleet, profiles, options).plan());
     return with_tiles(fleet, profiles, options, std::move(cuts));
   }
   TIDELINE_TRY(const SiteInstance site, site_without_tiles(fleet, profiles));
   TIDELINE_TRY(const SiteSchedule schedule, policies.decide(site, Demands(fleet, profiles)));
-  return plan_report(fleet, profiles, options, site, schedule, nullptr);
+  return plan_report(fleet, profiles, options, site, schedule);
 }
 
 }  // namespace tideline::fleet

@@ -44,12 +44,14 @@ struct FleetPlanOptions {
   CancelToken cancel;
 };
 
-// What a task has of one gateway and its uplink.
+// What a task has of the nodes and links on one of its routes.
 struct FleetShare {
   std::size_t gateway = 0;  // node
-  std::size_t uplink = 0;   // link
-  double mbit_s = 0;
-  double cores = 0;
+  std::size_t uplink = 0;   // link; SitePath::kNoLink if the gateway runs all blocks
+  double mbit_s = 0;        // of the uplink
+  double cores = 0;         // of the gateway, in workers
+  double server_cores = 0;
+  double access_mbit_s = 0;  // of the link from the source to the gateway
 };
 
 // What a task that was refused lacks: with needs - free more of it, it would be let in.
@@ -70,11 +72,12 @@ struct FleetCarriage {
 
 struct FleetTaskPlan {
   bool admitted = false;
-  std::uint32_t blocks = 0;         // on the gateway
+  std::uint32_t blocks = 0;         // on the gateway of its first route
+  TaskPlacement routes = {};        // none for a task in tiles
   std::string cut;                  // cut_name()
   std::string codec = "raw";        // in which that crosses to the cloud
   std::vector<std::size_t> nodes;   // that compute, gateways first
-  std::vector<FleetShare> shares;   // by source
+  std::vector<FleetShare> shares;   // by route
   std::optional<Millis> predicted;  // of a request that meets no other: planning/cost/cost.h, of the source where it is longest
   std::optional<Millis> bound;      // that requests stay below beside the others; queueing model
   double cloud_cores = 0;           // mean
@@ -103,11 +106,9 @@ struct FleetPlan {
   std::uint32_t admitted() const;
 };
 
-// Errors as of site_instance() and run_policy().
+// Errors as of check_alone(), site_instance() and run_policy().
 Result<FleetPlan> plan_fleet(const Fleet& fleet, const FleetProfiles& profiles, const FleetPlanOptions& options);
 
-// Where each task of a fleet is: so many blocks on its gateway; nothing: it does not run, or in tiles (FleetTask::tiled).
-using Placement = std::vector<std::optional<std::uint32_t>>;
 Placement placement_of(const FleetPlan& plan);
 
 // The plan that a placement is, in the queueing model: shares, bounds and waits of exactly the tasks that run. Nothing: they do

@@ -45,7 +45,8 @@ TEST(FleetInstance, IsTheSiteInItsOwnUnits) {
   EXPECT_NEAR(instance.tasks[0].fixed_s, 0.01611, 1e-9);
   EXPECT_TRUE(schedule::parse_instance(schedule::write_instance(instance), "again"));
   // 8 ms, 10 ms over the link, 8 ms in the cloud, and the fixed part.
-  EXPECT_NEAR(alone(*fleet, profiles, fleet->tasks[0], fleet->tasks[0].sources[0], 1)->count(), 8 + 10 + 8 + 16.11, 1e-6);
+  EXPECT_NEAR(alone(*fleet, profiles, fleet->tasks[0], default_placement(*fleet, profiles, fleet->tasks[0], 1)->front())->count(),
+              8 + 10 + 8 + 16.11, 1e-6);
 }
 
 TEST(FleetInstance, WhatNoScheduleCanHelpIsSaid) {
@@ -90,7 +91,7 @@ TEST(FleetPlan, WhatIsReservedFitsAndEveryTaskIsInTime) {
       EXPECT_GE(task.blocks, fleet->tasks[j].keep_on_source);
       EXPECT_EQ(task.shares.size(), fleet->tasks[j].sources.size());
       for (const FleetShare& share : task.shares) {
-        mbit_s[share.uplink] += share.mbit_s;
+        if (share.uplink != SitePath::kNoLink) mbit_s[share.uplink] += share.mbit_s;
         cores[share.gateway] += share.cores;
       }
     }
@@ -148,7 +149,8 @@ TEST(FleetPlan, PlansOfTasksGoUpAndComeBack) {
   const auto fleet = fleet_with("  - {name: door, model: net, source: cam1, rate: 2/s, deadline: 250ms}");
   const auto profiles = everywhere(*fleet, made_up_profile());
   for (std::uint32_t k = 0; k <= 3; ++k) {
-    const Plan plan = plan_of(*fleet, profiles, fleet->tasks[0], fleet->tasks[0].sources[0], k);
+    const Plan plan =
+        plan_of(*fleet, profiles, fleet->tasks[0], default_placement(*fleet, profiles, fleet->tasks[0], k)->front());
     const auto again = parse_plan(write_plan(plan), "x.plan.json");
     ASSERT_TRUE(again) << again.error().message;
     EXPECT_EQ(plan.route.front(), "cam1");
@@ -182,7 +184,8 @@ TEST(FleetPlan, WhatCrossesIsCodedWhereItIsSmallerAndNearEnough) {
   EXPECT_EQ(codec(3), "raw");
   // 10 kB take 10 ms. Coded they take 1, and 2 ms of a gateway that is twice as slow, and 1 of the cloud.
   const auto alone_ms = [&](std::size_t task) {
-    return alone(*fleet, profiles, fleet->tasks[task], fleet->tasks[task].sources[0], 1)->count();
+    return alone(*fleet, profiles, fleet->tasks[task], default_placement(*fleet, profiles, fleet->tasks[task], 1)->front())
+        ->count();
   };
   EXPECT_NEAR(alone_ms(0) - alone_ms(1), 9 - 4 - 1, 1e-9);
   const auto site = site_instance(*fleet, profiles);
@@ -190,7 +193,7 @@ TEST(FleetPlan, WhatCrossesIsCodedWhereItIsSmallerAndNearEnough) {
   const auto& layers = site->instance.model_of(site->instance.tasks[1]).layers;
   EXPECT_NEAR(layers[0].ratio, 0.01, 1e-12);
   EXPECT_NEAR(layers[0].gflop_per_mb, 120, 1e-9);  // 8 + 4 ms per 0.1 MB
-  const Plan plan = plan_of(*fleet, profiles, fleet->tasks[1], fleet->tasks[1].sources[0], 1);
+  const Plan plan = plan_of(*fleet, profiles, fleet->tasks[1], default_placement(*fleet, profiles, fleet->tasks[1], 1)->front());
   EXPECT_EQ(plan.codecs, (std::vector<std::string>{"int8", "raw"}));
   EXPECT_EQ(plan.tolerance, 0.05);
   ASSERT_TRUE(parse_plan(write_plan(plan), "x.plan.json"));
@@ -217,12 +220,14 @@ TEST(FleetPlan, PicturesTravelAsVideoWhereThatIsSmaller) {
   EXPECT_EQ(crossing(3), std::pair(std::string("key-frames"), 60e3));
   EXPECT_EQ(crossing(4), std::pair(std::string("raw"), 100e3)) << "a picture is made where the camera is";
   const auto alone_ms = [&](std::size_t task, std::uint32_t blocks) {
-    return alone(*fleet, profiles, fleet->tasks[task], fleet->tasks[task].sources[0], blocks)->count();
+    return alone(*fleet, profiles, fleet->tasks[task], default_placement(*fleet, profiles, fleet->tasks[task], blocks)->front())
+        ->count();
   };
   EXPECT_NEAR(alone_ms(0, 0) - alone_ms(1, 0), 75, 1e-9) << "75 kB less at 1 MB/s";
   EXPECT_NEAR(alone_ms(0, 1), alone_ms(1, 1), 1e-9) << "the gateway decodes";
   const auto codecs = [&](std::size_t task, std::uint32_t blocks) {
-    return plan_of(*fleet, profiles, fleet->tasks[task], fleet->tasks[task].sources[0], blocks).codecs;
+    return plan_of(*fleet, profiles, fleet->tasks[task], default_placement(*fleet, profiles, fleet->tasks[task], blocks)->front())
+        .codecs;
   };
   EXPECT_EQ(codecs(1, 0), (std::vector<std::string>{"video", "raw"}));
   EXPECT_EQ(codecs(1, 1), std::vector<std::string>());

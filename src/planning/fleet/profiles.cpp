@@ -9,6 +9,7 @@
 #include "core/platform/files.h"
 #include "models/input/input_section.h"
 #include "planning/cost/workers.h"
+#include "planning/fleet/task_routes.h"
 
 namespace tideline::fleet {
 namespace {
@@ -28,9 +29,16 @@ Status check_one(const FleetModel& model, const Profile& profile) {
 
 Status check_profiles(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
   const FleetModel& model = fleet.models[task.model];
-  for (const FleetSource& source : task.sources) {
-    TIDELINE_TRY(const SitePath way, site_path_of(fleet.cluster, source.node));
-    for (const std::size_t node : {way.gateway, way.cloud}) {
+  for (std::size_t i = 0; i < task.sources.size(); ++i) {
+    const std::vector<SitePath> paths = paths_of(fleet, task, i);
+    if (paths.empty())
+      return Error{ErrorCode::kInfeasible,
+                   fmt::format("[fleet] task '{}' has no working link from '{}' to a node that can run it", task.name,
+                               fleet.cluster.nodes[task.sources[i].node].name)};
+    // The first path must be measured and the others are optional. After a failure, any measured one will do.
+    if (!fleet.down.empty() && !measured_paths_of(fleet, profiles, task, i).empty()) continue;
+    const SitePath& way = paths.front();
+    for (const std::size_t node : {way.gateway_computes ? way.gateway : way.cloud, way.cloud}) {
       const Profile* profile = profiles.of[task.model][node];
       const std::string& name = fleet.cluster.nodes[node].name;
       if (profile == nullptr)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "planning/fleet/alone.h"
 #include "planning/fleet/in_time.h"
 #include "planning/fleet/let_in.h"
 #include "planning/fleet/tile_admission.h"
@@ -23,15 +24,15 @@ class Readmitting {
         steps_(fleet, demands_, now_, options.cancel) {}
 
   Result<Readmission> run(const ReadmitLimits& limits) {
-    TIDELINE_CHECK_OK(check_alone());
+    TIDELINE_CHECK_OK(check_alone(fleet_, profiles_, fleet_.tasks[task_]));
     std::vector<std::optional<std::uint32_t>> cuts(before_.size());
     for (std::size_t j = 0; j < before_.size(); ++j)
-      if (before_[j]) cuts[j] = demands_.with_blocks(j, *before_[j]);
+      if (before_[j]) cuts[j] = demands_.with_routes(j, *before_[j]);
     now_.start(cuts);
     if (!now_.holds()) return refused("the running tasks no longer fit together");
     if (steps_.one_with_moves(task_, limits.moves)) return admitted();
     if (limits.may_tile && may_tile(fleet_, profiles_, fleet_.tasks[task_]))
-      if (auto tiled = find_tiles(fleet_, profiles_, fleet_.tasks[task_], SiteUse(fleet_, profiles_, before_)))
+      if (auto tiled = find_tiles(fleet_, profiles_, fleet_.tasks[task_], SiteUse(fleet_, before_)))
         return admitted_in(std::move(*tiled));
     if (put_others_off(limits.evictions)) return admitted();
     Readmission refusal = refused("");
@@ -43,14 +44,6 @@ class Readmitting {
  private:
   Readmission refused(std::string why) const {
     return {.admitted = false, .placement = before_, .plan = {}, .moved = {}, .evicted = {}, .why = std::move(why)};
-  }
-
-  Status check_alone() const {
-    Fleet alone = fleet_;
-    alone.tasks = {fleet_.tasks[task_]};
-    TIDELINE_CHECK_OK(check_profiles(alone, profiles_));
-    const auto site = site_instance(alone, profiles_);
-    return site ? Status() : Status(site.error());
   }
 
   // Those of a lower priority, the least important first; who turns out to fit after all comes back.
@@ -85,7 +78,7 @@ class Readmitting {
   Result<Readmission> admitted() {
     Readmission in{.admitted = true, .placement = Placement(before_.size()), .plan = {}, .moved = {}, .evicted = {}, .why = ""};
     for (std::size_t j = 0; j < before_.size(); ++j) {
-      if (now_.runs(j)) in.placement[j] = demands_.cuts(j)[now_.cut(j)].blocks;
+      if (now_.runs(j)) in.placement[j] = demands_.cuts(j)[now_.cut(j)].routes;
       if (j != task_ && in.placement[j] != before_[j]) (in.placement[j] ? in.moved : in.evicted).push_back(j);
     }
     TIDELINE_TRY(in.plan, plan_as(fleet_, profiles_, in.placement, options_));

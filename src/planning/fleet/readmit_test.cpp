@@ -83,10 +83,10 @@ TEST(Readmit, WhatDoesNotFitTogetherIsNoPlan) {
   const auto fleet = fleet_with("  - {name: a, model: net, source: gw1, rate: 20/s, deadline: 200ms, count: 3}");
   const auto profiles = everywhere(*fleet, made_up_profile());
   // All three blocks on gw1: 24 ms, twenty times a second, three times.
-  const auto plan = plan_as(*fleet, profiles, {3u, 3u, 3u}, quick());
+  const auto plan = plan_as(*fleet, profiles, cut_at(*fleet, profiles, {3u, 3u, 3u}), quick());
   ASSERT_TRUE(plan);
   EXPECT_FALSE(plan->has_value());
-  const auto one = plan_as(*fleet, profiles, {3u, std::nullopt, std::nullopt}, quick());
+  const auto one = plan_as(*fleet, profiles, cut_at(*fleet, profiles, {3u, std::nullopt, std::nullopt}), quick());
   ASSERT_TRUE(one && one->has_value());
   EXPECT_FALSE((*one)->tasks[1].admitted);
   EXPECT_FALSE((*one)->tasks[1].why.empty());
@@ -125,7 +125,8 @@ TEST(Readmit, WhatCouldNotRunAloneSaysWhy) {
   const auto fleet = fleet_with(
       "  - {name: a, model: net, source: gw1, rate: 1/s, deadline: 200ms}\n"
       "  - {name: hurried, model: net, source: gw1, rate: 1/s, deadline: 5ms}");
-  const auto in = readmit(*fleet, everywhere(*fleet, made_up_profile()), {1u, std::nullopt}, 1, {}, quick());
+  const auto profiles = everywhere(*fleet, made_up_profile());
+  const auto in = readmit(*fleet, profiles, cut_at(*fleet, profiles, {1u, std::nullopt}), 1, {}, quick());
   ASSERT_FALSE(in);
   EXPECT_EQ(in.error().code, ErrorCode::kInfeasible);
   EXPECT_THAT(in.error().message, HasSubstr("fastest placement takes"));

@@ -1,17 +1,14 @@
 #include "planning/fleet/site.h"
 
 #include <algorithm>
-#include <cmath>
-#include <limits>
 #include <map>
-#include <set>
 #include <tuple>
 
 #include <fmt/format.h>
 
 #include "core/codec/video.h"
 #include "planning/cost/cost.h"
-#include "planning/fleet/tile_admission.h"
+#include "planning/fleet/alone.h"
 #include "planning/profile/input_codec.h"
 
 namespace tideline::fleet {
@@ -32,16 +29,14 @@ struct Placed {
 
 class SiteBuilder {
  public:
-  SiteBuilder(const Fleet& fleet, const FleetProfiles& profiles)
-      : fleet_(fleet), profiles_(profiles), ways_(site_paths_of(fleet.cluster)) {}
+  SiteBuilder(const Fleet& fleet, const FleetProfiles& profiles) : fleet_(fleet), profiles_(profiles) {}
 
   Result<SiteInstance> build(bool is_checked) {
     for (const FleetTask& task : fleet_.tasks) {
       TIDELINE_TRY(Placed placed, place(task));
       tasks_.push_back(std::move(placed));
     }
-    if (is_checked)
-      for (const Placed& placed : tasks_) TIDELINE_CHECK_OK(check_alone(placed));
+    if (is_checked) TIDELINE_CHECK_OK(check_alone(fleet_, profiles_));
     add_servers();
     for (const Placed& placed : tasks_) add_task(placed);
     TIDELINE_CHECK_OK(schedule::validate(site_.instance, "the fleet's instance"));
@@ -51,9 +46,20 @@ class SiteBuilder {
  private:
   Result<Placed> place(const FleetTask& task) {
     Placed placed{.task = &task, .profile = nullptr, .ways = {}};
+    const auto unsupported = [&](std::string_view why) {
+      return Error{
+          ErrorCode::kInvalidArgument,
+          fmt::format("[fleet] task '{}': {}; this site requires `model: queueing` and `policy: price`, since scheduling "
+                      "instances have one fixed path through a gateway to a cloud",
+                      task.name, why)};
+    };
+    if (task.node) return unsupported("it is pinned with `node`");
     for (const FleetSource& source : task.sources) {
-      if (!ways_[source.node]) return site_path_of(fleet_.cluster, source.node).error();
-      placed.ways.push_back(*ways_[source.node]);
+      const auto way = site_path_of(fleet_.cluster, source.node);
+      if (!way) return unsupported(way.error().message);
+      if (profiles_.of[task.model][way->gateway] == nullptr || profiles_.of[task.model][way->cloud] == nullptr)
+        return unsupported("its default path has no profile");
+      placed.ways.push_back(*way);
     }
     placed.profile = profiles_.of[task.model][placed.ways.front().gateway];
     placed.input_mb = picture_form(task, *placed.profile).bytes / kBytesPerMb;
@@ -63,63 +69,6 @@ class SiteBuilder {
                    fmt::format("[fleet] task '{}' keeps {} blocks at its source (keep_on_source), and model '{}' has {}",
                                task.name, task.keep_on_source, fleet_.models[task.model].name, placed.blocks)};
     return placed;
-  }
-
-  // What no schedule can help.
-  Status check_alone(const Placed& placed) {
-    const FleetTask& task = *placed.task;
-    const Status cut = task.forced_tiling ? Status() : check_cuts_alone(placed);
-    if (!task.forced_tiling && (cut || cut.error().code != ErrorCode::kInfeasible || !may_tile(fleet_, profiles_, task)))
-      return cut;
-    const auto tiled = find_tiles_alone(fleet_, profiles_, task);
-    if (tiled) return {};
-    if (!task.forced_tiling) return cut;
-    return infeasible(
-        fmt::format("task '{}' cannot run in tiles even without other tasks: {}", task.name, tiled.error().message));
-  }
-
-  Status check_cuts_alone(const Placed& placed) {
-    const FleetTask& task = *placed.task;
-    const auto key = std::tuple(task.model, task.sources.front().node, task.keep_on_source, task.time_left().count(),
-                                task.rate_hz, task.sources.size(), video_bytes(task));
-    if (checked_.contains(key)) return {};
-    for (std::size_t i = 0; i < placed.ways.size(); ++i) {
-      const SitePath& way = placed.ways[i];
-      const std::string& gateway = fleet_.cluster.nodes[way.gateway].name;
-      const std::string& cloud = fleet_.cluster.nodes[way.cloud].name;
-      Millis best(std::numeric_limits<double>::infinity());
-      std::uint32_t best_blocks = 0;
-      double rate_most = 0;
-      for (std::uint32_t k = task.keep_on_source; k <= placed.blocks; ++k) {
-        const auto time = alone(fleet_, profiles_, task, task.sources[i], k);
-        if (!time && time.error().code != ErrorCode::kInfeasible) return time.error();
-        if (!time) continue;  // no memory for it
-        if (*time < best) std::tie(best, best_blocks) = std::pair(*time, k);
-        const double slowest = std::max(run_ms(fleet_, profiles_, task.model, way.gateway, 0, k),
-                                        run_ms(fleet_, profiles_, task.model, way.cloud, k, placed.blocks));
-        rate_most = std::max(rate_most, kMsPerSecond / std::max(slowest, 1e-9));
-      }
-      if (!std::isfinite(best.count()))
-        return infeasible(fmt::format("task '{}': neither {} nor {} has enough memory for any part of model '{}'", task.name,
-                                      gateway, cloud, fleet_.models[task.model].name));
-      if (best > task.time_left()) {
-        std::string placement = "on " + (best_blocks == 0 ? cloud : gateway);
-        if (best_blocks > 0 && best_blocks < placed.blocks)
-          placement = fmt::format("split after {} between {} and {}", cut_name(*placed.profile, best_blocks), gateway, cloud);
-        return infeasible(
-            fmt::format("task '{}' has a deadline of {}, but even without other tasks its fastest placement takes {} (model '{}' "
-                        "{}): give it a longer deadline",
-                        task.name, format_millis(task.deadline), format_millis(best + task.devices_take),
-                        fleet_.models[task.model].name, placement));
-      }
-      if (task.rate_hz * task.sources[i].share > rate_most)
-        return infeasible(fmt::format(
-            "task '{}' needs {:.6g} requests per second, but {} and {} can run model '{}' at most {:.4g} times per second: "
-            "lower its rate or spread it over more sources",
-            task.name, task.rate_hz * task.sources[i].share, gateway, cloud, fleet_.models[task.model].name, rate_most));
-    }
-    checked_.insert(key);
-    return {};
   }
 
   void add_servers() {
@@ -209,12 +158,10 @@ class SiteBuilder {
 
   const Fleet& fleet_;
   const FleetProfiles& profiles_;
-  const std::vector<std::optional<SitePath>> ways_;  // by node
   SiteInstance site_;
   std::vector<Placed> tasks_;
   std::vector<std::uint32_t> server_of_;  // by node
   std::map<std::tuple<std::size_t, std::uint32_t, std::string, double, double, std::vector<std::size_t>>, std::uint32_t> models_;
-  std::set<std::tuple<std::size_t, std::size_t, std::uint32_t, double, double, std::size_t, double>> checked_;
 };
 
 }  // namespace
@@ -253,7 +200,8 @@ PictureForm picture_form(const FleetTask& task, const Profile& profile) {
 
 Crossing crossing_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const SitePath& way,
                      std::uint32_t blocks) {
-  const Profile& gateway = *profiles.of[task.model][way.gateway];
+  // A gateway that only sends may have no profile.
+  const Profile& gateway = *profiles.of[task.model][blocks == 0 ? way.cloud : way.gateway];
   // Nothing that has run whole on the gateway goes to the cloud.
   if (blocks == gateway.blocks.size()) return {};
   if (blocks == 0) {
@@ -273,10 +221,11 @@ Crossing crossing_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
           .decode_ms = fleet.cluster.nodes[way.cloud].slowdown * back.decode[blocks].count()};
 }
 
-Plan plan_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const FleetSource& source,
-             std::uint32_t blocks) {
-  const auto way = site_path_of(fleet.cluster, source.node);
-  const Profile& profile = *profiles.of[task.model][way->gateway];
+Plan plan_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const TaskRoute& route) {
+  const auto way = path_of(fleet.cluster, task, route);
+  const FleetSource& source = task.sources[route.source];
+  const std::uint32_t blocks = route.blocks;
+  const Profile& profile = *profiles.of[task.model][route.server];
   const std::string& gateway = fleet.cluster.nodes[way->gateway].name;
   const std::string& cloud = fleet.cluster.nodes[way->cloud].name;
   const auto count = static_cast<std::uint32_t>(profile.blocks.size());
@@ -303,12 +252,16 @@ Plan plan_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask&
 }
 
 Result<Estimate> estimate_alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task,
-                                const FleetSource& source, std::uint32_t blocks) {
-  TIDELINE_TRY(const SitePath way, site_path_of(fleet.cluster, source.node));
+                                const TaskRoute& route) {
+  const SitePath way = path_of(fleet.cluster, task, route).value();
   // Of the site only the way: sites of hundreds of nodes are asked for every task and cut.
-  std::vector<std::size_t> nodes{way.gateway, way.cloud}, links{way.uplink};
+  std::vector<std::size_t> nodes{way.gateway}, links;
+  if (way.uplink != SitePath::kNoLink) {
+    nodes.push_back(way.cloud);
+    links.push_back(way.uplink);
+  }
   if (way.access != SitePath::kNoLink) {
-    nodes.insert(nodes.begin(), source.node);
+    nodes.insert(nodes.begin(), task.sources[route.source].node);
     links.insert(links.begin(), way.access);
   }
   Cluster cluster;
@@ -316,7 +269,7 @@ Result<Estimate> estimate_alone(const Fleet& fleet, const FleetProfiles& profile
   for (const std::size_t node : nodes) {
     cluster.nodes.push_back(fleet.cluster.nodes[node]);
     const Profile* profile = profiles.of[task.model][node];
-    input.profiles.push_back(profile != nullptr ? profile : profiles.of[task.model][way.gateway]);
+    input.profiles.push_back(profile != nullptr ? profile : profiles.of[task.model][way.cloud]);
   }
   for (std::size_t i = 0; i < links.size(); ++i) {
     Link& link = cluster.links.emplace_back(fleet.cluster.links[links[i]]);
@@ -332,15 +285,14 @@ Result<Estimate> estimate_alone(const Fleet& fleet, const FleetProfiles& profile
       input.profiles[i] = &with_video[i];
     }
   }
-  TIDELINE_TRY(Estimate estimated, estimate(input, plan_of(fleet, profiles, task, source, blocks)));
+  TIDELINE_TRY(Estimate estimated, estimate(input, plan_of(fleet, profiles, task, route)));
   if (!estimated.infeasible.empty()) return infeasible(fmt::format("task '{}': {}", task.name, estimated.infeasible));
   for (HopEstimate& hop : estimated.hops) hop.link = static_cast<std::uint32_t>(links[hop.link]);
   return estimated;
 }
 
-Result<Millis> alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const FleetSource& source,
-                     std::uint32_t blocks) {
-  TIDELINE_TRY(const Estimate estimated, estimate_alone(fleet, profiles, task, source, blocks));
+Result<Millis> alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const TaskRoute& route) {
+  TIDELINE_TRY(const Estimate estimated, estimate_alone(fleet, profiles, task, route));
   return estimated.latency;
 }
 

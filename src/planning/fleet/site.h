@@ -14,6 +14,7 @@
 #include "planning/cost/cost.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/profiles.h"
+#include "planning/fleet/task_routes.h"
 #include "planning/plan/plan.h"
 #include "planning/schedule/instance.h"
 
@@ -32,9 +33,7 @@ struct SiteInstance {
   }
 };
 
-// REQUIRES: check_profiles(). kInvalidArgument for a task that keeps more blocks than its model has; kInfeasible, naming the
-// task, for a deadline below the latency that the task has alone on the site, and for a rate above what its nodes compute,
-// unless it could run in tiles.
+// Of the default paths (site_path_of()). kInvalidArgument for a task that has none or is pinned, and the errors of check_alone().
 Result<SiteInstance> site_instance(const Fleet& fleet, const FleetProfiles& profiles);
 // The same also where a task could not even run alone.
 Result<SiteInstance> unchecked_site_instance(const Fleet& fleet, const FleetProfiles& profiles);
@@ -61,14 +60,11 @@ struct Crossing {
 };
 Crossing crossing_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const SitePath& way,
                      std::uint32_t blocks);
-// The plan of a task's requests from one of its sources with so many blocks on the gateway.
-Plan plan_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const FleetSource& source,
-             std::uint32_t blocks);
+// The plan of a task's requests on a route. REQUIRES: the route is valid, as for the next two.
+Plan plan_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const TaskRoute& route);
 // What such a request takes alone on the site: planning/cost/cost.h. kInfeasible when its blocks do not fit their nodes.
-Result<Estimate> estimate_alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task,
-                                const FleetSource& source, std::uint32_t blocks);
-Result<Millis> alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const FleetSource& source,
-                     std::uint32_t blocks);
+Result<Estimate> estimate_alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const TaskRoute& route);
+Result<Millis> alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const TaskRoute& route);
 // The block whose output crosses, "the input", or "the output" when nothing goes to the cloud.
 std::string cut_name(const Profile& profile, std::uint32_t blocks);
 

@@ -163,9 +163,10 @@ Result<SiteSchedule> SitePolicies::decide_extended(const SiteInstance& site, con
     if (model == kNoModel) {
       model = static_cast<std::uint32_t>(in_time.models.size());
       schedule::TaskModel& cuts = in_time.models.emplace_back(site.instance.model_of(site.instance.tasks[j]));
+      const std::vector<Cut>& offered = demands.cuts(j);
       for (std::uint32_t k = 0; k < cuts.rest_gflop_per_mb.size(); ++k)
-        if (std::none_of(demands.cuts(j).begin(), demands.cuts(j).end(),
-                         [&](const Cut& cut) { return cut.blocks == site.blocks_of(j, k); }))
+        if (std::ranges::none_of(
+                offered, [&](const Cut& cut) { return cut.blocks == site.blocks_of(j, k) && demands.is_default(j, cut); }))
           cuts.rest_gflop_per_mb[k] = kNever;
     }
     in_time.tasks[j].model = model;

@@ -8,6 +8,7 @@
 
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/profiles.h"
+#include "planning/fleet/task_routes.h"
 
 namespace tideline::fleet {
 
@@ -42,6 +43,15 @@ inline FleetProfiles everywhere(const Fleet& fleet, const Profile& profile) {
   for (std::size_t m = 0; m < fleet.models.size(); ++m)
     profiles.of.emplace_back(fleet.cluster.nodes.size(), profiles.owned.front().get());
   return profiles;
+}
+
+// By task, so many blocks on the gateway of its default path.
+inline Placement cut_at(const Fleet& fleet, const FleetProfiles& profiles,
+                        const std::vector<std::optional<std::uint32_t>>& blocks) {
+  Placement placement;
+  for (std::size_t j = 0; j < blocks.size(); ++j)
+    placement.push_back(blocks[j] ? default_placement(fleet, profiles, fleet.tasks[j], *blocks[j]) : std::nullopt);
+  return placement;
 }
 
 inline Result<Fleet> fleet_with(const std::string& tasks, const std::string& more = "") {

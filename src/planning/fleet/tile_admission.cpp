@@ -37,9 +37,8 @@ Millis queueing_bound(Millis service, double rate_hz, bool periodic) {
 }
 
 std::optional<std::size_t> link_index(const Cluster& cluster, const SiteResource& link) {
-  for (std::size_t i = 0; i < cluster.links.size(); ++i)
-    if (cluster.links[i].from == static_cast<NodeId>(link.from) && cluster.links[i].to == static_cast<NodeId>(link.to)) return i;
-  return std::nullopt;
+  const std::size_t index = link_between(cluster, link.from, link.to);
+  return index == SitePath::kNoLink ? std::nullopt : std::optional(index);
 }
 
 std::vector<SiteResource> resources_along(std::size_t source, const TileRoute& route) {
@@ -191,11 +190,12 @@ class TileSearch {
 };
 
 // Enters the whole capacity of an engine or a link as reserved, and returns it.
-double reserve_whole(const Cluster& cluster, const SiteResource& resource, FleetPlan& plan) {
+double reserve_whole(const Fleet& fleet, const FleetProfiles& profiles, const SiteResource& resource, FleetPlan& plan) {
+  const Cluster& cluster = fleet.cluster;
   const std::optional<std::size_t> index = resource.is_link() ? link_index(cluster, resource) : resource.from;
   // A link that has failed since the tiles were chosen.
   if (!index) return 0;
-  const double capacity = resource.is_link() ? 8e-6 * cluster.links[*index].bytes_per_s : 1;
+  const double capacity = resource.is_link() ? 8e-6 * cluster.links[*index].bytes_per_s : workers_of(fleet, profiles, *index);
   const auto listed = std::find_if(plan.resources.begin(), plan.resources.end(), [&](const FleetResource& other) {
     return other.is_link == resource.is_link() && other.index == *index;
   });
@@ -206,6 +206,18 @@ double reserve_whole(const Cluster& cluster, const SiteResource& resource, Fleet
                               resource.is_link() ? link_name(cluster, *index) : cluster.nodes[*index].name, capacity, capacity,
                               0});
   return capacity;
+}
+
+// On the first path of each source.
+TaskPlacement first_routes(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, std::uint32_t blocks) {
+  TaskPlacement routes;
+  for (std::size_t i = 0; i < task.sources.size(); ++i) {
+    const std::vector<SitePath> paths = measured_paths_of(fleet, profiles, task, i);
+    if (paths.empty()) continue;
+    if (const auto route = route_on(task, i, paths.front(), blocks, block_count(profiles, task, paths.front())))
+      routes.push_back(*route);
+  }
+  return routes;
 }
 
 FleetTaskPlan tiled_task_plan(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, FleetPlan& plan) {
@@ -220,7 +232,7 @@ FleetTaskPlan tiled_task_plan(const Fleet& fleet, const FleetProfiles& profiles,
   own.cut = cut_name(profile, own.blocks);
   FleetShare& share = own.shares.emplace_back(FleetShare{.gateway = source, .uplink = SitePath::kNoLink});
   for (const SiteResource& resource : task.tiled->resources) {
-    (resource.is_link() ? share.mbit_s : share.cores) += reserve_whole(fleet.cluster, resource, plan);
+    (resource.is_link() ? share.mbit_s : share.cores) += reserve_whole(fleet, profiles, resource, plan);
     if (!resource.is_link() && resource.from != source) own.nodes.push_back(resource.from);
   }
   return own;
@@ -244,7 +256,7 @@ bool may_tile(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask
   if (task.forced_tiling) return true;
   const std::size_t source = task.sources.front().node;
   // A device computes only if the task demands it.
-  return task.allows_tiles && fleet.cluster.nodes[source].tier == Tier::kEdge && has_reach(profiles.of[task.model][source]) &&
+  return task.allows_tiles && fleet.cluster.nodes[source].tier != Tier::kDevice && has_reach(profiles.of[task.model][source]) &&
          tiles_conflict(fleet, task).empty();
 }
 
@@ -257,12 +269,11 @@ std::vector<TileRoute> tile_routes(const Fleet& fleet, const FleetProfiles& prof
   std::vector<TileRoute> routes;
   if (!all) return routes;
   std::set<std::size_t> reached{source};
-  const auto is_down = [&](const SiteResource& link) { return std::count(fleet.down.begin(), fleet.down.end(), link) > 0; };
   for (const auto& place : all->places) {
     const auto node = static_cast<std::size_t>(place.node);
     if (place.depth > 2 || !reached.insert(node).second || profiles.of[task.model][node] == nullptr) continue;
     const TileRoute route{.via = static_cast<std::size_t>(all->places[place.parent].node), .node = node};
-    if (!is_down({route.via, node}) && !is_down({source, route.via})) routes.push_back(route);
+    routes.push_back(route);
   }
   return routes;
 }
@@ -275,7 +286,7 @@ Result<TiledPlacement> find_tiles(const Fleet& fleet, const FleetProfiles& profi
 Result<TiledPlacement> find_tiles_alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
   Fleet empty;
   empty.cluster = fleet.cluster;
-  return find_tiles(fleet, profiles, task, SiteUse(empty, profiles));
+  return find_tiles(fleet, profiles, task, SiteUse(empty));
 }
 
 void tile_others(Fleet& fleet, const FleetProfiles& profiles, const Placement& placement) {
@@ -286,7 +297,7 @@ void tile_others(Fleet& fleet, const FleetProfiles& profiles, const Placement& p
   std::sort(others.begin(), others.end(), [](const FleetTask* a, const FleetTask* b) {
     return std::tie(b->priority, a->name) < std::tie(a->priority, b->name);
   });
-  SiteUse use(fleet, profiles, placement);
+  SiteUse use(fleet, placement);
   for (FleetTask* task : others) {
     auto tiled = find_tiles(fleet, profiles, *task, use);
     if (!tiled) continue;
@@ -298,7 +309,7 @@ void tile_others(Fleet& fleet, const FleetProfiles& profiles, const Placement& p
 void report_tiles(const Fleet& fleet, const FleetProfiles& profiles, const std::vector<bool>& has_cut, FleetPlan& plan) {
   const Placement placement = placement_of(plan);
   std::optional<SiteUse> reserved, use;
-  if (has_tiled_tasks(fleet)) reserved.emplace(fleet, profiles);
+  if (has_tiled_tasks(fleet)) reserved.emplace(fleet);
   for (std::size_t j = 0; j < fleet.tasks.size(); ++j) {
     const FleetTask& task = fleet.tasks[j];
     if (task.tiled) plan.tasks[j] = tiled_task_plan(fleet, profiles, task, plan);
@@ -307,10 +318,11 @@ void report_tiles(const Fleet& fleet, const FleetProfiles& profiles, const std::
     std::optional<SiteResource> taken;
     // All blocks in the cloud, and all on the gateway: between them they need everything that a cut does.
     for (const std::uint32_t blocks : {task.keep_on_source, std::numeric_limits<std::uint32_t>::max()})
-      if (reserved && !taken && !task.forced_tiling) taken = reserved->conflict(task, blocks);
+      if (reserved && !taken && !task.forced_tiling)
+        taken = reserved->conflict(task, first_routes(fleet, profiles, task, blocks));
     if (taken) why = fmt::format("{} for its tiles{}", reserved->user_of(*taken), has_cut[j] ? "; otherwise " + why : "");
     if (has_cut[j] || taken || !may_tile(fleet, profiles, task)) continue;
-    if (!use) use.emplace(fleet, profiles, placement);
+    if (!use) use.emplace(fleet, placement);
     if (const auto tiled = find_tiles(fleet, profiles, task, *use); !tiled)
       why = (task.forced_tiling ? "" : "no cut fits its nodes and meets its deadline; ") + tiled.error().message;
   }

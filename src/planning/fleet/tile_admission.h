@@ -1,7 +1,7 @@
 // Admission of tasks in tiles or strips (docs/internals/admission.md). Such a task has its source, its workers and the links
 // between them to itself, so it waits only for its own earlier requests and delays no other task. Pure functions; thread-safe.
 //
-//   TIDELINE_TRY(fleet.tasks[j].tiled, find_tiles(fleet, profiles, fleet.tasks[j], SiteUse(fleet, profiles, placement)));
+//   TIDELINE_TRY(fleet.tasks[j].tiled, find_tiles(fleet, profiles, fleet.tasks[j], SiteUse(fleet, placement)));
 //   TIDELINE_TRY(const auto plan, plan_as(fleet, profiles, placement, options));
 #pragma once
 

@@ -146,7 +146,7 @@ TEST(TileAdmission, LaterTasksDoNotGetTheReservedNodes) {
   Fleet fleet =
       BoardSite{.boards = 4}.with(task_line("a", "gw1", 300) + task_line("b", "b1", 2000) + task_line("c", "b4", 2000)).value();
   const FleetProfiles profiles = everywhere(fleet, convolutions_profile());
-  fleet.tasks[0].tiled = find_tiles(fleet, profiles, fleet.tasks[0], SiteUse(fleet, profiles), {"b1", "b2", "b3"}).value();
+  fleet.tasks[0].tiled = find_tiles(fleet, profiles, fleet.tasks[0], SiteUse(fleet), {"b1", "b2", "b3"}).value();
   const Placement none(3);
   const Readmission refused = readmit(fleet, profiles, none, 1, {}, {}).value();
   EXPECT_FALSE(refused.admitted);
@@ -162,7 +162,7 @@ TEST(TileAdmission, ALaterTaskGetsTilesOnTheFreeNodes) {
           .with(task_line("a", "b1", 2000) + task_line("b", "gw1", 400) + task_line("c", "b1", 2000, ", tiles: 2x2"))
           .value();
   const FleetProfiles profiles = everywhere(fleet, convolutions_profile());
-  const Placement placement{3U, std::nullopt, std::nullopt};
+  const Placement placement{default_placement(fleet, profiles, fleet.tasks[0], 3), std::nullopt, std::nullopt};
   const Readmission in = readmit(fleet, profiles, placement, 1, {}, {}).value();
   ASSERT_TRUE(in.admitted);
   EXPECT_THAT(in.plan->tasks[1].tiled.value().tiling.nodes, ::testing::ElementsAre("gw1", "b2", "b3"));

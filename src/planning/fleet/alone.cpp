@@ -1,0 +1,125 @@
+#include "planning/fleet/alone.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "planning/fleet/site.h"
+#include "planning/fleet/task_routes.h"
+#include "planning/fleet/tile_admission.h"
+
+namespace tideline::fleet {
+namespace {
+
+template <class... Values>
+Error impossible(fmt::format_string<Values...> text, Values&&... values) {
+  return {ErrorCode::kInfeasible, "[fleet] " + fmt::format(text, std::forward<Values>(values)...)};
+}
+
+// The best that the routes of one source offer.
+struct BestRoutes {
+  std::optional<TaskRoute> fastest;  // nothing: no route has the memory
+  Millis latency{0};
+  std::map<std::size_t, double> rates_hz;  // the highest of the routes that end at a node
+  std::vector<std::string> nodes;          // that could compute
+};
+
+Result<BestRoutes> best_routes(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, std::size_t source) {
+  BestRoutes best;
+  std::set<TaskRoute> tried;
+  const auto busy_ms = [&](std::size_t node, std::uint32_t first, std::uint32_t last) {
+    if (first == last) return 0.0;
+    if (const std::string& name = fleet.cluster.nodes[node].name; std::ranges::find(best.nodes, name) == best.nodes.end())
+      best.nodes.push_back(name);
+    return run_ms(fleet, profiles, task.model, node, first, last) / workers_of(fleet, profiles, node);
+  };
+  for (const SitePath& path : measured_paths_of(fleet, profiles, task, source)) {
+    const std::uint32_t count = block_count(profiles, task, path);
+    // From the gateway to the server, which is the order of the names in messages.
+    for (std::uint32_t k = count + 1; k-- > task.keep_on_source;) {
+      const auto route = route_on(task, source, path, k, count);
+      if (!route || !tried.insert(*route).second) continue;
+      const double gateway_ms = busy_ms(route->gateway, 0, route->blocks);
+      const double slowest = std::max({gateway_ms, busy_ms(route->server, route->blocks, count), 1e-9});
+      const auto time = alone(fleet, profiles, task, *route);
+      if (!time && time.error().code != ErrorCode::kInfeasible) return time.error();
+      if (!time) continue;  // no memory for it
+      if (!best.fastest || *time <= best.latency) std::tie(best.fastest, best.latency) = std::pair(*route, *time);
+      best.rates_hz[route->server] = std::max(best.rates_hz[route->server], kMsPerSecond / slowest);
+    }
+  }
+  return best;
+}
+
+std::string describe_route(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const TaskRoute& route) {
+  const std::string& server = fleet.cluster.nodes[route.server].name;
+  if (route.blocks == 0 || route.server == route.gateway) return "on " + server;
+  return fmt::format("split after {} between {} and {}", cut_name(*profiles.of[task.model][route.server], route.blocks),
+                     fleet.cluster.nodes[route.gateway].name, server);
+}
+
+Status check_source(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, std::size_t source) {
+  TIDELINE_TRY(const BestRoutes best, best_routes(fleet, profiles, task, source));
+  const std::string& model = fleet.models[task.model].name;
+  if (best.nodes.empty())
+    return impossible("task '{}' keeps all blocks at its source (keep_on_source) and is pinned to another node", task.name);
+  if (!best.fastest && best.nodes.size() == 1)
+    return impossible("task '{}': {} does not have enough memory for model '{}'", task.name, best.nodes.front(), model);
+  if (!best.fastest)
+    return impossible("task '{}': neither {} has enough memory for any part of model '{}'", task.name,
+                      fmt::join(best.nodes, " nor "), model);
+  if (best.latency > task.time_left())
+    return impossible(
+        "task '{}' has a deadline of {}, but even without other tasks its fastest placement takes {} (model '{}' {}): give it a "
+        "longer deadline",
+        task.name, format_millis(task.deadline), format_millis(best.latency + task.devices_take), model,
+        describe_route(fleet, profiles, task, *best.fastest));
+  double single_hz = 0, together_hz = 0;
+  for (const auto& [node, rate_hz] : best.rates_hz) single_hz = std::max(single_hz, rate_hz);
+  // No replicas carry more than all of these nodes do with the whole model, or in the best split.
+  for (const auto& [node, rate_hz] : best.rates_hz) {
+    const auto count = static_cast<std::uint32_t>(profiles.of[task.model][node]->blocks.size());
+    const double whole_ms = run_ms(fleet, profiles, task.model, node, task.keep_on_source, count);
+    together_hz += kMsPerSecond * workers_of(fleet, profiles, node) / std::max(whole_ms, 1e-9);
+  }
+  const std::string conflict = replicas_conflict(task);
+  const double most_hz = conflict.empty() ? std::max(single_hz, together_hz) : single_hz;
+  const double rate_hz = task.rate_hz * task.sources[source].share;
+  if (rate_hz <= most_hz) return {};
+  return impossible(
+      "task '{}' needs {:.6g} requests per second, but {} can run model '{}' at most {:.4g} times per second: lower its rate or "
+      "spread it over more sources{}",
+      task.name, rate_hz, fmt::join(best.nodes, " and "), model, most_hz,
+      conflict.empty() || rate_hz > together_hz ? "" : "; it cannot have replicas: " + conflict);
+}
+
+}  // namespace
+
+Status check_alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
+  TIDELINE_CHECK_OK(check_profiles(fleet, profiles, task));
+  const std::uint32_t count = block_count(profiles, task, measured_paths_of(fleet, profiles, task, 0).front());
+  if (task.keep_on_source > count)
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("[fleet] task '{}' keeps {} blocks at its source (keep_on_source), and model '{}' has {}", task.name,
+                             task.keep_on_source, fleet.models[task.model].name, count)};
+  Status cut;
+  for (std::size_t i = 0; i < task.sources.size() && cut && !task.forced_tiling; ++i)
+    cut = check_source(fleet, profiles, task, i);
+  if (!task.forced_tiling && (cut || cut.error().code != ErrorCode::kInfeasible || !may_tile(fleet, profiles, task))) return cut;
+  const auto tiled = find_tiles_alone(fleet, profiles, task);
+  if (tiled) return {};
+  if (!task.forced_tiling) return cut;
+  return impossible("task '{}' cannot run in tiles even without other tasks: {}", task.name, tiled.error().message);
+}
+
+Status check_alone(const Fleet& fleet, const FleetProfiles& profiles) {
+  std::set<TaskKind> checked;
+  for (const FleetTask& task : fleet.tasks)
+    if (checked.insert(kind_of(task)).second) TIDELINE_CHECK_OK(check_alone(fleet, profiles, task));
+  return {};
+}
+
+}  // namespace tideline::fleet

@@ -1,0 +1,205 @@
+#include "planning/fleet/replan.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "planning/fleet/tile_admission.h"
+
+namespace tideline::fleet {
+namespace {
+
+std::optional<TaskPlacement> if_valid(const Fleet& site, const FleetProfiles& profiles, const FleetTask& task,
+                                      const std::optional<TaskPlacement>& routes) {
+  return routes && !task.tiled && is_valid(site, profiles, task, *routes) ? routes : std::nullopt;
+}
+
+class Replanning {
+ public:
+  Replanning(Fleet site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history, const ReadmitLimits& limits,
+             const FleetPlanOptions& options)
+      : site_(std::move(site)), profiles_(profiles), history_(history), limits_(limits), options_(options) {
+    for (std::size_t j = 0; j < history.size(); ++j) homes_.push_back(if_valid(site_, profiles, site_.tasks[j], history[j].home));
+  }
+
+  Result<Replanned> next() {
+    release_tiles();
+    placement_ = current_placement(site_, profiles_, history_);
+    TIDELINE_TRY(FleetPlan plan, shed_until_it_fits());
+    return_home();
+    admit_others();
+    TIDELINE_TRY(plan, shed_until_it_fits());
+    return finish(std::move(plan));
+  }
+
+  Result<Replanned> first(const FleetPlanOptions& full) {
+    placement_ = homes_;
+    restore_tiles();
+    std::optional<FleetPlan> plan;
+    if (has_tiled_tasks(site_) || std::ranges::any_of(homes_, [](const auto& home) { return home.has_value(); })) {
+      TIDELINE_TRY(plan, plan_as(site_, profiles_, placement_, options_));
+    }
+    // Tasks without a home: their node was down, or there was no capacity then.
+    if (plan && std::ranges::find(placement_, std::optional<TaskPlacement>()) != placement_.end()) {
+      admit_others();
+      TIDELINE_TRY(plan, shed_until_it_fits());
+    }
+    if (plan) return finish(std::move(*plan));
+    for (FleetTask& task : site_.tasks) task.tiled.reset();
+    TIDELINE_TRY(plan, plan_fleet(site_, profiles_, full));
+    for (std::size_t j = 0; j < site_.tasks.size(); ++j) site_.tasks[j].tiled = plan->tasks[j].tiled;
+    TIDELINE_TRY(auto exact, plan_as(site_, profiles_, placement_of(*plan), options_));
+    return finish(std::move(exact ? *exact : *plan));
+  }
+
+ private:
+  Replanned finish(FleetPlan plan) {
+    for (auto& [j, why] : reasons_)
+      if (!plan.tasks[j].admitted) plan.tasks[j].why = std::move(why);
+    return {.fleet = std::move(site_), .plan = std::move(plan)};
+  }
+
+  bool adopt_if_it_fits(const Placement& placement) {
+    const auto plan = plan_as(site_, profiles_, placement, options_);
+    if (!plan || !*plan) return false;
+    placement_ = placement;
+    return true;
+  }
+
+  Result<FleetPlan> shed_until_it_fits() {
+    while (true) {
+      TIDELINE_TRY(std::optional<FleetPlan> plan, plan_as(site_, profiles_, placement_, options_));
+      if (plan) return std::move(*plan);
+      std::optional<std::size_t> least;
+      for (std::size_t j = 0; j < placement_.size(); ++j)
+        if (placement_[j] && (!least || site_.tasks[j].priority <= site_.tasks[*least].priority)) least = j;
+      if (!least) return Error{ErrorCode::kInternal, "[fleet] no plan holds even without tasks"};
+      placement_[*least].reset();
+    }
+  }
+
+  // All at once if possible, which takes no search; or at least those that run; or one by one.
+  void return_home() {
+    for (std::size_t j = 0; j < placement_.size(); ++j)
+      if (history_[j].is_provisional) placement_[j].reset();
+    for (const bool with_stopped : {true, false}) {
+      Placement again = placement_;
+      for (std::size_t j = 0; j < again.size(); ++j)
+        if (homes_[j] && (again[j] || with_stopped)) again[j] = homes_[j];
+      if (again == placement_ || adopt_if_it_fits(again)) return;
+    }
+    for (std::size_t j = 0; j < placement_.size(); ++j)
+      if (placement_[j]) (void)try_home(j);
+  }
+
+  bool try_home(std::size_t task) {
+    if (!homes_[task] || placement_[task] == homes_[task]) return false;
+    Placement again = placement_;
+    again[task] = homes_[task];
+    return adopt_if_it_fits(again);
+  }
+
+  void admit_others() {
+    std::vector<std::size_t> others;
+    for (std::size_t j = 0; j < placement_.size(); ++j)
+      if (!placement_[j] && !site_.tasks[j].tiled) others.push_back(j);
+    std::ranges::stable_sort(others, std::greater<>(), [&](std::size_t j) { return site_.tasks[j].priority; });
+    const ReadmitLimits cuts_only{.moves = limits_.moves, .evictions = limits_.evictions, .may_tile = false};
+    // One of these is not admitted where another was not.
+    std::map<std::pair<TaskKind, std::int64_t>, std::string> refused;
+    for (const std::size_t j : others) {
+      const auto key = std::pair(kind_of(site_.tasks[j]), site_.tasks[j].priority);
+      if (const auto known = refused.find(key); known != refused.end()) {
+        reasons_[j] = known->second;
+        continue;
+      }
+      if (try_home(j)) continue;
+      const auto in = readmit(site_, profiles_, placement_, j, cuts_only, options_);
+      if (!in || !in->admitted) {
+        reasons_[j] = refused[key] = in ? in->why : in.error().message;
+        continue;
+      }
+      placement_ = in->placement;
+      for (const std::size_t evicted : in->evicted) reasons_[evicted] = fmt::format("preempted by '{}'", site_.tasks[j].name);
+    }
+    place_tiles();
+  }
+
+  // On the nodes that they had.
+  void restore_tiles() {
+    std::optional<SiteUse> use;
+    for (std::size_t j = 0; j < placement_.size(); ++j) {
+      FleetTask& task = site_.tasks[j];
+      if (placement_[j] || history_[j].tile_nodes.empty() || !may_tile(site_, profiles_, task)) continue;
+      if (!use) use.emplace(site_, placement_);
+      auto tiled = find_tiles(site_, profiles_, task, *use, history_[j].tile_nodes);
+      if (!tiled) continue;
+      use->add(task, tiled->resources);
+      task.tiled = std::move(*tiled);
+    }
+  }
+
+  // Tiles may have taken a node that was idle only because another task was down.
+  void release_tiles() {
+    for (FleetTask& task : site_.tasks)
+      for (std::size_t j = 0; j < homes_.size() && task.tiled; ++j) {
+        if (!history_[j].was_down || !homes_[j] || site_.tasks[j].priority < task.priority) continue;
+        const auto is_reclaimed = [&](const SiteResource& resource) {
+          return std::ranges::any_of(*homes_[j], [&](const TaskRoute& route) {
+            return resource.to == site_.tasks[j].sources[route.source].node || resource.to == route.gateway ||
+                   resource.to == route.server;
+          });
+        };
+        if (std::ranges::any_of(task.tiled->resources, is_reclaimed)) task.tiled.reset();
+      }
+  }
+
+  // Each task in tiles gets a cut if one fits now, or else the tiles that suit the site; then the others get tiles.
+  void place_tiles() {
+    for (std::size_t j = 0; j < placement_.size(); ++j) {
+      FleetTask& task = site_.tasks[j];
+      if (!task.tiled) continue;
+      // Its own nodes are free for it, and those of other tiles are not.
+      task.tiled.reset();
+      if (!task.forced_tiling)
+        if (const auto cut = readmit(site_, profiles_, placement_, j, {.may_tile = false}, options_); cut && cut->admitted) {
+          placement_ = cut->placement;
+          continue;
+        }
+      if (auto tiled = find_tiles(site_, profiles_, task, SiteUse(site_, placement_))) task.tiled = std::move(*tiled);
+    }
+    tile_others(site_, profiles_, placement_);
+  }
+
+  Fleet site_;
+  const FleetProfiles& profiles_;
+  const std::vector<TaskHistory>& history_;
+  const ReadmitLimits& limits_;
+  const FleetPlanOptions& options_;
+  Placement homes_;  // those that are possible on the site
+  Placement placement_;
+  std::map<std::size_t, std::string> reasons_;  // by task, of refusals and evictions
+};
+
+}  // namespace
+
+Placement current_placement(const Fleet& site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history) {
+  Placement placement;
+  for (std::size_t j = 0; j < history.size(); ++j)
+    placement.push_back(if_valid(site, profiles, site.tasks[j], history[j].current));
+  return placement;
+}
+
+Result<Replanned> replan(Fleet site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history,
+                         const ReadmitLimits& limits, const FleetPlanOptions& options) {
+  return Replanning(std::move(site), profiles, history, limits, options).next();
+}
+
+Result<Replanned> first_plan_of(Fleet site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history,
+                                const ReadmitLimits& limits, const FleetPlanOptions& options, const FleetPlanOptions& full) {
+  return Replanning(std::move(site), profiles, history, limits, options).first(full);
+}
+
+}  // namespace tideline::fleet

@@ -1,0 +1,46 @@
+// The planning step of a running fleet: from the site as it is now and where tasks have been, to where they run next. Tasks stay
+// where they are if they can, return to where they were before an outage, and the others are admitted by falling priority.
+//
+// The site may differ in any way from the one of the last step: links may be missing (outage.h), and speeds, bandwidths and
+// profiles may have changed. Pure functions; thread-safe.
+//
+//   TIDELINE_TRY(const Replanned next, replan(site, profiles, history, {.moves = 2}, options));
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/base/result.h"
+#include "planning/fleet/readmit.h"
+
+namespace tideline::fleet {
+
+struct TaskHistory {
+  std::optional<TaskPlacement> current = {};  // where it runs; tiles that run are in FleetTask::tiled
+  std::optional<TaskPlacement> home = {};     // where it last ran while all nodes on its paths worked
+  bool is_provisional = false;                // it has no home, and the outage in which it was placed is over: place it anew
+  bool was_down = false;                      // it takes its home back from the tiles of tasks that are no more important
+  std::vector<std::string> tile_nodes = {};   // the workers of its last tiles
+};
+
+struct Replanned {
+  Fleet fleet;  // with FleetTask::tiled of the new plan
+  FleetPlan plan;
+};
+
+// `history` has one entry for each task of `site`. Running tasks that no longer fit together are stopped, the least important
+// first, and admitted again where possible. A task that is not admitted has its reason in the plan. `options` are of the queueing
+// model. Errors of plan_as().
+Result<Replanned> replan(Fleet site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history,
+                         const ReadmitLimits& limits, const FleetPlanOptions& options);
+
+// At the start: the homes and tiles of `history` if they still fit, and otherwise the plan of plan_fleet() with `full`, and its
+// errors.
+Result<Replanned> first_plan_of(Fleet site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history,
+                                const ReadmitLimits& limits, const FleetPlanOptions& options, const FleetPlanOptions& full);
+
+// The current placements that are possible on the site.
+Placement current_placement(const Fleet& site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history);
+
+}  // namespace tideline::fleet

@@ -1,0 +1,249 @@
+#include "planning/fleet/task_routes.h"
+
+#include <algorithm>
+#include <span>
+#include <tuple>
+
+#include <fmt/format.h>
+
+#include "planning/fleet/site.h"
+
+namespace tideline::fleet {
+namespace {
+
+constexpr std::size_t kNoLink = SitePath::kNoLink;
+
+std::size_t target_of(const Cluster& cluster, std::size_t link) { return static_cast<std::size_t>(cluster.links[link].to); }
+
+// The links from a node to nodes of that tier, widest first. Of equal ones the first leads, and the order of the rest depends on
+// the node, so that nodes with more than kPathsMax links do not all consider the same ones.
+std::vector<std::size_t> links_to_tier(const Cluster& cluster, std::size_t from, Tier tier) {
+  const auto range = std::ranges::equal_range(cluster.links, static_cast<NodeId>(from), {}, &Link::from);
+  std::vector<std::size_t> links;
+  for (auto link = range.begin(); link != range.end(); ++link)
+    if (cluster.nodes[static_cast<std::size_t>(link->to)].tier == tier)
+      links.push_back(static_cast<std::size_t>(link - cluster.links.begin()));
+  const auto is_wider = [&](std::size_t a, std::size_t b) { return cluster.links[a].bytes_per_s > cluster.links[b].bytes_per_s; };
+  std::ranges::stable_sort(links, is_wider);
+  if (links.size() <= kPathsMax) return links;
+  const std::span rest = std::span(links).subspan(1);
+  std::ranges::rotate(rest, rest.begin() + static_cast<std::ptrdiff_t>(from % rest.size()));
+  std::ranges::stable_sort(rest, is_wider);
+  links.resize(kPathsMax);
+  return links;
+}
+
+// The same paths for each server of the gateway: clouds, then neighbouring gateways.
+std::vector<SitePath> paths_through(const Cluster& cluster, std::size_t source, const SitePath& alone) {
+  std::vector<SitePath> paths;
+  for (const Tier tier : {Tier::kCloud, Tier::kEdge})
+    for (const std::size_t uplink : links_to_tier(cluster, alone.gateway, tier)) {
+      if (target_of(cluster, uplink) == source) continue;
+      SitePath& path = paths.emplace_back(alone);
+      path.cloud = target_of(cluster, uplink);
+      path.uplink = uplink;
+    }
+  return paths;
+}
+
+SitePath ending_at(std::size_t node, std::size_t access) { return {.gateway = node, .cloud = node, .access = access}; }
+
+// One list for each gateway.
+std::vector<std::vector<SitePath>> paths_of_device(const Fleet& fleet, std::size_t device) {
+  const Cluster& cluster = fleet.cluster;
+  std::vector<std::vector<SitePath>> lists;
+  for (const std::size_t access : links_to_tier(cluster, device, Tier::kEdge)) {
+    const SitePath alone = ending_at(target_of(cluster, access), access);
+    if (lists.emplace_back(paths_through(cluster, device, alone)).empty()) lists.back() = {alone};
+  }
+  for (const std::size_t uplink : links_to_tier(cluster, device, Tier::kCloud))
+    lists.push_back({{.gateway = device, .cloud = target_of(cluster, uplink), .uplink = uplink, .gateway_computes = false}});
+  // A device that has lost its gateway does not take over the gateway's work.
+  const auto is_lost = [&](const SiteResource& link) {
+    return link.from == device && cluster.nodes[link.to].tier != Tier::kDevice;
+  };
+  if (lists.empty() && std::ranges::none_of(fleet.down, is_lost)) lists.push_back({ending_at(device, kNoLink)});
+  return lists;
+}
+
+std::vector<std::vector<SitePath>> paths_of_gateway(const Cluster& cluster, const FleetTask& task, std::size_t source) {
+  std::vector<std::vector<SitePath>> lists{paths_through(cluster, source, ending_at(source, kNoLink))};
+  if (lists.front().empty()) lists.front() = {ending_at(source, kNoLink)};
+  if (task.keep_on_source > 0 || !task.devices.empty()) return lists;
+  // Servers that only a neighbour reaches.
+  for (const std::size_t access : links_to_tier(cluster, source, Tier::kEdge)) {
+    lists.push_back(paths_through(cluster, source, ending_at(target_of(cluster, access), access)));
+    std::erase_if(lists.back(), [&](const SitePath& path) { return link_between(cluster, source, path.cloud) != kNoLink; });
+  }
+  return lists;
+}
+
+std::vector<SitePath> paths_to_pin(const Cluster& cluster, const FleetTask& task, std::size_t source) {
+  const std::size_t pin = *task.node;
+  if (pin == source) return {ending_at(pin, kNoLink)};
+  std::vector<SitePath> paths;
+  if (const std::size_t link = link_between(cluster, source, pin); link != kNoLink) {
+    if (cluster.nodes[source].tier == Tier::kDevice && cluster.nodes[pin].tier == Tier::kEdge) return {ending_at(pin, link)};
+    paths.push_back({.gateway = source, .cloud = pin, .uplink = link, .gateway_computes = task.keep_on_source > 0});
+  }
+  if (task.keep_on_source > 0 || !task.devices.empty()) return paths;
+  for (const std::size_t access : links_to_tier(cluster, source, Tier::kEdge)) {
+    const std::size_t via = target_of(cluster, access);
+    if (const std::size_t uplink = link_between(cluster, via, pin); uplink != kNoLink && paths.size() < kPathsMax)
+      paths.push_back({.gateway = via, .cloud = pin, .access = access, .uplink = uplink, .gateway_computes = false});
+  }
+  return paths;
+}
+
+}  // namespace
+
+std::size_t link_between(const Cluster& cluster, std::size_t from, std::size_t to) {
+  const auto ends = [](const Link& link) { return std::pair(link.from, link.to); };
+  const std::pair wanted(static_cast<NodeId>(from), static_cast<NodeId>(to));
+  const auto found = std::ranges::lower_bound(cluster.links, wanted, {}, ends);
+  return found != cluster.links.end() && ends(*found) == wanted ? static_cast<std::size_t>(found - cluster.links.begin())
+                                                                : kNoLink;
+}
+
+Result<SitePath> site_path_of(const Cluster& cluster, std::size_t source) {
+  const Node& node = cluster.nodes[source];
+  const auto none = [](std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; };
+  SitePath way{.gateway = source};
+  if (node.tier == Tier::kCloud) return none(fmt::format("the source '{}' is of tier cloud", node.name));
+  if (node.tier == Tier::kDevice) {
+    const std::vector<std::size_t> links = links_to_tier(cluster, source, Tier::kEdge);
+    if (links.empty()) return none(fmt::format("no link of the cluster leads from '{}' to a node of tier edge", node.name));
+    way.access = links.front();
+    way.gateway = target_of(cluster, way.access);
+  }
+  const std::vector<std::size_t> uplinks = links_to_tier(cluster, way.gateway, Tier::kCloud);
+  if (uplinks.empty())
+    return none(fmt::format("no link of the cluster leads from '{}' to a node of tier cloud", cluster.nodes[way.gateway].name));
+  way.uplink = uplinks.front();
+  way.cloud = target_of(cluster, way.uplink);
+  return way;
+}
+
+std::vector<SitePath> paths_of(const Fleet& fleet, const FleetTask& task, std::size_t source) {
+  const std::size_t node = task.sources[source].node;
+  if (std::ranges::find(fleet.down, SiteResource::engine(node)) != fleet.down.end()) return {};
+  if (task.node) return paths_to_pin(fleet.cluster, task, node);
+  const auto lists = fleet.cluster.nodes[node].tier == Tier::kDevice ? paths_of_device(fleet, node)
+                                                                     : paths_of_gateway(fleet.cluster, task, node);
+  // The best of each gateway, then the second best of each.
+  std::vector<SitePath> paths;
+  for (std::size_t rank = 0; rank < kPathsMax; ++rank)
+    for (const std::vector<SitePath>& list : lists)
+      if (rank < list.size() && paths.size() < kPathsMax) paths.push_back(list[rank]);
+  return paths;
+}
+
+std::vector<SitePath> measured_paths_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task,
+                                        std::size_t source) {
+  const auto is_measured = [&](std::size_t node) {
+    const Profile* profile = profiles.of[task.model][node];
+    return profile != nullptr && (task.codec == "raw" || codec_profile(*profile, task.codec) != nullptr);
+  };
+  std::vector<SitePath> paths;
+  for (SitePath path : paths_of(fleet, task, source)) {
+    if (path.gateway_computes && !is_measured(path.gateway)) continue;
+    if (!is_measured(path.cloud)) {
+      if (!path.gateway_computes || task.node) continue;
+      path = ending_at(path.gateway, path.access);
+    }
+    if (std::ranges::find(paths, path) == paths.end()) paths.push_back(path);
+  }
+  return paths;
+}
+
+std::optional<TaskRoute> route_on(const FleetTask& task, std::size_t source, const SitePath& path, std::uint32_t blocks,
+                                  std::uint32_t count) {
+  if (task.keep_on_source > count) return std::nullopt;
+  if (path.uplink == kNoLink) {
+    blocks = count;
+  } else if (task.node || !path.gateway_computes) {
+    blocks = task.keep_on_source;
+    if (blocks == count) return std::nullopt;
+  }
+  blocks = std::clamp(blocks, task.keep_on_source, count);
+  return TaskRoute{
+      .source = source, .gateway = path.gateway, .server = blocks == count ? path.gateway : path.cloud, .blocks = blocks};
+}
+
+std::optional<SitePath> path_of(const Cluster& cluster, const FleetTask& task, const TaskRoute& route) {
+  const std::size_t source = task.sources[route.source].node;
+  const SitePath path{.gateway = route.gateway,
+                      .cloud = route.server,
+                      .access = link_between(cluster, source, route.gateway),
+                      .uplink = link_between(cluster, route.gateway, route.server)};
+  if ((path.access == kNoLink && source != route.gateway) || (path.uplink == kNoLink && route.gateway != route.server))
+    return std::nullopt;
+  return path;
+}
+
+std::uint32_t block_count(const FleetProfiles& profiles, const FleetTask& task, const SitePath& path) {
+  return static_cast<std::uint32_t>(profiles.of[task.model][path.cloud]->blocks.size());
+}
+
+std::optional<TaskPlacement> default_placement(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task,
+                                               std::uint32_t blocks) {
+  TaskPlacement placement;
+  for (std::size_t i = 0; i < task.sources.size(); ++i) {
+    const auto path = site_path_of(fleet.cluster, task.sources[i].node);
+    if (!path || profiles.of[task.model][path->cloud] == nullptr) return std::nullopt;
+    const bool is_whole = blocks >= block_count(profiles, task, *path);
+    placement.push_back(
+        {.source = i, .gateway = path->gateway, .server = is_whole ? path->gateway : path->cloud, .blocks = blocks});
+  }
+  return placement;
+}
+
+bool is_valid(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const TaskPlacement& placement) {
+  if (placement.empty() || !std::ranges::is_sorted(placement) || placement.back().source >= task.sources.size()) return false;
+  if (placement.size() > task.sources.size() && !replicas_conflict(task).empty()) return false;
+  for (std::size_t i = 0; i < task.sources.size(); ++i) {
+    if (replicas_of(placement, i) == 0) return false;
+    const std::vector<SitePath> paths = measured_paths_of(fleet, profiles, task, i);
+    for (const TaskRoute& route : placement) {
+      const auto carries = [&](const SitePath& path) {
+        return route_on(task, i, path, route.blocks, block_count(profiles, task, path)) == route;
+      };
+      if (route.source == i && std::ranges::none_of(paths, carries)) return false;
+    }
+  }
+  return true;
+}
+
+std::string replicas_conflict(const FleetTask& task) {
+  if (task.node) return "it is pinned to one node";
+  if (task.frames.kind == FrameOrigin::Kind::kCamera)
+    return "a node sends all frames of its camera along one route; give the camera's address under `frames` instead";
+  if (video_bytes(task) > 0) return "video is decoded in order on one node";
+  if (task.sources.size() > 1) return "it has several sources";
+  return "";
+}
+
+std::size_t replicas_of(const TaskPlacement& placement, std::size_t source) {
+  return static_cast<std::size_t>(std::ranges::count(placement, source, &TaskRoute::source));
+}
+
+double rate_on(const FleetTask& task, const TaskPlacement& placement, const TaskRoute& route) {
+  return task.rate_hz * task.sources[route.source].share / static_cast<double>(replicas_of(placement, route.source));
+}
+
+TaskKind kind_of(const FleetTask& task) {
+  TaskKind kind{.model = task.model,
+                .sources = {},
+                .node = task.node,
+                .numbers = {task.rate_hz, task.time_left().count(), task.tolerance, video_bytes(task)},
+                .keep_on_source = task.keep_on_source,
+                .codec = task.codec,
+                .tiles = task.allows_tiles ? "auto" : "off",
+                .frames = task.frames.kind,
+                .devices = task.devices};
+  if (task.forced_tiling) kind.tiles = tiles_word(*task.forced_tiling);
+  for (const FleetSource& source : task.sources) kind.sources.emplace_back(source.node, source.share);
+  return kind;
+}
+
+}  // namespace tideline::fleet
