@@ -5,7 +5,7 @@ add_executable(tideline
   cmd_init.cpp found_config.cpp photo_answer.cpp way_trials.cpp
   cmd_zoo.cpp
   cmd_schedule.cpp
-  cmd_reproduce.cpp cmd_simulate.cpp
+  cmd_reproduce.cpp cmd_simulate.cpp cmd_simulate_cluster.cpp
   cmd_plan.cpp plan_group.cpp plan_page.cpp plan_print.cpp plan_question.cpp
   page_file.cpp pages.cpp
   cmd_sweep.cpp

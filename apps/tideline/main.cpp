@@ -73,6 +73,7 @@ int run(int argc, char** argv) {
   app.group_subcommands("Analyse");
   add_schedule_command(app, context);
   add_simulate_command(app, context);
+  add_simulate_cluster_command(app, context);
   add_reproduce_command(app, context);
   app.group_subcommands("Research");
   add_completion_command(app, context);

@@ -119,6 +119,7 @@ PlanChoice choice_by(const RunArguments& arguments, const RunSettings& settings)
   PlanChoice choice = arguments.choice;
   choice.rate_per_s = settings.rate_per_s;
   choice.is_pipelined = settings.in_flight > 1;
+  if (settings.adapts && choice.tiles == "auto") choice.tiles = "off";
   if (settings.deadline.count() <= 0) return choice;
   choice.question = {.objective = Objective::kAccuracy, .tolerance = 0};
   choice.question.limits.by[static_cast<std::size_t>(Objective::kLatency)] = settings.deadline.count();
@@ -253,6 +254,21 @@ void add_run_options(CLI::App& command, RunArguments& arguments) {
                        ->type_name("DURATION");
   for (const char* other : {"--plan", "--cuts", "--exit", "--planner", "--split", "--codec", "--corrected-plan"})
     deadline->excludes(other);
+  command
+      .add_option(
+          "--keep-on-source", arguments.choice.keep_on_source,
+          "Blocks that every plan runs on the source: a number, `input` (the input steps), or up to the block of that name")
+      ->type_name("BLOCKS")
+      ->excludes("--plan")
+      ->excludes("--cuts");
+  auto* adapts = command.add_flag("--adapt", arguments.settings.adapts,
+                                  "Move the split when nodes or links change, and retry failed requests on another route");
+  for (const char* other : {"--plan", "--planner", "--split", "--codec", "--corrected-plan", "--deadline"})
+    adapts->excludes(other);
+  command
+      .add_option("--switch-interval", arguments.switch_interval,
+                  "With --adapt: the least time before a planned switch (default: 5s)")
+      ->type_name("DURATION");
 }
 
 void keep_known_cuts(const Cluster& cluster, RunArguments& arguments) {
@@ -270,6 +286,9 @@ void settle_in_flight(const PlanAnswer& chosen, RunSettings& settings) {
   // One more, since frames do not take equally long.
   settings.in_flight =
       at_once <= 1 ? 1 : static_cast<std::uint32_t>(std::min(std::ceil(at_once) + 1, 1.0 * limits::kStreamInFlightMax));
+  // A later plan may need more to keep up.
+  constexpr std::uint32_t kAdaptiveInFlight = 4;
+  if (settings.adapts && settings.rate_per_s > 0) settings.in_flight = std::max(settings.in_flight, kAdaptiveInFlight);
 }
 
 Result<std::unique_ptr<LiveInput>> open_live_input(RunArguments& arguments, const RunSettings& settings, const Control& control) {
@@ -304,6 +323,11 @@ Result<RunSettings> settings_of(const RunArguments& arguments) {
   if (!arguments.deadline.empty()) {
     TIDELINE_TRY(settings.deadline, parse_duration(arguments.deadline));
     if (settings.deadline.count() <= 0) return Error{ErrorCode::kInvalidArgument, "--deadline must be above 0"};
+  }
+  if (!arguments.switch_interval.empty()) {
+    if (!settings.adapts) return Error{ErrorCode::kInvalidArgument, "--switch-interval needs --adapt"};
+    TIDELINE_TRY(settings.switch_interval, parse_duration(arguments.switch_interval));
+    TIDELINE_CHECK_OK(adapt::check_switch_interval(settings.switch_interval));
   }
   if (arguments.tolerance >= 0) settings.tolerance = arguments.tolerance;
   TIDELINE_TRY(settings.drop, drop_rule_from(arguments.drop));

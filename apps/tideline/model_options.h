@@ -53,6 +53,7 @@ struct RunArguments {
   std::string camera_timeout;  // empty: not given
   std::string duration;
   std::string deadline;
+  std::string switch_interval;
   std::string drop = "none";
   double tolerance = -1;       // negative: not given
   std::string corrected_plan;  // where the plan goes that the measured times would have given

@@ -35,6 +35,8 @@ std::vector<std::size_t> answers_by(const RunReport& report, std::uint32_t plan)
   return found;
 }
 
+bool has_switched(const RunReport& report) { return report.adaptation && !report.adaptation->switches.empty(); }
+
 // Nothing where no answer of that plan was kept.
 std::optional<double> median_by(const RunReport& report, std::uint32_t plan) {
   std::vector<double> values;
@@ -155,6 +157,17 @@ nlohmann::json to_json(const RunReport& report, const std::string& emulation, co
   json["gates"] = nlohmann::json(gates_json(report.gates));
   if (report.tiling) json["tiling"] = nlohmann::json::parse(write_plan({.tiling = report.tiling}))["tiling"];
   if (report.deadline) json["deadline"] = deadline_json(report);
+  if (report.adaptation) {
+    json["switches"] = nlohmann::json::array();
+    for (const adapt::Switch& one : report.adaptation->switches)
+      json["switches"].push_back({{"at_ms", one.at.count()},
+                                  {"from", one.from},
+                                  {"to", one.to},
+                                  {"why", one.why},
+                                  {"downtime_ms", one.downtime.count()}});
+    json["retries"] = report.adaptation->retries;
+    json["failed"] = report.failed;
+  }
   json["made_up_inputs"] = report.made_up_inputs;
   json["notes"] = report.notes;
   json["unread"] = nlohmann::json::array();
@@ -309,7 +322,7 @@ report::Table time_table(const RunReport& report, bool is_csv) {
   const std::vector<double> all = latencies(report);
   const Percentiles latency = percentiles(all);
   std::optional<double> predicted;
-  if (report.predicted && !report.deadline) predicted = report.predicted->latency.count();
+  if (report.predicted && !report.deadline && !has_switched(report)) predicted = report.predicted->latency.count();
   // Where some requests leave early the plan knows their mean, and the one in the middle may be of either kind.
   const bool some_leave = predicted && report.predicted->to_the_end;
   if (some_leave) add("latency, mean", std::accumulate(all.begin(), all.end(), 0.0) / static_cast<double>(all.size()), predicted);
@@ -407,6 +420,14 @@ void print_deadline(const Context& context, const RunReport& report) {
     fmt::print("{} -> {} at the end: {}\n", link.from, link.to, format_bandwidth(link.bytes_per_s));
 }
 
+void print_switches(const RunReport& report) {
+  const adapt::AdaptReport& adaptation = *report.adaptation;
+  fmt::print("\nplan switches: {}, retries: {}, failed requests: {}\n", adaptation.switches.size(), adaptation.retries,
+             report.failed);
+  for (const adapt::Switch& one : adaptation.switches)
+    fmt::print("  {:7.1f} s  {}: {}\n", one.at.count() / 1e3, one.to, printable(one.why, kMessageBytesMax));
+}
+
 // "12 of 20 requests", "12 requests".
 std::string progress_of(const RunReport& report) {
   const std::uint64_t done = report.answered;
@@ -426,6 +447,9 @@ void print_run_notes(const Context& context, const RunReport& report) {
   if (report.ended)
     fmt::print(stderr, "tideline: stopped after {}; the figures cover only those: {}\n", progress_of(report),
                printable(report.ended->message, kMessageBytesMax));
+  if (report.last_failure)
+    fmt::print(stderr, "tideline: {} request{} failed, the last one with: {}\n", report.failed, report.failed == 1 ? "" : "s",
+               printable(report.last_failure->message, kMessageBytesMax));
   for (const UnreadFile& file : report.unread)
     fmt::print(stderr, "tideline: skipped {}\n", printable(file.why, kMessageBytesMax));
   if (!report.unread.empty())
@@ -450,6 +474,7 @@ void print_run(const Context& context, const RunReport& report, const std::strin
   if (report.settings.is_stream()) print_stream(report);
   print_gates(report);
   if (report.deadline) print_deadline(context, report);
+  if (report.adaptation) print_switches(report);
   if (!emulation.empty()) fmt::print("links: {}\n", emulation);
   if (const auto& receipt = report.answers.front().receipt)
     fmt::print("the results are on {}, {}\n", report.result_to.place,
@@ -465,6 +490,7 @@ void print_run(const Context& context, const RunReport& report, const std::strin
 
 int exit_code_after(const RunReport& report) {
   if (report.ended) return exit_code_of(report.ended->code);
+  if (report.last_failure) return exit_code_of(report.last_failure->code);
   if (report.verification.done && !report.verification.holds()) return kExitThresholdMissed;
   return report.unread.empty() ? kExitOk : kExitBadInput;
 }
@@ -474,7 +500,7 @@ Status finish_run(Context& context, const RunArguments& arguments, const RunRepo
   // What was measured is printed also where there is no time to think about it.
   Advice advice;
   // It judges a prediction for requests that run to the end.
-  if (!context.interrupted.cancelled() && !report.has_early_answers() && !report.deadline)
+  if (!context.interrupted.cancelled() && !report.has_early_answers() && !report.deadline && !has_switched(report))
     if (auto given = advise(report, chosen, cluster, StepBar(context).control())) advice = std::move(*given);
   print_run(context, report, emulation, advice);
   context.exit_code = exit_code_after(report);

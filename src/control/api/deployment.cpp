@@ -45,6 +45,7 @@ struct Deployment::State {
   // In this order: the model ends before its transport.
   std::unique_ptr<Transport> transport = make_tcp_transport({});
   std::shared_ptr<ModelExecutor> model = nullptr;
+  AdaptiveDeployment adaptive = {};
 
   Answer answer_of(InferResponse response) const {
     return {.outputs = std::move(response.outputs),
@@ -63,6 +64,10 @@ Deployment::~Deployment() = default;
 
 Result<Deployment> Deployment::open(const DeploymentOptions& options, const Control& control) {
   if (options.timeout.count() <= 0) return Error{ErrorCode::kInvalidArgument, "a timeout must be above 0"};
+  if (options.adapt && !(options.plan.empty() && options.codecs.empty()))
+    return Error{ErrorCode::kInvalidArgument, "`adapt` makes its own plans: leave out `plan` and `codecs`"};
+  if (!options.keep_on_source.empty() && !(options.plan.empty() && options.cuts.empty()))
+    return Error{ErrorCode::kInvalidArgument, "`keep_on_source` limits the planner: leave out `plan` and `cuts`"};
   PlanInputArguments arguments;
   arguments.model = {.model = options.model, .config = options.config, .shapes = options.shapes, .input = options.sample};
   arguments.profiles = options.profiles;
@@ -81,7 +86,8 @@ Result<Deployment> Deployment::open(const DeploymentOptions& options, const Cont
                         .cuts = options.cuts,
                         .codecs = options.codecs,
                         .result_to = overridden.empty() ? "" : "source",
-                        .tiles = options.tiles,
+                        .keep_on_source = options.keep_on_source,
+                        .tiles = options.adapt && options.tiles == "auto" ? "off" : options.tiles,
                         .is_pipelined = true},  // for stream()
                        arguments, &loaded, cluster, control);
   };
@@ -94,7 +100,12 @@ Result<Deployment> Deployment::open(const DeploymentOptions& options, const Cont
   state->placed = placement_of(state->chosen);
   TIDELINE_TRY(state->model, ModelExecutor::make(state->loaded, cluster, *state->transport,
                                                  {.connect_timeout = state->timeout, .fetches = true}));
-  TIDELINE_TRY([[maybe_unused]] const DeployReport report, state->model->deploy(state->chosen.plan, {}, control));
+  DeployReport report;
+  if (options.adapt) {
+    TIDELINE_TRY(state->adaptive, state->model->deploy_adaptive(state->chosen, {options.switch_interval}, control, report));
+  } else {
+    TIDELINE_TRY(report, state->model->deploy(state->chosen.plan, {}, control));
+  }
   return Deployment(std::move(state));
 }
 
@@ -104,6 +115,16 @@ std::optional<Millis> Deployment::predicted() const {
   if (!state_->chosen.is_predicted) return std::nullopt;
   return state_->chosen.estimate.latency;
 }
+
+std::vector<Deployment::Switch> Deployment::switches() const {
+  std::vector<Switch> switches;
+  if (!state_->adaptive.executor) return switches;
+  const adapt::AdaptReport report = state_->adaptive.executor->report();
+  for (const adapt::Switch& one : report.switches) switches.push_back({one.at, one.from, one.to, one.why, one.downtime});
+  return switches;
+}
+
+std::uint64_t Deployment::retries() const { return state_->adaptive.executor ? state_->adaptive.executor->report().retries : 0; }
 
 const std::vector<std::string>& Deployment::notes() const { return state_->notes; }
 

@@ -38,6 +38,10 @@ struct DeploymentOptions {
   Millis timeout{30'000};               // of one request
   // As `run --tiles`: "auto", "off", "strips" or a grid such as "3x3". A tiled plan runs one request at a time, also in stream().
   std::string tiles = "auto";
+  std::string keep_on_source{};  // as `run --keep-on-source`: blocks that no plan moves off the source
+  // Re-plan when nodes or links change, and retry failed requests on another route. Not with `plan`, `codecs` or tiles.
+  bool adapt = false;
+  Millis switch_interval{5000};  // the least time before a planned switch
 };
 
 class Deployment {
@@ -54,6 +58,13 @@ class Deployment {
     std::string exit = {};           // the early output that computed it, also when a gate repeats it; empty: the model's last
     bool is_repeated = false;        // it was computed for an earlier request
     std::optional<Millis> age = {};  // since that request; unknown for a cache on a node of an earlier release
+  };
+  struct Switch {
+    Millis at{0};  // since open()
+    std::string from;
+    std::string to;
+    std::string why;
+    Millis downtime{0};  // the most time that a request lost by it
   };
   struct StreamOptions {
     std::uint32_t in_flight = 4;  // requests under way at once
@@ -72,9 +83,12 @@ class Deployment {
   Deployment& operator=(Deployment&&) noexcept;
   ~Deployment();
 
-  // Of a tiled plan the divided blocks are listed once for each of their nodes, where there is a prediction.
+  // Of the first plan. Of a tiled plan the divided blocks are listed once for each of their nodes, where there is a prediction.
   const std::vector<Placed>& placed() const;
   std::optional<Millis> predicted() const;  // the latency of a request; nothing without profiles
+  // With DeploymentOptions::adapt: the latest changes of the plan, and the number of requests that were sent again.
+  std::vector<Switch> switches() const;
+  std::uint64_t retries() const;
   // Settings that this deployment cannot follow, and why.
   const std::vector<std::string>& notes() const;
   // The input that was loaded: one tensor for each of the model's (or the image file's bytes).

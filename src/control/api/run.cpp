@@ -1,6 +1,7 @@
 #include "control/api/run.h"
 
 #include <algorithm>
+#include <map>
 #include <numeric>
 #include <set>
 
@@ -21,6 +22,9 @@
 
 namespace tideline {
 namespace {
+
+// An adaptive run ends when so many times its requests in flight have failed in a row.
+constexpr std::uint32_t kFailedWindowsMax = 3;
 
 struct Request {
   std::string name;  // of its file, in a folder of inputs; empty: the only one
@@ -127,13 +131,15 @@ class Run {
   std::optional<Error> run() {
     auto source = open_source();
     if (!source) return std::move(source).error();
-    PipelineEnd end = run_pipeline({.source = std::move(*source),
-                                    .executor = model_,
-                                    .in_flight = settings_.in_flight,
-                                    .timeout = clamped(settings_.timeout),
-                                    .cancel = control_.cancel,
-                                    .is_sequential = !settings_.is_stream() && live_ == nullptr},
-                                   [this](Completion& done) { return take(done); });
+    PipelineEnd end = run_pipeline(
+        {.source = std::move(*source),
+         .executor = model_,
+         .in_flight = settings_.in_flight,
+         .timeout = clamped(settings_.timeout),
+         .cancel = control_.cancel,
+         .is_sequential = !settings_.is_stream() && live_ == nullptr},
+        [this](Completion& done) { return done.response ? take(done) : count_failure(done.response.error()); },
+        settings_.adapts ? OnFailure::kContinue : OnFailure::kEnd);
     report_.dropped = end.dropped;
     // A camera has no end of its own, so an interruption is the intended one.
     if (live_ != nullptr && end.error && end.error->code == ErrorCode::kCancelled && report_.answered > 0) return std::nullopt;
@@ -203,7 +209,16 @@ class Run {
     has_room_ = true;
   }
 
+  // Only a camera waits for its nodes without end.
+  Status count_failure(const Error& error) {
+    if (!adapt::is_route_failure(error.code) && error.code != ErrorCode::kDeadlineExceeded) return error;
+    ++report_.failed;
+    report_.last_failure = error;
+    return live_ == nullptr && ++failed_in_a_row_ >= kFailedWindowsMax * settings_.in_flight ? Status(error) : Status();
+  }
+
   Status take(Completion& done) {
+    failed_in_a_row_ = 0;
     InferResponse& response = *done.response;
     const FrameInfo& frame = done.request.frame;
     Request live;
@@ -272,6 +287,7 @@ class Run {
       .signature = signature_of(loaded_),
       .sinks = settings_.publisher != nullptr ? settings_.publisher->sinks() : std::vector<answers::AnswerSink>()};
   std::set<std::string> missed_;  // nodes that a note names
+  std::uint32_t failed_in_a_row_ = 0;
   bool has_room_ = false;
   bool has_doubt_ = false;
   EvenSample kept_{kRunAnswersKept};
@@ -286,10 +302,11 @@ bool RunReport::has_early_answers() const {
 }
 
 std::uint32_t RunReport::main_plan() const {
-  if (!deadline) return 0;
-  const auto fewer = [](const DeadlineCount& a, const DeadlineCount& b) { return a.answered < b.answered; };
-  return static_cast<std::uint32_t>(std::max_element(deadline->plans.begin(), deadline->plans.end(), fewer) -
-                                    deadline->plans.begin());
+  std::map<std::uint32_t, std::size_t> counts;
+  for (const RunAnswer& answer : answers)
+    if (!answer.stages.empty()) ++counts[answer.plan];
+  const auto most = std::ranges::max_element(counts, {}, [](const auto& entry) { return entry.second; });
+  return most == counts.end() ? answers.front().plan : most->first;
 }
 
 const std::vector<StageReport>& RunReport::stages() const {
@@ -346,6 +363,12 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
   TIDELINE_TRY(std::vector<Request> requests, read_requests(input, loaded, report.unread, control));
   report.verification.narrowest = narrowest_float(loaded.model.graph());
   report.verification.lossy_codecs = lossy_codecs(chosen.plan);
+  // A later plan may use any of them.
+  if (settings.adapts && chosen.is_predicted && chosen.question.may_lose_accuracy()) {
+    Plan any;
+    for (const CodecProfile& codec : chosen.profile().codecs) any.codecs.push_back(codec.name);
+    report.verification.lossy_codecs = lossy_codecs(any);
+  }
   report.verification.allowed = settings.tolerance;
   if (!settings.tolerance && !report.verification.lossy_codecs.empty()) report.verification.allowed = chosen.plan.tolerance;
   const bool has_deadline = settings.deadline.count() > 0;
@@ -366,8 +389,12 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
   }
 
   std::shared_ptr<DeadlineExecutor> by_deadline;
+  AdaptiveDeployment adaptive;
   if (has_deadline) {
     TIDELINE_TRY(by_deadline, model->deploy_for_deadline(chosen, settings.deadline, control, report.deployed));
+  } else if (settings.adapts) {
+    TIDELINE_TRY(adaptive,
+                 model->deploy_adaptive(chosen, {settings.switch_interval, settings.rate_per_s}, control, report.deployed));
   } else {
     TIDELINE_TRY(report.deployed, model->deploy(chosen.plan, {}, control));
   }
@@ -379,6 +406,7 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
   report.ended = run.run();
   report.gates = model->tally().counts();
   if (report.answers.empty() && report.ended) return std::move(*report.ended);
+  if (report.answers.empty() && report.last_failure) return std::move(*report.last_failure);
   if (report.answers.empty())
     return Error{ErrorCode::kInvalidArgument, settings.duration.count() > 0 ? "--duration ended before the first result"
                                                                             : "the input ended before the first result"};
@@ -395,6 +423,12 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
     report.predicted = most_taken.estimate;
     report.planner = most_taken.plan.planner;
     report.exit = most_taken.plan.exit;
+  }
+  if (adaptive.executor) {
+    report.adaptation = adaptive.executor->report();
+    const adapt::KnownPlan& most_taken = adaptive.plans->known(report.main_plan());
+    report.predicted = most_taken.estimate;
+    report.planner = most_taken.plan.planner;
   }
   report.throughput_per_s = run.throughput_per_s();
   std::map<std::string, int> workers;

@@ -18,7 +18,7 @@
 #include "planning/choose/choose.h"
 #include "planning/cluster/cluster.h"
 #include "planning/cost/cost.h"
-#include "runtime/executors/deadline_executor.h"
+#include "runtime/adapt/deadline_executor.h"
 #include "runtime/gating/gate_counts.h"
 #include "runtime/pipeline/stream.h"
 
@@ -34,6 +34,10 @@ struct RunSettings {
   // Each request takes the most accurate exit that is predicted to answer within it, over the links as they are; 0: all take the
   // plan.
   Millis deadline{0};
+  // Re-plan when nodes or links change, and retry failed requests on another route. A request that fails all the same is counted
+  // and does not end the run.
+  bool adapts = false;
+  Millis switch_interval = adapt::kSwitchIntervalDefault;
   // Compare every output with the unsplit model's, run in this process. An answer that another node keeps is fetched for it, and
   // for `save_output`, after its request: no time is measured then.
   bool verify = false;
@@ -95,6 +99,9 @@ struct RunReport {
   std::vector<GateCount> gates = {};        // those of model.yaml, in its order
   std::optional<DeadlineReport> deadline = {};
   std::optional<PlanTiling> tiling = {};  // of the plan
+  std::optional<adapt::AdaptReport> adaptation = {};
+  std::uint64_t failed = 0;  // requests, with RunSettings::adapts
+  std::optional<Error> last_failure = {};
 
   // Whether some answers came early: latencies are then no longer those of the plan alone.
   bool has_early_answers() const;

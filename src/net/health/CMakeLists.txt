@@ -1,6 +1,6 @@
 # What a client observes of links and nodes.
 tideline_library(health ONCE
-  SOURCES change_points.cpp link_watch.cpp measured_load.cpp
+  SOURCES change_points.cpp link_prober.cpp measured_load.cpp
   DEPENDS tideline_base tideline_client tideline_cluster tideline_transport
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(health_test

@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.h"
+#include "planning/choose/placement_text.h"
 #include "planning/choose/plan_answer.h"
 
 namespace tideline {
@@ -139,6 +140,15 @@ Profile PlanAnswer::profile_of(const Plan& of) const {
   return profile();
 }
 
+std::string placement_text(const Cluster& cluster, const Plan& plan) {
+  std::string text = plan.segments.size() == 1 ? "everything on " + plan.segments[0].node : "split";
+  for (std::size_t i = 0; i < plan.segments.size() && plan.segments.size() > 1; ++i) {
+    const PlanSegment& segment = plan.segments[i];
+    text += fmt::format("{} {} {}-{}", i == 0 ? "" : " |", segment.node, segment.first_block, segment.last_block);
+  }
+  return text + by_way_of(cluster, plan) + (plan.exit ? fmt::format(" up to exit {}", *plan.exit) : "");
+}
+
 void name_plan(const PlanAnswer& answer, Candidate& candidate) {
   const Plan& plan = candidate.plan;
   const Profile profile = answer.profile_of(plan);
@@ -150,18 +160,15 @@ void name_plan(const PlanAnswer& answer, Candidate& candidate) {
   std::vector<std::string> sent;
   if (plan.segments.front().at > 0)
     sent.push_back(fmt::format("{} ({}){}", answer.inputs.input_name, format_bytes(profile.cuts[0].bytes), in_codec(plan, 0)));
-  candidate.where = plan.segments.size() == 1 ? "everything on " + plan.segments[0].node : "split";
-  for (std::size_t i = 0; i < plan.segments.size() && plan.segments.size() > 1; ++i) {
+  for (std::size_t i = 0; i + 1 < plan.segments.size(); ++i) {
     const PlanSegment& segment = plan.segments[i];
-    candidate.where += fmt::format("{} {} {}-{}", i == 0 ? "" : " |", segment.node, segment.first_block, segment.last_block);
-    if (i + 1 == plan.segments.size()) continue;
     sent.push_back(fmt::format("{} after {}{}", format_bytes(profile.cuts[segment.last_block + 1].bytes),
                                profile.blocks[segment.last_block].name, in_codec(plan, segment.at)));
   }
   const PlanSegment& last = plan.segments.back();
   if (plan.result_to.is_node() && plan.result_to.place != last.node)
     sent.push_back(fmt::format("the result ({}){}", format_bytes(profile.cuts.back().bytes), in_codec(plan, last.at)));
-  candidate.where += by_way_of(answer.cluster, plan) + (plan.exit ? fmt::format(" up to exit {}", *plan.exit) : "");
+  candidate.where = placement_text(answer.cluster, plan);
   candidate.sends = sent.empty() ? "sends nothing" : fmt::format("sends {}", fmt::join(sent, ", "));
 }
 

@@ -62,6 +62,16 @@ class Envelope {
     return between(1 / kWhatIfFactorMax, fast, kWhatIfFactorMax, slow);
   }
 
+  // The fastest plan that crosses none of these links, if there is one: it may lose at every bandwidth, and still be needed.
+  Status look_without(std::span<const std::uint32_t> links) {
+    Cluster cluster = *ending_.cost.cluster;
+    cluster.links.clear();
+    for (std::uint32_t link = 0; link < ending_.cost.cluster->links.size(); ++link)
+      if (std::ranges::find(links, link) == links.end()) cluster.links.push_back(ending_.cost.cluster->links[link]);
+    const auto found = best_on(cluster);
+    return found || found.error().code != ErrorCode::kCancelled ? Status() : Status(found.error());
+  }
+
  private:
   Line line(std::size_t plan) const { return line_of(plans_[plan], links_); }
 
@@ -82,6 +92,10 @@ class Envelope {
       cluster.links[link].bytes_per_s /= u;
       cluster.links[link].back_bytes_per_s /= u;
     }
+    return best_on(cluster);
+  }
+
+  Result<std::size_t> best_on(const Cluster& cluster) {
     PlanRequest request = ending_;
     request.cost.cluster = &cluster;
     TIDELINE_TRY(PlanResult found, plan_to_end(request, "auto"));
@@ -216,6 +230,8 @@ Result<DeadlineMap> make_deadline_map(const PlanRequest& request, double deadlin
     if (looked && all.size() > 1)
       for (const std::uint32_t link : deadline_map::crossed_by(plans))
         if (looked) looked = envelope.look_along({&link, 1});
+    for (const std::vector<std::uint32_t>& links : deadline_map::axes_of(deadline_map::crossed_by(plans)))
+      if (looked) looked = envelope.look_without(links);
     if (!looked && looked.error().code != ErrorCode::kInfeasible) return std::move(looked).error();
     if (!looked && !refused) refused = std::move(looked).error();
     for (DeadlinePlan& plan : plans) map.plans.push_back(std::move(plan));

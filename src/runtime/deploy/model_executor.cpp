@@ -1,6 +1,7 @@
 #include "runtime/deploy/model_executor.h"
 
 #include <algorithm>
+#include <atomic>
 #include <utility>
 
 #include <fmt/format.h>
@@ -21,6 +22,63 @@ std::vector<GatedExit> all_exits(const LoadedModel& loaded) {
   for (const LoadedExit& exit : loaded.exits) exits.push_back({.chain = &exit.chain});
   return exits;
 }
+
+bool has_node_gates(const ActiveGates& active) { return !active.exits.empty() || !active.caches.empty(); }
+
+// Passes every response of an executor through a function.
+class Amended final : public Executor {
+ public:
+  Amended(std::shared_ptr<Executor> inner, std::function<void(InferResponse&)> amend)
+      : inner_(std::move(inner)), amend_(std::move(amend)) {}
+
+  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
+    TIDELINE_TRY(auto pending, inner_->start(request));
+    return std::unique_ptr<Pending>(std::make_unique<Call>(*this, std::move(pending)));
+  }
+
+ private:
+  struct Call final : Pending {
+    Call(const Amended& executor, std::unique_ptr<Pending> started) : owner(executor), pending(std::move(started)) {}
+    Result<InferResponse> wait() override {
+      Result<InferResponse> response = pending->wait();
+      if (response) owner.amend_(*response);
+      return response;
+    }
+    const Amended& owner;
+    const std::unique_ptr<Pending> pending;
+  };
+  const std::shared_ptr<Executor> inner_;
+  const std::function<void(InferResponse&)> amend_;
+};
+
+// The installations of a deployment with several plans. Only the first one, which runs on the caller's thread, shows its
+// progress, and only those before finish() are reported.
+class Installations {
+ public:
+  explicit Installations(const Control& control) : first_(&control) {}
+
+  Status add(const CancelToken& cancel, const std::function<Result<DeployReport>(const Control&)>& deploy) {
+    const Control* const shown = first_.exchange(nullptr);
+    Control silent;
+    silent.cancel = cancel;
+    TIDELINE_TRY(const DeployReport report, deploy(shown != nullptr ? *shown : silent));
+    const MutexLock lock(mutex_);
+    sum_.segments += report.segments;
+    sum_.segments_pushed += report.segments_pushed;
+    sum_.bytes_pushed += report.bytes_pushed;
+    return {};
+  }
+
+  DeployReport finish() const {
+    const MutexLock lock(mutex_);
+    return sum_;
+  }
+
+ private:
+  std::atomic<const Control*> first_;
+  mutable Mutex mutex_;
+  DeployReport sum_ TIDELINE_GUARDED_BY(mutex_);
+};
 
 }  // namespace
 
@@ -76,25 +134,29 @@ Status ModelExecutor::switch_off(const std::string& reason, std::string_view rem
   return {};
 }
 
-Result<DeployReport> ModelExecutor::deploy(const Plan& plan, const NodeShares& shares, const Control& control) {
+Result<ActiveGates> ModelExecutor::gates_for(const Plan& plan) {
   ActiveGates active{.at_source = at_source_, .exits = endings_};
   TIDELINE_TRY(active.caches, gated_caches(loaded_));
-  const bool has_node_gates = !active.exits.empty() || !active.caches.empty();
-  if (plan.result_to != ResultTo::kSource && (source_gates_ || (has_node_gates && options_.is_unattended))) {
+  if (plan.result_to != ResultTo::kSource && (source_gates_ || (has_node_gates(active) && options_.is_unattended))) {
     TIDELINE_CHECK_OK(switch_off("gates return results at the source, and `result_to` sends results elsewhere",
                                  "leave out --result-to, or the gates of model.yaml"));
     active = {};
   }
+  return active;
+}
+
+Result<DeployReport> ModelExecutor::deploy(const Plan& plan, const NodeShares& shares, const Control& control) {
+  TIDELINE_TRY(ActiveGates active, gates_for(plan));
   DeployReport report;
   if (!plan.tiling) {
-    TIDELINE_TRY(report, deploy_cuts(plan, shares, control, active));
+    TIDELINE_TRY(report, deploy_cuts(*client_, plan, shares, control, active));
     TIDELINE_CHECK_OK(tally_.follow(plan, cluster_, active));
     use(std::make_shared<CutExecutor>(client_, options_.fetches), active);
     return report;
   }
   if (plan.result_to != ResultTo::kSource)
     return Error{ErrorCode::kUnsupported, "tiles and strips return their result at the source: leave out `result_to`"};
-  if (has_node_gates) {
+  if (has_node_gates(active)) {
     TIDELINE_CHECK_OK(switch_off("early exits and feature caches cannot be used with tiles or strips",
                                  "use a plan with cuts, or remove these gates from model.yaml"));
     active = {.at_source = at_source_};
@@ -107,21 +169,62 @@ Result<DeployReport> ModelExecutor::deploy(const Plan& plan, const NodeShares& s
   return report;
 }
 
-Result<DeployReport> ModelExecutor::deploy_cuts(const Plan& plan, const NodeShares& shares, const Control& control,
-                                                ActiveGates& active) {
+Result<DeployReport> ModelExecutor::deploy_cuts(ClusterClient& client, const Plan& plan, const NodeShares& shares,
+                                                const Control& control, ActiveGates& active) {
   const auto deploy_active = [&] {
-    return client_->deploy(loaded_.model, loaded_.chain, plan, control.cancel, push_progress(control), shares, active.exits,
-                           active.caches);
+    return client.deploy(loaded_.model, loaded_.chain, plan, control.cancel, push_progress(control), shares, active.exits,
+                         active.caches);
   };
   auto report = deploy_active();
   // A node of an earlier release.
-  const bool may_be_the_gates = !report && report.error().code == ErrorCode::kUnsupported && options_.is_unattended &&
-                                !(active.exits.empty() && active.caches.empty());
+  const bool may_be_the_gates =
+      !report && report.error().code == ErrorCode::kUnsupported && options_.is_unattended && has_node_gates(active);
   if (!may_be_the_gates) return report;
   TIDELINE_CHECK_OK(switch_off(fmt::format("early exits and feature caches cannot be used: {}", report.error().message), ""));
   active.exits.clear();
   active.caches.clear();
   return deploy_active();
+}
+
+Result<AdaptiveDeployment> ModelExecutor::deploy_adaptive(const PlanAnswer& chosen, const Adaptation& adaptation,
+                                                          const Control& control, DeployReport& deployed) {
+  if (chosen.plan.tiling) return Error{ErrorCode::kUnsupported, "--adapt moves cuts, and cannot be used with tiles or strips"};
+  if (!chosen.is_predicted)
+    return Error{ErrorCode::kInvalidArgument, "--adapt needs a profile to re-plan with: give --profile, or leave out --cuts"};
+  TIDELINE_CHECK_OK(adapt::check_switch_interval(adaptation.switch_interval));
+  TIDELINE_TRY(const ActiveGates active, gates_for(chosen.plan));
+  const auto plans = std::make_shared<adapt::ModelReplanner>(chosen.request(control.cancel), adaptation.rate_per_s);
+  TIDELINE_TRY(const adapt::PlanId first, plans->add(chosen.plan));
+  const auto installations = std::make_shared<Installations>(control);
+  adapt::AdaptiveOptions options{.cluster = cluster_,
+                                 .control = {.switch_interval = adaptation.switch_interval},
+                                 .planner = plans,
+                                 .first = first,
+                                 .sample = borrow_inputs(loaded_.sample)};
+  options.install = [this, plans, installations, active](adapt::PlanId id,
+                                                         const CancelToken& cancel) -> Result<std::shared_ptr<Executor>> {
+    const adapt::KnownPlan& known = plans->known(id);
+    const auto client =
+        std::make_shared<ClusterClient>(transport_, adapt::route_of(cluster_, known.estimate), options_.connect_timeout);
+    ActiveGates gates = active;
+    TIDELINE_CHECK_OK(
+        installations->add(cancel, [&](const Control& own) { return deploy_cuts(*client, known.plan, {}, own, gates); }));
+    return std::shared_ptr<Executor>(std::make_shared<CutExecutor>(client, options_.fetches));
+  };
+  options.observe = [this, plans](adapt::PlanId id, const InferResponse& response, std::uint32_t others) {
+    return adapt::samples_of(cluster_, plans->known(id).estimate, response, others);
+  };
+  TIDELINE_TRY(const auto executor, adapt::AdaptiveExecutor::open(transport_, std::move(options), control.cancel));
+  deployed = installations->finish();
+  TIDELINE_CHECK_OK(tally_.follow(chosen.plan, cluster_, active));
+  // The bytes that a gate saves depend on the plan.
+  const auto follow = [this, plans, active,
+                       followed = std::make_shared<std::atomic<adapt::PlanId>>(first)](InferResponse& response) {
+    if (followed->exchange(response.plan) != response.plan)
+      (void)tally_.follow(plans->known(response.plan).plan, cluster_, active);
+  };
+  use(std::make_shared<Amended>(executor, follow), active);
+  return AdaptiveDeployment{executor, plans};
 }
 
 Result<std::shared_ptr<DeadlineExecutor>> ModelExecutor::deploy_for_deadline(const PlanAnswer& chosen, Millis deadline,
@@ -131,8 +234,20 @@ Result<std::shared_ptr<DeadlineExecutor>> ModelExecutor::deploy_for_deadline(con
                  "--deadline chooses the exit of each request: leave the gates of exits and feature caches out of model.yaml"};
   if (chosen.inputs.result_to != ResultTo::kSource)
     return Error{ErrorCode::kUnsupported, "--deadline counts until the result is at the source: leave out --result-to"};
-  TIDELINE_TRY(std::shared_ptr<DeadlineExecutor> executor,
-               DeadlineExecutor::open(client_, loaded_, cluster_, chosen, deadline, control, push_progress(control), deployed));
+  const auto installations = std::make_shared<Installations>(control);
+  const auto install = [this, installations](const Plan& plan, const Cluster& route,
+                                             const CancelToken& cancel) -> Result<std::shared_ptr<Executor>> {
+    TIDELINE_TRY(const Chain* chain, chain_to(loaded_, plan.exit.value_or("")));
+    const auto client = std::make_shared<ClusterClient>(transport_, route, options_.connect_timeout);
+    TIDELINE_CHECK_OK(installations->add(
+        cancel, [&](const Control& own) { return client->deploy(loaded_.model, *chain, plan, own.cancel, push_progress(own)); }));
+    const auto exit = std::ranges::find(endings_, chain, &GatedExit::chain);
+    const auto ending = static_cast<std::uint8_t>(exit == endings_.end() ? 0 : exit - endings_.begin() + 1);
+    return std::shared_ptr<Executor>(std::make_shared<Amended>(std::make_shared<CutExecutor>(client),
+                                                               [ending](InferResponse& response) { response.ending = ending; }));
+  };
+  TIDELINE_TRY(auto executor, DeadlineExecutor::open(transport_, cluster_, chosen, deadline, install, control.cancel));
+  deployed = installations->finish();
   const ActiveGates active{.at_source = at_source_};
   tally_.follow(Program(), active);
   use(executor, active);

@@ -17,7 +17,8 @@
 #include "models/load/load.h"
 #include "net/client/client.h"
 #include "planning/choose/plan_answer.h"
-#include "runtime/executors/deadline_executor.h"
+#include "runtime/adapt/deadline_executor.h"
+#include "runtime/adapt/model_replanner.h"
 #include "runtime/executors/executor.h"
 #include "runtime/gating/gate_tally.h"
 #include "runtime/gating/source_gates.h"
@@ -35,6 +36,17 @@ struct ModelExecutorOptions {
   bool runs_untiled_here = false;  // TilingOptions::runs_rest_here
 };
 
+struct Adaptation {
+  Millis switch_interval = adapt::kSwitchIntervalDefault;
+  double rate_per_s = 0;  // that plans should keep up with; 0: unknown
+};
+
+// A deployment that re-plans. RunAnswer::plan is an id of `plans`.
+struct AdaptiveDeployment {
+  std::shared_ptr<adapt::AdaptiveExecutor> executor = nullptr;
+  std::shared_ptr<adapt::ModelReplanner> plans = nullptr;
+};
+
 class ModelExecutor final : public Executor {
  public:
   // `loaded` and `transport` must outlive it. `cluster` has the addresses to use.
@@ -43,7 +55,11 @@ class ModelExecutor final : public Executor {
 
   // Later requests run by this plan. Those in flight end under the previous one.
   Result<DeployReport> deploy(const Plan& plan, const NodeShares& shares, const Control& control);
-  // Each request takes the most accurate exit that is predicted to meet the deadline. `chosen` must outlive this.
+  // Begins with the chosen plan, moves the split when nodes or links change, and retries failed requests on another route. The
+  // result must not outlive this.
+  Result<AdaptiveDeployment> deploy_adaptive(const PlanAnswer& chosen, const Adaptation& adaptation, const Control& control,
+                                             DeployReport& deployed);
+  // Each request takes the most accurate exit that is predicted to meet the deadline. The result must not outlive this.
   Result<std::shared_ptr<DeadlineExecutor>> deploy_for_deadline(const PlanAnswer& chosen, Millis deadline, const Control& control,
                                                                 DeployReport& deployed);
 
@@ -65,7 +81,10 @@ class ModelExecutor final : public Executor {
                 std::vector<std::size_t> at_source);
   // kUnsupported with `reason` and `remedy`, or a note if unattended.
   Status switch_off(const std::string& reason, std::string_view remedy);
-  Result<DeployReport> deploy_cuts(const Plan& plan, const NodeShares& shares, const Control& control, ActiveGates& active);
+  // The gates that work with this plan.
+  Result<ActiveGates> gates_for(const Plan& plan);
+  Result<DeployReport> deploy_cuts(ClusterClient& client, const Plan& plan, const NodeShares& shares, const Control& control,
+                                   ActiveGates& active);
   void use(std::shared_ptr<Executor> executor, const ActiveGates& active);
 
   const LoadedModel& loaded_;
@@ -78,9 +97,9 @@ class ModelExecutor final : public Executor {
   std::shared_ptr<SourceGates> source_gates_;  // null: there are none; constant after make()
   GateTally tally_;
   mutable Mutex mutex_;
-  std::shared_ptr<Executor> executor_ TIDELINE_GUARDED_BY(mutex_);
   bool is_gated_ TIDELINE_GUARDED_BY(mutex_) = false;
   std::vector<std::string> notes_ TIDELINE_GUARDED_BY(mutex_);
+  std::shared_ptr<Executor> executor_ TIDELINE_GUARDED_BY(mutex_);  // last: its threads may use the members above
 };
 
 }  // namespace tideline

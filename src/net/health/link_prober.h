@@ -1,0 +1,54 @@
+// LinkProber: measures one link of a cluster with echoes between its two nodes. What the same echo takes to the near end is
+// subtracted. Thread-safe, with one probe of each link at a time.
+//
+//   const LinkReading reading = prober.probe({.link = 0, .usable = {true}, .expected_bytes_per_s = 1e6, .timeout = 2s});
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "core/base/cancel.h"
+#include "net/client/client.h"
+#include "planning/cluster/cluster.h"
+
+namespace tideline {
+
+struct LinkProbe {
+  std::uint32_t link = 0;
+  std::vector<bool> usable;         // by link: it may be crossed on the way to the near end
+  double expected_bytes_per_s = 0;  // 0: only check that the link is up
+  Nanos timeout{0};                 // of each echo
+  CancelToken cancel = {};
+};
+
+struct LinkReading {
+  bool is_up = true;  // also where a node is too old for echoes over its links: requests find out then
+  std::optional<double> bytes_per_s = {};
+  std::optional<Millis> rtt = {};
+  Millis busy{0};  // for how long the echoes' bytes occupied links
+};
+
+class LinkProber {
+ public:
+  // `transport` must outlive it.
+  LinkProber(Transport& transport, Cluster cluster);
+  LinkReading probe(const LinkProbe& asked);
+
+ private:
+  struct PerLink {
+    std::vector<bool> usable = {};  // that the client was made for
+    std::unique_ptr<ClusterClient> client = {};
+    double bytes = 0;  // of the last echo
+  };
+  void measure_bandwidth(const LinkProbe& asked, Millis near_empty, Millis far_empty, LinkReading& reading);
+  // The faster of two echoes, which is the less disturbed one; one only if it is slow.
+  Result<Millis> echo(const LinkProbe& asked, bool over_it, double bytes);
+
+  Transport& transport_;
+  const Cluster cluster_;
+  std::vector<PerLink> links_;
+};
+
+}  // namespace tideline

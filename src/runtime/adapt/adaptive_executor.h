@@ -1,0 +1,113 @@
+// AdaptiveExecutor: holds several installed plans, sends each request by the active one, and retries it on the next when a node
+// or a link fails. It feeds the controller with what requests and probes measure, and performs its actions. Each result comes
+// from exactly one plan: RunAnswer::plan is its PlanId. A piece of video is not retried, since it needs its predecessors.
+//
+// Thread-safe.
+//
+//   TIDELINE_TRY(const auto executor, AdaptiveExecutor::open(transport, {.cluster = cluster, .planner = planner, ...}, cancel));
+//   TIDELINE_TRY(const InferResponse response, executor->run(request));
+#pragma once
+
+#include <condition_variable>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "core/platform/thread_pool.h"
+#include "net/health/link_prober.h"
+#include "runtime/adapt/adapt_report.h"
+#include "runtime/adapt/controller.h"
+#include "runtime/adapt/router.h"
+#include "runtime/executors/executor.h"
+
+namespace tideline::adapt {
+
+// The callbacks are called from several threads at once, until the executor is destroyed.
+struct AdaptiveOptions {
+  Cluster cluster;  // with the addresses to use
+  ControlSettings control = {};
+  std::shared_ptr<Replanner> planner = {};
+  PlanId first = 0;
+  // Pushes and installs a plan. Destroying the executor must remove it from the nodes.
+  std::function<Result<std::shared_ptr<Executor>>(PlanId, const CancelToken&)> install = {};
+  // What a result says of nodes and links. `others`: the most requests that were in flight beside it. May be empty.
+  std::function<std::vector<Sample>(PlanId, const InferResponse&, std::uint32_t others)> observe = {};
+  // The position among the usable plans that this request takes. Empty: the first, which is the active one.
+  std::function<std::size_t(const InferRequest&, std::span<const PlanId>, const Conditions&)> choose = {};
+  // For warm-ups and trials. Null: the inputs of a recent request, and no warm-up before the first one.
+  SharedInputs sample = {};
+  std::string name = {};  // for the log: "task 'door'"
+};
+
+class AdaptiveExecutor final : public Executor {
+ public:
+  // Returns when the links are probed and the standby plans installed. It starts without a node that cannot be reached, and fails
+  // only if no plan can be installed. `transport` must outlive it.
+  static Result<std::shared_ptr<AdaptiveExecutor>> open(Transport& transport, AdaptiveOptions options, const CancelToken& cancel);
+  ~AdaptiveExecutor() override;
+  AdaptiveExecutor(const AdaptiveExecutor&) = delete;
+  AdaptiveExecutor& operator=(const AdaptiveExecutor&) = delete;
+
+  // While no plan is ready, wait() waits for one until the request's timeout.
+  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override;
+
+  // Nothing while no plan is ready.
+  std::optional<PlanId> active() const;
+  AdaptReport report() const;
+
+ private:
+  class Request;
+  struct Installed {
+    InstallId id = 0;
+    PlanId plan = 0;
+    CancelToken abort = {};
+    std::shared_ptr<Executor> executor = {};  // set once, before it is reported as ready
+  };
+  struct Recorded {
+    Switch done;
+    InstallId from = 0;
+  };
+  using Lock = std::unique_lock<std::mutex>;
+
+  AdaptiveExecutor(Transport& transport, AdaptiveOptions options);
+  Status begin(const CancelToken& cancel);
+  void control(ControlState state);
+  void perform(const Action& action, const Conditions& conditions);
+  void install(Installed& installed);
+  // Runs the sample, if there is one, and reports the installation as ready or failed.
+  void try_out(const Installed& installed, bool is_measured);
+  void probe(const Action& action, const Conditions& conditions);
+  // Adds to the next observation, and wakes the controller.
+  void notify(const std::function<void(Observation&)>& add);
+  void fail(InstallId installation, const Error& error);
+
+  const AdaptiveOptions options_;
+  LinkProber prober_;
+  const SteadyTime began_ = std::chrono::steady_clock::now();
+  const CancelToken stop_;
+  mutable std::mutex mutex_;
+  // Guarded by mutex_:
+  std::condition_variable_any has_news_;     // for the controller
+  std::condition_variable_any has_decided_;  // for requests
+  Observation next_;
+  bool is_urgent_ = true;
+  bool is_settled_ = false;
+  Router router_;
+  Conditions conditions_;
+  std::map<InstallId, std::shared_ptr<Installed>> installed_;
+  SharedInputs sample_;
+  std::uint32_t in_flight_ = 0;
+  std::uint64_t started_ = 0;
+  std::uint64_t retries_ = 0;
+  std::deque<Recorded> switches_;
+  std::map<InstallId, Millis> downtimes_;  // by the installation that failed
+  ThreadPool pool_;                        // last: its jobs use the members above
+};
+
+}  // namespace tideline::adapt

@@ -1,0 +1,411 @@
+#include "runtime/adapt/controller.h"
+
+#include <algorithm>
+#include <cmath>
+#include <set>
+#include <tuple>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace tideline::adapt {
+namespace {
+
+using Installation = ControlState::Installation;
+using Resource = ControlState::Resource;
+
+// Conditions that differ by less are not planned again.
+constexpr double kReplanShare = 0.05;
+constexpr double kShortfallMin = 0.02;
+// An installed standby is not replaced for less.
+constexpr double kStandbyGain = 0.25;
+// A node that is slower than this is tried again while it is idle.
+constexpr double kSlowNode = 1.2;
+// Probes and trials leave a resource alone for so many times their own duration.
+constexpr double kRestFactor = 20;
+constexpr std::size_t kProbesMax = 8;
+constexpr Millis kProbeTimeout{2000};
+// Retries while no plan is ready.
+constexpr Millis kUrgentRetry{50};
+constexpr Millis kUrgentRetryMax{1000};
+
+// The following are in switch intervals.
+constexpr double kProbePeriod = 0.2;
+constexpr double kProbePeriodMax = 2;
+constexpr double kTrialPeriod = 0.5;
+// A gain must last so long, and so long that gain x duration reaches kRegret.
+constexpr double kConfirmation = 0.1;
+constexpr double kRegret = 0.05;
+constexpr double kRetry = 0.1;
+constexpr double kHoldMax = 8;
+// Failures are forgotten after so long without another.
+constexpr double kMemory = 12;
+
+// The share of the cost that `to` saves; 1 or -1 where the shortfall decides.
+double gain(const Outlook& from, const Outlook& to) {
+  if (std::abs(from.shortfall - to.shortfall) > kShortfallMin) return from.shortfall > to.shortfall ? 1 : -1;
+  return (from.cost - to.cost) / from.cost;
+}
+
+Millis doubled(Millis first, std::uint32_t count, Millis most) {
+  return std::min(most, first * std::exp2(static_cast<double>(std::min(count, 30U)) - 1));
+}
+
+std::string figures(const Outlook& outlook) {
+  const std::string latency = format_millis(outlook.latency);
+  if (outlook.shortfall <= kShortfallMin) return latency;
+  return fmt::format("{} with {:.0f} % of the demand unmet", latency, 100 * outlook.shortfall);
+}
+
+class Step {
+ public:
+  Step(ControlState state, Millis now, Replanner& planner)
+      : decision_{std::move(state)}, state_(decision_.state), now_(now), planner_(planner) {}
+
+  Decision run(const Observation& seen) && {
+    observe(seen);
+    replan(seen.has_new_demand);
+    abort_unusable();
+    fail_over();
+    follow_candidate();
+    switch_to_candidate();
+    reconcile_installations();
+    try_recovery();
+    if (state_.settings.probes) probe();
+    for (const Installation* ready : ready_by_preference()) decision_.routes.push_back(ready->id);
+    return std::move(decision_);
+  }
+
+ private:
+  Millis intervals(double count) const { return count * state_.settings.switch_interval; }
+
+  const std::optional<Outlook>& outlook(PlanId plan) {
+    const auto [known, is_new] = outlooks_.try_emplace(plan);
+    if (is_new) known->second = planner_.outlook(plan, state_.conditions);
+    return known->second;
+  }
+
+  Installation* by_id(std::optional<InstallId> id) {
+    const auto found = std::ranges::find_if(state_.installations, [&](const Installation& one) { return one.id == id; });
+    return found == state_.installations.end() ? nullptr : &*found;
+  }
+
+  Installation* by_plan(std::optional<PlanId> plan) {
+    const auto found = std::ranges::find_if(state_.installations, [&](const Installation& one) { return one.plan == plan; });
+    return found == state_.installations.end() ? nullptr : &*found;
+  }
+
+  std::string with_conditions(const std::string& why) const {
+    const std::string conditions = describe(state_.cluster, state_.conditions);
+    return conditions.empty() ? why : fmt::format("{} ({})", why, conditions);
+  }
+
+  void observe(const Observation& seen) {
+    state_.estimator.add(seen.samples);
+    for (const Sample& sample : seen.samples) note_traffic(sample, seen);
+    for (const Observation::Health& node : seen.nodes) note_health(state_.nodes.at(node.index), node.is_up);
+    for (const Observation::Health& health : seen.links) {
+      Resource& link = state_.links.at(health.index);
+      note_health(link, health.is_up);
+      link.is_in_probe = false;
+      link.is_probed = true;
+      const Millis rest = health.is_up ? kRestFactor * health.took : Millis(0);
+      link.probe_at = now_ + std::clamp(rest, intervals(kProbePeriod), intervals(kProbePeriodMax));
+    }
+    for (const InstallId id : seen.ready) {
+      Installation* const done = by_id(id);
+      if (done == nullptr) continue;
+      done->is_ready = true;
+      if (done->trial_since) done->tried_at = *std::exchange(done->trial_since, std::nullopt);
+    }
+    for (const Observation::Failure& failure : seen.failures) note_failure(failure);
+  }
+
+  // A link that requests measure needs no probe.
+  void note_traffic(const Sample& sample, const Observation& seen) {
+    if (sample.kind == Sample::Kind::kSlowdown && sample.index < state_.nodes.size())
+      state_.nodes[sample.index].sampled_at = now_;
+    if (sample.kind != Sample::Kind::kBandwidth || sample.index >= state_.links.size()) return;
+    if (std::ranges::any_of(seen.links, [&](const Observation::Health& one) { return one.index == sample.index; })) return;
+    Resource& link = state_.links[sample.index];
+    link.sampled_at = now_;
+    if (link.is_up && link.is_probed) link.probe_at = now_ + intervals(kProbePeriod);
+  }
+
+  // A resource that keeps failing has to stay up for longer each time before plans use it again.
+  void note_health(Resource& resource, bool is_up) const {
+    if (is_up == resource.is_up) return;
+    resource.is_up = is_up;
+    if (is_up) {
+      if (resource.outages > 1) resource.usable_at = now_ + doubled(intervals(1), resource.outages - 1, intervals(kHoldMax));
+      return;
+    }
+    if (now_ - resource.down_at > intervals(kMemory)) resource.outages = 0;
+    ++resource.outages;
+    resource.down_at = now_;
+  }
+
+  void note_failure(const Observation::Failure& failure) {
+    const Installation* const failed = by_id(failure.installation);
+    if (failed == nullptr) return;
+    ControlState::Retry& retry = state_.retries[failed->plan];
+    if (now_ - retry.failed_at > intervals(kMemory)) retry.failures = 0;
+    ++retry.failures;
+    retry.failed_at = now_;
+    // Probes find out which part has failed.
+    if (const auto used = planner_.outlook(failed->plan, state_.estimator.conditions()))
+      for (const std::uint32_t link : used->links) state_.links[link].probe_at = kNever;
+    remove(*failed, Action::Kind::kAbort, failure.why);
+  }
+
+  // By value: the installation is erased.
+  void remove(Installation gone, Action::Kind how, const std::string& why) {
+    decision_.actions.push_back({.kind = how, .installation = gone.id, .plan = gone.plan, .why = why});
+    if (state_.active == gone.id) {
+      state_.active.reset();
+      state_.lost = {gone, why};
+    }
+    std::erase_if(state_.installations, [&](const Installation& one) { return one.id == gone.id; });
+  }
+
+  Conditions conditions_now() const {
+    Conditions conditions = state_.estimator.conditions();
+    const auto is_usable = [&](const Resource& resource) { return resource.is_up && now_ >= resource.usable_at; };
+    for (std::size_t i = 0; i < state_.nodes.size(); ++i) conditions.nodes[i].is_up = is_usable(state_.nodes[i]);
+    for (std::size_t i = 0; i < state_.links.size(); ++i) conditions.links[i].is_up = is_usable(state_.links[i]);
+    return conditions;
+  }
+
+  void replan(bool is_forced) {
+    state_.conditions = conditions_now();
+    if (is_forced || !state_.planned_for || differ(*state_.planned_for, state_.conditions, kReplanShare)) propose();
+    if (!state_.proposed.empty()) return;
+    // An unreliable route is better than none.
+    for (std::vector<Resource>* resources : {&state_.nodes, &state_.links})
+      for (Resource& resource : *resources) resource.usable_at = kNever;
+    if (Conditions released = conditions_now(); released != state_.conditions) {
+      state_.conditions = std::move(released);
+      propose();
+    }
+  }
+
+  void propose() {
+    state_.planned_for = state_.conditions;
+    state_.proposed = planner_.propose(state_.conditions);
+    state_.recovery.reset();
+    if (state_.proposed.empty() || state_.settings.keeps_all) return;
+    Conditions recovered = state_.conditions;
+    for (NodeCondition& node : recovered.nodes)
+      if (node.slowdown > kSlowNode) node.slowdown = 1;
+    if (recovered == state_.conditions) return;
+    const std::vector<PlanId> then = planner_.propose(recovered);
+    if (then.empty()) return;
+    const auto present = planner_.outlook(state_.proposed.front(), recovered), better = planner_.outlook(then.front(), recovered);
+    if (present && better && gain(*present, *better) >= kGainMin) state_.recovery = then.front();
+  }
+
+  // The active one first, then by outlook; those that are believed unusable last.
+  std::vector<const Installation*> ready_by_preference() {
+    std::vector<const Installation*> ready;
+    for (const Installation& one : state_.installations)
+      if (one.is_ready) ready.push_back(&one);
+    const auto rank = [&](const Installation* one) {
+      const std::optional<Outlook>& known = outlook(one->plan);
+      return std::tuple(one->id != state_.active, !known, known ? known->shortfall : 0, known ? known->cost : 0, one->id);
+    };
+    std::ranges::sort(ready, {}, rank);
+    return ready;
+  }
+
+  bool has_usable() {
+    return std::ranges::any_of(state_.installations, [&](const Installation& one) { return one.is_ready && outlook(one.plan); });
+  }
+
+  // Requests stay on a route that seems down while there is no other: it may only be slow.
+  void abort_unusable() {
+    const bool has_other = has_usable();
+    for (const Installation& one : std::vector(state_.installations))
+      if (!outlook(one.plan) && (has_other || !one.is_ready))
+        remove(one, Action::Kind::kAbort, with_conditions("its route is down"));
+  }
+
+  void activate(const Installation& next, const std::optional<Installation>& previous, bool is_fail_over, std::string why) {
+    Action action{.kind = Action::Kind::kSwitch, .installation = next.id, .plan = next.plan, .why = std::move(why)};
+    action.is_fail_over = is_fail_over;
+    if (previous) {
+      action.from = previous->plan;
+      action.from_installation = previous->id;
+      state_.switched_at = now_;
+    }
+    decision_.actions.push_back(std::move(action));
+    state_.active = next.id;
+    state_.lost.reset();
+    state_.candidate.reset();
+    state_.candidate_since.reset();
+  }
+
+  void fail_over() {
+    if (state_.active) return;
+    const std::vector<const Installation*> ready = ready_by_preference();
+    if (ready.empty()) return;
+    if (state_.lost)
+      activate(*ready.front(), state_.lost->installation, true, state_.lost->why);
+    else
+      activate(*ready.front(), std::nullopt, false, with_conditions("the first plan"));
+  }
+
+  void follow_candidate() {
+    const Installation* const active = by_id(state_.active);
+    const std::optional<Outlook> present = active != nullptr ? outlook(active->plan) : std::nullopt;
+    const auto beats = [&](const std::optional<Outlook>& other, std::optional<PlanId> plan) {
+      return other && plan && outlook(*plan) && gain(*other, *outlook(*plan)) >= kGainMin;
+    };
+    if (!beats(present, state_.candidate)) state_.candidate.reset();
+    // A plan that waits for a retry gives way to the next one. A nearly equal plan does not displace the candidate.
+    for (const PlanId plan : state_.proposed)
+      if (!state_.settings.keeps_all && (by_plan(plan) != nullptr || may_install(plan)) &&
+          beats(state_.candidate ? outlook(*state_.candidate) : present, plan))
+        state_.candidate = plan;
+    if (!state_.candidate)
+      state_.candidate_since.reset();
+    else if (!state_.candidate_since)
+      state_.candidate_since = now_;
+  }
+
+  void switch_to_candidate() {
+    Installation* const next = by_plan(state_.candidate);
+    if (next == nullptr || !next->is_ready || now_ < state_.switched_at + intervals(1)) return;
+    const Installation active = *by_id(state_.active);
+    const Outlook &from = *outlook(active.plan), &to = *outlook(next->plan);
+    if (now_ - *state_.candidate_since < intervals(std::max(kConfirmation, kRegret / gain(from, to)))) return;
+    // Its nodes may have slowed down or restarted while they were idle.
+    if (next->tried_at < std::max(*state_.candidate_since, state_.switched_at)) return start_trial(*next);
+    activate(*next, active, false, with_conditions(fmt::format("predicted {} instead of {}", figures(to), figures(from))));
+  }
+
+  void start_trial(Installation& installation) {
+    if (installation.trial_since) return;
+    installation.trial_since = now_;
+    decision_.actions.push_back({.kind = Action::Kind::kTrial, .installation = installation.id, .plan = installation.plan});
+  }
+
+  bool may_install(PlanId plan) {
+    const auto retry = state_.retries.find(plan);
+    if (retry == state_.retries.end()) return true;
+    const auto [failures, failed_at] = retry->second;
+    return now_ - failed_at >= (has_usable() ? doubled(intervals(kRetry), failures, intervals(kHoldMax))
+                                             : doubled(kUrgentRetry, failures, kUrgentRetryMax));
+  }
+
+  // The best ready installation that survives every link failure which the plan survives.
+  const Installation* stand_in(PlanId plan) {
+    const Installation* best = nullptr;
+    for (const Installation* one : ready_by_preference()) {
+      const std::optional<Outlook>& known = outlook(one->plan);
+      if (known && std::ranges::includes(outlook(plan)->links, known->links) &&
+          (best == nullptr || gain(*outlook(best->plan), *known) > 0))
+        best = one;
+    }
+    return best;
+  }
+
+  void want(PlanId plan, std::string_view role, std::set<PlanId>& wanted) {
+    wanted.insert(plan);
+    if (by_plan(plan) != nullptr || !outlook(plan) || !may_install(plan) || state_.installations.size() >= kInstallationsMax)
+      return;
+    state_.installations.push_back({.id = ++state_.last_id, .plan = plan});
+    decision_.actions.push_back({.kind = Action::Kind::kInstall,
+                                 .installation = state_.last_id,
+                                 .plan = plan,
+                                 .why = with_conditions(fmt::format("{}, predicted {}", role, figures(*outlook(plan))))});
+  }
+
+  // Make before break: a standby goes only when its replacement is ready.
+  void reconcile_installations() {
+    std::set<PlanId> wanted;
+    if (const Installation* active = by_id(state_.active)) wanted.insert(active->plan);
+    if (state_.candidate) want(*state_.candidate, "better than the active plan", wanted);
+    if (state_.recovery) want(*state_.recovery, "to detect the recovery of a slow node", wanted);
+    for (const PlanId plan : state_.proposed) {
+      if (!outlook(plan)) continue;
+      const Installation* const other = state_.settings.keeps_all ? nullptr : stand_in(plan);
+      if (other != nullptr) wanted.insert(other->plan);
+      if (other == nullptr || gain(*outlook(other->plan), *outlook(plan)) >= kStandbyGain)
+        want(plan, state_.active ? "standby" : "no plan is active", wanted);
+    }
+    for (const Installation& one : std::vector(state_.installations))
+      if (!wanted.contains(one.plan)) remove(one, one.is_ready ? Action::Kind::kDrain : Action::Kind::kAbort, "no longer needed");
+    std::erase_if(state_.retries, [&](const auto& retry) { return now_ - retry.second.failed_at > intervals(kMemory); });
+  }
+
+  // Nothing else measures a node that the active plan avoids.
+  void try_recovery() {
+    Installation* const plan = by_plan(state_.recovery);
+    if (plan == nullptr || !plan->is_ready || plan->id == state_.active || !outlook(plan->plan)) return;
+    const Millis period = std::clamp(kRestFactor * outlook(plan->plan)->latency, intervals(kTrialPeriod), intervals(kHoldMax));
+    if (now_ - plan->tried_at < period) return;
+    for (std::size_t i = 0; i < state_.nodes.size(); ++i)
+      if (state_.conditions.nodes[i].slowdown > kSlowNode && now_ - state_.nodes[i].sampled_at >= period)
+        return start_trial(*plan);
+  }
+
+  void probe() {
+    const Installation* const active = by_id(state_.active);
+    const Outlook in_use = active != nullptr ? outlook(active->plan).value_or(Outlook()) : Outlook();
+    std::vector<std::uint32_t> due;
+    for (std::uint32_t i = 0; i < state_.links.size(); ++i)
+      if (!state_.links[i].is_in_probe && now_ >= state_.links[i].probe_at) due.push_back(i);
+    const auto is_used = [&](std::uint32_t link) { return std::ranges::binary_search(in_use.links, link); };
+    std::ranges::sort(due, {}, [&](std::uint32_t i) { return std::tuple(!is_used(i), state_.links[i].probe_at, i); });
+    auto running = static_cast<std::size_t>(std::ranges::count_if(state_.links, &Resource::is_in_probe));
+    for (const std::uint32_t i : due) {
+      if (running++ >= kProbesMax && !is_used(i)) break;
+      Resource& link = state_.links[i];
+      link.is_in_probe = true;
+      Action action{.kind = Action::Kind::kProbe};
+      action.link = i;
+      // A slow request is probably crossing it: echoes would measure what that one leaves, and wait behind it.
+      action.measures = !is_used(i) || now_ - link.sampled_at > intervals(kProbePeriodMax) + 2 * in_use.latency;
+      action.timeout = kProbeTimeout + 4 * state_.conditions.links[i].rtt + (is_used(i) ? 2 * in_use.latency : Millis(0));
+      decision_.actions.push_back(std::move(action));
+    }
+  }
+
+  Decision decision_;
+  ControlState& state_;
+  const Millis now_;
+  Replanner& planner_;
+  std::map<PlanId, std::optional<Outlook>> outlooks_;  // under state_.conditions
+};
+
+}  // namespace
+
+Status check_switch_interval(Millis interval) {
+  if (interval >= Millis(100) && interval <= std::chrono::hours(1)) return {};
+  return Error{ErrorCode::kInvalidArgument, "the switch interval must be 100ms to 1h"};
+}
+
+ControlState::ControlState(Cluster site, const ControlSettings& chosen)
+    : cluster(std::move(site)),
+      settings(chosen),
+      estimator(cluster),
+      nodes(cluster.nodes.size()),
+      links(cluster.links.size()),
+      conditions(estimator.conditions()) {}
+
+InstallId ControlState::adopt(PlanId plan) {
+  installations.push_back({.id = ++last_id, .plan = plan, .is_ready = true});
+  active = last_id;
+  return last_id;
+}
+
+bool ControlState::is_settled() const {
+  return planned_for && (!settings.probes || std::ranges::all_of(links, &Resource::is_probed)) &&
+         std::ranges::all_of(installations, &Installation::is_ready);
+}
+
+Decision step(ControlState state, const Observation& seen, Replanner& planner) {
+  return Step(std::move(state), seen.now, planner).run(seen);
+}
+
+}  // namespace tideline::adapt

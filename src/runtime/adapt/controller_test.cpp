@@ -1,0 +1,164 @@
+// Goal: the controller's rules, step by step. Method: two plans on one link, and actions that succeed at once.
+#include "runtime/adapt/controller.h"
+
+#include <gmock/gmock.h>
+
+#include "runtime/adapt/router.h"
+
+namespace tideline::adapt {
+namespace {
+
+constexpr PlanId kRemote = 0, kLocal = 1;
+
+// The remote plan takes 10 ms on the server and 10 ms on the link, the local one 100 ms.
+class TwoPlans final : public Replanner {
+ public:
+  std::vector<PlanId> propose(const Conditions& conditions) override {
+    const auto remote = outlook(kRemote, conditions);
+    return remote && remote->cost < 100 ? std::vector{kRemote, kLocal} : std::vector{kLocal};
+  }
+  std::optional<Outlook> outlook(PlanId plan, const Conditions& conditions) override {
+    if (plan == kLocal) return Outlook{.cost = 100, .latency = Millis(100)};
+    if (!conditions.links[0].is_up) return std::nullopt;
+    const double latency = 10 * conditions.nodes[1].slowdown + 10 / conditions.links[0].bandwidth;
+    return Outlook{.cost = latency, .latency = Millis(latency), .links = {0}};
+  }
+  std::string name(PlanId plan) const override { return plan == kRemote ? "remote" : "local"; }
+};
+
+class Controller : public testing::Test {
+ protected:
+  struct Switched {
+    Millis at;
+    Action action;
+  };
+
+  Controller() {
+    state_.adopt(kRemote);
+    run_for(Millis(1000));
+  }
+
+  void run_for(Millis time) {
+    for (const Millis end = now_ + time; now_ < end; now_ += Millis(100)) {
+      seen_.now = now_;
+      if (is_up_ && active_ == kRemote) sample_remote();
+      Decision decision = step(std::move(state_), std::exchange(seen_, {}), planner_);
+      state_ = std::move(decision.state);
+      routes_ = decision.routes;
+      for (const Action& action : decision.actions) perform(action);
+    }
+  }
+
+  void sample_remote() {
+    seen_.samples.push_back({Sample::Kind::kBandwidth, 0, bandwidth_});
+    seen_.samples.push_back({Sample::Kind::kSlowdown, 1, slowdown_});
+  }
+
+  void perform(const Action& action) {
+    if (action.kind == Action::Kind::kTrial && action.plan == kRemote) sample_remote();
+    if (action.kind == Action::Kind::kInstall || action.kind == Action::Kind::kTrial) seen_.ready.push_back(action.installation);
+    if (action.kind == Action::Kind::kSwitch) {
+      switches_.push_back({now_, action});
+      active_ = action.plan;
+    }
+    if (action.kind != Action::Kind::kProbe) return;
+    ++probes_;
+    seen_.links.push_back({0, is_up_});
+    if (is_up_ && action.measures) seen_.samples.push_back({Sample::Kind::kBandwidth, 0, bandwidth_});
+  }
+
+  ControlState state_{{.nodes = {{.name = "camera"}, {.name = "server"}},
+                       .links = {{.from = NodeId{0}, .to = NodeId{1}, .bytes_per_s = 1.25e6, .back_bytes_per_s = 1.25e6}}},
+                      {}};
+  TwoPlans planner_;
+  Observation seen_;
+  Millis now_{0};
+  bool is_up_ = true;
+  double bandwidth_ = 1, slowdown_ = 1;
+  PlanId active_ = kRemote;
+  int probes_ = 0;
+  std::vector<InstallId> routes_;
+  std::vector<Switched> switches_;
+};
+
+TEST_F(Controller, KeepsAStandbyAndDoesNotProbeABusyLink) {
+  run_for(Millis(30'000));
+  EXPECT_EQ(routes_.size(), 2U);
+  EXPECT_EQ(probes_, 1);
+  EXPECT_TRUE(switches_.empty());
+}
+
+TEST_F(Controller, LeavesASlowLinkAndReturnsWhenItRecovers) {
+  bandwidth_ = 0.02;
+  run_for(Millis(1500));
+  ASSERT_EQ(active_, kLocal);
+  EXPECT_EQ(switches_[0].action.why, "predicted 100 ms instead of 510 ms (camera -> server has 200 kbit/s, 0 ms)");
+  bandwidth_ = 1;
+  run_for(Millis(6000));
+  ASSERT_EQ(active_, kRemote);
+  EXPECT_GE(switches_[1].at - switches_[0].at, kSwitchIntervalDefault);
+}
+
+TEST_F(Controller, NoticesTheRecoveryOfAnIdleNode) {
+  slowdown_ = 30;
+  run_for(Millis(20'000));
+  EXPECT_EQ(active_, kLocal);
+  slowdown_ = 1;
+  run_for(Millis(10'000));
+  EXPECT_EQ(active_, kRemote);
+  EXPECT_EQ(switches_.size(), 2U);
+}
+
+TEST_F(Controller, IgnoresAShortDipAndASmallGain) {
+  bandwidth_ = 0.02;
+  run_for(Millis(300));
+  bandwidth_ = 1;
+  run_for(Millis(10'000));
+  slowdown_ = 9.2;  // 102 ms against 100
+  run_for(Millis(60'000));
+  EXPECT_TRUE(switches_.empty());
+}
+
+TEST_F(Controller, FailsOverWithinTheStepThatHearsOfTheFailure) {
+  seen_.failures.push_back({routes_.front(), "node 'server' is gone"});
+  is_up_ = false;
+  run_for(Millis(100));
+  ASSERT_EQ(switches_.size(), 1U);
+  EXPECT_TRUE(switches_[0].action.is_fail_over);
+  EXPECT_EQ(switches_[0].action.from, kRemote);
+  EXPECT_EQ(switches_[0].action.why, "node 'server' is gone");
+}
+
+TEST_F(Controller, AFlappingLinkCausesAtMostOneSwitchPerInterval) {
+  for (const double half_period : {1500, 3000, 7000}) {
+    switches_.clear();
+    constexpr Millis kDuration{300'000};
+    for (const Millis end = now_ + kDuration; now_ < end; run_for(Millis(half_period))) is_up_ = !is_up_;
+    EXPECT_LE(static_cast<double>(switches_.size()), kDuration / kSwitchIntervalDefault / 10) << half_period;
+    is_up_ = true;
+    run_for(Millis(120'000));
+    EXPECT_EQ(active_, kRemote);
+  }
+}
+
+TEST(Estimator, DropsSamplesThatAreNoMeasurements) {
+  Estimator estimator({.nodes = {{.name = "camera"}}});
+  const std::vector<Sample> samples{{Sample::Kind::kSlowdown, 0, std::nan("")},
+                                    {Sample::Kind::kSlowdown, 0, -1},
+                                    {Sample::Kind::kSlowdown, 1, 5},
+                                    {Sample::Kind::kBandwidth, 0, 5}};
+  estimator.add(samples);
+  EXPECT_EQ(estimator.conditions().nodes[0].slowdown, 1);
+}
+
+TEST(Router, SkipsAFailedInstallationBeforeTheControllerKnows) {
+  Router router;
+  router.follow({1, 2});
+  EXPECT_TRUE(router.fail(1, 1));
+  router.follow({1, 2});
+  EXPECT_THAT(router.routes(), testing::ElementsAre(2));
+  EXPECT_FALSE(router.fail(2, kAttemptsMax));
+}
+
+}  // namespace
+}  // namespace tideline::adapt

@@ -1,0 +1,167 @@
+#include "runtime/adapt/model_replanner.h"
+
+#include <algorithm>
+#include <array>
+
+#include "planning/choose/placement_text.h"
+
+namespace tideline::adapt {
+namespace {
+
+// Shorter times say more about the scheduler than about a node or a link.
+constexpr Millis kComputeMin{1};
+constexpr Millis kTransferMin{5};
+// What the software takes for any request. Gains that are small beside it cause no switch.
+constexpr double kRequestOverheadMs = 1;
+constexpr double kCostMin = 1e-9;
+constexpr std::size_t kStandbysMax = 3;
+constexpr std::array kSoftLimits{Objective::kLatency, Objective::kPeriod, Objective::kEnergy};
+
+std::optional<double>& limit_on(Question& question, Objective quantity) {
+  return question.limits.by[static_cast<std::size_t>(quantity)];
+}
+
+double missed_share(double value, double limit) { return value > limit ? 1 - limit / value : 0; }
+
+}  // namespace
+
+std::vector<std::uint32_t> links_of(const Estimate& predicted) {
+  std::vector<std::uint32_t> links;
+  for (const HopEstimate& hop : predicted.hops) links.push_back(hop.link);
+  std::ranges::sort(links);
+  links.erase(std::ranges::unique(links).begin(), links.end());
+  return links;
+}
+
+Cluster route_of(const Cluster& cluster, const Estimate& predicted) {
+  Cluster route = cluster;
+  route.links.clear();
+  for (const std::uint32_t link : links_of(predicted)) route.links.push_back(cluster.links[link]);
+  return route;
+}
+
+std::vector<Sample> samples_of(const Cluster& cluster, const Estimate& predicted, const RunAnswer& result, std::uint32_t others) {
+  std::vector<Sample> samples;
+  // A request that left early has done only a part of the predicted work.
+  const bool is_complete = result.ending == 0 && result.caches.empty();
+  for (std::size_t i = 0; i < result.stages.size(); ++i) {
+    const StageReport& stage = result.stages[i];
+    const bool is_last = i + 1 == result.stages.size();
+    const auto planned = std::ranges::find(predicted.stages, stage.stage, &StageEstimate::at);
+    if (planned != predicted.stages.end() && planned->has_segment && planned->compute >= kComputeMin / 10 &&
+        std::max(planned->compute, stage.compute) >= kComputeMin && (is_complete || !is_last)) {
+      const Millis foreign = others == 0 ? stage.queue : std::max(Millis(0), stage.queue - others * stage.compute);
+      samples.push_back({Sample::Kind::kSlowdown, static_cast<std::uint32_t>(node_index(cluster, planned->node)),
+                         (stage.compute + foreign) / planned->compute});
+    }
+    const auto hop = std::ranges::find(predicted.hops, stage.stage, &HopEstimate::at);
+    if (hop == predicted.hops.end() || is_last) continue;
+    const Millis moving = result.stages[i + 1].receive + stage.back;
+    const bool is_clear = moving >= kTransferMin && stage.bytes > 0 && hop->bytes > 0;
+    // The size of an image or of compressed data varies.
+    const double size = is_clear ? static_cast<double>(stage.bytes) / static_cast<double>(hop->bytes) : 0;
+    if (is_clear) samples.push_back({Sample::Kind::kBandwidth, hop->link, (size * hop->forward + hop->back) / moving});
+    if (others == 0) samples.push_back({Sample::Kind::kRoundTrip, hop->link, std::max(Millis(0), stage.send - moving).count()});
+  }
+  return samples;
+}
+
+ModelReplanner::ModelReplanner(const PlanRequest& request, double rate_per_s)
+    : cluster_(*request.cost.cluster), request_(request), rate_per_s_(rate_per_s) {
+  request_.cancel = CancelToken::none();
+  request_.cost.cluster = &cluster_;
+  for (const Profile*& profile : request_.cost.profiles) {
+    profiles_.push_back(*profile);
+    profiles_.back().exits.clear();
+    profile = &profiles_.back();
+  }
+}
+
+Result<PlanId> ModelReplanner::add(const Plan& plan) {
+  const std::lock_guard lock(mutex_);
+  const auto is_same = [&](const KnownPlan& one) {
+    const auto codec = [](const Plan& of, std::size_t move) { return move < of.codecs.size() ? of.codecs[move] : "raw"; };
+    bool same = one.plan.route == plan.route && one.plan.segments == plan.segments && one.plan.exit == plan.exit;
+    for (std::size_t move = 0; same && move < plan.route.size(); ++move) same = codec(one.plan, move) == codec(plan, move);
+    return same;
+  };
+  if (const auto found = std::ranges::find_if(plans_, is_same); found != plans_.end())
+    return static_cast<PlanId>(found - plans_.begin());
+  TIDELINE_TRY(Estimate predicted, estimate(request_.cost, plan));
+  plans_.push_back({plan, std::move(predicted), placement_text(cluster_, plan)});
+  return static_cast<PlanId>(plans_.size() - 1);
+}
+
+const KnownPlan& ModelReplanner::known(PlanId plan) const {
+  const std::lock_guard lock(mutex_);
+  return plans_.at(plan);
+}
+
+std::optional<PlanId> ModelReplanner::best(const Conditions& conditions) {
+  const Cluster now = cluster_under(cluster_, conditions);
+  PlanRequest request = request_;
+  request.cost.cluster = &now;
+  Question& question = request.question;
+  auto result = run_planner(request, "auto");
+  if (!result && question.limits.any()) {
+    for (const Objective quantity : kSoftLimits) limit_on(question, quantity).reset();
+    result = run_planner(request, "auto");
+  }
+  if (result && rate_per_s_ > 0 && !keeps(Objective::kPeriod, result->values.period_ms, 1e3 / rate_per_s_)) {
+    const std::optional<double> asked = std::exchange(limit_on(question, Objective::kPeriod), 1e3 / rate_per_s_);
+    auto faster = run_planner(request, "auto");
+    if (!faster) {
+      limit_on(question, Objective::kPeriod) = asked;
+      question.objective = Objective::kPeriod;
+      faster = run_planner(request, "auto");
+    }
+    if (faster) result = std::move(faster);
+  }
+  if (!result) return std::nullopt;
+  const auto id = add(result->plan);
+  return id ? std::optional(*id) : std::nullopt;
+}
+
+std::vector<PlanId> ModelReplanner::propose(const Conditions& conditions) {
+  const std::optional<PlanId> first = best(conditions);
+  if (!first) return {};
+  std::vector<PlanId> plans{*first};
+  const auto add_best = [&](const Conditions& reduced) {
+    const std::optional<PlanId> plan = best(reduced);
+    if (plan && std::ranges::find(plans, *plan) == plans.end()) plans.push_back(*plan);
+  };
+  const std::vector<HopEstimate>& hops = known(*first).estimate.hops;
+  if (hops.empty()) return plans;
+  for (auto hop = hops.rbegin(); hop != hops.rend() && plans.size() < kStandbysMax; ++hop) {
+    Conditions without = conditions;
+    without.nodes[node_index(cluster_, hop->to)].is_up = false;
+    add_best(without);
+  }
+  Conditions alone = conditions;
+  for (LinkCondition& link : alone.links) link.is_up = false;
+  add_best(alone);
+  return plans;
+}
+
+std::optional<Outlook> ModelReplanner::outlook(PlanId plan, const Conditions& conditions) {
+  const KnownPlan& asked = known(plan);
+  const Cluster now = cluster_under(cluster_, conditions);
+  CostInput cost = request_.cost;
+  cost.cluster = &now;
+  const auto predicted = estimate(cost, asked.plan);
+  if (!predicted) return std::nullopt;
+  const Values values = values_of(*predicted);
+  const Objective goal = request_.question.objective;
+  const bool is_time = goal == Objective::kLatency || goal == Objective::kPeriod || goal == Objective::kAccuracy;
+  // Where accuracy is the goal, the plan's exit is fixed and its latency decides.
+  const double value = goal == Objective::kAccuracy ? values.latency_ms : values.of(goal);
+  Outlook result{.cost = std::max(kCostMin, value + (is_time ? kRequestOverheadMs : 0)), .latency = predicted->latency};
+  if (rate_per_s_ > 0) result.shortfall = missed_share(values.period_ms, 1e3 / rate_per_s_);
+  for (const Objective quantity : kSoftLimits)
+    if (const std::optional<double> limit = request_.question.limits.of(quantity))
+      result.shortfall = std::max(result.shortfall, missed_share(values.limited(quantity), *limit));
+  result.links = links_of(asked.estimate);
+  return result;
+}
+
+}  // namespace tideline::adapt

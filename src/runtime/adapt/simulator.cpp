@@ -1,0 +1,367 @@
+#include "runtime/adapt/simulator.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "runtime/adapt/model_replanner.h"
+#include "runtime/adapt/router.h"
+#include "runtime/adapt/scenario.h"
+
+namespace tideline::adapt {
+namespace {
+
+constexpr Millis kSimulatedInterval{2000};
+constexpr Millis kSimulatedTick{250};
+constexpr Millis kFramePeriod{500};
+constexpr Millis kRequestTimeout{30'000};
+// Enough for the longest hold of an unreliable link and the longest retry delay.
+constexpr Millis kFramesEnd = kFaultsEnd + 20 * kSimulatedInterval;
+constexpr std::size_t kWindow = 8;
+constexpr double kNoise = 0.05;
+// The final plan may cost so much more than the best: kGainMin, and the error of the estimates.
+constexpr double kBestSlack = 1.1;
+// An outage explains retries for so long after its end.
+constexpr Millis kAftermath{10'000};
+// A blocked operation looks again after this time.
+constexpr Millis kBlockedPeriod{100};
+
+PlanRequest request_of(const Scenario& scenario) {
+  return {.cost = {.cluster = &scenario.cluster,
+                   .profiles = std::vector<const Profile*>(scenario.cluster.nodes.size(), &scenario.profile)},
+          .question = {.keep_on_source = scenario.keep_on_source}};
+}
+
+class Simulation {
+ public:
+  Simulation(std::uint64_t seed, const SimulationOptions& options)
+      : options_(options),
+        random_(seed),
+        scenario_(make_scenario(random_)),
+        planner_(request_of(scenario_), 0),
+        state_(scenario_.cluster, {.switch_interval = kSimulatedInterval}) {}
+
+  SimulationResult run() && {
+    result_.counts.faults = scenario_.faults.size();
+    for (const Fault& fault : scenario_.faults)
+      at(fault.from, [this, &fault] { trace([&] { return "fault: " + describe(scenario_.cluster, fault); }); });
+    tick();
+    next_frame();
+    while (!events_.empty() && events_.begin()->first <= kFramesEnd + kRequestTimeout + kSimulatedTick) {
+      auto event = events_.extract(events_.begin());
+      now_ = event.key();
+      event.mapped()();
+    }
+    if (!requests_.empty()) violate("one result", fmt::format("request {} never ended", requests_.begin()->first));
+    return std::move(result_);
+  }
+
+ private:
+  enum class Outcome : std::uint8_t { kDone, kRefused, kTimedOut };
+  // Work on some links and the nodes at their ends.
+  struct Operation {
+    std::vector<std::uint32_t> links;
+    Millis since;  // a node that was killed after this time has lost it
+    Millis deadline;
+    std::function<void(Outcome)> done;
+  };
+  struct Installed {
+    PlanId plan = 0;
+    Millis since{0};
+  };
+  struct Request {
+    Millis arrived{0};
+    std::uint32_t attempts = 0;
+    std::optional<InstallId> on = {};  // nothing: it waits for a route
+  };
+
+  void at(Millis time, std::function<void()> event) { events_.emplace(time, std::move(event)); }
+
+  template <class Line>
+  void trace(Line line) const {
+    if (options_.trace) options_.trace(now_, line());
+  }
+
+  void violate(const std::string& invariant, std::string detail) {
+    if (std::ranges::find(result_.violations, invariant, &Violation::invariant) == result_.violations.end())
+      result_.violations.push_back({invariant, now_, std::move(detail)});
+  }
+
+  double noisy(double value) { return value * random_.uniform(1 - kNoise, 1 + kNoise); }
+
+  // The speeds of now, with everything up.
+  Conditions speeds() const {
+    Conditions truth = nominal_conditions(scenario_.cluster);
+    for (const Fault& fault : scenario_.faults) {
+      if (now_ < fault.from || now_ >= fault.to) continue;
+      if (fault.kind == Fault::Kind::kSlowdown) truth.nodes[fault.index].slowdown = fault.factor;
+      if (fault.kind == Fault::Kind::kBandwidth) truth.links[fault.index].bandwidth = fault.factor;
+      if (fault.kind == Fault::Kind::kDelay)
+        truth.links[fault.index].rtt = scenario_.cluster.links[fault.index].rtt + Millis(fault.factor);
+    }
+    return truth;
+  }
+
+  bool hits(const Fault& outage, std::uint32_t link) const {
+    const Link& known = scenario_.cluster.links[link];
+    if (outage.kind == Fault::Kind::kCut) return outage.index == link;
+    return known.from == static_cast<NodeId>(outage.index) || known.to == static_cast<NodeId>(outage.index);
+  }
+
+  // Without what was out at any time since then.
+  Conditions up_since(Millis since) const {
+    Conditions truth = speeds();
+    for (const Fault& fault : scenario_.faults)
+      for (std::uint32_t link = 0; link < truth.links.size(); ++link)
+        if (fault.is_outage() && fault.from <= now_ && fault.to > since && hits(fault, link)) truth.links[link].is_up = false;
+    return truth;
+  }
+
+  void begin(Operation operation, Millis duration) {
+    const Millis end = std::min(now_ + duration, operation.deadline);
+    const bool is_in_time = now_ + duration <= operation.deadline;
+    at(end, [this, is_in_time, started = std::make_shared<Operation>(std::move(operation))] { complete(started, is_in_time); });
+  }
+
+  void complete(const std::shared_ptr<Operation>& operation, bool is_in_time) {
+    bool is_blocked = !is_in_time, is_refused = false;
+    for (const Fault& fault : scenario_.faults) {
+      if (!fault.is_outage() || fault.from > now_) continue;
+      if (std::ranges::none_of(operation->links, [&](std::uint32_t link) { return hits(fault, link); })) continue;
+      if (fault.kind == Fault::Kind::kKill)
+        is_refused = is_refused || fault.to > operation->since;
+      else
+        is_blocked = is_blocked || fault.to > now_;
+    }
+    if (!is_blocked) return operation->done(is_refused ? Outcome::kRefused : Outcome::kDone);
+    if (now_ >= operation->deadline) return operation->done(Outcome::kTimedOut);
+    at(std::min(now_ + kBlockedPeriod, operation->deadline), [this, operation] { complete(operation, true); });
+  }
+
+  // Runs one request by the installation. Its samples are observed if it succeeds.
+  void execute(InstallId id, Millis deadline, std::function<void(Outcome)> done) {
+    const Installed installed = installed_.at(id);
+    const KnownPlan& known = planner_.known(installed.plan);
+    const Cluster now = cluster_under(scenario_.cluster, speeds());
+    CostInput cost = request_of(scenario_).cost;
+    cost.cluster = &now;
+    const Estimate real = *estimate(cost, known.plan);
+    RunAnswer answer;
+    Millis receive{0};
+    for (const StageEstimate& stage : real.stages) {
+      StageReport report{
+          .node = stage.node, .compute = Millis(noisy(stage.compute.count())), .stage = stage.at, .receive = receive};
+      if (const auto hop = std::ranges::find(real.hops, stage.at, &HopEstimate::at); hop != real.hops.end()) {
+        receive = Millis(noisy(hop->forward.count()));
+        report.back = hop->back;
+        report.send = receive + hop->back + Millis(noisy(hop->rtt.count()));
+        report.bytes = hop->bytes;
+      }
+      answer.stages.push_back(std::move(report));
+    }
+    const auto finish = [this, done = std::move(done),
+                         samples = samples_of(scenario_.cluster, known.estimate, answer, 0)](Outcome outcome) {
+      if (outcome == Outcome::kDone) seen_.samples.insert(seen_.samples.end(), samples.begin(), samples.end());
+      done(outcome);
+    };
+    begin({links_of(known.estimate), installed.since, deadline, finish}, real.latency);
+  }
+
+  void next_frame() {
+    if (now_ >= kFramesEnd) return check_final_plan();
+    at(now_ + kFramePeriod, [this] { next_frame(); });
+    if (requests_.size() >= kWindow) return;
+    const std::uint64_t number = result_.counts.requests++;
+    requests_[number].arrived = now_;
+    at(now_ + kRequestTimeout, [this, number] {
+      if (requests_.contains(number)) lose(number);
+    });
+    send(number);
+  }
+
+  void send(std::uint64_t number) {
+    Request& request = requests_.at(number);
+    if (router_.routes().empty()) return;
+    const InstallId id = router_.routes().front();
+    request.on = id;
+    const std::uint32_t attempt = ++request.attempts;
+    const Plan& plan = planner_.known(installed_.at(id).plan).plan;
+    const PlanSegment& first = plan.segments.front();
+    if (scenario_.keep_on_source > 0 && (first.at != 0 || first.last_block + 1 < scenario_.keep_on_source))
+      violate("keep on source", planner_.name(installed_.at(id).plan));
+    execute(id, request.arrived + kRequestTimeout, [this, number, attempt](Outcome outcome) {
+      const auto found = requests_.find(number);
+      // It was aborted meanwhile.
+      if (found == requests_.end() || !found->second.on || found->second.attempts != attempt) return;
+      if (outcome == Outcome::kDone) requests_.erase(found);
+      if (outcome == Outcome::kRefused) retry(number);
+    });
+  }
+
+  void retry(std::uint64_t number) {
+    Request& request = requests_.at(number);
+    const InstallId id = *std::exchange(request.on, std::nullopt);
+    const auto explains = [&](const Fault& fault) {
+      return fault.is_outage() && fault.from <= now_ && fault.to > std::min(installed_since_.at(id), now_ - kAftermath);
+    };
+    if (std::ranges::none_of(scenario_.faults, explains)) violate("no needless retry", fmt::format("request {}", number));
+    report_failure(id);
+    if (!router_.fail(id, request.attempts)) return lose(number);
+    ++result_.counts.retries;
+    send(number);
+  }
+
+  void lose(std::uint64_t number) {
+    const Millis arrived = requests_.at(number).arrived;
+    requests_.erase(number);
+    ++result_.counts.failed;
+    const std::vector<PlanId> possible = planner_.propose(up_since(arrived));
+    if (!possible.empty())
+      violate("no loss",
+              fmt::format("request {} failed, although '{}' worked throughout", number, planner_.name(possible.front())));
+  }
+
+  void report_failure(InstallId id) {
+    seen_.failures.push_back({id, "a node is gone"});
+    wake();
+  }
+
+  void wake() {
+    if (!std::exchange(is_woken_, true)) at(now_ + Millis(1), [this] { control(); });
+  }
+
+  void tick() {
+    if (now_ >= kFramesEnd && requests_.empty()) return;
+    control();
+    at(now_ + kSimulatedTick, [this] { tick(); });
+  }
+
+  void control() {
+    is_woken_ = false;
+    seen_.now = now_;
+    Decision decision = options_.step(std::move(state_), std::exchange(seen_, {}), planner_);
+    state_ = std::move(decision.state);
+    router_.follow(std::move(decision.routes));
+    for (const Action& action : decision.actions) perform(action);
+    if (installed_.size() > 2 * scenario_.cluster.nodes.size() + 2 || probes_ > scenario_.cluster.links.size())
+      violate("bounded resources", fmt::format("{} installations and {} probes", installed_.size(), probes_));
+    for (const std::uint64_t number : requests_on(std::nullopt)) send(number);
+  }
+
+  std::vector<std::uint64_t> requests_on(std::optional<InstallId> id) const {
+    std::vector<std::uint64_t> numbers;
+    for (const auto& [number, request] : requests_)
+      if (request.on == id) numbers.push_back(number);
+    return numbers;
+  }
+
+  void perform(const Action& action) {
+    const InstallId id = action.installation;
+    const auto note = [&](std::string_view verb) {
+      trace([&] { return fmt::format("{} '{}' {}", verb, planner_.name(action.plan), action.why); });
+    };
+    const auto report = [this, id](Outcome outcome) {
+      if (outcome != Outcome::kDone) return report_failure(id);
+      seen_.ready.push_back(id);
+      wake();
+    };
+    switch (action.kind) {
+      case Action::Kind::kInstall:
+        note("install");
+        installed_[id] = {action.plan, now_};
+        installed_since_[id] = now_;
+        return begin({links_of(planner_.known(action.plan).estimate), now_, now_ + 4 * kRequestTimeout, report},
+                     Millis(random_.log_uniform(20, 1000)));
+      case Action::Kind::kTrial: note("try"); return execute(id, now_ + kRequestTimeout, report);
+      case Action::Kind::kSwitch: note(action.is_fail_over ? "fail over to" : "switch to"); return count_switch(action);
+      case Action::Kind::kDrain:
+        note("drain");
+        installed_.erase(id);
+        return;
+      case Action::Kind::kAbort:
+        note("abort");
+        installed_.erase(id);
+        for (const std::uint64_t number : requests_on(id)) retry(number);
+        return;
+      case Action::Kind::kProbe: return probe(action);
+    }
+  }
+
+  void count_switch(const Action& action) {
+    if (!action.from) return;
+    ++result_.counts.switches;
+    if (!action.is_fail_over && now_ - switched_at_ < kSimulatedInterval - Millis(1e-6))
+      violate("bounded switches", fmt::format("{} after the previous one", format_millis(now_ - switched_at_)));
+    switched_at_ = now_;
+  }
+
+  // The echo takes the first usable route to the link's near end.
+  void probe(const Action& action) {
+    const std::vector<Link>& links = scenario_.cluster.links;
+    std::vector<std::uint32_t> path{action.link};
+    while (links[path.back()].from != scenario_.cluster.source) {
+      const auto before = std::ranges::find(links, links[path.back()].from, &Link::to);
+      path.push_back(static_cast<std::uint32_t>(before - links.begin()));
+    }
+    const Conditions truth = speeds();
+    Millis rtt{0};
+    for (const std::uint32_t link : path) rtt += truth.links[link].rtt;
+    ++probes_;
+    const auto done = [this, action, link = truth.links[action.link]](Outcome outcome) {
+      --probes_;
+      const bool is_up = outcome == Outcome::kDone;
+      seen_.links.push_back({action.link, is_up, Millis(action.measures ? 15 : 0)});
+      if (is_up && action.measures) {
+        seen_.samples.push_back({Sample::Kind::kBandwidth, action.link, noisy(link.bandwidth)});
+        seen_.samples.push_back({Sample::Kind::kRoundTrip, action.link, noisy(link.rtt.count())});
+      }
+      if (!is_up) wake();
+    };
+    begin({path, now_, now_ + action.timeout, done}, rtt);
+  }
+
+  void check_final_plan() {
+    if (router_.routes().empty()) return violate("best plan", "no plan is ready");
+    const Conditions truth = speeds();
+    const PlanId active = installed_.at(router_.routes().front()).plan, best = planner_.propose(truth).front();
+    const double cost = planner_.outlook(active, truth)->cost, least = planner_.outlook(best, truth)->cost;
+    if (cost > kBestSlack * least)
+      violate("best plan",
+              fmt::format("'{}' costs {:.1f}, and '{}' {:.1f}", planner_.name(active), cost, planner_.name(best), least));
+  }
+
+  const SimulationOptions& options_;
+  SeededRandom random_;
+  const Scenario scenario_;
+  ModelReplanner planner_;
+  ControlState state_;
+  Router router_;
+  Observation seen_;
+  Millis now_{0};
+  std::multimap<Millis, std::function<void()>> events_;  // of equal times in the order of their insertion
+  std::map<InstallId, Installed> installed_;
+  std::map<InstallId, Millis> installed_since_;  // also of removed ones
+  std::map<std::uint64_t, Request> requests_;    // without a final result
+  std::size_t probes_ = 0;
+  bool is_woken_ = false;
+  Millis switched_at_ = kNever;
+  SimulationResult result_;
+};
+
+}  // namespace
+
+SimulationCounts& SimulationCounts::operator+=(const SimulationCounts& more) {
+  faults += more.faults;
+  requests += more.requests;
+  retries += more.retries;
+  failed += more.failed;
+  switches += more.switches;
+  return *this;
+}
+
+SimulationResult simulate(std::uint64_t seed, const SimulationOptions& options) { return Simulation(seed, options).run(); }
+
+}  // namespace tideline::adapt
