@@ -183,10 +183,11 @@ Validated validated(const fleet::Fleet& fleet) {
       tasks.back()["tiles"] = task.forced_tiling ? fleet::tiles_word(*task.forced_tiling) : "off";
     if (task.frames.kind != fleet::FrameOrigin::Kind::kModel) tasks.back()["frames"] = to_json(task.frames);
     if (task.frames.kind == fleet::FrameOrigin::Kind::kAddress) note_variables(task.frames.text, result);
-    note_variables(task.answers, result);
+    if (task.node) tasks.back()["node"] = fleet.cluster.nodes[*task.node].name;
+    if (task.answers != fleet.answers) note_variables(task.answers.items(), result);
     for (const answers::NodeSink& sink : task.node_sinks) tasks.back()["node_sinks"].push_back(sink.name);
   }
-  note_variables(fleet.answers, result);
+  note_variables(fleet.answers.items(), result);
   result.config = {{"cluster", fleet.cluster_file},
                    {"models", std::move(models)},
                    {"tasks", std::move(tasks)},

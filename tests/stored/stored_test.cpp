@@ -381,7 +381,7 @@ TEST(StoredFleet, SinksCamerasAndDevices) {
   EXPECT_EQ(fleet.tasks[1].frames.kind, fleet::FrameOrigin::Kind::kCamera);
   EXPECT_EQ(fleet.tasks[1].frames.text, "camera-1");
   EXPECT_EQ(fleet.tasks[1].frames.video_bytes_per_s, 125);
-  EXPECT_EQ(fleet.tasks[1].answers.at(0).target, "http://127.77.0.1:27415/http-a/{task}");
+  EXPECT_EQ(fleet.tasks[1].answers.items().at(0).target, "http://127.77.0.1:27415/http-a/{task}");
   EXPECT_EQ(fleet.tasks[2].frames.text, "http://127.77.0.1:27413/2");
   EXPECT_THAT(fleet.tasks[4].devices, ElementsAre(2, 3, 4, 5, 6, 7));
 }

@@ -28,7 +28,7 @@ std::vector<answers::Route> routes_of(const Fleet& fleet, const std::vector<answ
 Result<std::shared_ptr<EventPublisher>> open_publisher(const Fleet& fleet, const std::string& store,
                                                        std::shared_ptr<EventWatcher> watcher, bool is_same_file) {
   std::vector<answers::AnswerSink> all;
-  const auto add = [&](const std::vector<answers::AnswerSink>& sinks) {
+  const auto add = [&](const SharedList<answers::AnswerSink>& sinks) {
     for (const answers::AnswerSink& sink : sinks)
       if (std::find(all.begin(), all.end(), sink) == all.end()) all.push_back(sink);
   };
@@ -49,7 +49,7 @@ EventSource event_source_of(const FleetTask& task, std::string node, ModelSignat
   return {.task = task.name,
           .source = std::move(node),
           .signature = std::move(signature),
-          .sinks = task.answers,
+          .sinks = task.answers.items(),
           .has_whole_frames = has_whole_frames};
 }
 

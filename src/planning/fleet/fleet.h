@@ -27,6 +27,7 @@
 #include "core/endpoints/answer_sink.h"
 #include "planning/cluster/cluster.h"
 #include "planning/fleet/frame_origin.h"
+#include "planning/fleet/shared_list.h"
 #include "planning/plan/plan.h"
 
 namespace tideline::fleet {
@@ -76,23 +77,23 @@ struct FleetTask {
   std::vector<FleetSource> sources;  // by rising node; the shares add up to 1
   double rate_hz = 0;                // requests per second, of all sources together
   Millis deadline{0};
-  std::int64_t priority = 0;                 // higher ones are admitted first
-  std::uint32_t keep_on_source = 0;          // blocks that no node behind the gateway may run
-  std::string drop = "none";                 // of requests that wait at the source: none, oldest, newest
-  std::string codec = "raw";                 // of what the gateway sends on, once it has run a block (core/codec/codec.h)
-  double tolerance = 0;                      // how far an answer may be off for it, as a share of its largest number
-  FrameOrigin frames = {};                   // where they come from; its sources share them
-  std::vector<answers::AnswerSink> answers;  // where its answers go; the fleet's own list unless it has one
+  std::int64_t priority = 0;                // higher ones are admitted first
+  std::uint32_t keep_on_source = 0;         // blocks that no node behind the gateway may run
+  std::string drop = "none";                // of requests that wait at the source: none, oldest, newest
+  std::string codec = "raw";                // of what the gateway sends on, once it has run a block (core/codec/codec.h)
+  double tolerance = 0;                     // how far an answer may be off for it, as a share of its largest number
+  FrameOrigin frames = {};                  // where they come from; its sources share them
+  SharedList<answers::AnswerSink> answers;  // where its answers go; the fleet's own list unless it has one
   // Nodes that answer together from their own cameras, in the order of the model; empty: the source sends by itself. What is
   // behind them is the task's model, and its data arise at the source.
   std::vector<std::size_t> devices = {};
-  Millis devices_take{0};                          // before the source has their answers
-  std::vector<answers::NodeSink> node_sinks = {};  // to which the node that reads its camera publishes
-  bool has_image_gates = false;                    // as its model
-  bool allows_tiles = true;                        // if no cut is admitted
-  std::optional<PlanTiling> forced_tiling = {};    // its kind and grid; the task is then never cut
-  std::optional<std::size_t> node = {};            // that it is pinned to: it runs all blocks but those of keep_on_source
-  std::optional<TiledPlacement> tiled = {};        // set by whoever plans: the task runs there, and has no cut
+  Millis devices_take{0};                         // before the source has their answers
+  SharedList<answers::NodeSink> node_sinks = {};  // to which the node that reads its camera publishes
+  bool has_image_gates = false;                   // as its model
+  bool allows_tiles = true;                       // if no cut is admitted
+  std::optional<PlanTiling> forced_tiling = {};   // its kind and grid; the task is then never cut
+  std::optional<std::size_t> node = {};           // that it is pinned to: it runs all blocks but those of keep_on_source
+  std::optional<TiledPlacement> tiled = {};       // set by whoever plans: the task runs there, and has no cut
 
   Millis time_left() const { return deadline - devices_take; }
   bool operator==(const FleetTask&) const = default;
@@ -107,8 +108,8 @@ struct Fleet {
   Cluster cluster;
   std::vector<FleetModel> models;
   std::vector<FleetTask> tasks;
-  std::vector<answers::AnswerSink> answers;        // of tasks that say nothing of it
-  std::vector<answers::NodeSink> node_sinks = {};  // the same
+  SharedList<answers::AnswerSink> answers;        // of tasks that say nothing of it
+  SharedList<answers::NodeSink> node_sinks = {};  // the same
   std::string policy = "price";
   FleetModelKind model = FleetModelKind::kQueueing;
   bool periodic = true;                 // requests come evenly spaced, else at random

@@ -158,16 +158,18 @@ Status read_answers(const YamlNode& yaml, Owner& owner) {
   TIDELINE_TRY(const std::vector<YamlNode> list, yaml.list());
   if (list.size() > limits::kAnswerSinksMax)
     return yaml.error(fmt::format("at most {} sinks, found {}", limits::kAnswerSinksMax, list.size()));
-  owner.answers.clear();
-  owner.node_sinks.clear();
+  std::vector<answers::AnswerSink> sinks;
+  std::vector<answers::NodeSink> node_sinks;
   for (const YamlNode& entry : list) {
     TIDELINE_TRY(std::optional<answers::NodeSink> on_node, answers::read_node_sink(entry));
     if (!on_node) {
-      TIDELINE_TRY(owner.answers.emplace_back(), answers::read_answer_sink(entry));
-    } else if (std::find(owner.node_sinks.begin(), owner.node_sinks.end(), *on_node) == owner.node_sinks.end()) {
-      owner.node_sinks.push_back(std::move(*on_node));
+      TIDELINE_TRY(sinks.emplace_back(), answers::read_answer_sink(entry));
+    } else if (std::find(node_sinks.begin(), node_sinks.end(), *on_node) == node_sinks.end()) {
+      node_sinks.push_back(std::move(*on_node));
     }
   }
+  owner.answers = SharedList(std::move(sinks));
+  owner.node_sinks = SharedList(std::move(node_sinks));
   return {};
 }
 
@@ -183,11 +185,11 @@ Status check_node_camera(const YamlNode& entry, const Cluster& cluster, const Fl
   if (!is_read_by_node)
     return entry.error(fmt::format(
         "`node_sink: {}` needs a camera that a node reads: write frames: {{camera: NAME}}, or give this task other sinks",
-        task.node_sinks.front().name));
+        task.node_sinks[0].name));
   if (!task.devices.empty())
     return entry.error(fmt::format(
         "`node_sink: {}` is not supported with `devices`: the coordinator builds a group's events, so give this task other sinks",
-        task.node_sinks.front().name));
+        task.node_sinks[0].name));
   return {};
 }
 
@@ -208,10 +210,13 @@ void read_model_traits(FleetModel& model) {
 
 // Every place that the fleet's file names, each once: they are opened when it starts.
 std::vector<answers::AnswerSink> places_of(const Fleet& fleet) {
-  std::vector<answers::AnswerSink> places = fleet.answers;
-  for (const FleetTask& task : fleet.tasks)
+  std::vector<answers::AnswerSink> places = fleet.answers.items();
+  std::set<const void*> seen;
+  for (const FleetTask& task : fleet.tasks) {
+    if (!seen.insert(&task.answers.items()).second) continue;
     for (const answers::AnswerSink& sink : task.answers)
       if (std::find(places.begin(), places.end(), sink) == places.end()) places.push_back(sink);
+  }
   return places;
 }
 
@@ -511,13 +516,25 @@ Result<Fleet> load_fleet(const std::string& path) {
     for (auto& [node, file] : model.profiles) file = beside(file);
     read_model_traits(model);
   }
-  for (answers::AnswerSink& sink : fleet.answers) answers::resolve_paths(sink, fleet.folder);
+  // Each list once, so that tasks keep sharing it. The original is kept too: its address is the key.
+  using Sinks = SharedList<answers::AnswerSink>;
+  std::map<const void*, std::pair<Sinks, Sinks>> resolved;
+  const auto resolve = [&](Sinks& list) {
+    const auto [entry, is_new] = resolved.try_emplace(&list.items());
+    if (is_new) {
+      std::vector<answers::AnswerSink> sinks = list.items();
+      for (answers::AnswerSink& sink : sinks) answers::resolve_paths(sink, fleet.folder);
+      entry->second = {list, Sinks(std::move(sinks))};
+    }
+    list = entry->second.second;
+  };
+  resolve(fleet.answers);
   for (FleetTask& task : fleet.tasks) {
     // model.yaml was read only now.
     if (const std::string conflict = tiles_conflict(fleet, task); task.forced_tiling && !conflict.empty())
       return Error{ErrorCode::kInvalidArgument, fmt::format("{}: task '{}': {}", path, task.name, conflict)};
     task.has_image_gates = fleet.models[task.model].has_image_gates;
-    for (answers::AnswerSink& sink : task.answers) answers::resolve_paths(sink, fleet.folder);
+    resolve(task.answers);
     if (task.frames.kind == FrameOrigin::Kind::kAddress && !is_camera_address(task.frames.text))
       task.frames.text = beside(task.frames.text);
   }
