@@ -481,6 +481,7 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
   submit_command->add_option("--frames", arguments->task["frames"],
                              "Read frames from a camera that another task already uses: its address, without user and password");
   submit_command->add_option("--codec", arguments->task["codec"], "Codec for the tensors that the gateway forwards");
+  submit_command->add_option("--node", arguments->task["node"], "Pin the task to this node");
   submit_command->add_option("--tiles", arguments->task["tiles"],
                              "auto (default), off, strips or ROWSxCOLUMNS, as in the fleet file");
   submit_command

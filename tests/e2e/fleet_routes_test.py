@@ -1,0 +1,144 @@
+#!/usr/bin/python3
+"""Fleets on real nodes without the one path through a gateway to a server: one machine, two servers, replicas and pins."""
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
+
+import frames
+from deployment import PORTS, Deployment, Fleet, Task, own_loopback_address, write_json
+from processes import Service, wait_for
+
+BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
+NODE_PORTS = PORTS | {"spare": 27416}
+CAMERA = 5
+
+
+class FleetRoutes(unittest.TestCase):
+    def setUp(self):
+        self.folder = folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.site = site = self.enterContext(Deployment(BINARY, folder, own_loopback_address()))
+        site.write_site()
+        site.write_model(swapped=False)
+        site.write_fleet(Fleet(sinks=("file",), tasks=(Task("door", CAMERA, "coordinator"),)))
+        command = [BINARY, "node", "--name", "spare", "--listen", f"{site.host}:{NODE_PORTS['spare']}", "--store", "spare"]
+        site.services["spare"] = Service("spare", command, " is ready", site.log, folder)
+        site.callback(site.services["spare"].close)
+        self.fleet = json.loads((folder / "fleet.yaml").read_text())
+        self.fleet["models"][0]["profiles"]["spare"] = "server.profile.json"
+        self.door = self.fleet["tasks"][0]
+
+    def write(self, tiers):
+        nodes = [{"name": name, "tier": tier, "address": f"{self.site.host}:{NODE_PORTS[name]}", "workers": 1}
+                 for name, tier in tiers.items()]
+        cluster = {"version": 2, "nodes": nodes, "source": "gateway"}
+        for name in list(tiers)[1:]:
+            cluster.setdefault("links", []).append({"from": "gateway", "to": name, "bandwidth": "1Gbit/s", "rtt": "0.1ms"})
+        write_json(self.folder / "site.yaml", cluster)
+        model = self.fleet["models"][0]
+        model["profiles"] = {name: model["profiles"][name] for name in tiers}
+        write_json(self.folder / "fleet.yaml", self.fleet)
+
+    def start(self, tiers):
+        self.write(tiers)
+        for name in (*tiers, "coordinator"):
+            self.site.services[name].start()
+
+    def set_time(self, node, whole_ms):
+        path = self.folder / f"{node}.profile.json"
+        profile = json.loads(path.read_text())
+        for block in profile["blocks"]:
+            block["time_ms"] = whole_ms / len(profile["blocks"])
+        write_json(path, profile | {"whole_ms": whole_ms})
+
+    def wait_for(self, what, condition):
+        return wait_for(lambda: "\n".join([what, *self.site.lines[-40:]]), condition)
+
+    def task(self, name):
+        return next(task for task in self.site.status()["tasks"] if task["name"] == name)
+
+    def events(self):
+        self.site.file.poll()
+        return [arrival.event for arrival in list(self.site.arrivals.all) if arrival.event["task"] == "door"]
+
+    def wait_for_events_on(self, *nodes, count=2):
+        self.wait_for(f"not on {nodes}", lambda: self.task("door")["nodes"] == list(nodes))
+        target = len(self.events()) + count
+        self.wait_for(f"no events on {nodes}", lambda: len(self.events()) >= target)
+
+    def check_events(self):
+        events = self.events()
+        numbers = [frames.frame_of(event) for event in events]
+        self.assertEqual(numbers, sorted(numbers))
+        for number, event in zip(numbers, events):
+            boxes = [(*(round(box[key], 3) for key in ("x1", "y1", "x2", "y2", "score")), frames.LABELS.index(box["label"]))
+                     for box in event["answer"]["boxes"]]
+            self.assertEqual(boxes, frames.expected_boxes(CAMERA, number))
+
+    def test_one_machine_runs_its_camera_beside_an_impossible_task(self):
+        self.door["frames"] = {"camera": f"camera-{CAMERA}"}
+        self.fleet["tasks"].append({"name": "hasty", "model": "detector", "source": "gateway", "rate": "1/s",
+                                    "deadline": "0.1ms"})
+        self.start({"gateway": "device"})
+        self.wait_for_events_on("gateway")
+        self.check_events()
+        self.assertEqual(self.task("hasty")["state"], "refused")
+        self.assertIn("fastest placement takes", self.task("hasty")["why"])
+        plan = subprocess.run([BINARY, "fleet", "plan", "fleet.yaml"], cwd=self.folder, capture_output=True, timeout=300,
+                              check=False)
+        self.assertEqual(plan.returncode, 4)
+
+    def test_a_dead_servers_task_moves_to_the_other_and_a_pinned_one_waits(self):
+        self.set_time("gateway", 200_000)
+        self.start({"gateway": "edge", "server": "cloud", "spare": "cloud"})
+        (first,) = self.wait_for("not running", lambda: self.task("door")["nodes"])
+        (second,) = {"server", "spare"} - {first}
+        words = "fleet submit fleet.yaml {0} --model detector --source gateway --rate 1/s --deadline 10s --node {0}"
+        for node in (first, second):
+            self.site.run(*words.format(node).split())
+        self.site.services[first].stop(signal.SIGKILL)
+        self.wait_for_events_on(second)
+        self.assertEqual((self.task(first)["state"], self.task(first)["why"]), ("down", f"node '{first}' cannot be reached"))
+        self.site.services["coordinator"].stop(signal.SIGKILL)
+        self.site.services[first].start()
+        self.site.services["coordinator"].start()
+        self.wait_for_events_on(first)
+        for node in (first, second):
+            self.wait_for(f"not on {node}", lambda node=node: self.task(node)["nodes"] == [node])
+        self.check_events()
+
+    def use_heavy_model(self):
+        """One server carries two thirds of the rate."""
+        self.set_time("gateway", 200_000)
+        self.set_time("server", 1500 / frames.FPS)
+        return {"gateway": "edge", "server": "cloud", "spare": "edge"}
+
+    def test_replicas_share_the_frames_and_keep_their_order(self):
+        self.start(self.use_heavy_model())
+        self.wait_for_events_on("server", "spare", count=8)
+        self.assertEqual([route["rate_hz"] for route in self.task("door")["routes"]], [frames.FPS / 2] * 2)
+        self.site.services["coordinator"].stop(signal.SIGKILL)
+        self.site.services["coordinator"].start()
+        self.wait_for_events_on("server", "spare", count=4)
+        self.check_events()
+
+    def test_local_fleet_runs_and_simulates_replicas(self):
+        del self.door["frames"]
+        self.write(self.use_heavy_model())
+        words = "local fleet fleet.yaml --duration 1s --links none --verify --simulate --page off -o json"
+        trial = json.loads(self.site.run(*words.split()))
+        door = trial["tasks"][0]
+        self.assertEqual((door["verified"], door["failed"]), (True, 0))
+        self.assertGreater(door["simulated"]["requests"], 0)
+        used = {link["name"]: link["used_mbit_s"] for link in trial["links"]}
+        self.assertGreater(min(used["gateway -> server"], used["gateway -> spare"]), 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
