@@ -1,0 +1,135 @@
+"""`run --adapt` on real nodes that are killed, frozen, restarted and slowed down: every request gets the unsplit model's result."""
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import tempfile
+import time
+import unittest
+
+BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+# An address of its own, so that no other test takes the port of a node that is restarted.
+HOST = f"127.45.{os.getpid() // 250 % 250}.{os.getpid() % 250 + 1}"
+# The camera is so much slower than the server that no load on this machine changes which plan is best.
+CAMERA_SLOWDOWN = 25
+RUN = "run model.onnx --cluster site.yaml --profile profile.json --verify -o json"
+
+
+class Adapt(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = pathlib.Path(tempfile.mkdtemp())
+        cls.addClassCleanup(shutil.rmtree, cls.folder)
+        cls.tideline("zoo shufflenet -o model.onnx")
+        (cls.folder / "profile.json").write_text(cls.tideline("profile model.onnx --time 0.3s --codecs none -o json").stdout)
+
+    @classmethod
+    def tideline(cls, arguments, exit_code=0):
+        done = subprocess.run([BINARY, *arguments.split()], cwd=cls.folder, capture_output=True, text=True, timeout=300,
+                              check=False)
+        assert done.returncode == exit_code, (arguments, done.returncode, done.stderr)
+        return done
+
+    def setUp(self):
+        self.nodes, self.addresses = {}, {}
+        self.start_node("camera", CAMERA_SLOWDOWN)
+        self.start_node("server")
+        site = {
+            "nodes": [{"name": "camera", "tier": "device", "address": self.addresses["camera"], "slowdown": CAMERA_SLOWDOWN},
+                      {"name": "server", "tier": "cloud", "address": self.addresses["server"]}],
+            "links": [{"from": "camera", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"}],
+        }
+        (self.folder / "site.yaml").write_text(json.dumps(site))
+
+    def spawn(self, arguments, log):
+        with open(self.folder / log, "w") as errors:
+            process = subprocess.Popen([BINARY, *arguments.split()], cwd=self.folder, stdout=subprocess.PIPE, stderr=errors,
+                                       text=True)
+        self.addCleanup(process.stdout.close)
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        return process
+
+    def start_node(self, name, slowdown=1):
+        address = self.addresses.get(name, f"{HOST}:0")
+        self.nodes[name] = self.spawn(f"node --name {name} --listen {address} --store {name} --slowdown {slowdown}", f"{name}.log")
+        self.addresses[name] = self.nodes[name].stdout.readline().split()[-1]
+
+    def stop_server(self, how):
+        self.nodes["server"].send_signal(how)
+        self.nodes["server"].wait(120)
+
+    def wait_for(self, condition):
+        deadline = time.monotonic() + 200
+        while not condition():
+            self.assertIsNone(self.stream.poll(), self.log())
+            self.assertLess(time.monotonic(), deadline, self.log())
+            time.sleep(0.05)
+
+    def log(self):
+        return (self.folder / "run.log").read_text()
+
+    def wait_until_on(self, node):
+        """The latest switch names the node, and results keep arriving."""
+        def is_there():
+            switches = [line for line in self.log().splitlines() if "ing to '" in line or "over to '" in line]
+            return ("server" in switches[-1].split("'")[1] if switches else True) == (node == "server")
+
+        def results():
+            path = self.folder / "events.jsonl"
+            return len(path.read_bytes().splitlines()) if path.exists() else 0
+
+        self.wait_for(is_there)
+        before = results()
+        self.wait_for(lambda: results() > before + 2)
+
+    def test_no_request_is_lost(self):
+        self.stream = self.spawn(f"{RUN} --adapt --switch-interval 200ms -n 1000000 --rate 10 --in-flight 2 --drop oldest "
+                                 "--timeout 120s --answers events.jsonl", "run.log")
+        self.wait_until_on("server")
+        for how in (signal.SIGKILL, signal.SIGTERM):
+            self.stop_server(how)
+            self.wait_until_on("camera")
+            self.start_node("server")
+            self.wait_until_on("server")
+        self.nodes["server"].send_signal(signal.SIGSTOP)
+        self.wait_until_on("camera")
+        self.nodes["server"].send_signal(signal.SIGCONT)
+        self.wait_until_on("server")
+        self.stream.send_signal(signal.SIGINT)
+        report = json.loads(self.stream.stdout.read())
+        self.assertEqual((report["failed"], report["verified"]), (0, True), self.log())
+        self.assertGreaterEqual(report["retries"], 1)
+        self.assertGreaterEqual(len(report["switches"]), 6)
+        self.assertEqual(set(report["switches"][0]), {"at_ms", "from", "to", "why", "downtime_ms"})
+        self.assertEqual(len((self.folder / "events.jsonl").read_bytes().splitlines()), report["requests"])
+
+    def test_it_starts_without_the_server(self):
+        self.stop_server(signal.SIGKILL)
+        self.tideline(f"{RUN} -n 1 --warmup 0", exit_code=5)
+        report = json.loads(self.tideline(f"{RUN} -n 1 --warmup 0 --adapt").stdout)
+        self.assertEqual([stage["node"] for stage in report["stages"]], ["camera"])
+        self.assertEqual([switch["to"] for switch in report["switches"]], ["everything on camera"])
+
+    def test_kept_blocks_stay_on_the_source(self):
+        report = json.loads(self.tideline(f"{RUN} -n 1 --warmup 0 --adapt --keep-on-source 3").stdout)
+        self.assertGreaterEqual(report["stages"][0]["blocks"][1], 2)
+
+    def test_settings_that_cannot_work_are_refused(self):
+        for options, exit_code, cause in [("--switch-interval 1s", 3, "needs --adapt"),
+                                          ("--adapt --switch-interval 1ms", 3, "100ms to 1h"),
+                                          ("--adapt --deadline 1s", 2, "--deadline"),
+                                          ("--adapt --plan plan.json", 2, "--plan")]:
+            self.assertIn(cause, self.tideline(f"{RUN} {options}", exit_code).stderr)
+
+    def test_the_simulator_reports_its_seeds(self):
+        report = json.loads(self.tideline("simulate-cluster --seeds 7:10 -o json").stdout)
+        self.assertEqual((report["seeds"], report["violations"]), (3, []))
+        for seeds in ("5", "5:5", "a:9", "0:99999999999"):
+            self.tideline(f"simulate-cluster --seeds {seeds}", exit_code=3)
+
+
+if __name__ == "__main__":
+    unittest.main()
