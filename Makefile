@@ -1,6 +1,7 @@
 # The thin front door. Every target does its own set-up (tools/setup); a second run does nothing twice.
 #   make demo    a real model on a real photograph, split over three nodes of this machine
 #   make test    builds and runs every test
+#   make test-full  the same, and the tests that need large downloads: accelerators
 #   make soak    the chaos test for SOAK_ROUNDS (300) rounds, with a random seed or SEED
 #   make bench   runs the benchmarks and prints a report; docs/performance.md summarises it
 #   make fuzz    every fuzz target for FUZZ_SECONDS (60) each
@@ -9,7 +10,7 @@
 #   make fmt     formats the sources;  make tidy  checks the rules of CONTRIBUTING.md
 # Without training (and its libtorch): make test CMAKE_ARGS=-DTIDELINE_TRAIN=OFF
 # A user's own ONNX Runtime: make build CMAKE_ARGS=-DONNXRUNTIME_ROOT=/opt/onnxruntime
-.PHONY: build demo test soak bench fuzz dev tsan fmt lint tidy clean setup
+.PHONY: build demo test test-full soak bench fuzz dev tsan fmt lint tidy clean setup
 .DEFAULT_GOAL := build
 
 CMAKE_ARGS ?=
@@ -43,6 +44,10 @@ test:
 	@cmake --build --preset release -j $(JOBS)
 	@ctest --preset release -j $(TEST_JOBS) --output-on-failure --no-tests=error
 	@tools/skips build/release
+
+test-full: test
+	@cmake --build --preset release --target accelerator_test
+	@tests/devices/run
 
 soak: build
 	@tools/setup test-without-training

@@ -12,7 +12,7 @@ add_executable(tideline
   cmd_config.cpp
   cmd_calibrate.cpp
   cmd_profile.cpp missing_profiles.cpp model_options.cpp profile_nodes.cpp
-  cmd_node.cpp
+  cmd_node.cpp cmd_devices.cpp
   cmd_status.cpp
   cmd_completion.cpp completion.cpp
   cmd_manual.cpp manual.cpp

@@ -60,6 +60,7 @@ Json to_json(const Cluster& cluster) {
                {"threads", node.threads},
                {"slowdown", node.slowdown}};
     if (node.workers) entry["workers"] = *node.workers;
+    if (!node.device.empty()) entry["device"] = node.device;
     entry["memory_bytes"] = node.memory_bytes ? Json(*node.memory_bytes) : Json(nullptr);
     entry["profile"] = node.profile.empty() ? Json(nullptr) : Json(node.profile);
     nodes.push_back(std::move(entry));

@@ -13,7 +13,8 @@
 #include "core/base/text.h"
 #include "core/base/units.h"
 #include "core/platform/host.h"
-#include "models/engine/engine.h"
+#include "device_option.h"
+#include "models/engine/devices.h"
 #include "net/transport/transport.h"
 #include "node/daemon/node.h"
 #include "node/streams/streams.h"
@@ -42,6 +43,7 @@ struct NodeArguments {
   std::string log_level = "info";
   std::string drain = "5s";
   std::vector<std::string> allow_next;
+  std::string device = "cpu";
   std::optional<int> threads;
   std::optional<int> workers;
   std::size_t connections = limits::kNodeConnectionsMax;
@@ -112,9 +114,12 @@ LogLevel log_level_of(const std::string& name) {
 void set_workers(const NodeArguments& options, NodeOptions& node) {
   const int cores = std::min(allowed_cores(), limits::kEngineThreadsMax);
   const int threads = options.threads.value_or(1);
-  node.workers = options.workers.value_or(options.threads || options.slowdown > 1 ? 1 : cores);
+  const bool is_accelerated = options.device != "cpu";
+  node.workers = options.workers.value_or(options.threads || options.slowdown > 1 || is_accelerated ? 1 : cores);
   // Input steps use one thread, and would leave the other threads of their run idle. An emulated host does one thing at a time.
   if (threads > 1 && options.slowdown <= 1) node.input_workers = std::min(cores, node.workers * threads);
+  // An accelerator should not wait for images to be decoded. OpenVINO on the CPU is planned with the cores of its workers.
+  if (is_accelerated && options.device != "openvino:CPU" && options.slowdown <= 1) node.input_workers = cores;
 }
 
 Status run_node(const NodeArguments& options, Context& context) {
@@ -164,7 +169,7 @@ Status run_node(const NodeArguments& options, Context& context) {
   // What other threads have freed glibc gives back from its first arena only: a hundred megabytes after a few sessions.
   // One arena for all has cost a stream no processor time that could be told from noise.
   ::mallopt(M_ARENA_MAX, 1);
-  TIDELINE_TRY(const auto engine, make_engine(engine_options));
+  TIDELINE_TRY(const auto engine, make_engine(engine_options, options.device));
   const auto tcp = make_tcp_transport({.connections_max = options.connections + kPlacesForRefusals});
   const bool shaped = shape.up_bytes_per_s > 0 || shape.down_bytes_per_s > 0 || shape.round_trip > Nanos(0);
   const auto onward = shaped ? make_shaped_transport(*tcp, shape) : nullptr;
@@ -226,10 +231,11 @@ void add_node_command(CLI::App& app, Context& context) {
       ->capture_default_str();
   command->add_option("--threads", options->threads, "Threads per inference run (default: 1)")
       ->check(CLI::Range(1, limits::kEngineThreadsMax));
+  add_device_option(*command, options->device);
   command
       ->add_option("--workers", options->workers,
                    "Inference runs at once, which share weights (default: one per core that the CPU quota and affinity allow; 1 "
-                   "with --threads or --slowdown)")
+                   "with --threads, --slowdown or an accelerator)")
       ->check(CLI::Range(1, limits::kEngineThreadsMax));
   command
       ->add_option("--connections", options->connections,

@@ -11,6 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
+#include "core/base/device.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/codec/codec.h"
@@ -19,8 +20,10 @@
 #include "core/platform/power.h"
 #include "core/platform/source.h"
 #include "core/report/table.h"
+#include "device_option.h"
 #include "found_config.h"
 #include "model_options.h"
+#include "models/engine/devices.h"
 #include "models/load/unsplit.h"
 #include "planning/choose/measure_model.h"
 #include "planning/choose/tile_offer.h"
@@ -50,6 +53,7 @@ struct ProfileArguments {
   std::vector<std::string> codecs;  // of --codecs; empty: measured_codecs(), as far as the time goes
   std::string predict;              // the calibration; empty: measure
   std::string predictor;            // empty: kernels
+  std::string device;
   bool background = false;
   std::string cluster;             // its nodes measure; empty: this host does
   std::vector<std::string> nodes;  // of the cluster; empty: all
@@ -231,14 +235,14 @@ struct ExitCheck {
 };
 
 // As many segments of all exits together as of the model.
-Result<std::vector<ExitCheck>> check_exits(const LoadedModel& loaded, const Profile& profile, const MeasureOptions& options) {
+Result<std::vector<ExitCheck>> check_exits(Engine& engine, const LoadedModel& loaded, const Profile& profile,
+                                           const MeasureOptions& options) {
   std::vector<ExitCheck> checks;
   for (const LoadedExit& exit : loaded.exits) {
     const std::string& output = exit.chain.exit->output;
     TIDELINE_TRY(const Profile there, at_exit(profile, output));
     const auto count = static_cast<std::uint32_t>((kCheckSegments + loaded.exits.size() - 1) / loaded.exits.size());
-    TIDELINE_TRY(ProfileCheck check,
-                 check_profile(*loaded.engine, loaded.model, exit.chain, loaded.sample, there, count, options));
+    TIDELINE_TRY(ProfileCheck check, check_profile(engine, loaded.model, exit.chain, loaded.sample, there, count, options));
     checks.push_back({output, std::move(check)});
   }
   return checks;
@@ -274,6 +278,8 @@ constexpr Millis kPowerTimeMax{5000};
 
 // Power at idle and under load, where the host measures it; where not, one line says so.
 Status add_power(Context& context, const LoadedModel& loaded, Millis time, Profile& profile) {
+  // The meter does not see an accelerator, and the load below runs on the CPU.
+  if (device_of_engine(profile.engine) != "cpu") return {};
   const auto meter = PowerMeter::find("/sys");
   if (!meter) {
     if (!context.quiet) fmt::print(stderr, "note: no power in the profile: {}\n", meter.error().message);
@@ -323,10 +329,11 @@ Status profile_in_background(Context& context, ProfileArguments arguments, Milli
   give_way();
   arguments.model.needs_labels = false;
   TIDELINE_TRY(const LoadedModel loaded, load_model(arguments.model, {.cancel = context.interrupted}));
+  TIDELINE_TRY(const auto engine, make_engine({.threads = loaded.engine->threads()}, arguments.device));
   Progress unseen(context, "", 100);
   MeasureOptions options = measure_options(context, arguments, time, unseen, codecs);
   options.progress = told_in_lines();
-  TIDELINE_TRY(Profile result, measure_model(*loaded.engine, loaded, options));
+  TIDELINE_TRY(Profile result, measure_model(*engine, loaded, options));
   TIDELINE_CHECK_OK(add_power(context, loaded, time, result));
   return write_file_atomic(arguments.out, write_profile(result));
 }
@@ -359,6 +366,7 @@ Status profile(Context& context, ProfileArguments arguments) {
     TIDELINE_TRY(calibration, read_calibration(arguments));
   }
   TIDELINE_TRY(const LoadedModel loaded, load_model(arguments.model, StepBar(context).control()));
+  TIDELINE_TRY(const auto engine, make_engine({.threads = loaded.engine->threads()}, arguments.device));
   Profile result;
   if (calibration) {
     TIDELINE_TRY(result, predicted_profile(context, arguments, loaded, time, *calibration));
@@ -368,7 +376,7 @@ Status profile(Context& context, ProfileArguments arguments) {
                  printable(calibration->engine), loaded.engine->version());
   } else {
     Progress progress(context, "Measuring", 100);
-    TIDELINE_TRY(result, measure_model(*loaded.engine, loaded, measure_options(context, arguments, time, progress, codecs)));
+    TIDELINE_TRY(result, measure_model(*engine, loaded, measure_options(context, arguments, time, progress, codecs)));
     TIDELINE_CHECK_OK(add_power(context, loaded, time, result));
   }
   add_reach(loaded, result);
@@ -390,11 +398,11 @@ Status profile(Context& context, ProfileArguments arguments) {
   if (json) document = nlohmann::json::parse(write_profile(result));
   if (arguments.check) {
     std::optional<Progress> progress(std::in_place, context, "Checking", 100);
-    const auto check = check_profile(*loaded.engine, loaded.model, loaded.chain, loaded.sample, result, kCheckSegments,
+    const auto check = check_profile(*engine, loaded.model, loaded.chain, loaded.sample, result, kCheckSegments,
                                      measure_options(context, arguments, time, *progress));
     if (!check) return check.error();
-    const auto exits =
-        check_exits(loaded, result, {.time = time, .seed = arguments.seed, .cancel = &context.interrupted, .progress = {}});
+    const auto exits = check_exits(*engine, loaded, result,
+                                   {.time = time, .seed = arguments.seed, .cancel = &context.interrupted, .progress = {}});
     progress.reset();
     if (!exits) return exits.error();
     if (json) {
@@ -465,6 +473,7 @@ void add_profile_command(CLI::App& app, Context& context) {
                    "where run, plan and fleet find them")
       ->type_name("FILE");
   command->add_option("--node", arguments->nodes, "With --cluster: only this node (repeatable)")->type_name("NAME")->take_all();
+  add_device_option(*command, arguments->device)->excludes("--cluster")->excludes("--predict");
   command->add_flag("--background", arguments->background,
                     "Run at the lowest CPU priority; print progress lines instead of tables");
   std::vector<std::string> predictors;

@@ -209,6 +209,7 @@ nlohmann::json to_json(const RunReport& report, const std::string& emulation, co
     json["max_abs_diff"] = report.verification.difference.absolute;
     json["max_rel_diff"] = report.verification.difference.relative;
     json["tolerance"] = report.verification.allowed.value_or(report.verification.tolerance);
+    json["other_engines"] = report.verification.other_engines;
     json["lossy_codecs"] = report.verification.lossy_codecs;
   } else {
     json["verified"] = nullptr;
@@ -356,6 +357,11 @@ std::string verification_text(const RunReport& report) {
         "optimiser changes the unsplit model's result as much ({:.3g})",
         v.difference.absolute, v.engine_difference.absolute);
   if (v.difference.is_identical) return fmt::format("identical to the unsplit model: every bit of {}", answers);
+  if (!v.other_engines.empty())
+    return fmt::format(
+        "{} the unsplit model: largest difference {:.3g} in {} (allowed between engines: {:g} of the largest magnitude; {})",
+        v.holds() ? "within the tolerance of" : "DIFFERENT from", v.difference.absolute, answers, v.tolerance,
+        fmt::join(v.other_engines, "; "));
   if (v.difference.is_within_tolerance)
     return fmt::format(
         "equal to the unsplit model within rounding: largest difference {:.3g} in {} (allowed: {:g} of the largest "

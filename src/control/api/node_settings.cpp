@@ -1,15 +1,24 @@
 #include "control/api/node_settings.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "core/base/device.h"
 #include "core/base/limits.h"
+#include "core/base/text.h"
 #include "core/platform/files.h"
+#include "net/client/client.h"
 #include "planning/cost/workers.h"
 #include "planning/profile/profile.h"
 
 namespace tideline {
+namespace {
+
+constexpr std::chrono::seconds kEngineQueryTimeout{5};
+
+}  // namespace
 
 std::vector<std::string> setting_mismatches(const Node& stated, const wire::NodeStatus& running) {
   std::vector<std::string> notes;
@@ -23,7 +32,29 @@ std::vector<std::string> setting_mismatches(const Node& stated, const wire::Node
         fmt::format("node '{0}' runs with --workers {1}, but the cluster file says workers: {2}; start it with --workers {2}, or "
                     "change the file",
                     stated.name, running.workers, *stated.workers));
+  if (const std::string device = device_of_engine(running.engine); !stated.device.empty() && stated.device != device)
+    notes.push_back(
+        fmt::format("node '{0}' runs with --device {1}, but the cluster file says device: {2}; start it with --device {2}, or "
+                    "change the file",
+                    stated.name, device, stated.device));
   return notes;
+}
+
+std::vector<std::string> accelerated_nodes(const Cluster& cluster, Transport& transport, const Plan* plan) {
+  const auto computes = [&](const std::string& name) {
+    if (plan == nullptr || (plan->tiling && plan->tiling->nodes.empty())) return true;
+    if (plan->tiling && std::ranges::count(plan->tiling->nodes, name) > 0) return true;
+    return std::ranges::count(plan->segments, name, &PlanSegment::node) > 0;
+  };
+  ClusterClient client(transport, cluster);
+  std::vector<std::string> found;
+  for (std::size_t i = 0; i < cluster.nodes.size(); ++i) {
+    if (!computes(cluster.nodes[i].name)) continue;
+    const auto status = client.status(i, deadline_in(kEngineQueryTimeout));
+    if (status && device_of_engine(status->engine) != "cpu")
+      found.push_back(fmt::format("{}: {}", cluster.nodes[i].name, printable(status->engine, 200)));
+  }
+  return found;
 }
 
 Status record_workers(const std::string& profile_file, const Node& stated, const wire::NodeStatus& running) {

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "control/api/node_settings.h"
 #include "core/base/limits.h"
 #include "core/base/statistics.h"
 #include "models/load/answer_checks.h"
@@ -381,7 +382,9 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
   const std::vector<GatedExit>& exits = model->endings();
   std::optional<GatedReference> unsplit;
   if (settings.verify) {
-    const double slack = report.verification.lossy_codecs.empty() ? kRoundingSlack : kLossySlack;
+    report.verification.other_engines = accelerated_nodes(cluster, transport, has_deadline ? nullptr : &chosen.plan);
+    const double rounding = report.verification.other_engines.empty() ? kRoundingSlack : kOtherEngineTolerance.relative;
+    const double slack = report.verification.lossy_codecs.empty() ? rounding : kLossySlack;
     TIDELINE_TRY(unsplit, has_deadline ? GatedReference::of_any(loaded, exits) : GatedReference::load(loaded, exits, slack));
     for (Request& request : requests) {
       TIDELINE_TRY(request.reference, unsplit->run(*request.inputs, control.cancel));

@@ -19,6 +19,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/machine.h"
+#include "models/engine/devices.h"
 #include "net/client/client.h"
 #include "planning/choose/measure_model.h"
 #include "planning/choose/tile_offer.h"
@@ -324,19 +325,20 @@ Result<std::vector<SiteProfile>> local_profiles(const Cluster& cluster, const st
                                                 const Control& control) {
   std::vector<std::string> codecs = codecs_to_measure(options.codecs);
   if (codecs.empty()) codecs = measured_codecs();
-  std::map<int, SiteProfile> by_threads;
+  std::map<std::pair<int, std::string>, SiteProfile> by_kind;
   std::vector<SiteProfile> all;
   for (const std::size_t node : nodes) {
     const int threads = cluster.nodes[node].threads;
-    const auto [known, is_first] = by_threads.try_emplace(threads);
+    const auto [known, is_first] = by_kind.try_emplace({threads, cluster.nodes[node].device});
     SiteProfile& found = known->second;
     if (is_first) {
-      const std::string kind = kind_of(machine_kind(), static_cast<std::uint32_t>(threads), loaded.engine->version());
+      TIDELINE_TRY(const auto engine, make_engine({}, cluster.nodes[node].device));
+      const std::string kind = kind_of(machine_kind(), static_cast<std::uint32_t>(threads), engine->version());
       const ProfileCache cache(options.folder, loaded, "", options.codecs);
       std::optional<ProfileCache::Entry> cached = options.anew ? std::nullopt : cache.find(kind);
       const bool is_new = !cached || cached->is_short;
       if (is_new) {
-        TIDELINE_TRY(const Profile profile, measure_here(loaded, threads, options.time, codecs, control));
+        TIDELINE_TRY(const Profile profile, measure_here(loaded, cluster.nodes[node], options.time, codecs, control));
         TIDELINE_TRY(cached, cache.store(kind, profile));
       }
       found = site_profile(std::move(*cached), is_new);

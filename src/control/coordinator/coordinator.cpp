@@ -114,6 +114,8 @@ Status Coordinator::open() {
   const bool verify = setup_.trial && setup_.trial->settings.verify;
   for (const FleetModel& model : setup_.fleet.models) {
     TIDELINE_TRY(ModelInputs inputs, read_inputs(model, setup_.models[inputs_.size()], verify, control_));
+    inputs.other_engine = std::ranges::any_of(setup_.fleet.cluster.nodes,
+                                              [](const Node& node) { return !node.device.empty() && node.device != "cpu"; });
     if (!inputs.left_out.empty()) news_.push_back(inputs.left_out);
     inputs_.push_back(std::move(inputs));
   }

@@ -50,6 +50,7 @@ Status LocalCluster::start_daemon(std::size_t i, const LocalOptions& options, co
     process.words.push_back(word);
   // Without it, --threads means one worker.
   if (node.workers) process.words.insert(process.words.end(), {"--workers", std::to_string(*node.workers)});
+  if (!node.device.empty()) process.words.push_back("--device=" + node.device);
   if (node.memory_bytes)
     process.words.insert(process.words.end(),
                          {"--memory", std::to_string(std::max<Bytes>(*node.memory_bytes, limits::kNodeMemoryBytesMin))});

@@ -125,7 +125,7 @@ bool ModelInputs::is_answer(std::uint64_t number, const RunAnswer& answer, doubl
   const std::vector<Tensor>& reference = ending == known.endings.end() ? known.of_whole() : ending->outputs;
   if (reference.size() != outputs.size()) return false;
   for (std::size_t i = 0; i < reference.size(); ++i) {
-    const Difference difference = compare(reference[i], outputs[i], narrowest);
+    const Difference difference = compare(reference[i], outputs[i], narrowest, other_engine);
     if (!difference.is_within_tolerance && !(difference.relative <= tolerance)) return false;
   }
   return true;

@@ -37,6 +37,7 @@ struct ModelInputs {
   std::shared_ptr<EventPublisher> publisher;  // null: no events
   std::shared_ptr<FramePipe> frames;          // of a model whose frames come on standard input; `values` are what they are like
   std::string left_out;                       // for people: which files of its folder are not sent, and why; empty: all are
+  bool other_engine = false;                  // as compare() takes it
   // Whether that is the answer to request `number` by the exit that it names, or, for a codec that loses something, as near to it
   // as `tolerance` of its largest number; true without references.
   bool is_answer(std::uint64_t number, const RunAnswer& answer, double tolerance = 0) const;

@@ -228,12 +228,11 @@ class SegmentSession final : public Session {
 
 }  // namespace
 
-Result<std::unique_ptr<Session>> load_segment(std::string_view package, const SessionOptions& options, LoadOnnx load_onnx,
-                                              void* engine) {
+Result<std::unique_ptr<Session>> load_segment(std::string_view package, const SessionOptions& options, Engine& engine) {
   TIDELINE_TRY(const SegmentParts parts, parse_segment(package));
   std::unique_ptr<Session> graph;
   if (!parts.onnx.empty()) {
-    TIDELINE_TRY(graph, load_onnx(engine, parts.onnx, options));
+    TIDELINE_TRY(graph, engine.load_onnx(parts.onnx, options));
   }
   auto session = std::make_unique<SegmentSession>();
   TIDELINE_CHECK_OK(session->connect(parts, std::move(graph)));

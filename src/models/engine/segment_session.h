@@ -9,11 +9,8 @@
 
 namespace tideline {
 
-// Loads `onnx` with the engine at hand; called only when the package has ops.
-using LoadOnnx = Result<std::unique_ptr<Session>> (*)(void* engine, std::string_view onnx, const SessionOptions& options);
-
+// The ONNX model, if there is one, is loaded with engine.load_onnx().
 // kCorrupt when the package's lists of inputs and outputs are not those of its ONNX model.
-Result<std::unique_ptr<Session>> load_segment(std::string_view package, const SessionOptions& options, LoadOnnx load_onnx,
-                                              void* engine);
+Result<std::unique_ptr<Session>> load_segment(std::string_view package, const SessionOptions& options, Engine& engine);
 
 }  // namespace tideline

@@ -111,6 +111,16 @@ TEST(CompareTest, FloatsMayRound) {
   EXPECT_NEAR(differ<std::uint16_t>(DType::kFloat16, 0x0001, 0x0002).absolute, std::ldexp(1, -24), 1e-15);
 }
 
+TEST(CompareTest, AnotherEngineWidensOnlyTheToleranceOfFloats) {
+  const auto holds = [](const Tensor& a, const Tensor& b) { return compare(a, b, DType::kUndefined, true).is_within_tolerance; };
+  const Tensor reference = tensor_of<float>(DType::kFloat32, {100.0F});
+  const Tensor near = tensor_of<float>(DType::kFloat32, {100.05F});
+  EXPECT_FALSE(compare(reference, near).is_within_tolerance);
+  EXPECT_TRUE(holds(reference, near));
+  EXPECT_FALSE(holds(reference, tensor_of<float>(DType::kFloat32, {100.2F})));
+  EXPECT_FALSE(holds(tensor_of<std::int64_t>(DType::kInt64, {5000}), tensor_of<std::int64_t>(DType::kInt64, {5001})));
+}
+
 // Float32 outputs around a float16 body have the digits of the body.
 TEST(CompareTest, ANarrowBodyMeansFewerDigits) {
   const Tensor a = tensor_of<float>(DType::kFloat32, {43.0F, 1.0F});

@@ -69,7 +69,7 @@ Status check_names(const wire::MeasureModel& question) {
 
 // `tideline profile` and its arguments.
 std::vector<std::string> command_of(const wire::MeasureModel& question, const std::string& program, const std::string& folder,
-                                    int threads) {
+                                    const Engine& engine) {
   const std::vector<std::string> places = places_of(question);
   std::vector<std::string> words{program, "profile"};
   std::size_t pictures = 0;
@@ -90,7 +90,8 @@ std::vector<std::string> command_of(const wire::MeasureModel& question, const st
   for (const std::string& shape : question.shapes) words.push_back("--shape=" + shape);
   if (!question.codecs.empty()) words.push_back(fmt::format("--codecs={}", fmt::join(question.codecs, ",")));
   words.push_back(fmt::format("--cut-width={}", question.cut_width));
-  words.push_back(fmt::format("--threads={}", threads));
+  words.push_back(fmt::format("--threads={}", engine.threads()));
+  words.push_back("--device=" + engine.device());
   words.push_back(fmt::format("--time={}ms", question.time_ms));
   words.push_back("--out=" + folder + "/profile.json");
   words.emplace_back("--background");
@@ -293,10 +294,9 @@ Result<std::string> Measurements::measure(Job& job) {
   const std::string& name = job.question.files.front().name;
   log(LogLevel::kInfo, fmt::format("measuring {}", printable(name, 100)));
   const std::string errors = folder + "/errors";
-  TIDELINE_TRY(Process process,
-               Process::start({.words = command_of(job.question, options_.profile_program, folder, engine_.threads()),
-                               .pipe_output = true,
-                               .error_file = errors}));
+  TIDELINE_TRY(Process process, Process::start({.words = command_of(job.question, options_.profile_program, folder, engine_),
+                                                .pipe_output = true,
+                                                .error_file = errors}));
   while (true) {
     const auto line = process.read_line(deadline_in(kLook), CancelToken());
     if (line) {

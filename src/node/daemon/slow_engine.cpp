@@ -40,8 +40,8 @@ Status sleep_until(SteadyTime until, const RunOptions& options) {
 
 class SlowSession final : public Session {
  public:
-  SlowSession(std::unique_ptr<Session> inner, double factor, int threads)
-      : inner_(std::move(inner)), factor_(factor), threads_(threads) {}
+  SlowSession(std::unique_ptr<Session> inner, double factor, bool runs_inline)
+      : inner_(std::move(inner)), factor_(factor), runs_inline_(runs_inline) {}
   const std::vector<TensorSpec>& inputs() const override { return inner_->inputs(); }
   const std::vector<TensorSpec>& outputs() const override { return inner_->outputs(); }
   Status run(std::span<const TensorView> inputs, std::span<RunOutput> outputs, const RunOptions& options) override {
@@ -50,7 +50,7 @@ class SlowSession final : public Session {
     Nanos took = took_since(began);
     std::size_t bytes = 0;
     for (const TensorView& input : inputs) bytes += input.bytes.size();
-    for (int n = 1; n < kFirstRuns && is_first() && computed_since(began) < kFirstRunsTime; ++n) {
+    for (int n = 1; n < kFirstRuns && is_first() && took_since(began) < kFirstRunsTime; ++n) {
       const Beginning again = Beginning::now();
       TIDELINE_CHECK_OK(inner_->run(inputs, outputs, options));
       took = std::min(took, took_since(again));
@@ -60,9 +60,7 @@ class SlowSession final : public Session {
   Result<std::vector<KernelTime>> kernel_times() override { return inner_->kernel_times(); }
 
  private:
-  Nanos took_since(const Beginning& began) const {
-    return threads_ == 1 ? computed_since(began) : Nanos(Clock::now() - began.at);
-  }
+  Nanos took_since(const Beginning& began) const { return runs_inline_ ? computed_since(began) : Nanos(Clock::now() - began.at); }
 
   bool is_first() {
     const std::lock_guard lock(mutex_);
@@ -79,7 +77,7 @@ class SlowSession final : public Session {
 
   const std::unique_ptr<Session> inner_;
   const double factor_;
-  const int threads_;
+  const bool runs_inline_;  // a run is all on the calling thread
   std::mutex mutex_;
   // Guarded by mutex_: the inputs of the last run, and the least that such runs have taken.
   bool has_run_ = false;
@@ -98,11 +96,13 @@ class SlowEngine final : public Engine {
   }
   std::string version() const override { return inner_.version(); }
   int threads() const override { return inner_.threads(); }
+  std::string device() const override { return inner_.device(); }
 
  private:
   Result<std::unique_ptr<Session>> slow(Result<std::unique_ptr<Session>> loaded) const {
     if (!loaded) return loaded;
-    return std::unique_ptr<Session>(std::make_unique<SlowSession>(std::move(*loaded), factor_, inner_.threads()));
+    return std::unique_ptr<Session>(
+        std::make_unique<SlowSession>(std::move(*loaded), factor_, inner_.threads() == 1 && inner_.device() == "cpu"));
   }
 
   Engine& inner_;

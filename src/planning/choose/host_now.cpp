@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "core/base/device.h"
 #include "core/platform/host.h"
 #include "models/load/unsplit.h"
 
@@ -40,6 +41,7 @@ Result<std::vector<HostFactor>> hosts_now(const LoadedModel& loaded, const Clust
   for (std::size_t node = 0; node < cluster.nodes.size(); ++node) {
     const Profile& profile = *inputs.by_node[node];
     if (profile.host != here || profile.prediction || profile.threads != loaded.engine->threads()) continue;
+    if (device_of_engine(profile.engine) != "cpu") continue;
     stages.push_back({.node = cluster.nodes[node].name, .predicted = profile.whole});
   }
   if (stages.empty() || loaded.sample.empty()) return std::vector<HostFactor>();

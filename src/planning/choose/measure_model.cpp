@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/codec/codec.h"
+#include "models/engine/devices.h"
 #include "planning/choose/tile_offer.h"
 #include "planning/measure/measure_exit.h"
 
@@ -68,19 +69,18 @@ const std::vector<std::string>& measured_codecs() {
   return codecs;
 }
 
-Result<Profile> measure_here(const LoadedModel& loaded, int threads, Millis time, const std::vector<std::string>& codecs,
+Result<Profile> measure_here(const LoadedModel& loaded, const Node& node, Millis time, const std::vector<std::string>& codecs,
                              const Control& control) {
-  std::unique_ptr<Engine> own;
-  if (threads != loaded.engine->threads()) {
-    TIDELINE_TRY(own, make_engine({.threads = threads}));
-  }
+  const int threads = node.threads;
+  TIDELINE_TRY(const auto engine, make_engine({.threads = threads}, node.device));
   constexpr std::size_t kSteps = 100;
-  const std::string step = fmt::format("Measuring ({} thread{})", threads, threads == 1 ? "" : "s");
+  const std::string step = engine->device() != "cpu" ? fmt::format("Measuring ({})", engine->device())
+                                                     : fmt::format("Measuring ({} thread{})", threads, threads == 1 ? "" : "s");
   MeasureOptions options{.time = time, .codecs = codecs, .cancel = &control.cancel};
   options.progress = [&](double done, std::string_view what) {
     control.report({step, static_cast<std::size_t>(std::clamp(done, 0.0, 1.0) * kSteps), kSteps, what});
   };
-  TIDELINE_TRY(Profile profile, measure_model(own ? *own : *loaded.engine, loaded, options));
+  TIDELINE_TRY(Profile profile, measure_model(*engine, loaded, options));
   add_reach(loaded, profile);
   return profile;
 }

@@ -6,6 +6,7 @@
 
 #include "core/base/result.h"
 #include "models/load/load.h"
+#include "planning/cluster/cluster.h"
 #include "planning/measure/measure.h"
 
 namespace tideline {
@@ -17,8 +18,9 @@ Result<Profile> measure_model(Engine& engine, const LoadedModel& loaded, const M
 // The codecs that are measured unless others are named: half, a quarter, and a quarter squeezed.
 const std::vector<std::string>& measured_codecs();
 
-// The same in this process with so many threads, told as steps; within about `time`, answers of codecs included.
-Result<Profile> measure_here(const LoadedModel& loaded, int threads, Millis time, const std::vector<std::string>& codecs,
+// The same in this process with the threads and the device of `node`, told as steps; within about `time`, answers of codecs
+// included.
+Result<Profile> measure_here(const LoadedModel& loaded, const Node& node, Millis time, const std::vector<std::string>& codecs,
                              const Control& control);
 
 }  // namespace tideline

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/device.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -250,17 +251,18 @@ Status measure_missing(const Cluster& cluster, const PlanInputArguments& argumen
                        const Control& control, PlanInputs& inputs) {
   inputs.input_name = input_name_of(loaded.chain);
   if (auto hint = width_hint(loaded)) inputs.notes.push_back(std::move(*hint));
-  std::map<int, const Profile*> measured;
+  std::map<std::pair<int, std::string>, const Profile*> measured;
   for (std::size_t node = 0; node < cluster.nodes.size(); ++node) {
     if (inputs.by_node[node] != nullptr) continue;
-    const int threads = cluster.nodes[node].threads;
-    if (!measured.contains(threads)) {
+    const Node& stated = cluster.nodes[node];
+    const std::pair kind{stated.threads, stated.device == "cpu" ? "" : stated.device};
+    if (!measured.contains(kind)) {
       TIDELINE_TRY(Profile profile,
-                   measure_here(loaded, threads, Millis{arguments.profile_seconds * 1e3}, arguments.codecs, control));
+                   measure_here(loaded, stated, Millis{arguments.profile_seconds * 1e3}, arguments.codecs, control));
       inputs.profiles.push_back(std::make_unique<Profile>(std::move(profile)));
-      measured[threads] = inputs.profiles.back().get();
+      measured[kind] = inputs.profiles.back().get();
     }
-    inputs.by_node[node] = measured[threads];
+    inputs.by_node[node] = measured[kind];
   }
   if (arguments.profile_out.empty()) {
     inputs.notes.push_back(
@@ -268,9 +270,9 @@ Status measure_missing(const Cluster& cluster, const PlanInputArguments& argumen
     return {};
   }
   if (measured.size() > 1)
-    return Error{
-        ErrorCode::kInvalidArgument,
-        "--profile-out keeps one profile, but the nodes have different numbers of threads: use `tideline profile` for each"};
+    return Error{ErrorCode::kInvalidArgument,
+                 "--profile-out keeps one profile, but the nodes have different numbers of threads or devices: use `tideline "
+                 "profile` for each"};
   TIDELINE_CHECK_OK(write_file_atomic(arguments.profile_out, write_profile(*measured.begin()->second)));
   inputs.notes.push_back(fmt::format("wrote {0}; give it with --profile {0} next time", printable(arguments.profile_out, 400)));
   return {};
@@ -330,6 +332,9 @@ Result<PlanInputs> load_plan_inputs(const Cluster& cluster, const PlanInputArgum
       if (profile->threads != cluster.nodes[node].threads)
         inputs.notes.push_back(fmt::format("{} was measured with {} threads, but {} has {}", printable(files[node], 400),
                                            profile->threads, cluster.nodes[node].name, cluster.nodes[node].threads));
+      if (const std::string& device = cluster.nodes[node].device; !device.empty() && device != device_of_engine(profile->engine))
+        inputs.notes.push_back(fmt::format("{} was measured on {}, but {} has {}", printable(files[node], 400),
+                                           device_of_engine(profile->engine), cluster.nodes[node].name, device));
     }
     inputs.by_node.push_back(profile);
   }

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "core/base/address.h"
+#include "core/base/device.h"
 #include "core/base/energy.h"
 #include "core/base/first_release.h"
 #include "core/base/limits.h"
@@ -85,6 +86,12 @@ Result<Node> read_node(const YamlNode& yaml, const std::vector<Node>& before, bo
     if (count < 1 || count > limits::kEngineThreadsMax)
       return workers.error(fmt::format("expected 1 to {} workers, found {}", limits::kEngineThreadsMax, count));
     node.workers = static_cast<int>(count);
+  }
+  if (const YamlNode device = map.optional("device"); device.present()) {
+    TIDELINE_TRY(const std::string text, device.text());
+    const auto parsed = parse_device(text);
+    if (!parsed) return device.error(parsed.error().message);
+    node.device = to_string(*parsed);
   }
   const YamlNode slowdown = map.optional("slowdown");
   TIDELINE_TRY(node.slowdown, slowdown.number_or(1.0));

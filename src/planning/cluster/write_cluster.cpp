@@ -41,6 +41,7 @@ std::string write_cluster(const Cluster& cluster) {
     yaml += fmt::format("  - {{name: {}, tier: {}, address: {}", in_quotes(node.name), to_string(node.tier),
                         address(node.host, node.port));
     if (!node.omits_threads || node.threads != 1) yaml += fmt::format(", threads: {}", node.threads);
+    if (!node.device.empty()) yaml += fmt::format(", device: {}", in_quotes(node.device));
     if (node.workers) yaml += fmt::format(", workers: {}", *node.workers);
     yaml += fmt::format(", slowdown: {}", node.slowdown);
     if (node.memory_bytes) yaml += fmt::format(", memory: {}B", *node.memory_bytes);

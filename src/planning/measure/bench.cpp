@@ -26,15 +26,24 @@ Status SegmentBench::check_cancelled() const {
   return {};
 }
 
+Result<Engine*> SegmentBench::cpu_engine() const {
+  if (!is_accelerated()) return &engine_;
+  if (!cpu_engine_) {
+    TIDELINE_TRY(cpu_engine_, make_engine({.threads = engine_.threads()}));
+  }
+  return cpu_engine_.get();
+}
+
 Result<SegmentBench::Loaded> SegmentBench::load(SegmentRange range, const SessionOptions& options) const {
+  TIDELINE_TRY(Engine* const engine, options.kernel_profile ? cpu_engine() : Result<Engine*>(&engine_));
   Loaded loaded{.range = range};
   if (chain_.blocks[range.first].is_step() || chain_.blocks[range.last].is_step()) {
     TIDELINE_TRY(const Segment segment, extract_segment(model_, chain_, range.first, range.last));
-    TIDELINE_TRY(loaded.session, engine_.load(segment.bytes, options));
+    TIDELINE_TRY(loaded.session, engine->load(segment.bytes, options));
   } else {
     // The same without the package around it, whose hash would take longer than the rest.
     TIDELINE_TRY(const std::string onnx, extract_onnx(model_, chain_, range.first, range.last));
-    TIDELINE_TRY(loaded.session, engine_.load_onnx(onnx, options));
+    TIDELINE_TRY(loaded.session, engine->load_onnx(onnx, options));
   }
   for (const TensorSpec& spec : loaded.session->inputs()) {
     const auto found = values_.find(spec.name);
@@ -50,7 +59,7 @@ Result<SegmentBench::Loaded> SegmentBench::load(SegmentRange range, const Sessio
 Result<SegmentBench::Times> SegmentBench::run(Loaded& loaded) const {
   // A run of one thread is all on this one: its processor time is what it takes on a machine that has nothing else to do, even
   // while this one has.
-  const bool alone = engine_.threads() == 1;
+  const bool alone = engine_.threads() == 1 && !is_accelerated();
   const Nanos cpu_start = thread_cpu_time();
   const auto start = Clock::now();
   TIDELINE_CHECK_OK(loaded.session->run(loaded.inputs, loaded.outputs, {.cancel = cancel_}));
@@ -66,7 +75,7 @@ Result<SegmentBench::Pass> SegmentBench::advance(SegmentRange range) {
   TIDELINE_CHECK_OK(check_cancelled());
   const bool has_kernels = !chain_.blocks[range.first].is_step();
   const Bytes before = resident_bytes();
-  TIDELINE_TRY(Loaded loaded, load(range, {.kernel_profile = has_kernels}));
+  TIDELINE_TRY(Loaded loaded, load(range, {.kernel_profile = has_kernels && !is_accelerated()}));
   TIDELINE_CHECK_OK(run(loaded));
   for (Millis spent(0); loaded.samples.size() < kPassRunsMax && spent < kPassTime;) {
     TIDELINE_TRY(const Times times, run(loaded));
@@ -84,7 +93,7 @@ Result<SegmentBench::Pass> SegmentBench::advance(SegmentRange range) {
   for (const RunOutput& output : loaded.outputs) outputs.push_back({output.spec, Buffer::copy_of(output.bytes)});
   for (std::size_t i = 0; i < outputs.size(); ++i) values_[loaded.session->outputs()[i].name] = std::move(outputs[i]);
   if (has_kernels) {
-    TIDELINE_TRY(pass.kernels, loaded.session->kernel_times());
+    TIDELINE_TRY(pass.kernels, is_accelerated() ? kernel_times(range, kWarmups + 1) : loaded.session->kernel_times());
   }
   return pass;
 }
@@ -111,7 +120,8 @@ Status SegmentBench::fill_from_model() {
   std::unique_ptr<Session> session;
   {
     TIDELINE_TRY(const std::string onnx, model_.onnx_bytes(true));
-    TIDELINE_TRY(session, engine_.load_onnx(onnx, {.optimize = false, .cancel = cancel_}));
+    TIDELINE_TRY(Engine* const engine, cpu_engine());
+    TIDELINE_TRY(session, engine->load_onnx(onnx, {.optimize = false, .cancel = cancel_}));
   }
   std::vector<TensorView> inputs;
   for (const TensorSpec& spec : session->inputs()) {

@@ -103,8 +103,12 @@ class SegmentBench {
   // Runs one block of a step on the values that there are.
   Status fill_from_step(std::uint32_t block);
   Status check_cancelled() const;
+  bool is_accelerated() const { return engine_.device() != "cpu"; }
+  // For the values of cuts and for kernel times, which accelerators do not report: their blocks' priors are the CPU's.
+  Result<Engine*> cpu_engine() const;
 
   Engine& engine_;
+  mutable std::unique_ptr<Engine> cpu_engine_;  // made when an accelerator needs it
   const Model& model_;
   const Chain& chain_;
   const CancelToken* cancel_;

@@ -251,6 +251,17 @@ std::vector<Millis> scaled_priors(std::vector<Millis> priors, Millis whole) {
   return priors;
 }
 
+// Steps stay on the CPU, and may be most of an accelerator's whole: its blocks share only what the steps leave of it.
+void deduct_steps(std::vector<Millis>& priors, const Chain& chain, Millis whole) {
+  constexpr double kOpsShareMin = 0.02;
+  Millis steps(0);
+  Millis ops(0);
+  for (std::size_t k = 0; k < priors.size(); ++k) (chain.blocks[k].is_step() ? steps : ops) += priors[k];
+  const double factor = std::max(whole - steps, whole * kOpsShareMin) / std::max(ops, Millis(1e-9));
+  for (std::size_t k = 0; k < priors.size(); ++k)
+    if (!chain.blocks[k].is_step()) priors[k] *= factor;
+}
+
 Profile to_profile(const Engine& engine, const Chain& chain, const Timings& timings, const SegmentFit& fit,
                    std::vector<std::vector<double>> op_shares, Bytes memory) {
   Profile profile;
@@ -433,6 +444,9 @@ Result<Profile> measure_profile(Engine& engine, const Model& model, const Chain&
   TIDELINE_TRY(const SegmentBench::Reference reference, bench.load_reference());
   TIDELINE_TRY(KernelShares shares, kernel_shares(bench, model, chain, reference.time));
   std::vector<Millis> priors = std::move(shares.blocks);
+  // Kernel times are the CPU's. On an accelerator they say only how the time divides among blocks.
+  const bool is_accelerated = engine.device() != "cpu";
+  if (is_accelerated) priors = scaled_priors(std::move(priors), reference.time);
   CodecMeasureOptions coding{.codecs = options.codecs,
                              .answers_time = options.all_answers ? Millis(-1) : kAnswersShare * options.time,
                              .threads = engine.threads(),
@@ -453,6 +467,7 @@ Result<Profile> measure_profile(Engine& engine, const Model& model, const Chain&
     // Steps fuse with nothing and have no kernels: alone is what they cost.
     if (first == last && chain.blocks[first].is_step()) priors[first] = timing.time;
   }
+  if (is_accelerated) deduct_steps(priors, chain, timings.whole.time);
   priors = scaled_priors(std::move(priors), timings.whole.time);
   const SegmentFit fit = fit_segments(priors, samples, {.ridge = choose_ridge(priors, samples)});
   Profile profile = to_profile(engine, chain, timings, fit, std::move(shares.ops), reference.memory_bytes);

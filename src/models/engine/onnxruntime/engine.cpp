@@ -1,5 +1,7 @@
+#include "models/engine/engine_rules.h"
 #include "models/engine/onnxruntime/environment.h"
 #include "models/engine/onnxruntime/graph_session.h"
+#include "models/engine/onnxruntime/provider_engine.h"
 #include "models/engine/segment_session.h"
 
 namespace tideline {
@@ -11,12 +13,7 @@ class OnnxRuntimeEngine final : public Engine {
   explicit OnnxRuntimeEngine(std::shared_ptr<Environment> environment) : environment_(std::move(environment)) {}
 
   Result<std::unique_ptr<Session>> load(std::string_view package, const SessionOptions& options) override {
-    return load_segment(
-        package, options,
-        [](void* engine, std::string_view onnx, const SessionOptions& onnx_options) {
-          return static_cast<OnnxRuntimeEngine*>(engine)->load_onnx(onnx, onnx_options);
-        },
-        this);
+    return load_segment(package, options, *this);
   }
 
   Result<std::unique_ptr<Session>> load_onnx(std::string_view onnx, const SessionOptions& options) override {
@@ -24,7 +21,12 @@ class OnnxRuntimeEngine final : public Engine {
     return session;
   }
 
-  std::string version() const override { return "ONNX Runtime " + Ort::GetVersionString(); }
+  std::string version() const override {
+    const std::string runtime = "ONNX Runtime " + Ort::GetVersionString();
+    const auto& provider = environment_->provider;
+    return provider ? engine_text(runtime, provider->device(), provider->hardware()) : runtime;
+  }
+  std::string device() const override { return to_string(environment_->provider ? environment_->provider->device() : Device{}); }
   int threads() const override { return environment_->options.threads; }
 
  private:
@@ -33,17 +35,19 @@ class OnnxRuntimeEngine final : public Engine {
 
 }  // namespace
 
+Result<std::unique_ptr<Engine>> make_provider_engine(const EngineOptions& options, const Device& device) {
+  return guard("starting", [&]() -> Result<std::unique_ptr<Engine>> {
+    TIDELINE_TRY(auto process, ProcessEnvironment::get(options));
+    auto environment = std::make_shared<Environment>(options, std::move(process));
+    TIDELINE_TRY(environment->provider, Provider::open(*environment->process, device));
+    return std::unique_ptr<Engine>(std::make_unique<OnnxRuntimeEngine>(std::move(environment)));
+  });
+}
+
 }  // namespace ort
 
 Result<std::unique_ptr<Engine>> make_engine(const EngineOptions& options) {
-  if (options.threads < 1 || options.threads > limits::kEngineThreadsMax) {
-    return Error{ErrorCode::kInvalidArgument, "[engine] threads must be 1 to " + std::to_string(limits::kEngineThreadsMax) +
-                                                  ", not " + std::to_string(options.threads)};
-  }
-  if (options.concurrent_runs < 1 || options.concurrent_runs > limits::kEngineThreadsMax / options.threads) {
-    return Error{ErrorCode::kInvalidArgument,
-                 "[engine] workers times threads must be 1 to " + std::to_string(limits::kEngineThreadsMax)};
-  }
+  TIDELINE_CHECK_OK(check_engine_options(options));
   return ort::guard("starting", [&]() -> Result<std::unique_ptr<Engine>> {
     TIDELINE_TRY(auto process, ort::ProcessEnvironment::get(options));
     return std::unique_ptr<Engine>(

@@ -43,6 +43,13 @@ Result<std::shared_ptr<ProcessEnvironment>> ProcessEnvironment::get(const Engine
                    format_bytes(wanted) + ", or end the other first"};
 }
 
+void ProcessEnvironment::register_provider(const std::string& name, const std::string& path) {
+  const std::lock_guard lock(mutex_);
+  if (providers_.contains(name)) return;
+  env.RegisterExecutionProviderLibrary(name.c_str(), path);
+  providers_.insert(name);
+}
+
 void ProcessEnvironment::add_session() {
   const std::lock_guard lock(mutex_);
   ++sessions_;

@@ -4,10 +4,13 @@
 
 #include <memory>
 #include <mutex>
+#include <set>
+#include <string>
 
 #include "models/engine/engine.h"
 #include "models/engine/onnxruntime/arena.h"
 #include "models/engine/onnxruntime/ort.h"
+#include "models/engine/onnxruntime/provider.h"
 #include "models/engine/watchdog.h"
 
 namespace tideline::ort {
@@ -27,10 +30,14 @@ class ProcessEnvironment {
   void add_session();
   void remove_session() noexcept;
 
+  // Loads a plug-in execution provider into `env`, once for each name. May throw Ort::Exception.
+  void register_provider(const std::string& name, const std::string& path);
+
  private:
   Arena arena_;  // outlives `env`
   std::mutex mutex_;
-  std::size_t sessions_ = 0;  // guarded by mutex_
+  std::size_t sessions_ = 0;         // guarded by mutex_
+  std::set<std::string> providers_;  // guarded by mutex_
 
  public:
   Ort::Env env;
@@ -41,8 +48,16 @@ struct Environment {
   Environment(const EngineOptions& engine_options, std::shared_ptr<ProcessEnvironment> process_environment)
       : options(engine_options), process(std::move(process_environment)) {}
 
+  // Provider::lock(); holds nothing on the CPU.
+  Result<Provider::Lock> lock_device(const std::optional<SteadyTime>& deadline, const CancelToken* cancel,
+                                     std::string_view doing) const {
+    if (!provider) return Provider::Lock();
+    return provider->lock(deadline, cancel, doing);
+  }
+
   EngineOptions options;
   std::shared_ptr<ProcessEnvironment> process;
+  std::unique_ptr<Provider> provider;  // null: the CPU
   Watchdog watchdog;
 };
 

@@ -1,12 +1,10 @@
 #include "models/engine/onnxruntime/graph_session.h"
 
 #include <algorithm>
-#include <cstring>
 #include <functional>
 
 #include "core/base/guard.h"
 #include "core/base/limits.h"
-#include "core/base/text.h"
 #include "models/engine/onnxruntime/kernel_profile.h"
 #include "models/engine/onnxruntime/safe_names.h"
 
@@ -28,6 +26,7 @@ Ort::SessionOptions make_options(const Environment& environment, const SessionOp
   result.AddConfigEntry("session.use_device_allocator_for_initializers", "1");
   result.AddConfigEntry("optimization.constant_folding_max_output_size_in_bytes",
                         std::to_string(limits::kFoldedBytesMax).c_str());
+  if (environment.provider) environment.provider->configure(environment.process->env, result);
   if (!profile_folder.empty()) {
     result.EnableProfiling((profile_folder + "/kernels").c_str());
     result.SetOptimizedModelFilePath((profile_folder + "/optimized.onnx").c_str());
@@ -52,45 +51,15 @@ TensorSpec spec_of(std::string name, const Ort::TypeInfo& type) {
   return spec;
 }
 
-Error stopped(Watchdog::Reason reason, std::string_view doing) {
-  if (reason == Watchdog::Reason::kCancelled) {
-    return Error{ErrorCode::kCancelled, "[engine] " + std::string(doing) + " the model was cancelled"};
-  }
-  return Error{ErrorCode::kDeadlineExceeded,
-               "[engine] " + std::string(doing) + " the model took longer than its deadline allows"};
-}
-
-bool fits(const TensorSpec& declared, const TensorSpec& given) {
-  if (declared.dtype != given.dtype) return false;
-  if (!has_rank(declared.shape)) return std::all_of(given.shape.begin(), given.shape.end(), [](auto dim) { return dim >= 0; });
-  if (declared.shape.size() != given.shape.size()) return false;
-  for (std::size_t i = 0; i < declared.shape.size(); ++i) {
-    if (given.shape[i] < 0 || (declared.shape[i] != kUnknownDim && declared.shape[i] != given.shape[i])) return false;
-  }
-  return true;
-}
-
 bool overlap(std::span<const std::byte> a, std::span<const std::byte> b) {
   const std::less<const std::byte*> before;
   return !a.empty() && !b.empty() && before(a.data(), b.data() + b.size()) && before(b.data(), a.data() + a.size());
 }
 
-// The output has bytes of its own then: in the buffer that was given for it, or in new memory.
-void copy_to(RunOutput& output, std::span<const std::byte> bytes) {
-  if (!bytes.empty() && output.buffer.size() == bytes.size()) {
-    std::memcpy(output.buffer.data(), bytes.data(), bytes.size());
-    output.bytes = output.buffer;
-    output.owner.reset();
-    return;
-  }
-  auto owner = std::make_shared<Buffer>(Buffer::copy_of(bytes));
-  output.bytes = owner->span();
-  output.owner = std::move(owner);
-}
-
 }  // namespace
 
 GraphSession::~GraphSession() {
+  [[maybe_unused]] const auto lock = environment_->lock_device(std::nullopt, nullptr, "unloading");
   // Profiling ends before its folder goes, and the session before what it took of the arena.
   session_ = Ort::Session(nullptr);
   environment_->process->remove_session();
@@ -105,6 +74,8 @@ Result<std::unique_ptr<GraphSession>> GraphSession::load(std::shared_ptr<Environ
   }
   Watchdog::Reason reason = Watchdog::Reason::kNone;
   const Status loaded = guard("loading", [&]() -> Status {
+    TIDELINE_TRY([[maybe_unused]] const Provider::Lock lock,
+                 session->environment_->lock_device(options.deadline, options.cancel, "loading"));
     Ort::SessionOptions ort_options =
         make_options(*session->environment_, options, session->profile_folder_ ? session->profile_folder_->path() : "");
     Watchdog::Watch watch(session->environment_->watchdog, options.deadline, options.cancel, [&ort_options] {
@@ -121,7 +92,7 @@ Result<std::unique_ptr<GraphSession>> GraphSession::load(std::shared_ptr<Environ
     reason = watch.finish();
     return status;
   });
-  if (reason != Watchdog::Reason::kNone) return stopped(reason, "loading");
+  if (reason != Watchdog::Reason::kNone) return stopped_error(reason, "loading");
   if (!loaded) return loaded.error();
   return session;
 }
@@ -136,6 +107,7 @@ void GraphSession::create(std::string_view onnx, const Ort::SessionOptions& ort_
     if (has_safe_names_) onnx = renamed;
   }
   session_ = Ort::Session(environment_->process->env, onnx.data(), onnx.size(), ort_options);
+  if (environment_->provider) environment_->provider->log_cpu_operators(session_);
   read_specs();
 }
 
@@ -149,7 +121,7 @@ void GraphSession::read_specs() {
     outputs_.push_back(spec_of(session_.GetOutputNameAllocated(i, allocator).get(), type));
     output_is_tensor_.push_back(type.GetONNXType() == ONNX_TYPE_TENSOR);
   }
-  find_sources();
+  output_sources_ = output_sources(inputs_, outputs_);
   std::vector<const char*> names;
   if (has_safe_names_) {
     for (std::vector<TensorSpec>* specs : {&inputs_, &outputs_})
@@ -164,55 +136,14 @@ void GraphSession::read_specs() {
   }
   input_names_.assign(names.begin(), names.begin() + static_cast<std::ptrdiff_t>(inputs_.size()));
   for (std::size_t i = 0; i < outputs_.size(); ++i)
-    if (output_sources_[i].from == Source::kMade) output_names_.push_back(names[inputs_.size() + i]);
-}
-
-void GraphSession::find_sources() {
-  const auto place_of = [](std::span<const TensorSpec> specs, const std::string& name) {
-    const auto found = std::find_if(specs.begin(), specs.end(), [&](const TensorSpec& spec) { return spec.name == name; });
-    return static_cast<std::size_t>(found - specs.begin());
-  };
-  std::size_t made = 0;
-  for (std::size_t i = 0; i < outputs_.size(); ++i) {
-    const std::size_t input = place_of(inputs_, outputs_[i].name);
-    const std::size_t earlier = place_of(std::span(outputs_).first(i), outputs_[i].name);
-    if (input < inputs_.size())
-      output_sources_.push_back({Source::kInput, input});
-    else if (earlier < i)
-      output_sources_.push_back({Source::kEarlierOutput, earlier});
-    else
-      output_sources_.push_back({Source::kMade, made++});
-  }
-}
-
-Status GraphSession::check_inputs(std::span<const TensorView> inputs, std::span<const RunOutput> outputs) const {
-  if (inputs.size() != inputs_.size() || outputs.size() != outputs_.size()) {
-    return Error{ErrorCode::kInvalidArgument, "[engine] the model has " + std::to_string(inputs_.size()) + " inputs and " +
-                                                  std::to_string(outputs_.size()) + " outputs, given are " +
-                                                  std::to_string(inputs.size()) + " and " + std::to_string(outputs.size())};
-  }
-  for (std::size_t i = 0; i < inputs.size(); ++i) {
-    if (inputs[i].spec == nullptr || !fits(inputs_[i], *inputs[i].spec)) {
-      return Error{ErrorCode::kInvalidArgument,
-                   "[engine] input " + printable(inputs_[i].name) + " must be " + describe(inputs_[i]) + ", not " +
-                       (inputs[i].spec == nullptr ? std::string("missing") : describe(*inputs[i].spec))};
-    }
-    TIDELINE_TRY(const Bytes expected, byte_size(inputs[i].spec->dtype, inputs[i].spec->shape));
-    if (expected != inputs[i].bytes.size()) {
-      return Error{ErrorCode::kInvalidArgument, "[engine] input " + printable(inputs_[i].name) + " has " +
-                                                    std::to_string(inputs[i].bytes.size()) + " bytes, its shape needs " +
-                                                    std::to_string(expected)};
-    }
-  }
-  return {};
+    if (output_sources_[i].from == OutputSource::From::kMade) output_names_.push_back(names[inputs_.size() + i]);
 }
 
 Status GraphSession::run(std::span<const TensorView> inputs, std::span<RunOutput> outputs, const RunOptions& options) {
-  TIDELINE_CHECK_OK(check_inputs(inputs, outputs));
-  if (options.cancel != nullptr && options.cancel->cancelled()) return stopped(Watchdog::Reason::kCancelled, "running");
-  if (options.deadline && *options.deadline <= std::chrono::steady_clock::now()) {
-    return stopped(Watchdog::Reason::kDeadline, "running");
-  }
+  TIDELINE_CHECK_OK(check_run_inputs(*this, inputs, outputs));
+  TIDELINE_CHECK_OK(check_not_stopped(options.deadline, options.cancel, "running"));
+  TIDELINE_TRY([[maybe_unused]] const Provider::Lock lock,
+               environment_->lock_device(options.deadline, options.cancel, "running"));
   Watchdog::Reason reason = Watchdog::Reason::kNone;
   const Status done = guard("running", [&]() -> Status {
     // One for each run: stopping this run must not stop others of the session.
@@ -232,7 +163,7 @@ Status GraphSession::run(std::span<const TensorView> inputs, std::span<RunOutput
     return status;
   });
   // A run that came to its end just before it was stopped is a result all the same.
-  if (!done && reason != Watchdog::Reason::kNone) return stopped(reason, "running");
+  if (!done && reason != Watchdog::Reason::kNone) return stopped_error(reason, "running");
   return done;
 }
 
@@ -252,7 +183,7 @@ void GraphSession::run_checked(std::span<const TensorView> inputs, std::span<Run
   results.reserve(output_names_.size());
   std::vector<bool> is_placed(outputs.size());
   for (std::size_t i = 0; i < outputs.size(); ++i) {
-    if (output_sources_[i].from != Source::kMade) continue;
+    if (output_sources_[i].from != OutputSource::From::kMade) continue;
     const TensorSpec& spec = outputs_[i];
     const auto bytes = byte_size(spec.dtype, spec.shape);
     if (bytes && *bytes > 0 && outputs[i].buffer.size() == *bytes) {
@@ -268,22 +199,18 @@ void GraphSession::run_checked(std::span<const TensorView> inputs, std::span<Run
     session_.Run(run_options, input_names_.data(), values.data(), values.size(), output_names_.data(), results.data(),
                  results.size());
   for (std::size_t i = 0; i < outputs.size(); ++i) {
-    const auto [from, index] = output_sources_[i];
+    const OutputSource& source = output_sources_[i];
     RunOutput& output = outputs[i];
     output.spec = outputs_[i];
     output.bytes = {};
     output.owner.reset();
-    if (from == Source::kInput) {
-      output.spec.shape = inputs[index].spec->shape;
-      copy_to(output, inputs[index].bytes);
-    } else if (from == Source::kEarlierOutput) {
-      output.spec.shape = outputs[index].spec.shape;
-      copy_to(output, outputs[index].bytes);
+    if (source.from != OutputSource::From::kMade) {
+      copy_repeated(source, inputs, outputs, output);
     } else if (is_placed[i]) {
       // What was made in the place that was given has its type and shape, or the run has failed.
       output.bytes = output.buffer;
     } else if (output_is_tensor_[i]) {
-      take(inputs, std::move(results[index]), output);
+      take(inputs, std::move(results[source.index]), output);
     }
   }
 }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "core/platform/temp_folder.h"
+#include "models/engine/engine_rules.h"
 #include "models/engine/onnxruntime/environment.h"
 
 namespace tideline::ort {
@@ -30,19 +31,9 @@ class GraphSession final : public Session {
   }
   void create(std::string_view onnx, const Ort::SessionOptions& ort_options);
   void read_specs();
-  Status check_inputs(std::span<const TensorView> inputs, std::span<const RunOutput> outputs) const;
-  void find_sources();
   void run_checked(std::span<const TensorView> inputs, std::span<RunOutput> outputs, const Ort::RunOptions& run_options);
   // Gives `output` what the engine has made in memory of its own.
   void take(std::span<const TensorView> inputs, Ort::Value made, RunOutput& output) const;
-
-  // Where an output comes from. ONNX Runtime makes each name once: for an output that is an input it answers with the caller's
-  // own memory, and a buffer that was given for it stays as it was.
-  enum class Source { kMade, kInput, kEarlierOutput };
-  struct OutputSource {
-    Source from = Source::kMade;
-    std::size_t index = 0;  // among what the engine makes, the inputs, or the outputs
-  };
 
   std::shared_ptr<Environment> environment_;
   std::vector<TensorSpec> inputs_;

@@ -1,0 +1,32 @@
+// Engines on accelerators (docs/internals/devices.md). Their libraries are loaded when such an engine is made. Thread-safe.
+//
+//   TIDELINE_TRY(const auto engine, make_engine({.threads = 1}, "openvino:GPU"));
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "models/engine/engine.h"
+
+namespace tideline {
+
+// `device` as parse_device() reads it; empty is "cpu". An accelerator has run a trial model when this returns. kUnsupported, with
+// the reason and the fix, if it cannot be used: no other device is ever taken instead.
+//
+// EngineOptions::memory limits neither a GPU's memory nor OpenVINO's, and these sessions have no kernel_times().
+Result<std::unique_ptr<Engine>> make_engine(const EngineOptions& options, std::string_view device);
+
+struct DeviceReport {
+  std::string device;  // for --device
+  bool usable = false;
+  std::string engine = {};  // if usable: Engine::version()
+  std::string reason = {};  // if not
+  std::string fix = {};
+};
+// Tries every device of this host, and the default one of each kind that the host lacks. REQUIRES: no engine with a memory limit
+// of its own lives.
+std::vector<DeviceReport> list_devices();
+
+}  // namespace tideline

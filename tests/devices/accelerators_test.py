@@ -1,0 +1,59 @@
+"""A trained model on OpenVINO and WebGPU, through the command line. Start it with ./run, which provides the libraries."""
+import json
+import unittest
+
+from device_fixture import MODEL, DeviceTest
+
+RUN = ("--verify", "-n", "2", "--warmup", "1", "--timeout", "600s", "--profile-time", "0.1")
+
+
+class Accelerators(DeviceTest):
+    def profiled_engines(self):
+        return sorted(json.loads(file.read_text())["engine"] for file in self.folder.glob("site.yaml.profiles/*.json"))
+
+    def test_the_list_names_the_hardware(self):
+        devices = self.devices()
+        self.assertRegex(devices["openvino:CPU"]["engine"], r"^OpenVINO \S+ on openvino:CPU \(.+\)$")
+        self.assertRegex(devices["webgpu"]["engine"], r"^ONNX Runtime \S+ on webgpu \(llvmpipe.+\)$")
+
+    def test_missing_hardware_and_software_drivers_are_refused(self):
+        self.assertIn("finds no GPU.99", self.tideline("node", "--device", "openvino:GPU.99", exit_code=3).stderr)
+        del self.environment["ORT_WEBGPU_EP_ALLOW_SOFTWARE_ADAPTER"]
+        self.assertIn("computes on the CPU", self.tideline("node", "--device", "webgpu", exit_code=3).stderr)
+        self.environment["VK_ICD_FILENAMES"] = str(self.folder / "none.json")
+        self.assertIn("no Vulkan driver", self.tideline("node", "--device", "webgpu", exit_code=3).stderr)
+
+    def test_a_split_over_three_engines_is_verified_with_a_stated_tolerance(self):
+        self.describe({"device": "openvino"}, {"device": "webgpu"}, {})
+        run = self.json("local", "run", "site.yaml", *MODEL, "--links", "none", "--cuts", "20,30", *RUN)
+        self.assertEqual((run["verified"], run["tolerance"]), (True, 1e-3))
+        self.assertEqual([engine.split(":")[0] for engine in run["other_engines"]], ["n0", "n1"])
+
+    def test_an_accelerator_that_computes_nothing_does_not_widen_the_tolerance(self):
+        self.describe({"address": self.start()}, {"address": self.start("--device", "webgpu", "--slowdown", "100")})
+        run = self.json("run", "site.yaml", *MODEL, *RUN)
+        self.assertEqual((run["verified"], run["tolerance"], run["other_engines"]), (True, 1e-4, []))
+
+    def test_plans_follow_the_profile_of_each_device(self):
+        # Lavapipe is many times slower than the CPU, so the model leaves the source only if that is its device.
+        for first, second, chosen in (("webgpu", "openvino", "n1"), ("openvino", "webgpu", "n0")):
+            self.describe({"device": first}, {"device": second})
+            self.tideline("plan", "site.yaml", *MODEL, "--measure-here", "--profile-time", "0.1", "--plan-out", "plan.json")
+            segments = json.loads((self.folder / "plan.json").read_text())["segments"]
+            self.assertEqual(max(segments, key=lambda one: one["last_block"] - one["first_block"])["node"], chosen)
+
+    def test_a_node_restarted_with_another_device_is_profiled_again(self):
+        for device, engine in (("cpu", "ONNX Runtime"), ("openvino", "OpenVINO")):
+            self.describe({"address": self.start("--device", device)})
+            self.tideline("plan", "site.yaml", *MODEL, "--profile-time", "2")
+            self.assertEqual([text[:len(engine)] for text in self.profiled_engines()], [engine])
+
+    def test_an_accelerator_has_one_worker_unless_told_otherwise(self):
+        self.describe({"address": self.start("--device", "openvino")}, {"address": self.start("--device", "openvino", "--workers", "3")})
+        self.assertEqual([node["workers"] for node in self.json("status", "site.yaml")["nodes"]], [1, 3])
+        self.assertTrue(self.json("run", "site.yaml", *MODEL, "--cuts", "10", "--verify", "--in-flight", "6", "-n", "60",
+                                  "--profile-time", "0.1")["verified"])
+
+
+if __name__ == "__main__":
+    unittest.main()
