@@ -13,6 +13,8 @@
 #include "models/load/answer_checks.h"
 #include "models/load/inputs.h"
 #include "models/load/verdict.h"
+#include "models/output/same_answer.h"
+#include "planning/plan/image_cuts.h"
 #include "runtime/deploy/model_executor.h"
 #include "runtime/events/event_publisher.h"
 #include "runtime/events/saved_answers.h"
@@ -370,6 +372,8 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
     for (const CodecProfile& codec : chosen.profile().codecs) any.codecs.push_back(codec.name);
     report.verification.lossy_codecs = lossy_codecs(any);
   }
+  if (std::ranges::any_of(report.verification.lossy_codecs, is_jpeg_codec) && loaded.exit_gates.empty())
+    report.verification.box_threshold = box_threshold(loaded.chain.output_steps);
   report.verification.allowed = settings.tolerance;
   if (!settings.tolerance && !report.verification.lossy_codecs.empty()) report.verification.allowed = chosen.plan.tolerance;
   const bool has_deadline = settings.deadline.count() > 0;

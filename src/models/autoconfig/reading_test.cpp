@@ -3,6 +3,7 @@
 #include "models/autoconfig/reading.h"
 
 #include <cmath>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 
@@ -135,6 +136,34 @@ TEST_F(ReadingTest, ClassifiersSayWhatTheyAreSureOf) {
   EXPECT_EQ(remark(reading, "mean").certainty, Certainty::kGuessed);
   EXPECT_FALSE(remark(reading, "mean").check.empty());
   EXPECT_THAT(reading.others, SizeIs(3));
+}
+
+TEST_F(ReadingTest, ADynamicSizeCanTakeTheCamerasAspectRatio) {
+  const auto write_detector = [&](const Dims& input) {
+    onnx::ModelProto proto = answering({{"output0", {1, 6, 84}, turned(rows(84, 2), 6)}}, input);
+    say_ultralytics(proto, "detect", "{0: 'cat', 1: 'dog'}");
+    say(proto, "imgsz", "[320, 320]");
+    write("net.onnx", proto.SerializeAsString());
+  };
+  write_detector({1, 3, -1, -1});
+  const auto size_for = [&](double aspect_ratio) {
+    return setting_text(read_a_model(path("net.onnx"), {.aspect_ratio = aspect_ratio}, {}).value(), "size");
+  };
+  EXPECT_EQ(size_for(0), "[320, 320]");
+  EXPECT_EQ(size_for(16.0 / 9), "[320, 192]");
+  EXPECT_EQ(size_for(3.0 / 4), "[256, 320]");
+  EXPECT_EQ(size_for(1e9), "[320, 32]");
+
+  // The photo has 640 x 427 pixels.
+  const ReadingOptions with_photo{.photo = std::string(std::getenv("TIDELINE_THIRD_PARTY")) + "/photos/china.jpg",
+                                  .suggests_aspect_ratio = true};
+  const Reading suggested = read_a_model(path("net.onnx"), with_photo, {}).value();
+  EXPECT_EQ(setting_text(suggested, "size"), "[320, 320]");
+  EXPECT_THAT(suggested.notes, testing::Contains(HasSubstr("--aspect input sets the size to 320 x 224")));
+
+  write_detector({1, 3, 320, 320});
+  EXPECT_THAT(read_a_model(path("net.onnx"), with_photo, {}).value().notes, testing::Each(testing::Not(HasSubstr("--aspect"))));
+  EXPECT_THAT(read_a_model(path("net.onnx"), {.aspect_ratio = 2}, {}).error().message, HasSubstr("dynamic width and height"));
 }
 
 TEST_F(ReadingTest, FilesOfAModelHubAreBelieved) {

@@ -5,6 +5,8 @@
 #include <cstring>
 #include <limits>
 
+#include "models/output/same_answer.h"
+
 namespace tideline {
 namespace {
 
@@ -146,7 +148,10 @@ Difference compare(const Tensor& reference, const Tensor& output, DType narrowes
 void Verification::add(const Tensor& reference, const Tensor& output) {
   done = true;
   ++outputs;
-  difference.merge(compare(reference, output, narrowest, !other_engines.empty()));
+  Difference found = compare(reference, output, narrowest, !other_engines.empty());
+  if (box_threshold && !found.is_within_tolerance)
+    found.absolute = found.relative = box_difference(view(reference), view(output), *box_threshold);
+  difference.merge(found);
   tolerance = std::max(tolerance, tolerance_of(reference.spec.dtype, narrowest, !other_engines.empty()).relative);
 }
 

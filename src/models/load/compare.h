@@ -61,6 +61,9 @@ struct Verification {
   // tolerances.
   std::vector<std::string> lossy_codecs;
   std::optional<double> allowed;
+  // Set before the first add() for a detector behind a JPEG codec, which changes the order and number of its boxes: they are then
+  // compared by box_difference() (models/output/same_answer.h).
+  std::optional<double> box_threshold;
   // "NODE: ENGINE" of the nodes that compute on another device than the reference; set before the first add().
   std::vector<std::string> other_engines;
 

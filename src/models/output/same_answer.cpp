@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
+#include <utility>
 #include <vector>
 
 #include "models/output/boxes.h"
@@ -94,6 +95,32 @@ bool are_at_same_positions(const std::vector<Box>& boxes, const std::vector<Box>
   return true;
 }
 
+// The usual criterion of detection benchmarks for the same object.
+constexpr float kSameObjectOverlap = 0.5F;
+
+// Greedy: the lists come best first, and each box takes the free partner that overlaps it most.
+double difference_in_image(const std::vector<Box>& boxes, std::vector<Box> free, double threshold) {
+  float extent = 1;
+  for (const std::vector<Box>* list : {&boxes, &std::as_const(free)})
+    for (const Box& box : *list)
+      extent = std::max({extent, std::abs(box.x1), std::abs(box.y1), std::abs(box.x2), std::abs(box.y2)});
+  const auto cutoff = static_cast<float>(threshold);
+  float largest = 0;
+  for (const Box& box : boxes) {
+    const auto partner = std::ranges::max_element(free, {}, [&](const Box& other) { return same_class_overlap(box, other); });
+    if (partner == free.end() || same_class_overlap(box, *partner) < kSameObjectOverlap) {
+      largest = std::max(largest, box.score - cutoff);
+      continue;
+    }
+    const float shift = std::max({std::abs(box.x1 - partner->x1), std::abs(box.y1 - partner->y1), std::abs(box.x2 - partner->x2),
+                                  std::abs(box.y2 - partner->y2)});
+    largest = std::max({largest, shift / extent, std::abs(box.score - partner->score)});
+    free.erase(partner);
+  }
+  for (const Box& box : free) largest = std::max(largest, box.score - cutoff);
+  return static_cast<double>(largest);
+}
+
 bool are_near(const TensorView& a, const TensorView& b) {
   constexpr float kShare = 1e-3F;
   if (a.spec->dtype != b.spec->dtype || a.spec->shape != b.spec->shape || a.bytes.size() != b.bytes.size()) return false;
@@ -128,6 +155,25 @@ bool says_the_same(const SameRule& rule, std::span<const TensorView> a, std::spa
     case SameBy::kNumbers: break;
   }
   return std::equal(a.begin(), a.end(), b.begin(), are_near);
+}
+
+std::optional<double> box_threshold(std::span<const OutputStep> steps) {
+  if (same_rule(steps, {}).by != SameBy::kBoxes) return std::nullopt;
+  for (const OutputStep& step : steps)
+    if (step.kind == OutputKind::kBoxes || step.kind == OutputKind::kTextBoxes) return step.score;
+  return std::nullopt;
+}
+
+double box_difference(const TensorView& reference, const TensorView& result, double threshold) {
+  std::vector<std::vector<Box>> expected = boxes_by_picture(reference);
+  std::vector<std::vector<Box>> found = boxes_by_picture(result);
+  // The last images of a batch may have no boxes.
+  expected.resize(std::max(expected.size(), found.size()));
+  found.resize(expected.size());
+  double largest = 0;
+  for (std::size_t i = 0; i < expected.size(); ++i)
+    largest = std::max(largest, difference_in_image(expected[i], std::move(found[i]), threshold));
+  return largest;
 }
 
 }  // namespace tideline

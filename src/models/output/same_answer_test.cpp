@@ -10,7 +10,8 @@ namespace {
 
 using Rows = std::vector<std::vector<float>>;
 
-bool same_boxes(const Rows& a, const Rows& b, std::int64_t pictures = 0) {
+template <class Compare>
+auto compare_lists(const Rows& a, const Rows& b, std::int64_t pictures, const Compare& compare) {
   struct Flat {
     TensorSpec spec;
     std::vector<float> numbers;
@@ -26,7 +27,29 @@ bool same_boxes(const Rows& a, const Rows& b, std::int64_t pictures = 0) {
   const Flat right = flatten(b);
   const TensorView one{&left.spec, std::as_bytes(std::span(left.numbers))};
   const TensorView other{&right.spec, std::as_bytes(std::span(right.numbers))};
-  return says_the_same({SameBy::kBoxes}, {&one, 1}, {&other, 1});
+  return compare(one, other);
+}
+
+bool same_boxes(const Rows& a, const Rows& b, std::int64_t pictures = 0) {
+  return compare_lists(a, b, pictures, [](const TensorView& one, const TensorView& other) {
+    return says_the_same({SameBy::kBoxes}, {&one, 1}, {&other, 1});
+  });
+}
+
+TEST(BoxDifference, PairsBoxesWhateverTheirOrderAndCount) {
+  const auto apart = [](const Rows& a, const Rows& b, std::int64_t pictures = 0) {
+    return compare_lists(a, b, pictures,
+                         [](const TensorView& one, const TensorView& other) { return box_difference(one, other, 0.5); });
+  };
+  const std::vector<float> left{0, 0, 50, 100, 0.9F, 0}, right{150, 0, 200, 100, 0.6F, 0}, padding(6, -1);
+  EXPECT_EQ(apart({}, {}), 0);
+  EXPECT_EQ(apart({left, right}, {right, left}), 0);
+  EXPECT_NEAR(apart({left, right}, {{4, 0, 50, 100, 0.9F, 0}, right}), 4.0 / 200, 1e-6);
+  EXPECT_NEAR(apart({left}, {{0, 0, 50, 100, 0.7F, 0}}), 0.2, 1e-6);
+  EXPECT_NEAR(apart({left, right}, {left}), 0.1, 1e-6);
+  EXPECT_NEAR(apart({}, {left}), 0.4, 1e-6);
+  EXPECT_NEAR(apart({left}, {{0, 0, 50, 100, 0.9F, 1}}), 0.4, 1e-6);
+  EXPECT_NEAR(apart({left, padding}, {padding, left}, 2), 0.4, 1e-6);
 }
 
 TEST(SameBoxes, PositionsAndClassesCountButOrderAndScoresDoNot) {

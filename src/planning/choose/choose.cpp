@@ -215,8 +215,7 @@ Status plan_into(PlanAnswer& answer, const PlanChoice& choice, std::optional<Pla
   take(std::move(*result), answer);
   if (choice.codecs.empty()) return {};
   // The JPEG codec stands for "resize, then JPEG": a plan that would send the camera's file resizes first.
-  if (const auto first = find_codec(choice.codecs.front());
-      first && first->scheme == Scheme::kJpeg && answer.profile().blocks.front().name == to_string(InputStep::kDecode))
+  if (is_jpeg_codec(choice.codecs.front()) && answer.profile().blocks.front().name == to_string(InputStep::kDecode))
     resize_on_source(answer.plan);
   TIDELINE_CHECK_OK(put_codecs(choice.codecs, answer.plan));
   return estimate_given(answer);

@@ -7,9 +7,9 @@
 
 #include "core/base/limits.h"
 #include "core/platform/files.h"
-#include "models/input/input_section.h"
 #include "planning/cost/workers.h"
 #include "planning/fleet/task_routes.h"
+#include "planning/plan/image_cuts.h"
 
 namespace tideline::fleet {
 namespace {
@@ -47,7 +47,7 @@ Status check_profiles(const Fleet& fleet, const FleetProfiles& profiles, const F
                         "`tideline profile {3} --out FILE` and write profiles: {{{1}: FILE}}, or profiles: FILE for all "
                         "nodes of one speed",
                         model.name, name, task.name, model.file));
-      if (task.codec.starts_with("jpeg:") && profile->blocks.front().name != to_string(InputStep::kDecode))
+      if (is_jpeg_codec(task.codec) && profile->blocks.front().name != to_string(InputStep::kDecode))
         return asked(fmt::format("task '{}' uses the codec {}, which encodes images, but model '{}' has no input section",
                                  task.name, task.codec, model.name));
       if (task.codec != "raw" && codec_profile(*profile, task.codec) == nullptr)

@@ -12,6 +12,7 @@
 #include "core/codec/codec.h"
 #include "core/platform/host.h"
 #include "core/tensor/half.h"
+#include "models/output/same_answer.h"
 #include "planning/plan/image_cuts.h"
 
 namespace tideline {
@@ -296,6 +297,11 @@ class Measurement {
       // The same blocks accepted the exact tensors, so the failure is the codec's.
       if (!made) return kUnusable;
       answer = std::move(*made);
+    }
+    // JPEG changes scores enough to reorder boxes and to move some across the threshold.
+    if (const auto threshold = box_threshold(chain_.output_steps); threshold && codec.scheme == Scheme::kJpeg) {
+      const double apart = answer.empty() ? 0 : box_difference(view(reference[0]), view(answer[0]), *threshold);
+      return AnswerDifference{.absolute = apart, .relative = apart, .squares = apart * apart, .reference_squares = 1};
     }
     AnswerDifference difference;
     for (std::size_t i = 0; i < reference.size(); ++i)

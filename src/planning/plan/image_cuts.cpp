@@ -8,6 +8,11 @@
 
 namespace tideline {
 
+bool is_jpeg_codec(std::string_view name) {
+  const auto codec = find_hop_codec(name);
+  return codec && codec->scheme == Scheme::kJpeg;
+}
+
 bool is_image_cut(const Chain& chain, std::size_t cut) {
   if (!chain.input || (cut != kDecodedCut && cut != kResizedCut)) return false;
   const std::vector<TensorSpec>& tensors = chain.cuts[cut].tensors;
@@ -15,8 +20,7 @@ bool is_image_cut(const Chain& chain, std::size_t cut) {
 }
 
 Status check_codec_at_cut(std::string_view codec, const Chain* chain, std::size_t cut) {
-  TIDELINE_TRY(const Codec found, find_hop_codec(codec));
-  if (found.scheme != Scheme::kJpeg) return {};
+  if (!is_jpeg_codec(codec)) return {};
   if (chain != nullptr ? is_image_cut(*chain, cut) : cut == kDecodedCut || cut == kResizedCut) return {};
   if (chain != nullptr && !chain->input)
     return Error{ErrorCode::kInvalidArgument,

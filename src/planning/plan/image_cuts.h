@@ -12,6 +12,7 @@ namespace tideline {
 inline constexpr std::uint32_t kDecodedCut = 1;
 inline constexpr std::uint32_t kResizedCut = 2;
 
+bool is_jpeg_codec(std::string_view name);
 bool is_image_cut(const Chain& chain, std::size_t cut);
 
 // kInvalidArgument, naming the cut to use, when a JPEG codec is used at a cut that holds no image. Without a chain only the cut's
