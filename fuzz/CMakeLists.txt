@@ -9,7 +9,7 @@ function(tideline_fuzz name)
 endfunction()
 
 # Everything that reads bytes from outside, one line each.
-tideline_fuzz(image SOURCES image_fuzz.cpp DEPENDS tideline_image tideline_input tideline_streams)
+tideline_fuzz(image SOURCES image_fuzz.cpp DEPENDS tideline_camera tideline_image tideline_input)
 tideline_fuzz(labels SOURCES labels_fuzz.cpp DEPENDS tideline_output)
 tideline_fuzz(output SOURCES output_fuzz.cpp DEPENDS tideline_output)
 tideline_fuzz(reading SOURCES reading_fuzz.cpp DEPENDS tideline_autoconfig nlohmann_json::nlohmann_json)

@@ -42,6 +42,13 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     again.append(head.data(), head.size()).append(each.bytes);
   }
   if (!stream.starts_with(again)) std::abort();
+  for (const camera::Message& each : whole)
+    if (each.kind == camera::Message::Kind::kScaled) {
+      const camera::ScaledFrame scaled = camera::scaled_frame_in(each.bytes);
+      if (*scaled.png + '\n' + scaled.scale != each.bytes) std::abort();
+    }
+  if (const auto demand = camera::parse_demand(stream); demand && stream.find('\n') == std::string_view::npos)
+    if (camera::demand_text(*demand) != stream) std::abort();
 
   if (const auto piece = camera::parse_video_piece(stream))
     if (camera::write_video_piece(*piece) != stream) std::abort();

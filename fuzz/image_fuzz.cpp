@@ -8,7 +8,7 @@
 #include "core/image/image.h"
 #include "models/input/input_steps.h"
 #include "models/input/picture_batch.h"
-#include "node/streams/picture_head.h"
+#include "runtime/camera/picture_head.h"
 
 using namespace tideline;
 
@@ -64,7 +64,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto pixels = run_input_step(InputStep::kDecode, section, {&spec, file});
   if (!pixels) return 0;
   // What is kept of a picture says the same of it.
-  const std::string head = streams::picture_head({reinterpret_cast<const char*>(data), size});
+  const std::string head = camera::picture_head({reinterpret_cast<const char*>(data), size});
   const auto kept = image_info(std::as_bytes(std::span(head)));
   if (!head.empty() && (!kept || kept->width != info->width || kept->height != info->height)) std::abort();
   const auto orientation = section.orientation == Orientation::kExif ? exif_orientation(file) : Result<int>(1);

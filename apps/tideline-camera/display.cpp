@@ -39,6 +39,10 @@ int stream_orientation(const AVStream& stream) {
 #endif
 }
 
+std::uint32_t square_width(std::uint32_t stored, const Display& display) {
+  return static_cast<std::uint32_t>(std::max(1L, std::lround(stored * display.pixel_aspect)));
+}
+
 }  // namespace
 
 DisplayReader::DisplayReader(AVFormatContext& context, AVStream& stream)
@@ -51,8 +55,14 @@ Display DisplayReader::read(AVFrame* frame) {
   return {orientation_, aspect >= 1 / kPixelAspectMax && aspect <= kPixelAspectMax ? aspect : 1};
 }
 
+InputSection::Size shown_size(InputSection::Size stored, const Display& display) {
+  InputSection::Size size{square_width(stored.width, display), stored.height};
+  if (display.swaps_sides()) std::swap(size.width, size.height);
+  return size;
+}
+
 Result<Image> shown(const ImageView& stored, const Display& display) {
-  const auto width = static_cast<std::uint32_t>(std::max(1L, std::lround(stored.width * display.pixel_aspect)));
+  const std::uint32_t width = square_width(stored.width, display);
   if (width == stored.width) {
     const std::span pixels(stored.pixels, std::size_t{stored.width} * stored.height * stored.channels);
     return orient_image({stored.width, stored.height, stored.channels, Buffer::copy_of(std::as_bytes(pixels))},

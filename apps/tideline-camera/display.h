@@ -4,6 +4,7 @@
 #include "core/base/result.h"
 #include "core/image/image.h"
 #include "ffmpeg.h"
+#include "models/input/input_section.h"
 
 namespace tideline::camera {
 
@@ -11,6 +12,7 @@ struct Display {
   int orientation = 1;      // as in EXIF (core/image/image.h)
   double pixel_aspect = 1;  // width of a pixel over its height
 
+  bool swaps_sides() const { return orientation >= 5; }
   bool is_as_stored() const { return orientation == 1 && pixel_aspect == 1; }
 };
 
@@ -28,6 +30,8 @@ class DisplayReader {
   int orientation_ = 1;  // a frame's holds until another frame declares one
 };
 
+// The size of a picture as it is shown.
+InputSection::Size shown_size(InputSection::Size stored, const Display& display);
 // The picture as it is shown. The height is kept, as players do. kInvalidArgument above the limits of a picture.
 Result<Image> shown(const ImageView& stored, const Display& display);
 

@@ -113,6 +113,7 @@ class HttpCamera {
       session_.reject(unusable_picture(jpeg.error()));
       return std::nullopt;
     }
+    session_.hardware().give_up(kSendsJpegs);
     session_.teller().frame(*jpeg, taken_ms);
     session_.delivered();
     return std::move(*jpeg);

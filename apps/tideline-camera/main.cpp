@@ -42,24 +42,16 @@ void guard() {
   av_log_set_level(AV_LOG_QUIET);
 }
 
-std::string read_input() {
-  std::string text(limits::kProcessInputBytesMax, '\0');
-  std::size_t filled = 0;
-  for (ssize_t got = 1; got > 0 && filled < text.size(); filled += static_cast<std::size_t>(std::max<ssize_t>(got, 0)))
-    got = ::read(STDIN_FILENO, text.data() + filled, text.size() - filled);
-  text.resize(filled);
-  return text;
-}
-
-int run(const CameraSettings& settings) {
+int run(const CameraSettings& settings, Orders& orders) {
   Teller teller;
+  Hardware hardware(settings.hwaccel, teller);
   Stillness stillness(settings.timeout);
   StartTimeout start_timeout(settings.timeout);
   Backoff backoff(limits::kReconnectDelayMin, limits::kReconnectDelayMax);
   AddressKind kind = address_kind(settings.address);
   if (kind == AddressKind::kNone) kind = AddressKind::kFile;
   for (int mute = 0;;) {
-    Session session(settings, kind, teller, stillness, start_timeout.get());
+    Session session(settings, kind, teller, orders, hardware, stillness, start_timeout.get());
     stillness.start(session.started());
     const RtspTransport transport = mute == kMuteBeforeUdp ? RtspTransport::kUdp : RtspTransport::kTcp;
     const End end = kind == AddressKind::kHttp ? read_http(session) : read_stream(session, transport);
@@ -98,14 +90,15 @@ int main(int argc, char** argv) {
     return wants_version ? EXIT_SUCCESS : 2;
   }
   guard();
-  const auto settings = parse_settings(read_input());
+  Orders orders;
+  const auto settings = orders.read_settings();
   if (!settings) {
     fmt::print(stderr, "tideline-camera: {}\n", settings.error().message);
     return 2;
   }
   curl_global_init(CURL_GLOBAL_DEFAULT);
   try {
-    return run(*settings);
+    return run(*settings, orders);
   } catch (const std::exception& error) {
     fmt::print(stderr, "tideline-camera: {}\n", error.what());
     return EXIT_FAILURE;

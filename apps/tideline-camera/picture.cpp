@@ -1,20 +1,27 @@
 #include "picture.h"
 
+#include <algorithm>
 #include <array>
 #include <cstring>
+#include <functional>
 #include <span>
 #include <utility>
 
 #include "core/base/limits.h"
 #include "core/image/encode.h"
 #include "core/image/image.h"
+#include "core/image/stored_png.h"
 #include "runtime/camera/frame_cutter.h"
+#include "runtime/camera/frame_scale.h"
+#include "runtime/camera/picture_head.h"
 
 namespace tideline::camera {
 namespace {
 
-// A tenth of the pixels' bytes, and no more visible than what the camera's own encoder has done.
-constexpr int kQuality = 88;
+// What libjpeg writes.
+constexpr std::uint32_t kJpegSideMax = 65'500;
+// Every transform block that a video encoder updates has several rows.
+constexpr int kFingerprintRowStep = 8;
 // Converters write blocks of pixels, and leave out the last block of a row that has no room for all of it.
 constexpr std::size_t kBlockPixels = 64;
 
@@ -53,40 +60,106 @@ Result<std::string> encode_shown(const ImageView& stored, const Display& display
   if (!display.is_as_stored()) {
     TIDELINE_TRY(changed, shown(stored, display));
   }
-  TIDELINE_TRY(const auto file, encode_jpeg(display.is_as_stored() ? stored : changed.view(), kQuality));
+  TIDELINE_TRY(const auto file, encode_jpeg(display.is_as_stored() ? stored : changed.view(), kFrameQuality));
   return std::string(reinterpret_cast<const char*>(file.data()), file.size());
+}
+
+Result<InputSection::Size> stored_size(const AVFrame& frame) {
+  if (frame.width <= 0 || frame.height <= 0) return unwritable();
+  const InputSection::Size size{static_cast<std::uint32_t>(frame.width), static_cast<std::uint32_t>(frame.height)};
+  if (std::uint64_t{size.width} * size.height > limits::kImagePixelsMax) return unwritable();
+  return size;
+}
+
+// `size`: as it is shown.
+Result<std::string> write_scaled(Converter& converter, const AVFrame& frame, InputSection::Size size, const Display& display) {
+  if (std::uint64_t{size.width} * size.height > kScaledPixelsMax) return unwritable();
+  if (display.swaps_sides()) std::swap(size.width, size.height);
+  TIDELINE_TRY(const ImageView pixels, converter.convert(frame, size));
+  if (display.orientation == 1) return encode_stored_png(pixels);
+  TIDELINE_TRY(const Image turned, shown(pixels, {.orientation = display.orientation}));
+  return encode_stored_png(turned.view());
 }
 
 }  // namespace
 
-Result<std::string> PictureWriter::write(const AVFrame& frame, const Display& display) {
-  const int width = frame.width, height = frame.height;
-  if (width <= 0 || height <= 0 || std::uint64_t(width) * std::uint64_t(height) > limits::kImagePixelsMax) return unwritable();
+Result<ImageView> Converter::convert(const AVFrame& frame, InputSection::Size size) {
+  const auto width = static_cast<int>(size.width), height = static_cast<int>(size.height);
   const auto format = static_cast<AVPixelFormat>(frame.format);
-  converter_.reset(sws_getCachedContext(converter_.release(), width, height, format, width, height, AV_PIX_FMT_RGB24, SWS_POINT,
-                                        nullptr, nullptr, nullptr));
-  if (!converter_) return unwritable();
   // Cameras that do not say it: HD is BT.709, smaller is BT.601.
-  const int guessed = height >= 720 ? SWS_CS_ITU709 : SWS_CS_ITU601;
+  const int guessed = frame.height >= 720 ? SWS_CS_ITU709 : SWS_CS_ITU601;
   const int colours = frame.colorspace == AVCOL_SPC_UNSPECIFIED ? guessed : static_cast<int>(frame.colorspace);
   const int range =
       frame.color_range == AVCOL_RANGE_JPEG || format == AV_PIX_FMT_YUVJ420P || format == AV_PIX_FMT_YUVJ422P ? 1 : 0;
-  sws_setColorspaceDetails(converter_.get(), sws_getCoefficients(colours), range, sws_getCoefficients(SWS_CS_DEFAULT), 1, 0,
-                           1 << 16, 1 << 16);
+  const std::array setup{frame.width, frame.height, frame.format, colours, range, width, height};
+  if (std::exchange(setup_, setup) != setup || !context_) {
+    // FFmpeg's bilinear filter widens as it shrinks, like that of the resize step.
+    const int flags = width == frame.width && height == frame.height ? SWS_POINT : SWS_BILINEAR | SWS_FULL_CHR_H_INT;
+    context_.reset(
+        sws_getContext(frame.width, frame.height, format, width, height, AV_PIX_FMT_RGB24, flags, nullptr, nullptr, nullptr));
+    if (!context_) return unwritable();
+    sws_setColorspaceDetails(context_.get(), sws_getCoefficients(colours), range, sws_getCoefficients(SWS_CS_DEFAULT), 1, 0,
+                             1 << 16, 1 << 16);
+  }
 
-  const auto rows = static_cast<std::size_t>(height);
-  const std::size_t row = std::size_t(width) * 3;
-  const std::size_t stride = (std::size_t(width) + kBlockPixels - 1) / kBlockPixels * kBlockPixels * 3;
-  if (const std::size_t size = stride * rows + 3 * kBlockPixels; pixels_.size() != size) pixels_ = Buffer(size);
+  const std::size_t rows = size.height;
+  const std::size_t row = std::size_t{size.width} * 3;
+  const std::size_t stride = (size.width + kBlockPixels - 1) / kBlockPixels * kBlockPixels * 3;
+  if (const std::size_t bytes = stride * rows + 3 * kBlockPixels; pixels_.size() != bytes) pixels_ = Buffer(bytes);
   auto* const pixels = reinterpret_cast<std::uint8_t*>(pixels_.data());
   // sws_scale() reads four planes, whatever the format.
   const std::array<std::uint8_t*, 4> planes{pixels};
   const std::array<int, 4> strides{static_cast<int>(stride)};
-  if (sws_scale(converter_.get(), frame.data, frame.linesize, 0, height, planes.data(), strides.data()) != height)
+  if (sws_scale(context_.get(), frame.data, frame.linesize, 0, frame.height, planes.data(), strides.data()) != height)
     return unwritable();
   if (stride != row)
     for (std::size_t y = 1; y < rows; ++y) std::memmove(pixels + y * row, pixels + y * stride, row);
-  return encode_shown({static_cast<std::uint32_t>(width), static_cast<std::uint32_t>(height), 3, pixels}, display);
+  return ImageView{size.width, size.height, 3, pixels};
+}
+
+Result<std::string> PictureWriter::write(const AVFrame& frame, const Display& display) {
+  TIDELINE_TRY(const InputSection::Size stored, stored_size(frame));
+  TIDELINE_TRY(const ImageView pixels, whole_.convert(frame, stored));
+  return encode_shown(pixels, display);
+}
+
+Result<Pictures> PictureWriter::write(const AVFrame& frame, const Display& display, const Outputs& outputs) {
+  TIDELINE_TRY(const InputSection::Size stored, stored_size(frame));
+  const InputSection::Size full = shown_size(stored, display);
+  if (std::max(full.width, full.height) > kJpegSideMax || std::uint64_t{full.width} * full.height > limits::kImagePixelsMax)
+    return unwritable();
+  Pictures pictures{.jpeg = {}, .is_whole = outputs.whole};
+  scaled_.resize(outputs.scales.size());
+  for (std::size_t i = 0; i < scaled_.size(); ++i) {
+    if (auto png = write_scaled(scaled_[i], frame, scaled_size(outputs.scales[i].section, full), display))
+      pictures.scaled.push_back({outputs.scales[i].text, std::make_shared<const std::string>(std::move(*png))});
+    else
+      pictures.is_whole = true;
+  }
+  if (pictures.is_whole) {
+    TIDELINE_TRY(pictures.jpeg, write(frame, display));
+  } else {
+    pictures.jpeg = picture_head(full.width, full.height);
+    whole_ = {};
+  }
+  return pictures;
+}
+
+std::string fingerprint(const AVFrame& frame) {
+  const auto format = static_cast<AVPixelFormat>(frame.format);
+  const AVPixFmtDescriptor* const layout = av_pix_fmt_desc_get(format);
+  std::string hashes;
+  for (int plane = 0; layout != nullptr && plane < av_pix_fmt_count_planes(format); ++plane) {
+    const auto bytes = static_cast<std::size_t>(std::max(0, av_image_get_linesize(format, frame.width, plane)));
+    const int rows = plane == 1 || plane == 2 ? frame.height >> layout->log2_chroma_h : frame.height;
+    std::size_t hash = 0;
+    for (int y = 0; y < rows; y += kFingerprintRowStep) {
+      const auto* const row = reinterpret_cast<const char*>(frame.data[plane]) + std::ptrdiff_t{y} * frame.linesize[plane];
+      hash = hash * 31 + std::hash<std::string_view>()({row, bytes});
+    }
+    hashes += std::to_string(hash) + ' ';
+  }
+  return hashes;
 }
 
 Result<std::string> complete_jpeg(std::string frame, const Display& display) {

@@ -13,9 +13,15 @@ constexpr int kUselessTimeouts = 6;
 
 }  // namespace
 
-Session::Session(const CameraSettings& settings, AddressKind kind, Teller& teller, Stillness& stillness,
-                 std::chrono::milliseconds start_timeout)
-    : settings_(settings), kind_(kind), teller_(teller), stillness_(stillness), start_timeout_(start_timeout) {}
+Session::Session(const CameraSettings& settings, AddressKind kind, Teller& teller, Orders& orders, Hardware& hardware,
+                 Stillness& stillness, std::chrono::milliseconds start_timeout)
+    : settings_(settings),
+      kind_(kind),
+      teller_(teller),
+      orders_(orders),
+      hardware_(hardware),
+      stillness_(stillness),
+      start_timeout_(start_timeout) {}
 
 void Session::progress() { progress_ = std::chrono::steady_clock::now(); }
 

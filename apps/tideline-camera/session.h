@@ -8,6 +8,8 @@
 #include <string_view>
 
 #include "ffmpeg.h"
+#include "hardware.h"
+#include "orders.h"
 #include "runtime/camera/frame_rules.h"
 #include "teller.h"
 
@@ -30,12 +32,14 @@ struct End {
 class Session {
  public:
   // `start_timeout` replaces the timeout of the settings until the first frame.
-  Session(const CameraSettings& settings, AddressKind kind, Teller& teller, Stillness& stillness,
-          std::chrono::milliseconds start_timeout);
+  Session(const CameraSettings& settings, AddressKind kind, Teller& teller, Orders& orders, Hardware& hardware,
+          Stillness& stillness, std::chrono::milliseconds start_timeout);
 
   const CameraSettings& settings() const { return settings_; }
   AddressKind kind() const { return kind_; }
   Teller& teller() { return teller_; }
+  Orders& orders() { return orders_; }
+  Hardware& hardware() { return hardware_; }
   Stillness& stillness() { return stillness_; }
 
   // The camera has sent something that may lead to a frame: the timeout starts again.
@@ -61,6 +65,8 @@ class Session {
   const CameraSettings& settings_;
   const AddressKind kind_;
   Teller& teller_;
+  Orders& orders_;
+  Hardware& hardware_;
   Stillness& stillness_;
   const std::chrono::milliseconds start_timeout_;
   const SteadyTime started_ = std::chrono::steady_clock::now();

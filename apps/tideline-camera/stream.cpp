@@ -38,6 +38,7 @@ class Stream {
         is_live_(session.kind() != AddressKind::kFile),
         context_(std::move(context)),
         pace_(session.settings().rate_hz),
+        skipped_pace_(session.settings().rate_hz),
         filter_(session.settings()) {}
 
   End read() {
@@ -64,6 +65,10 @@ class Stream {
         session_.progress();
       }
       av_packet_unref(packet.get());
+      if (decoder_ && session_.hardware().has_failed(*decoder_)) {
+        if (const int failed = open_decoder(); failed < 0) return end_of(session_, failed);
+        filter_.await_key();
+      }
       if (is_still_) return {"", End::Kind::kStill};
       if (session_.has_timed_out()) return timed_out();
     }
@@ -85,7 +90,10 @@ class Stream {
     tick_ = av_q2d(stream_->time_base);
     if (const double rate = av_q2d(av_guess_frame_rate(context_.get(), stream_, nullptr)); rate > 0) frame_seconds_ = 1 / rate;
     display_ = std::make_unique<DisplayReader>(*context_, *stream_);
-    if (stream_->codecpar->codec_id == AV_CODEC_ID_MJPEG) return 0;
+    if (stream_->codecpar->codec_id == AV_CODEC_ID_MJPEG) {
+      session_.hardware().give_up(kSendsJpegs);
+      return 0;
+    }
     decoder_.reset(avcodec_alloc_context3(codec));
     if (!decoder_) return AVERROR(ENOMEM);
     if (const int error = avcodec_parameters_to_context(decoder_.get(), stream_->codecpar); error < 0) return error;
@@ -93,8 +101,10 @@ class Stream {
     decoder_->max_pixels = limits::kImagePixelsMax;
     // Others compute on this machine, and threads would hold frames back.
     decoder_->thread_count = 1;
+    session_.hardware().attach(*decoder_, *codec);
     const int error = avcodec_open2(decoder_.get(), codec, nullptr);
-    if (error >= 0 && session_.settings().video) hand_on_ = HandOn::make(*stream_, *decoder_, session_.settings().key_frames);
+    if (error >= 0 && session_.settings().video && !has_packets_)
+      hand_on_ = HandOn::make(*stream_, *decoder_, session_.settings().key_frames);
     return error;
   }
 
@@ -120,22 +130,31 @@ class Stream {
     if (played_ && time - played_->first > kCutSeconds / 2) play(time - 1);
     const bool is_behind = is_live_ && backlog_.is_behind(time, now, has_waited_);
     if (!decoder_) {
-      if (!(is_behind && pace_.interval() == 0) && !pace_.is_early(time))
-        deliver(jpeg_in_packet(packet, display_->read(nullptr)), time);
-      return;
+      if ((is_behind && pace_.interval() == 0) || pace_.is_early(time)) return;
+      auto jpeg = jpeg_in_packet(packet, display_->read(nullptr));
+      if (!jpeg) return session_.reject(unusable_picture(jpeg.error()));
+      const Pictures pictures{.jpeg = std::move(*jpeg)};
+      deliver(pictures, time);
+      return check_stillness(pictures.jpeg);
     }
     const GopFilter::Use use = filter_.judge(packet, time, pace_, is_behind);
     if (!filter_.has_seen_key())
       session_.reject("the camera sends video, but no key frame yet: shorten its key frame (I-frame) interval", 0);
     else if (is_behind)
       session_.reject("this machine cannot decode the video in real time: choose a smaller stream", 0);
+    const bool is_key = (packet.flags & AV_PKT_FLAG_KEY) != 0;
+    is_catching_up_ = use == GopFilter::Use::kSkip && !is_key && filter_.has_seen_key() && (is_behind || is_catching_up_);
+    if (is_catching_up_ && !session_.settings().key_frames && skipped_pace_.wants(time)) session_.teller().skipped(1);
     if (use == GopFilter::Use::kSkip) return;
-    if (hand_on_ && !is_display_known_ && (packet.flags & AV_PKT_FLAG_KEY) != 0) check_display(packet);
+    if (hand_on_ && !is_display_known_ && is_key) check_display(packet);
     if (use == GopFilter::Use::kCatchUp) catch_up();
     if (hand_on_ && filter_.has_seen_key()) return hand_on(packet, time, true);
     // What no other frame is made from need not be decoded to be left out.
     decoder_->skip_frame = pace_.is_early(time) ? AVDISCARD_NONREF : AVDISCARD_DEFAULT;
-    if (!decode(&packet, [this](AVFrame& frame) { show(frame); }) && filter_.has_seen_key()) session_.reject(kDamagedVideo);
+    if (!decode(&packet, [this](AVFrame& frame) { show(frame); }) && filter_.has_seen_key()) {
+      session_.reject(kDamagedVideo);
+      if (is_key) session_.hardware().key_frame_failed();
+    }
     // A decoder that waits for the next frame would wait for the next key frame.
     if (use == GopFilter::Use::kDecodeAlone) drain();
   }
@@ -207,17 +226,21 @@ class Stream {
   void show(AVFrame& frame) {
     const double time = time_of(frame);
     const Display display = display_->read(&frame);
-    if (!pace_.is_early(time)) deliver(writer_.write(frame, display), time);
+    if (pace_.is_early(time)) return;
+    const AVFrame* const pixels = session_.hardware().download(frame);
+    if (pixels == nullptr) return;
+    const auto pictures = writer_.write(*pixels, display, session_.orders().outputs());
+    // An unusable picture does not use up its turn: the next frame is tried.
+    if (!pictures) return session_.reject(unusable_picture(pictures.error()));
+    deliver(*pictures, time);
+    if (is_live_) check_stillness(fingerprint(*pixels));
   }
 
-  // An unusable picture does not use up its turn: the next frame is tried.
-  void deliver(const Result<std::string>& jpeg, double time) {
-    if (!jpeg) return session_.reject(unusable_picture(jpeg.error()));
+  void deliver(const Pictures& pictures, double time) {
     (void)pace_.wants(time);
     if (!is_live_) play(time);
-    session_.teller().frame(*jpeg, clock_.taken_ms(time, wall_ms()));
+    session_.teller().frame(pictures, clock_.taken_ms(time, wall_ms()));
     session_.delivered();
-    check_stillness(*jpeg);
   }
 
   void check_stillness(std::string_view picture) {
@@ -251,6 +274,8 @@ class Stream {
   Owned<AVCodecContext> decoder_;  // null: Motion JPEG
   std::unique_ptr<DisplayReader> display_;
   Pace pace_;
+  Pace skipped_pace_;            // counts the frames that were due while catching up
+  bool is_catching_up_ = false;  // from falling behind to the next key frame
   GopFilter filter_;
   Backlog backlog_;
   CaptureClock clock_;

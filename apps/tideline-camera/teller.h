@@ -3,20 +3,32 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "core/base/units.h"
 #include "runtime/camera/camera_link.h"
 
 namespace tideline::camera {
 
+// What is made of one frame.
+struct Pictures {
+  std::string jpeg;
+  bool is_whole = true;  // false: `jpeg` is only a head
+  std::vector<ScaledFrame> scaled = {};
+};
+
 class Teller {
  public:
   void frame(std::string_view jpeg, std::int64_t taken_ms) { say(Message::Kind::kFrame, taken_ms, jpeg); }
+  void frame(const Pictures& pictures, std::int64_t taken_ms);
   // A frame as it is (runtime/camera/video_piece.h); `is_due`: as a picture, and not only for those behind it.
   void video(std::string_view piece, bool is_due, std::int64_t taken_ms) {
     say(is_due ? Message::Kind::kVideo : Message::Kind::kBetween, taken_ms, piece);
   }
+  void skipped(int frames) { say(Message::Kind::kSkipped, frames, {}); }
+  void note(std::string_view warning);
   void damage(std::string_view why, int frames);
   void trouble(std::string_view sentence, bool is_timeout = false);
   void end() { say(Message::Kind::kEnd, 0, {}); }
@@ -24,7 +36,7 @@ class Teller {
   void waiting();
 
  private:
-  void say(Message::Kind kind, std::int64_t number, std::string_view bytes);
+  void say(Message::Kind kind, std::int64_t number, std::string_view bytes, std::string_view more = {});
   SteadyTime last_{};
 };
 

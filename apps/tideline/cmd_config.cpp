@@ -133,9 +133,12 @@ Json to_json(const fleet::FrameOrigin& frames) {
       if (frames.timeout == camera::kDefaultTimeout) return {{"command", frames.text}};
       return {{"command", frames.text}, {"timeout_ms", frames.timeout.count()}};
     case fleet::FrameOrigin::Kind::kListen: return {{"listen", frames.text}};
-    default:
-      if (frames.timeout == camera::kDefaultTimeout) return camera::without_credentials(frames.text);
-      return {{"address", camera::without_credentials(frames.text)}, {"timeout_ms", frames.timeout.count()}};
+    default: {
+      nlohmann::json json{{"address", camera::without_credentials(frames.text)}};
+      if (frames.timeout != camera::kDefaultTimeout) json["timeout_ms"] = frames.timeout.count();
+      if (!frames.hwaccel.empty()) json["hwaccel"] = frames.hwaccel;
+      return json.size() == 1 ? json["address"] : json;
+    }
   }
 }
 

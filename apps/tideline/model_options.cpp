@@ -9,6 +9,7 @@
 #include "core/base/text.h"
 #include "core/base/units.h"
 #include "core/codec/codec.h"
+#include "core/endpoints/hwaccel.h"
 #include "core/endpoints/timeouts.h"
 #include "models/load/inputs.h"
 #include "models/load/text_reader.h"
@@ -164,6 +165,8 @@ void add_source_options(CLI::App& command, RunArguments& arguments) {
   command
       .add_option("--camera-timeout", arguments.camera_timeout, "Timeout for a camera that sends no usable frame (default: 10s)")
       ->type_name("DURATION");
+  command.add_option("--hwaccel", arguments.hwaccel, "Decode video in hardware: vaapi, cuda, drm, vdpau or vulkan")
+      ->type_name("KIND[:DEVICE]");
   command.add_option("--duration", arguments.duration, "Stop after this time")->type_name("DURATION");
   command
       .add_option("--drop", arguments.drop,
@@ -294,13 +297,18 @@ void settle_in_flight(const PlanAnswer& chosen, RunSettings& settings) {
 Result<std::unique_ptr<LiveInput>> open_live_input(RunArguments& arguments, const RunSettings& settings, const Control& control) {
   std::string& input = arguments.inputs.model.input;
   if (!is_live_input(input)) {
+    if (!arguments.hwaccel.empty()) return Error{ErrorCode::kInvalidArgument, "--hwaccel needs a camera or a video as --input"};
     if (arguments.camera_timeout.empty()) return std::unique_ptr<LiveInput>();
     return Error{ErrorCode::kInvalidArgument, "--camera-timeout needs a camera or a video as --input"};
   }
   const auto timeout =
       arguments.camera_timeout.empty() ? camera::kDefaultTimeout : camera::parse_timeout(arguments.camera_timeout);
   if (!timeout) return with_context(timeout.error(), "--camera-timeout");
-  TIDELINE_TRY(auto live, LiveInput::open(input, settings.rate_per_s, *timeout, control));
+  if (const auto hwaccel = camera::parse_hwaccel(arguments.hwaccel); !hwaccel && !arguments.hwaccel.empty())
+    return with_context(hwaccel.error(), "--hwaccel");
+  const camera::CameraSettings camera{
+      .address = input, .rate_hz = settings.rate_per_s, .timeout = *timeout, .hwaccel = arguments.hwaccel};
+  TIDELINE_TRY(auto live, LiveInput::open(camera, control));
   input = live->first();
   return live;
 }

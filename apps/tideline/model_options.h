@@ -51,6 +51,7 @@ struct RunArguments {
   RunSettings settings{.requests = 0, .in_flight = 0};  // 0: not given
   std::string timeout = "30s";
   std::string camera_timeout;  // empty: not given
+  std::string hwaccel;         // the same
   std::string duration;
   std::string deadline;
   std::string switch_interval;

@@ -178,15 +178,17 @@ class Run {
           std::make_shared<ClockSource>(options, std::chrono::steady_clock::now(),
                                         [this](std::uint64_t number) -> Result<SharedInputs> { return request(number).inputs; }));
     const SteadyTime begin = std::chrono::steady_clock::now();
-    TIDELINE_TRY(auto feed, live_->start(loaded_));
-    return std::shared_ptr<Source>(std::make_shared<LiveSource>(std::move(feed), options, begin));
+    TIDELINE_TRY(auto feed,
+                 live_->start(loaded_, settings_.publisher != nullptr && settings_.publisher->wants_pictures(events_.sinks)));
+    return std::shared_ptr<Source>(
+        std::make_shared<LiveSource>(std::move(feed), options, begin, [this] { return model_->takes_pixels(); }));
   }
 
   // A camera's frame, with its reference.
   Result<Request> live_request(const InferRequest& sent) {
     Request asked{.name = fmt::format("frame{}", sent.frame.number),
                   .inputs = sent.inputs,
-                  .pictures = seen_pictures(events_.signature, *sent.inputs),
+                  .pictures = pictures_of(events_.signature, sent),
                   .reference = {}};
     if (unsplit_ != nullptr) {
       TIDELINE_TRY(asked.reference, unsplit_->run(*asked.inputs, control_.cancel));

@@ -14,6 +14,7 @@
 #include "core/platform/wall_time.h"
 #include "runtime/events/event_publisher.h"
 #include "runtime/gating/gate_tally.h"
+#include "runtime/pipeline/scaled_input.h"
 
 namespace tideline::fleet {
 namespace {
@@ -263,6 +264,8 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
       log(LogLevel::kWarning, fmt::format("task '{}' starts without a fall-back plan: {}", task.name, pushed.error().message));
     }
   }
+  if (peer->knows(wire::kCapStreamScale)) stream.frame_scale = frame_scale(setup_.loaded);
+  stream.takes_pixels = !stream.frame_scale.empty() && takes_pixels_at_source(setup_.loaded, plan, seen);
   stream.parts = std::move(parts.parts);
   stream.roots = std::move(parts.roots);
   stream.outputs = std::move(parts.outputs);

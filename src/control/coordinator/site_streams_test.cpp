@@ -7,8 +7,8 @@
 #include "control/coordinator/result_format.h"
 #include "control/coordinator/retired_results.h"
 #include "node/daemon/nodes_fixture.h"
-#include "node/streams/picture_head.h"
 #include "node/streams/streams.h"
+#include "runtime/camera/picture_head.h"
 
 namespace tideline::fleet {
 namespace {
@@ -262,7 +262,7 @@ class RetiredResultsTest : public testing::Test, public EventWatcher {
     task.name = "door";
     TIDELINE_TRY(const auto listener,
                  retired_results({"door", 0, write_result_format(format), is_format_assumed}, task, "gw1", *publisher, sink));
-    const std::string head = streams::picture_head(640, 320);
+    const std::string head = camera::picture_head(640, 320);
     wire::StreamAnswer answer{.taken_ms = 5};
     answer.stages.push_back({.node = "no-longer-there", .compute_ns = 1});
     answer.tensors.push_back(*wire::wire_tensor(0, DType::kFloat32, shape));

@@ -24,6 +24,7 @@ class NewestAnswers final : public EventWatcher {
   void set_open(bool is_open);
 
   bool wants(const std::string& task, const std::string& source) override;
+  bool is_watching() const override { return is_open_; }
   void see(answers::Event event) override;
 
   // What is shown from now on, by place: {"task", "source", "time_ms", "latency_ms", "nodes", "answer"} of the event, and its

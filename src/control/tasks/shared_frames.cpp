@@ -1,5 +1,6 @@
 #include "control/tasks/shared_frames.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <system_error>
@@ -26,11 +27,16 @@ constexpr std::chrono::milliseconds kCommandPatience{300};
 
 }  // namespace
 
-Result<std::shared_ptr<SharedFrames>> SharedFrames::open(const FrameOrigin& origin, double rate_hz) {
+Result<std::shared_ptr<SharedFrames>> SharedFrames::open(const FrameOrigin& origin, double rate_hz,
+                                                         const camera::FrameDemand& demand) {
   std::unique_ptr<camera::Camera> camera;
   if (origin.kind == FrameOrigin::Kind::kAddress) {
-    TIDELINE_TRY(camera,
-                 camera::Camera::open({.address = origin.text, .rate_hz = rate_hz, .timeout = origin.timeout, .logs = false}));
+    TIDELINE_TRY(camera, camera::Camera::open({.address = origin.text,
+                                               .rate_hz = rate_hz,
+                                               .timeout = origin.timeout,
+                                               .logs = false,
+                                               .hwaccel = origin.hwaccel,
+                                               .demand = demand}));
   }
   const bool is_camera = camera != nullptr;
   std::shared_ptr<SharedFrames> frames(
@@ -51,6 +57,11 @@ SharedFrames::~SharedFrames() {
 class SharedFrames::Reader final : public camera::FrameReader {
  public:
   explicit Reader(std::shared_ptr<SharedFrames> frames) : frames_(std::move(frames)) {}
+  ~Reader() override {
+    guarded("closing a camera", [this] { frames_->set_demand(this, nullptr); });
+  }
+  Reader(const Reader&) = delete;
+  Reader& operator=(const Reader&) = delete;
 
   std::optional<camera::Frame> wait(SteadyTime deadline, const CancelToken& cancel) override {
     std::unique_lock lock(frames_->mutex_);
@@ -63,6 +74,7 @@ class SharedFrames::Reader final : public camera::FrameReader {
     return *newest;
   }
   camera::CameraState state() const override { return frames_->state(); }
+  void want(const camera::FrameDemand& demand) override { frames_->set_demand(this, &demand); }
 
  private:
   const std::shared_ptr<SharedFrames> frames_;
@@ -76,11 +88,28 @@ camera::CameraState SharedFrames::state() const {
   return state_;
 }
 
-void SharedFrames::publish(camera::Frame frame) {
+void SharedFrames::set_demand(const Reader* reader, const camera::FrameDemand* demand) {
+  const std::lock_guard lock(mutex_);
+  if (demand != nullptr)
+    demands_[reader] = *demand;
+  else
+    demands_.erase(reader);
+  if (!camera_ || demands_.empty()) return;
+  camera::FrameDemand all{.whole = false};
+  for (const auto& [who, one] : demands_) {
+    all.whole = all.whole || one.whole;
+    for (const std::string& scale : one.scales)
+      if (std::ranges::find(all.scales, scale) == all.scales.end()) all.scales.push_back(scale);
+  }
+  camera_->want(all);
+}
+
+void SharedFrames::publish(camera::Frame frame, std::uint64_t skipped) {
   auto kept = std::make_shared<const camera::Frame>(std::move(frame));
   const std::lock_guard lock(mutex_);
   newest_ = std::move(kept);
   ++state_.frames;
+  state_.skipped = skipped;
   state_.trouble.clear();
   state_.away_since = 0;
   changed_.notify_all();
@@ -96,6 +125,7 @@ void SharedFrames::set_outage(std::optional<camera::Outage> outage) {
 
 void SharedFrames::watch_camera() {
   bool has_ended = false;
+  std::uint64_t taken = 0;
   while (!stop_.cancelled() && !has_ended) {
     const bool is_done = guarded("taking a camera's frame", [&] {
       auto frame = camera_->wait(std::chrono::steady_clock::now() + kWatchPeriod, stop_);
@@ -103,10 +133,17 @@ void SharedFrames::watch_camera() {
       // The last frame of a file may have arrived between the two calls.
       if (seen.has_ended)
         if (auto last = camera_->take()) frame = std::move(last);
-      if (frame) publish(std::move(*frame));
+      // Frames that the camera replaced before this thread took them count as skipped.
+      if (frame) {
+        ++taken;
+        publish(std::move(*frame), std::max(seen.frames, taken) - taken + seen.skipped);
+      }
       if (!seen.trouble.empty()) set_outage(camera::Outage{std::move(seen.trouble), seen.away_since});
       const std::lock_guard lock(mutex_);
       state_.bad = seen.bad;
+      state_.width = seen.width;
+      state_.height = seen.height;
+      state_.cores = seen.cores;
       state_.has_ended = has_ended = seen.has_ended;
       if (has_ended) changed_.notify_all();
     });

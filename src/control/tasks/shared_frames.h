@@ -11,6 +11,7 @@
 
 #include <condition_variable>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -29,7 +30,9 @@ class SharedFrames : public std::enable_shared_from_this<SharedFrames> {
  public:
   // Returns at once. `rate_hz`: what those want together that want most. kInvalidArgument for an address that is none, a part of
   // which the environment lacks; kNotFound for a file that is not there. REQUIRES: an origin of kind kAddress or kCommand.
-  static Result<std::shared_ptr<SharedFrames>> open(const FrameOrigin& origin, double rate_hz);
+  // `demand` holds until a reader states one; then the camera makes what all readers want together.
+  static Result<std::shared_ptr<SharedFrames>> open(const FrameOrigin& origin, double rate_hz,
+                                                    const camera::FrameDemand& demand = {});
   ~SharedFrames();
   SharedFrames(const SharedFrames&) = delete;
   SharedFrames& operator=(const SharedFrames&) = delete;
@@ -48,7 +51,10 @@ class SharedFrames : public std::enable_shared_from_this<SharedFrames> {
   void watch_command();
   // One life of the command; why it has ended.
   std::string run_command(camera::SourceHealth& health);
-  void publish(camera::Frame frame);
+  // `skipped`: CameraState::skipped with this frame.
+  void publish(camera::Frame frame, std::uint64_t skipped = 0);
+  // Null: that reader has gone.
+  void set_demand(const Reader* reader, const camera::FrameDemand* demand);
   void set_outage(std::optional<camera::Outage> outage);
 
   const std::string command_;  // empty: a camera
@@ -61,6 +67,7 @@ class SharedFrames : public std::enable_shared_from_this<SharedFrames> {
   // Guarded by mutex_:
   std::shared_ptr<const camera::Frame> newest_;
   camera::CameraState state_;
+  std::map<const Reader*, camera::FrameDemand> demands_;
   std::thread thread_;
 };
 

@@ -6,6 +6,7 @@
 
 #include "runtime/pipeline/camera_feed.h"
 #include "runtime/pipeline/live_input.h"
+#include "runtime/pipeline/scaled_input.h"
 
 namespace tideline::fleet {
 namespace {
@@ -23,7 +24,9 @@ TaskFeeds::TaskFeeds(const std::vector<FleetTask>& tasks) {
 
 const TaskFeeds::Demand& TaskFeeds::add_demand(const FleetTask& task) {
   Demand& demand = demands_[{task.frames.kind, task.frames.text}];
-  demand = {std::max(demand.rate_hz, task.rate_hz), std::max(demand.timeout, task.frames.timeout)};
+  demand.rate_hz = std::max(demand.rate_hz, task.rate_hz);
+  demand.timeout = std::max(demand.timeout, task.frames.timeout);
+  if (demand.hwaccel.empty()) demand.hwaccel = task.frames.hwaccel;
   return demand;
 }
 
@@ -42,19 +45,28 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
                              context())};
   const Key key{task.frames.kind, task.frames.text};
   const Demand& demand = add_demand(task);
+  if (!task.frames.hwaccel.empty() && task.frames.hwaccel != demand.hwaccel)
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("{}: another task reads its camera with `hwaccel: {}`, and a camera has one decoder", context(),
+                             demand.hwaccel)};
+  const auto wanted = [scale = frame_scale(*inputs.loaded), publisher = inputs.publisher, sinks = task.answers] {
+    return camera::demand_for(scale, publisher && publisher->wants_pictures(sinks));
+  };
   std::shared_ptr<SharedFrames> frames = open_[key].lock();
   // Those that look at it already keep the one that they have.
   if (!frames || frames->rate_hz() < demand.rate_hz || frames->timeout() < demand.timeout) {
     FrameOrigin origin = task.frames;
     origin.timeout = demand.timeout;
-    auto opened = SharedFrames::open(origin, demand.rate_hz);
+    origin.hwaccel = demand.hwaccel;
+    auto opened = SharedFrames::open(origin, demand.rate_hz, wanted());
     if (!opened) return with_context(std::move(opened).error(), context());
     frames = std::move(*opened);
     open_[key] = frames;
   }
   const auto decode = [loaded = inputs.loaded](std::string_view bytes) { return read_frame(*loaded, bytes); };
-  return std::shared_ptr<FrameFeed>(
-      std::make_shared<CameraFeed>(frames->reader(), decode, camera::frame_gap_max(frames->timeout(), task.rate_hz)));
+  return std::shared_ptr<FrameFeed>(std::make_shared<CameraFeed>(frames->reader(), decode,
+                                                                 camera::frame_gap_max(frames->timeout(), task.rate_hz), wanted,
+                                                                 picture_tensor(inputs.loaded->chain).value_or(0)));
 }
 
 }  // namespace tideline::fleet

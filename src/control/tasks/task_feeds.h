@@ -37,6 +37,7 @@ class TaskFeeds {
   struct Demand {
     double rate_hz = 0;
     std::chrono::milliseconds timeout{};
+    std::string hwaccel = {};  // of the first task that names one
   };
   const Demand& add_demand(const FleetTask& task);
 

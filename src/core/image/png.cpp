@@ -1,10 +1,10 @@
 // PNG by stb_image, after a walk over its chunks: stb looks neither at checksums nor at the order of things.
 #include <algorithm>
-#include <array>
 #include <cstring>
 #include <memory>
 
 #include <fmt/format.h>
+#include <zlib.h>
 
 #include "core/base/limits.h"
 #include "core/image/formats.h"
@@ -22,22 +22,6 @@ Error corrupt(std::string_view reason) { return Error{ErrorCode::kCorrupt, fmt::
 std::uint32_t big_endian(const std::byte* at) {
   return std::to_integer<std::uint32_t>(at[0]) << 24 | std::to_integer<std::uint32_t>(at[1]) << 16 |
          std::to_integer<std::uint32_t>(at[2]) << 8 | std::to_integer<std::uint32_t>(at[3]);
-}
-
-// CRC-32 of ISO 3309, as PNG's annex gives it.
-std::uint32_t crc32(std::span<const std::byte> bytes) {
-  static const std::array<std::uint32_t, 256> table = [] {
-    std::array<std::uint32_t, 256> made{};
-    for (std::uint32_t n = 0; n < 256; ++n) {
-      std::uint32_t c = n;
-      for (int k = 0; k < 8; ++k) c = (c & 1) != 0 ? 0xedb88320u ^ (c >> 1) : c >> 1;
-      made[n] = c;
-    }
-    return made;
-  }();
-  std::uint32_t crc = 0xffffffffu;
-  for (const std::byte byte : bytes) crc = table[(crc ^ std::to_integer<std::uint32_t>(byte)) & 0xff] ^ (crc >> 8);
-  return ~crc;
 }
 
 struct Chunk {
@@ -66,7 +50,8 @@ Status check_chunks(std::span<const std::byte> file) {
   std::size_t at = kSignatureBytes;
   for (bool is_first = true;; is_first = false) {
     TIDELINE_TRY(const Chunk chunk, chunk_at(file, at));
-    if (crc32(chunk.checked) != chunk.crc) return corrupt("a checksum is wrong");
+    if (::crc32_z(0, reinterpret_cast<const Bytef*>(chunk.checked.data()), chunk.checked.size()) != chunk.crc)
+      return corrupt("a checksum is wrong");
     if (is_first != (chunk.type == "IHDR")) return corrupt("its header is misplaced");
     if (chunk.type == "IEND") return {};
     at = chunk.end;

@@ -287,6 +287,10 @@ inline StartStream Samples::make() {
     sample.outputs.push_back(
         {text(20), DType::kFloat32, number(3) == 0 ? std::vector{kUnknownRank} : std::vector<std::int64_t>{1, -1}});
   for (auto i = number(2); i > 0; --i) sample.endings.push_back(sample.outputs);
+  if (number(1) == 0) {
+    sample.frame_scale = name();
+    sample.takes_pixels = number(1) == 0;
+  }
   if (number(3) == 0) {
     sample.wants_pictures = false;
     sample.moment_age_ms = 1 + number32() / 2;

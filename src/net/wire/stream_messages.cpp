@@ -98,12 +98,11 @@ void visit(Codec& codec, Ref<Codec, StartStream> message) {
   codec.require(message.in_flight >= 1 && message.in_flight <= limits::kStreamInFlightMax,
                 "has too many requests at once, or none");
   const bool has_gates = !message.endings.empty() || !message.gates.empty();
-  auto flags =
-      static_cast<std::uint8_t>((message.wants_pictures ? 1 : 0) | (has_gates ? 2 : 0) | (message.moment_age_ms > 0 ? 4 : 0) |
-                                (message.sinks.empty() ? 0 : 8) | (message.claim ? 16 : 0) |
-                                (message.description_bytes > 0 ? 32 : 0) | (message.fallback_parts.empty() ? 0 : 64));
+  auto flags = static_cast<std::uint8_t>((message.wants_pictures ? 1 : 0) | (has_gates ? 2 : 0) |
+                                         (message.moment_age_ms > 0 ? 4 : 0) | (message.sinks.empty() ? 0 : 8) |
+                                         (message.claim ? 16 : 0) | (message.description_bytes > 0 ? 32 : 0) |
+                                         (message.fallback_parts.empty() ? 0 : 64) | (message.frame_scale.empty() ? 0 : 128));
   codec.number(flags);
-  codec.require(flags <= 127, "has unknown flags");
   if constexpr (Codec::kReading) message.wants_pictures = (flags & 1) != 0;
   codec.number(message.picture);
   codec.require(message.picture < limits::kFrameTensorsMax, "has an invalid input index for its image");
@@ -129,6 +128,11 @@ void visit(Codec& codec, Ref<Codec, StartStream> message) {
     codec.require(message.description_bytes > 0, "has the description flag but no description");
   }
   if ((flags & 64) != 0) visit_stream_plan<Codec>(codec, message.fallback_parts, message.fallback_roots);
+  if ((flags & 128) != 0) {
+    codec.message(message.frame_scale, StartStream::kFrameScaleBytesMax);
+    codec.flag(message.takes_pixels);
+    codec.require(!message.frame_scale.empty(), "has the scale flag but no scale");
+  }
   if ((flags & 2) == 0) return;
   codec.list(message.endings, limits::kExitsMax, [](Codec& c, auto& ending) {
     c.list(ending, limits::kFrameTensorsMax, [](Codec& each, auto& spec) { visit_spec<Codec>(each, spec); });

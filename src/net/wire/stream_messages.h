@@ -20,6 +20,8 @@ inline constexpr std::uint64_t kCapStreamSinks = 1U << 24U;
 inline constexpr std::uint64_t kCapTerms = 1U << 25U;
 // Only a node that keeps streams: a second plan for a stream, and its use in STREAM_NEWS.
 inline constexpr std::uint64_t kCapStreamFallback = 1U << 26U;
+// Only a node that keeps streams: it scales a camera's video for the model.
+inline constexpr std::uint64_t kCapStreamScale = 1U << 27U;
 
 // A coordinator's claim to lead its fleet. A node accepts it if it is from the present holder, or has a higher term.
 struct FleetClaim {
@@ -101,6 +103,10 @@ struct StartStream {
   // and endings. Empty: there is none.
   std::vector<Part> fallback_parts = {};
   std::vector<std::uint32_t> fallback_roots = {};
+  // Only to a peer with kCapStreamScale: the size to which video is scaled (runtime/camera/frame_scale.h). Empty: it is not.
+  static constexpr std::size_t kFrameScaleBytesMax = 512;
+  std::string frame_scale = {};
+  bool takes_pixels = false;  // with a scale: frames are sent as uncompressed PNGs, not as JPEGs
   bool operator==(const StartStream&) const = default;
 };
 

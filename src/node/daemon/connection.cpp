@@ -99,7 +99,8 @@ Status NodeConnection::greet() {
   heard(std::chrono::steady_clock::now());
   wire::Hello ours;
   ours.capabilities |= wire::kCapTerms;
-  if (core_.options.streams != nullptr) ours.capabilities |= wire::kCapStreamCursor | wire::kCapStreamSinks;
+  if (core_.options.streams != nullptr)
+    ours.capabilities |= wire::kCapStreamCursor | wire::kCapStreamSinks | wire::kCapStreamScale;
   ours.role = wire::Role::kNode;
   ours.kind = hello_.kind;
   ours.session = hello_.session;

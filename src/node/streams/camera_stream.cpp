@@ -15,7 +15,7 @@
 #include "core/tensor/lists.h"
 #include "node/daemon/streams.h"
 #include "node/streams/moment_source.h"
-#include "node/streams/picture_head.h"
+#include "runtime/camera/picture_head.h"
 #include "runtime/camera/video_piece.h"
 #include "runtime/executors/cut_executor.h"
 #include "runtime/gating/source_rules.h"
@@ -61,6 +61,11 @@ SharedInputs with_constants(const StreamStore::Stream& stream, SharedInputs fram
 Codec codec_of(const wire::StartStream& request) {
   const std::vector<wire::ProgramStage>& stages = request.parts.front().program.stages;
   return stages.empty() ? Codec{} : stages.front().codec_out;
+}
+
+// `publisher` may be null.
+bool needs_images(const wire::StartStream& request, const StreamPublisher* publisher) {
+  return request.wants_pictures || (publisher != nullptr && publisher->wants_images());
 }
 
 // The nodes of the plan as this one reaches them.
@@ -134,7 +139,7 @@ class CameraStream::Current final : public Source, public Executor {
     Poll polled = source_->poll(stop);
     // A later request may name another camera.
     if (!polled.again) polled.again = Clock::now() + kLook;
-    if (polled.frame)
+    if (polled.frame && polled.frame->inputs)
       complete(*polled.frame);
     else
       executor_.reset();
@@ -159,13 +164,16 @@ class CameraStream::Current final : public Source, public Executor {
     std::unique_lock lock(stream_.mutex_);
     now_ = stream_.now_;
     gates_ = stream_.gates_;
+    const bool wanted_images = std::exchange(wants_images_, needs_images(now_->request, stream_.publisher_.get()));
     executor_ = stream_.client_ ? std::make_shared<CutExecutor>(stream_.client_) : nullptr;
-    if (camera_ == stream_.camera_) return;
+    if (camera_ == stream_.camera_ && wanted_images == wants_images_) return;
     const auto previous = std::exchange(camera_, stream_.camera_);
     lock.unlock();
-    source_ = std::make_unique<LiveSource>(std::make_shared<CameraFeed>(camera_, as_input, camera::kDefaultTimeout),
-                                           SourceOptions{.rate_per_s = 1e6 / static_cast<double>(now_->request.interval_us)},
-                                           Clock::now());
+    source_ = std::make_unique<LiveSource>(
+        std::make_shared<CameraFeed>(camera_, as_input, camera::kDefaultTimeout,
+                                     [this] { return camera::demand_for(now_->request.frame_scale, wants_images_); }),
+        SourceOptions{.rate_per_s = 1e6 / static_cast<double>(now_->request.interval_us)}, Clock::now(),
+        [this] { return now_->request.takes_pixels; });
   }
 
   // Adds what the plan and the store need.
@@ -175,9 +183,12 @@ class CameraStream::Current final : public Source, public Executor {
     const auto video = camera::parse_video_piece(bytes);
     FrameInfo& info = frame.info;
     info.number = ++requests_;
-    info.snapshot = std::make_shared<const std::string>(video                          ? picture_head(video->width, video->height)
-                                                        : now_->request.wants_pictures ? std::string(bytes)
-                                                                                       : picture_head(bytes));
+    // A scaled frame has one already.
+    if (!info.snapshot) {
+      info.snapshot = std::make_shared<const std::string>(video           ? camera::picture_head(video->width, video->height)
+                                                          : wants_images_ ? std::string(bytes)
+                                                                          : camera::picture_head(bytes));
+    }
     info.geometry = picture_geometry(std::as_bytes(std::span(*info.snapshot)));
     if (video && video->begins_anew) {
       const std::lock_guard lock(stream_.mutex_);
@@ -189,6 +200,7 @@ class CameraStream::Current final : public Source, public Executor {
   CameraStream& stream_;
   Begun now_;
   std::shared_ptr<camera::FrameReader> camera_;
+  bool wants_images_ = false;
   std::unique_ptr<LiveSource> source_;
   std::shared_ptr<SourceGates> gates_;
   std::shared_ptr<Executor> executor_;  // between poll() and start()
@@ -280,7 +292,7 @@ Status CameraStream::try_change(const Begun& next) {
                  "[streams] a sink of the node needs images, but this node forwards the camera's video without decoding it: "
                  "remove `video` or `key_frames` from the task"};
   if (!camera) {
-    TIDELINE_TRY(camera, open(request));
+    TIDELINE_TRY(camera, open(request, camera::demand_for(request.frame_scale, needs_images(request, publisher.get()))));
   }
   TIDELINE_TRY(std::shared_ptr<SourceGates> gates, make_source_gates(request));
   TIDELINE_TRY(std::shared_ptr<ClusterClient> client, install(*next));
@@ -296,7 +308,8 @@ Status CameraStream::try_change(const Begun& next) {
   return {};
 }
 
-Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::StartStream& request) const {
+Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::StartStream& request,
+                                                                const camera::FrameDemand& demand) const {
   const std::chrono::microseconds interval(request.interval_us);
   if (request.moment_age_ms > 0) {
     const std::chrono::milliseconds age_max(request.moment_age_ms);
@@ -320,6 +333,7 @@ Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::Star
   const Codec codec = codec_of(request);
   settings.video = is_video(codec) && !request.wants_pictures;
   settings.key_frames = settings.key_frames || codec == kKeyFrames;
+  settings.demand = demand;
   return place_.open(settings);
 }
 
@@ -396,7 +410,8 @@ void CameraStream::store(Completion& done) {
   kept.answer.latency_us = static_cast<std::uint64_t>(1e3 * done.latency().count());
   if (result) {
     kept.answer.gates = gate_words(now->request.gates, *result);
-    auto whole = keep(*result, *frame.snapshot, kept.answer);
+    auto whole =
+        keep(*result, now->request.wants_pictures ? *frame.snapshot : camera::picture_head(*frame.snapshot), kept.answer);
     if (whole)
       kept = std::move(*whole);
     else
@@ -417,9 +432,8 @@ void CameraStream::store(Completion& done) {
   }
   const auto stored = place_.store.add(id_, std::move(kept.answer), std::move(kept.payload));
   if (!publisher || !stored || !result) return;
-  const std::vector<Tensor>& inputs = *done.request.inputs;
-  const Tensor& image = inputs[std::min<std::size_t>(now->request.picture, inputs.size() - 1)];
-  publisher->publish(*stored, frame.is_video ? std::span<const std::byte>() : image.data.span());
+  publisher->publish(*stored, camera::is_picture_head(*frame.snapshot) ? std::span<const std::byte>()
+                                                                       : std::as_bytes(std::span(*frame.snapshot)));
 }
 
 CameraStream::State CameraStream::state() const {

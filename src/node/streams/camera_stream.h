@@ -66,7 +66,7 @@ class CameraStream {
   using Begun = std::shared_ptr<const StreamStore::Stream>;
   Status change(const Begun& next);
   Status try_change(const Begun& next);
-  Result<std::unique_ptr<camera::FrameReader>> open(const wire::StartStream& request) const;
+  Result<std::unique_ptr<camera::FrameReader>> open(const wire::StartStream& request, const camera::FrameDemand& demand) const;
   Result<std::shared_ptr<ClusterClient>> install(const StreamStore::Stream& next);
   Status start_pipeline();
   // Nothing if there is a plan to send by. Otherwise tries to install it; after a failure, when to try again.

@@ -8,6 +8,7 @@
 #include "core/base/limits.h"
 #include "core/base/name.h"
 #include "core/base/yaml.h"
+#include "core/endpoints/hwaccel.h"
 #include "core/endpoints/timeouts.h"
 #include "core/platform/environment.h"
 #include "core/platform/files.h"
@@ -30,6 +31,7 @@ Result<camera::CameraSettings> read_camera(const YamlNode& node) {
     TIDELINE_TRY(settings.address, map->required("address").text());
     TIDELINE_TRY(settings.key_frames, map->optional("key_frames").boolean_or(false));
     TIDELINE_TRY(settings.timeout, camera::read_timeout(map->optional("timeout")));
+    TIDELINE_TRY(settings.hwaccel, camera::read_hwaccel(map->optional("hwaccel")));
     TIDELINE_CHECK_OK(map->finish());
   }
   if (const auto variables = variables_in(settings.address); !variables) return node.error(variables.error().message);

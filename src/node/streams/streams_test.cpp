@@ -9,7 +9,7 @@
 #include "core/image/encode.h"
 #include "models/load/unsplit.h"
 #include "node/daemon/nodes_fixture.h"
-#include "node/streams/picture_head.h"
+#include "runtime/camera/picture_head.h"
 #include "runtime/camera/video_group.h"
 #include "runtime/camera/video_piece.h"
 
@@ -325,7 +325,7 @@ TEST_F(StreamsTest, VideoTravelsToANodeThatDecodesItAndGoesOnAfterALoss) {
 }
 
 TEST(PictureHead, OfASizeAlone) {
-  const std::string head = picture_head(1920, 1080);
+  const std::string head = camera::picture_head(1920, 1080);
   const auto info = image_info(std::as_bytes(std::span(head)));
   ASSERT_TRUE(info) << info.error().message;
   EXPECT_EQ(info->width, 1920U);
@@ -335,12 +335,12 @@ TEST(PictureHead, OfASizeAlone) {
 
 TEST(PictureHead, IsShortAndSaysTheSize) {
   const std::string jpeg = jpeg_of_noise();
-  const std::string head = picture_head(jpeg);
+  const std::string head = camera::picture_head(jpeg);
   const auto info = image_info(std::as_bytes(std::span(head)));
   ASSERT_TRUE(info) << info.error().message;
   EXPECT_EQ(info->width, 64U);
-  for (std::size_t size = 0; size < 600; ++size) EXPECT_TRUE(picture_head(jpeg.substr(0, size)).size() < 60);
-  EXPECT_EQ(picture_head("GIF89a"), "");
+  for (std::size_t size = 0; size < 600; ++size) EXPECT_TRUE(camera::picture_head(jpeg.substr(0, size)).size() < 60);
+  EXPECT_EQ(camera::picture_head("GIF89a"), "");
 }
 
 }  // namespace

@@ -497,6 +497,8 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
           "that another task already reads, written without user and password");
     if (task.frames.timeout != camera::kDefaultTimeout && task.frames.timeout != known->frames.timeout)
       return root.error("a submitted task uses the frame timeout of the fleet file: remove `timeout`");
+    if (!task.frames.hwaccel.empty() && task.frames.hwaccel != known->frames.hwaccel)
+      return root.error("a submitted task uses the decoder of the fleet file: remove `hwaccel`");
     task.frames = known->frames;
   }
   return tasks;

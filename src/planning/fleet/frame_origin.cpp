@@ -10,6 +10,7 @@
 #include "core/base/limits.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
+#include "core/endpoints/hwaccel.h"
 #include "core/endpoints/timeouts.h"
 #include "core/platform/environment.h"
 
@@ -61,7 +62,7 @@ Result<FrameOrigin> read_address(const YamlNode& node) {
 }
 
 Result<FrameOrigin> read_named_origin(const YamlNode& node, YamlMap& map) {
-  const YamlNode address = map.optional("address"), timeout = map.optional("timeout");
+  const YamlNode address = map.optional("address"), timeout = map.optional("timeout"), hwaccel = map.optional("hwaccel");
   const YamlNode camera = map.optional("camera"), command = map.optional("command"), listen = map.optional("listen");
   FrameOrigin origin{.kind = FrameOrigin::Kind::kCamera, .text = {}};
   if (camera.present()) TIDELINE_CHECK_OK(read_video(map, origin));
@@ -72,10 +73,13 @@ Result<FrameOrigin> read_named_origin(const YamlNode& node, YamlMap& map) {
   if (timeout.present() && !address.present() && !command.present())
     return timeout.error(
         "`timeout` applies only to `address` and `command`; for a node's camera, set it in the node's cameras file");
+  if (hwaccel.present() && !address.present())
+    return hwaccel.error("`hwaccel` applies only to `address`; for a node's camera, set it in the node's cameras file");
   TIDELINE_TRY(const std::chrono::milliseconds limit, camera::read_timeout(timeout));
   if (address.present()) {
     TIDELINE_TRY(origin, read_address(address));
     origin.timeout = limit;
+    TIDELINE_TRY(origin.hwaccel, camera::read_hwaccel(hwaccel));
     return origin;
   }
   if (camera.present()) {

@@ -31,11 +31,12 @@ struct FrameOrigin {
   Bytes key_frame_bytes = 0;
   // Of kAddress and kCommand: without a usable frame for this long the task is away.
   std::chrono::milliseconds timeout = camera::kDefaultTimeout;
+  std::string hwaccel = {};  // of kAddress (core/endpoints/hwaccel.h); empty: software decoding
   bool operator==(const FrameOrigin&) const = default;
 };
 
 // rtsp://.., http://.., /dev/video0, clip.mp4, {camera: door, video: 2Mbit/s}, {command: ..}, {listen: "127.0.0.1:5000"},
-// {address: rtsp://.., timeout: 30s}.
+// {address: rtsp://.., timeout: 30s, hwaccel: vaapi}.
 Result<FrameOrigin> read_frame_origin(const YamlNode& node);
 // An address with a scheme, or a device, or one that the environment has; otherwise it may be a file.
 bool is_camera_address(std::string_view text);

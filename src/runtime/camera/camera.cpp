@@ -1,13 +1,17 @@
 #include "runtime/camera/camera.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <condition_variable>
+#include <csignal>
+#include <ctime>
 #include <filesystem>
 #include <mutex>
 #include <system_error>
 #include <thread>
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <poll.h>
 #include <sys/eventfd.h>
@@ -19,11 +23,15 @@
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/endpoints/camera_limits.h"
+#include "core/endpoints/hwaccel.h"
+#include "core/image/image.h"
 #include "core/platform/environment.h"
 #include "core/platform/process.h"
 #include "runtime/camera/camera_link.h"
+#include "runtime/camera/frame_scale.h"
 #include "runtime/camera/program.h"
 #include "runtime/camera/video_group.h"
+#include "runtime/camera/video_piece.h"
 
 namespace tideline::camera {
 namespace {
@@ -31,6 +39,24 @@ namespace {
 // The program says something every few seconds. Longer than a resolver looks for a name.
 constexpr std::chrono::seconds kProgramSilenceMax{60};
 constexpr int kHealthCheckMs = 1000;
+// A scaled frame of the usual size passes without a context switch. More would use up the user's quota of pipe memory.
+constexpr int kFramePipeBytes = 256 * 1024;
+
+// Of all threads of a child; 0 if it has gone.
+Nanos processor_time_of(pid_t child) {
+  clockid_t clock{};
+  timespec time{};
+  if (::clock_getcpuclockid(child, &clock) != 0 || ::clock_gettime(clock, &time) != 0) return Nanos(0);
+  return std::chrono::seconds(time.tv_sec) + Nanos(time.tv_nsec);
+}
+
+// For the calling thread: a write to a child that has died then fails, whatever the program does with the signal.
+void block_sigpipe() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGPIPE);
+  ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+}
 
 // `settings` has the expanded address, `shown` is of the written one.
 Status check(const CameraSettings& settings, const std::string& shown) {
@@ -47,6 +73,8 @@ Status check(const CameraSettings& settings, const std::string& shown) {
   if (settings.timeout < limits::kSourceTimeoutMin || settings.timeout > limits::kSourceTimeoutMax)
     return wrong(
         fmt::format("expected a timeout from {}ms to {}h", limits::kSourceTimeoutMin.count(), limits::kSourceTimeoutMax.count()));
+  if (const auto hwaccel = parse_hwaccel(settings.hwaccel); !hwaccel && !settings.hwaccel.empty())
+    return wrong(hwaccel.error().message);
   const AddressKind kind = address_kind(settings.address);
   if (kind != AddressKind::kNone && kind != AddressKind::kFile) return {};
   if (settings.address.find("://") != std::string::npos || settings.address.empty())
@@ -74,9 +102,9 @@ class Camera::Reader {
     TIDELINE_TRY(settings.address, with_environment(settings.address));
     TIDELINE_CHECK_OK(check(settings, shown));
     TIDELINE_TRY(std::string program, camera_program());
-    Descriptor stop(::eventfd(0, EFD_CLOEXEC));
-    if (!stop) return Error{ErrorCode::kOverloaded, "[camera] cannot open a file descriptor for the camera"};
-    std::unique_ptr<Reader> reader(new Reader(std::move(settings), std::move(shown), std::move(program), std::move(stop)));
+    Descriptor wake(::eventfd(0, EFD_CLOEXEC));
+    if (!wake) return Error{ErrorCode::kOverloaded, "[camera] cannot open a file descriptor for the camera"};
+    std::unique_ptr<Reader> reader(new Reader(std::move(settings), std::move(shown), std::move(program), std::move(wake)));
     try {
       reader->thread_ = std::thread([raw = reader.get()] { raw->run(); });
     } catch (const std::system_error&) {
@@ -86,7 +114,8 @@ class Camera::Reader {
   }
 
   ~Reader() {
-    ::eventfd_write(stop_.get(), 1);
+    is_ending_ = true;
+    ::eventfd_write(wake_.get(), 1);
     if (thread_.joinable()) thread_.join();
   }
   Reader(const Reader&) = delete;
@@ -121,12 +150,18 @@ class Camera::Reader {
     video_.begin_anew();
   }
 
+  void want(const FrameDemand& demand) {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(demand_, demand) != demand) ::eventfd_write(wake_.get(), 1);
+  }
+
  private:
-  Reader(CameraSettings settings, std::string shown, std::string program, Descriptor stop)
+  Reader(CameraSettings settings, std::string shown, std::string program, Descriptor wake)
       : settings_(std::move(settings)),
         shown_(std::move(shown)),
         program_(std::move(program)),
-        stop_(std::move(stop)),
+        wake_(std::move(wake)),
+        demand_(settings_.demand),
         health_(frame_gap_max(settings_), "the camera sends nothing", std::chrono::steady_clock::now()) {}
 
   // With the mutex. A camera sends one or the other.
@@ -137,6 +172,7 @@ class Camera::Reader {
   }
 
   void run() {
+    block_sigpipe();
     Backoff backoff(limits::kReconnectDelayMin, limits::kReconnectDelayMax);
     while (!has_stopped_ && !has_ended()) {
       guarded("reading a camera", [&] {
@@ -145,7 +181,9 @@ class Camera::Reader {
         log_change();
         if (state().frames > before) backoff.reset();
       });
-      if (!has_stopped_ && !has_ended()) (void)is_readable(-1, static_cast<int>(backoff.next().count()));
+      const SteadyTime again = std::chrono::steady_clock::now() + backoff.next();
+      for (SteadyTime now; !has_stopped_ && !has_ended() && (now = std::chrono::steady_clock::now()) < again;)
+        (void)is_readable(-1, static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(again - now).count()));
     }
   }
 
@@ -166,10 +204,14 @@ class Camera::Reader {
 
   // One life of the program.
   void read() {
-    auto child = Process::start({.words = {program_}, .pipe_output = true, .input = settings_text(settings_)});
+    auto child = Process::start({.words = {program_}, .pipe_output = true, .input = {}, .pipe_input = true});
     if (!child) return fail(child.error().message);
+    ::fcntl(child->input(), F_SETFL, O_NONBLOCK);
+    ::fcntl(child->output(), F_SETPIPE_SZ, kFramePipeBytes);
+    life_ = {.child = child->id(), .unsent = settings_text(settings_) + '\n'};
     MessageReader reader;
     for (SteadyTime heard = std::chrono::steady_clock::now(); !has_stopped_; log_change()) {
+      send_demand(child->input());
       if (!is_readable(child->output(), kHealthCheckMs)) {
         if (std::chrono::steady_clock::now() - heard > kProgramSilenceMax) return fail("the camera process hangs");
         continue;
@@ -192,14 +234,51 @@ class Camera::Reader {
     }
   }
 
+  // What the pipe does not take now is written by a later call.
+  void send_demand(int descriptor) {
+    {
+      const std::lock_guard lock(mutex_);
+      if (life_.demand != demand_ && (life_.unsent.empty() || !life_.demand)) {
+        life_.demand = demand_;
+        life_.unsent += demand_text(demand_) + '\n';
+      }
+    }
+    if (life_.unsent.empty()) return;
+    if (const ssize_t written = ::write(descriptor, life_.unsent.data(), life_.unsent.size()); written > 0)
+      life_.unsent.erase(0, static_cast<std::size_t>(written));
+  }
+
+  // With the mutex. Notes the size of a frame that has just arrived, and what the frames have cost.
+  void measure(std::string_view frame) {
+    if (const auto piece = parse_video_piece(frame)) {
+      state_.width = piece->width;
+      state_.height = piece->height;
+    } else if (const auto info = image_info(std::as_bytes(std::span(frame)))) {
+      state_.width = info->width;
+      state_.height = info->height;
+    }
+    const SteadyTime now = std::chrono::steady_clock::now();
+    const Nanos used = processor_time_of(life_.child);
+    if (!life_.first_frame) life_.first_frame = {now, used};
+    const auto& [began, used_before] = *life_.first_frame;
+    if (used > used_before && now > began) state_.cores = Millis(used - used_before) / Millis(now - began);
+  }
+
   void take_in(Message message) {
+    if (message.kind == Message::Kind::kNote)
+      log(LogLevel::kWarning, fmt::format("[camera] {}: {}", shown_, terminal_safe(message.bytes)));
     const std::lock_guard lock(mutex_);
     switch (message.kind) {
       case Message::Kind::kBetween: (void)video_.add(std::move(message.bytes), false, message.number); return;
       case Message::Kind::kFrame:
+      case Message::Kind::kHead:
       case Message::Kind::kVideo:
-        if (message.kind == Message::Kind::kFrame)
-          newest_ = {std::move(message.bytes), message.number};
+        measure(message.bytes);
+        if (message.kind != Message::Kind::kVideo)
+          newest_ = {.bytes = std::move(message.bytes),
+                     .taken_ms = message.number,
+                     .scaled = std::exchange(life_.scaled, {}),
+                     .is_whole = message.kind == Message::Kind::kFrame};
         else if (!video_.add(std::move(message.bytes), true, message.number))
           return;
         ++state_.frames;
@@ -215,6 +294,11 @@ class Camera::Reader {
         state_.is_refused = message.number == 0;
         health_.failed(terminal_safe(message.bytes));
         break;
+      case Message::Kind::kScaled:
+        if (life_.scaled.size() < kScalesMax) life_.scaled.push_back(scaled_frame_in(std::move(message.bytes)));
+        return;
+      case Message::Kind::kSkipped: state_.skipped += static_cast<std::uint64_t>(message.number); return;
+      case Message::Kind::kNote:
       case Message::Kind::kWaiting: return;
       case Message::Kind::kEnd: state_.has_ended = true; break;
     }
@@ -227,25 +311,38 @@ class Camera::Reader {
     health_.failed(std::string(why));
   }
 
-  // Waits for something to read, at most so long; false also when the camera is to end.
+  // Waits for something to read, at most so long; false also when the camera is to end, or has a new demand.
   bool is_readable(int descriptor, int timeout_ms) {
-    std::array<pollfd, 2> watched{pollfd{stop_.get(), POLLIN, 0}, pollfd{descriptor, POLLIN, 0}};
+    std::array<pollfd, 2> watched{pollfd{wake_.get(), POLLIN, 0}, pollfd{descriptor, POLLIN, 0}};
     int ready = 0;
     do ready = ::poll(watched.data(), watched.size(), timeout_ms);
     while (ready < 0 && errno == EINTR);
-    has_stopped_ = watched[0].revents != 0;
-    return ready > 0 && !has_stopped_;
+    if (eventfd_t count = 0; watched[0].revents != 0) ::eventfd_read(wake_.get(), &count);
+    has_stopped_ = is_ending_;
+    return ready > 0 && watched[0].revents == 0 && !has_stopped_;
   }
+
+  // Of one run of the program.
+  struct Life {
+    pid_t child = 0;
+    std::string unsent = {};                                       // of its input
+    std::optional<FrameDemand> demand = {};                        // the last one in its input
+    std::vector<ScaledFrame> scaled = {};                          // of the frame that comes next
+    std::optional<std::pair<SteadyTime, Nanos>> first_frame = {};  // its arrival, and the processor time until then
+  };
 
   const CameraSettings settings_;  // with the expanded address, for the program alone
   const std::string shown_;
   const std::string program_;
-  const Descriptor stop_;
-  bool has_stopped_ = false;  // of the thread alone, as the next
+  const Descriptor wake_;
+  std::atomic<bool> is_ending_ = false;
+  bool has_stopped_ = false;  // of the thread alone, as the next two
+  Life life_;
   bool was_away_ = false;
   mutable std::mutex mutex_;
   std::condition_variable_any changed_;
   // Guarded by mutex_:
+  FrameDemand demand_;
   std::optional<Frame> newest_;
   VideoGroup video_;
   SteadyTime arrived_;  // of the newest frame
@@ -265,5 +362,6 @@ std::optional<Frame> Camera::take() { return reader_->take(); }
 std::optional<Frame> Camera::wait(SteadyTime deadline, const CancelToken& cancel) { return reader_->wait(deadline, cancel); }
 CameraState Camera::state() const { return reader_->state(); }
 void Camera::begin_anew() { reader_->begin_anew(); }
+void Camera::want(const FrameDemand& demand) { reader_->want(demand); }
 
 }  // namespace tideline::camera

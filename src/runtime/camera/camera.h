@@ -29,7 +29,9 @@ struct CameraSettings {
   bool video = false;       // frames as the camera sends them, where somebody else can decode them
   // Without a usable frame for this long the camera is away; without any progress it is reconnected.
   std::chrono::milliseconds timeout = kDefaultTimeout;
-  bool logs = true;  // one line when an outage begins and one when it ends; off where the caller reports outages itself
+  bool logs = true;          // one line when an outage begins and one when it ends; off where the caller reports outages itself
+  std::string hwaccel = {};  // core/endpoints/hwaccel.h; empty: software decoding
+  FrameDemand demand = {};   // until want() replaces it
 };
 
 // The longest time that a healthy camera with these settings takes for a frame.
@@ -50,6 +52,7 @@ class Camera final : public FrameReader {
   std::optional<Frame> wait(SteadyTime deadline, const CancelToken& cancel) override;
   CameraState state() const override;
   void begin_anew() override;
+  void want(const FrameDemand& demand) override;
 
  private:
   class Reader;

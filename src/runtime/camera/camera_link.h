@@ -16,25 +16,35 @@
 
 namespace tideline::camera {
 
-// On standard input, until its end; at most limits::kProcessInputBytesMax.
+// The first two lines on standard input, without the last line end and without the demand.
 std::string settings_text(const CameraSettings& settings);
 Result<CameraSettings> parse_settings(std::string_view text);
+// Each further line, without its end. Scales above the limits of runtime/camera/frame_scale.h become a demand for whole frames.
+std::string demand_text(const FrameDemand& demand);
+Result<FrameDemand> parse_demand(std::string_view text);
 
 struct Message {
   enum class Kind : std::uint8_t {
-    kFrame = 1,    // number: when it was taken, in ms since 1970; bytes: a JPEG
-    kDamage = 2,   // number: so many frames since the last such message were damaged; bytes: why input was unusable
-    kTrouble = 3,  // an attempt has failed; number: 1 by a timeout, else 0; bytes: why, without the address
-    kWaiting = 4,  // nothing new; said so often that silence means that the program hangs
-    kEnd = 5,      // the file is over
-    kVideo = 6,    // as kFrame; bytes: a frame as it is (runtime/camera/video_piece.h)
-    kBetween = 7,  // the same of one that only later ones need
+    kFrame = 1,     // number: when it was taken, in ms since 1970; bytes: a JPEG
+    kDamage = 2,    // number: so many frames since the last such message were damaged; bytes: why input was unusable
+    kTrouble = 3,   // an attempt has failed; number: 1 by a timeout, else 0; bytes: why, without the address
+    kWaiting = 4,   // nothing new; said so often that silence means that the program hangs
+    kEnd = 5,       // the file is over
+    kVideo = 6,     // as kFrame; bytes: a frame as it is (runtime/camera/video_piece.h)
+    kBetween = 7,   // the same of one that only later ones need
+    kScaled = 8,    // of the frame that follows; bytes: a PNG, a line end, its scale
+    kHead = 9,      // as kFrame; bytes: only the head of a JPEG
+    kSkipped = 10,  // number: so many frames were due, and were skipped to catch up
+    kNote = 11,     // bytes: a warning for the log
   };
   Kind kind = Kind::kWaiting;
   std::int64_t number = 0;
   std::string bytes;
   bool operator==(const Message&) const = default;
 };
+
+// REQUIRES: the bytes of a kScaled message that MessageReader has returned.
+ScaledFrame scaled_frame_in(std::string bytes);
 
 inline constexpr std::size_t kMessageHeadBytes = 13;
 // What precedes a message's bytes.

@@ -2,18 +2,39 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "core/base/cancel.h"
 #include "core/base/units.h"
 
 namespace tideline::camera {
 
+// What is made of each frame of a video. A camera that sends JPEGs is not decoded: its frames are always whole and never scaled.
+struct FrameDemand {
+  std::vector<std::string> scales = {};  // runtime/camera/frame_scale.h
+  bool whole = true;                     // a full-size JPEG; also made if a scale cannot be
+  bool operator==(const FrameDemand&) const = default;
+};
+
+// Of one model. `scale`: empty if it needs full-size frames.
+inline FrameDemand demand_for(const std::string& scale, bool wants_whole) {
+  return scale.empty() ? FrameDemand{} : FrameDemand{.scales = {scale}, .whole = wants_whole};
+}
+
+struct ScaledFrame {
+  std::string scale;
+  std::shared_ptr<const std::string> png;
+};
+
 struct Frame {
   std::string bytes;          // a whole JPEG; where the settings let it, a piece of video instead (runtime/camera/video_piece.h)
   std::int64_t taken_ms = 0;  // when the camera took it, since 1970; when it arrived, if the camera does not say
   SteadyTime arrived = {};    // in this process; unset: when it is taken
+  std::vector<ScaledFrame> scaled = {};
+  bool is_whole = true;  // false: `bytes` is only the head of a JPEG (runtime/camera/picture_head.h)
 };
 
 struct CameraState {
@@ -24,6 +45,10 @@ struct CameraState {
   std::string trouble;          // why no frames come, one sentence without credentials; empty: they do, or nothing is known yet
   std::int64_t away_since = 0;  // with trouble: the time of the last frame, or of the start, in ms since 1970
   bool is_refused = false;      // the last attempt failed with an error, and not by a timeout
+  std::uint64_t skipped = 0;    // frames that were due and are not in `frames`, because the reader had fallen behind
+  std::uint32_t width = 0;      // of the newest frame, as it is shown; 0: none yet
+  std::uint32_t height = 0;
+  double cores = 0;  // the decoder process's processor time per second, from its first frame to the newest
 };
 
 class FrameReader {
@@ -35,6 +60,8 @@ class FrameReader {
   virtual CameraState state() const = 0;
   // Of video: what was taken is lost, and the next piece begins with a key frame.
   virtual void begin_anew() {}
+  // Replaces the demand. Frames that are under way may still follow the previous one.
+  virtual void want(const FrameDemand& /*demand*/) {}
 };
 
 }  // namespace tideline::camera

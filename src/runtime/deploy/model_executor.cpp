@@ -6,12 +6,14 @@
 
 #include <fmt/format.h>
 
+#include "core/base/address.h"
 #include "core/base/log.h"
 #include "planning/choose/gated_exits.h"
 #include "planning/choose/node_caches.h"
 #include "runtime/executors/cut_executor.h"
 #include "runtime/executors/tiling_executor.h"
 #include "runtime/gating/source_rules.h"
+#include "runtime/pipeline/scaled_input.h"
 
 namespace tideline {
 namespace {
@@ -152,6 +154,8 @@ Result<DeployReport> ModelExecutor::deploy(const Plan& plan, const NodeShares& s
     TIDELINE_TRY(report, deploy_cuts(*client_, plan, shares, control, active));
     TIDELINE_CHECK_OK(tally_.follow(plan, cluster_, active));
     use(std::make_shared<CutExecutor>(client_, options_.fetches), active);
+    const bool is_local = is_loopback({.host = cluster_.nodes[static_cast<std::size_t>(cluster_.source)].host});
+    takes_pixels_ = is_local && takes_pixels_at_source(loaded_, plan, cluster_);
     return report;
   }
   if (plan.result_to != ResultTo::kSource)
@@ -255,6 +259,7 @@ Result<std::shared_ptr<DeadlineExecutor>> ModelExecutor::deploy_for_deadline(con
 }
 
 void ModelExecutor::use(std::shared_ptr<Executor> executor, const ActiveGates& active) {
+  takes_pixels_ = false;
   const MutexLock lock(mutex_);
   // The previous one is destroyed after the lock.
   executor_.swap(executor);

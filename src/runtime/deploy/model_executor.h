@@ -8,6 +8,7 @@
 //   TIDELINE_TRY(const InferResponse response, model->run({.inputs = borrow_inputs(loaded.sample)}));
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <string>
 #include <vector>
@@ -69,6 +70,8 @@ class ModelExecutor final : public Executor {
   // A request that bypasses the gates at the source and is not counted.
   Result<InferResponse> warm_up(const InferRequest& request);
 
+  // Whether a frame may be sent as uncompressed pixels: it is decoded on this machine, and crosses no link.
+  bool takes_pixels() const { return takes_pixels_; }
   // The exits by RunAnswer::ending - 1.
   const std::vector<GatedExit>& endings() const { return endings_; }
   GateTally& tally() { return tally_; }
@@ -96,6 +99,7 @@ class ModelExecutor final : public Executor {
   const std::shared_ptr<ClusterClient> client_;
   std::shared_ptr<SourceGates> source_gates_;  // null: there are none; constant after make()
   GateTally tally_;
+  std::atomic<bool> takes_pixels_ = false;
   mutable Mutex mutex_;
   bool is_gated_ TIDELINE_GUARDED_BY(mutex_) = false;
   std::vector<std::string> notes_ TIDELINE_GUARDED_BY(mutex_);

@@ -37,6 +37,10 @@ Result<std::unique_ptr<EventPublisher>> EventPublisher::open(std::vector<answers
   return publisher;
 }
 
+bool EventPublisher::wants_pictures(const std::vector<answers::AnswerSink>& sinks) const {
+  return (watcher_ && watcher_->is_watching()) || std::ranges::any_of(sinks, &answers::AnswerSink::wants_pictures);
+}
+
 void EventPublisher::publish(const EventSource& from, const Completion& done) {
   publish(from, done.request, *done.response, done.latency());
 }
@@ -46,8 +50,7 @@ void EventPublisher::publish(const EventSource& from, const InferRequest& reques
   // A result that another node keeps has no outputs here to show.
   const bool is_watched = watcher_ && !response.outputs.empty() && watcher_->wants(from.task, from.source);
   if (!is_watched && from.sinks.empty()) return;
-  const auto wants_pictures = [](const answers::AnswerSink& sink) { return sink.wants_pictures(); };
-  const bool with_picture = is_watched || std::any_of(from.sinks.begin(), from.sinks.end(), wants_pictures);
+  const bool with_picture = is_watched || std::ranges::any_of(from.sinks, &answers::AnswerSink::wants_pictures);
   // Events that only the watcher sees leave no gaps in the ids.
   std::string id = stored_id.empty() && !from.sinks.empty() ? fmt::format("{}-{:x}", run_, events_++) : stored_id;
   answers::Event event = make_event(from, request, response, latency, std::move(id), with_picture);

@@ -34,6 +34,8 @@ class EventWatcher {
   virtual ~EventWatcher() = default;
   // Called for every result, so it must be cheap.
   virtual bool wants(const std::string& task, const std::string& source) = 0;
+  // Whether wants() may say yes at present.
+  virtual bool is_watching() const { return true; }
   virtual void see(answers::Event event) = 0;
 };
 
@@ -45,6 +47,9 @@ class EventPublisher {
                                                       std::shared_ptr<EventWatcher> watcher = nullptr);
 
   const std::vector<answers::AnswerSink>& sinks() const { return sinks_; }
+
+  // Whether the events of a source with these sinks may need full-size images at present.
+  bool wants_pictures(const std::vector<answers::AnswerSink>& sinks) const;
 
   // To those of its sinks that are in from.sinks. REQUIRES: done.response.
   void publish(const EventSource& from, const Completion& done);

@@ -5,19 +5,19 @@
 
 #include "core/base/text.h"
 #include "core/platform/wall_time.h"
-#include "runtime/events/decode_result.h"
+#include "runtime/camera/picture_head.h"
 
 namespace tideline {
 namespace {
 
 constexpr std::size_t kWhyBytesMax = 300;
 
+}  // namespace
+
 std::vector<SeenPicture> pictures_of(const ModelSignature& signature, const InferRequest& request) {
   if (request.frame.snapshot) return seen_pictures_in(signature, std::as_bytes(std::span(*request.frame.snapshot)));
   return request.inputs ? seen_pictures(signature, *request.inputs) : std::vector<SeenPicture>();
 }
-
-}  // namespace
 
 answers::Event make_event(const EventSource& from, const InferRequest& request, const InferResponse& response, Millis latency,
                           std::string id, bool with_picture) {
@@ -38,7 +38,9 @@ answers::Event make_event(const EventSource& from, const InferRequest& request, 
   // Filters then see the scores that consumers read: 0.7 as a float is below a threshold of 0.7.
   event.result = std::make_shared<const ModelResult>(rounded(decode_result(from.signature, response.outputs, pictures)));
   event.line = answers::event_json(event);
-  if (with_picture && from.has_whole_frames && pictures.size() == 1 && !pictures[0].bytes.empty()) {
+  // A frame that was scaled before anybody wanted its image has only a head.
+  if (with_picture && from.has_whole_frames && !(frame.snapshot && camera::is_picture_head(*frame.snapshot)) &&
+      pictures.size() == 1 && !pictures[0].bytes.empty()) {
     const std::span<const std::byte> file = pictures[0].bytes;
     const bool is_snapshot = frame.snapshot && frame.snapshot->size() == file.size();
     event.picture = is_snapshot ? frame.snapshot

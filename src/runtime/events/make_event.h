@@ -6,6 +6,7 @@
 
 #include "core/base/units.h"
 #include "core/endpoints/answer_sink.h"
+#include "runtime/events/decode_result.h"
 #include "runtime/events/model_signature.h"
 #include "runtime/executors/executor.h"
 #include "runtime/sinks/event.h"
@@ -20,6 +21,9 @@ struct EventSource {
   std::vector<answers::AnswerSink> sinks = {};  // those of the publisher that get its events
   bool has_whole_frames = true;                 // false: requests hold only the header of a frame, which gives its size
 };
+
+// The images of a request, at the size that the camera took them.
+std::vector<SeenPicture> pictures_of(const ModelSignature& signature, const InferRequest& request);
 
 // The frame is request.frame.snapshot, else among request.inputs; both may be null. Where frame.taken_ms is 0, the time is
 // `latency` ago. `with_picture`: the event gets the frame, if it is whole and a single image.

@@ -70,9 +70,11 @@ class SourceGates::Gated final : public Executor::Pending {
 PictureGates::Decision SourceGates::decide(const InferRequest& request, SteadyTime now) {
   if (request.frame.is_video || rules_.picture >= request.inputs->size()) return {};
   const std::span<const std::byte> picture = (*request.inputs)[rules_.picture].data.span();
-  const auto look = look_at(picture);
+  auto look = look_at(picture);
   // An image that cannot be decoded is sent, and the node refuses it.
   if (!look) return {};
+  // That of the camera, where the image is scaled.
+  if (request.frame.geometry != 0) look->geometry = request.frame.geometry;
   const auto run_filter = [&](std::size_t rule) -> std::shared_ptr<SharedResult> {
     auto outputs = rules_.filter(rule, picture, request.cancel);
     if (!outputs) return nullptr;

@@ -8,11 +8,34 @@
 
 namespace tideline {
 
+CameraFeed::CameraFeed(std::shared_ptr<camera::FrameReader> reader, Decode decode, Nanos gap_max, Demand demand,
+                       std::size_t image_value)
+    : reader_(std::move(reader)),
+      decode_(std::move(decode)),
+      gap_max_(gap_max),
+      demand_(std::move(demand)),
+      image_value_(image_value) {
+  (void)renew_demand();
+}
+
+camera::FrameDemand CameraFeed::renew_demand() {
+  camera::FrameDemand demand = demand_ ? demand_() : camera::FrameDemand{};
+  reader_->want(demand);
+  return demand;
+}
+
 std::optional<FedFrame> CameraFeed::wait(SteadyTime deadline, const CancelToken& cancel) {
-  while (const auto frame = reader_->wait(deadline, cancel)) {
+  const camera::FrameDemand demand = renew_demand();
+  while (auto frame = reader_->wait(deadline, cancel)) {
+    const auto scaled = std::ranges::find_first_of(frame->scaled, demand.scales, {}, &camera::ScaledFrame::scale);
+    const bool is_scaled = scaled != frame->scaled.end();
+    // It was made before the camera had this demand. Later on, a result without its image is better than none.
+    if (!frame->is_whole && (!is_scaled || (demand.whole && !has_delivered_))) continue;
+    has_delivered_ = true;
     const SteadyTime now = std::chrono::steady_clock::now();
-    const std::uint64_t frames = reader_->state().frames;
-    auto values = decode_(frame->bytes);
+    const camera::CameraState state = reader_->state();
+    const std::uint64_t frames = state.frames + state.skipped;
+    auto values = decode_(is_scaled ? *scaled->png : frame->bytes);
     const std::lock_guard lock(mutex_);
     const std::uint64_t before = std::exchange(frames_, std::max(frames_ + 1, frames));
     if (values) {
@@ -21,7 +44,9 @@ std::optional<FedFrame> CameraFeed::wait(SteadyTime deadline, const CancelToken&
                       .taken_ms = frame->taken_ms,
                       .arrived = frame->arrived == SteadyTime{} ? now : frame->arrived,
                       .kind = camera::parse_video_piece(frame->bytes) ? FedFrame::Kind::kVideo : FedFrame::Kind::kReplaceable,
-                      .replaced = frames_ - before - 1};
+                      .replaced = frames_ - before - 1,
+                      .snapshot = is_scaled ? std::make_shared<const std::string>(std::move(frame->bytes)) : nullptr,
+                      .scaled_value = image_value_};
     }
     ++bad_;
     why_ = std::move(values).error().message;
@@ -40,7 +65,7 @@ FrameCounts CameraFeed::counts() const {
       state.trouble = fmt::format("the model cannot use its frames: {}", outage->why);
       state.away_since = outage->since_ms;
     }
-  return {.read = state.frames + state.bad,
+  return {.read = state.frames + state.skipped + state.bad,
           .bad = state.bad + bad_,
           .dropped = 0,
           .ended = state.has_ended,

@@ -2,6 +2,7 @@
 // nodes read their cameras through it.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -22,17 +23,25 @@ class CameraFeed final : public FrameFeed {
  public:
   // An error drops the frame.
   using Decode = std::function<Result<std::vector<Tensor>>(std::string_view bytes)>;
-  // After `gap_max` of unusable frames the feed is away.
-  CameraFeed(std::shared_ptr<camera::FrameReader> reader, Decode decode, Nanos gap_max)
-      : reader_(std::move(reader)), decode_(std::move(decode)), gap_max_(gap_max) {}
+  // The current demand, with at most one scale. Called before each wait. Empty: whole frames.
+  using Demand = std::function<camera::FrameDemand()>;
+  // After `gap_max` of unusable frames the feed is away. `image_value`: which of the decoded values holds the frame.
+  CameraFeed(std::shared_ptr<camera::FrameReader> reader, Decode decode, Nanos gap_max, Demand demand = {},
+             std::size_t image_value = 0);
 
   std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override;
   FrameCounts counts() const override;
 
  private:
+  // Passes the current demand on to the reader.
+  camera::FrameDemand renew_demand();
+
   const std::shared_ptr<camera::FrameReader> reader_;
   const Decode decode_;
   const Nanos gap_max_;
+  const Demand demand_;
+  const std::size_t image_value_;
+  std::atomic<bool> has_delivered_ = false;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   std::uint64_t frames_ = 0;  // the reader's count when the last frame was taken

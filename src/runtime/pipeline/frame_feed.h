@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -25,6 +26,9 @@ struct FedFrame {
   SteadyTime arrived = {};
   Kind kind = Kind::kReplaceable;
   std::uint64_t replaced = 0;  // frames that it has replaced before anybody took them
+  // Of a camera's frame that was scaled: the full-size JPEG or its head, and which of `values` holds the pixels, as a PNG.
+  std::shared_ptr<const std::string> snapshot = nullptr;
+  std::size_t scaled_value = 0;
 };
 
 struct FrameCounts {

@@ -1,8 +1,8 @@
 // LiveInput: what `run --input` names when it is a camera or a video.
 //
-//   TIDELINE_TRY(const auto live, LiveInput::open("rtsp://192.0.2.30/stream1", 0, 10s, control));
+//   TIDELINE_TRY(const auto live, LiveInput::open({.address = "rtsp://192.0.2.30/stream1"}, control));
 //   load_model({.input = live->first()}, control);  // ... and plan
-//   TIDELINE_TRY(const auto feed, live->start(loaded));
+//   TIDELINE_TRY(const auto feed, live->start(loaded, false));
 #pragma once
 
 #include <memory>
@@ -29,16 +29,14 @@ Result<std::vector<Tensor>> read_frame(const LoadedModel& loaded, std::string_vi
 
 class LiveInput {
  public:
-  // Waits for the first picture, four timeouts at most: kDisconnected says why none has come. `input` may have ${NAME} in it
-  // (core/platform/environment.h). `rate_hz`: pictures that are wanted per second; 0: all of them.
-  static Result<std::unique_ptr<LiveInput>> open(const std::string& input, double rate_hz, std::chrono::milliseconds timeout,
-                                                 const Control& control);
+  // Waits for the first picture, four timeouts at most: kDisconnected says why none has come.
+  static Result<std::unique_ptr<LiveInput>> open(camera::CameraSettings settings, const Control& control);
 
   // The file of the first picture, for as long as this is: what a model is loaded, measured and planned with.
   const std::string& first() const { return first_; }
   // Opens the camera for the run: a video begins here, however long planning took. Outages are logged. `loaded` must outlive the
-  // feed.
-  Result<std::shared_ptr<FrameFeed>> start(const LoadedModel& loaded) const;
+  // feed. `wants_whole`: a sink needs full-size images.
+  Result<std::shared_ptr<FrameFeed>> start(const LoadedModel& loaded, bool wants_whole) const;
 
  private:
   LiveInput(camera::CameraSettings settings, TempFolder folder);

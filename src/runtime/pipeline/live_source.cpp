@@ -1,17 +1,25 @@
 #include "runtime/pipeline/live_source.h"
 
 #include <algorithm>
+#include <span>
+#include <string_view>
+
+#include "models/gates/picture_look.h"
+#include "runtime/camera/frame_scale.h"
 
 namespace tideline {
 namespace {
 
 // How long one poll blocks at most.
 constexpr std::chrono::milliseconds kLivePollMax{200};
+// A reader that has stalled delivers its backlog within this time.
+constexpr std::chrono::seconds kBacklogTime{1};
 
 }  // namespace
 
-LiveSource::LiveSource(std::shared_ptr<FrameFeed> feed, SourceOptions options, SteadyTime begin)
-    : feed_(std::move(feed)), options_(std::move(options)), begin_(begin), opens_(begin) {
+LiveSource::LiveSource(std::shared_ptr<FrameFeed> feed, SourceOptions options, SteadyTime begin,
+                       std::function<bool()> takes_pixels)
+    : feed_(std::move(feed)), options_(std::move(options)), begin_(begin), takes_pixels_(std::move(takes_pixels)), opens_(begin) {
   // What was dropped before anybody took frames is no loss of this source.
   (void)feed_->take_dropped();
 }
@@ -58,6 +66,35 @@ Source::Poll LiveSource::poll(const CancelToken& stop) {
   return poll;
 }
 
+std::uint64_t LiveSource::count_dropped(SteadyTime now, SteadyTime arrived) {
+  const std::uint64_t replaced = std::exchange(replaced_, 0);
+  const std::uint64_t missed = std::exchange(missed_, 0);
+  const bool is_late = number_ > 0 && period() > Nanos(0) && arrived > opens_;
+  const std::uint64_t passed = is_late ? static_cast<std::uint64_t>((arrived - opens_) / period()) : 0;
+  // One slot may pass because the camera has its own clock.
+  if (passed > missed + 1) {
+    if (opens_ > empty_until_) empty_ = 0;
+    empty_ += passed - missed - 1;
+    empty_until_ = now + kBacklogTime + period();
+  }
+  if (now > empty_until_) empty_ = 0;
+  // Frames that the rate leaves out are not dropped.
+  const std::uint64_t dropped = std::min(replaced, missed + empty_);
+  empty_ -= dropped - std::min(dropped, missed);
+  return dropped;
+}
+
+Result<SharedInputs> LiveSource::inputs_of(FedFrame& frame) const {
+  if (frame.snapshot && !(takes_pixels_ && takes_pixels_())) {
+    Tensor& image = frame.values[frame.scaled_value];
+    const std::string_view png(reinterpret_cast<const char*>(image.data.data()), image.data.size());
+    TIDELINE_TRY(const std::string jpeg, camera::jpeg_of_scaled(png, *frame.snapshot));
+    image.data = Buffer::copy_of(std::as_bytes(std::span(jpeg)));
+    image.spec.shape = {static_cast<std::int64_t>(jpeg.size())};
+  }
+  return share_inputs(std::move(frame.values));
+}
+
 SourceFrame LiveSource::release(SteadyTime now) {
   FedFrame frame = std::move(*held_);
   held_.reset();
@@ -65,19 +102,20 @@ SourceFrame LiveSource::release(SteadyTime now) {
   const SteadyTime arrived = std::max(frame.arrived, is_throttled ? opens_ : begin_);
   // Such a frame arrives when the rate admits it, for its time as for its latency.
   if (is_throttled) frame.taken_ms += std::chrono::duration_cast<std::chrono::milliseconds>(arrived - frame.arrived).count();
+  const std::uint64_t dropped = count_dropped(now, arrived);
   const Nanos gap = options_.gap ? options_.gap() : period();
   // The tolerance for an early frame is granted once; a throttled writer needs none.
   opens_ = number_ == 0 ? now + (is_throttled ? gap : gap / 2) : std::max(opens_ + gap, now - period() / 2);
-  // Frames that the rate leaves out are not dropped.
-  const std::uint64_t dropped = std::min(std::exchange(replaced_, 0), std::exchange(missed_, 0));
   is_waiting_ = false;
   number_ += dropped;
-  return {share_inputs(std::move(frame.values)),
+  return {inputs_of(frame),
           {.number = number_++,
            .arrived = arrived,
            .taken_ms = frame.taken_ms,
            .dropped = dropped,
-           .is_video = frame.kind == FedFrame::Kind::kVideo}};
+           .is_video = frame.kind == FedFrame::Kind::kVideo,
+           .geometry = frame.snapshot ? picture_geometry(std::as_bytes(std::span(*frame.snapshot))) : 0,
+           .snapshot = frame.snapshot}};
 }
 
 }  // namespace tideline

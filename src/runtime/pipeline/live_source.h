@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -18,7 +19,8 @@ namespace tideline {
 class LiveSource final : public Source {
  public:
   // Of `options` the drop rule is not used: the feed decides which frame waits. Without a rate every frame is taken.
-  LiveSource(std::shared_ptr<FrameFeed> feed, SourceOptions options, SteadyTime begin);
+  // `takes_pixels` is asked just before a scaled frame is sent; if it is empty or says no, the frame is sent as a JPEG.
+  LiveSource(std::shared_ptr<FrameFeed> feed, SourceOptions options, SteadyTime begin, std::function<bool()> takes_pixels = {});
   Poll poll(const CancelToken& stop) override;
 
  private:
@@ -26,15 +28,22 @@ class LiveSource final : public Source {
   bool has_ended(SteadyTime now) const;
   // Takes the held frame, and opens the next slot.
   SourceFrame release(SteadyTime now);
+  // How many of the frames that were replaced since the last one would have had a slot.
+  std::uint64_t count_dropped(SteadyTime now, SteadyTime arrived);
+  Result<SharedInputs> inputs_of(FedFrame& frame) const;
 
   const std::shared_ptr<FrameFeed> feed_;
   const SourceOptions options_;
   const SteadyTime begin_;
+  const std::function<bool()> takes_pixels_;
   SteadyTime opens_;  // the next slot: a frame that arrives from then on is sent at once
   std::optional<FedFrame> held_;
   std::uint64_t replaced_ = 0;  // frames since the last one that was sent
   std::uint64_t missed_ = 0;    // slots since then that passed while the pipeline was full
   bool is_waiting_ = false;     // the pipeline has had capacity since then
+  // Slots that passed without any frame. If the reader had stalled, the frames for them show up as replaced ones soon after.
+  std::uint64_t empty_ = 0;
+  SteadyTime empty_until_ = {};  // after this they were the camera's own gap
   std::uint64_t number_ = 0;
 };
 

@@ -1,8 +1,8 @@
-#include "node/streams/picture_head.h"
+#include "runtime/camera/picture_head.h"
 
 #include <cstddef>
 
-namespace tideline::streams {
+namespace tideline::camera {
 
 std::string picture_head(std::string_view jpeg) {
   const auto at = [&](std::size_t i) { return static_cast<unsigned char>(jpeg[i]); };
@@ -37,4 +37,6 @@ std::string picture_head(std::uint32_t width, std::uint32_t height) {
   return "\xff\xd8" + frame + scan;
 }
 
-}  // namespace tideline::streams
+bool is_picture_head(std::string_view jpeg) { return picture_head(jpeg).size() == jpeg.size(); }
+
+}  // namespace tideline::camera
