@@ -1,5 +1,6 @@
 add_subdirectory(codec)
 add_subdirectory(compress)
+add_subdirectory(fleet)
 add_subdirectory(plan)
 add_subdirectory(hop)
 add_subdirectory(online)

@@ -155,6 +155,7 @@ Json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
                {"routes", Json::array()},
                {"shares", Json::array()},
                {"needs", Json::array()}};
+    if (task.max_rate_hz) entry["max_rate_per_s"] = *task.max_rate_hz;
     if (task.tiled) entry["tiles"] = tiles_of(task);
     for (const fleet::FleetCarriage& way : task.carriages)
       entry["carriages"].push_back(

@@ -29,9 +29,7 @@ TEST(FleetAdmission, LetsInNearlyAllThatWouldBeInTime) {
     const AskedFleet asked = as_fleet(site);
     const auto plan = plan_fleet(asked.fleet, asked.profiles, {.threads = 1});
     ASSERT_TRUE(plan) << "site " << n << ": " << plan.error().message;
-    Choice choice;
-    for (const FleetTaskPlan& task : plan->tasks)
-      choice.push_back(task.admitted ? std::optional<std::size_t>(task.blocks) : std::nullopt);
+    const Choice choice = choice_of(site, *plan);
     const std::vector<std::size_t> most = most_in_time(site, kSeconds);
     const std::size_t best = std::accumulate(most.begin(), most.end(), std::size_t{0});
     const std::size_t in = plan->admitted();

@@ -49,28 +49,6 @@ Answer answer(const SiteNumbers& site, const Written& written = {}) {
   return answer;
 }
 
-// One thing that cannot make the site worse; says which.
-std::string give_more(schedule::Random& random, SiteNumbers& site) {
-  const double times = random.uniform(1.02, 3);
-  const auto one_of = [&](auto& all) -> auto& { return all[random.below(static_cast<std::uint32_t>(all.size()))]; };
-  const std::vector<std::pair<const char*, std::function<void(SiteNumbers&)>>> changes{
-      {"a wider uplink", [&](SiteNumbers& more) { one_of(more.gateways).mbit_s *= times; }},
-      {"a nearer cloud", [&](SiteNumbers& more) { one_of(more.gateways).rtt_ms /= times; }},
-      {"a faster gateway", [&](SiteNumbers& more) { one_of(more.gateways).slowdown /= times; }},
-      {"a faster cloud", [&](SiteNumbers& more) { more.cloud_slowdown /= times; }},
-      {"a wider link from a device", [&](SiteNumbers& more) { one_of(more.devices).mbit_s *= times; }},
-      {"a longer deadline", [&](SiteNumbers& more) { one_of(more.tasks).deadline_ms *= times; }},
-      {"a lower rate", [&](SiteNumbers& more) { one_of(more.tasks).rate_hz /= times; }},
-      {"another gateway",
-       [&](SiteNumbers& more) {
-         more.gateways.push_back({1, 100, 1});
-       }},
-  };
-  const auto& [what, change] = one_of(changes);
-  change(site);
-  return fmt::format("{}, times {}", what, times);
-}
-
 class FleetRelations : public testing::Test {
  protected:
   // Of every site that chance gives.
@@ -183,25 +161,7 @@ TEST_F(FleetRelations, ReasonsAreTrue) {
       EXPECT_FALSE(task.why.empty());
       if (task.needs.empty()) continue;
       ++given;
-      // Beside those that run: others that were refused might take what is given.
-      SiteNumbers more = site;
-      std::erase_if(more.tasks, [&](const SiteNumbers::Task& each) {
-        return each.name != site.tasks[j].name && !before.in.contains(each.name);
-      });
-      for (const FleetNeed& need : task.needs) {
-        const double lacking = need.needs - need.free;
-        if (need.what == "deadline")
-          for (SiteNumbers::Task& each : more.tasks)
-            each.deadline_ms = each.name == site.tasks[j].name ? need.needs : each.deadline_ms;
-        for (std::size_t g = 0; g < more.gateways.size(); ++g) {
-          const std::string name = "gw" + std::to_string(g);
-          if (need.what == name) more.gateways[g].slowdown /= 1 + lacking;
-          if (need.what == name + " -> cloud") more.gateways[g].mbit_s += lacking;
-        }
-        for (std::size_t d = 0; d < more.devices.size(); ++d)
-          if (need.what.starts_with("cam" + std::to_string(d) + " ->")) more.devices[d].mbit_s += lacking;
-        if (need.what == "cloud") more.cloud_slowdown /= 1 + lacking;
-      }
+      const SiteNumbers more = with_needs_granted(site, before.plan, j);
       EXPECT_EQ(answer(more).in.size(), more.tasks.size()) << site.tasks[j].name << ": " << task.why;
     }
   });

@@ -3,19 +3,22 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
+#include <functional>
 #include <limits>
 #include <map>
 #include <memory>
 #include <numeric>
+#include <stdexcept>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <gtest/gtest.h>
 
 namespace tideline::fleet {
 namespace {
 
 constexpr double kAccessRttMs = 1;
+
+std::string cloud_name(std::size_t cloud) { return cloud == 0 ? "cloud" : fmt::format("cloud{}", cloud); }
 
 double wide(schedule::Random& random, double low, double high) { return low * std::pow(high / low, random.unit()); }
 
@@ -86,12 +89,94 @@ SiteNumbers random_site(schedule::Random& random, std::size_t tasks_most) {
   return site;
 }
 
+SiteNumbers random_busy_site(schedule::Random& random, std::size_t tasks_most) {
+  SiteNumbers site;
+  const auto tasks = static_cast<std::size_t>(wide(random, 13, static_cast<double>(tasks_most) + 1));
+  for (std::size_t g = 0, gateways = 1 + random.below(4); g < gateways; ++g) {
+    site.gateways.push_back({wide(random, 2, 12), wide(random, 10, 200), wide(random, 1, 20)});
+    for (int d = 0; d < 2; ++d) site.devices.push_back({g, wide(random, 30, 300)});
+  }
+  site.clouds = 1 + random.below(2);
+  site.cloud_workers = std::size_t{1} << random.below(3);
+  site.cloud_slowdown = wide(random, 0.5, 2) * std::sqrt(static_cast<double>(site.cloud_workers));
+  site.periodic = random.below(4) > 0;
+  const double size = 100 / static_cast<double>(tasks) * wide(random, 0.7, 2);
+  for (std::uint32_t m = 1 + random.below(3); m > 0; --m) {
+    SiteNumbers::Model& model = site.models.emplace_back();
+    const double input = size * wide(random, 1e4, 1e5);
+    model.cut_bytes.push_back(std::round(input));
+    for (std::uint32_t b = 1 + random.below(3); b > 0; --b) {
+      model.block_ms.push_back(size * wide(random, 1, 8));
+      model.cut_bytes.push_back(b == 1 ? 400 : std::round(input * wide(random, 0.02, 1)));
+    }
+  }
+  std::vector<SiteNumbers::Task> kinds(3 + random.below(10));
+  for (SiteNumbers::Task& kind : kinds) {
+    kind.model = random.below(static_cast<std::uint32_t>(site.models.size()));
+    kind.at_device = random.below(3) == 0;
+    kind.source = random.below(static_cast<std::uint32_t>(kind.at_device ? site.devices.size() : site.gateways.size()));
+    // Low enough that it could run alone.
+    kind.rate_hz = std::min(wide(random, 1, 8), 600 / site.fastest_ms(kind));
+    kind.deadline_ms = site.fastest_ms(kind) * wide(random, 1.3, 15);
+  }
+  for (std::size_t j = 0; j < tasks; ++j) {
+    site.tasks.push_back(kinds[random.below(static_cast<std::uint32_t>(kinds.size()))]);
+    site.tasks.back().name = fmt::format("t{}", j);
+  }
+  return site;
+}
+
+std::string give_more(schedule::Random& random, SiteNumbers& site) {
+  const double times = random.uniform(1.02, 3);
+  const auto one_of = [&](auto& all) -> auto& { return all[random.below(static_cast<std::uint32_t>(all.size()))]; };
+  const std::vector<std::pair<const char*, std::function<void(SiteNumbers&)>>> changes{
+      {"a wider uplink", [&](SiteNumbers& more) { one_of(more.gateways).mbit_s *= times; }},
+      {"a nearer cloud", [&](SiteNumbers& more) { one_of(more.gateways).rtt_ms /= times; }},
+      {"a faster gateway", [&](SiteNumbers& more) { one_of(more.gateways).slowdown /= times; }},
+      {"a faster cloud", [&](SiteNumbers& more) { more.cloud_slowdown /= times; }},
+      {"a wider link from a device", [&](SiteNumbers& more) { one_of(more.devices).mbit_s *= times; }},
+      {"a longer deadline", [&](SiteNumbers& more) { one_of(more.tasks).deadline_ms *= times; }},
+      {"a lower rate", [&](SiteNumbers& more) { one_of(more.tasks).rate_hz /= times; }},
+      {"another gateway",
+       [&](SiteNumbers& more) {
+         more.gateways.push_back({1, 100, 1});
+       }},
+  };
+  const auto& [what, change] = one_of(changes);
+  change(site);
+  return fmt::format("{}, times {}", what, times);
+}
+
+SiteNumbers with_needs_granted(const SiteNumbers& site, const FleetPlan& plan, std::size_t refused) {
+  SiteNumbers more = site;
+  more.tasks = {site.tasks[refused]};
+  for (std::size_t j = 0; j < site.tasks.size(); ++j)
+    if (plan.tasks[j].admitted) more.tasks.push_back(site.tasks[j]);
+  // What is equal for all clouds grows by the most that one of them needs.
+  for (const FleetNeed& need : plan.tasks[refused].needs) {
+    const double lacking = need.needs - need.free;
+    if (need.what == "deadline") more.tasks.front().deadline_ms = need.needs;
+    for (std::size_t g = 0; g < more.gateways.size(); ++g) {
+      const std::string name = fmt::format("gw{}", g);
+      SiteNumbers::Gateway& gateway = more.gateways[g];
+      if (need.what == name) gateway.slowdown /= 1 + lacking;
+      if (need.what.starts_with(name + " ->")) gateway.mbit_s = std::max(gateway.mbit_s, site.gateways[g].mbit_s + lacking);
+    }
+    for (std::size_t d = 0; d < more.devices.size(); ++d)
+      if (need.what.starts_with(fmt::format("cam{} ->", d))) more.devices[d].mbit_s += lacking;
+    if (need.what.starts_with("cloud"))
+      more.cloud_slowdown =
+          std::min(more.cloud_slowdown, site.cloud_slowdown / (1 + lacking / static_cast<double>(site.cloud_workers)));
+  }
+  return more;
+}
+
 AskedFleet as_fleet(const SiteNumbers& site, const Written& written) {
   std::vector<std::string> nodes, links, tasks;
   int port = 1;
   std::map<std::string, double> slowdowns;  // in the profiles: a cluster file can make no node faster
-  const auto node = [&](const std::string& name, const char* tier, double slowdown) {
-    nodes.push_back(fmt::format("  - {{name: {}, tier: {}, address: 127.0.0.1:{}}}\n", name, tier, port++));
+  const auto node = [&](const std::string& name, const char* tier, double slowdown, std::size_t workers = 1) {
+    nodes.push_back(fmt::format("  - {{name: {}, tier: {}, address: 127.0.0.1:{}, workers: {}}}\n", name, tier, port++, workers));
     slowdowns[name] = slowdown;
   };
   const auto link = [&](const std::string& from, const std::string& to, double mbit_s, double rtt_ms) {
@@ -104,9 +189,10 @@ AskedFleet as_fleet(const SiteNumbers& site, const Written& written) {
   }
   for (std::size_t g = 0; g < site.gateways.size(); ++g) {
     node(fmt::format("gw{}", g), "edge", site.gateways[g].slowdown);
-    link(fmt::format("gw{}", g), "cloud", site.gateways[g].mbit_s, site.gateways[g].rtt_ms);
+    for (std::size_t c = 0; c < site.clouds; ++c)
+      link(fmt::format("gw{}", g), cloud_name(c), site.gateways[g].mbit_s, site.gateways[g].rtt_ms);
   }
-  node("cloud", "cloud", site.cloud_slowdown);
+  for (std::size_t c = 0; c < site.clouds; ++c) node(cloud_name(c), "cloud", site.cloud_slowdown, site.cloud_workers);
   for (const SiteNumbers::Task& task : site.tasks)
     tasks.push_back(
         fmt::format("  - {{name: {}, model: m{}, source: {}{}, rate: {:.17g}{}, deadline: {:.17g}{}, priority: {}}}\n", task.name,
@@ -120,10 +206,10 @@ AskedFleet as_fleet(const SiteNumbers& site, const Written& written) {
   std::string text = "version: 1\ncluster: site.yaml\nmodels:\n";
   for (std::size_t m = 0; m < site.models.size(); ++m)
     text += fmt::format("  - {{name: m{0}, file: m{0}.onnx, profiles: m{0}.json}}\n", m);
-  text += fmt::format("tasks:\n{}", fmt::join(tasks, ""));
+  text += fmt::format("arrivals: {}\ntasks:\n{}", site.periodic ? "periodic" : "poisson", fmt::join(tasks, ""));
   auto fleet = parse_fleet(text, "fleet.yaml", [&](const std::string&) { return parse_cluster(cluster, "site.yaml"); });
-  EXPECT_TRUE(fleet) << fleet.error().message << "\n" << cluster << text;
-  AskedFleet asked{.fleet = fleet ? std::move(*fleet) : Fleet{}, .profiles = {}};
+  if (!fleet) throw std::runtime_error(fleet.error().message + "\n" + cluster + text);
+  AskedFleet asked{.fleet = std::move(*fleet), .profiles = {}};
   for (const SiteNumbers::Model& model : site.models) {
     std::vector<const Profile*>& of_nodes = asked.profiles.of.emplace_back();
     for (const Node& at : asked.fleet.cluster.nodes) {
@@ -136,6 +222,22 @@ AskedFleet as_fleet(const SiteNumbers& site, const Written& written) {
     }
   }
   return asked;
+}
+
+FleetPlan planned_site(const SiteNumbers& site) {
+  const AskedFleet asked = as_fleet(site);
+  auto plan = plan_fleet(asked.fleet, asked.profiles, {.threads = 1, .cancel = {}});
+  if (!plan) throw std::runtime_error(plan.error().message);
+  return std::move(*plan);
+}
+
+Choice choice_of(const SiteNumbers& site, const FleetPlan& plan) {
+  const std::size_t first_cloud = site.devices.size() + site.gateways.size();
+  Choice choice(plan.tasks.size());
+  for (std::size_t j = 0; j < choice.size(); ++j)
+    for (const TaskRoute& route : plan.tasks[j].routes)
+      choice[j].push_back({route.blocks, std::max(route.server, first_cloud) - first_cloud});
+  return choice;
 }
 
 std::size_t sites(std::size_t usual) {

@@ -193,14 +193,15 @@ NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
   }
   if (taken.blocks > 0) gateway.compute_ppm = engine_ppm(way.gateway, cores);
   if (bytes_per_s > 0) share_link(gateway, bytes_per_s, fleet.cluster.links[way.uplink].bytes_per_s);
-  gateway.burst_ms = burst_of(own.deadline);
+  const Millis burst = own.deadline + Millis(1e3 * reserved.burst_requests / rate_hz);
+  gateway.burst_ms = burst_of(burst);
   if (reserved.server_cores > 0)
     shares[name_of(way.cloud)] = {.compute_ppm = engine_ppm(way.cloud, reserved.server_cores),
-                                  .burst_ms = burst_of(own.deadline + Millis(1e3 * kCloudBurstRequests / rate_hz))};
+                                  .burst_ms = burst_of(burst + Millis(1e3 * kCloudBurstRequests / rate_hz))};
   if (way.access == SitePath::kNoLink) return shares;
   wire::Share& source = shares[name_of(own.sources[taken.source].node)];
   share_link(source, 1e6 / 8 * reserved.access_mbit_s, fleet.cluster.links[way.access].bytes_per_s);
-  source.burst_ms = burst_of(own.deadline);
+  source.burst_ms = burst_of(burst);
   return shares;
 }
 

@@ -5,12 +5,12 @@
 
 #include <fmt/format.h>
 
+#include "planning/fleet/admission_search.h"
 #include "planning/fleet/alone.h"
-#include "planning/fleet/in_time.h"
-#include "planning/fleet/lacking.h"
-#include "planning/fleet/let_in.h"
 #include "planning/fleet/mean_site.h"
 #include "planning/fleet/plan_report.h"
+#include "planning/fleet/refusal.h"
+#include "planning/fleet/schedulability.h"
 #include "planning/fleet/site_policies.h"
 #include "planning/fleet/tile_admission.h"
 
@@ -21,46 +21,49 @@ namespace {
 class Planning {
  public:
   Planning(const Fleet& fleet, const FleetProfiles& profiles, const FleetPlanOptions& options)
-      : fleet_(fleet),
-        profiles_(profiles),
-        options_(options),
-        demands_(fleet, profiles),
-        now_(fleet, demands_),
-        steps_(fleet, demands_, now_, options.cancel) {}
+      : fleet_(fleet), profiles_(profiles), options_(options), demands_(fleet, profiles), test_(fleet, demands_) {}
 
   Result<FleetPlan> plan() {
+    AdmissionSearch search(fleet_, demands_, test_, options_.cancel);
     if (options_.policy == "price" || options_.policy == "exhaustive") {
-      steps_.all();
+      search.admit_all();
     } else {
       // The tasks that the policy takes, with its cuts or others, as far as they are in time.
       TIDELINE_TRY(const std::vector<PolicyChoice> choices, policy_choices(fleet_, profiles_, demands_, options_));
       for (const PolicyChoice& choice : choices)
-        if (!now_.add(choice.task, choice.cut)) steps_.one(choice.task);
+        if (!test_.try_add(choice.task, choice.cut)) search.admit(choice.task);
     }
     if (options_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] interrupted"};
-    now_.settle();
     TIDELINE_TRY(FleetPlan plan, report());
     TIDELINE_CHECK_OK(add_bound(fleet_, profiles_, demands_, options_, plan));
     return plan;
   }
 
   Result<std::optional<FleetPlan>> plan_as(const Placement& placement) {
-    std::vector<std::optional<std::uint32_t>> cuts(placement.size());
-    for (std::size_t j = 0; j < placement.size(); ++j)
-      if (placement[j] && !(cuts[j] = demands_.with_routes(j, *placement[j]))) return std::optional<FleetPlan>();
-    now_.start(cuts);
-    if (!now_.holds()) return std::optional<FleetPlan>();
+    for (std::size_t j = 0; j < placement.size(); ++j) {
+      if (!placement[j]) continue;
+      const std::optional<std::uint32_t> cut = demands_.with_routes(j, *placement[j]);
+      if (!cut) return std::optional<FleetPlan>();
+      test_.add(j, *cut);
+    }
+    if (!test_.holds()) return std::optional<FleetPlan>();
     TIDELINE_TRY(FleetPlan plan, report());
     return std::optional(std::move(plan));
   }
 
  private:
   Result<FleetPlan> report() {
-    Lacking lacking(fleet_, profiles_, demands_, now_, steps_);
-    std::vector<TaskVerdict> verdicts;
-    for (std::size_t j = 0; j < fleet_.tasks.size(); ++j)
-      verdicts.push_back(now_.runs(j) ? TaskVerdict{.cut = now_.cut(j), .bound = Millis(kMsPerSecond * now_.latency_s(j))}
-                                      : TaskVerdict{.why = lacking.of(j).why, .needs = lacking.of(j).needs});
+    Refusals refusals(fleet_, profiles_, demands_, test_);
+    std::vector<TaskVerdict> verdicts(fleet_.tasks.size());
+    for (std::size_t j = 0; j < verdicts.size(); ++j) {
+      if (test_.runs(j)) {
+        verdicts[j].cut = test_.cut(j);
+        verdicts[j].bound = test_.latency_bound(j);
+      } else if (options_.explains_refusals) {
+        const Refusal& refusal = refusals.of(j);
+        verdicts[j] = {.why = refusal.why, .needs = refusal.needs, .max_rate_hz = refusal.max_rate_hz};
+      }
+    }
     TIDELINE_TRY(FleetPlan plan, plan_report(fleet_, profiles_, options_, demands_, verdicts));
     std::vector<bool> has_cut(fleet_.tasks.size());
     for (std::size_t j = 0; j < has_cut.size(); ++j) has_cut[j] = !demands_.cuts(j).empty();
@@ -72,8 +75,7 @@ class Planning {
   const FleetProfiles& profiles_;
   const FleetPlanOptions& options_;
   Demands demands_;
-  InTime now_;
-  LetIn steps_;
+  Schedulability test_;
 };
 
 // The plan of the cuts, and tiles for the tasks that it refuses.

@@ -1,9 +1,9 @@
 // The plan of a fleet: which tasks run, where each is cut, what each has of links and processors, and what holds the others back.
 //
-// In the queueing model a plan lets in whom in_time.h finds in time beside those that run, and let_in.h looks for the most of
-// them (docs/internals/admission.md); a policy other than `price` and `exhaustive` says first which tasks are to run, and only
-// those do. The others then get tiles where possible (tile_admission.h). In the paper's and the extended model the policies of
-// schedule/ decide alone, on the instance of site.h.
+// In the queueing model admission_search.h looks for the most tasks that pass the test of schedulability.h
+// (docs/internals/admission.md); a policy other than `price` and `exhaustive` first selects the tasks, and only those can run.
+// The others then get tiles where possible (tile_admission.h). In the paper's and the extended model the policies of schedule/
+// decide alone, on the instance of site.h.
 //
 // Pure functions; thread-safe.
 //
@@ -42,6 +42,7 @@ struct FleetPlanOptions {
   std::uint64_t search_steps = 0;
   unsigned threads = 0;
   CancelToken cancel;
+  bool explains_refusals = true;  // in the queueing model, where that can take longer than the plan
 };
 
 // What a task has of the nodes and links on one of its routes.
@@ -51,13 +52,14 @@ struct FleetShare {
   double mbit_s = 0;        // of the uplink
   double cores = 0;         // of the gateway, in workers
   double server_cores = 0;
-  double access_mbit_s = 0;  // of the link from the source to the gateway
+  double access_mbit_s = 0;   // of the link from the source to the gateway
+  double burst_requests = 0;  // that may come ahead of the rate and still be within the share
 };
 
-// What a task that was refused lacks: with needs - free more of it, it would be let in.
+// What a refused task lacks: with needs - free more of it, it fits beside the admitted tasks.
 struct FleetNeed {
   std::string what;  // "gw1 -> cloud", "gw1", "deadline"
-  std::string unit;  // "Mbit/s", "cores": of a node as it is, so a faster one; "ms"
+  std::string unit;  // "Mbit/s", "cores": of a node as it is, so a faster one; "ms"; "MB"
   double needs = 0;
   double free = 0;
 };
@@ -84,6 +86,7 @@ struct FleetTaskPlan {
   std::vector<FleetCarriage> carriages;  // of a task whose camera's video may travel; to compare
   std::string why;                       // it was refused
   std::vector<FleetNeed> needs;
+  std::optional<double> max_rate_hz = {};  // of a refused task: the highest at which it fits beside the admitted ones
   // Of a task in tiles. It then has all blocks at its source, and one share: the sum of its engines and links.
   std::optional<TiledPlacement> tiled = {};
 };

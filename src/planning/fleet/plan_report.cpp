@@ -1,6 +1,7 @@
 #include "planning/fleet/plan_report.h"
 
 #include <algorithm>
+#include <cmath>
 #include <map>
 #include <set>
 #include <tuple>
@@ -166,6 +167,7 @@ class QueueingShares {
       share.cores = room(route.gateway, most) * rate_hz * run_ms(fleet_, profiles_, task.model, route.gateway, 0, route.blocks) /
                     kMsPerSecond;
       share.server_cores *= room(route.server, kServerRoom);
+      if (!fleet_.periodic) share.burst_requests = random_burst(cut.streams[r], route);
       if (way.uplink != SitePath::kNoLink)
         share.mbit_s = room(demands_.up(way.uplink), most) * rate_hz * kMbitPerByte *
                        crossing_of(fleet_, profiles_, task, way, route.blocks).bytes;
@@ -180,6 +182,17 @@ class QueueingShares {
   }
 
  private:
+  // A request beyond its share loses its place in the deadline order. A share of r times a Poisson source's rate is an M/D/1
+  // queue, in which one request in a thousand finds more than about 4.2 / ln(r) others.
+  double random_burst(const StreamDemand& stream, const TaskRoute& route) const {
+    double least = kRandomRoom;
+    for (const Visit& visit : stream.visits) {
+      const bool is_servers = visit.place == route.server && route.server != route.gateway;
+      least = std::min(least, room(visit.place, is_servers ? kServerRoom : kRandomRoom));
+    }
+    return std::ceil(4.2 / std::log(std::max(least, 1.02)));
+  }
+
   double room(std::size_t place, double most) const { return std::min(most, 1 / std::max(loads_[place], 1e-9)); }
 
   const Fleet& fleet_;
@@ -234,6 +247,7 @@ Result<FleetPlan> plan_report(const Fleet& fleet, const FleetProfiles& profiles,
     if (!verdicts[j].cut) {
       task.why = verdicts[j].why;
       task.needs = verdicts[j].needs;
+      task.max_rate_hz = verdicts[j].max_rate_hz;
       continue;
     }
     const Cut& cut = demands.cuts(j)[*verdicts[j].cut];

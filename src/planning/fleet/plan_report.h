@@ -17,6 +17,7 @@ struct TaskVerdict {
   Millis bound{0};                        // of an admitted task
   std::string why = {};                   // of a refused one
   std::vector<FleetNeed> needs = {};
+  std::optional<double> max_rate_hz = {};
 };
 
 // In the queueing model, on any site; one verdict for each task. Without an upper bound and prices: see add_bound() in

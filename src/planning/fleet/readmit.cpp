@@ -2,9 +2,10 @@
 
 #include <algorithm>
 
+#include "planning/fleet/admission_search.h"
 #include "planning/fleet/alone.h"
-#include "planning/fleet/in_time.h"
-#include "planning/fleet/let_in.h"
+#include "planning/fleet/refusal.h"
+#include "planning/fleet/schedulability.h"
 #include "planning/fleet/tile_admission.h"
 
 namespace tideline::fleet {
@@ -20,24 +21,23 @@ class Readmitting {
         task_(task),
         options_(options),
         demands_(fleet, profiles),
-        now_(fleet, demands_),
-        steps_(fleet, demands_, now_, options.cancel) {}
+        test_(fleet, demands_),
+        search_(fleet, demands_, test_, options.cancel) {}
 
   Result<Readmission> run(const ReadmitLimits& limits) {
     TIDELINE_CHECK_OK(check_alone(fleet_, profiles_, fleet_.tasks[task_]));
-    std::vector<std::optional<std::uint32_t>> cuts(before_.size());
     for (std::size_t j = 0; j < before_.size(); ++j)
-      if (before_[j]) cuts[j] = demands_.with_routes(j, *before_[j]);
-    now_.start(cuts);
-    if (!now_.holds()) return refused("the running tasks no longer fit together");
-    if (steps_.one_with_moves(task_, limits.moves)) return admitted();
+      if (const auto cut = before_[j] ? demands_.with_routes(j, *before_[j]) : std::nullopt) test_.add(j, *cut);
+    if (!test_.holds()) return refused("the running tasks no longer fit together");
+    if (search_.admit_with_moves(task_, limits.moves)) return admitted();
     if (limits.may_tile && may_tile(fleet_, profiles_, fleet_.tasks[task_]))
       if (auto tiled = find_tiles(fleet_, profiles_, fleet_.tasks[task_], SiteUse(fleet_, before_)))
         return admitted_in(std::move(*tiled));
-    if (put_others_off(limits.evictions)) return admitted();
+    if (admit_with_evictions(limits.evictions)) return admitted();
     Readmission refusal = refused("");
     TIDELINE_TRY(refusal.plan, plan_as(fleet_, profiles_, before_, options_));
-    if (refusal.plan) refusal.why = refusal.plan->tasks[task_].why;
+    if (refusal.plan && options_.explains_refusals) refusal.why = refusal.plan->tasks[task_].why;
+    if (refusal.why.empty()) refusal.why = Refusals(fleet_, profiles_, demands_, test_).of(task_).why;
     return refusal;
   }
 
@@ -47,23 +47,24 @@ class Readmitting {
   }
 
   // Those of a lower priority, the least important first; who turns out to fit after all comes back.
-  bool put_others_off(std::uint32_t most) {
-    std::vector<std::size_t> near = steps_.neighbours(task_);
+  bool admit_with_evictions(std::uint32_t most) {
+    std::vector<std::size_t> near = search_.neighbours(task_);
     std::erase_if(near, [&](std::size_t j) { return fleet_.tasks[j].priority >= fleet_.tasks[task_].priority; });
     std::stable_sort(near.begin(), near.end(),
                      [&](std::size_t a, std::size_t b) { return fleet_.tasks[a].priority < fleet_.tasks[b].priority; });
     if (near.size() > most) near.resize(most);
     std::vector<std::pair<std::size_t, std::uint32_t>> off;
     for (const std::size_t j : near) {
-      off.emplace_back(j, now_.cut(j));
-      now_.remove(j);
-      if (!steps_.one(task_)) continue;
+      off.emplace_back(j, test_.cut(j));
+      test_.remove(j);
+      if (!search_.admit(task_)) continue;
       while (!off.empty()) {
-        now_.add(off.back().first, off.back().second);
+        test_.try_add(off.back().first, off.back().second);
         off.pop_back();
       }
       return true;
     }
+    for (const auto& [j, cut] : off) test_.add(j, cut);
     return false;
   }
 
@@ -78,7 +79,7 @@ class Readmitting {
   Result<Readmission> admitted() {
     Readmission in{.admitted = true, .placement = Placement(before_.size()), .plan = {}, .moved = {}, .evicted = {}, .why = ""};
     for (std::size_t j = 0; j < before_.size(); ++j) {
-      if (now_.runs(j)) in.placement[j] = demands_.cuts(j)[now_.cut(j)].routes;
+      if (test_.runs(j)) in.placement[j] = demands_.cuts(j)[test_.cut(j)].routes;
       if (j != task_ && in.placement[j] != before_[j]) (in.placement[j] ? in.moved : in.evicted).push_back(j);
     }
     TIDELINE_TRY(in.plan, plan_as(fleet_, profiles_, in.placement, options_));
@@ -91,8 +92,8 @@ class Readmitting {
   const std::size_t task_;
   const FleetPlanOptions& options_;
   Demands demands_;
-  InTime now_;
-  LetIn steps_;
+  Schedulability test_;
+  AdmissionSearch search_;
 };
 
 }  // namespace

@@ -2,9 +2,9 @@
 // one.
 //
 // Every answer is a placement whose plan holds in the queueing model (plan_as()): nobody is let in on a guess. It is found by the
-// steps of let_in.h: first the task alone is placed, wherever it may be cut; then with others that share a gateway or a link with
-// it, the largest first, cut anew; then in place of tasks of a lower priority. The search is not exhaustive, so a refusal says
-// that none of these was found.
+// steps of admission_search.h: first the task alone is placed, wherever it may be cut; then with others that share a gateway or a
+// link with it, the largest first, cut anew; then in place of tasks of a lower priority. The search is not exhaustive, so a
+// refusal says that none of these was found.
 //
 // Pure functions; thread-safe.
 //

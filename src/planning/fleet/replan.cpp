@@ -61,8 +61,15 @@ class Replanning {
     return {.fleet = std::move(site_), .plan = std::move(plan)};
   }
 
+  // For the plans on the way, of which only the placement is used.
+  FleetPlanOptions unexplained() const {
+    FleetPlanOptions options = options_;
+    options.explains_refusals = false;
+    return options;
+  }
+
   bool adopt_if_it_fits(const Placement& placement) {
-    const auto plan = plan_as(site_, profiles_, placement, options_);
+    const auto plan = plan_as(site_, profiles_, placement, unexplained());
     if (!plan || !*plan) return false;
     placement_ = placement;
     return true;
@@ -116,7 +123,7 @@ class Replanning {
         continue;
       }
       if (try_home(j)) continue;
-      const auto in = readmit(site_, profiles_, placement_, j, cuts_only, options_);
+      const auto in = readmit(site_, profiles_, placement_, j, cuts_only, unexplained());
       if (!in || !in->admitted) {
         reasons_[j] = refused[key] = in ? in->why : in.error().message;
         continue;
@@ -164,7 +171,7 @@ class Replanning {
       // Its own nodes are free for it, and those of other tiles are not.
       task.tiled.reset();
       if (!task.forced_tiling)
-        if (const auto cut = readmit(site_, profiles_, placement_, j, {.may_tile = false}, options_); cut && cut->admitted) {
+        if (const auto cut = readmit(site_, profiles_, placement_, j, {.may_tile = false}, unexplained()); cut && cut->admitted) {
           placement_ = cut->placement;
           continue;
         }

@@ -1,0 +1,4 @@
+set(agree "${PROJECT_SOURCE_DIR}/tests/agree")
+add_executable(bench_admission admission_bench.cpp "${agree}/fleet_referee.cpp" "${agree}/fleet_site.cpp")
+target_include_directories(bench_admission PRIVATE "${agree}")
+target_link_libraries(bench_admission PRIVATE tideline_flags tideline_fleet fmt::fmt)

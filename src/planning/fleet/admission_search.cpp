@@ -1,0 +1,608 @@
+#include "planning/fleet/admission_search.h"
+
+#include <algorithm>
+#include <cmath>
+#include <functional>
+#include <limits>
+#include <map>
+#include <numeric>
+#include <queue>
+#include <set>
+#include <string_view>
+#include <tuple>
+
+#include "planning/fleet/sums.h"
+#include "planning/schedule/random.h"
+
+namespace tideline::fleet {
+namespace {
+
+using Check = Schedulability::Check;
+
+// A place's price is 1 / (kPricePole - load): high when it is nearly full, but finite.
+constexpr double kPricePole = 1.05;
+// A greedy pass takes an option whose cost is within this factor of the cheapest, which bounds its re-pricing.
+constexpr double kCostTolerance = 1.02;
+// On sites with more tasks than this, equal ones are added several at once, up to kChunkLoad of any place.
+constexpr std::size_t kChunkFrom = 1000;
+constexpr double kChunkLoad = 0.04;
+// So many tasks that can meet are searched exhaustively, if that takes no more than so many tests.
+constexpr std::size_t kExhaustiveTasks = 12;
+constexpr std::size_t kExhaustiveSteps = 3000;
+// The budget for improving a greedy plan, in Schedulability::work(): for each task, but for no more than so many on a site.
+constexpr double kWorkPerTask = 40'000;
+constexpr double kFullEffortTasks = 300;
+// The local search ends after so many rounds without a gain, and so many more for each class.
+constexpr std::size_t kPatience = 100;
+constexpr std::size_t kPatiencePerClass = 20;
+// One of its rounds removes up to so many tasks, or one class, and offers the room to up to so many classes.
+constexpr std::uint32_t kRemovedTasks = 6;
+constexpr std::size_t kOfferedClasses = 16;
+constexpr std::size_t kSingleMoves = 6;
+
+template <class Function>
+void each_visit(const Cut& cut, const Function& function) {
+  for (const StreamDemand& stream : cut.streams)
+    for (const Visit& visit : stream.visits) function(visit);
+}
+
+double visit_load(const Demands& demands, const Visit& visit) {
+  return visit.busy_s * visit.rate_hz / demands.capacity(visit.place);
+}
+
+// With nine digits, so that the units of the file and the order of a sum break no ties.
+double coarse(double value) {
+  int exponent = 0;
+  const double mantissa = std::frexp(value, &exponent);
+  return std::ldexp(std::round(std::ldexp(mantissa, 30)), exponent - 30);
+}
+
+// The classes that can meet at some place, directly or through others.
+class Components {
+ public:
+  explicit Components(std::size_t places) : parent_(places), members_(places) {
+    std::iota(parent_.begin(), parent_.end(), std::uint32_t{0});
+  }
+  // Returns one of its places, or nothing if it has none.
+  std::optional<std::uint32_t> add(std::uint32_t task_class, const std::vector<Cut>& cuts) {
+    std::optional<std::uint32_t> first;
+    for (const Cut& cut : cuts)
+      each_visit(cut, [&](const Visit& visit) {
+        if (!first) first = visit.place;
+        join(root(*first), root(visit.place));
+      });
+    if (first) members_[root(*first)].push_back(task_class);
+    return first;
+  }
+  std::uint32_t root(std::uint32_t place) {
+    while (parent_[place] != place) place = parent_[place] = parent_[parent_[place]];
+    return place;
+  }
+  const std::vector<std::uint32_t>& members(std::uint32_t place) { return members_[root(place)]; }
+
+ private:
+  void join(std::uint32_t a, std::uint32_t b) {
+    if (a == b) return;
+    if (members_[a].size() < members_[b].size()) std::swap(a, b);
+    members_[a].insert(members_[a].end(), members_[b].begin(), members_[b].end());
+    members_[b] = {};
+    parent_[b] = a;
+  }
+
+  std::vector<std::uint32_t> parent_;
+  std::vector<std::vector<std::uint32_t>> members_;
+};
+
+}  // namespace
+
+// Adds the cheapest cut of any waiting task until none passes. A cut that fails is closed, since more tasks cannot help it.
+// Crowded places are verified once for a batch of additions; a batch that fails is repeated in smaller ones.
+class AdmissionSearch::Greedy {
+ public:
+  Greedy(AdmissionSearch& search, std::span<const std::uint32_t> classes, const Pricing& pricing)
+      : search_(search), pricing_(pricing) {
+    schedule::Random random(pricing.seed);
+    for (const std::uint32_t task_class : classes) {
+      Waiting waiting;
+      for (const std::size_t task : search.classes_[task_class])
+        if (!search.test_.runs(task) && !search.is_refused_[task]) waiting.tasks.push_back(task);
+      if (waiting.tasks.empty()) continue;
+      const double of_class = pricing.noise * random.uniform(-1, 1);
+      for (const std::uint32_t cut : search.cheapest_first(waiting.tasks.front()))
+        options_.push_back({waiting_.size(), cut, std::exp(of_class + pricing.noise * random.uniform(-1, 1))});
+      waiting_.push_back(std::move(waiting));
+    }
+    for (std::size_t n = 0; n < options_.size(); ++n) offer(n);
+  }
+
+  void run() {
+    for (std::size_t batch = 16; !queue_.empty() && !search_.cancel_.cancelled();) {
+      const std::size_t mark = search_.journal_.size();
+      std::vector<Step> steps;
+      for (std::size_t added = 0; added < batch && !queue_.empty();)
+        if (step(batch == 1 ? Check::kAll : Check::kDeferred, steps)) ++added;
+      if (batch == 1 || search_.test_.verify()) {
+        batch *= 2;
+        continue;
+      }
+      search_.undo_to(mark);
+      for (const Step& each : steps) waiting_[options_[each.option].waiting].next -= each.added;
+      for (const Step& each : steps) offer(each.option);
+      batch = std::max<std::size_t>(1, batch / 4);
+    }
+  }
+
+ private:
+  struct Waiting {
+    std::vector<std::size_t> tasks = {};
+    std::size_t next = 0;
+  };
+  struct Option {
+    std::size_t waiting = 0;
+    std::uint32_t cut = 0;
+    double factor = 1;
+    bool is_queued = false;
+  };
+  struct Step {
+    std::size_t option = 0;
+    std::size_t added = 0;
+  };
+
+  double cost(const Option& option) const {
+    return option.factor * search_.cost(waiting_[option.waiting].tasks.front(), option.cut, pricing_);
+  }
+  void offer(std::size_t n) {
+    if (!options_[n].is_queued) queue_.emplace(cost(options_[n]), n);
+    options_[n].is_queued = true;
+  }
+
+  bool step(Check check, std::vector<Step>& steps) {
+    const std::size_t n = queue_.top().second;
+    queue_.pop();
+    Option& option = options_[n];
+    option.is_queued = false;
+    Waiting& waiting = waiting_[option.waiting];
+    const std::span<const std::size_t> left = std::span(waiting.tasks).subspan(waiting.next);
+    // Prices only rise, so the queue holds lower bounds.
+    if (!left.empty() && !queue_.empty() && cost(option) > kCostTolerance * queue_.top().first) {
+      offer(n);
+      return false;
+    }
+    std::size_t count = left.empty() ? 0 : chunk(left, option.cut);
+    while (count > 0 && !search_.try_add(left.first(count), option.cut, check)) count /= 2;
+    steps.push_back({n, count});
+    waiting.next += count;
+    if (count > 0) offer(n);
+    return count > 0;
+  }
+
+  std::size_t chunk(std::span<const std::size_t> left, std::uint32_t cut) const {
+    if (search_.contested_ <= kChunkFrom) return 1;
+    double load = kChunkLoad / static_cast<double>(left.size());
+    each_visit(search_.demands_.cuts(left.front())[cut],
+               [&](const Visit& visit) { load = std::max(load, visit_load(search_.demands_, visit)); });
+    return std::clamp<std::size_t>(static_cast<std::size_t>(std::lround(kChunkLoad / load)), 1, left.size());
+  }
+
+  AdmissionSearch& search_;
+  const Pricing pricing_;
+  std::vector<Waiting> waiting_;
+  std::vector<Option> options_;
+  std::priority_queue<std::pair<double, std::size_t>, std::vector<std::pair<double, std::size_t>>, std::greater<>> queue_;
+};
+
+// Branch and bound over a few tasks in their order: each with every cut, and then without it.
+class AdmissionSearch::Exhaustive {
+ public:
+  Exhaustive(AdmissionSearch& search, const Classes& component, std::int64_t priority) : search_(search) {
+    for (const std::uint32_t task_class : component)
+      for (const std::size_t task : search.classes_[task_class]) {
+        if (search.is_refused_[task]) continue;
+        tasks_.push_back(task);
+        if (search.priority_of(task_class) > priority) ++must_run_;
+      }
+    // The first optimum in this order wins, also over a greedy one: it does not depend on the tasks that it leaves out.
+    to_beat_ = search.running(component) - std::min<std::size_t>(1, search.running(component));
+  }
+
+  // Whether the result is optimal.
+  bool run() {
+    const std::size_t mark = search_.journal_.size();
+    for (const std::size_t task : tasks_)
+      if (search_.test_.runs(task)) search_.remove(task);
+    descend(0, 0);
+    if (best_.empty()) search_.undo_to(mark);
+    for (std::size_t n = 0; n < best_.size(); ++n) {
+      if (!best_[n]) continue;
+      search_.journal_.push_back({.task = tasks_[n]});
+      search_.test_.add(tasks_[n], *best_[n]);
+    }
+    return steps_ <= kExhaustiveSteps;
+  }
+
+ private:
+  void descend(std::size_t at, std::size_t admitted) {
+    Schedulability& test = search_.test_;
+    if (admitted + (tasks_.size() - at) <= to_beat_) return;
+    if (at == tasks_.size()) {
+      to_beat_ = admitted;
+      best_.clear();
+      for (const std::size_t task : tasks_) best_.push_back(test.runs(task) ? std::optional(test.cut(task)) : std::nullopt);
+      return;
+    }
+    const std::size_t task = tasks_[at];
+    // Of equal tasks the first run, and their cuts do not fall.
+    const bool has_twin = at > 0 && search_.class_of_[tasks_[at - 1]] == search_.class_of_[task];
+    if (!has_twin || test.runs(tasks_[at - 1]))
+      for (const std::uint32_t cut : search_.cheapest_first(task)) {
+        if (has_twin && cut < test.cut(tasks_[at - 1])) continue;
+        if (++steps_ > kExhaustiveSteps || search_.cancel_.cancelled()) return;
+        if (!test.try_add(task, cut)) continue;
+        descend(at + 1, admitted + 1);
+        test.remove(task);
+      }
+    if (at >= must_run_) descend(at + 1, admitted);
+  }
+
+  AdmissionSearch& search_;
+  std::vector<std::size_t> tasks_;  // first those that must run
+  std::size_t must_run_ = 0;
+  std::size_t to_beat_ = 0;
+  std::size_t steps_ = 0;
+  std::vector<std::optional<std::uint32_t>> best_;
+};
+
+// Ruin and recreate: removes some tasks at one place, refills greedily with perturbed prices, and keeps the result unless it has
+// fewer tasks.
+class AdmissionSearch::LocalSearch {
+ public:
+  LocalSearch(AdmissionSearch& search, const Classes& component, std::int64_t priority) : search_(search), priority_(priority) {
+    for (const std::uint32_t task_class : component) {
+      if (search.priority_of(task_class) != priority) continue;
+      level_.push_back(task_class);
+      for (const Cut& cut : search.demands_.cuts(search.classes_[task_class].front()))
+        each_visit(cut, [&](const Visit& visit) {
+          Classes& users = users_[visit.place];
+          if (users.empty() || users.back() != task_class) users.push_back(task_class);
+        });
+    }
+  }
+
+  void run(std::uint64_t work_limit) {
+    std::size_t best = search_.journal_.size(), refused = search_.size(level_) - search_.running(level_);
+    const std::size_t patience = kPatience + kPatiencePerClass * level_.size();
+    for (std::size_t idle = 0; refused > 0 && idle < patience && search_.test_.work() < work_limit; ++idle) {
+      if (search_.cancel_.cancelled()) break;
+      const std::size_t gain = round();
+      if (gain == 0) continue;
+      refused -= gain;
+      best = search_.journal_.size();
+      idle = 0;
+    }
+    search_.undo_to(best);
+  }
+
+ private:
+  template <class List>
+  const auto& any_of(const List& list) {
+    return list[random_.below(static_cast<std::uint32_t>(list.size()))];
+  }
+
+  // A place that some task could use, the busier of two.
+  std::optional<std::uint32_t> pick_place() {
+    const std::size_t task = search_.classes_[any_of(level_)].front();
+    const Cut& cut = search_.demands_.cuts(task)[any_of(search_.cheapest_first(task))];
+    std::vector<Visit> visits = any_of(cut.streams).visits;
+    if (visits.empty()) return std::nullopt;
+    std::sort(visits.begin(), visits.end(), [](const Visit& a, const Visit& b) { return a.step < b.step; });
+    const std::uint32_t a = any_of(visits).place, b = any_of(visits).place;
+    return coarse(search_.test_.load(a)) >= coarse(search_.test_.load(b)) ? a : b;
+  }
+
+  std::vector<std::size_t> pick_victims(std::uint32_t place) {
+    std::vector<std::size_t> tasks = search_.test_.tasks_at(place), victims;
+    std::sort(tasks.begin(), tasks.end(), [&](std::size_t a, std::size_t b) { return search_.rank_[a] < search_.rank_[b]; });
+    if (tasks.empty()) return victims;
+    const std::uint32_t kind = random_.below(8);
+    if (kind == 0) return tasks;
+    if (kind <= 2) {
+      // An urgent class limits the load of a place as long as one of its tasks is there.
+      const std::uint32_t task_class = search_.class_of_[any_of(tasks)];
+      std::erase_if(tasks, [&](std::size_t task) { return search_.class_of_[task] != task_class; });
+      return tasks;
+    }
+    for (std::uint32_t n = 1 + random_.below(kRemovedTasks); n > 0 && !tasks.empty(); --n) {
+      const auto at = tasks.begin() + random_.below(static_cast<std::uint32_t>(tasks.size()));
+      victims.push_back(*at);
+      tasks.erase(at);
+    }
+    return victims;
+  }
+
+  // Returns the tasks gained.
+  std::size_t round() {
+    const std::optional<std::uint32_t> place = pick_place();
+    if (!place) return 0;
+    const std::vector<std::size_t> victims = pick_victims(*place);
+    Classes classes;
+    std::vector<std::uint32_t> freed{*place};
+    for (const std::size_t task : victims) {
+      classes.push_back(search_.class_of_[task]);
+      each_visit(search_.demands_.cuts(task)[search_.test_.cut(task)], [&](const Visit& visit) { freed.push_back(visit.place); });
+    }
+    Classes offered;
+    std::sort(freed.begin(), freed.end());
+    freed.erase(std::unique(freed.begin(), freed.end()), freed.end());
+    for (const std::uint32_t each : freed) offered.insert(offered.end(), users_[each].begin(), users_[each].end());
+    distinct(offered);
+    for (std::size_t n = 0; n < kOfferedClasses && !offered.empty();) {
+      const auto at = offered.begin() + random_.below(static_cast<std::uint32_t>(offered.size()));
+      if (search_.running({&*at, 1}) < search_.classes_[*at].size()) {
+        classes.push_back(*at);
+        ++n;
+      }
+      *at = offered.back();
+      offered.pop_back();
+    }
+    distinct(classes);
+    const std::size_t mark = search_.journal_.size(), before = search_.running(classes);
+    for (const std::size_t task : victims) search_.remove(task);
+    const Pricing pricing{.steepness = 1 + static_cast<double>(random_.below(2)),
+                          .urgency = random_.below(2) == 0 ? 0 : random_.uniform(0, 8),
+                          .noise = random_.uniform(0, 1),
+                          .seed = random_.next()};
+    if (search_.refill(classes, priority_, before, pricing)) return search_.running(classes) - before;
+    search_.undo_to(mark);
+    return 0;
+  }
+
+  static void distinct(Classes& classes) {
+    std::sort(classes.begin(), classes.end());
+    classes.erase(std::unique(classes.begin(), classes.end()), classes.end());
+  }
+
+  AdmissionSearch& search_;
+  const std::int64_t priority_;
+  Classes level_;                           // of that priority
+  std::map<std::uint32_t, Classes> users_;  // of those, by a place that they can use
+  schedule::Random random_{1};
+};
+
+AdmissionSearch::AdmissionSearch(const Fleet& fleet, const Demands& demands, Schedulability& test, CancelToken cancel)
+    : fleet_(fleet),
+      demands_(demands),
+      test_(test),
+      cancel_(std::move(cancel)),
+      class_of_(fleet.tasks.size()),
+      rank_(fleet.tasks.size()),
+      is_refused_(fleet.tasks.size()) {
+  std::map<std::pair<std::int64_t, std::uint32_t>, TaskClass> found;
+  for (std::size_t task = 0; task < fleet.tasks.size(); ++task)
+    found[{fleet.tasks[task].priority, demands.kind(task)}].push_back(task);
+  // By length first: a-2 before a-10.
+  const auto name = [&](std::size_t task) {
+    return std::pair(fleet.tasks[task].name.size(), std::string_view(fleet.tasks[task].name));
+  };
+  using Key = std::tuple<double, double, double, double, std::string_view, std::pair<std::size_t, std::string_view>>;
+  std::vector<std::pair<std::pair<std::int64_t, Key>, TaskClass>> sorted;
+  for (auto& [key, tasks] : found) {
+    std::sort(tasks.begin(), tasks.end(), [&](std::size_t a, std::size_t b) { return name(a) < name(b); });
+    const FleetTask& task = fleet.tasks[tasks.front()];
+    double lightest = std::numeric_limits<double>::max() / 2, all = 0;
+    for (const Cut& cut : demands.cuts(tasks.front())) {
+      double load = 0;
+      each_visit(cut, [&](const Visit& visit) { load += visit_load(demands, visit); });
+      lightest = std::min(lightest, load);
+      all += load;
+    }
+    const Key order{coarse(lightest),
+                    -coarse(task.deadline.count()),
+                    coarse(task.rate_hz),
+                    coarse(all),
+                    fleet.cluster.nodes[task.sources.front().node].name,
+                    name(tasks.front())};
+    sorted.emplace_back(std::pair(-task.priority, order), std::move(tasks));
+  }
+  std::sort(sorted.begin(), sorted.end());
+  std::size_t rank = 0;
+  for (auto& [key, tasks] : sorted) {
+    for (const std::size_t task : tasks) {
+      class_of_[task] = static_cast<std::uint32_t>(classes_.size());
+      rank_[task] = rank++;
+    }
+    classes_.push_back(std::move(tasks));
+  }
+}
+
+void AdmissionSearch::admit_all() {
+  Components components(demands_.places());
+  for (std::uint32_t first = 0, end = 0; first < classes_.size(); first = end) {
+    const std::int64_t priority = priority_of(first);
+    Classes level;
+    for (; end < classes_.size() && priority_of(end) == priority; ++end) level.push_back(end);
+    contested_ += size(level);
+    fill(level, {});
+    std::vector<std::uint32_t> short_of_room;  // a place of each class with refused tasks
+    for (const std::uint32_t task_class : level)
+      if (const auto place = components.add(task_class, demands_.cuts(classes_[task_class].front()));
+          place && running({&task_class, 1}) < classes_[task_class].size())
+        short_of_room.push_back(*place);
+    std::set<std::uint32_t> improved;
+    for (const std::uint32_t place : short_of_room) {
+      if (!improved.insert(components.root(place)).second) continue;
+      Classes component = components.members(place);
+      std::sort(component.begin(), component.end());
+      improve(component, priority);
+      journal_.clear();
+    }
+    for (const std::uint32_t task_class : level)
+      for (const std::size_t task : classes_[task_class]) is_refused_[task] = !test_.runs(task);
+  }
+  give_to_first_names();
+  is_refused_.assign(is_refused_.size(), false);
+}
+
+void AdmissionSearch::improve(const Classes& component, std::int64_t priority) {
+  std::size_t candidates = 0, of_priority = 0;
+  for (const std::uint32_t task_class : component) {
+    const bool is_open = priority_of(task_class) == priority;
+    candidates += is_open ? classes_[task_class].size() : running({&task_class, 1});
+    of_priority += is_open ? classes_[task_class].size() : 0;
+  }
+  if (candidates <= kExhaustiveTasks && Exhaustive(*this, component, priority).run()) return;
+  const double effort = std::min(1.0, kFullEffortTasks / static_cast<double>(contested_));
+  const auto limit = test_.work() + static_cast<std::uint64_t>(kWorkPerTask * effort * static_cast<double>(of_priority));
+  // A pass over all tasks of higher priorities is worth it only for a fair part of them.
+  if (static_cast<double>(candidates) <= kFullEffortTasks || 4 * of_priority >= candidates)
+    for (const auto& [steepness, urgency] : {std::pair(2.0, 4.0), std::pair(2.0, 0.0), std::pair(1.0, 16.0)})
+      if (running(component) < candidates && test_.work() < limit)
+        restart(component, priority, {.steepness = steepness, .urgency = urgency});
+  LocalSearch(*this, component, priority).run(limit);
+}
+
+// Keeps the new plan only if it has more tasks.
+void AdmissionSearch::restart(const Classes& component, std::int64_t priority, const Pricing& pricing) {
+  const std::size_t mark = journal_.size(), before = running(component);
+  for (const std::uint32_t task_class : component)
+    for (const std::size_t task : classes_[task_class])
+      if (test_.runs(task)) remove(task);
+  if (!refill(component, priority, before + 1, pricing)) undo_to(mark);
+}
+
+// Whether all admitted tasks of higher priorities are back, and at least `must_run` tasks of the classes run.
+bool AdmissionSearch::refill(const Classes& classes, std::int64_t priority, std::size_t must_run, const Pricing& pricing) {
+  const auto open = std::find_if(classes.begin(), classes.end(), [&](std::uint32_t c) { return priority_of(c) == priority; });
+  const std::span<const std::uint32_t> higher(classes.begin(), open);
+  fill(higher, pricing);
+  for (const std::uint32_t task_class : higher)
+    for (const std::size_t task : classes_[task_class])
+      if (!test_.runs(task) && !is_refused_[task]) return false;
+  fill({open, classes.end()}, pricing);
+  return running(classes) >= must_run && test_.verify();
+}
+
+void AdmissionSearch::fill(std::span<const std::uint32_t> classes, const Pricing& pricing) {
+  Greedy(*this, classes, pricing).run();
+}
+
+void AdmissionSearch::give_to_first_names() {
+  for (const TaskClass& tasks : classes_) {
+    std::size_t next = 0;
+    for (const std::size_t task : tasks) {
+      if (!test_.runs(task)) continue;
+      if (const std::size_t first = tasks[next++]; first != task) {
+        test_.add(first, test_.cut(task));
+        test_.remove(task);
+      }
+    }
+  }
+}
+
+double AdmissionSearch::cost(std::size_t task, std::uint32_t cut, const Pricing& pricing) const {
+  const double time_left_s = fleet_.tasks[task].time_left().count() / kMsPerS;
+  double sum = 0;
+  for (const StreamDemand& stream : demands_.cuts(task)[cut].streams) {
+    const double slack_s = std::max(time_left_s - stream.alone_s, 1e-3 * time_left_s);
+    for (const Visit& visit : stream.visits) {
+      const double price = 1 / (kPricePole - std::min(1.0, test_.load(visit.place)));
+      sum += visit_load(demands_, visit) * std::pow(price, pricing.steepness) * (1 + pricing.urgency * visit.busy_s / slack_s);
+    }
+  }
+  // Memory that is not loaded yet is priced like load.
+  for (const SegmentMemory& segment : demands_.cuts(task)[cut].memory) {
+    const auto limit = static_cast<double>(*fleet_.cluster.nodes[segment.node].memory_bytes);
+    const double price = 1 / (kPricePole - std::min(1.0, static_cast<double>(test_.memory_used(segment.node)) / limit));
+    sum += static_cast<double>(test_.memory_added(segment.node, demands_.cuts(task)[cut])) / limit * price /
+           static_cast<double>(classes_[class_of_[task]].size());
+  }
+  return coarse(sum);
+}
+
+std::vector<std::uint32_t> AdmissionSearch::cheapest_first(std::size_t task) const {
+  const std::vector<Cut>& cuts = demands_.cuts(task);
+  std::vector<std::tuple<double, double, std::string_view, std::uint32_t>> costs;
+  for (std::uint32_t cut = 0; cut < cuts.size(); ++cut)
+    costs.emplace_back(cost(task, cut, {}), coarse(cuts[cut].streams.front().alone_s),
+                       fleet_.cluster.nodes[cuts[cut].routes.front().server].name, cut);
+  std::sort(costs.begin(), costs.end());
+  std::vector<std::uint32_t> order;
+  for (const auto& each : costs) order.push_back(std::get<std::uint32_t>(each));
+  return order;
+}
+
+std::size_t AdmissionSearch::running(std::span<const std::uint32_t> classes) const {
+  std::size_t count = 0;
+  for (const std::uint32_t task_class : classes)
+    for (const std::size_t task : classes_[task_class]) count += test_.runs(task) ? 1 : 0;
+  return count;
+}
+
+std::size_t AdmissionSearch::size(std::span<const std::uint32_t> classes) const {
+  std::size_t count = 0;
+  for (const std::uint32_t task_class : classes) count += classes_[task_class].size();
+  return count;
+}
+
+bool AdmissionSearch::try_add(std::span<const std::size_t> tasks, std::uint32_t cut, Check check) {
+  if (!test_.try_add(tasks, cut, check)) return false;
+  for (const std::size_t task : tasks) journal_.push_back({.task = task});
+  return true;
+}
+
+void AdmissionSearch::remove(std::size_t task) {
+  journal_.push_back({task, test_.cut(task)});
+  test_.remove(task);
+}
+
+void AdmissionSearch::undo_to(std::size_t mark) {
+  for (; journal_.size() > mark; journal_.pop_back()) {
+    const auto& [task, before] = journal_.back();
+    if (before)
+      test_.add(task, *before);
+    else
+      test_.remove(task);
+  }
+}
+
+bool AdmissionSearch::admit(std::size_t task) {
+  const std::vector<std::uint32_t> cuts = cheapest_first(task);
+  return std::any_of(cuts.begin(), cuts.end(), [&](std::uint32_t cut) { return try_add({&task, 1}, cut, Check::kAll); });
+}
+
+std::vector<std::size_t> AdmissionSearch::neighbours(std::size_t task) const {
+  std::vector<std::uint32_t> places;
+  for (const Cut& cut : demands_.cuts(task)) each_visit(cut, [&](const Visit& visit) { places.push_back(visit.place); });
+  std::sort(places.begin(), places.end());
+  places.erase(std::unique(places.begin(), places.end()), places.end());
+  // What each takes of those places, weighted by how busy they are.
+  std::map<std::size_t, double> taken;
+  for (const std::uint32_t place : places)
+    for (const std::size_t other : test_.tasks_at(place))
+      each_visit(demands_.cuts(other)[test_.cut(other)], [&](const Visit& visit) {
+        if (other != task && visit.place == place) taken[other] += visit_load(demands_, visit) * test_.load(place);
+      });
+  std::vector<std::size_t> all;
+  for (const auto& [other, load] : taken) all.push_back(other);
+  const auto key = [&](std::size_t other) { return std::pair(-coarse(taken[other]), rank_[other]); };
+  std::sort(all.begin(), all.end(), [&](std::size_t a, std::size_t b) { return key(a) < key(b); });
+  return all;
+}
+
+bool AdmissionSearch::admit_with_moves(std::size_t task, std::uint32_t moves) {
+  if (admit(task)) return true;
+  const std::vector<std::size_t> near = neighbours(task);
+  const auto with_moved = [&](std::span<const std::size_t> moved) {
+    const std::size_t mark = journal_.size();
+    for (const std::size_t other : moved) remove(other);
+    if (admit(task) && std::all_of(moved.begin(), moved.end(), [&](std::size_t other) { return admit(other); })) return true;
+    undo_to(mark);
+    return false;
+  };
+  for (std::size_t n = 0; moves > 0 && n < std::min(near.size(), kSingleMoves); ++n)
+    if (with_moved({&near[n], 1})) return true;
+  for (std::size_t count = 2; count <= std::min<std::size_t>(near.size(), moves); ++count)
+    if (with_moved(std::span(near).first(count))) return true;
+  return false;
+}
+
+}  // namespace tideline::fleet

@@ -1,0 +1,81 @@
+// Chooses the tasks that run and the cut of each, so that as many as possible pass the test of schedulability.h
+// (docs/internals/admission.md).
+//
+// By falling priority: an admitted task of a higher priority stays, though perhaps with another cut. The result is deterministic.
+// Names decide only which of several equal tasks run, and the order of the file decides nothing. Not thread-safe.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "core/base/cancel.h"
+#include "planning/fleet/demand.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/schedulability.h"
+
+namespace tideline::fleet {
+
+class AdmissionSearch {
+ public:
+  // The references must outlive it.
+  AdmissionSearch(const Fleet& fleet, const Demands& demands, Schedulability& test, CancelToken cancel = {});
+
+  // Admits as many tasks as it can. REQUIRES: none runs.
+  void admit_all();
+  // One more task, and nothing else changes.
+  bool admit(std::size_t task);
+  // One more, with up to so many others moved to another cut.
+  bool admit_with_moves(std::size_t task, std::uint32_t moves);
+  // The running tasks that it could meet at an engine or a link, those at the busiest places first.
+  std::vector<std::size_t> neighbours(std::size_t task) const;
+
+ private:
+  // Tasks of one kind and priority, by name.
+  using TaskClass = std::vector<std::size_t>;
+  using Classes = std::vector<std::uint32_t>;
+  // How a greedy pass ranks the cuts of all tasks.
+  struct Pricing {
+    double steepness = 1;  // of a place's price in its load
+    double urgency = 0;    // the surcharge on cuts with little slack
+    double noise = 0;
+    std::uint64_t seed = 0;
+  };
+  struct Change {
+    std::size_t task = 0;
+    std::optional<std::uint32_t> before = {};
+  };
+  class Greedy;
+  class Exhaustive;
+  class LocalSearch;
+
+  std::int64_t priority_of(std::uint32_t task_class) const { return fleet_.tasks[classes_[task_class].front()].priority; }
+  double cost(std::size_t task, std::uint32_t cut, const Pricing& pricing) const;
+  std::vector<std::uint32_t> cheapest_first(std::size_t task) const;
+  std::size_t running(std::span<const std::uint32_t> classes) const;
+  std::size_t size(std::span<const std::uint32_t> classes) const;
+  void fill(std::span<const std::uint32_t> classes, const Pricing& pricing);
+  void improve(const Classes& component, std::int64_t priority);
+  void restart(const Classes& component, std::int64_t priority, const Pricing& pricing);
+  bool refill(const Classes& classes, std::int64_t priority, std::size_t must_run, const Pricing& pricing);
+  void give_to_first_names();
+
+  // Changes go through these, so that they can be undone.
+  bool try_add(std::span<const std::size_t> tasks, std::uint32_t cut, Schedulability::Check check);
+  void remove(std::size_t task);
+  void undo_to(std::size_t mark);
+
+  const Fleet& fleet_;
+  const Demands& demands_;
+  Schedulability& test_;
+  const CancelToken cancel_;
+  std::vector<TaskClass> classes_;       // by falling priority, then the lightest first
+  std::vector<std::uint32_t> class_of_;  // by task
+  std::vector<std::size_t> rank_;        // by task: its position in all classes
+  std::vector<bool> is_refused_;         // by task: for good, because its priority is done
+  std::vector<Change> journal_;
+  std::size_t contested_ = 0;  // tasks of the priorities so far
+};
+
+}  // namespace tideline::fleet

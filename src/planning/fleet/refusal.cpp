@@ -1,0 +1,254 @@
+#include "planning/fleet/refusal.h"
+
+#include <algorithm>
+#include <cmath>
+#include <functional>
+#include <limits>
+
+#include <fmt/format.h>
+
+#include "planning/fleet/site.h"
+#include "planning/fleet/site_schedule.h"
+#include "planning/fleet/sums.h"
+
+namespace tideline::fleet {
+namespace {
+
+// The factors by which one resource, all resources together, the deadline and the rate are changed at most.
+constexpr double kMaxSpeedUp = 4;
+constexpr double kMaxJointSpeedUp = 64;
+constexpr double kMaxDeadlineFactor = 64;
+constexpr double kMaxRateDivisor = 1000;
+constexpr double kPrecision = 1.02;
+// A new plan may arrange the other tasks a little worse than this one.
+constexpr double kHeadroom = 1.02;
+// On larger sites a crowded resource is checked only for the tasks that have been late there.
+constexpr std::size_t kFullCheckTasks = 1000;
+constexpr double kBytesPerMegabyte = 1e6;
+
+// To the three digits that are printed, so that the printed value is enough.
+double to_three_digits(double value, bool up) {
+  if (value <= 0) return 0;
+  const double scale = std::pow(10, 2 - std::floor(std::log10(value)));
+  return (up ? std::ceil(value * scale) : std::floor(value * scale)) / scale;
+}
+
+class Diagnosis {
+ public:
+  Diagnosis(const Fleet& fleet, const FleetProfiles& profiles, const Demands& demands, Schedulability& test, std::size_t task)
+      : fleet_(fleet), profiles_(profiles), demands_(demands), test_(test), task_(task), cuts_(demands.cuts(task)) {}
+
+  Refusal run() {
+    if (cuts_.empty()) return {.why = "no cut meets its deadline from all of its sources, even without other tasks"};
+    if (fits({}, {}, final_check_)) return {.why = "the policy did not select it, although it fits beside the admitted tasks"};
+    Refusal refusal = explain();
+    refusal.max_rate_hz = max_rate_hz();
+    if (refusal.max_rate_hz) refusal.why += fmt::format("; it fits at a rate of up to {:.3g}/s", *refusal.max_rate_hz);
+    return refusal;
+  }
+
+ private:
+  using Check = Schedulability::Check;
+  // A node, or both directions of a link, so many times as fast.
+  struct Upgrade {
+    bool is_link = false;
+    std::size_t index = 0;
+    double times = 1;
+  };
+  using Upgrades = std::vector<Upgrade>;
+
+  Refusal explain() {
+    // Memory is granted only if nothing helps without it, or if it alone does.
+    if (std::optional<Refusal> refusal = with_memory([&] { return as_it_is(); })) return std::move(*refusal);
+    if (std::optional<Refusal> refusal = with_more_capacity_or_time()) return std::move(*refusal);
+    if (std::optional<Refusal> refusal = with_memory([&] { return with_more_capacity_or_time(); })) return std::move(*refusal);
+    return {.why = "not enough capacity left, even on a much faster site"};
+  }
+
+  std::optional<Refusal> as_it_is() { return fits({}, {}, final_check_) ? std::optional(Refusal{}) : std::nullopt; }
+
+  std::optional<Refusal> with_memory(const std::function<std::optional<Refusal>()>& search) {
+    if (std::ranges::all_of(cuts_, [&](const Cut& cut) { return memory_needs(cut).empty(); })) return std::nullopt;
+    const auto grant = [&](Bytes bytes) {
+      for (const Cut& cut : cuts_)
+        for (const SegmentMemory& segment : cut.memory) test_.set_extra_memory(segment.node, bytes);
+    };
+    grant(std::numeric_limits<Bytes>::max() / 4);
+    std::optional<Refusal> refusal = search();
+    grant(0);
+    if (!refusal) return std::nullopt;
+    for (FleetNeed& need : memory_needs(cuts_[fitting_])) {
+      refusal->why += fmt::format("{}not enough memory: it would need {:.3g} MB of {} ({:.3g} free)",
+                                  refusal->why.empty() ? "" : "; ", need.needs, need.what, need.free);
+      refusal->needs.push_back(std::move(need));
+    }
+    return refusal;
+  }
+
+  std::vector<FleetNeed> memory_needs(const Cut& cut) const {
+    std::vector<FleetNeed> needs;
+    for (const SegmentMemory& segment : cut.memory) {
+      const Node& node = fleet_.cluster.nodes[segment.node];
+      const Bytes free = *node.memory_bytes - test_.memory_used(segment.node), added = test_.memory_added(segment.node, cut);
+      if (added <= free || (!needs.empty() && needs.back().what == node.name)) continue;
+      needs.push_back({.what = node.name,
+                       .unit = "MB",
+                       .needs = to_three_digits(static_cast<double>(added) / kBytesPerMegabyte, true),
+                       .free = to_three_digits(static_cast<double>(free) / kBytesPerMegabyte, false)});
+    }
+    return needs;
+  }
+
+  // Leaves the cut that the answer is for in `fitting_`.
+  std::optional<Refusal> with_more_capacity_or_time() {
+    const Upgrades parts = resources();
+    std::optional<Upgrade> best;
+    for (Upgrade part : parts) {
+      const double most = best ? best->times / kPrecision : kMaxSpeedUp;
+      const auto times = least_factor(most, [&](double factor, Check check) {
+        part.times = factor;
+        return fits({part}, {}, check);
+      });
+      if (times) best = Upgrade{part.is_link, part.index, *times};
+    }
+    if (best) return capacity_refusal({*best});
+    if (std::optional<Refusal> refusal = with_more_time()) return refusal;
+    return with_all_faster(parts);
+  }
+
+  std::optional<Refusal> with_more_time() {
+    const double deadline_ms = fleet_.tasks[task_].deadline.count();
+    const auto passes = [&](double factor, Check check) {
+      return fits({}, {.extra_time_s = (factor - 1) * deadline_ms / kMsPerS}, check);
+    };
+    const auto factor = least_factor(kMaxDeadlineFactor, passes);
+    if (!factor) return std::nullopt;
+    const FleetNeed need{
+        .what = "deadline", .unit = "ms", .needs = to_three_digits(*factor * kHeadroom * deadline_ms, true), .free = deadline_ms};
+    return Refusal{
+        .why = fmt::format(
+            "would miss its deadline beside the other tasks: it would need a deadline of {:.6g} ms instead of {:.6g} ms",
+            need.needs, need.free),
+        .needs = {need}};
+  }
+
+  std::optional<Refusal> with_all_faster(Upgrades parts) {
+    const auto joint = least_factor(kMaxJointSpeedUp, [&](double factor, Check check) {
+      for (Upgrade& part : parts) part.times = factor;
+      return fits(parts, {}, check);
+    });
+    if (!joint) return std::nullopt;
+    for (Upgrade& part : parts) part.times = *joint;
+    // Then each as little as the others allow.
+    for (Upgrade& part : parts) {
+      const auto passes = [&](double factor, Check check) {
+        part.times = factor;
+        return fits(parts, {}, check);
+      };
+      if (!passes(1, final_check_)) part.times = least_factor(*joint, passes).value_or(*joint);
+    }
+    std::erase_if(parts, [](const Upgrade& part) { return part.times == 1; });
+    return capacity_refusal(parts);
+  }
+
+  Refusal capacity_refusal(const Upgrades& upgrades) {
+    fits(upgrades, {}, final_check_);
+    Refusal refusal;
+    for (const Upgrade& part : upgrades) {
+      const auto place = part.is_link ? demands_.up(part.index) : static_cast<std::uint32_t>(part.index);
+      const double capacity = part.is_link ? 8e-6 * fleet_.cluster.links[part.index].bytes_per_s : demands_.capacity(place);
+      const double free = to_three_digits(capacity * std::max(0.0, 1 - test_.load(place)), false);
+      refusal.needs.push_back(
+          {.what = part.is_link ? link_name(fleet_.cluster, part.index) : fleet_.cluster.nodes[part.index].name,
+           .unit = part.is_link ? "Mbit/s" : "cores",
+           .needs = to_three_digits(free + capacity * (part.times * kHeadroom - 1), true),
+           .free = free});
+    }
+    const TaskRoute& route = cuts_[fitting_].routes.front();
+    refusal.why = why_refused(refusal.needs, cut_name(*profiles_.of[fleet_.tasks[task_].model][route.server], route.blocks));
+    return refusal;
+  }
+
+  std::optional<double> max_rate_hz() {
+    const FleetTask& task = fleet_.tasks[task_];
+    // All of a camera's video travels at any rate, so its demand does not scale.
+    if (task.frames.video_bytes_per_s > 0) return std::nullopt;
+    const auto divisor =
+        least_factor(kMaxRateDivisor, [&](double factor, Check check) { return fits({}, {.rate_factor = 1 / factor}, check); });
+    if (!divisor) return std::nullopt;
+    return to_three_digits(task.rate_hz / *divisor, false);
+  }
+
+  // Those that the task could use, the busiest first.
+  Upgrades resources() const {
+    std::vector<std::pair<double, std::uint32_t>> places;
+    for (const Cut& cut : cuts_)
+      for (const StreamDemand& stream : cut.streams)
+        for (const Visit& visit : stream.visits) places.emplace_back(-test_.load(visit.place), visit.place);
+    std::ranges::sort(places);
+    Upgrades parts;
+    for (const auto& [load, place] : places) {
+      const Upgrade part = demands_.is_engine(place) ? Upgrade{false, place} : Upgrade{true, demands_.link_of(place)};
+      if (std::ranges::none_of(parts,
+                               [&](const Upgrade& each) { return each.is_link == part.is_link && each.index == part.index; }))
+        parts.push_back(part);
+    }
+    return parts;
+  }
+
+  // Bisects with the cheap check. If the full one then fails, the cheap one has learnt which task to look at.
+  std::optional<double> least_factor(double most, const std::function<bool(double, Check)>& passes) const {
+    for (double low = 1; low < most && passes(most, Check::kDeferred);) {
+      double high = most;
+      while (high > low * kPrecision) {
+        const double middle = std::sqrt(low * high);
+        (passes(middle, Check::kDeferred) ? high : low) = middle;
+      }
+      if (passes(high, final_check_)) return high;
+      low = high;
+    }
+    return std::nullopt;
+  }
+
+  bool fits(const Upgrades& upgrades, const Schedulability::Variant& variant, Check check) {
+    const auto apply = [&](bool is_on) {
+      for (const Upgrade& part : upgrades) {
+        const double times = is_on ? part.times : 1;
+        test_.set_speed(part.is_link ? demands_.up(part.index) : static_cast<std::uint32_t>(part.index), times);
+        if (part.is_link) test_.set_speed(demands_.back(part.index), times);
+      }
+    };
+    apply(true);
+    bool found = false;
+    // The cut that fitted last is the likeliest.
+    for (std::size_t n = 0; n < cuts_.size() && !found; ++n) {
+      const auto cut = static_cast<std::uint32_t>((fitting_ + n) % cuts_.size());
+      found = test_.would_fit(task_, cut, variant, check);
+      if (found) fitting_ = cut;
+    }
+    apply(false);
+    return found;
+  }
+
+  const Fleet& fleet_;
+  const FleetProfiles& profiles_;
+  const Demands& demands_;
+  Schedulability& test_;
+  const std::size_t task_;
+  const std::vector<Cut>& cuts_;
+  const Check final_check_ = fleet_.tasks.size() <= kFullCheckTasks ? Check::kAll : Check::kDeferred;
+  std::uint32_t fitting_ = 0;
+};
+
+}  // namespace
+
+Refusals::Refusals(const Fleet& fleet, const FleetProfiles& profiles, const Demands& demands, Schedulability& test)
+    : fleet_(fleet), profiles_(profiles), demands_(demands), test_(test) {}
+
+const Refusal& Refusals::of(std::size_t task) {
+  const auto [entry, is_new] = known_.try_emplace({demands_.kind(task), fleet_.tasks[task].deadline.count()});
+  if (is_new) entry->second = Diagnosis(fleet_, profiles_, demands_, test_, task).run();
+  return entry->second;
+}
+
+}  // namespace tideline::fleet

@@ -1,0 +1,150 @@
+// The admission test of the queueing model: a set of running tasks, and whether all of them meet their deadlines
+// (docs/internals/admission.md).
+//
+// A task meets its deadline if the probability of a late request, over random phases, is below the limit on each of its routes.
+// The waits come from waiting_time.h. The verdict depends only on what runs, never on names or on the order in which tasks were
+// added. Not thread-safe. Refers to the fleet and the demands.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "planning/fleet/demand.h"
+#include "planning/fleet/fleet.h"
+#include "planning/fleet/waiting_time.h"
+
+namespace tideline::fleet {
+
+// Engines are taken to be so many times as slow as their profiles.
+inline constexpr double kProfileMargin = 1.05;
+// The part of a task's requests that may be late.
+inline constexpr double kLateLimit = 0.01;
+
+class Schedulability {
+ public:
+  enum class Check : std::uint8_t {
+    kAll,
+    // At resources with many kinds of task, only those that were late before. verify() checks the rest.
+    kDeferred,
+  };
+  // A task as it might have been asked for.
+  struct Variant {
+    double rate_factor = 1;
+    double extra_time_s = 0;
+  };
+
+  // No task runs at first.
+  Schedulability(const Fleet& fleet, const Demands& demands);
+
+  // Runs the tasks with this cut if all tasks then pass; otherwise nothing changes. REQUIRES: they are of one kind and do not
+  // run.
+  bool try_add(std::span<const std::size_t> tasks, std::uint32_t cut, Check check = Check::kAll);
+  bool try_add(std::size_t task, std::uint32_t cut) { return try_add({&task, 1}, cut); }
+  // Whether one more task of that kind would pass, and all others with it. Nothing changes.
+  bool would_fit(std::size_t task, std::uint32_t cut, const Variant& variant, Check check);
+  // Without a test. REQUIRES: it does not run.
+  void add(std::size_t task, std::uint32_t cut);
+  // REQUIRES: it runs.
+  void remove(std::size_t task);
+
+  // Whether all running tasks pass. Costs only as much as has changed since it last succeeded.
+  bool verify();
+  // Whether they stay within kLateLimit, which is a little more than admission allows: for a placement that already runs.
+  bool holds();
+
+  bool runs(std::size_t task) const { return group_of_[task] != kNone; }
+  // REQUIRES here and for the bound: it runs.
+  std::uint32_t cut(std::size_t task) const { return groups_[group_of_[task]].cut; }
+  // The latency that all but kLateLimit of its requests stay below. At most its time left, if holds().
+  Millis latency_bound(std::size_t task);
+  // The busy part of all workers of a place, with the margin.
+  double load(std::uint32_t place) const { return resources_[place].queue.load; }
+  std::vector<std::size_t> tasks_at(std::uint32_t place) const;
+  Bytes memory_used(std::size_t node) const { return memory_[node].used; }
+  // What a node would have to load for this cut.
+  Bytes memory_added(std::size_t node, const Cut& cut) const;
+  // Flows evaluated so far: a measure of time that is the same on every machine.
+  std::uint64_t work() const { return work_; }
+
+  // To find out what would help: a place so many times as fast, and a node with more memory than it has.
+  void set_speed(std::uint32_t place, double times);
+  void set_extra_memory(std::size_t node, Bytes bytes) { memory_[node].extra = bytes; }
+
+ private:
+  static constexpr std::uint32_t kNone = 0xffffffff;
+
+  struct Traffic {
+    std::uint32_t place = 0;
+    std::uint32_t from_link = kNone;  // the place before it, if that is a link
+    Flow flow = {};
+  };
+  struct Hop {
+    std::size_t traffic = 0;       // in its group
+    std::uint64_t cached_for = 0;  // the state for which `wait` was computed
+    WaitCdf wait = {};
+  };
+  struct Stream {
+    double alone_s = 0;
+    std::vector<Hop> hops = {};  // in the order of the visits
+  };
+  // The running tasks of one kind and cut, which all have the same verdict.
+  struct Group {
+    std::size_t example = 0;  // a task of the kind
+    std::uint32_t cut = 0;
+    double time_left_s = 0;
+    std::vector<Stream> streams = {};
+    std::vector<Traffic> traffic = {};       // of one task
+    std::vector<std::uint32_t> places = {};  // of that, each once
+    int count = 0;
+    std::vector<std::size_t> tasks = {};
+    std::uint64_t passed_for = 0;  // the last state in which it passed
+    std::uint64_t bound_for = 0;   // the state of `bound`
+    Millis bound{0};
+  };
+  struct Resource {
+    Queue queue = {};
+    std::uint64_t state = 0;                              // a hash of the traffic
+    std::vector<std::uint32_t> groups = {};               // that run here
+    std::vector<std::uint32_t> suspects = {};             // groups that were late, the last first
+    std::map<std::uint32_t, std::int64_t> residual = {};  // mean residual work in picoseconds, by Hop::from_link
+    std::int64_t residual_total = 0;
+    bool is_changed = false;
+  };
+  struct Memory {
+    std::map<std::uint32_t, int> users = {};  // groups, by segment
+    Bytes used = 0;
+    Bytes extra = 0;
+  };
+
+  std::uint32_t group_for(std::size_t task, std::uint32_t cut);
+  void build(Group& group, const Variant& variant) const;
+  const Cut& cut_of(const Group& group) const { return demands_.cuts(group.example)[group.cut]; }
+  void change(std::uint32_t group, int count);
+  void mark_changed(std::uint32_t place);
+  bool is_overloaded(std::uint32_t place, double more = 0) const;
+  bool is_out_of_memory(std::size_t node, Bytes more = 0) const;
+  bool has_room(const Group& group, int count) const;
+  bool passes_with(std::uint32_t group, Check check);
+  bool all_pass_at(std::uint32_t place, std::span<const std::uint32_t> groups);
+  bool passes(Group& group, double limit);
+  std::uint64_t state_of(const Group& group) const;
+  double alone_s(const Group& group, const Stream& stream) const;
+  double worst_wait_s(const Group& group, const Stream& stream);
+  WaitCdf total_wait(const Group& group, Stream& stream, double slack_s);
+
+  const Fleet& fleet_;
+  const Demands& demands_;
+  std::vector<Resource> resources_;                   // by place
+  std::vector<Memory> memory_;                        // by node
+  std::deque<Group> groups_;                          // the first is for would_fit()
+  std::vector<std::vector<std::uint32_t>> group_at_;  // by kind and cut
+  std::vector<std::uint32_t> group_of_;               // by task
+  std::vector<std::uint32_t> changed_;                // places, since verify()
+  std::uint64_t work_ = 0;
+};
+
+}  // namespace tideline::fleet
