@@ -86,6 +86,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
     if (!news) return;
     counts_.read = news->pictures;
     counts_.bad = news->damaged;
+    counts_.load = news->load;
     counts_.ended = news->has_ended;
     is_on_fallback_ = news->is_on_fallback;
     lacks_fallback_ = news->lacks_fallback;
@@ -316,6 +317,10 @@ FrameCounts NodeCameras::counts() const {
     const FrameCounts counts = source->counts();
     sum.read += counts.read;
     sum.bad += counts.bad;
+    // All sources are planned like the heaviest.
+    const auto pixels = [](const camera::FrameFormat& format) { return std::uint64_t{format.width} * format.height; };
+    if (pixels(counts.load.format) > pixels(sum.load.format)) sum.load.format = counts.load.format;
+    sum.load.cores = std::max(sum.load.cores, counts.load.cores);
     sum.ended = sum.ended && counts.ended;
     if (counts.is_away && !sum.is_away) {
       sum.is_away = true;

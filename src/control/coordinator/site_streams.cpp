@@ -567,6 +567,7 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
   Poll poll = next_poll(node, has_cursor);
   const bool has_sinks = peer && (*peer)->knows(wire::kCapStreamSinks);
   poll.request.wants_sinks = has_sinks && std::chrono::steady_clock::now() >= site(node).sinks_due;
+  poll.request.wants_loads = peer && (*peer)->knows(wire::kCapCameraLoads);
   lock.unlock();
   if (poll.streams.empty()) return false;
   const auto hear = [&](const Stream& stream, const Result<wire::StreamNews::Stream>& state) {

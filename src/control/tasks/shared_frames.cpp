@@ -17,6 +17,7 @@
 #include "core/platform/process.h"
 #include "core/platform/wall_time.h"
 #include "runtime/camera/frame_cutter.h"
+#include "runtime/camera/frame_format.h"
 
 namespace tideline::fleet {
 namespace {
@@ -107,6 +108,7 @@ void SharedFrames::set_demand(const Reader* reader, const camera::FrameDemand* d
 void SharedFrames::publish(camera::Frame frame, std::uint64_t skipped) {
   auto kept = std::make_shared<const camera::Frame>(std::move(frame));
   const std::lock_guard lock(mutex_);
+  state_.load.format = camera::with_frame(state_.load.format, kept->bytes, !kept->scaled.empty());
   newest_ = std::move(kept);
   ++state_.frames;
   state_.skipped = skipped;
@@ -144,6 +146,7 @@ void SharedFrames::watch_camera() {
       state_.width = seen.width;
       state_.height = seen.height;
       state_.cores = seen.cores;
+      state_.load.cores = seen.load.cores;
       state_.has_ended = has_ended = seen.has_ended;
       if (has_ended) changed_.notify_all();
     });

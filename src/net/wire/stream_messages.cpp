@@ -1,6 +1,7 @@
 #include "net/wire/stream_messages.h"
 
 #include <algorithm>
+#include <cmath>
 #include <string>
 
 #include "net/wire/coding.h"
@@ -160,13 +161,15 @@ void visit(Codec& codec, Ref<Codec, ReadStreams> message) {
     c.number(wanted.run);
     c.number(wanted.done);
   });
-  auto flags = static_cast<std::uint8_t>((message.wants_sinks ? 1 : 0) | (message.claim ? 2 : 0) | (message.wants_list ? 4 : 0));
+  auto flags = static_cast<std::uint8_t>((message.wants_sinks ? 1 : 0) | (message.claim ? 2 : 0) | (message.wants_list ? 4 : 0) |
+                                         (message.wants_loads ? 8 : 0));
   if (!has_trailer(codec, flags != 0)) return;
   codec.number(flags);
-  codec.require(flags >= 1 && flags <= 7, "has empty or unknown flags");
+  codec.require(flags >= 1 && flags <= 15, "has empty or unknown flags");
   if constexpr (Codec::kReading) {
     message.wants_sinks = (flags & 1) != 0;
     message.wants_list = (flags & 4) != 0;
+    message.wants_loads = (flags & 8) != 0;
   }
   if ((flags & 2) != 0) visit_claim<Codec>(codec, present_value<Codec>(message.claim));
 }
@@ -221,17 +224,50 @@ void visit_listed(Codec& codec, Ref<Codec, ListedStream> stream) {
   codec.number(stream.description_bytes);
 }
 
+template <class Codec>
+void visit_load(Codec& codec, Ref<Codec, camera::CameraLoad> load) {
+  constexpr double kMillion = 1e6;
+  auto width = static_cast<std::uint16_t>(load.format.width), height = static_cast<std::uint16_t>(load.format.height);
+  auto jpeg_bytes = static_cast<std::uint32_t>(load.format.jpeg_bytes);
+  auto cores = static_cast<std::uint32_t>(std::lround(kMillion * std::min(load.cores, camera::kDecoderCoresMax)));
+  codec.number(width);
+  codec.number(height);
+  codec.flag(load.format.is_scaled);
+  codec.number(jpeg_bytes);
+  codec.number(cores);
+  codec.require(std::max(width, height) <= limits::kImageSideMax && std::uint64_t{width} * height <= limits::kImagePixelsMax &&
+                    (width == 0) == (height == 0) && jpeg_bytes <= limits::kImageFileBytesMax &&
+                    cores <= kMillion * camera::kDecoderCoresMax,
+                "has an impossible camera");
+  if constexpr (Codec::kReading) {
+    load.format.width = width;
+    load.format.height = height;
+    load.format.jpeg_bytes = jpeg_bytes;
+    load.cores = cores / kMillion;
+  }
+}
+
+bool has_loads(const StreamNews& message) {
+  return std::ranges::any_of(message.streams, [](const StreamNews::Stream& stream) { return stream.load.format.width > 0; });
+}
+
 // What follows the sinks, for a caller that knows terms.
 template <class Codec>
 void visit_list_and_refusal(Codec& codec, Ref<Codec, StreamNews> message) {
   codec.list(message.listed, limits::kNodeConnectionsMax, visit_listed<Codec>);
   bool is_refused = message.refused.has_value();
   codec.flag(is_refused);
-  codec.require(is_refused || !message.listed.empty(), "has an empty list of streams");
-  if (!is_refused) return;
-  auto& held = present_value<Codec>(message.refused);
-  codec.number(held.term);
-  codec.flag(held.is_holder_newer);
+  if (is_refused) {
+    auto& held = present_value<Codec>(message.refused);
+    codec.number(held.term);
+    codec.flag(held.is_holder_newer);
+  }
+  if (!has_trailer(codec, has_loads(message))) {
+    codec.require(is_refused || !message.listed.empty(), "has an empty list of streams");
+    return;
+  }
+  for (auto& stream : message.streams) visit_load<Codec>(codec, stream.load);
+  codec.require(has_loads(message), "has only empty camera loads");
 }
 
 template <class Codec>
@@ -269,7 +305,7 @@ void visit(Codec& codec, Ref<Codec, StreamNews> message) {
     c.require((flags & 32) == 0 || std::any_of(stream.answers.begin(), stream.answers.end(), says_absent),
               "has the flag for missing nodes but lists none");
   });
-  const bool has_more = !message.listed.empty() || message.refused.has_value();
+  const bool has_more = !message.listed.empty() || message.refused.has_value() || has_loads(message);
   if (!has_trailer(codec, has_more || !message.sinks.empty())) return;
   codec.list(message.sinks, limits::kAnswerSinksMax, [](Codec& c, auto& sink) {
     c.name(sink.name);

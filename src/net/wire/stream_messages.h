@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "core/endpoints/camera_load.h"
 #include "net/wire/messages.h"
 
 namespace tideline::wire {
@@ -22,6 +23,8 @@ inline constexpr std::uint64_t kCapTerms = 1U << 25U;
 inline constexpr std::uint64_t kCapStreamFallback = 1U << 26U;
 // Only a node that keeps streams: it scales a camera's video for the model.
 inline constexpr std::uint64_t kCapStreamScale = 1U << 27U;
+// Only a node that keeps streams: the frame format and decoding cost of cameras in STREAM_NEWS.
+inline constexpr std::uint64_t kCapCameraLoads = 1U << 28U;
 
 // A coordinator's claim to lead its fleet. A node accepts it if it is from the present holder, or has a higher term.
 struct FleetClaim {
@@ -136,6 +139,7 @@ struct ReadStreams {
   std::optional<FleetClaim> claim = {};
   // The reply is StreamNews::listed, at once, with the descriptions of `streams`. Nothing is read or acknowledged.
   bool wants_list = false;
+  bool wants_loads = false;  // only to a peer with kCapCameraLoads
   bool operator==(const ReadStreams&) const = default;
 };
 
@@ -197,7 +201,8 @@ struct StreamNews {
     std::vector<StreamAnswer> answers;  // at most limits::kAnswersKeptPerSession
     // These two only in the reply to a request with a claim:
     bool is_on_fallback = false;
-    bool lacks_fallback = false;  // it has a fall-back plan, which could not be installed
+    bool lacks_fallback = false;   // it has a fall-back plan, which could not be installed
+    camera::CameraLoad load = {};  // if the request wants it; cores travel in millionths
     bool operator==(const Stream&) const = default;
   };
   std::vector<Stream> streams;

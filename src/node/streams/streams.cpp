@@ -191,6 +191,7 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
       told.has_ended = state.camera.has_ended;
       told.pictures = state.camera.frames;
       told.damaged = state.camera.bad;
+      if (wanted.wants_loads) told.load = state.camera.load;
       told.lacks_plan = state.lacks_plan;
       told.trouble = printable(state.camera.trouble, kTroubleBytesMax);
     }

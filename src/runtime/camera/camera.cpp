@@ -24,14 +24,13 @@
 #include "core/base/text.h"
 #include "core/endpoints/camera_limits.h"
 #include "core/endpoints/hwaccel.h"
-#include "core/image/image.h"
 #include "core/platform/environment.h"
 #include "core/platform/process.h"
 #include "runtime/camera/camera_link.h"
+#include "runtime/camera/frame_format.h"
 #include "runtime/camera/frame_scale.h"
 #include "runtime/camera/program.h"
 #include "runtime/camera/video_group.h"
-#include "runtime/camera/video_piece.h"
 
 namespace tideline::camera {
 namespace {
@@ -39,6 +38,8 @@ namespace {
 // The program says something every few seconds. Longer than a resolver looks for a name.
 constexpr std::chrono::seconds kProgramSilenceMax{60};
 constexpr int kHealthCheckMs = 1000;
+// Longer than the usual distance of key frames, and than the burst with which a stream starts.
+constexpr std::chrono::seconds kLoadTimeMin{3};
 // A scaled frame of the usual size passes without a context switch. More would use up the user's quota of pipe memory.
 constexpr int kFramePipeBytes = 256 * 1024;
 
@@ -250,18 +251,15 @@ class Camera::Reader {
 
   // With the mutex. Notes the size of a frame that has just arrived, and what the frames have cost.
   void measure(std::string_view frame) {
-    if (const auto piece = parse_video_piece(frame)) {
-      state_.width = piece->width;
-      state_.height = piece->height;
-    } else if (const auto info = image_info(std::as_bytes(std::span(frame)))) {
-      state_.width = info->width;
-      state_.height = info->height;
-    }
+    state_.load.format = with_frame(state_.load.format, frame, !life_.scaled.empty());
+    state_.width = state_.load.format.width;
+    state_.height = state_.load.format.height;
     const SteadyTime now = std::chrono::steady_clock::now();
     const Nanos used = processor_time_of(life_.child);
     if (!life_.first_frame) life_.first_frame = {now, used};
     const auto& [began, used_before] = *life_.first_frame;
     if (used > used_before && now > began) state_.cores = Millis(used - used_before) / Millis(now - began);
+    if (now - began >= kLoadTimeMin) state_.load.cores = state_.cores;
   }
 
   void take_in(Message message) {

@@ -9,6 +9,7 @@
 
 #include "core/base/cancel.h"
 #include "core/base/units.h"
+#include "core/endpoints/camera_load.h"
 
 namespace tideline::camera {
 
@@ -40,6 +41,7 @@ struct Frame {
 struct CameraState {
   std::uint64_t frames = 0;     // that came, taken or not
   std::uint64_t bad = 0;        // that were damaged
+  CameraLoad load = {};         // for plans
   bool is_up = false;           // frames come
   bool has_ended = false;       // a file is over; cameras never end
   std::string trouble;          // why no frames come, one sentence without credentials; empty: they do, or nothing is known yet

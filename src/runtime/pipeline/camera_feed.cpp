@@ -71,7 +71,8 @@ FrameCounts CameraFeed::counts() const {
           .ended = state.has_ended,
           .why = state.trouble.empty() ? why_ : state.trouble,
           .is_away = state.away_since > 0,
-          .away_since = state.away_since};
+          .away_since = state.away_since,
+          .load = state.load};
 }
 
 }  // namespace tideline

@@ -10,6 +10,7 @@
 
 #include "core/base/cancel.h"
 #include "core/base/units.h"
+#include "core/endpoints/camera_load.h"
 #include "core/tensor/tensor.h"
 
 namespace tideline {
@@ -39,6 +40,7 @@ struct FrameCounts {
   std::string why;              // the last bad one is bad, or no more arrive; empty: neither
   bool is_away = false;         // no frames arrive, and `why` says why; the feed retries
   std::int64_t away_since = 0;  // ... the time of the last usable one, in ms since 1970
+  camera::CameraLoad load = {};
 };
 
 class FrameFeed {

@@ -1,0 +1,28 @@
+// What a camera makes a site compute and send, as its reader has observed it. Values.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+
+#include "core/base/units.h"
+
+namespace tideline::camera {
+
+struct FrameFormat {
+  std::uint32_t width = 0;  // 0: no frame yet
+  std::uint32_t height = 0;
+  bool is_scaled = false;  // the decoder process scales frames to the model's input
+  Bytes jpeg_bytes = 0;    // mean of the full-size JPEGs that requests carry; 0: they carry none
+  auto operator<=>(const FrameFormat&) const = default;
+};
+
+struct CameraLoad {
+  FrameFormat format = {};
+  double cores = 0;  // of the decoder process; 0: not measured yet
+  bool operator==(const CameraLoad&) const = default;
+};
+
+// Bounds of what a node or a file may report, besides the limits of images.
+inline constexpr double kDecoderCoresMax = 1024;
+
+}  // namespace tideline::camera
