@@ -19,7 +19,7 @@ std::optional<Plan> fallback_plan(const Plan& plan, const FleetTask& task, const
   const auto at = static_cast<std::uint32_t>(last - 1);
   fallback.segments = {{.at = at, .node = plan.route[at], .first_block = 0, .last_block = plan.segments.back().last_block}};
 
-  CostInput input{.cluster = &cluster, .profiles = profiles.of[task.model]};
+  CostInput input{.cluster = &cluster, .profiles = profiles.of_task(task)};
   const Profile* const profile = input.profiles[node_index(cluster, plan.route[at])];
   if (profile == nullptr || cluster.nodes[node_index(cluster, plan.route[at])].tier == Tier::kDevice) return std::nullopt;
   // The others only forward.

@@ -187,7 +187,7 @@ NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
   wire::Share& gateway = shares[name_of(way.gateway)];
   double cores = reserved.cores, bytes_per_s = 1e6 / 8 * reserved.mbit_s;
   if (fleet.periodic) {
-    const double run_s = run_ms(fleet, profiles, own.model, way.gateway, 0, taken.blocks) / 1e3;
+    const double run_s = run_ms(fleet, profiles, own, way.gateway, 0, taken.blocks) / 1e3;
     cores = std::min(cores, kPeriodicRoom * rate_hz * run_s);
     bytes_per_s = std::min(bytes_per_s, kPeriodicRoom * rate_hz * crossing_of(fleet, profiles, own, way, taken.blocks).bytes);
   }

@@ -34,7 +34,7 @@ Result<BestRoutes> best_routes(const Fleet& fleet, const FleetProfiles& profiles
     if (first == last) return 0.0;
     if (const std::string& name = fleet.cluster.nodes[node].name; std::ranges::find(best.nodes, name) == best.nodes.end())
       best.nodes.push_back(name);
-    return run_ms(fleet, profiles, task.model, node, first, last) / workers_of(fleet, profiles, node);
+    return run_ms(fleet, profiles, task, node, first, last) / workers_of(fleet, profiles, node);
   };
   for (const SitePath& path : measured_paths_of(fleet, profiles, task, source)) {
     const std::uint32_t count = block_count(profiles, task, path);
@@ -82,7 +82,7 @@ Status check_source(const Fleet& fleet, const FleetProfiles& profiles, const Fle
   // No replicas carry more than all of these nodes do with the whole model, or in the best split.
   for (const auto& [node, rate_hz] : best.rates_hz) {
     const auto count = static_cast<std::uint32_t>(profiles.of[task.model][node]->blocks.size());
-    const double whole_ms = run_ms(fleet, profiles, task.model, node, task.keep_on_source, count);
+    const double whole_ms = run_ms(fleet, profiles, task, node, task.keep_on_source, count);
     together_hz += kMsPerSecond * workers_of(fleet, profiles, node) / std::max(whole_ms, 1e-9);
   }
   const std::string conflict = replicas_conflict(task);

@@ -189,8 +189,8 @@ std::optional<Cut> Demands::cut(const FleetTask& task, TaskPlacement routes) {
 }
 
 const std::optional<Demands::RouteDemand>& Demands::demand_on(const FleetTask& task, const TaskRoute& route) {
-  const auto [entry, is_new] =
-      known_.try_emplace({task.model, task.sources[route.source].node, route, task.codec, task.tolerance, video_bytes(task)});
+  const auto [entry, is_new] = known_.try_emplace(
+      {task.model, task.camera.format, task.sources[route.source].node, route, task.codec, task.tolerance, video_bytes(task)});
   if (!is_new) return entry->second;
   const auto estimated = estimate_alone(fleet_, profiles_, task, route);
   if (!estimated) return entry->second;

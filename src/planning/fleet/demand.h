@@ -96,7 +96,9 @@ class Demands {
   std::optional<SiteUse> reserved_;     // by tasks in tiles, if there are any
   std::vector<std::uint32_t> kind_of_;  // by task
   std::vector<std::vector<Cut>> cuts_;  // by kind
-  std::map<std::tuple<std::size_t, std::size_t, TaskRoute, std::string, double, double>, std::optional<RouteDemand>> known_;
+  std::map<std::tuple<std::size_t, camera::FrameFormat, std::size_t, TaskRoute, std::string, double, double>,
+           std::optional<RouteDemand>>
+      known_;
   std::map<std::tuple<std::size_t, std::uint32_t, std::uint32_t>, std::uint32_t> segments_;  // model, first and last block
 };
 

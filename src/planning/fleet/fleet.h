@@ -20,11 +20,13 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "core/base/result.h"
 #include "core/base/units.h"
 #include "core/endpoints/answer_sink.h"
+#include "core/endpoints/camera_load.h"
 #include "planning/cluster/cluster.h"
 #include "planning/fleet/frame_origin.h"
 #include "planning/fleet/shared_list.h"
@@ -71,6 +73,13 @@ struct TiledPlacement {
   bool operator==(const TiledPlacement&) const = default;
 };
 
+// What has been measured of a task's camera.
+struct TaskCamera {
+  camera::FrameFormat format = {};                            // width 0: its frames are planned like the model's sample
+  std::vector<std::pair<std::size_t, double>> decoding = {};  // nodes whose machines run its decoder, and the cores that it takes
+  auto operator<=>(const TaskCamera&) const = default;
+};
+
 struct FleetTask {
   std::string name;  // unique, the number of its group in it
   std::size_t model = 0;
@@ -94,6 +103,7 @@ struct FleetTask {
   std::optional<PlanTiling> forced_tiling = {};   // its kind and grid; the task is then never cut
   std::optional<std::size_t> node = {};           // that it is pinned to: it runs all blocks but those of keep_on_source
   std::optional<TiledPlacement> tiled = {};       // set by whoever plans: the task runs there, and has no cut
+  TaskCamera camera = {};
 
   Millis time_left() const { return deadline - devices_take; }
   bool operator==(const FleetTask&) const = default;

@@ -27,7 +27,7 @@ class TaskReport {
 
   // Its shares name their nodes, and reserve only the mean of the server.
   Result<FleetTaskPlan> admitted(const FleetTask& task, const TaskPlacement& routes) {
-    const Profile& profile = *profiles_.of[task.model][routes.front().server];
+    const Profile& profile = *profiles_.of_task(task)[routes.front().server];
     const auto count = static_cast<std::uint32_t>(profile.blocks.size());
     FleetTaskPlan plan{.admitted = true, .blocks = routes.front().blocks, .routes = routes};
     plan.cut = cut_name(profile, plan.blocks);
@@ -37,7 +37,7 @@ class TaskReport {
     for (const TaskRoute& route : routes) {
       const SitePath way = path_of(fleet_.cluster, task, route).value();
       const double server_cores =
-          rate_on(task, routes, route) / kMsPerSecond * run_ms(fleet_, profiles_, task.model, route.server, route.blocks, count);
+          rate_on(task, routes, route) / kMsPerSecond * run_ms(fleet_, profiles_, task, route.server, route.blocks, count);
       plan.cloud_cores += server_cores;
       if (plan.codec == "raw") plan.codec = crossing_of(fleet_, profiles_, task, way, route.blocks).codec;
       plan.shares.push_back({.gateway = way.gateway, .uplink = way.uplink, .server_cores = server_cores});
@@ -53,8 +53,8 @@ class TaskReport {
  private:
   // Tasks of one group ask the same.
   Result<Millis> alone_once(const FleetTask& task, const TaskRoute& route) {
-    const auto key =
-        std::tuple(task.model, task.sources[route.source].node, route, task.codec, task.tolerance, video_bytes(task));
+    const auto key = std::tuple(task.model, task.camera.format, task.sources[route.source].node, route, task.codec,
+                                task.tolerance, video_bytes(task));
     if (const auto known = alone_.find(key); known != alone_.end()) return known->second;
     TIDELINE_TRY(const Millis time, alone(fleet_, profiles_, task, route));
     return alone_[key] = time;
@@ -68,7 +68,7 @@ class TaskReport {
              (path.cloud == taken.server || taken.server == taken.gateway);
     });
     if (way == paths.end()) return {};
-    const Profile& profile = *profiles_.of[task.model][way->cloud];
+    const Profile& profile = *profiles_.of_task(task)[way->cloud];
     const auto count = static_cast<std::uint32_t>(profile.blocks.size());
     std::vector<FleetCarriage> list;
     const auto add = [&](const FleetTask& as, std::string what, double bytes, std::uint32_t blocks) {
@@ -95,7 +95,7 @@ class TaskReport {
 
   const Fleet& fleet_;
   const FleetProfiles& profiles_;
-  std::map<std::tuple<std::size_t, std::size_t, TaskRoute, std::string, double, double>, Millis> alone_;
+  std::map<std::tuple<std::size_t, camera::FrameFormat, std::size_t, TaskRoute, std::string, double, double>, Millis> alone_;
 };
 
 // What the tasks of a plan reserve of each link and node.
@@ -112,6 +112,9 @@ class Reservations {
       if (share.uplink != SitePath::kNoLink) mbit_s_[share.uplink] += share.mbit_s;
       cores_[share.gateway] += share.cores;
     }
+  }
+  void add_decoding(const FleetTask& task) {
+    for (const auto& [node, cores] : task.camera.decoding) cores_[node] += cores;
   }
   // Servers are listed with their mean.
   void add_servers(const FleetTaskPlan& plan) {
@@ -151,6 +154,8 @@ class QueueingShares {
       : fleet_(fleet), profiles_(profiles), demands_(demands), loads_(demands.places()) {
     for (std::size_t j = 0; j < verdicts.size(); ++j) {
       if (!verdicts[j].cut) continue;
+      for (const auto& [node, cores] : fleet.tasks[j].camera.decoding)
+        loads_[node] += cores / demands.capacity(static_cast<std::uint32_t>(node));
       for (const StreamDemand& stream : demands.cuts(j)[*verdicts[j].cut].streams)
         for (const Visit& visit : stream.visits)
           loads_[visit.place] += visit.busy_s * visit.rate_hz / demands.capacity(visit.place);
@@ -164,8 +169,8 @@ class QueueingShares {
       const SitePath way = path_of(fleet_.cluster, task, route).value();
       const double rate_hz = task.rate_hz / static_cast<double>(replicas_of(cut.routes, route.source));
       FleetShare& share = shares[r];
-      share.cores = room(route.gateway, most) * rate_hz * run_ms(fleet_, profiles_, task.model, route.gateway, 0, route.blocks) /
-                    kMsPerSecond;
+      share.cores =
+          room(route.gateway, most) * rate_hz * run_ms(fleet_, profiles_, task, route.gateway, 0, route.blocks) / kMsPerSecond;
       share.server_cores *= room(route.server, kServerRoom);
       if (!fleet_.periodic) share.burst_requests = random_burst(cut.streams[r], route);
       if (way.uplink != SitePath::kNoLink)
@@ -256,6 +261,7 @@ Result<FleetPlan> plan_report(const Fleet& fleet, const FleetProfiles& profiles,
     reserved.add_servers(task);
     shares.reserve(fleet.tasks[j], cut, task.shares);
     reserved.add(fleet.tasks[j], task);
+    reserved.add_decoding(fleet.tasks[j]);
   }
   plan.resources = reserved.resources(uplinks_of(fleet, profiles, demands),
                                       [&](std::size_t node) { return demands.capacity(static_cast<std::uint32_t>(node)); });
@@ -280,7 +286,7 @@ Result<FleetPlan> plan_report(const Fleet& fleet, const FleetProfiles& profiles,
     }
     TIDELINE_TRY(task, report.admitted(own, default_placement(fleet, profiles, own, site.blocks_of(j, grant.layers)).value()));
     for (FleetShare& share : task.shares) {
-      const double data_mb_s = own.rate_hz * picture_form(own, *profiles.of[own.model][share.gateway]).bytes / 1e6;
+      const double data_mb_s = own.rate_hz * picture_form(own, *profiles.of_task(own)[share.gateway]).bytes / 1e6;
       share.mbit_s = grant.mbit_s_per_mb * data_mb_s;
       share.cores = grant.gflop_s_per_mb * data_mb_s / kMsPerSecond;
     }

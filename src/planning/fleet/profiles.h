@@ -1,7 +1,9 @@
 // The measured times of a fleet's models. A value; thread-safe once loaded.
 #pragma once
 
+#include <map>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "core/base/result.h"
@@ -13,7 +15,20 @@ namespace tideline::fleet {
 struct FleetProfiles {
   // [model][node of the cluster]; null where none is named and none is needed.
   std::vector<std::vector<const Profile*>> of;
-  std::vector<std::unique_ptr<Profile>> owned;
+  std::vector<std::shared_ptr<Profile>> owned;  // copies share them
+
+  // The same profiles for frames of another size or encoding than the model's sample.
+  struct ForFrames {
+    std::vector<const Profile*> of;  // by node
+    std::vector<std::shared_ptr<const Profile>> owned;
+  };
+  std::map<std::pair<std::size_t, camera::FrameFormat>, ForFrames> for_frames = {};  // by model and format
+
+  // By node, for the frames of the task's camera as far as they are known. Times and bytes of a task come from here.
+  const std::vector<const Profile*>& of_task(const FleetTask& task) const {
+    const auto found = for_frames.find({task.model, task.camera.format});
+    return found != for_frames.end() ? found->second.of : of[task.model];
+  }
 };
 
 // Reads what the fleet names. kInvalidArgument names model and node for a profile that a task needs and nobody named, and for

@@ -57,11 +57,11 @@ class SiteBuilder {
     for (const FleetSource& source : task.sources) {
       const auto way = site_path_of(fleet_.cluster, source.node);
       if (!way) return unsupported(way.error().message);
-      if (profiles_.of[task.model][way->gateway] == nullptr || profiles_.of[task.model][way->cloud] == nullptr)
+      if (profiles_.of_task(task)[way->gateway] == nullptr || profiles_.of_task(task)[way->cloud] == nullptr)
         return unsupported("its default path has no profile");
       placed.ways.push_back(*way);
     }
-    placed.profile = profiles_.of[task.model][placed.ways.front().gateway];
+    placed.profile = profiles_.of_task(task)[placed.ways.front().gateway];
     placed.input_mb = picture_form(task, *placed.profile).bytes / kBytesPerMb;
     placed.blocks = static_cast<std::uint32_t>(placed.profile->blocks.size());
     if (task.keep_on_source > placed.blocks)
@@ -92,16 +92,16 @@ class SiteBuilder {
     const FleetTask& task = *placed.task;
     std::vector<std::size_t> nodes;
     for (const SitePath& way : placed.ways) nodes.insert(nodes.end(), {way.gateway, way.cloud});
-    const auto [entry, is_new] =
-        models_.try_emplace(std::tuple(task.model, task.keep_on_source, task.codec, task.tolerance, video_bytes(task), nodes),
-                            static_cast<std::uint32_t>(site_.instance.models.size()));
+    const auto [entry, is_new] = models_.try_emplace(
+        std::tuple(task.model, task.camera.format, task.keep_on_source, task.codec, task.tolerance, video_bytes(task), nodes),
+        static_cast<std::uint32_t>(site_.instance.models.size()));
     if (!is_new) return entry->second;
     schedule::TaskModel model{.name = fleet_.models[task.model].name, .layers = {}};
     const double input_bytes = placed.input_mb * kBytesPerMb;
     const auto rest = [&](std::uint32_t k) {
       double most = 0;
       for (const SitePath& way : placed.ways) {
-        const double own = run_ms(fleet_, profiles_, task.model, way.cloud, k, placed.blocks);
+        const double own = run_ms(fleet_, profiles_, task, way.cloud, k, placed.blocks);
         if (own == 0) continue;
         most = std::max(most, own + crossing_of(fleet_, profiles_, task, way, k).decode_ms);
       }
@@ -114,7 +114,7 @@ class SiteBuilder {
       for (const SitePath& way : placed.ways) {
         const Crossing crossing = crossing_of(fleet_, profiles_, task, way, k);
         sent = std::max(sent, crossing.bytes);
-        const double own = run_ms(fleet_, profiles_, task.model, way.gateway, 0, k);
+        const double own = run_ms(fleet_, profiles_, task, way.gateway, 0, k);
         work = std::max(work, (own + crossing.encode_ms) / placed.input_mb);
       }
       model.layers.push_back({.ratio = sent / input_bytes, .gflop_per_mb = work});
@@ -161,15 +161,17 @@ class SiteBuilder {
   SiteInstance site_;
   std::vector<Placed> tasks_;
   std::vector<std::uint32_t> server_of_;  // by node
-  std::map<std::tuple<std::size_t, std::uint32_t, std::string, double, double, std::vector<std::size_t>>, std::uint32_t> models_;
+  std::map<std::tuple<std::size_t, camera::FrameFormat, std::uint32_t, std::string, double, double, std::vector<std::size_t>>,
+           std::uint32_t>
+      models_;
 };
 
 }  // namespace
 
-double run_ms(const Fleet& fleet, const FleetProfiles& profiles, std::size_t model, std::size_t node, std::uint32_t first,
+double run_ms(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, std::size_t node, std::uint32_t first,
               std::uint32_t last) {
   if (first >= last) return 0;
-  return fleet.cluster.nodes[node].slowdown * segment_time(*profiles.of[model][node], first, last - 1).count();
+  return fleet.cluster.nodes[node].slowdown * segment_time(*profiles.of_task(task)[node], first, last - 1).count();
 }
 
 Result<SiteInstance> site_instance(const Fleet& fleet, const FleetProfiles& profiles) {
@@ -201,7 +203,7 @@ PictureForm picture_form(const FleetTask& task, const Profile& profile) {
 Crossing crossing_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const SitePath& way,
                      std::uint32_t blocks) {
   // A gateway that only sends may have no profile.
-  const Profile& gateway = *profiles.of[task.model][blocks == 0 ? way.cloud : way.gateway];
+  const Profile& gateway = *profiles.of_task(task)[blocks == 0 ? way.cloud : way.gateway];
   // Nothing that has run whole on the gateway goes to the cloud.
   if (blocks == gateway.blocks.size()) return {};
   if (blocks == 0) {
@@ -211,7 +213,7 @@ Crossing crossing_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
   Crossing raw{.bytes = static_cast<double>(gateway.cuts[blocks].bytes)};
   if (task.codec == "raw") return raw;
   const CodecProfile& there = *codec_profile(gateway, task.codec);
-  const CodecProfile& back = *codec_profile(*profiles.of[task.model][way.cloud], task.codec);
+  const CodecProfile& back = *codec_profile(*profiles.of_task(task)[way.cloud], task.codec);
   const bool is_lossy = find_codec(task.codec)->is_lossy();
   if (there.bytes[blocks] >= gateway.cuts[blocks].bytes || (is_lossy && !(there.max_rel_error[blocks] <= task.tolerance)))
     return raw;
@@ -225,7 +227,7 @@ Plan plan_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask&
   const auto way = path_of(fleet.cluster, task, route);
   const FleetSource& source = task.sources[route.source];
   const std::uint32_t blocks = route.blocks;
-  const Profile& profile = *profiles.of[task.model][route.server];
+  const Profile& profile = *profiles.of_task(task)[route.server];
   const std::string& gateway = fleet.cluster.nodes[way->gateway].name;
   const std::string& cloud = fleet.cluster.nodes[way->cloud].name;
   const auto count = static_cast<std::uint32_t>(profile.blocks.size());
@@ -268,8 +270,8 @@ Result<Estimate> estimate_alone(const Fleet& fleet, const FleetProfiles& profile
   CostInput input{.cluster = &cluster, .profiles = {}};
   for (const std::size_t node : nodes) {
     cluster.nodes.push_back(fleet.cluster.nodes[node]);
-    const Profile* profile = profiles.of[task.model][node];
-    input.profiles.push_back(profile != nullptr ? profile : profiles.of[task.model][way.cloud]);
+    const Profile* profile = profiles.of_task(task)[node];
+    input.profiles.push_back(profile != nullptr ? profile : profiles.of_task(task)[way.cloud]);
   }
   for (std::size_t i = 0; i < links.size(); ++i) {
     Link& link = cluster.links.emplace_back(fleet.cluster.links[links[i]]);

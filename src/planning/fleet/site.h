@@ -38,8 +38,8 @@ Result<SiteInstance> site_instance(const Fleet& fleet, const FleetProfiles& prof
 // The same also where a task could not even run alone.
 Result<SiteInstance> unchecked_site_instance(const Fleet& fleet, const FleetProfiles& profiles);
 
-// Milliseconds of a node's engine for blocks first .. last - 1 of a model; 0 for none.
-double run_ms(const Fleet& fleet, const FleetProfiles& profiles, std::size_t model, std::size_t node, std::uint32_t first,
+// Milliseconds of a node's engine for blocks first .. last - 1 of a task's model; 0 for none.
+double run_ms(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, std::size_t node, std::uint32_t first,
               std::uint32_t last);
 // How the pictures of a task travel before a node decodes them: as its camera's own video (core/codec/video.h) where that may be
 // and is smaller, else as JPEGs, which is "raw".

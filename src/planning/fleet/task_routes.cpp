@@ -240,7 +240,8 @@ TaskKind kind_of(const FleetTask& task) {
                 .codec = task.codec,
                 .tiles = task.allows_tiles ? "auto" : "off",
                 .frames = task.frames.kind,
-                .devices = task.devices};
+                .devices = task.devices,
+                .camera = task.camera};
   if (task.forced_tiling) kind.tiles = tiles_word(*task.forced_tiling);
   for (const FleetSource& source : task.sources) kind.sources.emplace_back(source.node, source.share);
   return kind;

@@ -79,6 +79,7 @@ struct TaskKind {
   std::string tiles;
   FrameOrigin::Kind frames{};
   std::vector<std::size_t> devices;
+  TaskCamera camera;
   auto operator<=>(const TaskKind&) const = default;
 };
 TaskKind kind_of(const FleetTask& task);

@@ -59,7 +59,7 @@ class TileSearch {
 
   Result<TiledPlacement> run(const SiteUse& use, const std::vector<std::string>& workers) const {
     if (std::string conflict = tiles_conflict(fleet_, task_); !conflict.empty()) return refusal(std::move(conflict));
-    if (!has_reach(profiles_.of[task_.model][source_]))
+    if (!has_reach(profiles_.of_task(task_)[source_]))
       return refusal(fmt::format("model '{}' has no profile for '{}' with blocks that can be tiled",
                                  fleet_.models[task_.model].name, name_of(source_)));
     if (const auto engine = SiteResource::engine(source_); !use.is_free(engine))
@@ -147,7 +147,7 @@ class TileSearch {
 
   // For a request's input to reach the node, with the round trips.
   double input_ms(const TileRoute& route) const {
-    const auto bytes = static_cast<double>(profiles_.of[task_.model][source_]->cuts.front().bytes);
+    const auto bytes = static_cast<double>(profiles_.of_task(task_)[source_]->cuts.front().bytes);
     double ms = 0;
     for (const SiteResource& resource : resources_along(source_, route)) {
       if (!resource.is_link()) continue;
@@ -161,8 +161,8 @@ class TileSearch {
     const Cluster cluster = cluster_of(routes);
     CostInput cost{.cluster = &cluster, .profiles = {}};
     for (const Node& node : cluster.nodes) {
-      const Profile* profile = profiles_.of[task_.model][node_index(fleet_.cluster, node.name)];
-      cost.profiles.push_back(profile != nullptr ? profile : profiles_.of[task_.model][source_]);
+      const Profile* profile = profiles_.of_task(task_)[node_index(fleet_.cluster, node.name)];
+      cost.profiles.push_back(profile != nullptr ? profile : profiles_.of_task(task_)[source_]);
     }
     // Profiles do not show whether a model's overlaps can be reused.
     TileConstraints constraints{.reuse = false, .nodes = {name_of(source_)}};
@@ -222,7 +222,7 @@ TaskPlacement first_routes(const Fleet& fleet, const FleetProfiles& profiles, co
 
 FleetTaskPlan tiled_task_plan(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, FleetPlan& plan) {
   const std::size_t source = task.sources.front().node;
-  const Profile& profile = *profiles.of[task.model][source];
+  const Profile& profile = *profiles.of_task(task)[source];
   FleetTaskPlan own{.admitted = true,
                     .blocks = static_cast<std::uint32_t>(profile.blocks.size()),
                     .nodes = {source},
