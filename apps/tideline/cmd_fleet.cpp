@@ -8,10 +8,8 @@
 #include "commands.h"
 #include "core/base/limits.h"
 #include "core/platform/files.h"
-#include "fleet_devices.h"
+#include "fleet_load.h"
 #include "fleet_print.h"
-#include "found_config.h"
-#include "missing_profiles.h"
 #include "planning/fleet/plan_fleet.h"
 #include "planning/schedule/online/run.h"
 #include "planning/schedule/policy.h"
@@ -27,10 +25,7 @@ struct FleetArguments {
 
 Status write_fleet_instance(Context& context, const FleetArguments& arguments) {
   TIDELINE_TRY(fleet::Fleet fleet, fleet::load_fleet(arguments.file));
-  TIDELINE_CHECK_OK(take_groups(context, fleet, false, arguments.plan.profile_seconds));
-  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, fleet));
-  TIDELINE_CHECK_OK(add_missing_profiles(context, fleet, false, arguments.plan.profile_seconds));
-  TIDELINE_TRY(const fleet::FleetProfiles profiles, fleet::load_profiles(fleet));
+  TIDELINE_TRY(const fleet::FleetProfiles profiles, load_fleet_to_plan(context, fleet, arguments.plan.profile_seconds));
   TIDELINE_TRY(const fleet::SiteInstance site, fleet::site_instance(fleet, profiles));
   const std::string text = schedule::write_instance(site.instance);
   if (arguments.out.empty()) {
@@ -53,10 +48,7 @@ Status write_fleet_instance(Context& context, const FleetArguments& arguments) {
 
 Status plan(Context& context, const FleetArguments& arguments) {
   TIDELINE_TRY(fleet::Fleet fleet, fleet::load_fleet(arguments.file));
-  TIDELINE_CHECK_OK(take_groups(context, fleet, false, arguments.plan.profile_seconds));
-  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, fleet));
-  TIDELINE_CHECK_OK(add_missing_profiles(context, fleet, false, arguments.plan.profile_seconds));
-  TIDELINE_TRY(const fleet::FleetProfiles profiles, fleet::load_profiles(fleet));
+  TIDELINE_TRY(const fleet::FleetProfiles profiles, load_fleet_to_plan(context, fleet, arguments.plan.profile_seconds));
   TIDELINE_TRY(const fleet::FleetPlan planned,
                fleet::plan_fleet(fleet, profiles, plan_options(fleet, arguments.plan, context.interrupted)));
   if (context.output == Output::kJson)

@@ -1,4 +1,7 @@
 // tideline run: one model over a cluster that is up.
+#include <functional>
+#include <utility>
+
 #include <fmt/format.h>
 
 #include "commands.h"
@@ -30,8 +33,16 @@ Status run(RunArguments arguments, Context& context) {
   choice.with_candidates = is_prose(context) || !arguments.report.empty();
   choice.with_changes = !arguments.report.empty();
   PlanInputArguments inputs = arguments.inputs;
-  inputs.find_profiles = profiles_of_nodes(context, arguments.cluster);
-  TIDELINE_TRY(const PlanAnswer chosen, choose_plan(choice, inputs, &loaded, cluster, StepBar(context).control()));
+  std::function<void()> refine;
+  inputs.find_profiles = short_profiles_of_nodes(context, arguments.cluster, refine);
+  const Cluster as_read = cluster;
+  TIDELINE_TRY(PlanAnswer chosen, choose_plan(choice, inputs, &loaded, cluster, StepBar(context).control()));
+  // A short profile is no ground for a refusal.
+  if (!chosen.why_not.empty() && std::exchange(refine, nullptr)) {
+    inputs.find_profiles = profiles_of_nodes(context, arguments.cluster);
+    cluster = as_read;
+    TIDELINE_TRY(chosen, choose_plan(choice, inputs, &loaded, cluster, StepBar(context).control()));
+  }
   if (!chosen.why_not.empty()) return Error{ErrorCode::kInfeasible, describe(chosen.why_not)};
   print_choice(context, chosen);
   settle_in_flight(chosen, settings);
@@ -39,6 +50,8 @@ Status run(RunArguments arguments, Context& context) {
   TIDELINE_TRY(const RunReport report, run_requests(settings, arguments.inputs.model.input, loaded, cluster, *transport, chosen,
                                                     StepBar(context).control(), live.get()));
   told.finish(context);
+  // Only now, so that the run and the measurement do not disturb each other's times.
+  if (refine) refine();
   return finish_run(context, arguments, report, chosen, cluster, "", answers.path());
 }
 

@@ -1,20 +1,60 @@
 #include "fleet_load.h"
 
+#include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "control/tasks/camera_loads.h"
 #include "control/tasks/fleet_models.h"
+#include "control/tasks/frame_profiles.h"
 #include "fleet_devices.h"
-#include "missing_profiles.h"
+#include "model_options.h"
 
 namespace tideline::app {
 
-Result<LoadedFleet> load_fleet_to_run(const Context& context, fleet::Fleet fleet, bool is_local, double profile_seconds) {
-  TIDELINE_TRY(fleet::FleetGroups groups, take_groups(context, fleet, is_local, profile_seconds));
+Result<LoadedFleet> load_fleet_to_run(const Context& context, fleet::Fleet fleet, Profiling profiling, double profile_seconds) {
+  TIDELINE_TRY(fleet::FleetGroups groups, take_groups(context, fleet, profiling == Profiling::kLocal, profile_seconds));
   TIDELINE_TRY(FoundConfig found, FoundConfig::find(context, fleet));
-  TIDELINE_CHECK_OK(add_missing_profiles(context, fleet, is_local, profile_seconds));
+  TIDELINE_TRY(AddedProfiles added, add_missing_profiles(context, fleet, profiling, profile_seconds));
+  // Tasks that wait for a node's profile are checked by the coordinator.
+  fleet::Fleet measured = fleet;
+  for (const fleet::PendingProfiles& pending : added.pending)
+    if (!pending.needed_nodes.empty())
+      std::erase_if(measured.tasks, [&](const fleet::FleetTask& task) { return task.model == pending.model; });
+  TIDELINE_TRY(fleet::FleetProfiles profiles, fleet::load_profiles(measured));
+  TIDELINE_TRY(std::vector<LoadedModel> models,
+               fleet::load_models(fleet, profiles, StepBar(context).control(), std::move(added.models)));
+  return LoadedFleet{std::move(fleet),    std::move(groups), std::move(found),
+                     std::move(profiles), std::move(models), std::move(added.pending)};
+}
+
+Result<fleet::FleetProfiles> load_fleet_to_plan(const Context& context, fleet::Fleet& fleet, double profile_seconds) {
+  TIDELINE_CHECK_OK(take_groups(context, fleet, false, profile_seconds));
+  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, fleet));
+  TIDELINE_TRY(AddedProfiles added, add_missing_profiles(context, fleet, Profiling::kOnNodes, profile_seconds));
   TIDELINE_TRY(fleet::FleetProfiles profiles, fleet::load_profiles(fleet));
-  TIDELINE_TRY(std::vector<LoadedModel> models, fleet::load_models(fleet, profiles, StepBar(context).control()));
-  return LoadedFleet{std::move(fleet), std::move(groups), std::move(found), std::move(profiles), std::move(models)};
+  std::vector<fleet::FleetTask*> tasks;
+  tasks.reserve(fleet.tasks.size());
+  for (fleet::FleetTask& task : fleet.tasks) tasks.push_back(&task);
+  fleet::CameraLoads::read(profiles_folder(fleet.cluster_file), fleet).apply(fleet, tasks);
+  std::size_t unknown = 0;
+  for (const fleet::FleetTask& task : fleet.tasks) {
+    if (task.camera.format.width == 0) {
+      unknown += fleet::has_camera_load(task) ? 1 : 0;
+      continue;
+    }
+    std::optional<LoadedModel>& loaded = added.models[task.model];
+    if (!loaded) {
+      TIDELINE_TRY(loaded, fleet::load_model_of(fleet, task.model, StepBar(context).control(), profiles.of[task.model]));
+    }
+    TIDELINE_CHECK_OK(fleet::add_frame_profiles(profiles, task.model, *loaded, task.camera.format));
+  }
+  if (unknown > 0)
+    print_note(context, fmt::format("`fleet up` has not yet measured the camera of {} task{}: planning with the model's `input`, "
+                                    "or 640 x 360, and without decoding",
+                                    unknown, unknown == 1 ? "" : "s"));
+  return profiles;
 }
 
 }  // namespace tideline::app

@@ -1,4 +1,4 @@
-// Everything that a coordinator runs a fleet from, as `fleet up` and `local fleet` load it.
+// Everything that a fleet is planned or run from.
 #pragma once
 
 #include <string>
@@ -7,6 +7,7 @@
 #include "command.h"
 #include "control/coordinator/fleet_groups.h"
 #include "found_config.h"
+#include "missing_profiles.h"
 #include "planning/fleet/profiles.h"
 
 namespace tideline::app {
@@ -17,9 +18,12 @@ struct LoadedFleet {
   FoundConfig found;  // keeps the generated model.yaml files that `fleet` names
   fleet::FleetProfiles profiles;
   std::vector<LoadedModel> models;
+  std::vector<fleet::PendingProfiles> pending;
 };
 
-// `is_local` and `profile_seconds`: as add_missing_profiles() has them.
-Result<LoadedFleet> load_fleet_to_run(const Context& context, fleet::Fleet fleet, bool is_local, double profile_seconds);
+// `profiling` and `profile_seconds`: as add_missing_profiles() has them.
+Result<LoadedFleet> load_fleet_to_run(const Context& context, fleet::Fleet fleet, Profiling profiling, double profile_seconds);
+// With full profiles, and with what `fleet up` has measured of the cameras, which is set in the fleet's tasks.
+Result<fleet::FleetProfiles> load_fleet_to_plan(const Context& context, fleet::Fleet& fleet, double profile_seconds);
 
 }  // namespace tideline::app

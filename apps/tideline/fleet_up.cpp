@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cstdio>
+#include <filesystem>
 #include <map>
 #include <tuple>
 
@@ -22,6 +23,7 @@
 #include "fleet_load.h"
 #include "fleet_page.h"
 #include "fleet_print.h"
+#include "models/model/weight_file.h"
 #include "signals.h"
 #include "task_notes.h"
 
@@ -39,6 +41,7 @@ constexpr std::size_t kReasonsShown = 3;
 constexpr std::chrono::seconds kControlTimeout{300};
 constexpr std::chrono::milliseconds kServePeriod{100};
 constexpr std::chrono::seconds kTrimPeriod{30};
+constexpr std::chrono::seconds kTrimDelay{1};
 
 struct UpArguments {
   std::string file;
@@ -60,13 +63,22 @@ std::string socket_of(const UpArguments& arguments) {
   return arguments.socket.empty() ? arguments.file + ".sock" : arguments.socket;
 }
 
+// A coordinator needs weights only while it pushes segments. The folder for temporary files may be in memory itself.
+void drop_weights(std::vector<LoadedModel>& models, const std::string& state_file) {
+  const std::string folder = std::filesystem::path(state_file).parent_path().string();
+  for (LoadedModel& loaded : models)
+    if (const Status moved = move_weights_to_file(loaded.model, folder.empty() ? "." : folder); !moved)
+      log(LogLevel::kWarning, fmt::format("{}; they stay in memory", moved.error().message));
+}
+
 Status up(Context& context, const UpArguments& arguments) {
   // Pictures come and go on hundreds of threads. With an arena for every few of them glibc keeps what they have freed: several
   // times what is in use. malloc_trim() gives back free pages between blocks in use.
   ::mallopt(M_ARENA_MAX, 1);
   TIDELINE_TRY(const std::string text, read_file(arguments.file, limits::kYamlFileBytesMax));
   TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(arguments.file));
-  TIDELINE_TRY(const LoadedFleet loaded, load_fleet_to_run(context, std::move(parsed), false, arguments.plan.profile_seconds));
+  TIDELINE_TRY(LoadedFleet loaded,
+               load_fleet_to_run(context, std::move(parsed), Profiling::kToStart, arguments.plan.profile_seconds));
   const fleet::Fleet& fleet = loaded.fleet;
   const fleet::FleetPlanOptions plan = plan_options(fleet, arguments.plan, context.interrupted);
   warn_of_listeners(fleet);
@@ -75,6 +87,7 @@ Status up(Context& context, const UpArguments& arguments) {
                                                                                .callers_max = limits::kControlCallersMax}));
   TIDELINE_TRY(const auto page, open_page(context, arguments.page, arguments.file, fleet));
   const std::string state = arguments.state.empty() ? arguments.file + ".state" : arguments.state;
+  drop_weights(loaded.models, state);
   const auto transport = make_tcp_transport({});
   TIDELINE_TRY(const auto coordinator,
                fleet::Coordinator::start({.fleet = fleet,
@@ -86,27 +99,32 @@ Status up(Context& context, const UpArguments& arguments) {
                                           .readmit = {.moves = arguments.moves, .evictions = arguments.evictions},
                                           .state_file = state,
                                           .spool_prefix = state + ".answers",
-                                          .watcher = page ? page->watcher() : nullptr},
+                                          .watcher = page ? page->watcher() : nullptr,
+                                          .pending_profiles = loaded.pending},
                                          *transport, Control{.cancel = context.interrupted}));
   const auto showing =
       page ? page->show({.view = [&] { return coordinator->view(); }, .fleet = fleet, .profiles = loaded.profiles, .plan = plan})
            : nullptr;
   bool was_short = false, is_said = false;
-  SteadyTime trimmed = std::chrono::steady_clock::now();
+  SteadyTime next_trim{};
   while (!coordinator->is_ending() && !context.interrupted.cancelled()) {
-    if (const SteadyTime now = std::chrono::steady_clock::now(); now - trimmed > kTrimPeriod) {
+    if (const SteadyTime now = std::chrono::steady_clock::now(); now > next_trim) {
       ::malloc_trim(0);
-      trimmed = now;
+      next_trim = now + kTrimPeriod;
     }
     listener->serve(kServePeriod, [&](std::string_view line) { return coordinator->answer(line); });
     if (const auto failure = coordinator->failure()) return *failure;
     if (!is_said && coordinator->has_started()) {
       is_said = true;
+      next_trim = {};
       const auto view = coordinator->view();
       fmt::print("{} of {} tasks run; control at {}\n", view->running(), view->tasks.size(), socket_of(arguments));
       std::fflush(stdout);
     }
-    report_news(coordinator->take_news(), page.get());
+    const std::vector<std::string> news = coordinator->take_news();
+    report_news(news, page.get());
+    // Deployments and measurements have had weights in memory.
+    if (!news.empty()) next_trim = std::min(next_trim, deadline_in(kTrimDelay));
     if (listener->is_short() && !was_short)
       log(LogLevel::kWarning, "out of file descriptors: new connections wait until some are free (see ulimit -n)");
     was_short = listener->is_short();
@@ -259,6 +277,8 @@ void print_status(const UpJson& status) {
   if (const std::string silent = silent_nodes(status); !silent.empty()) fmt::print("unreachable {}\n", silent);
   if (status.contains("state_error") && status["state_error"].is_string())
     fmt::print("state error {}\n", printable(status["state_error"].get_ref<const std::string&>(), 400));
+  if (const std::size_t profiles = status.value("short_profiles", UpJson::array()).size(); profiles > 0)
+    fmt::print("profiling   {} of the profiles are short ones; the plan will follow the full ones\n", profiles);
   print_delivery_summary(status);
   fmt::print("\n{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9}\n", "tasks", "state", "model", "placement",
              "nodes", "deadline", "requests", "late", "dropped", "median", "p99");

@@ -92,7 +92,8 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
   TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(arguments.file));
   state_local_workers(parsed.cluster);
   TIDELINE_CHECK_OK(fleet::check_trial(parsed, settings));
-  TIDELINE_TRY(const LoadedFleet loaded, load_fleet_to_run(context, std::move(parsed), true, arguments.plan.profile_seconds));
+  TIDELINE_TRY(const LoadedFleet loaded,
+               load_fleet_to_run(context, std::move(parsed), Profiling::kLocal, arguments.plan.profile_seconds));
   const fleet::Fleet fleet = fleet::stretched(loaded.fleet, arguments.time_scale);
   const fleet::FleetPlanOptions options = plan_options(fleet, arguments.plan, context.interrupted);
   TIDELINE_TRY(const fleet::FleetPlan plan, fleet::plan_fleet(fleet, loaded.profiles, options));

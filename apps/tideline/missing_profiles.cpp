@@ -16,11 +16,18 @@
 namespace tideline::app {
 namespace {
 
+// A measurement of at most this time is waited for: a short one first would gain nothing.
+constexpr double kWaitedSecondsMax = 1;
+
 // People who see no progress bar are told why nothing happens for a while.
-void say_where(const Context& context, const std::vector<SiteProfile>& found, const std::string& folder, std::string_view model) {
+void say_where(const Context& context, const std::vector<SiteProfile>& found, const std::string& folder, std::string_view model,
+               bool may_be_short) {
   const auto is_new = [](const SiteProfile& profile) { return !profile.error && profile.is_new; };
   const auto count = std::count_if(found.begin(), found.end(), is_new);
   if (count > 0) print_note(context, fmt::format("profiled {}; saved in {}", printable(model), printable(folder, 400)));
+  if (may_be_short && std::ranges::any_of(found, &SiteProfile::is_short))
+    print_note(context,
+               fmt::format("planning with a short profile of {}; the full one is measured in the background", printable(model)));
   std::set<std::string> notes;
   for (const SiteProfile& profile : found)
     if (!profile.error && !profile.note.empty() && notes.insert(profile.note).second) print_note(context, profile.note);
@@ -35,14 +42,17 @@ Control announced(const Context& context, Control control, const std::string& mo
   return control;
 }
 
-FindProfiles finder(const Context& context, const std::string& cluster_file, bool is_local) {
+FindProfiles finder(const Context& context, const std::string& cluster_file, bool is_local,
+                    std::function<void()>* refine = nullptr) {
   // Nothing can be kept beside standard input.
   if (cluster_file == "-") return {};
-  return [&context, folder = profiles_folder(cluster_file), is_local](
+  return [&context, folder = profiles_folder(cluster_file), is_local, refine](
              const Cluster& cluster, const std::vector<std::size_t>& nodes, const PlanInputArguments& arguments,
              const LoadedModel& loaded, const Control& control) -> Result<std::vector<std::string>> {
-    const SiteProfileOptions options{
-        .folder = folder, .time = Millis{arguments.profile_seconds * 1e3}, .codecs = arguments.codecs};
+    const SiteProfileOptions options{.folder = folder,
+                                     .time = Millis{arguments.profile_seconds * 1e3},
+                                     .codecs = arguments.codecs,
+                                     .may_be_short = refine != nullptr && arguments.profile_seconds > kWaitedSecondsMax};
     const auto transport = make_tcp_transport({});
     const auto found = is_local ? local_profiles(cluster, nodes, loaded, options, control)
                                 : site_profiles(cluster, nodes, arguments.model, loaded, *transport, options, control);
@@ -52,7 +62,11 @@ FindProfiles finder(const Context& context, const std::string& cluster_file, boo
       print_note(context, fmt::format("{}; profiling this host instead", printable(found.error().message, 400)));
       return files;
     }
-    say_where(context, *found, folder, loaded.model.graph().name);
+    say_where(context, *found, folder, loaded.model.graph().name, options.may_be_short);
+    if (options.may_be_short && std::ranges::any_of(*found, &SiteProfile::is_short))
+      *refine = [&context, cluster, nodes, model = arguments.model, &loaded, options] {
+        (void)site_profiles(cluster, nodes, model, loaded, *make_tcp_transport({}), options, {.cancel = context.interrupted});
+      };
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       files[i] = (*found)[i].file;
       if (!(*found)[i].error) continue;
@@ -103,35 +117,55 @@ FindProfiles profiles_of_this_machine(const Context& context, const std::string&
   return finder(context, cluster_file, true);
 }
 
-Status add_missing_profiles(const Context& context, fleet::Fleet& fleet, bool is_local, double seconds) {
+FindProfiles short_profiles_of_nodes(const Context& context, const std::string& cluster_file, std::function<void()>& refine) {
+  return finder(context, cluster_file, false, &refine);
+}
+
+Result<AddedProfiles> add_missing_profiles(const Context& context, fleet::Fleet& fleet, Profiling profiling, double seconds) {
   const std::string folder = profiles_folder(fleet.cluster_file);
   const auto transport = make_tcp_transport({});
+  AddedProfiles added;
+  added.models.resize(fleet.models.size());
   for (std::size_t m = 0; m < fleet.models.size(); ++m) {
-    fleet::FleetModel& model = fleet.models[m];
+    const fleet::FleetModel& model = fleet.models[m];
     const Missing missing = missing_of(fleet, m);
     if (missing.needed.empty()) continue;
-    const ModelArguments arguments = fleet::arguments_of(model);
-    TIDELINE_TRY(const LoadedModel loaded, fleet::load_model_of(fleet, m, StepBar(context).control()));
+    TIDELINE_TRY(added.models[m], fleet::load_model_of(fleet, m, StepBar(context).control()));
+    const LoadedModel& loaded = *added.models[m];
     std::vector<std::size_t> nodes(missing.needed.begin(), missing.needed.end());
     nodes.insert(nodes.end(), missing.others.begin(), missing.others.end());
-    const SiteProfileOptions options{
-        .folder = folder, .time = Millis{seconds * 1e3}, .codecs = {missing.codecs.begin(), missing.codecs.end()}};
-    TIDELINE_TRY(const std::vector<SiteProfile> found,
-                 is_local ? local_profiles(fleet.cluster, nodes, loaded, options,
-                                           announced(context, StepBar(context).control(), model.name))
-                          : site_profiles(fleet.cluster, nodes, arguments, loaded, *transport, options,
-                                          announced(context, StepBar(context).control(), model.name)));
+    const SiteProfileOptions options{.folder = folder,
+                                     .time = Millis{seconds * 1e3},
+                                     .codecs = {missing.codecs.begin(), missing.codecs.end()},
+                                     .may_be_short = profiling == Profiling::kToStart && seconds > kWaitedSecondsMax};
+    TIDELINE_TRY(
+        const std::vector<SiteProfile> found,
+        profiling == Profiling::kLocal
+            ? local_profiles(fleet.cluster, nodes, loaded, options, announced(context, StepBar(context).control(), model.name))
+            : site_profiles(fleet.cluster, nodes, fleet::arguments_of(model), loaded, *transport, options,
+                            announced(context, StepBar(context).control(), model.name)));
+    fleet::PendingProfiles pending{.model = m, .options = options};
     for (std::size_t i = 0; i < nodes.size(); ++i) {
-      if (found[i].error && missing.needed.contains(nodes[i])) return *found[i].error;
-      if (found[i].error) {
+      const std::string& name = fleet.cluster.nodes[nodes[i]].name;
+      const bool is_needed = missing.needed.contains(nodes[i]);
+      if (!found[i].error) {
+        fleet.models[m].profiles[name] = found[i].file;
+        if (found[i].is_short) pending.short_nodes.push_back(nodes[i]);
+      } else if (profiling == Profiling::kToStart && is_offline(*found[i].error)) {
+        print_note(context,
+                   fmt::format("node '{}' is unreachable and has no profile of {}; starting without it", name, model.name));
+        pending.missing_nodes.push_back(nodes[i]);
+        if (is_needed) pending.needed_nodes.push_back(nodes[i]);
+      } else if (is_needed) {
+        return *found[i].error;
+      } else {
         print_note(context, fmt::format("{}; until then no task can move there", printable(found[i].error->message, 800)));
-        continue;
       }
-      model.profiles[fleet.cluster.nodes[nodes[i]].name] = found[i].file;
     }
-    say_where(context, found, folder, model.name);
+    say_where(context, found, folder, model.name, options.may_be_short);
+    if (profiling == Profiling::kToStart) added.pending.push_back(std::move(pending));
   }
-  return {};
+  return added;
 }
 
 }  // namespace tideline::app

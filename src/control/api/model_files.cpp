@@ -24,8 +24,6 @@ class Collecting {
   Collecting(const ModelArguments& arguments, const LoadedModel& loaded) : arguments_(arguments), loaded_(loaded) {}
 
   Result<ModelFiles> collect() {
-    if (arguments_.model == "-" || arguments_.config == "-")
-      return Error{ErrorCode::kUnsupported, "standard input can be read only once and cannot be sent to nodes"};
     files_.question.shapes = arguments_.shapes;
     add_open_shapes();
     files_.question.cut_width = loaded_.cut_width;

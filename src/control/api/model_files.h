@@ -16,8 +16,8 @@ struct ModelFiles {
   std::map<Sha256, std::string> bytes;
 };
 
-// Reads the files that `arguments` name once more; `loaded` is what became of them. kUnsupported when one of them was standard
-// input. Errors of reading.
+// Reads the files that `arguments` name once more; `loaded` is what became of them. Errors of reading.
+// REQUIRES: none of them was standard input.
 Result<ModelFiles> model_files(const ModelArguments& arguments, const LoadedModel& loaded);
 
 }  // namespace tideline

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <filesystem>
 #include <map>
 #include <mutex>
 #include <set>
@@ -66,12 +67,12 @@ std::vector<std::string> codecs_to_measure(const std::vector<std::string>& wante
 // One site_profiles() under way.
 class Asking {
  public:
-  Asking(const Cluster& cluster, const std::vector<std::size_t>& nodes, const LoadedModel& loaded, const ModelFiles& files,
-         Transport& transport, const SiteProfileOptions& options, const CancelToken& cancel)
+  Asking(const Cluster& cluster, const std::vector<std::size_t>& nodes, const ModelArguments& arguments,
+         const LoadedModel& loaded, Transport& transport, const SiteProfileOptions& options, const CancelToken& cancel)
       : cluster_(cluster),
         nodes_(nodes),
+        arguments_(arguments),
         loaded_(loaded),
-        files_(files),
         options_(options),
         cancel_(cancel),
         client_(transport, cluster),
@@ -79,9 +80,6 @@ class Asking {
         kinds_(nodes.size()),
         found_(nodes.size()),
         percent_(nodes.size(), 0) {
-    question_ = files.question;
-    question_.codecs = codecs_to_measure(options.codecs);
-    question_.time_ms = static_cast<std::uint32_t>(std::clamp<double>(options.time.count(), 1, wire::kMeasureTimeMsMax));
     std::map<std::string, std::vector<std::size_t>> hosts;
     for (std::size_t i = 0; i < nodes.size(); ++i) hosts[cluster.nodes[nodes[i]].host].push_back(i);
     for (auto& [host, places] : hosts) hosts_.push_back(std::move(places));
@@ -189,15 +187,13 @@ class Asking {
       TIDELINE_TRY(ProfileCache::Entry copy, cache.store(kind, profile));
       return site_profile(std::move(copy), true);
     }
-    if (!options_.may_be_short) return measure(i, cache, question_);
+    if (!options_.may_be_short) return measure(i, cache, options_.time);
     if (cached) return collect(i, cache, std::move(*cached));
     if (auto derived = cache.derive(kind)) return site_profile(std::move(*derived), true);
     // Whether a lossy codec may be used depends on measured results.
     if (std::ranges::any_of(options_.codecs, [](const std::string& codec) { return codec != "raw"; }))
-      return measure(i, cache, question_);
-    wire::MeasureModel brief = question_;
-    brief.time_ms = static_cast<std::uint32_t>(kShortProfileTime.count());
-    return measure(i, cache, brief);
+      return measure(i, cache, options_.time);
+    return measure(i, cache, kShortProfileTime);
   }
 
   Result<Peer::Measured> begin(std::size_t i, const wire::MeasureModel& question, std::chrono::seconds time) {
@@ -220,20 +216,26 @@ class Asking {
     return missing.empty() ? Status() : own->push_segment(hash, bytes, missing.front().have_bytes, cancel_, {});
   }
 
-  Result<Peer::Measured> start(std::size_t i, const wire::MeasureModel& question) {
-    for (const auto& [hash, bytes] : files_.bytes) TIDELINE_CHECK_OK(push(i, hash, bytes));
+  Result<Peer::Measured> start(std::size_t i, Millis time) {
+    // Only now: most calls find all profiles cached, or the node offline.
+    std::call_once(files_read_, [&] { files_ = model_files(arguments_, loaded_); });
+    if (!files_) return files_.error();
+    for (const auto& [hash, bytes] : files_->bytes) TIDELINE_CHECK_OK(push(i, hash, bytes));
+    wire::MeasureModel question = files_->question;
+    question.codecs = codecs_to_measure(options_.codecs);
+    question.time_ms = static_cast<std::uint32_t>(std::clamp<double>(time.count(), 1, wire::kMeasureTimeMsMax));
     return begin(i, question, kNextWord);
   }
 
-  Result<SiteProfile> measure(std::size_t i, const ProfileCache& cache, const wire::MeasureModel& question) {
+  Result<SiteProfile> measure(std::size_t i, const ProfileCache& cache, Millis time) {
     say(i, 0);
-    TIDELINE_TRY(Peer::Measured part, start(i, question));
-    return finish(i, cache, std::move(part), Millis(question.time_ms) <= kShortProfileTime);
+    TIDELINE_TRY(Peer::Measured part, start(i, time));
+    return finish(i, cache, std::move(part), time <= kShortProfileTime);
   }
 
   // The full profile if the node has finished it. Otherwise the node goes on measuring, and the short one serves.
   Result<SiteProfile> collect(std::size_t i, const ProfileCache& cache, ProfileCache::Entry brief) {
-    if (auto part = start(i, question_); part && part->piece.bytes > 0)
+    if (auto part = start(i, options_.time); part && part->piece.bytes > 0)
       if (auto full = finish(i, cache, std::move(*part), false)) return full;
     return site_profile(std::move(brief), false);
   }
@@ -283,7 +285,7 @@ class Asking {
     const std::string by_hand = fmt::format(
         "run `tideline profile {} --out FILE` on it and pass the file with --profile {}=FILE, or in a fleet with profiles: {{{}: "
         "FILE}}",
-        files_.question.files.front().name, node(i).name, node(i).name);
+        std::filesystem::path(arguments_.model).filename().string(), node(i).name, node(i).name);
     if (is_old)
       return Error{ErrorCode::kUnsupported,
                    fmt::format("node '{}' runs an earlier release that cannot profile models remotely: update it, or {}",
@@ -294,12 +296,13 @@ class Asking {
 
   const Cluster& cluster_;
   const std::vector<std::size_t>& nodes_;
+  const ModelArguments& arguments_;
   const LoadedModel& loaded_;
-  const ModelFiles& files_;
   const SiteProfileOptions& options_;
   const CancelToken& cancel_;
   ClusterClient client_;
-  wire::MeasureModel question_;
+  std::once_flag files_read_;
+  Result<ModelFiles> files_ = ModelFiles{};
   std::vector<std::vector<std::size_t>> hosts_;  // places in `nodes`
   std::vector<char> is_direct_;                  // each written by one thread; so are those of kinds_ and found_
   std::vector<std::string> kinds_;
@@ -316,8 +319,9 @@ std::string profiles_folder(const std::string& cluster_file) { return cluster_fi
 Result<std::vector<SiteProfile>> site_profiles(const Cluster& cluster, const std::vector<std::size_t>& nodes,
                                                const ModelArguments& arguments, const LoadedModel& loaded, Transport& transport,
                                                const SiteProfileOptions& options, const Control& control) {
-  TIDELINE_TRY(const ModelFiles files, model_files(arguments, loaded));
-  return Asking(cluster, nodes, loaded, files, transport, options, control.cancel).run(control);
+  if (arguments.model == "-" || arguments.config == "-")
+    return Error{ErrorCode::kUnsupported, "standard input can be read only once and cannot be sent to nodes"};
+  return Asking(cluster, nodes, arguments, loaded, transport, options, control.cancel).run(control);
 }
 
 Result<std::vector<SiteProfile>> local_profiles(const Cluster& cluster, const std::vector<std::size_t>& nodes,

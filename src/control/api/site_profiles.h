@@ -36,12 +36,17 @@ struct SiteProfile {
   std::optional<Error> error;  // why there is no file
 };
 
+// Whether SiteProfile::error says that the node does not answer.
+inline bool is_offline(const Error& error) {
+  return error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded;
+}
+
 // The folder of a cluster file's profiles.
 std::string profiles_folder(const std::string& cluster_file);
 
 // One for each of `nodes` (of the cluster). All are asked at the same time, but for those on one host, which would disturb each
-// other. A node that does not answer has the profile that it gave last, if there is one. kCancelled; errors of the model's files.
-// REQUIRES: `loaded` was made from `arguments`.
+// other. A node that does not answer has the profile that it gave last, if there is one. kCancelled; kUnsupported for a model on
+// standard input. REQUIRES: `loaded` was made from `arguments`.
 Result<std::vector<SiteProfile>> site_profiles(const Cluster& cluster, const std::vector<std::size_t>& nodes,
                                                const ModelArguments& arguments, const LoadedModel& loaded, Transport& transport,
                                                const SiteProfileOptions& options, const Control& control);

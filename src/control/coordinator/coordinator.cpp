@@ -76,6 +76,7 @@ std::vector<std::string> Coordinator::stop() {
     changed_.notify_all();
   }
   if (thread_.joinable()) thread_.join();
+  costs_.reset();
   // Everything at once, and then it is waited for.
   for (const auto& task : tasks_) {
     // Nodes go on with their cameras without us, unless somebody has taken the fleet down.
@@ -145,6 +146,9 @@ Status Coordinator::open() {
     TIDELINE_CHECK_OK(watch(task->task));
     if (!task->tile_nodes.empty()) TIDELINE_CHECK_OK(watch_tile_nodes(task->task));
   }
+  shown_profiles_ = std::make_shared<const FleetProfiles>(setup_.profiles);
+  if (!setup_.trial)
+    costs_ = std::make_unique<PlanCosts>(setup_.fleet, setup_.models, setup_.profiles, setup_.pending_profiles, transport_);
   take_snapshot();
   make_known();
   return {};
@@ -344,17 +348,18 @@ void Coordinator::wait_for_news() {
 
 void Coordinator::go_on() {
   bool has_news = take_results();
+  const bool have_costs_changed = update_costs();
   const bool have_nodes_changed = look();
   if (setup_.trial) {
     advance_trial();
   } else {
-    if (have_nodes_changed)
+    if (have_nodes_changed || have_costs_changed)
       reconcile(setup_.readmit);
     else
       mend();
     has_news = retry() || has_news;
   }
-  has_news = has_news || have_nodes_changed;
+  has_news = has_news || have_nodes_changed || have_costs_changed;
   std::vector<std::pair<std::promise<std::string>, std::string>> answers = answer_requests();
   std::unique_lock lock(mutex_);
   const bool is_save_requested = std::exchange(is_save_requested_, false);

@@ -6,6 +6,7 @@
 //     limits say.
 //   - A node that does not answer is found within a few seconds. The site is then planned without it (replan.h): its
 //     tasks move to another server or gateway where there is room, and the others are down. All return when the node does.
+//   - The plan follows what is learnt meanwhile (plan_costs.h): full profiles, and the frames and decoding of cameras.
 //   - A node that has started anew has lost what was installed: its tasks are installed there again at once.
 //   - Nothing here ends for want of threads, memory or descriptors: the task or request that lacks them says so, and is tried
 //     again.
@@ -42,6 +43,7 @@
 #include "control/coordinator/fleet_groups.h"
 #include "control/coordinator/fleet_view.h"
 #include "control/coordinator/node_watch.h"
+#include "control/coordinator/plan_costs.h"
 #include "control/coordinator/site_streams.h"
 #include "control/coordinator/task_runner.h"
 #include "control/coordinator/trial.h"
@@ -60,8 +62,8 @@ inline constexpr std::chrono::seconds kSettleTime{8};
 struct CoordinatorSetup {
   Fleet fleet;
   std::string file_sha256;  // of the fleet's file
-  // These three must outlive the coordinator.
-  const FleetProfiles& profiles;
+  FleetProfiles profiles;
+  // These two must outlive the coordinator.
   const std::vector<LoadedModel>& models;
   const FleetGroups& groups;   // of models that several devices answer together
   FleetPlanOptions plan;       // how the first plan is made
@@ -71,6 +73,7 @@ struct CoordinatorSetup {
   std::shared_ptr<EventWatcher> watcher = nullptr;  // looks at answers; null: nobody does
   const MonotonicClock* clock = &real_clock();      // by which silence, patience and ages are judged
   std::optional<Trial> trial = {};
+  std::vector<PendingProfiles> pending_profiles = {};  // measured while the fleet runs
 };
 
 class Coordinator {
@@ -191,6 +194,9 @@ class Coordinator {
   // Waits for a request, for a deployment that has ended, or a moment.
   void wait_for_news();
   Status first_plan();
+  // Whether there are new profiles or camera loads, which the plan has to follow.
+  bool update_costs();
+  void observe_cameras();
   // Whether nodes have died or come back.
   bool look();
   void note_silence(const NodesSeen& before);
@@ -264,6 +270,9 @@ class Coordinator {
   std::unique_ptr<FleetStore> store_;
   std::shared_ptr<UseTally> use_;
   std::unique_ptr<NodeWatch> watch_;
+  std::unique_ptr<PlanCosts> costs_;                     // null in a trial
+  std::shared_ptr<const FleetProfiles> shown_profiles_;  // a copy of setup_.profiles for views
+  SteadyTime cameras_observed_ = started_;
   double seconds_before_ = 0;
   std::vector<std::unique_ptr<Task>> tasks_;
   std::vector<UnfitTask> unfit_;

@@ -144,6 +144,7 @@ void Coordinator::make_known() {
   const auto next = std::make_shared<FleetView>();
   next->clock = setup_.clock;
   next->stored = told_;
+  next->profiles = shown_profiles_;
   bool is_settled = has_plan_;
   for (std::size_t t = 0; t < tasks_.size(); ++t) {
     const Task& task = *tasks_[t];
@@ -160,6 +161,10 @@ void Coordinator::make_known() {
     next->tasks.push_back(std::move(view));
   }
   for (const auto& [node, silent] : silent_) next->silent.push_back(silent);
+  for (std::size_t m = 0; m < setup_.fleet.models.size(); ++m)
+    for (std::size_t node = 0; node < setup_.fleet.cluster.nodes.size(); ++node)
+      if (const Profile* profile = setup_.profiles.of[m][node]; profile != nullptr && profile->is_short)
+        next->short_profiles.push_back({setup_.fleet.models[m].name, setup_.fleet.cluster.nodes[node].name});
   next->policy = plan_.policy.empty() ? setup_.plan.policy : plan_.policy;
   next->resources = plan_.resources;
   for (const FleetResource& resource : plan_.resources)

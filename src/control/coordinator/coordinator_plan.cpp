@@ -51,6 +51,7 @@ FleetPlanOptions Coordinator::quick_search() const {
 
 bool Coordinator::look() {
   NodesSeen now = watch_->seen();
+  if (costs_) now.dead.merge(costs_->unmeasured_nodes());
   if (now == seen_) return false;
   std::swap(now, seen_);
   note_silence(now);

@@ -15,6 +15,14 @@ using Json = nlohmann::ordered_json;
 Json number_or_null(const std::optional<Millis>& time) { return time ? Json(time->count()) : Json(nullptr); }
 Json text_or_null(const std::string& text) { return text.empty() ? Json(nullptr) : Json(text); }
 
+// As the plan counts it.
+Json camera_json(const TaskCamera& camera) {
+  if (camera.format.width == 0) return nullptr;
+  double cores = 0;
+  for (const auto& [node, taken] : camera.decoding) cores += taken;
+  return {{"width", camera.format.width}, {"height", camera.format.height}, {"decode_cores", cores}};
+}
+
 Json task_json(const TaskView& task, const StoredFleet& stored) {
   const TaskCounters& counters = stored.tasks[task.stored].counters;
   const auto lost = stored.lost.find(task.task.name);
@@ -65,6 +73,7 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
           {"bound_ms", task.runs() ? number_or_null(task.bound) : Json(nullptr)},
           {"deadline_ms", task.task.deadline.count()},
           {"frames", frames_json(task.frames)},
+          {"camera", camera_json(task.task.camera)},
           {"gates", gates_json(task.gates)},
           {"notes", task.notes},
           {"last_failure", text_or_null(task.last_failure)}};
@@ -150,6 +159,8 @@ std::string status_json(const FleetView& view) {
                      {"lost", sink.lost},
                      {"error", text_or_null(sink.error)},
                      {"last_error", text_or_null(sink.last_error)}});
+  Json short_profiles = Json::array();
+  for (const auto& [model, node] : view.short_profiles) short_profiles.push_back({{"model", model}, {"node", node}});
   std::uint64_t lost = 0;
   for (const auto& [task, results] : stored.lost) lost += results;
   return Json{{"up_s", stored.seconds},
@@ -167,6 +178,7 @@ std::string status_json(const FleetView& view) {
               {"recent_on_time", count([](const TaskView& task) { return task.runs() && task.recent.on_time(); })},
               {"silent_nodes", std::move(silent_nodes)},
               {"silent", std::move(silent)},
+              {"short_profiles", std::move(short_profiles)},
               {"state_error", text_or_null(view.state_error)},
               {"internal_errors", view.internal_errors},
               {"tasks", std::move(tasks)},

@@ -81,6 +81,12 @@ struct FleetView {
   std::vector<answers::SinkStatus> sinks;                    // with distinct names, and counters since the state was created
   std::uint64_t internal_errors = 0;                         // exception_count()
   const MonotonicClock* clock = &real_clock();               // whose times these are
+  std::shared_ptr<const FleetProfiles> profiles;             // that the plan is made with; may be null
+  struct ShortProfile {
+    std::string model;
+    std::string node;
+  };
+  std::vector<ShortProfile> short_profiles;
   std::size_t running() const;
 };
 

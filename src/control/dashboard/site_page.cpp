@@ -212,16 +212,18 @@ Response SitePage::follow() {
 Response SitePage::what_if(const std::string& question) {
   std::shared_ptr<WhatIf> what_if;
   std::vector<fleet::FleetTask> tasks;
+  std::shared_ptr<const fleet::FleetProfiles> profiles;
   {
     const std::lock_guard lock(mutex_);
     if (!view_) return refuse(503, "the fleet is starting; retry shortly");
     what_if = what_if_;
     const auto view = view_();
+    profiles = view->profiles;
     // Those that were submitted and fit no model any more have no source.
     for (const fleet::TaskView& task : view->tasks)
       if (!task.task.sources.empty()) tasks.push_back(task.task);
   }
-  auto answer = what_if->ask(question, std::move(tasks));
+  auto answer = what_if->ask(question, std::move(tasks), std::move(profiles));
   if (!answer) return refuse(status_of(answer.error().code), answer.error().message);
   return {.body = std::move(*answer)};
 }

@@ -109,7 +109,9 @@ Result<Json> plan_json(const fleet::Fleet& fleet, const fleet::FleetProfiles& pr
 
 }  // namespace
 
-Result<std::string> WhatIf::ask(std::string_view question, std::vector<fleet::FleetTask> tasks) {
+Result<std::string> WhatIf::ask(std::string_view question, std::vector<fleet::FleetTask> tasks,
+                                std::shared_ptr<const fleet::FleetProfiles> profiles) {
+  const fleet::FleetProfiles& current = profiles ? *profiles : profiles_;
   fleet::FleetPlanOptions options = options_;
   options.time_limit = kSearch;
   options.cancel = CancelToken();
@@ -125,14 +127,15 @@ Result<std::string> WhatIf::ask(std::string_view question, std::vector<fleet::Fl
   fleet::Fleet changed = site_;
   changed.tasks = tasks;
   TIDELINE_CHECK_OK(change(changed, question));
-  TIDELINE_TRY(const Json then, plan_json(changed, profiles_, options));
+  TIDELINE_TRY(const Json then, plan_json(changed, current, options));
   const double ms = std::chrono::duration<double, std::milli>(std::chrono::steady_clock::now() - begin).count();
-  if (now_.empty() || tasks != tasks_) {
+  if (now_.empty() || tasks != tasks_ || profiles != newer_profiles_) {
     changed = site_;
     changed.tasks = tasks;
-    TIDELINE_TRY(const Json now, plan_json(changed, profiles_, options));
+    TIDELINE_TRY(const Json now, plan_json(changed, current, options));
     now_ = now.dump(-1, ' ', false, Json::error_handler_t::replace);
     tasks_ = std::move(tasks);
+    newer_profiles_ = std::move(profiles);
   }
   return fmt::format(R"({{"ms":{:.1f},"now":{},"then":{}}})", ms, now_,
                      then.dump(-1, ' ', false, Json::error_handler_t::replace));

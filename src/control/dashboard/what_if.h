@@ -7,6 +7,7 @@
 // "then": PLAN}, each {"fit": 12, "tasks": {"door": {"cut", "nodes", "bound_ms"} or {"why"}}, "reserved": {"gw1 -> cloud": 0.4}}.
 #pragma once
 
+#include <memory>
 #include <mutex>
 #include <string>
 #include <string_view>
@@ -27,7 +28,9 @@ class WhatIf {
 
   // `tasks`: those that there are now. kInvalidArgument for what is no question, and names what the site does not have;
   // kCancelled: a newer question has come.
-  Result<std::string> ask(std::string_view question, std::vector<fleet::FleetTask> tasks);
+  // `profiles`: those that have replaced the constructor's; null: none have.
+  Result<std::string> ask(std::string_view question, std::vector<fleet::FleetTask> tasks,
+                          std::shared_ptr<const fleet::FleetProfiles> profiles = nullptr);
   // Ends the question under way, and takes no more.
   void end();
 
@@ -40,8 +43,9 @@ class WhatIf {
   bool is_over_ = false;
   std::mutex mutex_;  // held while one is planned
   // Guarded by mutex_:
-  std::vector<fleet::FleetTask> tasks_;  // that `now_` is of
-  std::string now_;                      // the plan of the fleet as it is
+  std::vector<fleet::FleetTask> tasks_;                         // that `now_` is of
+  std::shared_ptr<const fleet::FleetProfiles> newer_profiles_;  // the same
+  std::string now_;                                             // the plan of the fleet as it is
 };
 
 }  // namespace tideline::page

@@ -30,16 +30,23 @@ Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const 
   return loaded;
 }
 
-Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProfiles& profiles, const Control& control) {
+Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProfiles& profiles, const Control& control,
+                                             std::vector<std::optional<LoadedModel>> loaded) {
+  loaded.resize(fleet.models.size());
   std::vector<LoadedModel> models;
-  for (const FleetModel& model : fleet.models) {
-    TIDELINE_TRY(LoadedModel loaded, load_model_of(fleet, models.size(), control, profiles.of[models.size()]));
-    for (const Profile* profile : profiles.of[models.size()])
-      if (profile != nullptr && profile->chain_sha256 != loaded.chain.sha256)
-        return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] a profile of model '{}' was measured with a different "
-                                                              "file, configuration or cuts than {}: run `tideline profile` again",
-                                                              model.name, model.file)};
-    models.push_back(std::move(loaded));
+  for (std::size_t m = 0; m < fleet.models.size(); ++m) {
+    const auto is_other_chain = [&](const Profile* profile) {
+      return profile != nullptr && profile->chain_sha256 != loaded[m]->chain.sha256;
+    };
+    if (!loaded[m] || std::ranges::any_of(profiles.of[m], is_other_chain)) {
+      loaded[m].reset();
+      TIDELINE_TRY(loaded[m], load_model_of(fleet, m, control, profiles.of[m]));
+    }
+    if (std::ranges::any_of(profiles.of[m], is_other_chain))
+      return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] a profile of model '{}' was measured with a different "
+                                                            "file, configuration or cuts than {}: run `tideline profile` again",
+                                                            fleet.models[m].name, fleet.models[m].file)};
+    models.push_back(std::move(*loaded[m]));
   }
   return models;
 }

@@ -1,6 +1,7 @@
 // The models of a fleet, loaded as its tasks and profiles need them.
 #pragma once
 
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -22,7 +23,8 @@ Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const 
                                   std::span<const Profile* const> profiles = {});
 
 // The models of a fleet, loaded and cut as their profiles are. kInvalidArgument names a model whose profiles are of another file,
-// configuration or cut.
-Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProfiles& profiles, const Control& control);
+// configuration or cut. `loaded`: by model, those that load_model_of() has returned already.
+Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProfiles& profiles, const Control& control,
+                                             std::vector<std::optional<LoadedModel>> loaded = {});
 
 }  // namespace tideline::fleet

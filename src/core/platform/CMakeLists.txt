@@ -1,2 +1,2 @@
-tideline_library(platform SOURCES source.cpp background.cpp clock.cpp environment.cpp files.cpp host.cpp linked_file.cpp local_socket.cpp machine.cpp power.cpp process.cpp temp_folder.cpp thread_pool.cpp user_folder.cpp wall_time.cpp writable.cpp DEPENDS tideline_base fmt::fmt)
+tideline_library(platform SOURCES source.cpp background.cpp clock.cpp environment.cpp files.cpp host.cpp linked_file.cpp local_socket.cpp machine.cpp own_address.cpp power.cpp process.cpp temp_folder.cpp thread_pool.cpp user_folder.cpp wall_time.cpp writable.cpp DEPENDS tideline_base fmt::fmt)
 tideline_test(platform_test SOURCES environment_test.cpp local_socket_test.cpp platform_test.cpp power_test.cpp refused_calls_test.cpp thread_pool_test.cpp user_folder_test.cpp DEPENDS tideline_platform)

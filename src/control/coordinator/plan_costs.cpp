@@ -1,0 +1,98 @@
+#include "control/coordinator/plan_costs.h"
+
+#include <algorithm>
+#include <memory>
+
+#include <fmt/format.h>
+
+#include "control/tasks/frame_profiles.h"
+#include "core/base/guard.h"
+#include "core/base/log.h"
+
+namespace tideline::fleet {
+namespace {
+
+std::vector<std::pair<std::size_t, std::size_t>> needed_profiles(const std::vector<PendingProfiles>& pending) {
+  std::vector<std::pair<std::size_t, std::size_t>> needed;
+  for (const PendingProfiles& of_model : pending)
+    for (const std::size_t node : of_model.needed_nodes) needed.emplace_back(of_model.model, node);
+  return needed;
+}
+
+}  // namespace
+
+PlanCosts::PlanCosts(const Fleet& fleet, const std::vector<LoadedModel>& models, FleetProfiles profiles,
+                     std::vector<PendingProfiles> pending, Transport& transport)
+    : fleet_(fleet),
+      models_(models),
+      needed_(needed_profiles(pending)),
+      last_{.profiles = std::move(profiles)},
+      refiner_(fleet, models, std::move(pending), transport, [this](std::size_t model, std::size_t node, Profile profile) {
+        const std::lock_guard lock(mutex_);
+        measured_.insert_or_assign({model, node}, std::move(profile));
+      }) {}
+
+void PlanCosts::observe(const FleetTask& task, const camera::CameraLoad& load) {
+  have_cameras_changed_ = cameras_.observe(fleet_, task, load) || have_cameras_changed_;
+  if (const auto known = cameras_.find(fleet_, task)) {
+    formats_[task.name] = {task.model, known->format};
+    // A task that was submitted may read a camera that is known.
+    if (!is_updating_ && task.camera.format != known->format) have_cameras_changed_ = true;
+  }
+}
+
+std::set<std::size_t> PlanCosts::unmeasured_nodes() const {
+  std::set<std::size_t> nodes;
+  for (const auto& [model, node] : needed_)
+    if (last_.profiles.of[model][node] == nullptr) nodes.insert(node);
+  return nodes;
+}
+
+std::optional<PlanCosts::Update> PlanCosts::take_update() {
+  const std::lock_guard lock(mutex_);
+  if (ready_) {
+    last_ = *std::exchange(ready_, std::nullopt);
+    is_updating_ = false;
+    return last_;
+  }
+  if (is_updating_ || (measured_.empty() && !have_cameras_changed_)) return std::nullopt;
+  std::set<ModelAndFormat> formats;
+  for (const auto& [task, format] : formats_) formats.insert(format);
+  is_updating_ = pool_.post([this, before = last_, cameras = cameras_, measured = measured_, formats]() mutable {
+    before.news.clear();
+    guarded("updating the plan's costs", [&] {
+      if (const Status stored = cameras.write(profiles_folder(fleet_.cluster_file), before.cameras); !stored)
+        log(LogLevel::kWarning, fmt::format("`fleet plan` will not know the cameras: {}", stored.error().message));
+      before = updated({.profiles = before.profiles, .cameras = cameras}, std::move(measured), formats);
+    });
+    const std::lock_guard done(mutex_);
+    ready_ = std::move(before);
+  });
+  if (is_updating_) {
+    measured_.clear();
+    have_cameras_changed_ = false;
+  }
+  return std::nullopt;
+}
+
+PlanCosts::Update PlanCosts::updated(Update update, std::map<ModelAndNode, Profile> measured,
+                                     const std::set<ModelAndFormat>& formats) const {
+  FleetProfiles& profiles = update.profiles;
+  std::erase_if(profiles.for_frames, [&](const auto& row) {
+    return !formats.contains(row.first) ||
+           std::ranges::any_of(measured, [&](const auto& one) { return one.first.first == row.first.first; });
+  });
+  for (auto& [where, profile] : measured) {
+    const auto [model, node] = where;
+    update.news.push_back(fmt::format("node {} has measured a {} profile of {}", fleet_.cluster.nodes[node].name,
+                                      profile.is_short ? "short" : "full", fleet_.models[model].name));
+    profiles.of[model][node] = profiles.owned.emplace_back(std::make_shared<Profile>(std::move(profile))).get();
+  }
+  for (const auto& [model, format] : formats)
+    if (const Status added = add_frame_profiles(profiles, model, models_[model], format); !added)
+      log(LogLevel::kWarning, fmt::format("frames of {} x {} are planned like the sample of model '{}': {}", format.width,
+                                          format.height, fleet_.models[model].name, added.error().message));
+  return update;
+}
+
+}  // namespace tideline::fleet

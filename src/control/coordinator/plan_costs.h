@@ -1,0 +1,68 @@
+// PlanCosts: what a running fleet learns about its work: full profiles, those of nodes that were offline, and the frames and
+// decoding of its cameras. Everything slow happens on other threads, and the coordinator takes the result as one consistent
+// update. Not thread-safe.
+//
+//   costs.observe(task, load);
+//   if (auto update = costs.take_update()) plan_again(*update);
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "control/coordinator/profile_refiner.h"
+#include "control/tasks/camera_loads.h"
+#include "core/platform/thread_pool.h"
+#include "planning/fleet/profiles.h"
+
+namespace tideline::fleet {
+
+class PlanCosts {
+ public:
+  struct Update {
+    FleetProfiles profiles;  // with those for the frames in `cameras`
+    CameraLoads cameras = {};
+    std::vector<std::string> news = {};
+  };
+
+  // `fleet`, `models` and `transport` must outlive it.
+  PlanCosts(const Fleet& fleet, const std::vector<LoadedModel>& models, FleetProfiles profiles,
+            std::vector<PendingProfiles> pending, Transport& transport);
+
+  // Lets nodes measure from now on.
+  void refine() { (void)refiner_.start(); }
+  void observe(const FleetTask& task, const camera::CameraLoad& load);
+  // Never waits.
+  std::optional<Update> take_update();
+  // Nodes that tasks need and that have no profile in the last update. They count as offline.
+  std::set<std::size_t> unmeasured_nodes() const;
+
+ private:
+  using ModelAndNode = std::pair<std::size_t, std::size_t>;
+  using ModelAndFormat = std::pair<std::size_t, camera::FrameFormat>;
+  // On a thread of the pool.
+  Update updated(Update update, std::map<ModelAndNode, Profile> measured, const std::set<ModelAndFormat>& formats) const;
+
+  const Fleet& fleet_;
+  const std::vector<LoadedModel>& models_;
+  std::vector<ModelAndNode> needed_;
+  Update last_;
+  CameraLoads cameras_;
+  std::map<std::string, ModelAndFormat> formats_;  // by task
+  bool have_cameras_changed_ = false;
+  bool is_updating_ = false;
+  std::mutex mutex_;
+  // Guarded by mutex_:
+  std::map<ModelAndNode, Profile> measured_;
+  std::optional<Update> ready_;
+  // Last, so that they end first.
+  ThreadPool pool_;
+  ProfileRefiner refiner_;
+};
+
+}  // namespace tideline::fleet

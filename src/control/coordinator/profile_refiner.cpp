@@ -1,0 +1,92 @@
+#include "control/coordinator/profile_refiner.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "control/tasks/fleet_models.h"
+#include "core/base/backoff.h"
+#include "core/base/guard.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+
+namespace tideline::fleet {
+namespace {
+
+constexpr std::chrono::milliseconds kProfileRetryMin{250};
+// Tasks wait for a missing profile, and not for a full one.
+constexpr std::chrono::seconds kMissingRetryMax{2};
+constexpr std::chrono::seconds kFullRetryMax{60};
+
+// The node is offline, or has restarted and lost the measurement.
+bool is_worth_retrying(const Error& error) {
+  return is_offline(error) || error.code == ErrorCode::kNotFound || error.code == ErrorCode::kCancelled;
+}
+
+Result<Profile> profile_in(const SiteProfile& found) {
+  if (found.error) return *found.error;
+  TIDELINE_TRY(const std::string text, read_file(found.file, limits::kConfigFileBytesMax));
+  return parse_profile(text, found.file);
+}
+
+}  // namespace
+
+ProfileRefiner::ProfileRefiner(const Fleet& fleet, const std::vector<LoadedModel>& models, std::vector<PendingProfiles> pending,
+                               Transport& transport, OnProfile on_profile)
+    : fleet_(fleet), models_(models), transport_(transport), on_profile_(std::move(on_profile)), pending_(std::move(pending)) {}
+
+bool ProfileRefiner::start() {
+  for (; threads_ < 2; ++threads_) {
+    const Stage stage = threads_ == 0 ? Stage::kMissing : Stage::kShort;
+    if (has_work(stage) && !pool_.post([this, stage] { work(stage); })) return false;
+  }
+  return true;
+}
+
+bool ProfileRefiner::has_work(Stage stage) const {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(pending_, [&](const PendingProfiles& pending) {
+    return !pending.missing_nodes.empty() || (stage == Stage::kShort && !pending.short_nodes.empty());
+  });
+}
+
+void ProfileRefiner::work(Stage stage) {
+  Backoff backoff(kProfileRetryMin, stage == Stage::kMissing ? kMissingRetryMax : kFullRetryMax);
+  do {
+    for (PendingProfiles& pending : pending_) guarded("profiling a node", [&] { measure(pending, stage); });
+  } while (has_work(stage) && !stop_.wait_for(backoff.next()));
+}
+
+void ProfileRefiner::measure(PendingProfiles& pending, Stage stage) {
+  std::vector<std::size_t>& waiting = stage == Stage::kMissing ? pending.missing_nodes : pending.short_nodes;
+  std::unique_lock lock(mutex_);
+  const std::vector<std::size_t> nodes = waiting;
+  lock.unlock();
+  if (nodes.empty()) return;
+  SiteProfileOptions options = pending.options;
+  options.may_be_short = options.may_be_short && stage == Stage::kMissing;
+  const FleetModel& model = fleet_.models[pending.model];
+  const auto found =
+      site_profiles(fleet_.cluster, nodes, arguments_of(model), models_[pending.model], transport_, options, {.cancel = stop_});
+  for (std::size_t i = 0; found && i < nodes.size(); ++i) {
+    Result<Profile> profile = profile_in((*found)[i]);
+    // An offline node has only its short profile to give.
+    if (profile ? profile->is_short && stage == Stage::kShort : is_worth_retrying(profile.error())) continue;
+    if (!profile)
+      log(LogLevel::kWarning,
+          fmt::format("model '{}' was not profiled on node '{}', and the next `fleet up` tries again: {}", model.name,
+                      fleet_.cluster.nodes[nodes[i]].name, printable(profile.error().message, 800)));
+    const bool is_short = profile && profile->is_short;
+    // First, so that the full profile cannot overtake the short one.
+    if (profile) on_profile_(pending.model, nodes[i], std::move(*profile));
+    lock.lock();
+    std::erase(waiting, nodes[i]);
+    if (is_short) pending.short_nodes.push_back(nodes[i]);
+    lock.unlock();
+  }
+}
+
+}  // namespace tideline::fleet

@@ -1,0 +1,61 @@
+// ProfileRefiner: gets the profiles that a fleet has started without. A node with a short profile measures the full one, at its
+// lowest priority. A node that was offline is retried, and gives a short profile first. Thread-safe.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "control/api/site_profiles.h"
+#include "core/base/cancel.h"
+#include "core/platform/thread_pool.h"
+#include "planning/fleet/fleet.h"
+#include "planning/profile/profile.h"
+
+namespace tideline::fleet {
+
+// The nodes that lack the full profile of one model.
+struct PendingProfiles {
+  std::size_t model = 0;
+  SiteProfileOptions options;
+  std::vector<std::size_t> short_nodes = {};
+  std::vector<std::size_t> missing_nodes = {};
+  std::vector<std::size_t> needed_nodes = {};  // those of missing_nodes that a task cannot be planned without
+};
+
+class ProfileRefiner {
+ public:
+  // Called on a thread of the refiner.
+  using OnProfile = std::function<void(std::size_t model, std::size_t node, Profile profile)>;
+
+  // `fleet`, `models` and `transport` must outlive it.
+  ProfileRefiner(const Fleet& fleet, const std::vector<LoadedModel>& models, std::vector<PendingProfiles> pending,
+                 Transport& transport, OnProfile on_profile);
+  ~ProfileRefiner() { stop_.cancel(); }
+  ProfileRefiner(const ProfileRefiner&) = delete;
+  ProfileRefiner& operator=(const ProfileRefiner&) = delete;
+
+  // Returns at once. False if the system gives no thread; it can then be called again.
+  bool start();
+
+ private:
+  enum class Stage : std::uint8_t { kMissing, kShort };
+  // Each stage has a thread, so that a node that returns does not wait for the full measurements of others.
+  void work(Stage stage);
+  void measure(PendingProfiles& pending, Stage stage);
+  bool has_work(Stage stage) const;
+
+  const Fleet& fleet_;
+  const std::vector<LoadedModel>& models_;
+  Transport& transport_;
+  const OnProfile on_profile_;
+  CancelToken stop_;
+  std::size_t threads_ = 0;  // of the caller of start()
+  mutable std::mutex mutex_;
+  std::vector<PendingProfiles> pending_;  // its lists are guarded by mutex_
+  ThreadPool pool_;                       // last, so that it ends first
+};
+
+}  // namespace tideline::fleet

@@ -1,0 +1,153 @@
+#include "control/tasks/camera_loads.h"
+
+#include <algorithm>
+#include <cmath>
+#include <optional>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "core/base/hash.h"
+#include "core/base/json.h"
+#include "core/base/limits.h"
+#include "core/endpoints/camera_address.h"
+#include "core/platform/files.h"
+#include "core/platform/own_address.h"
+
+namespace tideline::fleet {
+namespace {
+
+// Ratios from which a figure counts as changed.
+constexpr double kJpegBytesChange = 1.25;
+constexpr double kCoresChange = 1.1;
+constexpr double kCoresChangeMin = 0.002;
+// Sizes are rounded to this many steps for each doubling, so that similar cameras share their profiles.
+constexpr double kJpegBytesSteps = 4;
+constexpr Bytes kCameraFileBytesMax = 4096;
+
+// Rate and model are part of it, because the decoder scales each frame that is due.
+std::string load_file_of(const Fleet& fleet, const FleetTask& task) {
+  const FrameOrigin& frames = task.frames;
+  std::string key = fmt::format("{} {} {} {}", static_cast<int>(frames.kind), task.rate_hz, fleet.models[task.model].name,
+                                frames.kind == FrameOrigin::Kind::kAddress ? camera::without_credentials(frames.text) : "");
+  // The name tells apart addresses that differ only in a query, and commands, which may hold passwords too.
+  key += " " + (frames.kind == FrameOrigin::Kind::kCamera ? frames.text : task.name);
+  for (const FleetSource& source : task.sources) key += " " + fleet.cluster.nodes[source.node].name;
+  return fmt::format("camera-{}.json", sha256(key).hex().substr(0, 16));
+}
+
+bool differ_by(double a, double b, double ratio) { return std::max(a, b) > ratio * std::min(a, b); }
+
+Bytes rounded_jpeg_bytes(Bytes bytes) {
+  if (bytes == 0) return 0;
+  const double step = std::round(kJpegBytesSteps * std::log2(static_cast<double>(bytes)));
+  return std::min<Bytes>(static_cast<Bytes>(std::exp2(step / kJpegBytesSteps)), limits::kImageFileBytesMax);
+}
+
+// The node that shares this machine's cores, preferably the task's source.
+std::optional<std::size_t> node_on_this_machine(const std::vector<std::size_t>& own_nodes, const FleetTask& task) {
+  for (const FleetSource& source : task.sources)
+    if (std::ranges::find(own_nodes, source.node) != own_nodes.end()) return source.node;
+  return own_nodes.empty() ? std::nullopt : std::optional(own_nodes.front());
+}
+
+}  // namespace
+
+std::string write_camera_load(const camera::CameraLoad& load) {
+  return nlohmann::ordered_json{{"tideline_camera", 1},
+                                {"width", load.format.width},
+                                {"height", load.format.height},
+                                {"scaled", load.format.is_scaled},
+                                {"jpeg_bytes", load.format.jpeg_bytes},
+                                {"decode_cores", load.cores}}
+             .dump() +
+         "\n";
+}
+
+Result<camera::CameraLoad> parse_camera_load(std::string_view json, std::string_view name) {
+  TIDELINE_TRY(const nlohmann::json document, parse_json(json, name));
+  JsonMap map(document, std::string(name), "");
+  TIDELINE_CHECK_OK(map.integer("tideline_camera", 1, 1));
+  TIDELINE_TRY(const std::int64_t width, map.integer("width", 1, limits::kImageSideMax));
+  TIDELINE_TRY(const std::int64_t height, map.integer("height", 1, limits::kImageSideMax));
+  if (static_cast<std::uint64_t>(width * height) > limits::kImagePixelsMax) return map.error("height", "gives too many pixels");
+  TIDELINE_TRY(const bool is_scaled, map.boolean_or("scaled", false));
+  TIDELINE_TRY(const std::int64_t bytes, map.integer("jpeg_bytes", 0, limits::kImageFileBytesMax));
+  TIDELINE_TRY(const double cores, map.number("decode_cores", {.min = 0, .max = camera::kDecoderCoresMax}));
+  TIDELINE_CHECK_OK(map.finish());
+  return camera::CameraLoad{.format = {.width = static_cast<std::uint32_t>(width),
+                                       .height = static_cast<std::uint32_t>(height),
+                                       .is_scaled = is_scaled,
+                                       .jpeg_bytes = static_cast<Bytes>(bytes)},
+                            .cores = cores};
+}
+
+bool has_camera_load(const FleetTask& task) {
+  return task.devices.empty() && task.frames.kind != FrameOrigin::Kind::kModel && task.frames.kind != FrameOrigin::Kind::kListen;
+}
+
+CameraLoads CameraLoads::read(const std::string& folder, const Fleet& fleet) {
+  CameraLoads stored;
+  for (const FleetTask& task : fleet.tasks) {
+    if (!has_camera_load(task)) continue;
+    const std::string file = load_file_of(fleet, task);
+    if (const auto text = read_file(fmt::format("{}/{}", folder, file), kCameraFileBytesMax))
+      if (const auto load = parse_camera_load(*text, file)) stored.loads_[file] = *load;
+  }
+  return stored;
+}
+
+Status CameraLoads::write(const std::string& folder, const CameraLoads& stored) const {
+  for (const auto& [file, load] : loads_) {
+    if (const auto before = stored.loads_.find(file); before != stored.loads_.end() && before->second == load) continue;
+    TIDELINE_CHECK_OK(make_folders(folder));
+    TIDELINE_CHECK_OK(write_file_atomic(fmt::format("{}/{}", folder, file), write_camera_load(load)));
+  }
+  return {};
+}
+
+bool CameraLoads::observe(const Fleet& fleet, const FleetTask& task, const camera::CameraLoad& load) {
+  if (!has_camera_load(task) || load.format.width == 0) return false;
+  camera::CameraLoad& known = loads_[load_file_of(fleet, task)];
+  const camera::CameraLoad before = known;
+  known.format = load.format;
+  const bool have_bytes_changed =
+      differ_by(static_cast<double>(load.format.jpeg_bytes), static_cast<double>(before.format.jpeg_bytes), kJpegBytesChange);
+  known.format.jpeg_bytes = have_bytes_changed ? rounded_jpeg_bytes(load.format.jpeg_bytes) : before.format.jpeg_bytes;
+  if (load.cores > 0 && differ_by(load.cores, known.cores, kCoresChange) && std::abs(load.cores - known.cores) > kCoresChangeMin)
+    known.cores = load.cores;
+  return known != before;
+}
+
+std::optional<camera::CameraLoad> CameraLoads::find(const Fleet& fleet, const FleetTask& task) const {
+  const auto found = has_camera_load(task) ? loads_.find(load_file_of(fleet, task)) : loads_.end();
+  return found == loads_.end() ? std::nullopt : std::optional(found->second);
+}
+
+void CameraLoads::apply(const Fleet& fleet, const std::vector<FleetTask*>& tasks) const {
+  if (loads_.empty()) return;
+  std::vector<std::size_t> own_nodes;
+  for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node)
+    if (is_own_host(fleet.cluster.nodes[node].host)) own_nodes.push_back(node);
+  // Tasks that name one address share its decoder process.
+  std::map<std::string, std::size_t> readers;
+  std::vector<std::pair<FleetTask*, camera::CameraLoad>> known;
+  for (FleetTask* task : tasks) {
+    const auto load = find(fleet, *task);
+    if (!load) continue;
+    known.emplace_back(task, *load);
+    if (task->frames.kind == FrameOrigin::Kind::kAddress) ++readers[task->frames.text];
+  }
+  for (const auto& [task, load] : known) {
+    task->camera = {.format = load.format};
+    if (load.cores <= 0) continue;
+    if (task->frames.kind == FrameOrigin::Kind::kCamera) {
+      for (const FleetSource& source : task->sources) task->camera.decoding.emplace_back(source.node, load.cores);
+    } else if (const auto node = node_on_this_machine(own_nodes, *task)) {
+      task->camera.decoding.emplace_back(*node,
+                                         load.cores / static_cast<double>(std::max<std::size_t>(readers[task->frames.text], 1)));
+    }
+  }
+}
+
+}  // namespace tideline::fleet

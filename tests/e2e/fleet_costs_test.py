@@ -1,0 +1,208 @@
+"""A fleet starts with short profiles and without offline nodes, and its plan follows full profiles and measured cameras."""
+import json
+import os
+import pathlib
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import numpy
+import onnx
+from onnx import TensorProto, helper, numpy_helper
+from PIL import Image
+
+TESTS = pathlib.Path(__file__).resolve().parent.parent
+sys.path.insert(0, str(TESTS / "chaos"))
+
+from deployment import own_loopback_address
+from processes import wait_for
+
+BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
+# Above the time that is waited for.
+PROFILE_TIME = ("--profile-time", "1.1")
+CLASSES = 512
+
+
+def classifier(best_class):
+    """Its weights make one class the best for every image."""
+    weights = numpy.zeros((3, CLASSES), numpy.float32)
+    weights[:, best_class] = 1
+    nodes = [helper.make_node("GlobalAveragePool", ["x"], ["mean"]), helper.make_node("Flatten", ["mean"], ["row"]),
+             helper.make_node("MatMul", ["row", "w"], ["y"])]
+    graph = helper.make_graph(nodes, "m", [helper.make_tensor_value_info("x", TensorProto.FLOAT, [1, 3, 64, 64])],
+                              [helper.make_tensor_value_info("y", TensorProto.FLOAT, [1, CLASSES])],
+                              [numpy_helper.from_array(weights, "w")])
+    return helper.make_model(graph, opset_imports=[helper.make_opsetid("", 13)], ir_version=8)
+
+
+class FleetCosts(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.host = own_loopback_address()
+        self.addresses = {"gateway": f"{self.host}:27431", "server": f"{self.host}:27432"}
+        nodes = [{"name": name, "tier": tier, "address": self.addresses[name]}
+                 for name, tier in (("gateway", "edge"), ("server", "cloud"))]
+        self.write("site.yaml", {"version": 2, "nodes": nodes,
+                                 "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"}]})
+        onnx.save(classifier(3), self.folder / "m.onnx")
+        self.write("m.yaml", {"version": 1, "input": {"size": [64, 64]}, "output": {"steps": [{"topk": {"k": 1}}]}})
+
+    def write(self, name, value):
+        (self.folder / name).write_text(json.dumps(value), encoding="utf-8")
+
+    def write_fleet(self, tasks, **model):
+        self.write("fleet.yaml", {
+            "version": 1, "cluster": "site.yaml", "answers": [{"file": "events.jsonl"}],
+            "models": [{"name": "m", "file": "m.onnx", "config": "m.yaml", **model}],
+            "tasks": [{"name": name, "model": "m", "source": "gateway", "rate": "2/s", "deadline": "10s", **keys}
+                      for name, keys in tasks.items()]})
+
+    def image(self, width, height):
+        name = f"{width}x{height}.jpg"
+        noise = numpy.random.default_rng(1).integers(0, 256, (height // 8, width // 8, 3), numpy.uint8)
+        Image.fromarray(noise).resize((width, height)).save(self.folder / name)
+        return name
+
+    def spawn(self, *words):
+        """Returns the process and its first line."""
+        with (self.folder / "log").open("a") as log:
+            process = subprocess.Popen(words, cwd=self.folder, stdout=subprocess.PIPE, stderr=log, text=True)
+        self.addCleanup(process.communicate)
+        self.addCleanup(process.terminate)
+        line = process.stdout.readline().strip()
+        self.assertTrue(line, self.log())
+        return process, line
+
+    def start_node(self, name, *options):
+        return self.spawn(BINARY, "node", "--name", name, "--listen", self.addresses[name], "--store", name, *options)[0]
+
+    def start_camera(self, width, height, *options):
+        return self.spawn(sys.executable, TESTS / "cameras/http_camera.py", self.image(width, height), *options)[1] + "/mjpeg"
+
+    def start_fleet(self, *options):
+        return self.spawn(BINARY, "fleet", "up", "fleet.yaml", "--page", "off", *options)[1]
+
+    def tideline(self, *words):
+        done = subprocess.run([BINARY, *words], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return done
+
+    def log(self):
+        return (self.folder / "log").read_text(encoding="utf-8")
+
+    def wait_for(self, what, condition):
+        return wait_for(lambda: f"{what}\n{self.log()}", condition)
+
+    def fleet_json(self, command, *options):
+        report = json.loads(self.tideline("fleet", command, "fleet.yaml", "-o", "json", *options).stdout)
+        return report | {"tasks": {task["name"]: task for task in report["tasks"]}}
+
+    def answers(self):
+        path = self.folder / "events.jsonl"
+        lines = path.read_text(encoding="utf-8").split("\n")[:-1] if path.exists() else []
+        return [json.loads(line)["answer"] for line in lines]
+
+    def profiles(self):
+        """By the node and what follows the machine in the file's name."""
+        found = {}
+        for path in self.folder.glob("site.yaml.profiles/*.profile.json"):
+            _, node, rest = path.name.split("-")
+            found[node + rest[8:].removesuffix(".profile.json")] = json.loads(path.read_text(encoding="utf-8"))
+        return found
+
+    def test_each_task_is_planned_with_its_own_camera(self):
+        with socket.create_server(("127.0.0.1", 0)) as reserved:
+            late_port = reserved.getsockname()[1]
+        self.write("cameras.yaml", {"yard": self.start_camera(1920, 1080)})
+        self.write_fleet({"small": {"frames": self.start_camera(160, 120)}, "large": {"frames": {"camera": "yard"}},
+                          "late": {"frames": f"http://127.0.0.1:{late_port}/mjpeg"}})
+        self.start_node("gateway", "--cameras", "cameras.yaml")
+        self.start_node("server")
+        self.start_fleet("--profile-time", "0.1")
+
+        def measured(*names):
+            status = self.fleet_json("status")
+            cameras = [status["tasks"][name]["camera"] for name in names]
+            return all(camera and camera["decode_cores"] > 0 for camera in cameras) and status
+        status = self.wait_for("the cameras are not measured", lambda: measured("small", "large"))
+        small, large, late = (status["tasks"][name] for name in ("small", "large", "late"))
+        self.assertEqual([(task["camera"]["width"], task["camera"]["height"]) for task in (small, large)],
+                         [(160, 120), (1920, 1080)])
+        self.assertIsNone(late["camera"])
+        # A hundred times the pixels, in processor time.
+        self.assertGreater(large["predicted_ms"], 2 * small["predicted_ms"])
+        gateway = next(node for node in status["nodes"] if node["name"] == "gateway")
+        self.assertGreater(gateway["reserved_cores"], small["camera"]["decode_cores"] + large["camera"]["decode_cores"])
+
+        planned = self.fleet_json("plan")["tasks"]
+        self.assertGreater(planned["large"]["predicted_ms"], 2 * planned["small"]["predicted_ms"])
+        self.assertIn("has not yet measured the camera of 1 task:", self.tideline("fleet", "plan", "fleet.yaml").stderr)
+        self.start_camera(320, 240, "--port", str(late_port))
+        camera = self.wait_for("the late camera is not measured", lambda: self.fleet_json("status")["tasks"]["late"]["camera"])
+        self.assertEqual(camera["width"], 320)
+
+    def test_a_profile_is_for_one_size_of_image_and_a_synthetic_one_is_marked(self):
+        self.start_node("gateway")
+        self.start_node("server")
+        for model, name, synthetic in (({}, "640x360", ["x"]), ({"input": self.image(1280, 720)}, "1280x720", None),
+                                       ({"input": self.image(640, 360)}, "640x360", None)):
+            self.write_fleet({"door": {"frames": {"camera": "door"}}}, **model)
+            self.assertIn("profiled m", self.tideline("fleet", "plan", "fleet.yaml", "--profile-time", "0.1").stderr)
+            self.assertEqual(self.profiles()[f"gateway.{name}"].get("made_up_inputs"), synthetic)
+        self.write_fleet({"door": {"frames": {"camera": "door"}}}, input="1280x720.jpg")
+        self.assertNotIn("profiled m", self.tideline("fleet", "plan", "fleet.yaml").stderr)
+
+    def test_a_fleet_starts_without_its_server_and_keeps_the_weights_that_it_started_with(self):
+        self.write_fleet({"door": {}, "pinned": {"node": "server"}}, input=self.image(320, 240))
+        gateway = self.start_node("gateway")
+        self.assertIn("1 of 2 tasks run", self.start_fleet(*PROFILE_TIME))
+        self.assertIn("planning with a short profile", self.log())
+        self.assertIn("node 'server' is unreachable and has no profile", self.log())
+        self.assertEqual(self.fleet_json("status")["tasks"]["pinned"]["state"], "down")
+        first = self.wait_for("no event", self.answers)[0]
+
+        self.start_node("server")
+
+        def is_complete():
+            status = self.fleet_json("status")
+            return status["tasks"]["pinned"]["state"] == "running" and not status["short_profiles"]
+        self.wait_for("the full profiles are not adopted", is_complete)
+        self.assertEqual({name: "short" in profile for name, profile in self.profiles().items()},
+                         {"gateway.320x240": False, "server.320x240": False})
+
+        onnx.save(classifier(7), self.folder / "m.onnx")
+        self.tideline("fleet", "remove", "fleet.yaml", "pinned")
+        gateway.kill()
+        gateway.wait()
+        shutil.rmtree(self.folder / "gateway")
+        before = len(self.answers())
+        self.start_node("gateway")
+        self.wait_for("no events after the node lost its store", lambda: len(self.answers()) > before + 2)
+        self.assertEqual([answer for answer in self.answers() if answer != first], [])
+
+    def test_run_answers_with_a_short_profile_and_a_later_run_collects_the_full_one(self):
+        self.start_node("gateway")
+        self.start_node("server")
+
+        def run(image):
+            return self.tideline("run", "m.onnx", "site.yaml", "--config", "m.yaml", "--input", image, *PROFILE_TIME).stderr
+        image = self.image(320, 240)
+        self.assertIn("short profile", run(image))
+        self.assertEqual({name: profile["short"] for name, profile in self.profiles().items()},
+                         {"gateway.320x240.short": True, "server.320x240.short": True})
+        self.wait_for("the node does not finish", lambda: self.log().count("measured m.onnx") == 2)
+        self.assertNotIn("short profile", run(image))
+        self.assertEqual(set(self.profiles()), {"gateway.320x240", "server.320x240"})
+
+        # Another size is scaled from that profile. `plan` does not take the result for a full one.
+        image = self.image(640, 480)
+        self.assertIn("short profile", run(image))
+        self.tideline("plan", "site.yaml", "m.onnx", "--config", "m.yaml", "--input", image, *PROFILE_TIME)
+        self.assertEqual(set(self.profiles()), {"gateway.320x240", "server.320x240", "gateway.640x480", "server.640x480"})
+
+
+if __name__ == "__main__":
+    unittest.main()
