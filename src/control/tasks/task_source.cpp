@@ -292,7 +292,8 @@ std::shared_ptr<Source> TaskSource::make_source(SteadyTime start, const SourceTi
       options.rate_per_s = task_.rate_hz * task_.sources[source_].share * timing.times_rate;
       options.gap = {};
     }
-    return std::make_shared<LiveSource>(feed_, std::move(options), start, [model = model_] { return model->takes_pixels(); });
+    const auto takes_pixels = [replicas = replicas_] { return std::ranges::all_of(replicas, &ModelExecutor::takes_pixels); };
+    return std::make_shared<LiveSource>(feed_, std::move(options), start, takes_pixels);
   }
   const Nanos late_start = std::chrono::duration_cast<Nanos>(pace.late_start);
   if (timing.duration > Nanos(0)) options.duration -= late_start;
