@@ -22,6 +22,35 @@ FleetPlan planned(const Fleet& fleet, FleetPlanOptions options = {}) {
   return *plan;
 }
 
+TEST(FleetCameras, DecodingTakesCapacityWithoutLengtheningARequest) {
+  // Even if the cloud ran the whole model, the gateway could decode only three cameras.
+  Fleet fleet = fleet_with("  - {name: door, model: net, source: gw2, rate: 1/s, deadline: 200ms, count: 5}").value();
+  const FleetPlan without = planned(fleet);
+  const auto admitted = [](const FleetPlan& plan) { return std::ranges::count(plan.tasks, true, &FleetTaskPlan::admitted); };
+  EXPECT_EQ(admitted(without), 5);
+  for (FleetTask& task : fleet.tasks) task.camera.decoding = {{task.sources[0].node, 0.25}};
+  const FleetPlan with = planned(fleet);
+  EXPECT_EQ(admitted(with), 3);
+  for (const FleetTaskPlan& task : with.tasks) {
+    if (!task.admitted) {
+      EXPECT_THAT(task.why, HasSubstr("gw2"));
+    }
+  }
+  EXPECT_GE(std::ranges::find(with.resources, "gw2", &FleetResource::name)->reserved, 0.75);
+}
+
+TEST(FleetCameras, TasksOfOneModelHaveTheTimesOfTheirOwnFrames) {
+  Fleet fleet =
+      fleet_with("  - {name: door, model: net, source: gw2, rate: 1/s, deadline: 200ms, keep_on_source: 3, count: 2}").value();
+  FleetProfiles profiles = everywhere(fleet, made_up_profile());
+  const Profile slower = scaled(made_up_profile(), 3);
+  fleet.tasks[1].camera.format = {.width = 1920, .height = 1080};
+  profiles.for_frames[{0, fleet.tasks[1].camera.format}].of.assign(fleet.cluster.nodes.size(), &slower);
+  const FleetPlan plan = plan_fleet(fleet, profiles, {}).value();
+  EXPECT_NEAR(plan.tasks[0].predicted.value().count(), 12, 1e-9);
+  EXPECT_NEAR(plan.tasks[1].predicted.value().count(), 36, 1e-9);
+}
+
 // System: gw1 twice as slow as the profile, 8 Mbit/s up: 8, 20, 24 ms for 1, 2, 3 blocks; cuts of 10 kB (10 ms), 1 kB.
 TEST(FleetInstance, IsTheSiteInItsOwnUnits) {
   const auto fleet = fleet_with("  - {name: door, model: net, source: cam1, rate: 5/s, deadline: 200ms}");

@@ -185,6 +185,8 @@ class Diagnosis {
     for (const Cut& cut : cuts_)
       for (const StreamDemand& stream : cut.streams)
         for (const Visit& visit : stream.visits) places.emplace_back(-test_.load(visit.place), visit.place);
+    for (const auto& [node, cores] : fleet_.tasks[task_].camera.decoding)
+      places.emplace_back(-test_.load(static_cast<std::uint32_t>(node)), static_cast<std::uint32_t>(node));
     std::ranges::sort(places);
     Upgrades parts;
     for (const auto& [load, place] : places) {

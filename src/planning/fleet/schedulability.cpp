@@ -20,6 +20,8 @@ constexpr std::size_t kMaxSuspects = 3;
 // Requests that meet on a link leave it together and meet again. Dependence of the two waits, if all traffic comes that way.
 constexpr double kLinkDependence = 0.5;
 constexpr int kBoundRefinements = 4;
+// The operating system shares a core between a camera's decoder and a run in slices of about this length.
+constexpr double kDecoderSliceS = 0.003;
 
 std::uint64_t hash_with(std::uint64_t hash, std::uint64_t value) {
   std::uint64_t x = (hash ^ (hash >> 29)) * 0x9e3779b97f4a7c15u + value + 1;
@@ -101,6 +103,12 @@ void Schedulability::build(Group& group, const Variant& variant) const {
       if (is_engine) left_s -= visit.busy_s;
       from_link = is_engine ? kNone : visit.place;
     }
+  }
+  // Decoders delay requests and have no deadline of their own. They read every frame, whatever the task's rate.
+  for (const auto& [node, cores] : fleet_.tasks[group.example].camera.decoding) {
+    const auto place = static_cast<std::uint32_t>(node);
+    group.traffic.push_back({place, kNone, Flow{kDecoderSliceS, cores / kDecoderSliceS, kDecoderSliceS}});
+    if (std::ranges::find(group.places, place) == group.places.end()) group.places.push_back(place);
   }
 }
 
