@@ -24,6 +24,8 @@ from gi.repository import Gio, GLib, Gst, GstRtsp, GstRtspServer  # noqa: E402
 
 def pipeline(options):
     """What the server plays, as gst-launch has it. A real sensor is never still, so a square of noise is drawn in a corner."""
+    if options.video:
+        return f'( filesrc location="{options.video}" ! qtdemux ! rtph264pay name=pay0 pt=96 config-interval=-1 )'
     width, height = options.size.split("x")
     size = f"video/x-raw,format=I420,width={width},height={height},framerate={options.fps}/1"
     if options.image:
@@ -69,6 +71,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--port", default="0", help="0: a free one")
     parser.add_argument("--image", help="a JPEG that it shows, instead of a pattern")
+    parser.add_argument("--video", help="an MP4 with H.264 that each client gets from its start, without encoding")
     parser.add_argument("--pattern", default="ball", help="of videotestsrc: ball, smpte, snow, ..")
     parser.add_argument("--still", action="store_true", help="the same picture again and again, as a camera that hangs sends it")
     parser.add_argument("--size", default="320x240")
@@ -88,7 +91,7 @@ def main():
         write_file(options)
         return
     server = GstRtspServer.RTSPServer(address="127.0.0.1", service=options.port)
-    factory = GstRtspServer.RTSPMediaFactory(launch=pipeline(options), shared=True)
+    factory = GstRtspServer.RTSPMediaFactory(launch=pipeline(options), shared=not options.video)
     if options.user or options.tls:
         auth = GstRtspServer.RTSPAuth()
         viewer = GstRtspServer.RTSPToken()

@@ -4,8 +4,8 @@ tideline_library(camera ONCE
           picture_head.cpp program.cpp video_decoder.cpp video_group.cpp video_piece.cpp
   DEPENDS tideline_base tideline_endpoints tideline_input tideline_platform
   PRIVATE tideline_image tideline_tensor fmt::fmt)
-tideline_test(camera_test SOURCES camera_moment_test.cpp frame_cutter_test.cpp health_test.cpp rules_test.cpp
-              DEPENDS tideline_camera tideline_tensor turbojpeg fmt::fmt)
+tideline_test(camera_test SOURCES camera_moment_test.cpp frame_cutter_test.cpp frame_scale_test.cpp health_test.cpp rules_test.cpp
+              DEPENDS tideline_camera tideline_image tideline_tensor turbojpeg fmt::fmt)
 if(TIDELINE_CAMERAS)
   tideline_test(camera_reading_test LABEL e2e SOURCES http_reading_test.cpp reading_test.cpp rtsp_reading_test.cpp video_reading_test.cpp
                 DEPENDS tideline_camera tideline_image tideline_platform turbojpeg)

@@ -7,6 +7,8 @@
 #include "core/image/image.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
+#include "runtime/camera/camera_probe.h"
+#include "runtime/camera/frame_scale.h"
 #include "runtime/camera/reading_fixture.h"
 #include "runtime/camera/video_decoder.h"
 #include "runtime/camera/video_piece.h"
@@ -56,6 +58,18 @@ class VideoReading : public testing::Test {
     EXPECT_LE(worst, 16);
   }
 
+  static std::string letterbox_scale(std::uint32_t side) {
+    InputSection section;
+    section.width = section.height = side;
+    section.resize = ResizeMode::kLetterbox;
+    return scale_of(section);
+  }
+
+  static std::string size_in(std::string_view image) {
+    const auto info = image_info(std::as_bytes(std::span(image)));
+    return info ? fmt::format("{}x{}", info->width, info->height) : info.error().message;
+  }
+
   static std::uint64_t frames_of(Camera& camera) {
     while (camera.wait(soon(), {})) {
     }
@@ -94,6 +108,62 @@ TEST_F(VideoReading, PixelsThatAreNotSquare) {
   expect_as_ffmpeg_shows(path);
   // Only the bitstream says it. Such video does not travel undecoded.
   expect_as_ffmpeg_shows(clip("narrow.h264", "48x64", {"-vf", "setsar=2", "-bf", "0"}), true);
+}
+
+TEST_F(VideoReading, ScaledFramesEqualTheResizedWholeOne) {
+  const std::string path = clip("scaled.mp4", "192x120", {"-vf", "setsar=2"});
+  for (const auto& [matrix, size] : {std::pair{std::array{1, 0, 0, 1}, "64x20"}, {{0, 1, -1, 0}, "20x64"}}) {
+    set_matrix(path, matrix);
+    const auto frame =
+        open({.address = path, .demand = {.scales = {letterbox_scale(64), letterbox_scale(50)}}})->wait(soon(), {});
+    ASSERT_TRUE(frame && frame->is_whole && frame->scaled.size() == 2);
+    EXPECT_EQ(size_in(*frame->scaled[0].png), size);
+    const Image whole = std::move(*decode_image(std::as_bytes(std::span(frame->bytes)), PixelOrder::kRgb));
+    for (const ScaledFrame& scaled : frame->scaled) {
+      const Image seen = std::move(*decode_image(std::as_bytes(std::span(*scaled.png)), PixelOrder::kRgb));
+      const Image resized = std::move(*resize_image(whole.view(), seen.width, seen.height, Fit::kStretch));
+      int worst = 0;
+      for (std::size_t i = 0; i < seen.pixels.size(); ++i)
+        worst = std::max(worst, std::abs(seen.view().pixels[i] - resized.view().pixels[i]));
+      EXPECT_LE(worst, 8);
+    }
+  }
+}
+
+TEST_F(VideoReading, TheScaleFollowsAChangeOfSize) {
+  const std::string first = *read_file(clip("first.h264", "128x64"), 1 << 24);
+  ASSERT_TRUE(write_file_atomic(file("both.h264"), first + *read_file(clip("second.h264", "64x256"), 1 << 24)));
+  const auto camera = open({.address = file("both.h264"), .demand = demand_for(letterbox_scale(32), false)});
+  std::optional<Frame> last;
+  while (auto frame = camera->wait(soon(), {})) last = std::move(frame);
+  ASSERT_TRUE(last && last->scaled.size() == 1);
+  EXPECT_EQ(camera->state().frames, 2U);
+  EXPECT_FALSE(last->is_whole);
+  EXPECT_EQ(size_in(last->bytes), "64x256");
+  EXPECT_EQ(size_in(*last->scaled[0].png), "8x32");
+}
+
+TEST_F(VideoReading, ARunningCameraFollowsItsDemand) {
+  const Server server("rtsp_camera.py", {});
+  const CameraSettings settings{.address = server.address, .demand = demand_for(letterbox_scale(32), false)};
+  const auto camera = open(settings);
+  const auto shows = [&](bool is_whole, std::size_t scales) {
+    const SteadyTime end = soon();
+    while (const auto frame = camera->wait(end, {}))
+      if (frame->is_whole == is_whole && frame->scaled.size() == scales) return true;
+    return false;
+  };
+  EXPECT_TRUE(shows(false, 1));
+  camera->want({.scales = {letterbox_scale(32), letterbox_scale(64)}, .whole = true});
+  EXPECT_TRUE(shows(true, 2));
+  camera->want(demand_for("no section", false));
+  EXPECT_TRUE(shows(true, 0));
+  EXPECT_GT(camera->state().cores, 0);
+
+  const auto probe = probe_camera(settings, Nanos(0), {});
+  ASSERT_TRUE(probe) << probe.error().message;
+  EXPECT_EQ(std::pair(probe->width, probe->height), std::pair(320U, 240U));
+  EXPECT_EQ(size_in(probe->sample), "32x24");
 }
 
 TEST_F(VideoReading, FilesWithoutTimestampsGoByTheirFrameRate) {

@@ -6,6 +6,9 @@
 
 #include <gtest/gtest.h>
 
+#include "core/image/stored_png.h"
+#include "runtime/camera/picture_head.h"
+
 namespace tideline {
 namespace {
 
@@ -81,6 +84,39 @@ TEST_F(LiveSourceTest, TheTimeAndTheLatencyOfAThrottledFrameStartTogether) {
   const FrameInfo sent = poll();
   EXPECT_EQ(sent.arrived, begin_);
   EXPECT_EQ(sent.taken_ms, 1 + 60'000);
+}
+
+TEST_F(LiveSourceTest, FramesThatAStalledReaderSkippedAreDropped) {
+  using std::chrono::hours;
+  // Its slots begin at once, so that a frame may arrive ten slots late.
+  LiveSource source(feed_, {.rate_per_s = 1.0 / 3600, .gap = [] { return Nanos(0); }}, begin_);
+  const auto dropped = [&](SteadyTime arrived, std::uint64_t replaced) {
+    feed_->frames.push_back({.values = {}, .arrived = arrived, .kind = FedFrame::Kind::kInOrder, .replaced = replaced});
+    return source.poll({}).dropped;
+  };
+  EXPECT_EQ(dropped(begin_, 3), 0U);
+  EXPECT_EQ(dropped(begin_, 3), 0U) << "the rate leaves them out";
+  EXPECT_EQ(dropped(begin_ + hours(11), 0), 0U) << "the camera may have sent none";
+  EXPECT_EQ(dropped(begin_, 6), 6U) << "the backlog";
+  EXPECT_EQ(dropped(begin_, 6), 3U) << "no more than the slots that passed";
+}
+
+TEST_F(LiveSourceTest, PixelsBecomeAJpegUnlessThePlanTakesThem) {
+  const std::vector<std::uint8_t> pixels(std::size_t{16} * 9 * 3, 100);
+  const std::string png = *encode_stored_png({16, 9, 3, pixels.data()});
+  const auto head = std::make_shared<const std::string>(camera::picture_head(1600, 900));
+  for (const bool takes_pixels : {true, false}) {
+    feed_->add(begin_);
+    feed_->frames.back().snapshot = head;
+    feed_->frames.back().values.push_back(
+        {{"image", DType::kUint8, {std::ssize(png)}}, Buffer::copy_of(std::as_bytes(std::span(png)))});
+    const Source::Poll polled = LiveSource(feed_, {}, begin_, [&] { return takes_pixels; }).poll({});
+    ASSERT_TRUE(polled.frame && polled.frame->inputs);
+    const Tensor& sent = (*polled.frame->inputs)->front();
+    EXPECT_EQ(image_format(sent.data.span()), takes_pixels ? ImageFormat::kPng : ImageFormat::kJpeg);
+    EXPECT_EQ(sent.spec.shape.front(), static_cast<std::int64_t>(sent.data.size()));
+    EXPECT_EQ(polled.frame->info.snapshot, head);
+  }
 }
 
 TEST_F(LiveSourceTest, VideoIsNeverSkipped) {

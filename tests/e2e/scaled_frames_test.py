@@ -1,0 +1,164 @@
+#!/usr/bin/python3
+"""Video is scaled for each model in the decoder process, and results and images are still those of the camera's own frame.
+
+The camera shows a red square. The model returns the centre of the red pixels of its input as a box.
+"""
+import io
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+import urllib.request
+
+TESTS = pathlib.Path(__file__).resolve().parent.parent
+sys.path.insert(0, str(TESTS / "chaos"))
+
+import numpy
+import onnx
+from deployment import own_loopback_address, write_json
+from onnx import TensorProto, helper, numpy_helper
+from PIL import Image
+from processes import wait_for
+
+BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
+SIZE, SQUARE, CENTRE = (640, 360), (360, 80, 440, 160), (400, 120)
+SIDE = 64
+NO_DEVICE = "vaapi:/nonexistent"
+
+
+def write_model(path):
+    position = numpy.arange(SIDE, dtype=numpy.float32) + 0.5
+    moments = numpy.stack([numpy.tile(position, SIDE), numpy.repeat(position, SIDE), *numpy.zeros((3, SIDE * SIDE))], axis=1)
+    constants = {"redness": numpy.float32([1, -1, 0]).reshape(1, 3, 1, 1), "threshold": numpy.float32([-0.2]),
+                 "moments": numpy.float32(moments), "ones": numpy.ones((SIDE * SIDE, 1), numpy.float32),
+                 "column": numpy.int64([1, 5, 1]), "rest": numpy.tile(numpy.float32([0, 0, 4, 4, 0.9]).reshape(1, 5, 1), 8)}
+    make = helper.make_node
+    nodes = [make("Conv", ["x", "redness", "threshold"], ["red"]), make("Relu", ["red"], ["mask"]),
+             make("Flatten", ["mask"], ["flat"]), make("MatMul", ["flat", "moments"], ["sums"]),
+             make("MatMul", ["flat", "ones"], ["area"]), make("Div", ["sums", "area"], ["centre"]),
+             make("Reshape", ["centre", "column"], ["box"]), make("Add", ["box", "rest"], ["y"])]
+    graph = helper.make_graph(nodes, "centre", [helper.make_tensor_value_info("x", TensorProto.FLOAT, [1, 3, SIDE, SIDE])],
+                              [helper.make_tensor_value_info("y", TensorProto.FLOAT, [1, 5, 8])],
+                              [numpy_helper.from_array(value, name) for name, value in constants.items()])
+    onnx.save(helper.make_model(graph, ir_version=7, opset_imports=[helper.make_opsetid("", 13)]), path)
+
+
+class ScaledFrames(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        scene = Image.new("RGB", SIZE, (90, 110, 120))
+        scene.paste((230, 20, 20), SQUARE)
+        scene.save(self.folder / "scene.jpg", quality=95)
+        write_model(self.folder / "m.onnx")
+        steps = [{"boxes": {"format": "yolov8", "score": 0.25}}, {"nms": {"iou": 0.45}}]
+        for name, keys, gates in (("letterbox", {}, []), ("stretch", {"encoding": "jpeg"}, []), ("crop", {}, []),
+                                  ("gated", {"resize": "letterbox"}, [{"filter": "motion", "least": 0.5}])):
+            write_json(self.folder / f"{name}.yaml", {"version": 1, "input": {"size": [SIDE, SIDE], "resize": name, **keys},
+                                                      "output": {"steps": steps}} | ({"gates": gates} if gates else {}))
+        self.camera = self.start("camera", TESTS / "cameras/rtsp_camera.py", "--image", "scene.jpg", "--size", "640x360",
+                                 "--fps", "5", "--key-frames", "5").stdout.readline().strip()
+        write_json(self.folder / "cameras.yaml", {"door": {"address": self.camera, "hwaccel": NO_DEVICE}})
+        nodes = [{"name": name, "tier": tier,
+                  "address": self.start(name, BINARY, "node", "--name", name, "--listen", "127.0.0.1:0", "--store", name,
+                                        "--cameras", "cameras.yaml").stdout.readline().split()[-1]}
+                 for name, tier in (("gateway", "edge"), ("server", "cloud"))]
+        write_json(self.folder / "site.yaml", {"version": 2, "source": "gateway", "nodes": nodes, "links": [
+            {"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"}]})
+
+    def start(self, name, *words):
+        log = self.enterContext(open(self.folder / f"{name}.log", "w", encoding="utf-8"))
+        process = subprocess.Popen(words, cwd=self.folder, stdout=subprocess.PIPE, stderr=log, text=True)
+        self.addCleanup(process.communicate)
+        self.addCleanup(process.terminate)
+        return process
+
+    def tideline(self, *words, exit_code=0):
+        done = subprocess.run([BINARY, *words], cwd=self.folder, capture_output=True, text=True, timeout=300, check=False)
+        self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
+        return done
+
+    def log(self, name):
+        return (self.folder / f"{name}.log").read_text(encoding="utf-8")
+
+    def wait_for(self, what, condition):
+        return wait_for(lambda: f"{what}\n{self.log('fleet')}\n{self.log('gateway')}", condition)
+
+    def events(self, task=None):
+        path = self.folder / "events.jsonl"
+        lines = path.read_text(encoding="utf-8").split("\n")[:-1] if path.exists() else []
+        return [event for event in map(json.loads, lines) if task in (None, event["task"])]
+
+    def check_boxes(self):
+        self.assertTrue(self.events())
+        for event in self.events():
+            answer = event["answer"]
+            self.assertEqual((answer["picture"]["width"], answer["picture"]["height"]), SIZE, event)
+            left, top, right, bottom = answer["boxes"][0]["box"]
+            self.assertAlmostEqual((left + right) / 2, CENTRE[0], delta=4, msg=event)
+            self.assertAlmostEqual((top + bottom) / 2, CENTRE[1], delta=4, msg=event)
+
+    def test_a_link_carries_a_scaled_jpeg_and_results_verify(self):
+        run = ("run", "site.yaml", "m.onnx", "--config", "letterbox.yaml", "--input", self.camera, "--requests", "2",
+               "--profile-time", "0.05", "--verify", "--answers", "events.jsonl", "-o", "json")
+        done = self.tideline(*run, "--cuts", "0", "--hwaccel", NO_DEVICE)
+        self.assertEqual(done.stderr.count(f"hwaccel {NO_DEVICE} is not used, decoding in software"), 1, done.stderr)
+        self.assertLess(json.loads(done.stdout)["stages"][0]["bytes"], 64 * 36 * 3 / 3)
+        self.check_boxes()
+        self.assertIn("expected one of vaapi", self.tideline(*run, "--hwaccel", "gpu", exit_code=3).stderr)
+
+    def test_tasks_share_a_camera_and_get_whole_images_on_demand(self):
+        own = {"address": self.camera, "hwaccel": NO_DEVICE, "timeout": "1m"}
+        tasks = [("a", "letterbox", own), ("b", "stretch", own), ("c", "gated", own), ("d", "crop", {"camera": "door"}),
+                 ("e", "gated", {"camera": "door"})]
+        sinks = [{"file": "events.jsonl"}]
+        write_json(self.folder / "fleet.yaml", {
+            "version": 1, "cluster": "site.yaml",
+            "models": [{"name": name, "file": "m.onnx", "config": f"{name}.yaml"}
+                       for name in ("letterbox", "stretch", "crop", "gated")],
+            "tasks": [{"name": name, "model": model, "source": "gateway", "rate": "5/s", "deadline": "20s", "frames": frames,
+                       "answers": [*sinks, {"pictures": "snapshots"}] if name == "d" else sinks}
+                      for name, model, frames in tasks]})
+        page = f"{own_loopback_address()}:27451"
+        fleet = self.start("fleet", BINARY, "fleet", "up", "fleet.yaml", "--page", page, "--profile-time", "0.05")
+        for name, _, _ in tasks:
+            self.wait_for(f"no events of {name}", lambda task=name: len(self.events(task)) >= 2)
+        for name in ("c", "e"):
+            self.wait_for("the motion filter repeats nothing", lambda task=name: any("gate" in one for one in self.events(task)))
+        for name in ("fleet", "gateway"):
+            self.assertIn("decoding in software", self.log(name))
+        self.wait_for("no snapshot", lambda: len(list((self.folder / "snapshots").glob("*.jpg"))) > 1)
+        with Image.open(min((self.folder / "snapshots").glob("*.jpg"))) as snapshot:
+            self.assertEqual(snapshot.size, SIZE)
+
+        browser = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+        def shown_image():
+            shown = json.load(browser.open(f"http://{page}/state"))["answers"].values()
+            numbers = [one["picture"] for one in shown if "picture" in one and one["task"] in "abc"]
+            return numbers and browser.open(f"http://{page}/picture/{numbers[0]}").read()
+
+        with browser.open(f"http://{page}/events"):
+            self.assertEqual(Image.open(io.BytesIO(self.wait_for("the dashboard shows no image", shown_image))).size, SIZE)
+
+        def dropped():
+            status = json.loads(self.tideline("fleet", "status", "fleet.yaml", "-o", "json").stdout)
+            return next(task["dropped"] for task in status["tasks"] if task["name"] == "a")
+
+        before = dropped()
+        threads = pathlib.Path(f"/proc/{fleet.pid}/task")
+        readers = [int(pid) for children in threads.glob("*/children") for pid in children.read_text().split()]
+        self.assertEqual(len(readers), 1, "one decoder serves three tasks")
+        os.kill(readers[0], signal.SIGSTOP)
+        time.sleep(3)
+        os.kill(readers[0], signal.SIGCONT)
+        self.wait_for("a stalled reader drops nothing", lambda: dropped() >= before + 5)
+        self.check_boxes()
+
+
+if __name__ == "__main__":
+    unittest.main()
