@@ -130,7 +130,7 @@ def write_yaml(name: str, value: object) -> None:
 def run_tideline(options: argparse.Namespace, url: str) -> Cost:
     EVENTS.write_bytes(b"")
     # The video is a loop, which within a shorter timeout would look like a camera that hangs.
-    camera = {"address": url, "timeout": "10m"}
+    camera = {"address": url, "timeout": "1h"}
     write_yaml("cameras.yaml", {"camera": camera})
     with contextlib.ExitStack() as stack:
         state = stack.enter_context(tempfile.TemporaryDirectory(dir="."))

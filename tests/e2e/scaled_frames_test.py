@@ -15,8 +15,7 @@ import time
 import unittest
 import urllib.request
 
-TESTS = pathlib.Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(TESTS / "chaos"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import numpy
 import onnx
@@ -25,6 +24,7 @@ from onnx import TensorProto, helper, numpy_helper
 from PIL import Image
 from processes import wait_for
 
+TESTS = pathlib.Path(__file__).resolve().parent.parent
 BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 SIZE, SQUARE, CENTRE = (640, 360), (360, 80, 440, 160), (400, 120)
 SIDE = 64
@@ -112,7 +112,7 @@ class ScaledFrames(unittest.TestCase):
         self.assertIn("expected one of vaapi", self.tideline(*run, "--hwaccel", "gpu", exit_code=3).stderr)
 
     def test_tasks_share_a_camera_and_get_whole_images_on_demand(self):
-        own = {"address": self.camera, "hwaccel": NO_DEVICE, "timeout": "1m"}
+        own = {"address": self.camera, "hwaccel": NO_DEVICE, "timeout": "60s"}
         tasks = [("a", "letterbox", own), ("b", "stretch", own), ("c", "gated", own), ("d", "crop", {"camera": "door"}),
                  ("e", "gated", {"camera": "door"})]
         sinks = [{"file": "events.jsonl"}]
