@@ -108,7 +108,7 @@ void SharedFrames::set_demand(const Reader* reader, const camera::FrameDemand* d
 void SharedFrames::publish(camera::Frame frame, std::uint64_t skipped) {
   auto kept = std::make_shared<const camera::Frame>(std::move(frame));
   const std::lock_guard lock(mutex_);
-  state_.load.format = camera::with_frame(state_.load.format, kept->bytes, !kept->scaled.empty());
+  state_.load.format = camera::with_frame(state_.load.format, kept->bytes, camera::largest_of(kept->scaled));
   newest_ = std::move(kept);
   ++state_.frames;
   state_.skipped = skipped;
@@ -143,9 +143,6 @@ void SharedFrames::watch_camera() {
       if (!seen.trouble.empty()) set_outage(camera::Outage{std::move(seen.trouble), seen.away_since});
       const std::lock_guard lock(mutex_);
       state_.bad = seen.bad;
-      state_.width = seen.width;
-      state_.height = seen.height;
-      state_.cores = seen.cores;
       state_.load.cores = seen.load.cores;
       state_.has_ended = has_ended = seen.has_ended;
       if (has_ended) changed_.notify_all();

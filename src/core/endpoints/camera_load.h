@@ -12,7 +12,7 @@ struct FrameFormat {
   std::uint32_t width = 0;  // 0: no frame yet
   std::uint32_t height = 0;
   bool is_scaled = false;  // the decoder process scales frames to the model's input
-  Bytes jpeg_bytes = 0;    // mean of the full-size JPEGs that requests carry; 0: they carry none
+  Bytes jpeg_bytes = 0;    // mean of the JPEGs that cross a link, scaled or not; 0: video does
   auto operator<=>(const FrameFormat&) const = default;
 };
 

@@ -7,6 +7,7 @@
 #include <csignal>
 #include <ctime>
 #include <filesystem>
+#include <map>
 #include <mutex>
 #include <system_error>
 #include <thread>
@@ -42,6 +43,8 @@ constexpr int kHealthCheckMs = 1000;
 constexpr std::chrono::seconds kLoadTimeMin{3};
 // A scaled frame of the usual size passes without a context switch. More would use up the user's quota of pipe memory.
 constexpr int kFramePipeBytes = 256 * 1024;
+// A scene changes slowly.
+constexpr std::chrono::seconds kWeighPeriod{10};
 
 // Of all threads of a child; 0 if it has gone.
 Nanos processor_time_of(pid_t child) {
@@ -251,18 +254,31 @@ class Camera::Reader {
 
   // With the mutex. Notes the size of a frame that has just arrived, and what the frames have cost.
   void measure(std::string_view frame) {
-    state_.load.format = with_frame(state_.load.format, frame, !life_.scaled.empty());
-    state_.width = state_.load.format.width;
-    state_.height = state_.load.format.height;
+    state_.load.format = with_frame(state_.load.format, frame, largest_of(life_.scaled));
     const SteadyTime now = std::chrono::steady_clock::now();
     const Nanos used = processor_time_of(life_.child);
     if (!life_.first_frame) life_.first_frame = {now, used};
     const auto& [began, used_before] = *life_.first_frame;
-    if (used > used_before && now > began) state_.cores = Millis(used - used_before) / Millis(now - began);
-    if (now - began >= kLoadTimeMin) state_.load.cores = state_.cores;
+    if (used > used_before && now - began >= kLoadTimeMin) state_.load.cores = Millis(used - used_before) / Millis(now - began);
+  }
+
+  // Plans need the size of the JPEGs also while frames stay on this machine, so one is encoded now and then.
+  void weigh_scaled_frames(std::string_view head) {
+    if (const SteadyTime now = std::chrono::steady_clock::now(); now - life_.weighed > kWeighPeriod) {
+      life_.jpeg_bytes.clear();
+      life_.weighed = now;
+    }
+    for (ScaledFrame& scaled : life_.scaled) {
+      // The size of a PNG without compression stands for its width and height.
+      const auto [known, is_new] = life_.jpeg_bytes.try_emplace(scaled.png->size());
+      if (is_new)
+        if (const auto jpeg = jpeg_of_scaled(*scaled.png, head)) known->second = jpeg->size();
+      scaled.jpeg_bytes = known->second;
+    }
   }
 
   void take_in(Message message) {
+    if (message.kind == Message::Kind::kFrame || message.kind == Message::Kind::kHead) weigh_scaled_frames(message.bytes);
     if (message.kind == Message::Kind::kNote)
       log(LogLevel::kWarning, fmt::format("[camera] {}: {}", shown_, terminal_safe(message.bytes)));
     const std::lock_guard lock(mutex_);
@@ -323,9 +339,11 @@ class Camera::Reader {
   // Of one run of the program.
   struct Life {
     pid_t child = 0;
-    std::string unsent = {};                                       // of its input
-    std::optional<FrameDemand> demand = {};                        // the last one in its input
-    std::vector<ScaledFrame> scaled = {};                          // of the frame that comes next
+    std::string unsent = {};                       // of its input
+    std::optional<FrameDemand> demand = {};        // the last one in its input
+    std::vector<ScaledFrame> scaled = {};          // of the frame that comes next
+    std::map<std::size_t, Bytes> jpeg_bytes = {};  // of scaled frames, by the size of their PNG
+    SteadyTime weighed = {};
     std::optional<std::pair<SteadyTime, Nanos>> first_frame = {};  // its arrival, and the processor time until then
   };
 

@@ -28,6 +28,7 @@ inline FrameDemand demand_for(const std::string& scale, bool wants_whole) {
 struct ScaledFrame {
   std::string scale;
   std::shared_ptr<const std::string> png;
+  Bytes jpeg_bytes = 0;  // of a recent frame of this scale, as it would cross a link
 };
 
 struct Frame {
@@ -48,9 +49,6 @@ struct CameraState {
   std::int64_t away_since = 0;  // with trouble: the time of the last frame, or of the start, in ms since 1970
   bool is_refused = false;      // the last attempt failed with an error, and not by a timeout
   std::uint64_t skipped = 0;    // frames that were due and are not in `frames`, because the reader had fallen behind
-  std::uint32_t width = 0;      // of the newest frame, as it is shown; 0: none yet
-  std::uint32_t height = 0;
-  double cores = 0;  // the decoder process's processor time per second, from its first frame to the newest
 };
 
 class FrameReader {

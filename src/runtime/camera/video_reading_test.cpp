@@ -7,7 +7,6 @@
 #include "core/image/image.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
-#include "runtime/camera/camera_probe.h"
 #include "runtime/camera/frame_scale.h"
 #include "runtime/camera/reading_fixture.h"
 #include "runtime/camera/video_decoder.h"
@@ -141,6 +140,10 @@ TEST_F(VideoReading, TheScaleFollowsAChangeOfSize) {
   EXPECT_FALSE(last->is_whole);
   EXPECT_EQ(size_in(last->bytes), "64x256");
   EXPECT_EQ(size_in(*last->scaled[0].png), "8x32");
+  // What plans count is what a link would carry.
+  const FrameFormat format{
+      .width = 64, .height = 256, .is_scaled = true, .jpeg_bytes = jpeg_of_scaled(*last->scaled[0].png, last->bytes)->size()};
+  EXPECT_EQ(camera->state().load.format, format);
 }
 
 TEST_F(VideoReading, ARunningCameraFollowsItsDemand) {
@@ -158,12 +161,6 @@ TEST_F(VideoReading, ARunningCameraFollowsItsDemand) {
   EXPECT_TRUE(shows(true, 2));
   camera->want(demand_for("no section", false));
   EXPECT_TRUE(shows(true, 0));
-  EXPECT_GT(camera->state().cores, 0);
-
-  const auto probe = probe_camera(settings, Nanos(0), {});
-  ASSERT_TRUE(probe) << probe.error().message;
-  EXPECT_EQ(std::pair(probe->width, probe->height), std::pair(320U, 240U));
-  EXPECT_EQ(size_in(probe->sample), "32x24");
 }
 
 TEST_F(VideoReading, FilesWithoutTimestampsGoByTheirFrameRate) {

@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "core/base/address.h"
 #include "core/base/log.h"
+#include "core/platform/own_address.h"
 #include "planning/choose/gated_exits.h"
 #include "planning/choose/node_caches.h"
 #include "runtime/executors/cut_executor.h"
@@ -154,7 +154,7 @@ Result<DeployReport> ModelExecutor::deploy(const Plan& plan, const NodeShares& s
     TIDELINE_TRY(report, deploy_cuts(*client_, plan, shares, control, active));
     TIDELINE_CHECK_OK(tally_.follow(plan, cluster_, active));
     use(std::make_shared<CutExecutor>(client_, options_.fetches), active);
-    const bool is_local = is_loopback({.host = cluster_.nodes[static_cast<std::size_t>(cluster_.source)].host});
+    const bool is_local = is_own_host(cluster_.nodes[static_cast<std::size_t>(cluster_.source)].host);
     takes_pixels_ = is_local && takes_pixels_at_source(loaded_, plan, cluster_);
     return report;
   }

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "runtime/camera/frame_format.h"
 #include "runtime/camera/video_piece.h"
 
 namespace tideline {
@@ -38,6 +39,7 @@ std::optional<FedFrame> CameraFeed::wait(SteadyTime deadline, const CancelToken&
     auto values = decode_(is_scaled ? *scaled->png : frame->bytes);
     const std::lock_guard lock(mutex_);
     const std::uint64_t before = std::exchange(frames_, std::max(frames_ + 1, frames));
+    format_ = camera::with_frame(format_, frame->bytes, is_scaled ? &*scaled : nullptr);
     if (values) {
       rejecting_.reset();
       return FedFrame{.values = std::move(*values),
@@ -60,6 +62,8 @@ std::optional<FedFrame> CameraFeed::wait(SteadyTime deadline, const CancelToken&
 FrameCounts CameraFeed::counts() const {
   camera::CameraState state = reader_->state();
   const std::lock_guard lock(mutex_);
+  // A task that is not running takes no frames, and must still see its camera change.
+  if (format_.width == state.load.format.width && format_.height == state.load.format.height) state.load.format = format_;
   if (rejecting_ && state.trouble.empty() && !state.has_ended)
     if (const auto outage = rejecting_->outage(std::chrono::steady_clock::now())) {
       state.trouble = fmt::format("the model cannot use its frames: {}", outage->why);

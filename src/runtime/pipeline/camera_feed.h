@@ -46,6 +46,7 @@ class CameraFeed final : public FrameFeed {
   // Guarded by mutex_:
   std::uint64_t frames_ = 0;  // the reader's count when the last frame was taken
   std::uint64_t bad_ = 0;
+  camera::FrameFormat format_;  // at this feed's scale; others may share the reader
   std::string why_;
   std::optional<camera::SourceHealth> rejecting_;  // from the first of an unbroken series of unusable frames
 };

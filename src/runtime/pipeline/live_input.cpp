@@ -5,7 +5,7 @@
 #include "core/base/address_parts.h"
 #include "core/image/image.h"
 #include "core/platform/files.h"
-#include "runtime/camera/camera_probe.h"
+#include "runtime/camera/first_frame.h"
 #include "runtime/pipeline/camera_feed.h"
 #include "runtime/pipeline/scaled_input.h"
 
@@ -33,8 +33,8 @@ Result<std::unique_ptr<LiveInput>> LiveInput::open(camera::CameraSettings settin
   std::unique_ptr<LiveInput> live(new LiveInput(settings, std::move(folder)));
   // One frame is not worth a device, and its fallback would be logged twice.
   settings.hwaccel.clear();
-  TIDELINE_TRY(const camera::CameraProbe probe, camera::probe_camera(settings, Nanos(0), control));
-  TIDELINE_CHECK_OK(write_file_atomic(live->first_, probe.sample));
+  TIDELINE_TRY(const camera::Frame frame, camera::first_frame(settings, control));
+  TIDELINE_CHECK_OK(write_file_atomic(live->first_, frame.bytes));
   return live;
 }
 
