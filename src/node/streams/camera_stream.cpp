@@ -17,7 +17,6 @@
 #include "node/streams/moment_source.h"
 #include "runtime/camera/picture_head.h"
 #include "runtime/camera/video_piece.h"
-#include "runtime/executors/cut_executor.h"
 #include "runtime/gating/source_rules.h"
 #include "runtime/pipeline/camera_feed.h"
 
@@ -68,30 +67,10 @@ bool needs_images(const wire::StartStream& request, const StreamPublisher* publi
   return request.wants_pictures || (publisher != nullptr && publisher->wants_images());
 }
 
-// The nodes of the plan as this one reaches them.
-Result<Cluster> cluster_of(const StreamPlace& place, const wire::StartStream& request) {
-  Cluster cluster;
-  cluster.nodes.push_back({.name = place.node, .host = place.address.host, .port = place.address.port});
-  for (const wire::StartStream::Part& part : request.parts) {
-    std::size_t from = 0;
-    for (const wire::Forward::Hop& hop : part.way) {
-      TIDELINE_TRY(const Address address, parse_address(hop.address));
-      const std::size_t to = node_index(cluster, hop.node);
-      if (to == cluster.nodes.size()) cluster.nodes.push_back({.name = hop.node, .host = address.host, .port = address.port});
-      const Link link{.from = static_cast<NodeId>(from),
-                      .to = static_cast<NodeId>(to),
-                      .bytes_per_s = 1,
-                      .host = address.host,
-                      .port = address.port};
-      const auto is_there = [&](const Link& other) { return other.from == link.from && other.to == link.to; };
-      if (from == to) return Error{ErrorCode::kInvalidArgument, "[streams] the plan has a route that leads nowhere"};
-      if (std::none_of(cluster.links.begin(), cluster.links.end(), is_there)) cluster.links.push_back(link);
-      from = to;
-    }
-  }
-  std::sort(cluster.links.begin(), cluster.links.end(),
-            [](const Link& a, const Link& b) { return std::pair(a.from, a.to) < std::pair(b.from, b.to); });
-  return cluster;
+wire::StartStream without_shares(wire::StartStream request) {
+  for (wire::StartStream::Part& part : request.parts)
+    for (wire::ProgramStage& stage : part.program.stages) stage.share = {};
+  return request;
 }
 
 // The outputs, and the picture behind them.
@@ -165,7 +144,7 @@ class CameraStream::Current final : public Source, public Executor {
     now_ = stream_.now_;
     gates_ = stream_.gates_;
     const bool wanted_images = std::exchange(wants_images_, needs_images(now_->request, stream_.publisher_.get()));
-    executor_ = stream_.client_ ? std::make_shared<CutExecutor>(stream_.client_) : nullptr;
+    executor_ = stream_.plans_.executor();
     if (camera_ == stream_.camera_ && wanted_images == wants_images_) return;
     const auto previous = std::exchange(camera_, stream_.camera_);
     lock.unlock();
@@ -249,7 +228,7 @@ Status CameraStream::start_pipeline() {
 
 Status CameraStream::start(const StreamStore::Stream& next) {
   const std::lock_guard changing(change_mutex_);
-  TIDELINE_CHECK_OK(change(std::make_shared<const StreamStore::Stream>(next)));
+  TIDELINE_CHECK_OK(change(std::make_shared<const StreamStore::Stream>(next), Start::kFirstPlan));
   return start_pipeline();
 }
 
@@ -260,15 +239,50 @@ void CameraStream::resume() {
   if (!begun) trouble_ = begun.error();
 }
 
-Status CameraStream::change(const Begun& next) {
-  Status done = try_change(next);
+Status CameraStream::change(const Begun& next, Start start) {
+  const Begun previous = now_;
+  Status done = try_change(next, start);
+  if (lacks_room(done, next->request)) {
+    done = hand_over(next);
+    if (!done && now_ != previous) (void)hand_over(previous);
+  }
   const std::lock_guard lock(mutex_);
   // What goes on as before has no trouble.
-  if (!done && !client_) trouble_ = done.error();
+  if (!done && !plans_.first) trouble_ = done.error();
   return done;
 }
 
-Status CameraStream::try_change(const Begun& next) {
+bool CameraStream::lacks_room(const Status& changed, const wire::StartStream& request) const {
+  if (changed || changed.error().code != ErrorCode::kOverloaded || !plans_.first) return false;
+  // Within one session the client makes room itself.
+  const auto cluster = cluster_of(place_.node, place_.address, request.parts);
+  return cluster && *cluster != plans_.first->cluster();
+}
+
+Status CameraStream::hand_over(const Begun& next) {
+  const std::weak_ptr<const void> previous = plans_.first ? plans_.first->session() : std::weak_ptr<const void>();
+  const auto unreserved =
+      std::make_shared<const StreamStore::Stream>(StreamStore::Stream{without_shares(next->request), next->inputs});
+  if (!try_change(unreserved, Start::kFirstPlan)) {
+    // Memory or connections are lacking too. No frames are taken meanwhile.
+    Plans released;
+    const std::lock_guard lock(mutex_);
+    std::swap(released, plans_);
+  }
+  Status done = Error{ErrorCode::kCancelled, "[streams] the stream is ending"};
+  Backoff backoff(kRoomDelay, kRoomDelayMax);
+  for (int tries = 1; tries <= kRoomTries; ++tries) {
+    // The nodes notice the end of a session a moment later, so this is read before the wait.
+    const bool may_fit = previous.expired() || tries == kRoomTries;
+    if (stop_.wait_for(backoff.next())) break;
+    if (!may_fit) continue;
+    done = try_change(next, Start::kFirstPlan);
+    if (done || done.error().code != ErrorCode::kOverloaded) break;
+  }
+  return done;
+}
+
+Status CameraStream::try_change(const Begun& next, Start start) {
   const wire::StartStream& request = next->request;
   std::shared_ptr<camera::FrameReader> camera;
   std::shared_ptr<StreamPublisher> publisher;
@@ -276,7 +290,7 @@ Status CameraStream::try_change(const Begun& next) {
     const std::lock_guard lock(mutex_);
     // Whoever has lost sight of it asks for the same again.
     const bool is_same = request == now_->request && next->inputs == now_->inputs;
-    if (client_ && camera_ && plans_missing_ < kPlansMissingMax && is_same) return {};
+    if (plans_.first && camera_ && !lacks_segment() && is_same) return {};
     if (request.camera == now_->request.camera && request.interval_us == now_->request.interval_us &&
         codec_of(request) == codec_of(now_->request))
       camera = camera_;
@@ -295,10 +309,11 @@ Status CameraStream::try_change(const Begun& next) {
     TIDELINE_TRY(camera, open(request, camera::demand_for(request.frame_scale, needs_images(request, publisher.get()))));
   }
   TIDELINE_TRY(std::shared_ptr<SourceGates> gates, make_source_gates(request));
-  TIDELINE_TRY(std::shared_ptr<ClusterClient> client, install(*next));
+  // After the swap it holds the previous plans, whose end must not happen under the lock.
+  TIDELINE_TRY(Plans plans, install(request, start));
   const std::lock_guard lock(mutex_);
   publisher_ = std::move(publisher);
-  client_ = std::move(client);
+  std::swap(plans_, plans);
   camera_ = std::move(camera);
   // What is known of other pictures holds as long as the same is asked of them.
   if (!gates_ || request.gates != now_->request.gates || request.outputs != now_->request.outputs) gates_ = std::move(gates);
@@ -337,42 +352,32 @@ Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::Star
   return place_.open(settings);
 }
 
-Result<std::shared_ptr<ClusterClient>> CameraStream::install(const StreamStore::Stream& next) {
-  TIDELINE_TRY(Cluster cluster, cluster_of(place_, next.request));
-  const PlanParts plan{
-      .parts = next.request.parts, .roots = next.request.roots, .outputs = next.request.outputs, .endings = next.request.endings};
-  std::shared_ptr<ClusterClient> client;
-  {
-    const std::lock_guard lock(mutex_);
-    if (cluster == cluster_) client = client_;
+Result<CameraStream::Plans> CameraStream::install(const wire::StartStream& request, Start start) {
+  TIDELINE_TRY(Cluster cluster, cluster_of(place_.node, place_.address, request.parts));
+  PlanParts parts{.parts = request.parts, .roots = request.roots, .outputs = request.outputs, .endings = request.endings};
+  // Only a change writes plans_.
+  Plans plans{.first = plans_.first};
+  Status installed;
+  if (plans.first && plans.first->cluster() == cluster) {
+    installed = plans.first->replace(parts, stop_);
+  } else {
+    plans.first = std::make_shared<StreamPlan>(place_.transport, std::move(cluster), parts);
+    installed = plans.first->install(stop_);
   }
-  if (client) {
-    TIDELINE_CHECK_OK(client->deploy(plan, stop_));
-    return client;
-  }
-  client = std::make_shared<ClusterClient>(place_.transport, cluster);
-  Status installed = client->deploy(plan, stop_);
-  Backoff backoff(kRoomDelay, kRoomDelayMax);
-  for (int tries = 0; !installed && installed.error().code == ErrorCode::kOverloaded && tries < kRoomTries; ++tries) {
-    {
-      // What the plan before has of the nodes may be what is lacking. It ends with its last request.
-      const std::lock_guard lock(mutex_);
-      if (!client_ && tries == 0) break;
-      client_.reset();
-    }
-    if (stop_.wait_for(backoff.next())) break;
-    installed = client->deploy(plan, stop_);
-  }
-  TIDELINE_CHECK_OK(installed);
-  const std::lock_guard lock(mutex_);
-  cluster_ = std::move(cluster);
-  return client;
+  if (!installed && (start == Start::kFirstPlan || request.fallback_parts.empty())) return installed.error();
+  if (request.fallback_parts.empty()) return plans;
+  TIDELINE_TRY(Cluster remaining, cluster_of(place_.node, place_.address, request.fallback_parts));
+  parts.parts = request.fallback_parts;
+  parts.roots = request.fallback_roots;
+  const auto fallback = std::make_shared<StreamPlan>(place_.transport, std::move(remaining), std::move(parts));
+  TIDELINE_TRY(plans.both, FallbackExecutor::open(place_.transport, request.task, plans.first, fallback, stop_));
+  return plans;
 }
 
 std::optional<SteadyTime> CameraStream::prepare() {
   {
     const std::lock_guard lock(mutex_);
-    if (client_ && camera_) return std::nullopt;
+    if (plans_.first && camera_) return std::nullopt;
   }
   {
     const std::unique_lock changing(change_mutex_, std::try_to_lock);
@@ -380,7 +385,7 @@ std::optional<SteadyTime> CameraStream::prepare() {
     if (!changing) return Clock::now() + kLook;
     // Only a change writes now_, so it is current under this lock and not before.
     const Begun again = now_;
-    const Status changed = change(again);
+    const Status changed = change(again, Start::kAnyPlan);
     if (changed) {
       install_backoff_.reset();
       return std::nullopt;
@@ -436,11 +441,17 @@ void CameraStream::store(Completion& done) {
                                                                        : std::as_bytes(std::span(*frame.snapshot)));
 }
 
+bool CameraStream::lacks_segment() const {
+  return plans_missing_ >= kPlansMissingMax || (plans_.both && plans_.both->lacks_segment());
+}
+
 CameraStream::State CameraStream::state() const {
   const std::lock_guard lock(mutex_);
   State state{.name = now_->request.camera, .camera = {}};
   if (camera_) state.camera = camera_->state();
-  state.lacks_plan = plans_missing_ >= kPlansMissingMax || (trouble_ && trouble_->code == ErrorCode::kNotFound);
+  state.lacks_plan = lacks_segment() || (trouble_ && trouble_->code == ErrorCode::kNotFound);
+  state.is_on_fallback = plans_.both && plans_.both->is_on_fallback();
+  state.lacks_fallback = plans_.both && plans_.both->lacks_fallback();
   if (trouble_) state.camera.trouble = trouble_->message;
   return state;
 }

@@ -13,8 +13,9 @@
 
 #include "core/base/backoff.h"
 #include "core/base/log.h"
-#include "net/client/client.h"
 #include "node/streams/cameras_file.h"
+#include "node/streams/fallback_executor.h"
+#include "node/streams/stream_plan.h"
 #include "node/streams/stream_publisher.h"
 #include "node/streams/stream_store.h"
 #include "runtime/camera/camera.h"
@@ -49,7 +50,7 @@ class CameraStream {
 
   // Installs its plan and goes on with it. After an error it goes on as before, or not at all if it has just been made.
   Status start(const StreamStore::Stream& next);
-  // The same without waiting: as soon as the nodes of its plan let it.
+  // The same without waiting: as soon as its plan or its fall-back plan can be installed.
   void resume();
   // Ends everything; nothing can be started after it. Requests under way have so long for their answers.
   void stop(Nanos patience);
@@ -58,16 +59,35 @@ class CameraStream {
     std::string name;            // of the camera
     camera::CameraState camera;  // its trouble may also be that no plan can be installed
     bool lacks_plan = false;     // a node has lost a segment
+    bool is_on_fallback = false;
+    bool lacks_fallback = false;
   };
   State state() const;
 
  private:
   class Current;
   using Begun = std::shared_ptr<const StreamStore::Stream>;
-  Status change(const Begun& next);
-  Status try_change(const Begun& next);
+  struct Plans {
+    std::shared_ptr<StreamPlan> first = {};       // null: none is installed
+    std::shared_ptr<FallbackExecutor> both = {};  // null: there is no fall-back plan
+    std::shared_ptr<Executor> executor() const {
+      if (both) return both;
+      return first ? first->executor() : nullptr;
+    }
+  };
+  // What must be installed for a change to succeed.
+  enum class Start : std::uint8_t { kFirstPlan, kAnyPlan };
+  // With change_mutex_:
+  Status change(const Begun& next, Start start);
+  Status try_change(const Begun& next, Start start);
+  // Whether the present plan may hold the shares that the requested one was refused.
+  bool lacks_room(const Status& changed, const wire::StartStream& request) const;
+  // Make before break for that case: `next` runs without shares until the present plan has ended.
+  Status hand_over(const Begun& next);
+  Result<Plans> install(const wire::StartStream& request, Start start);
+
+  bool lacks_segment() const;  // with mutex_
   Result<std::unique_ptr<camera::FrameReader>> open(const wire::StartStream& request, const camera::FrameDemand& demand) const;
-  Result<std::shared_ptr<ClusterClient>> install(const StreamStore::Stream& next);
   Status start_pipeline();
   // Nothing if there is a plan to send by. Otherwise tries to install it; after a failure, when to try again.
   std::optional<SteadyTime> prepare();
@@ -81,8 +101,7 @@ class CameraStream {
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   Begun now_;
-  Cluster cluster_;  // as the client has it
-  std::shared_ptr<ClusterClient> client_;
+  Plans plans_;
   std::shared_ptr<camera::FrameReader> camera_;
   std::shared_ptr<SourceGates> gates_;          // null: there are none
   std::shared_ptr<StreamPublisher> publisher_;  // null: the stream has no sinks

@@ -193,6 +193,9 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
       told.damaged = state.camera.bad;
       if (wanted.wants_loads) told.load = state.camera.load;
       told.lacks_plan = state.lacks_plan;
+      // Callers without terms cannot decode these.
+      told.is_on_fallback = wanted.claim && state.is_on_fallback;
+      told.lacks_fallback = wanted.claim && state.lacks_fallback;
       told.trouble = printable(state.camera.trouble, kTroubleBytesMax);
     }
     // Also when there is no room for more: it has been heard of.
@@ -232,7 +235,8 @@ Streams::Reading Streams::list(const wire::ReadStreams& wanted) const {
                               .unread = figures.silent,
                               .waiting = figures.waiting,
                               .camera = request.camera,
-                              .is_paused = running == streams_.end()};
+                              .is_paused = running == streams_.end(),
+                              .is_on_fallback = running != streams_.end() && running->second->state().is_on_fallback};
     if (!wanted.wants_list) {
       wire::add_listed(reading.news, listed);
       continue;

@@ -8,6 +8,7 @@
 
 #include "core/image/encode.h"
 #include "models/load/unsplit.h"
+#include "net/wire/stream_list.h"
 #include "node/daemon/nodes_fixture.h"
 #include "runtime/camera/picture_head.h"
 #include "runtime/camera/video_group.h"
@@ -142,7 +143,7 @@ class StreamsTest : public NodesTest {
   // As a coordinator begins it.
   Status begin(const Plan& plan, const std::string& camera = "door") {
     ClusterClient client(*transport_, cluster_);
-    auto pushed = client.push(*model_, chain_, plan, CancelToken());
+    auto pushed = client.push(*model_, chain_, plan, CancelToken(), shares_);
     if (!pushed) return pushed.error();
     wire::StartStream request{.id = id_, .task = "task", .camera = camera, .interval_us = 20'000, .patience_us = 20'000'000};
     request.in_flight = 4;
@@ -150,6 +151,11 @@ class StreamsTest : public NodesTest {
     request.roots = pushed->roots;
     request.outputs = pushed->outputs;
     request.gates = gates_;
+    if (fallback_) {
+      TIDELINE_TRY(PlanParts second, client.push(*model_, chain_, *fallback_, CancelToken()));
+      request.fallback_parts = std::move(second.parts);
+      request.fallback_roots = std::move(second.roots);
+    }
     return (*client.peer(0))->start_stream(request, {}, deadline_in(std::chrono::seconds(60)));
   }
   // Reads until there are so many more, as a coordinator that comes back now and then.
@@ -174,6 +180,8 @@ class StreamsTest : public NodesTest {
           failures_ += answer.failed;
           continue;
         }
+        for (const auto& stage : answer.stages)
+          if (stage.compute_ns > 0) last_node_ = stage.node;
         ASSERT_EQ(answer.tensors.size(), 1U);
         const std::span<const std::byte> output = expected_[0].data.span();
         ASSERT_EQ(answer.tensors[0].bytes, output.size());
@@ -189,6 +197,13 @@ class StreamsTest : public NodesTest {
     }
   }
 
+  bool results_come_from(const std::string& node) {
+    return soon([&] {
+      expect_answers(1);
+      return last_node_ == node;
+    });
+  }
+
   const std::string picture_ = jpeg_of_noise();
   const Sha256 id_ = sha256("task");
   MadeUpDecoders decoders_{picture_};
@@ -198,6 +213,9 @@ class StreamsTest : public NodesTest {
   std::uint64_t done_ = 0;
   std::uint64_t failures_ = 0;
   std::vector<wire::PictureGate> gates_;
+  NodeShares shares_;
+  std::optional<Plan> fallback_;
+  std::string last_node_;  // that computed the last result
   std::map<std::pair<int, wire::CacheWord::What>, std::size_t> said_;
 };
 
@@ -292,6 +310,39 @@ TEST_F(StreamsTest, ANodeBehindThatIsGoneCostsRequestsAndNotTheStream) {
     expect_answers(5);
     return failures_ == before;
   })) << failed;
+}
+
+TEST_F(StreamsTest, AStreamFallsBackAndReturnsWithoutAFailedRequest) {
+  fallback_ = all_on("gateway");
+  ASSERT_TRUE(begin(plan()));
+  ASSERT_TRUE(results_come_from("server"));
+  nodes_[2].reset();
+  ASSERT_TRUE(results_come_from("gateway"));
+  EXPECT_TRUE(streams_->read(wire::list_request(true), [] { return true; }).news.listed.at(0).is_on_fallback);
+  start(2);
+  ASSERT_TRUE(results_come_from("server"));
+  // A change of the plan while both are installed.
+  fallback_ = all_on("camera");
+  ASSERT_TRUE(begin(all_on("gateway")));
+  ASSERT_TRUE(results_come_from("gateway"));
+  nodes_[1].reset();
+  ASSERT_TRUE(results_come_from("camera"));
+  EXPECT_EQ(failures_, 0U);
+}
+
+TEST_F(StreamsTest, APlanOverOtherNodesTakesOverTheSharesWithoutAFailedRequest) {
+  shares_["gateway"].compute_ppm = 700'000;
+  ASSERT_TRUE(begin(plan()));
+  ASSERT_TRUE(results_come_from("server"));
+  const Status changed = begin(all_on("gateway"));
+  ASSERT_TRUE(changed) << changed.error().message;
+  ASSERT_TRUE(results_come_from("gateway"));
+  EXPECT_EQ(failures_, 0U);
+  // The new plan holds them.
+  ClusterClient other(*transport_, cluster_);
+  const auto refused = other.deploy(*model_, chain_, all_on("gateway"), CancelToken(), {}, shares_);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().code, ErrorCode::kOverloaded);
 }
 
 TEST_F(StreamsTest, VideoTravelsToANodeThatDecodesItAndGoesOnAfterALoss) {

@@ -1,0 +1,92 @@
+#include "node/streams/fallback_executor.h"
+
+#include <atomic>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "runtime/adapt/adaptive_executor.h"
+
+namespace tideline::streams {
+namespace {
+
+constexpr adapt::PlanId kFirstPlanId = 0, kFallbackPlanId = 1;
+// The controller's back-off for a failed plan grows to eight times this.
+constexpr Millis kReturnInterval{2000};
+
+// A node has no profiles. It knows only that its coordinator prefers the first plan, which needs a link more.
+class FixedPreference final : public adapt::Replanner {
+ public:
+  std::vector<adapt::PlanId> propose(const adapt::Conditions& /*conditions*/) override { return {kFirstPlanId, kFallbackPlanId}; }
+  std::optional<adapt::Outlook> outlook(adapt::PlanId plan, const adapt::Conditions& conditions) override {
+    if (plan == kFallbackPlanId) return adapt::Outlook{.cost = 2};
+    adapt::Outlook first{.cost = 1};
+    if (!conditions.links.empty()) first.links.push_back(static_cast<std::uint32_t>(conditions.links.size() - 1));
+    return first;
+  }
+  std::string name(adapt::PlanId plan) const override { return plan == kFirstPlanId ? "first plan" : "fall-back plan"; }
+};
+
+class PendingOnEither final : public Executor::Pending {
+ public:
+  PendingOnEither(std::shared_ptr<Executor> executor, std::unique_ptr<Pending> pending)
+      : executor_(std::move(executor)), pending_(std::move(pending)) {}
+  Result<InferResponse> wait() override { return pending_->wait(); }
+
+ private:
+  const std::shared_ptr<Executor> executor_;
+  const std::unique_ptr<Pending> pending_;  // destroyed before its executor
+};
+
+}  // namespace
+
+Result<std::shared_ptr<FallbackExecutor>> FallbackExecutor::open(Transport& transport, const std::string& task,
+                                                                 std::shared_ptr<StreamPlan> first,
+                                                                 std::shared_ptr<StreamPlan> fallback,
+                                                                 const CancelToken& cancel) {
+  const std::string name = fmt::format("task '{}'", printable(task));
+  const auto is_opening = std::make_shared<std::atomic<bool>>(true);
+  const auto install = [=](adapt::PlanId plan, const CancelToken& abort) -> Result<std::shared_ptr<Executor>> {
+    if (plan == kFirstPlanId && is_opening->exchange(false)) {
+      // Whatever has failed, the stream starts on its fall-back plan.
+      if (const auto error = first->error()) return Error{ErrorCode::kDisconnected, error->message};
+      return first->executor();
+    }
+    StreamPlan& wanted = plan == kFirstPlanId ? *first : *fallback;
+    const bool has_failed_before = wanted.error().has_value();
+    const Status installed = wanted.install(abort);
+    if (installed) return wanted.executor();
+    if (plan == kFallbackPlanId && !has_failed_before && !abort.cancelled())
+      log(LogLevel::kWarning, fmt::format("{}: cannot install the fall-back plan: {}", name, installed.error().message));
+    return installed.error();
+  };
+  // No probes, which would cost every stream further connections to the server: heartbeats end the requests to a frozen node, and
+  // installing the first plan again finds out that it is back.
+  auto adaptive = adapt::AdaptiveExecutor::open(transport,
+                                                {.cluster = first->cluster(),
+                                                 .control = {.switch_interval = kReturnInterval, .probes = false},
+                                                 .planner = std::make_shared<FixedPreference>(),
+                                                 .first = kFirstPlanId,
+                                                 .install = install,
+                                                 .name = name},
+                                                cancel);
+  // With its own code, by which the coordinator learns of a lost segment.
+  if (!adaptive) return first->error().value_or(adaptive.error());
+  return std::shared_ptr<FallbackExecutor>(new FallbackExecutor(std::move(first), std::move(fallback), std::move(*adaptive)));
+}
+
+Result<std::unique_ptr<Executor::Pending>> FallbackExecutor::start(const InferRequest& request) {
+  TIDELINE_TRY(auto pending, adaptive_->start(request));
+  return std::unique_ptr<Pending>(std::make_unique<PendingOnEither>(adaptive_, std::move(pending)));
+}
+
+bool FallbackExecutor::is_on_fallback() const { return adaptive_->active() == kFallbackPlanId; }
+
+bool FallbackExecutor::lacks_segment() const {
+  const auto is_missing = [](const std::optional<Error>& error) { return error && error->code == ErrorCode::kNotFound; };
+  return is_missing(first_->error()) || is_missing(fallback_->error());
+}
+
+}  // namespace tideline::streams

@@ -1,0 +1,44 @@
+// FallbackExecutor: a stream's first plan and its fall-back plan as one executor. runtime/adapt does the work: it retries a
+// failed request on the other plan, installs the first plan again with a back-off, and returns to it after a successful trial.
+// Thread-safe.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "node/streams/stream_plan.h"
+#include "runtime/executors/executor.h"
+
+namespace tideline::adapt {
+class AdaptiveExecutor;
+}
+
+namespace tideline::streams {
+
+class FallbackExecutor final : public Executor {
+ public:
+  // The caller has tried to install `first`; `fallback` is installed here. Fails only if neither is installed.
+  static Result<std::shared_ptr<FallbackExecutor>> open(Transport& transport, const std::string& task,
+                                                        std::shared_ptr<StreamPlan> first, std::shared_ptr<StreamPlan> fallback,
+                                                        const CancelToken& cancel);
+
+  // The pending request keeps the plans, and may outlive this executor.
+  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override;
+
+  bool is_on_fallback() const;
+  // The fall-back plan could not be installed; that is retried.
+  bool lacks_fallback() const { return fallback_->error().has_value(); }
+  // A plan cannot be installed until its segments are pushed again.
+  bool lacks_segment() const;
+
+ private:
+  FallbackExecutor(std::shared_ptr<StreamPlan> first, std::shared_ptr<StreamPlan> fallback,
+                   std::shared_ptr<adapt::AdaptiveExecutor> adaptive)
+      : first_(std::move(first)), fallback_(std::move(fallback)), adaptive_(std::move(adaptive)) {}
+
+  const std::shared_ptr<StreamPlan> first_;
+  const std::shared_ptr<StreamPlan> fallback_;
+  const std::shared_ptr<adapt::AdaptiveExecutor> adaptive_;
+};
+
+}  // namespace tideline::streams

@@ -1,0 +1,46 @@
+// StreamPlan: one plan of a stream, and the session in which this node installs it as its own caller. Installing another plan
+// over the same nodes keeps the session, so that the new shares replace the old ones. Thread-safe.
+#pragma once
+
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "net/client/client.h"
+#include "net/wire/stream_messages.h"
+#include "runtime/executors/executor.h"
+
+namespace tideline::streams {
+
+// The nodes of a plan as the node of that name and address reaches them.
+Result<Cluster> cluster_of(const std::string& node, const Address& address, const std::vector<wire::StartStream::Part>& parts);
+
+class StreamPlan {
+ public:
+  // Installs nothing. `transport` must outlive it.
+  StreamPlan(Transport& transport, Cluster cluster, PlanParts parts);
+
+  const Cluster& cluster() const { return cluster_; }
+  // Installs the present plan, also a second time.
+  Status install(const CancelToken& cancel);
+  // Installs `next` in its place; requests in flight end under the present one, which stays after an error.
+  Status replace(PlanParts next, const CancelToken& cancel);
+  // Keeps the session, as its pending requests do.
+  std::shared_ptr<Executor> executor() const;
+  // Expires when the session has ended, and with it the shares.
+  std::weak_ptr<const void> session() const { return client_; }
+  // Why install() failed, if it did the last time.
+  std::optional<Error> error() const;
+
+ private:
+  const Cluster cluster_;
+  const std::shared_ptr<ClusterClient> client_;
+  std::mutex installing_;
+  PlanParts parts_;  // guarded by installing_
+  mutable std::mutex mutex_;
+  std::optional<Error> error_;  // guarded by mutex_
+};
+
+}  // namespace tideline::streams
