@@ -10,7 +10,8 @@ namespace tideline::fleet {
 std::optional<Plan> fallback_plan(const Plan& plan, const FleetTask& task, const Cluster& cluster,
                                   const FleetProfiles& profiles) {
   const auto is_video_hop = [](const std::string& codec) { return codec == name_of(kVideo) || codec == name_of(kKeyFrames); };
-  if (plan.route.size() < 3 || plan.tiling || task.node || std::ranges::any_of(plan.codecs, is_video_hop)) return std::nullopt;
+  if (task.node || plan.route.size() < 3 || plan.tiling || task.node || std::ranges::any_of(plan.codecs, is_video_hop))
+    return std::nullopt;
   // A fleet's route leads out to its last node and returns the same way.
   const auto last = static_cast<std::ptrdiff_t>(plan.route.size() / 2);
   Plan fallback = plan;

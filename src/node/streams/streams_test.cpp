@@ -22,19 +22,21 @@ using testing::HasSubstr;
 // Fifty pictures a second, all the same.
 class MadeUpCamera final : public camera::FrameReader {
  public:
-  explicit MadeUpCamera(std::string picture) : picture_(std::move(picture)) {}
+  MadeUpCamera(std::string picture, std::atomic<bool>& damages_next)
+      : picture_(std::move(picture)), damages_next_(damages_next) {}
   std::optional<camera::Frame> wait(SteadyTime deadline, const CancelToken& cancel) override {
     next_ += std::chrono::milliseconds(20);
     const SteadyTime now = std::chrono::steady_clock::now();
     if (cancel.wait_for(std::min(deadline, next_) - now) || next_ > deadline) return std::nullopt;
     next_ = std::max(next_, now);
     ++frames_;
-    return camera::Frame{picture_, 5};
+    return camera::Frame{damages_next_.exchange(false) ? picture_.substr(0, 200) : picture_, 5};
   }
   camera::CameraState state() const override { return {.frames = frames_, .is_up = true, .trouble = ""}; }
 
  private:
   const std::string picture_;
+  std::atomic<bool>& damages_next_;
   SteadyTime next_ = std::chrono::steady_clock::now();
   std::atomic<std::uint64_t> frames_{0};
 };
@@ -134,7 +136,7 @@ class StreamsTest : public NodesTest {
                        .folder = folder_ + "/streams",
                        .open = [this](const camera::CameraSettings& settings) -> Result<std::unique_ptr<camera::FrameReader>> {
                          if (settings.video) return std::unique_ptr<camera::FrameReader>(std::make_unique<MadeUpVideo>());
-                         return std::unique_ptr<camera::FrameReader>(std::make_unique<MadeUpCamera>(picture_));
+                         return std::unique_ptr<camera::FrameReader>(std::make_unique<MadeUpCamera>(picture_, damages_next_));
                        }},
                       *transport_);
     ASSERT_TRUE(opened) << opened.error().message;
@@ -207,6 +209,7 @@ class StreamsTest : public NodesTest {
   const std::string picture_ = jpeg_of_noise();
   const Sha256 id_ = sha256("task");
   MadeUpDecoders decoders_{picture_};
+  std::atomic<bool> damages_next_{false};
   std::vector<Tensor> expected_;
   std::unique_ptr<Streams> streams_;
   std::uint64_t run_ = 0;
@@ -328,6 +331,18 @@ TEST_F(StreamsTest, AStreamFallsBackAndReturnsWithoutAFailedRequest) {
   nodes_[1].reset();
   ASSERT_TRUE(results_come_from("camera"));
   EXPECT_EQ(failures_, 0U);
+}
+
+TEST_F(StreamsTest, ADamagedFrameFailsAloneAndCausesNoFallback) {
+  fallback_ = all_on("gateway");
+  ASSERT_TRUE(begin(all_on("server")));
+  ASSERT_TRUE(soon([&] {
+    damages_next_ = true;
+    expect_answers(1);
+    return failures_ > 0;
+  }));
+  expect_answers(3);
+  EXPECT_EQ(last_node_, "server");
 }
 
 TEST_F(StreamsTest, APlanOverOtherNodesTakesOverTheSharesWithoutAFailedRequest) {

@@ -23,6 +23,11 @@ Nanos nanos_of(Millis time) { return std::chrono::duration_cast<Nanos>(time); }
 
 Error no_thread() { return {ErrorCode::kOverloaded, "[adapt] out of memory or threads"}; }
 
+// It has the code of damage in transit, and would fail on every route.
+bool is_damaged_image(const Error& error) {
+  return error.code == ErrorCode::kCorrupt && error.message.find("[image]") != std::string::npos;
+}
+
 bool is_unreachable(const Error& error) {
   return error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded;
 }
@@ -50,7 +55,8 @@ class AdaptiveExecutor::Request final : public Executor::Pending {
       if (!attempt_) TIDELINE_CHECK_OK(wait_for_route());
       Result<InferResponse> response = attempt_->pending ? (*attempt_->pending)->wait() : attempt_->pending.error();
       if (response) return finish(std::move(*response));
-      if (request_.cancel.cancelled() || !is_route_failure(response.error().code)) return response;
+      if (request_.cancel.cancelled() || !is_route_failure(response.error().code) || is_damaged_image(response.error()))
+        return response;
       last_error_ = std::move(response).error();
       if (attempt_->on->abort.cancelled() || last_error_->code == ErrorCode::kCancelled)
         last_error_ = Error{ErrorCode::kDisconnected,

@@ -280,7 +280,11 @@ class Step {
     if (now_ - *state_.candidate_since < intervals(std::max(kConfirmation, kRegret / gain(from, to)))) return;
     // Its nodes may have slowed down or restarted while they were idle.
     if (next->tried_at < std::max(*state_.candidate_since, state_.switched_at)) return start_trial(*next);
-    activate(*next, active, false, with_conditions(fmt::format("predicted {} instead of {}", figures(to), figures(from))));
+    // A planner without profiles ranks plans, and predicts nothing.
+    const bool has_figures = from.latency > Millis(0) || to.latency > Millis(0);
+    const std::string why =
+        has_figures ? fmt::format("predicted {} instead of {}", figures(to), figures(from)) : "it is preferred";
+    activate(*next, active, false, with_conditions(why));
   }
 
   void start_trial(Installation& installation) {
