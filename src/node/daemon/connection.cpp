@@ -100,8 +100,8 @@ Status NodeConnection::greet() {
   wire::Hello ours;
   ours.capabilities |= wire::kCapTerms;
   if (core_.options.streams != nullptr)
-    ours.capabilities |= wire::kCapStreamCursor | wire::kCapStreamSinks | wire::kCapStreamScale | wire::kCapCameraLoads |
-                         wire::kCapStreamFallback;
+    ours.capabilities |=
+        wire::kCapStreamCursor | wire::kCapStreamSinks | wire::kCapStreamScale | wire::kCapCameraLoads | wire::kCapStreamFallback;
   ours.role = wire::Role::kNode;
   ours.kind = hello_.kind;
   ours.session = hello_.session;

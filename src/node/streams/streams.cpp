@@ -223,7 +223,7 @@ Streams::Reading Streams::list(const wire::ReadStreams& wanted) const {
   auto stored = store_->streams(wanted.wants_list);
   if (!stored) return reading;
   const std::lock_guard lock(mutex_);
-  std::stable_partition(stored->begin(), stored->end(), [&](const auto& stream) { return streams_.contains(stream.request.id); });
+  std::partition(stored->begin(), stored->end(), [&](const auto& stream) { return streams_.contains(stream.request.id); });
   if (stored->size() > limits::kNodeConnectionsMax) stored->resize(limits::kNodeConnectionsMax);
   Bytes left = limits::kPingPayloadBytesMax;
   for (const StreamStore::Stream& stream : *stored) {
