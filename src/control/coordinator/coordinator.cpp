@@ -246,8 +246,12 @@ RequestSink Coordinator::sink_of(const Task& task, std::shared_ptr<const Cluster
               },
           .failed = [tally = task.tally](const Error& error) { tally->failed(error); },
           .dropped = [tally = task.tally](std::uint64_t count) { tally->dropped(count); },
-          .sent_tiles = [use = use_, cluster](std::size_t link,
-                                              Bytes bytes) { use->add(link_name(*cluster, link), static_cast<double>(bytes)); }};
+          .sent_tiles =
+              [use = use_, cluster](const Link& link, Bytes bytes) {
+                for (std::size_t i = 0; i < cluster->links.size(); ++i)
+                  if (cluster->links[i].from == link.from && cluster->links[i].to == link.to)
+                    use->add(link_name(*cluster, i), static_cast<double>(bytes));
+              }};
 }
 
 void Coordinator::rest(Task& task) {
@@ -392,13 +396,13 @@ void Coordinator::let_go(std::shared_ptr<TaskRunner> runner) {
 void Coordinator::advance(Task& task) {
   if (task.deployment) {
     if (task.place && task.place->nodes == task.deployment->place.nodes) return;  // what has changed besides follows it
-    // Nobody waits for it any more.
-    let_go(std::move(task.runner));
-    const auto unwanted = std::exchange(task.deployment, nullptr);
-    (void)ending_runners_->post([unwanted] { unwanted->cancel.cancel(); });
+    (void)ending_runners_->post([unwanted = task.deployment] { unwanted->cancel.cancel(); });
+    // A runner has one change at a time.
+    if (task.runner && task.place) return;
+    task.deployment.reset();
   }
-  if (task.runner && (!task.place || task.runner_nodes != task.place->nodes)) let_go(std::move(task.runner));
   if (!task.place) {
+    let_go(std::move(task.runner));
     rest(task);
     // Nobody looks at what its camera sees. Standard input comes once, and who asks by HTTP is to hear why there is no answer.
     if (task.task.frames.kind != FrameOrigin::Kind::kModel && task.task.frames.kind != FrameOrigin::Kind::kListen)
@@ -425,6 +429,7 @@ void Coordinator::begin(Task& task) {
   deployment->runner = task.runner;
   const TaskRunner::Setup setup{.task = task.task,
                                 .with_shares = !setup_.trial || setup_.trial->settings.shares,
+                                .fails_over = !setup_.trial,
                                 .loaded = setup_.models[task.task.model],
                                 .inputs = inputs_[task.task.model],
                                 .feed = task.feed,
@@ -432,21 +437,24 @@ void Coordinator::begin(Task& task) {
                                 .transport = transport_,
                                 .pool = *pool_,
                                 .cluster = task.place->cluster,
-                                .sink = sink_of(task, task.place->cluster)};
+                                .sink = sink_of(task, std::make_shared<const Cluster>(setup_.fleet.cluster))};
   const SourceTiming timing{
       .number = task.number, .periodic = setup_.fleet.periodic, .in_flight_max = in_flight_max_of(setup_.fleet, setup_.profiles)};
   if (!task.runner) {
     task.state = TaskState::kDown;
-    if (!task.without_room_since) task.why = "starting";
+    if (!task.failing_since) task.why = "starting";
   }
-  const bool anew = std::exchange(task.is_lost, false);
-  const bool is_taken = deploying_->post([this, deployment, setup, timing, tally = task.tally, anew] {
+  const TaskRunner::Change change{.ways = task.place->ways,
+                                  .cluster = task.place->cluster,
+                                  .is_lost = std::exchange(task.is_lost, false),
+                                  .is_down = crosses_outage(task.runner_nodes)};
+  const bool is_taken = deploying_->post([this, deployment, setup, timing, tally = task.tally, change] {
     Status done;
     try {
       if (deployment->cancel.cancelled()) {
         done = Error{ErrorCode::kCancelled, "[fleet] interrupted"};
       } else if (deployment->runner) {
-        done = deployment->runner->change(deployment->place.ways, anew, deployment->cancel);
+        done = deployment->runner->change(change, deployment->cancel);
       } else if (auto runner = TaskRunner::deploy(setup, deployment->place.ways, deployment->cancel)) {
         deployment->runner = std::move(*runner);
         // What failed elsewhere says nothing of how it is here.
@@ -486,18 +494,22 @@ bool Coordinator::take_results() {
       task->installed = now;
       task->state = TaskState::kRunning;
       task->why.clear();
-      task->without_room_since.reset();
+      task->failing_since.reset();
+    } else if (task->runner && now - task->failing_since.value_or(now) < kRoomPatience) {
+      // Its requests wait meanwhile. Shares may become free, or a probe finds the node dead and the task moves.
+      task->failing_since = task->failing_since.value_or(now);
+      task->again = deployment->cancel.cancelled() ? now : now + kRoomRetry;
     } else {
       task->runner.reset();
       let_go(std::move(deployment->runner));
       task->state = TaskState::kDown;
       task->why = done.error().message;
       task->why_code = done.error().code;
-      if (done.error().code == ErrorCode::kOverloaded && now - task->without_room_since.value_or(now) < kRoomPatience) {
-        task->without_room_since = task->without_room_since.value_or(now);
+      if (done.error().code == ErrorCode::kOverloaded && now - task->failing_since.value_or(now) < kRoomPatience) {
+        task->failing_since = task->failing_since.value_or(now);
         task->again = now + kRoomRetry;
       } else {
-        task->without_room_since.reset();
+        task->failing_since.reset();
         task->place.reset();
       }
     }
@@ -513,10 +525,11 @@ void Coordinator::mend() {
     if (task->runner && !task->deployment) {
       const bool was_on =
           std::any_of(task->runner_nodes.begin(), task->runner_nodes.end(), [&](auto node) { return restarted.contains(node); });
-      task->is_lost = task->is_lost || was_on || (now - task->installed > kRetryPeriod && task->runner->take_lost());
+      task->is_lost = task->is_lost || was_on ||
+                      (now - task->installed > (task->cameras ? kRetryPeriod : kRoomRetry) && task->runner->take_lost());
     }
     // Also those that wait for room.
-    if (task->is_lost || task->without_room_since) advance(*task);
+    if (task->is_lost || task->failing_since) advance(*task);
   }
 }
 

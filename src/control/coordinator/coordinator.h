@@ -126,14 +126,14 @@ class Coordinator {
     std::vector<std::string> tile_nodes;        // the workers of its last tiles; none once it is cut
     FleetTaskPlan plan;                         // of a task that has a place
     std::optional<Place> place;
-    std::vector<std::size_t> nodes;                // of its place, or of the last one that it had
-    std::shared_ptr<TaskRunner> runner;            // what sends now
-    std::vector<std::size_t> runner_nodes;         // where
-    std::shared_ptr<Deployment> deployment;        // what is under way to its place
-    bool is_lost = false;                          // a node has lost what was installed
-    SteadyTime installed{};                        // when it was last installed
-    std::optional<SteadyTime> without_room_since;  // a node has refused its shares since then
-    SteadyTime again{};                            // when to try that again
+    std::vector<std::size_t> nodes;           // of its place, or of the last one that it had
+    std::shared_ptr<TaskRunner> runner;       // what sends now
+    std::vector<std::size_t> runner_nodes;    // where
+    std::shared_ptr<Deployment> deployment;   // what is under way to its place
+    bool is_lost = false;                     // a node has lost what was installed
+    SteadyTime installed{};                   // when it was last installed
+    std::optional<SteadyTime> failing_since;  // its deployment has failed since then, as for want of shares
+    SteadyTime again{};                       // when to try that again
     std::size_t number = 0;
     std::shared_ptr<TaskTally> tally;
     std::shared_ptr<TaskCameras> cameras;  // that its nodes read; null: its frames come from here
@@ -199,6 +199,8 @@ class Coordinator {
   void observe_cameras();
   // Whether nodes have died or come back.
   bool look();
+  // Whether one of these nodes is dead, or cannot be reached from another of them.
+  bool crosses_outage(const std::vector<std::size_t>& nodes) const;
   void note_silence(const NodesSeen& before);
   // Stops the tasks that cannot run there.
   Reachable reachable();

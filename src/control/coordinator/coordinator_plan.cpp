@@ -58,6 +58,13 @@ bool Coordinator::look() {
   return true;
 }
 
+bool Coordinator::crosses_outage(const std::vector<std::size_t>& nodes) const {
+  const auto is_used = [&](std::size_t node) { return std::ranges::find(nodes, node) != nodes.end(); };
+  return std::ranges::any_of(seen_.dead, is_used) || std::ranges::any_of(seen_.broken, [&](const WatchedWay& way) {
+           return is_used(way.source) && is_used(way.node) && (way.gateway == WatchedWay::kStraight || is_used(way.gateway));
+         });
+}
+
 void Coordinator::note_silence(const NodesSeen& before) {
   std::erase_if(silent_, [&](const auto& entry) { return !seen_.dead.contains(entry.first); });
   for (const std::size_t node : seen_.dead) {
@@ -196,6 +203,7 @@ void Coordinator::apply(const Reachable& now, const FleetPlan& plan) {
   for (const auto& [more, task] : steps) {
     // What an earlier plan had no room for may fit into this one.
     task->again = {};
+    task->failing_since.reset();
     advance(*task);
   }
   plan_ = plan;

@@ -4,32 +4,40 @@
 
 namespace tideline::fleet {
 
-TaskRunner::TaskRunner(Setup setup, const std::vector<SourcePlan>& ways) : setup_(std::move(setup)) {
-  for (std::size_t i = 0; i < setup_.task.sources.size() && !setup_.cameras; ++i) {
-    const auto replicas = static_cast<std::size_t>(std::ranges::count(ways, i, &SourcePlan::source));
+namespace {
+
+std::vector<TaskRunner::SourcePlan> ways_from(std::size_t source, std::vector<TaskRunner::SourcePlan> ways) {
+  std::erase_if(ways, [&](const TaskRunner::SourcePlan& way) { return way.source != source; });
+  return ways;
+}
+
+}  // namespace
+
+TaskRunner::TaskRunner(Setup setup) : setup_(std::move(setup)) {
+  for (std::size_t i = 0; i < setup_.task.sources.size() && !setup_.cameras; ++i)
     sources_.push_back(
-        std::make_shared<TaskSource>(setup_.task, i, replicas, setup_.inputs, setup_.feed, setup_.transport, *setup_.cluster));
-  }
+        std::make_shared<TaskSource>(setup_.task, i, setup_.inputs, setup_.feed, setup_.transport, setup_.fails_over));
 }
 
 Result<std::shared_ptr<TaskRunner>> TaskRunner::deploy(Setup setup, std::vector<SourcePlan> ways, const CancelToken& cancel) {
-  std::shared_ptr<TaskRunner> runner(new TaskRunner(std::move(setup), ways));
-  for (const SourcePlan& way : ways) TIDELINE_CHECK_OK(runner->deploy_source(way, cancel));
-  runner->ways_ = std::move(ways);
+  std::shared_ptr<TaskRunner> runner(new TaskRunner(std::move(setup)));
+  TIDELINE_CHECK_OK(runner->change({.ways = std::move(ways), .cluster = runner->setup_.cluster}, cancel));
   return runner;
 }
 
-Status TaskRunner::deploy_source(const SourcePlan& way, const CancelToken& cancel) {
-  const NodeShares shares = setup_.with_shares ? way.shares : NodeShares{};
-  if (setup_.cameras) return setup_.cameras->deploy(way.source, way.plan, shares, *setup_.cluster, cancel);
-  return sources_[way.source]->deploy(way.replica, setup_.loaded, way.plan, shares, cancel);
+Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePlan>& ways, const Cluster& cluster,
+                                 const CancelToken& cancel) {
+  std::vector<ReplicaPlan> plans;
+  for (const SourcePlan& way : ways) plans.push_back({way.plan, setup_.with_shares ? way.shares : NodeShares{}});
+  if (setup_.cameras) return setup_.cameras->deploy(source, plans.front().plan, plans.front().shares, cluster, cancel);
+  return sources_[source]->deploy(setup_.loaded, plans, cluster, cancel);
 }
 
 Status TaskRunner::start(SteadyTime at, const SourceTiming& timing) {
   is_started_ = true;
   SourceTiming own = timing;
   for (const auto& source : sources_) {
-    TIDELINE_TRY(auto stream, source->stream(setup_.pool, at, own, sink(), stop_));
+    TIDELINE_TRY(auto stream, source->stream(setup_.pool, at, own, setup_.sink, stop_));
     streams_.push_back(std::move(stream));
     ++own.number;
   }
@@ -49,14 +57,28 @@ void TaskRunner::stop() {
   for (const auto& stream : streams_) stream->stop();
 }
 
-Status TaskRunner::change(std::vector<SourcePlan> ways, bool anew, const CancelToken& cancel) {
-  if (anew) *lost_ = false;
-  for (std::size_t i = 0; i < ways.size(); ++i) {
-    if (ways_[i] == ways[i] && !anew) continue;
-    TIDELINE_CHECK_OK(deploy_source(ways[i], cancel));
-    ways_[i] = std::move(ways[i]);
+Status TaskRunner::change(Change next, const CancelToken& cancel) {
+  if (next.is_down)
+    for (const auto& source : sources_) source->abort();
+  // After an error the sources are under different plans, and the next call installs all.
+  const std::vector<SourcePlan> before = std::exchange(ways_, {});
+  for (std::size_t source = 0; source < setup_.task.sources.size(); ++source) {
+    const std::vector<SourcePlan> ways = ways_from(source, next.ways);
+    if (!ways.empty() && (next.is_lost || next.is_down || ways != ways_from(source, before)))
+      TIDELINE_CHECK_OK(deploy_source(source, ways, *next.cluster, cancel));
   }
+  ways_ = std::move(next.ways);
   return {};
+}
+
+bool TaskRunner::take_lost() {
+  return setup_.cameras ? setup_.cameras->take_lost() : std::ranges::any_of(sources_, &TaskSource::has_no_route);
+}
+
+std::uint64_t TaskRunner::retries() const {
+  std::uint64_t sum = 0;
+  for (const auto& source : sources_) sum += source->retries();
+  return sum;
 }
 
 std::vector<GateCount> TaskRunner::gates() const {
@@ -73,16 +95,6 @@ std::vector<std::string> TaskRunner::notes() const {
     for (std::string& note : source->notes())
       if (std::find(all.begin(), all.end(), note) == all.end()) all.push_back(std::move(note));
   return all;
-}
-
-// What is under way may end after the runner.
-RequestSink TaskRunner::sink() const {
-  RequestSink sink = setup_.sink;
-  sink.failed = [failed = std::move(sink.failed), lost = lost_](const Error& error) {
-    failed(error);
-    if (error.code == ErrorCode::kNotFound) *lost = true;
-  };
-  return sink;
 }
 
 }  // namespace tideline::fleet

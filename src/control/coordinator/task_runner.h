@@ -3,7 +3,6 @@
 // the destructor wait for nodes.
 #pragma once
 
-#include <atomic>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -29,6 +28,7 @@ class TaskRunner {
   struct Setup {
     FleetTask task;
     bool with_shares = true;  // false: the nodes enforce no reservation
+    bool fails_over = true;   // as TaskSource has it
     const LoadedModel& loaded;
     const ModelInputs& inputs;
     std::shared_ptr<FrameFeed> feed;       // as TaskSource has it
@@ -52,11 +52,19 @@ class TaskRunner {
   bool is_sending() const;
   // Not while change() runs.
   const std::vector<SourcePlan>& ways() const { return ways_; }
-  // Goes on under other plans over the same nodes, without a pause. Those that are the same are installed again when `anew`:
-  // nodes have lost them.
-  Status change(std::vector<SourcePlan> ways, bool anew, const CancelToken& cancel);
-  // A node has answered that it knows nothing of the plan; once for each time.
-  bool take_lost() { return lost_->exchange(false) || (setup_.cameras && setup_.cameras->take_lost()); }
+  struct Change {
+    std::vector<SourcePlan> ways;
+    std::shared_ptr<const Cluster> cluster;
+    bool is_lost = false;  // nodes have lost the plans: unchanged ones are installed again too
+    bool is_down = false;  // the present routes do not work: their requests are retried on the new ones
+  };
+  // Goes on under other plans, on any nodes, without a pause. After an error it may be called again; requests may be waiting for
+  // that.
+  Status change(Change next, const CancelToken& cancel);
+  // A route has failed, or a node has answered that it knows nothing of the plan.
+  bool take_lost();
+  // Requests that were sent again.
+  std::uint64_t retries() const;
   // What the model's gates have answered, all sources together.
   std::vector<GateCount> gates() const;
   // Settings that are not in effect, and why; each once.
@@ -65,16 +73,14 @@ class TaskRunner {
   void stop();
 
  private:
-  TaskRunner(Setup setup, const std::vector<SourcePlan>& ways);
-  // Of one source, or the reason why it is not.
-  Status deploy_source(const SourcePlan& way, const CancelToken& cancel);
-  RequestSink sink() const;
+  explicit TaskRunner(Setup setup);
+  Status deploy_source(std::size_t source, const std::vector<SourcePlan>& ways, const Cluster& cluster,
+                       const CancelToken& cancel);
 
   const Setup setup_;
   std::vector<SourcePlan> ways_;
   std::vector<std::shared_ptr<TaskSource>> sources_;
   CancelToken stop_;
-  const std::shared_ptr<std::atomic<bool>> lost_ = std::make_shared<std::atomic<bool>>(false);
   std::vector<std::shared_ptr<Pipeline>> streams_;
   bool is_started_ = false;
 };

@@ -109,7 +109,7 @@ void count_tile_bytes(const Cluster& cluster, const TilingDetails& tiling, const
     const auto node = static_cast<NodeId>(node_index(cluster, work.node));
     auto place = std::find_if(places.begin(), places.end(), [&](const auto& other) { return other.node == node; });
     for (; place != places.end() && place->depth > 0; place = places.begin() + place->parent)
-      sink.sent_tiles(place->link, work.sent_bytes);
+      sink.sent_tiles(cluster.links[place->link], work.sent_bytes);
   }
 }
 
@@ -205,39 +205,90 @@ NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
   return shares;
 }
 
-TaskSource::TaskSource(FleetTask task, std::size_t source, std::size_t replicas, const ModelInputs& inputs,
-                       std::shared_ptr<FrameFeed> feed, Transport& transport, Cluster cluster)
+TaskSource::TaskSource(FleetTask task, std::size_t source, const ModelInputs& inputs, std::shared_ptr<FrameFeed> feed,
+                       Transport& transport, bool fails_over)
     : task_(std::move(task)),
       source_(source),
       inputs_(inputs),
       feed_(std::move(feed)),
       transport_(transport),
-      cluster_(std::move(cluster)),
-      replicas_(replicas) {
-  cluster_.source = static_cast<NodeId>(task_.sources[source_].node);
-  if (inputs_.publisher)
-    events_ = event_source_of(task_, cluster_.nodes[task_.sources[source_].node].name, signature_of(*inputs_.loaded));
+      switching_(
+          std::make_shared<adapt::SwitchingExecutor>(adapt::SwitchingOptions{.retries = fails_over, .renews_timeout = true})) {}
+
+Status TaskSource::deploy(const LoadedModel& loaded, const std::vector<ReplicaPlan>& plans, const Cluster& cluster,
+                          const CancelToken& cancel) {
+  auto seen = std::make_shared<Cluster>(cluster);
+  seen->source = static_cast<NodeId>(task_.sources[source_].node);
+  if (routes_ == 0 && inputs_.publisher)
+    events_ = event_source_of(task_, cluster.nodes[task_.sources[source_].node].name, signature_of(loaded));
+  Replicas replicas;
+  // On the same nodes the replicas stay, with their gates' state, and each node exchanges the shares of the two plans itself.
+  const auto is_on_same_nodes = [](const Plan& present, const ReplicaPlan& next) {
+    return present.route == next.plan.route && present.tiling == next.plan.tiling;
+  };
+  if (std::ranges::equal(plans_, plans, is_on_same_nodes)) {
+    const MutexLock lock(mutex_);
+    replicas = replicas_;
+  }
+  const bool is_new = replicas.empty();
+  const bool is_posted = task_.frames.kind == FrameOrigin::Kind::kListen;
+  for (std::size_t i = 0; i < plans.size(); ++i) {
+    if (is_new) {
+      TIDELINE_TRY(auto model, ModelExecutor::make(loaded, *seen, transport_,
+                                                   {.fetches = is_posted || !task_.answers.empty() || !inputs_.references.empty(),
+                                                    .is_unattended = true,
+                                                    .has_one_camera = !is_posted}));
+      replicas.push_back(std::move(model));
+    }
+    const Status deployed = deploy_replica(*replicas[i], plans[i], *seen, cancel);
+    if (!deployed && is_new && deployed.error().code == ErrorCode::kOverloaded) (void)retire();
+    TIDELINE_CHECK_OK(deployed);
+  }
+  std::shared_ptr<Executor> executor = replicas.front();
+  if (replicas.size() > 1)
+    executor = std::make_shared<ReplicaExecutor>(std::vector<std::shared_ptr<Executor>>(replicas.begin(), replicas.end()));
+  auto route = std::make_shared<adapt::Route>(adapt::Route{.id = ++routes_, .executor = std::move(executor)});
+  if (is_new)
+    adopt(std::move(replicas), std::move(seen));
+  else
+    route->abort = route_->abort;
+  route_ = std::move(route);
+  switching_->set_routes({route_});
+  plans_.clear();
+  for (const ReplicaPlan& replica : plans) plans_.push_back(replica.plan);
+  return {};
 }
 
-Status TaskSource::deploy(std::size_t replica, const LoadedModel& loaded, const Plan& plan, const NodeShares& shares,
-                          const CancelToken& cancel) {
-  std::shared_ptr<ModelExecutor>& model = replicas_[replica];
-  if (!model) {
-    const bool is_posted = task_.frames.kind == FrameOrigin::Kind::kListen;
-    TIDELINE_TRY(model, ModelExecutor::make(loaded, cluster_, transport_,
-                                            {.fetches = is_posted || !task_.answers.empty() || !inputs_.references.empty(),
-                                             .is_unattended = true,
-                                             .has_one_camera = !is_posted}));
+Status TaskSource::deploy_replica(ModelExecutor& model, const ReplicaPlan& replica, const Cluster& cluster,
+                                  const CancelToken& cancel) const {
+  Plan wanted = replica.plan;
+  if (cluster.result_to != ResultTo::kSource.place) {
+    TIDELINE_TRY(wanted, deliver_to(replica.plan, cluster, {cluster.result_to}));
   }
-  Plan wanted = plan;
-  if (cluster_.result_to != ResultTo::kSource.place) {
-    TIDELINE_TRY(wanted, deliver_to(plan, cluster_, {cluster_.result_to}));
-  }
-  if (const auto deployed = model->deploy(wanted, shares, {.cancel = cancel}); !deployed) return deployed.error();
+  if (const auto deployed = model.deploy(wanted, replica.shares, {.cancel = cancel}); !deployed) return deployed.error();
   const InferRequest warm_up{.inputs = borrow_inputs(inputs_.values.front()), .timeout = timeout_of(task_), .cancel = cancel};
   for (int n = 0; n < kWarmUps; ++n)
-    if (const auto response = model->warm_up(warm_up); !response) return response.error();
+    if (const auto response = model.warm_up(warm_up); !response) return response.error();
   return {};
+}
+
+void TaskSource::adopt(Replicas replicas, std::shared_ptr<const Cluster> cluster) {
+  const MutexLock lock(mutex_);
+  for (const auto& replica : replicas_) add_counts(earlier_gates_, replica->tally().counts());
+  // The previous ones are destroyed after the lock.
+  replicas_.swap(replicas);
+  if (cluster) cluster_ = std::move(cluster);
+}
+
+std::shared_ptr<const adapt::Route> TaskSource::retire() {
+  switching_->set_routes({});
+  plans_.clear();
+  adopt({}, nullptr);
+  return std::exchange(route_, nullptr);
+}
+
+void TaskSource::abort() {
+  if (const auto route = retire()) route->abort.cancel();
 }
 
 std::uint32_t in_flight_max_of(const Fleet& fleet, const FleetProfiles& profiles) {
@@ -249,12 +300,14 @@ std::uint32_t in_flight_max_of(const Fleet& fleet, const FleetProfiles& profiles
 }
 
 std::vector<GateCount> TaskSource::gates() const {
-  std::vector<GateCount> sum;
+  const MutexLock lock(mutex_);
+  std::vector<GateCount> sum = earlier_gates_;
   for (const auto& replica : replicas_) add_counts(sum, replica->tally().counts());
   return sum;
 }
 
 std::vector<std::string> TaskSource::notes() const {
+  const MutexLock lock(mutex_);
   std::vector<std::string> all;
   for (const auto& replica : replicas_)
     for (std::string& note : replica->notes()) all.push_back(std::move(note));
@@ -292,7 +345,10 @@ std::shared_ptr<Source> TaskSource::make_source(SteadyTime start, const SourceTi
       options.rate_per_s = task_.rate_hz * task_.sources[source_].share * timing.times_rate;
       options.gap = {};
     }
-    const auto takes_pixels = [replicas = replicas_] { return std::ranges::all_of(replicas, &ModelExecutor::takes_pixels); };
+    const auto takes_pixels = [own = shared_from_this()] {
+      const MutexLock lock(own->mutex_);
+      return !own->replicas_.empty() && std::ranges::all_of(own->replicas_, &ModelExecutor::takes_pixels);
+    };
     return std::make_shared<LiveSource>(feed_, std::move(options), start, takes_pixels);
   }
   const Nanos late_start = std::chrono::duration_cast<Nanos>(pace.late_start);
@@ -308,12 +364,9 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
   const SourcePace pace = pace_of(task_, source_, timing);
   auto* const posted = dynamic_cast<PostedFrames*>(feed_.get());
   auto on_dropped = sink.dropped;
-  std::shared_ptr<Executor> executor = replicas_.front();
-  if (replicas_.size() > 1)
-    executor = std::make_shared<ReplicaExecutor>(std::vector<std::shared_ptr<Executor>>(replicas_.begin(), replicas_.end()));
   // The nodes run what is posted beyond the task's rate as far as they have capacity.
   TIDELINE_TRY(auto pipeline, Pipeline::start(pool, {.source = posted != nullptr ? nullptr : make_source(start, timing, pace),
-                                                     .executor = executor,
+                                                     .executor = switching_,
                                                      .in_flight = posted != nullptr ? timing.in_flight_max : pace.in_flight,
                                                      .timeout = timeout_of(task_),
                                                      .begin = start,
@@ -332,7 +385,8 @@ void TaskSource::report(Completion& done, const RequestSink& sink) const {
   if (done.response && inputs_.publisher && !guarded("publishing an event", publish))
     done.response = Error{ErrorCode::kOverloaded, "[fleet] out of memory or threads"};
   if (!done.response) {
-    if (!done.request.cancel.cancelled()) sink.failed(done.response.error());
+    if (!done.request.cancel.cancelled() || done.response.error().code != ErrorCode::kCancelled)
+      sink.failed(done.response.error());
     return;
   }
   const InferResponse& response = *done.response;
@@ -340,8 +394,10 @@ void TaskSource::report(Completion& done, const RequestSink& sink) const {
   const bool is_right =
       response.is_from_source() || response.origin.is_repeated || inputs_.is_answer(frame.number, response, task_.tolerance);
   sink.answered(done.latency(), response, is_right);
-  if (const auto* tiling = std::any_cast<TilingDetails>(&response.details); tiling != nullptr && sink.sent_tiles)
-    count_tile_bytes(cluster_, *tiling, sink);
+  const auto* tiling = std::any_cast<TilingDetails>(&response.details);
+  if (tiling == nullptr || !sink.sent_tiles) return;
+  const MutexLock lock(mutex_);
+  count_tile_bytes(*cluster_, *tiling, sink);
 }
 
 void add_use(const Cluster& cluster, const RunAnswer& answer,

@@ -19,6 +19,7 @@
 #include "net/transport/transport.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/plan_fleet.h"
+#include "runtime/adapt/switching_executor.h"
 #include "runtime/deploy/model_executor.h"
 #include "runtime/gating/gated_reference.h"
 #include "runtime/pipeline/pipeline.h"
@@ -75,23 +76,37 @@ struct RequestSink {
   std::function<void(Millis latency, const RunAnswer& answer, bool is_right)> answered;
   std::function<void(const Error& error)> failed;
   std::function<void(std::uint64_t count)> dropped;
-  // Bytes of tiles and strips, which no stage reports, by link of the source's cluster; may be empty.
-  std::function<void(std::size_t link, Bytes bytes)> sent_tiles = {};
+  // Bytes of tiles and strips, which no stage reports, by link; may be empty.
+  std::function<void(const Link& link, Bytes bytes)> sent_tiles = {};
+};
+
+// A plan of one source, and what it has of its nodes.
+struct ReplicaPlan {
+  Plan plan;
+  NodeShares shares;
+  bool operator==(const ReplicaPlan&) const = default;
 };
 
 class TaskSource : public std::enable_shared_from_this<TaskSource> {
  public:
-  // `inputs` and `transport` must outlive it. `feed`: null when the task sends its model's input in turn. `cluster`: with
-  // addresses that work from here.
-  TaskSource(FleetTask task, std::size_t source, std::size_t replicas, const ModelInputs& inputs, std::shared_ptr<FrameFeed> feed,
-             Transport& transport, Cluster cluster);
+  // `inputs` and `transport` must outlive it. `feed`: null when the task sends its model's input in turn. `fails_over`: a request
+  // whose route fails waits for the next deploy(), and is retried.
+  TaskSource(FleetTask task, std::size_t source, const ModelInputs& inputs, std::shared_ptr<FrameFeed> feed, Transport& transport,
+             bool fails_over);
 
-  // Pushes and installs, and runs a few requests so that connections are made and engines warm.
-  Status deploy(std::size_t replica, const LoadedModel& loaded, const Plan& plan, const NodeShares& shares,
+  // Make before break: pushes, installs and warms up, and only then sends requests by these plans, one for each replica. Those in
+  // flight end under the previous ones. `cluster`: with addresses that work from here. After kOverloaded the previous plans are
+  // removed, to free their shares, and requests wait for the next call. One call at a time.
+  Status deploy(const LoadedModel& loaded, const std::vector<ReplicaPlan>& plans, const Cluster& cluster,
                 const CancelToken& cancel);
+  // The plans' route is down: their requests are retried after the next deploy(). Not during deploy().
+  void abort();
+  // Requests wait for a deploy().
+  bool has_no_route() const { return !switching_->active(); }
+  std::uint64_t retries() const { return switching_->traffic().retries; }
 
   // Sends from `start` on until the duration is over or the pipeline is stopped; `cancel` ends the requests in flight. A pipeline
-  // for frames that arrive by HTTP ends only when it is stopped. REQUIRES: deploy() of every replica; a shared pointer owns this.
+  // for frames that arrive by HTTP ends only when it is stopped. REQUIRES: deploy(); a shared pointer owns this.
   Result<std::shared_ptr<Pipeline>> stream(ThreadPool& pool, SteadyTime start, const SourceTiming& timing, RequestSink sink,
                                            const CancelToken& cancel);
 
@@ -101,6 +116,13 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   std::vector<std::string> notes() const;
 
  private:
+  using Replicas = std::vector<std::shared_ptr<ModelExecutor>>;
+  Status deploy_replica(ModelExecutor& model, const ReplicaPlan& replica, const Cluster& cluster,
+                        const CancelToken& cancel) const;
+  // Requests no longer take the present plans. Returns their route.
+  std::shared_ptr<const adapt::Route> retire();
+  // Replaces the replicas, and keeps their counts.
+  void adopt(Replicas replicas, std::shared_ptr<const Cluster> cluster);
   std::shared_ptr<Source> make_source(SteadyTime start, const SourceTiming& timing, const SourcePace& pace) const;
   // Publishes the event of a request, and counts it.
   void report(Completion& done, const RequestSink& sink) const;
@@ -110,9 +132,16 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   const ModelInputs& inputs_;
   const std::shared_ptr<FrameFeed> feed_;
   Transport& transport_;
-  Cluster cluster_;                                       // as this source sees it
-  std::vector<std::shared_ptr<ModelExecutor>> replicas_;  // each from its first deploy() on
-  EventSource events_;
+  const std::shared_ptr<adapt::SwitchingExecutor> switching_;
+  // Of the deploying thread.
+  std::shared_ptr<const adapt::Route> route_;
+  std::vector<Plan> plans_;
+  adapt::InstallId routes_ = 0;
+  EventSource events_;  // set by the first deploy()
+  mutable Mutex mutex_;
+  std::shared_ptr<const Cluster> cluster_ TIDELINE_GUARDED_BY(mutex_);  // as this source sees it
+  Replicas replicas_ TIDELINE_GUARDED_BY(mutex_);
+  std::vector<GateCount> earlier_gates_ TIDELINE_GUARDED_BY(mutex_);  // of previous replicas
 };
 
 // What answers took of links and nodes, in bytes and milliseconds, is told to `add` by the index of link or node.

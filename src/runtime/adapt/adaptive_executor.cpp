@@ -23,148 +23,38 @@ Nanos nanos_of(Millis time) { return std::chrono::duration_cast<Nanos>(time); }
 
 Error no_thread() { return {ErrorCode::kOverloaded, "[adapt] out of memory or threads"}; }
 
-// It has the code of damage in transit, and would fail on every route.
-bool is_damaged_image(const Error& error) {
-  return error.code == ErrorCode::kCorrupt && error.message.find("[image]") != std::string::npos;
-}
-
 bool is_unreachable(const Error& error) {
   return error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded;
 }
 
 }  // namespace
 
-class AdaptiveExecutor::Request final : public Executor::Pending {
- public:
-  Request(AdaptiveExecutor& owner, InferRequest request) : owner_(owner), request_(std::move(request)) {
-    Lock lock(owner_.mutex_);
-    others_ = owner_.in_flight_++;
-    number_ = ++owner_.started_;
-    if (!owner_.router_.routes().empty()) begin_attempt(lock);
-  }
-  ~Request() override {
-    attempt_.reset();
-    const Lock lock(owner_.mutex_);
-    --owner_.in_flight_;
-  }
-  Request(const Request&) = delete;
-  Request& operator=(const Request&) = delete;
-
-  Result<InferResponse> wait() override {
-    while (true) {
-      if (!attempt_) TIDELINE_CHECK_OK(wait_for_route());
-      Result<InferResponse> response = attempt_->pending ? (*attempt_->pending)->wait() : attempt_->pending.error();
-      if (response) return finish(std::move(*response));
-      if (request_.cancel.cancelled() || !is_route_failure(response.error().code) || is_damaged_image(response.error()))
-        return response;
-      last_error_ = std::move(response).error();
-      if (attempt_->on->abort.cancelled() || last_error_->code == ErrorCode::kCancelled)
-        last_error_ = Error{ErrorCode::kDisconnected,
-                            fmt::format("[adapt] the route of '{}' is down", owner_.options_.planner->name(attempt_->on->plan))};
-      if (!note_failure() || request_.frame.is_video) return *last_error_;
-    }
-  }
-
- private:
-  // Ends when the request is cancelled, or its installation aborted.
-  struct Attempt {
-    Attempt(std::shared_ptr<Installed> installed, const CancelToken& of_request)
-        : on(std::move(installed)),
-          by_request(of_request.source(), [this] { cancel.cancel(); }),
-          by_abort(on->abort.source(), [this] { cancel.cancel(); }) {}
-    const std::shared_ptr<Installed> on;
-    const SteadyTime began = AdaptClock::now();
-    const CancelToken cancel;
-    const CancelToken::Watch by_request;
-    const CancelToken::Watch by_abort;
-    Result<std::unique_ptr<Pending>> pending = Error{};
-  };
-
-  // Releases the lock. REQUIRES: a route.
-  void begin_attempt(Lock& lock) {
-    const std::vector<InstallId>& routes = owner_.router_.routes();
-    std::size_t position = 0;
-    if (owner_.options_.choose) {
-      std::vector<PlanId> plans;
-      for (const InstallId id : routes) plans.push_back(owner_.installed_.at(id)->plan);
-      position = owner_.options_.choose(request_, plans, owner_.conditions_);
-    }
-    std::shared_ptr<Installed> installed = owner_.installed_.at(routes.at(position));
-    owner_.retries_ += attempts_++ > 0 ? 1 : 0;
-    lock.unlock();
-    attempt_.emplace(std::move(installed), request_.cancel);
-    InferRequest rest = request_;
-    rest.timeout -= attempt_->began - began_;
-    rest.cancel = attempt_->cancel;
-    attempt_->pending = attempt_->on->executor->start(rest);
-  }
-
-  Status wait_for_route() {
-    const SteadyTime deadline = began_ + std::min<Nanos>(request_.timeout, limits::kRequestDeadlineMax);
-    Lock lock(owner_.mutex_);
-    const bool has_route = owner_.has_decided_.wait_until(lock, request_.cancel.source().get_token(), deadline,
-                                                          [&] { return !owner_.router_.routes().empty(); });
-    if (request_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
-    if (!has_route || AdaptClock::now() >= deadline)
-      return Error{ErrorCode::kDisconnected, fmt::format("[adapt] no route was available before the request's timeout{}",
-                                                         last_error_ ? ": " + last_error_->message : "")};
-    begin_attempt(lock);
-    return {};
-  }
-
-  // Whether to retry.
-  bool note_failure() {
-    const InstallId id = attempt_->on->id;
-    if (!failed_on_) failed_on_ = id;
-    attempt_.reset();
-    bool retries = false;
-    {
-      const Lock lock(owner_.mutex_);
-      retries = owner_.router_.fail(id, attempts_);
-    }
-    owner_.fail(id, *last_error_);
-    return retries;
-  }
-
-  InferResponse finish(InferResponse response) {
-    const Millis lost = attempt_->began - began_;
-    response.plan = attempt_->on->plan;
-    Lock lock(owner_.mutex_);
-    const auto others = static_cast<std::uint32_t>(others_ + (owner_.started_ - number_));
-    if (failed_on_) {
-      Millis& downtime = owner_.downtimes_[*failed_on_];
-      downtime = std::max(downtime, lost);
-      if (owner_.downtimes_.size() > kSwitchesKept) owner_.downtimes_.erase(owner_.downtimes_.begin());
-    }
-    // Borrowed inputs end with their request.
-    if (!owner_.options_.sample && !request_.frame.is_video && request_.inputs.use_count() > 0) owner_.sample_ = request_.inputs;
-    const bool wants_samples = owner_.options_.observe && owner_.next_.samples.size() < kSamplesMax;
-    lock.unlock();
-    if (wants_samples) {
-      const std::vector<Sample> samples = owner_.options_.observe(response.plan, response, others);
-      lock.lock();
-      owner_.next_.samples.insert(owner_.next_.samples.end(), samples.begin(), samples.end());
-    }
-    response.latency += lost;
-    return response;
-  }
-
-  AdaptiveExecutor& owner_;
-  const InferRequest request_;
-  const SteadyTime began_ = AdaptClock::now();
-  std::uint64_t number_ = 0;
-  std::uint32_t others_ = 0;  // in flight when it began
-  std::uint32_t attempts_ = 0;
-  std::optional<InstallId> failed_on_;
-  std::optional<Error> last_error_;
-  std::optional<Attempt> attempt_;
-};
-
 AdaptiveExecutor::AdaptiveExecutor(Transport& transport, AdaptiveOptions options)
     : options_(std::move(options)),
       prober_(transport, options_.cluster),
       conditions_(nominal_conditions(options_.cluster)),
-      sample_(options_.sample) {}
+      sample_(options_.sample),
+      switching_(switching_options()) {}
+
+SwitchingOptions AdaptiveExecutor::switching_options() {
+  SwitchingOptions switching{.on_failure = [this](const Route& route, const Error& error) { fail(route.id, error); },
+                             .on_result = std::bind_front(&AdaptiveExecutor::observe, this)};
+  if (options_.choose)
+    switching.choose = [this](const InferRequest& request, std::span<const PlanId> plans) {
+      const Lock lock(mutex_);
+      return options_.choose(request, plans, conditions_);
+    };
+  return switching;
+}
+
+void AdaptiveExecutor::observe(const Route& route, const InferRequest& request, const InferResponse& response,
+                               std::uint32_t others) {
+  const std::vector<Sample> samples = options_.observe ? options_.observe(route.plan, response, others) : std::vector<Sample>();
+  const Lock lock(mutex_);
+  // Borrowed inputs end with their request.
+  if (!options_.sample && !request.frame.is_video && request.inputs.use_count() > 0) sample_ = request.inputs;
+  if (next_.samples.size() < kSamplesMax) next_.samples.insert(next_.samples.end(), samples.begin(), samples.end());
+}
 
 AdaptiveExecutor::~AdaptiveExecutor() {
   stop_.cancel();
@@ -185,16 +75,17 @@ Status AdaptiveExecutor::begin(const CancelToken& cancel) {
   if (!first && !is_unreachable(first.error()) && !has_others) return std::move(first).error();
   if (first) {
     const InstallId id = state.adopt(options_.first);
-    installed_[id] = std::make_shared<Installed>(Installed{.id = id, .plan = options_.first, .executor = std::move(*first)});
+    installed_[id] = std::make_shared<Route>(Route{.id = id, .plan = options_.first, .executor = std::move(*first)});
   } else {
     state.retries[options_.first] = {.failures = 1, .failed_at = Millis(AdaptClock::now() - began_)};
     state.lost = {{.plan = options_.first}, first.error().message};
   }
   if (!pool_.post([this, state] { control(state); })) return no_thread();
   Lock lock(mutex_);
-  if (!has_decided_.wait(lock, cancel.source().get_token(), [&] { return is_settled_; }))
+  if (!has_settled_.wait(lock, cancel.source().get_token(), [&] { return is_settled_; }))
     return Error{ErrorCode::kCancelled, "interrupted"};
-  if (router_.routes().empty() && !first) return std::move(first).error();
+  lock.unlock();
+  if (!active() && !first) return std::move(first).error();
   return {};
 }
 
@@ -211,18 +102,22 @@ void AdaptiveExecutor::control(ControlState state) {
     // On a copy: a step that runs out of memory must not end the adaptation.
     guarded("adapting the plan", [&] {
       Decision decision = step(state, seen, *options_.planner);
+      publish(decision);
       state = std::move(decision.state);
-      {
-        const Lock publishing(mutex_);
-        router_.follow(std::move(decision.routes));
-        conditions_ = state.conditions;
-      }
       for (const Action& action : decision.actions) perform(action, state.conditions);
     });
     lock.lock();
     is_settled_ = is_settled_ || state.is_settled();
-    has_decided_.notify_all();
+    has_settled_.notify_all();
   }
+}
+
+void AdaptiveExecutor::publish(const Decision& decision) {
+  std::vector<std::shared_ptr<const Route>> routes;
+  for (const InstallId id : decision.routes) routes.push_back(installed_.at(id));
+  switching_.set_routes(routes);
+  const Lock lock(mutex_);
+  conditions_ = decision.state.conditions;
 }
 
 void AdaptiveExecutor::perform(const Action& action, const Conditions& conditions) {
@@ -241,11 +136,10 @@ void AdaptiveExecutor::perform(const Action& action, const Conditions& condition
         }))
       lost();
   };
-  std::shared_ptr<Installed> installed;
+  std::shared_ptr<Route> installed;
   if (action.kind != Action::Kind::kProbe) {
-    const Lock lock(mutex_);
     if (action.kind == Action::Kind::kInstall)
-      installed_[action.installation] = std::make_shared<Installed>(Installed{.id = action.installation, .plan = action.plan});
+      installed_[action.installation] = std::make_shared<Route>(Route{.id = action.installation, .plan = action.plan});
     installed = installed_.at(action.installation);
     if (action.kind == Action::Kind::kDrain || action.kind == Action::Kind::kAbort) installed_.erase(action.installation);
   }
@@ -272,7 +166,7 @@ void AdaptiveExecutor::perform(const Action& action, const Conditions& condition
   if (switches_.size() > kSwitchesKept) switches_.pop_front();
 }
 
-void AdaptiveExecutor::install(Installed& installed) {
+void AdaptiveExecutor::install(Route& installed) {
   {
     const auto stopping = stop_.watch([&] { installed.abort.cancel(); });
     auto executor = options_.install(installed.plan, installed.abort);
@@ -282,20 +176,18 @@ void AdaptiveExecutor::install(Installed& installed) {
   try_out(installed, false);
 }
 
-void AdaptiveExecutor::try_out(const Installed& installed, bool is_measured) {
+void AdaptiveExecutor::try_out(const Route& installed, bool is_measured) {
   const auto stopping = stop_.watch([&] { installed.abort.cancel(); });
   Lock lock(mutex_);
   const SharedInputs sample = sample_;
-  const std::uint64_t finished_before = started_ - in_flight_;
   lock.unlock();
+  const SwitchingExecutor::Traffic before = switching_.traffic();
   std::vector<Sample> samples;
   if (sample) {
     const auto response =
         installed.executor->run({.inputs = sample, .frame = {.arrived = AdaptClock::now()}, .cancel = installed.abort});
     if (!response) return fail(installed.id, response.error());
-    lock.lock();
-    const auto others = static_cast<std::uint32_t>(started_ - finished_before);
-    lock.unlock();
+    const auto others = static_cast<std::uint32_t>(before.in_flight + (switching_.traffic().started - before.started));
     if (is_measured && options_.observe) samples = options_.observe(installed.plan, *response, others);
   }
   notify([&](Observation& seen) {
@@ -332,23 +224,15 @@ void AdaptiveExecutor::fail(InstallId installation, const Error& error) {
   notify([&](Observation& seen) { seen.failures.push_back({installation, error.message}); });
 }
 
-Result<std::unique_ptr<Executor::Pending>> AdaptiveExecutor::start(const InferRequest& request) {
-  return std::unique_ptr<Pending>(std::make_unique<Request>(*this, request));
-}
-
-std::optional<PlanId> AdaptiveExecutor::active() const {
-  const Lock lock(mutex_);
-  if (router_.routes().empty()) return std::nullopt;
-  return installed_.at(router_.routes().front())->plan;
-}
-
 AdaptReport AdaptiveExecutor::report() const {
-  const Lock lock(mutex_);
-  AdaptReport report{.retries = retries_, .conditions = conditions_, .began = began_};
-  for (const Recorded& recorded : switches_) {
+  Lock lock(mutex_);
+  AdaptReport report{.conditions = conditions_, .began = began_};
+  const std::deque<Recorded> switches = switches_;
+  lock.unlock();
+  report.retries = switching_.traffic().retries;
+  for (const Recorded& recorded : switches) {
     report.switches.push_back(recorded.done);
-    if (const auto lost = downtimes_.find(recorded.from); lost != downtimes_.end())
-      report.switches.back().downtime = lost->second;
+    report.switches.back().downtime = switching_.downtime(recorded.from);
   }
   return report;
 }

@@ -1,6 +1,5 @@
-// AdaptiveExecutor: holds several installed plans, sends each request by the active one, and retries it on the next when a node
-// or a link fails. It feeds the controller with what requests and probes measure, and performs its actions. Each result comes
-// from exactly one plan: RunAnswer::plan is its PlanId. A piece of video is not retried, since it needs its predecessors.
+// AdaptiveExecutor: a SwitchingExecutor whose routes the controller sets. It feeds the controller with what requests and probes
+// measure, and performs its actions.
 //
 // Thread-safe.
 //
@@ -23,7 +22,7 @@
 #include "net/health/link_prober.h"
 #include "runtime/adapt/adapt_report.h"
 #include "runtime/adapt/controller.h"
-#include "runtime/adapt/router.h"
+#include "runtime/adapt/switching_executor.h"
 #include "runtime/executors/executor.h"
 
 namespace tideline::adapt {
@@ -55,20 +54,13 @@ class AdaptiveExecutor final : public Executor {
   AdaptiveExecutor& operator=(const AdaptiveExecutor&) = delete;
 
   // While no plan is ready, wait() waits for one until the request's timeout.
-  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override;
+  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override { return switching_.start(request); }
 
   // Nothing while no plan is ready.
-  std::optional<PlanId> active() const;
+  std::optional<PlanId> active() const { return switching_.active(); }
   AdaptReport report() const;
 
  private:
-  class Request;
-  struct Installed {
-    InstallId id = 0;
-    PlanId plan = 0;
-    CancelToken abort = {};
-    std::shared_ptr<Executor> executor = {};  // set once, before it is reported as ready
-  };
   struct Recorded {
     Switch done;
     InstallId from = 0;
@@ -78,10 +70,13 @@ class AdaptiveExecutor final : public Executor {
   AdaptiveExecutor(Transport& transport, AdaptiveOptions options);
   Status begin(const CancelToken& cancel);
   void control(ControlState state);
+  void publish(const Decision& decision);
+  void observe(const Route& route, const InferRequest& request, const InferResponse& response, std::uint32_t others);
+  SwitchingOptions switching_options();
   void perform(const Action& action, const Conditions& conditions);
-  void install(Installed& installed);
+  void install(Route& installed);
   // Runs the sample, if there is one, and reports the installation as ready or failed.
-  void try_out(const Installed& installed, bool is_measured);
+  void try_out(const Route& installed, bool is_measured);
   void probe(const Action& action, const Conditions& conditions);
   // Adds to the next observation, and wakes the controller.
   void notify(const std::function<void(Observation&)>& add);
@@ -93,21 +88,19 @@ class AdaptiveExecutor final : public Executor {
   const CancelToken stop_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
-  std::condition_variable_any has_news_;     // for the controller
-  std::condition_variable_any has_decided_;  // for requests
+  std::condition_variable_any has_news_;  // for the controller
+  std::condition_variable_any has_settled_;
   Observation next_;
   bool is_urgent_ = true;
   bool is_settled_ = false;
-  Router router_;
   Conditions conditions_;
-  std::map<InstallId, std::shared_ptr<Installed>> installed_;
   SharedInputs sample_;
-  std::uint32_t in_flight_ = 0;
-  std::uint64_t started_ = 0;
-  std::uint64_t retries_ = 0;
   std::deque<Recorded> switches_;
-  std::map<InstallId, Millis> downtimes_;  // by the installation that failed
-  ThreadPool pool_;                        // last: its jobs use the members above
+
+  // Of the controller's thread. A route's executor is set once, before it is reported as ready.
+  std::map<InstallId, std::shared_ptr<Route>> installed_;
+  SwitchingExecutor switching_;  // not to be called with mutex_
+  ThreadPool pool_;              // last: its jobs use the members above
 };
 
 }  // namespace tideline::adapt

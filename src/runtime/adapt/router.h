@@ -15,10 +15,10 @@ namespace tideline::adapt {
 // Bounds the damage of a request that crashes every node that it reaches.
 inline constexpr std::uint32_t kAttemptsMax = 8;
 
-// Whether the route is at fault, and not the request. A node that shuts down cancels its requests.
+// Whether the route is at fault, and not the request. A node that shuts down cancels its requests. kCorrupt is also the code of a
+// damaged image, which would fail on every route.
 inline bool is_route_failure(ErrorCode code) {
-  return code == ErrorCode::kDisconnected || code == ErrorCode::kNotFound || code == ErrorCode::kCorrupt ||
-         code == ErrorCode::kCancelled;
+  return code == ErrorCode::kDisconnected || code == ErrorCode::kNotFound || code == ErrorCode::kCancelled;
 }
 
 class Router {
