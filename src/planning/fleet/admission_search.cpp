@@ -35,6 +35,7 @@ constexpr double kFullEffortTasks = 300;
 // The local search ends after so many rounds without a gain, and so many more for each class.
 constexpr std::size_t kPatience = 100;
 constexpr std::size_t kPatiencePerClass = 20;
+constexpr std::size_t kLastTaskPatience = 4;
 // One of its rounds removes up to so many tasks, or one class, and offers the room to up to so many classes.
 constexpr std::uint32_t kRemovedTasks = 6;
 constexpr std::size_t kOfferedClasses = 16;
@@ -271,8 +272,9 @@ class AdmissionSearch::LocalSearch {
   void run(std::uint64_t work_limit) {
     std::size_t best = search_.journal_.size(), refused = search_.size(level_) - search_.running(level_);
     const std::size_t patience = kPatience + kPatiencePerClass * level_.size();
-    for (std::size_t idle = 0; refused > 0 && idle < patience && search_.test_.work() < work_limit; ++idle) {
-      if (search_.cancel_.cancelled()) break;
+    for (std::size_t idle = 0; refused > 0 && search_.test_.work() < work_limit && !search_.cancel_.cancelled(); ++idle) {
+      // The last task is worth more: a refusal has promised that it fits.
+      if (idle >= (refused == 1 ? kLastTaskPatience : 1) * patience) break;
       const std::size_t gain = round();
       if (gain == 0) continue;
       refused -= gain;

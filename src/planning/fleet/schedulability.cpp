@@ -17,8 +17,10 @@ constexpr double kMaxLinkLoad = 0.98;
 // With more groups than this, a resource is checked only for its suspects under Check::kDeferred.
 constexpr std::size_t kEagerGroups = 12;
 constexpr std::size_t kMaxSuspects = 3;
-// Requests that meet on a link leave it together and meet again. Dependence of the two waits, if all traffic comes that way.
-constexpr double kLinkDependence = 0.5;
+// The weights of Dependence where all traffic comes the same way; fitted to simulations.
+constexpr double kCoincidingAfterLink = 0.3;
+constexpr double kCoincidingAfterEngine = 0.7;
+constexpr double kAbsorbed = 0.85;
 constexpr int kBoundRefinements = 4;
 // The operating system shares a core between a camera's decoder and a run in slices of about this length.
 constexpr double kDecoderSliceS = 0.003;
@@ -82,7 +84,7 @@ void Schedulability::build(Group& group, const Variant& variant) const {
     group.streams.push_back({.alone_s = cut.streams[i].alone_s});
     // A request carries the time that it has left when it is sent, so a node does not see what links have taken.
     double left_s = group.time_left_s;
-    std::uint32_t from_link = kNone;
+    std::uint32_t from_link = kNone, from_engine = kNone;
     for (const Visit& visit : visits) {
       const bool is_engine = demands_.is_engine(visit.place);
       const Flow flow{visit.busy_s, variant.rate_factor * visit.rate_hz, is_engine ? left_s : 0};
@@ -92,7 +94,7 @@ void Schedulability::build(Group& group, const Variant& variant) const {
                                             group.traffic[at].flow.service_s == flow.service_s))
         ++at;
       if (at == group.traffic.size()) {
-        group.traffic.push_back({visit.place, from_link, flow});
+        group.traffic.push_back({visit.place, from_link, from_engine, flow});
         source_of.push_back(cut.routes[i].source);
       } else {
         group.traffic[at].flow.rate_hz += flow.rate_hz;
@@ -101,6 +103,7 @@ void Schedulability::build(Group& group, const Variant& variant) const {
       if (std::find(group.places.begin(), group.places.end(), visit.place) == group.places.end())
         group.places.push_back(visit.place);
       if (is_engine) left_s -= visit.busy_s;
+      if (is_engine) from_engine = visit.place;
       from_link = is_engine ? kNone : visit.place;
     }
   }
@@ -114,12 +117,14 @@ void Schedulability::build(Group& group, const Variant& variant) const {
 
 void Schedulability::change(std::uint32_t number, int count) {
   Group& group = groups_[number];
-  for (const auto& [place, from_link, flow] : group.traffic) {
+  for (const auto& [place, from_link, from_engine, flow] : group.traffic) {
     Resource& resource = resources_[place];
     resource.queue.add(flow, count);
-    const std::uint64_t hash = hash_with(hash_with(hash_with(from_link, flow.service_s), flow.rate_hz), flow.deadline_s);
+    const std::uint64_t origin = std::uint64_t{from_link} << 32 | from_engine;
+    const std::uint64_t hash = hash_with(hash_with(hash_with(origin, flow.service_s), flow.rate_hz), flow.deadline_s);
     resource.state += hash * static_cast<std::uint64_t>(count);
-    resource.residual[from_link] += count * residual_ps(flow);
+    for (const std::uint32_t from : {from_link, from_engine})
+      if (from != kNone) resource.residual[from] += count * residual_ps(flow);
     resource.residual_total += count * residual_ps(flow);
     mark_changed(place);
   }
@@ -299,6 +304,28 @@ double Schedulability::worst_wait_s(const Group& group, const Stream& stream) {
   return sum_s;
 }
 
+// Requests that meet on a link leave it together, and meet again. One worker spaces them out by their own service times, which
+// shields a request from those ahead of it as far as it is as long as they are.
+Dependence Schedulability::dependence_at(const Group& group, const Traffic& traffic) const {
+  const Resource& resource = resources_[traffic.place];
+  const std::int64_t own = fleet_.periodic ? residual_ps(traffic.flow) : 0;
+  const auto part_from = [&](std::uint32_t place) {
+    if (place == kNone || resource.residual_total == own) return 0.0;
+    return static_cast<double>(resource.residual.at(place) - own) / static_cast<double>(resource.residual_total - own);
+  };
+  Dependence dependence;
+  for (const Traffic& before : group.traffic) {
+    const Queue& queue = resources_[before.place].queue;
+    if (before.place != traffic.from_engine) continue;
+    const double shielded = queue.scale * before.flow.service_s / queue.longest_s;
+    dependence.coinciding = kCoincidingAfterEngine * part_from(before.place) * (1 - shielded);
+    if (queue.workers == 1) dependence.absorbed = kAbsorbed * part_from(before.place) * shielded;
+  }
+  dependence.coinciding =
+      std::max(dependence.coinciding, (1 - dependence.absorbed) * kCoincidingAfterLink * part_from(traffic.from_link));
+  return dependence;
+}
+
 WaitCdf Schedulability::total_wait(const Group& group, Stream& stream, double slack_s) {
   WaitCdf total;
   total.fill(1);
@@ -311,12 +338,7 @@ WaitCdf Schedulability::total_wait(const Group& group, Stream& stream, double sl
       hop.cached_for = state;
       work_ += (hop.wait[0] < 1 ? kWaitBins : 0) + resource.queue.flows.size();
     }
-    const std::int64_t own = fleet_.periodic ? residual_ps(traffic.flow) : 0;
-    const double shared = traffic.from_link == kNone || resource.residual_total == own
-                              ? 0
-                              : static_cast<double>(resource.residual[traffic.from_link] - own) /
-                                    static_cast<double>(resource.residual_total - own);
-    total = sum_of_waits(total, hop.wait, kLinkDependence * shared);
+    total = sum_of_waits(total, hop.wait, dependence_at(group, traffic));
   }
   return total;
 }

@@ -79,7 +79,8 @@ class Schedulability {
 
   struct Traffic {
     std::uint32_t place = 0;
-    std::uint32_t from_link = kNone;  // the place before it, if that is a link
+    std::uint32_t from_link = kNone;    // the place before it, if that is a link
+    std::uint32_t from_engine = kNone;  // the last engine before it
     Flow flow = {};
   };
   struct Hop {
@@ -110,7 +111,7 @@ class Schedulability {
     std::uint64_t state = 0;                              // a hash of the traffic
     std::vector<std::uint32_t> groups = {};               // that run here
     std::vector<std::uint32_t> suspects = {};             // groups that were late, the last first
-    std::map<std::uint32_t, std::int64_t> residual = {};  // mean residual work in picoseconds, by Hop::from_link
+    std::map<std::uint32_t, std::int64_t> residual = {};  // mean residual work in picoseconds, by the places that it comes from
     std::int64_t residual_total = 0;
     bool is_changed = false;
   };
@@ -134,6 +135,7 @@ class Schedulability {
   std::uint64_t state_of(const Group& group) const;
   double alone_s(const Group& group, const Stream& stream) const;
   double worst_wait_s(const Group& group, const Stream& stream);
+  Dependence dependence_at(const Group& group, const Traffic& traffic) const;
   WaitCdf total_wait(const Group& group, Stream& stream, double slack_s);
 
   const Fleet& fleet_;

@@ -14,6 +14,7 @@ constexpr double kNegligible = 1e-5;
 constexpr double kBusyPeriodExponent = 8;
 // The heaviest periodic sources are counted one by one, the others as equal sources with a common mixture of service times.
 constexpr std::size_t kExactSources = 6;
+constexpr double kExactFromPart = 0.1;  // of the mean residual work
 constexpr int kMaxBacklogRequests = 2000;
 // More overtaking requests than this are taken as fewer and longer ones, with the same mean and variance.
 constexpr double kMaxOvertakers = 6;
@@ -45,15 +46,19 @@ struct Kernel {
 };
 
 void add_convolution(Pmf& sum, double weight, const Kernel& kernel, const Pmf& other) {
-  // Loops of a fixed length over local arrays are vectorised.
-  std::array<double, 2 * kWaitBins> padded{};
-  std::copy(other.begin(), other.end(), padded.begin() + kWaitBins);
-  Pmf result = sum;
-  for (std::size_t shift = 0; shift < kernel.size; ++shift) {
-    const double factor = weight * kernel.pmf[shift];
-    for (std::size_t g = 0; g < kWaitBins; ++g) result[g] += factor * padded[kWaitBins - shift + g];
+  // Most of the planning time is spent here. A block of sums stays in vector registers.
+  constexpr std::size_t kBlock = 8;
+  std::array<double, kBlock + kWaitBins> padded;
+  std::fill_n(padded.begin(), kBlock, 0.0);
+  std::copy(other.begin(), other.end(), padded.begin() + kBlock);
+  for (std::size_t block = 0; block < kWaitBins; block += kBlock) {
+    std::array<double, kBlock> result{};
+    for (std::size_t shift = 0; shift < std::min(kernel.size, block + kBlock); ++shift) {
+#pragma GCC unroll 8
+      for (std::size_t g = 0; g < kBlock; ++g) result[g] += kernel.pmf[shift] * padded[kBlock + block - shift + g];
+    }
+    for (std::size_t g = 0; g < kBlock; ++g) sum[block + g] += weight * result[g];
   }
-  sum = result;
 }
 
 Pmf differences(const WaitCdf& cdf) {
@@ -213,15 +218,20 @@ class WaitModel {
   // Takes the heaviest sources out of `left`, which has the sources of each class.
   std::vector<Source> take_heaviest(std::vector<double>& left) const {
     std::vector<Source> taken;
-    while (queue_.periodic && taken.size() < kExactSources) {
+    if (!queue_.periodic) return taken;
+    double least = 0;
+    for (std::size_t n = 0; n < classes_.size(); ++n)
+      least += kExactFromPart * left[n] * classes_[n].weight * std::min(classes_[n].service, cap_);
+    // Equal sources are exact in the pool.
+    while (taken.size() < kExactSources && std::count_if(left.begin(), left.end(), [](double count) { return count > 0; }) > 1) {
       std::size_t best = 0;
-      double most = 0;
+      double most = least;
       for (std::size_t n = 0; n < classes_.size(); ++n)
         if (const double work = classes_[n].weight * std::min(classes_[n].service, cap_); left[n] > 0 && work > most) {
           most = work;
           best = n;
         }
-      if (most == 0) break;
+      if (most == least) break;
       left[best] -= 1;
       taken.push_back({.weight = classes_[best].weight});
       taken.back().residual.add_residual(1, classes_[best].service, cap_);
@@ -249,7 +259,7 @@ class WaitModel {
     // Term k with the pool and the first n exact sources: its distribution, and its mass with what lies beyond the bins.
     std::array<Pmf, kExactSources + 1> term;
     std::array<double, kExactSources + 1> mass{};
-    term.fill(Pmf{1});
+    std::fill_n(term.begin(), exact.size() + 1, Pmf{1});
     mass.fill(1);
     Pmf sum{};
     for (int k = 1; k <= kMaxBacklogRequests; ++k) {
@@ -322,16 +332,17 @@ class WaitModel {
       if (each.others == 0 || (!queue_.is_link && each.lead <= 0)) continue;
       // On a link a later request takes as much as it needs, or as is left of the transfer: min(service, U(0, cap)).
       const double size = std::min(each.service, cap_), cut = size / cap_;
-      const Moments one{size * (1 - cut / 2), size * size * (1 - 2 * cut / 3), size * size * size * (1 - 3 * cut / 4)};
+      const double work = each.others * size;
+      const Moments one{work * (1 - cut / 2), work * size * (1 - 2 * cut / 3), work * size * size * (1 - 3 * cut / 4)};
+      const double shortest = queue_.is_link ? cap_ + 0.5 : 0.5, longest = queue_.is_link ? kUnbounded : each.lead;
       // A periodic source that is in the backlog does not come again soon.
-      const double before = each.rate * window_ / 2;
+      const double before = each.rate * window_ / 2, variance_before = arrival_variance(before);
       for (std::size_t g = 0; g < kWaitBins; ++g) {
-        const double wait = static_cast<double>(g) + 0.5;
-        const double arrivals = each.rate * (queue_.is_link ? cap_ + wait : std::min(wait, each.lead));
-        const double variance = queue_.periodic ? arrival_variance(before + arrivals) - arrival_variance(before) : arrivals;
-        all[g].mean += each.others * arrivals * one.mean;
-        all[g].second += each.others * variance * one.second;
-        all[g].third += each.others * variance * one.third;
+        const double arrivals = each.rate * std::min(shortest + static_cast<int>(g), longest);
+        const double variance = queue_.periodic ? arrival_variance(before + arrivals) - variance_before : arrivals;
+        all[g].mean += arrivals * one.mean;
+        all[g].second += variance * one.second;
+        all[g].third += variance * one.third;
       }
     }
     return all;
@@ -373,8 +384,10 @@ class WaitModel {
     if (work.back().mean == 0) return backlog_;
     WaitCdf cdf{};
     double reached = 0;
-    for (std::size_t g = 0; g < kWaitBins; ++g)
-      cdf[g] = reached = std::max(reached, ends_within(static_cast<double>(g) + 0.5, work[g]));
+    for (std::size_t g = 0; g < kWaitBins; ++g) {
+      if (reached < backlog_.back() - kNegligible) reached = std::max(reached, ends_within(static_cast<double>(g) + 0.5, work[g]));
+      cdf[g] = reached;
+    }
     return cdf;
   }
 
@@ -421,14 +434,15 @@ WaitCdf wait_cdf(const Queue& queue, const Flow& own, double slack_s) {
   return cdf;
 }
 
-WaitCdf sum_of_waits(const WaitCdf& first, const WaitCdf& second, double dependence) {
+WaitCdf sum_of_waits(const WaitCdf& first, const WaitCdf& second, const Dependence& dependence) {
   if (first[0] >= 1) return second;
   if (second[0] >= 1) return first;
   WaitCdf sum{};
-  add_convolution(sum, 1 - dependence, {.pmf = differences(first), .size = kWaitBins}, second);
-  // Where long waits coincide, quantiles add.
+  Kernel kernel{.pmf = differences(first), .size = kWaitBins};
+  while (kernel.size > 1 && kernel.pmf[kernel.size - 1] == 0) --kernel.size;
+  add_convolution(sum, 1 - dependence.coinciding - dependence.absorbed, kernel, second);
   for (std::size_t g = 0, a = 0; g < kWaitBins; ++g) {
-    sum[g] += dependence * std::min(first[a], second[g - a]);
+    sum[g] += dependence.coinciding * std::min(first[a], second[g - a]) + dependence.absorbed * std::min(first[g], second[g]);
     if (first[a] < second[g - a]) ++a;
   }
   return sum;

@@ -51,7 +51,11 @@ double wait_bound_s(const Queue& queue, const Flow& own);
 // REQUIRES: slack_s > 0.
 WaitCdf wait_cdf(const Queue& queue, const Flow& own, double slack_s);
 
-// Of the sum of two waits. `dependence` is 0 if they are independent, and 1 if long waits always coincide.
-WaitCdf sum_of_waits(const WaitCdf& first, const WaitCdf& second, double dependence);
+// How the waits at two resources of a route combine: the weights of a mixture, whose rest is a sum of independent waits.
+struct Dependence {
+  double coinciding = 0;  // long waits occur together, so quantiles add
+  double absorbed = 0;    // the first queue has spaced the requests out, so only the longer wait counts
+};
+WaitCdf sum_of_waits(const WaitCdf& first, const WaitCdf& second, const Dependence& dependence);
 
 }  // namespace tideline::fleet
