@@ -22,4 +22,4 @@ tideline_test(agree_pictures LABEL agree SOURCES split_pictures_test.cpp
 
 # Who is let in on a site, against a referee that knows nothing of the planner.
 tideline_test(agree_fleets LABEL agree TIMEOUT 300 DEPENDS tideline_fleet
-              SOURCES fleet_admission_test.cpp fleet_relations_test.cpp fleet_referee.cpp fleet_site.cpp)
+              SOURCES fleet_admission_test.cpp fleet_busy_sites_test.cpp fleet_relations_test.cpp fleet_referee.cpp fleet_site.cpp)

@@ -124,13 +124,13 @@ TEST_F(FleetRelations, UnitsAndOrderDoNotMatter) {
 // Beyond a dozen tasks that meet, the search is no proof. It may let in fewer in one case of a hundred, and never by more than 2
 // %.
 TEST(FleetRelationsOfLargeSites, MoreOfAnythingSeldomLetsInFewer) {
-  constexpr std::size_t kTasks = 150, kUsual = 2;
+  constexpr std::size_t kTasks = 150, kUsual = 6;
   constexpr double kSeldom = 0.01, kLossMost = 0.02;
   std::size_t fewer = 0;
   const std::size_t all = sites(kUsual);
   for (std::size_t n = 0; n < all; ++n) {
     schedule::Random random(6, n);
-    SiteNumbers site = random_site(random, kTasks);
+    SiteNumbers site = random_busy_site(random, kTasks);
     const Answer before = answer(site);
     std::string what;
     if (random.below(3) > 0) {

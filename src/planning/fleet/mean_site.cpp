@@ -191,6 +191,9 @@ class RouteBound {
   std::vector<Kind> kinds_;
 };
 
+// The exact dual takes time that is cubic in the gateways.
+constexpr std::size_t kDualGatewaysMax = 500;
+
 bool has_only_default_cuts(const Fleet& fleet, const Demands& demands) {
   std::vector<bool> is_checked(demands.kinds());
   for (std::size_t j = 0; j < fleet.tasks.size(); ++j) {
@@ -206,7 +209,7 @@ bool has_only_default_cuts(const Fleet& fleet, const Demands& demands) {
 Status add_bound(const Fleet& fleet, const FleetProfiles& profiles, const Demands& demands, const FleetPlanOptions& options,
                  FleetPlan& plan) {
   const auto site = unchecked_site_instance(fleet, profiles);
-  if (!site || !has_only_default_cuts(fleet, demands)) {
+  if (!site || site->gateways.size() > kDualGatewaysMax || !has_only_default_cuts(fleet, demands)) {
     RouteBound(fleet, demands).add_to(plan, options.cancel);
   } else {
     const MeanSite mean = mean_site(fleet, demands, *site);

@@ -110,7 +110,7 @@ void Schedulability::build(Group& group, const Variant& variant) const {
   // Decoders delay requests and have no deadline of their own. They read every frame, whatever the task's rate.
   for (const auto& [node, cores] : fleet_.tasks[group.example].camera.decoding) {
     const auto place = static_cast<std::uint32_t>(node);
-    group.traffic.push_back({place, kNone, Flow{kDecoderSliceS, cores / kDecoderSliceS, kDecoderSliceS}});
+    group.traffic.push_back({place, kNone, kNone, Flow{kDecoderSliceS, cores / kDecoderSliceS, kDecoderSliceS}});
     if (std::ranges::find(group.places, place) == group.places.end()) group.places.push_back(place);
   }
 }
@@ -320,6 +320,7 @@ Dependence Schedulability::dependence_at(const Group& group, const Traffic& traf
     const double shielded = queue.scale * before.flow.service_s / queue.longest_s;
     dependence.coinciding = kCoincidingAfterEngine * part_from(before.place) * (1 - shielded);
     if (queue.workers == 1) dependence.absorbed = kAbsorbed * part_from(before.place) * shielded;
+    break;
   }
   dependence.coinciding =
       std::max(dependence.coinciding, (1 - dependence.absorbed) * kCoincidingAfterLink * part_from(traffic.from_link));

@@ -385,7 +385,8 @@ class WaitModel {
     WaitCdf cdf{};
     double reached = 0;
     for (std::size_t g = 0; g < kWaitBins; ++g) {
-      if (reached < backlog_.back() - kNegligible) reached = std::max(reached, ends_within(static_cast<double>(g) + 0.5, work[g]));
+      if (reached < backlog_.back() - kNegligible)
+        reached = std::max(reached, ends_within(static_cast<double>(g) + 0.5, work[g]));
       cdf[g] = reached;
     }
     return cdf;
