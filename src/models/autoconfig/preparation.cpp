@@ -178,7 +178,7 @@ Values values_of(const Clues& clues, const OutputGuess* output) {
   return {.mean = hub->mean, .std = hub->std, .order = hub->order, .certainty = certainty, .why = std::move(why)};
 }
 
-struct Fit {
+struct ResizeGuess {
   ResizeMode mode = ResizeMode::kLetterbox;
   Align align = Align::kCentre;
   bool pads_with_mean = false;
@@ -188,9 +188,10 @@ struct Fit {
 
 // Ultralytics letterboxes pictures for YOLO and stretches them for RT-DETR. A file can have any name, and older exporters
 // write no `head`.
-Fit fit_of_ultralytics(const Clues& clues, const OutputGuess& output) {
-  Fit yolo{.certainty = Certainty::kSure, .why = "Ultralytics' YOLO sees the whole image in its own aspect ratio"};
-  Fit rtdetr{.mode = ResizeMode::kStretch, .certainty = Certainty::kSure, .why = "Ultralytics stretches images for RT-DETR"};
+ResizeGuess fit_of_ultralytics(const Clues& clues, const OutputGuess& output) {
+  ResizeGuess yolo{.certainty = Certainty::kSure, .why = "Ultralytics' YOLO sees the whole image in its own aspect ratio"};
+  ResizeGuess rtdetr{
+      .mode = ResizeMode::kStretch, .certainty = Certainty::kSure, .why = "Ultralytics stretches images for RT-DETR"};
   const auto names_rtdetr = [](const std::string& text) {
     return text.find("rtdetr") != std::string::npos || text.find("rt-detr") != std::string::npos;
   };
@@ -202,7 +203,8 @@ Fit fit_of_ultralytics(const Clues& clues, const OutputGuess& output) {
   const std::string_view description = clues.metadata("description");
   const std::string name = lower_case(description.substr(0, description.find(" model")));
   if (names_rtdetr(name)) return rtdetr;
-  Fit unknown{.why = "Ultralytics keeps the aspect ratio for YOLO and stretches for RT-DETR; the file does not say which"};
+  ResizeGuess unknown{.why =
+                          "Ultralytics keeps the aspect ratio for YOLO and stretches for RT-DETR; the file does not say which"};
   // Before the trial run there are no steps.
   if (output.section.steps.empty()) return unknown;
   const OutputStep& step = output.section.steps.front();
@@ -213,7 +215,7 @@ Fit fit_of_ultralytics(const Clues& clues, const OutputGuess& output) {
   return is_yolo && head.empty() ? yolo : unknown;
 }
 
-Fit fit_of(const Clues& clues, const OutputGuess* output) {
+ResizeGuess fit_of(const Clues& clues, const OutputGuess* output) {
   const bool finds_boxes = output != nullptr && output->finds_boxes;
   if (const auto& hub = clues.hub.preparation) {
     std::vector<std::string> differences = hub->resize_differences;
@@ -309,7 +311,7 @@ Preparation guess_preparation(const Clues& clues, std::uint32_t width, std::uint
   input.height = height;
   const Finding size = size_finding(clues, {width, height});
   remark("size", size.certainty, size.why, "a larger size finds smaller objects and takes longer");
-  const Fit fit = fit_of(clues, output);
+  const ResizeGuess fit = fit_of(clues, output);
   input.resize = fit.mode;
   input.align = fit.align;
   remark("resize", fit.certainty, fit.why, "if boxes come out too wide or too narrow, try another mode");
