@@ -127,7 +127,10 @@ def write_yaml(name: str, value: object) -> None:
     pathlib.Path(name).write_text(json.dumps(value), encoding="utf-8")
 
 
-def run_tideline(options: argparse.Namespace, url: str) -> Cost:
+@contextlib.contextmanager
+def running_fleet(options: argparse.Namespace, url: str,
+                  *flags: str) -> Iterator[tuple[list[subprocess.Popen[str]], subprocess.Popen[str], str]]:
+    """Yields the nodes, `fleet up` as soon as it is started, and the fleet's file."""
     EVENTS.write_bytes(b"")
     # The video is a loop, which within a shorter timeout would look like a camera that hangs.
     camera = {"address": url, "timeout": "1h"}
@@ -150,14 +153,31 @@ def run_tideline(options: argparse.Namespace, url: str) -> Cost:
                        "frames": {"camera": "camera"} if options.node_reads else camera}],
             "answers": [{"file": str(EVENTS.resolve())}]})
         fleet = stack.enter_context(running(TIDELINE, "-q", "fleet", "up", f"{state}/fleet.yaml", "--page", "127.0.0.1:0",
-                                            "--profile-time", "1", output=subprocess.DEVNULL))
+                                            *flags, output=subprocess.DEVNULL))
+        yield nodes, fleet, f"{state}/fleet.yaml"
+
+
+@contextlib.contextmanager
+def running_baseline(options: argparse.Namespace, url: str) -> Iterator[subprocess.Popen[str]]:
+    arguments = map(str, (options.model, options.side, *options.size, options.rate, url))
+    with EVENTS.open("wb") as events, running(sys.executable, str(HERE / "baseline.py"), *arguments,
+                                              output=events.fileno()) as script:
+        yield script
+
+
+@contextlib.contextmanager
+def running_camera() -> Iterator[str]:
+    with running(str(HERE / "../../tests/cameras/rtsp_camera.py"), "--video", "video.mp4", "--seconds", "7200") as server:
+        yield last_word(server)
+
+
+def run_tideline(options: argparse.Namespace, url: str) -> Cost:
+    with running_fleet(options, url, "--profile-time", "1") as (nodes, fleet, _):
         return measure([*nodes, fleet], options.seconds)
 
 
 def run_baseline(options: argparse.Namespace, url: str) -> Cost:
-    arguments = map(str, (options.model, options.side, *options.size, options.rate, url))
-    with EVENTS.open("wb") as events, running(sys.executable, str(HERE / "baseline.py"), *arguments,
-                                              output=events.fileno()) as script:
+    with running_baseline(options, url) as script:
         return measure([script], options.seconds)
 
 
@@ -166,8 +186,8 @@ def parse_size(text: str) -> list[int]:
     return [width, height]
 
 
-def parse_options() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+def parse_options(description: str | None) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--model", type=os.path.abspath, help="a YOLOv8 as ONNX; default: a trivial model of that form")
     parser.add_argument("--side", type=int, default=320, help="of the model's square input")
     parser.add_argument("--input", type=parse_size, help="another input size for Tideline alone, such as 320x192")
@@ -183,15 +203,14 @@ def parse_options() -> argparse.Namespace:
 
 
 def main() -> None:
-    options = parse_options()
+    options = parse_options(__doc__)
     name = pathlib.Path(options.model).stem if options.model else "trivial"
     rounds = []
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
         os.environ.update(XDG_CACHE_HOME=folder, OPENBLAS_NUM_THREADS="1")
         options.model = options.model or write_trivial_model(options.side)
         write_video(options)
-        with running(str(HERE / "../../tests/cameras/rtsp_camera.py"), "--video", "video.mp4", "--seconds", "7200") as server:
-            url = last_word(server)
+        with running_camera() as url:
             for number in range(options.rounds):
                 order = (run_baseline, run_tideline) if number % 2 else (run_tideline, run_baseline)
                 costs = {side: side(options, url) for side in order}
