@@ -50,6 +50,7 @@ struct UpArguments {
   PageArguments page;
   std::uint32_t moves = 0;
   std::uint32_t evictions = 0;
+  std::string switch_interval = "5s";
   FleetPlanArguments plan;
   std::string name;
   std::map<std::string, std::string> task;  // keys of the file
@@ -89,6 +90,7 @@ Status up(Context& context, const UpArguments& arguments) {
   const std::string state = arguments.state.empty() ? arguments.file + ".state" : arguments.state;
   drop_weights(loaded.models, state);
   const auto transport = make_tcp_transport({});
+  TIDELINE_TRY(const Millis switch_interval, parse_duration(arguments.switch_interval));
   TIDELINE_TRY(const auto coordinator,
                fleet::Coordinator::start({.fleet = fleet,
                                           .file_sha256 = sha256(text).hex(),
@@ -100,6 +102,7 @@ Status up(Context& context, const UpArguments& arguments) {
                                           .state_file = state,
                                           .spool_prefix = state + ".answers",
                                           .watcher = page ? page->watcher() : nullptr,
+                                          .switch_interval = switch_interval,
                                           .pending_profiles = loaded.pending},
                                          *transport, Control{.cancel = context.interrupted}));
   const auto showing =
@@ -466,6 +469,9 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
   CLI::App* up_command = add("up", "Plan, deploy and supervise a fleet until `fleet down` or Ctrl-C");
   up_command->add_option("--state", arguments->state, "Coordinator state file (default: FLEET.state)")->type_name("PATH");
   add_limits(*up_command, "a recovered task");
+  up_command->add_option("--switch-interval", arguments->switch_interval, "The least time before a planned change of the plan")
+      ->capture_default_str()
+      ->type_name("DURATION");
   add_page_option(*up_command, arguments->page);
   add_fleet_plan_options(*up_command, arguments->plan);
   up_command->footer(

@@ -1,12 +1,13 @@
 # A fleet that is kept up: the coordinator, its state, its control.
 tideline_library(coordinator ONCE
-  SOURCES camera_gates.cpp control.cpp coordinator.cpp coordinator_control.cpp coordinator_costs.cpp coordinator_news.cpp coordinator_plan.cpp coordinator_tiles.cpp
-          coordinator_trial.cpp fallback_plan.cpp fleet_groups.cpp fleet_term.cpp fleet_view.cpp
+  SOURCES camera_gates.cpp control.cpp coordinator.cpp coordinator_adapt.cpp coordinator_control.cpp coordinator_costs.cpp coordinator_news.cpp coordinator_plan.cpp coordinator_tiles.cpp
+          coordinator_trial.cpp fallback_plan.cpp fleet_controller.cpp fleet_groups.cpp fleet_term.cpp fleet_view.cpp
           group_cameras.cpp group_news.cpp result_format.cpp retired_results.cpp
           latencies.cpp node_cameras.cpp node_watch.cpp plan_costs.cpp profile_refiner.cpp site_streams.cpp state_keys.cpp store.cpp stored_routes.cpp task_runner.cpp task_tally.cpp
+          site_probes.cpp task_traffic.cpp
   DEPENDS tideline_multiview tideline_tasks tideline_fleet tideline_output tideline_api tideline_client tideline_transport tideline_platform tideline_base
   PRIVATE tideline_sqlite fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(fleet_up_test
-  SOURCES control_test.cpp latencies_test.cpp node_watch_test.cpp store_test.cpp task_tally_test.cpp
+  SOURCES control_test.cpp fleet_controller_test.cpp latencies_test.cpp node_watch_test.cpp store_test.cpp task_tally_test.cpp
   DEPENDS tideline_coordinator tideline_platform sqlite3)
 tideline_test(site_streams_test SOURCES site_streams_test.cpp DEPENDS tideline_coordinator tideline_streams tideline_zoo onnx_proto)

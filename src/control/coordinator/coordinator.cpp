@@ -38,6 +38,8 @@ constexpr std::chrono::seconds kRoomPatience{4};
 // For nodes to hear that their cameras are wanted no more.
 constexpr std::chrono::seconds kLetGoTime{5};
 
+constexpr double kLinkProbesPerInterval = 5;
+
 const Error kShort{ErrorCode::kOverloaded, "[fleet] out of memory or threads; retrying"};
 
 }  // namespace
@@ -87,6 +89,7 @@ std::vector<std::string> Coordinator::stop() {
   deploying_.reset();
   ending_runners_.reset();
   pool_.reset();
+  probes_.reset();
   if (streams_ && ending_) {
     streams_->wait_until_heard(deadline_in(kLetGoTime));
     for (const std::string& warning : streams_->unstopped()) log(LogLevel::kWarning, warning);
@@ -141,6 +144,9 @@ Status Coordinator::open() {
   const auto renew_term = [term = streams_->term()](const std::string& node, Peer& peer, SteadyTime deadline) {
     (void)term->renew(node, peer, deadline);
   };
+  TIDELINE_CHECK_OK(adapt::check_switch_interval(setup_.switch_interval));
+  controller_ = std::make_unique<FleetController>(setup_.fleet.cluster, setup_.switch_interval);
+  probes_ = std::make_unique<SiteProbes>(transport_, setup_.fleet.cluster, setup_.switch_interval / kLinkProbesPerInterval);
   watch_ = std::make_unique<NodeWatch>(transport_, setup_.fleet.cluster, renew_term);
   for (const auto& task : tasks_) {
     TIDELINE_CHECK_OK(watch(task->task));
@@ -236,15 +242,20 @@ Status Coordinator::feed(Task& task) {
 RequestSink Coordinator::sink_of(const Task& task, std::shared_ptr<const Cluster> cluster) const {
   const auto observer = setup_.trial ? setup_.trial->on_result : nullptr;
   return {.answered =
-              [own = task.task, tally = task.tally, use = use_, cluster, observer](Millis latency, const RunAnswer& answer,
-                                                                                   bool is_right) {
+              [own = task.task, tally = task.tally, traffic = task.traffic, use = use_, cluster, observer](
+                  Millis latency, const RunAnswer& answer, bool is_right) {
                 tally->answered(latency, own.deadline, is_right);
+                traffic->answered(latency, own.deadline, answer);
                 add_use(*cluster, answer, [&](bool is_link, std::size_t index, double amount) {
                   use->add(is_link ? link_name(*cluster, index) : cluster->nodes[index].name, amount);
                 });
                 if (observer) observer(own, latency, answer);
               },
-          .failed = [tally = task.tally](const Error& error) { tally->failed(error); },
+          .failed =
+              [tally = task.tally, traffic = task.traffic](const Error& error) {
+                tally->failed(error);
+                if (error.code == ErrorCode::kDeadlineExceeded) traffic->timed_out();
+              },
           .dropped = [tally = task.tally](std::uint64_t count) { tally->dropped(count); },
           .sent_tiles =
               [use = use_, cluster](const Link& link, Bytes bytes) {
@@ -357,10 +368,8 @@ void Coordinator::go_on() {
   if (setup_.trial) {
     advance_trial();
   } else {
-    if (have_nodes_changed || have_costs_changed)
-      reconcile(setup_.readmit);
-    else
-      mend();
+    has_news = follow_site(have_costs_changed) || has_news;
+    mend();
     has_news = retry() || has_news;
   }
   has_news = has_news || have_nodes_changed || have_costs_changed;
@@ -424,6 +433,7 @@ void Coordinator::begin(Task& task) {
     }
   }
   task.rests = false;
+  task.traffic->expect({});
   const auto deployment = std::make_shared<Deployment>();
   deployment->place = *task.place;
   deployment->runner = task.runner;
@@ -492,6 +502,7 @@ bool Coordinator::take_results() {
       task->runner = deployment->runner;
       task->runner_nodes = deployment->place.nodes;
       task->installed = now;
+      if (!setup_.trial) expect_traffic(*task);
       task->state = TaskState::kRunning;
       task->why.clear();
       task->failing_since.reset();

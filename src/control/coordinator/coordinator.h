@@ -7,6 +7,8 @@
 //   - A node that does not answer is found within a few seconds. The site is then planned without it (replan.h): its
 //     tasks move to another server or gateway where there is room, and the others are down. All return when the node does.
 //   - The plan follows what is learnt meanwhile (plan_costs.h): full profiles, and the frames and decoding of cameras.
+//   - When tasks are late because a node or a link is slower than planned, the site is planned with the measured speed
+//     (fleet_controller.h). Requests in flight end under their plan, or are retried on the next if their route is down.
 //   - A node that has started anew has lost what was installed: its tasks are installed there again at once.
 //   - Nothing here ends for want of threads, memory or descriptors: the task or request that lacks them says so, and is tried
 //     again.
@@ -40,12 +42,15 @@
 #include <nlohmann/json.hpp>
 
 #include "control/coordinator/control.h"
+#include "control/coordinator/fleet_controller.h"
 #include "control/coordinator/fleet_groups.h"
 #include "control/coordinator/fleet_view.h"
 #include "control/coordinator/node_watch.h"
 #include "control/coordinator/plan_costs.h"
+#include "control/coordinator/site_probes.h"
 #include "control/coordinator/site_streams.h"
 #include "control/coordinator/task_runner.h"
+#include "control/coordinator/task_traffic.h"
 #include "control/coordinator/trial.h"
 #include "control/tasks/task_feeds.h"
 #include "core/platform/clock.h"
@@ -73,6 +78,7 @@ struct CoordinatorSetup {
   std::shared_ptr<EventWatcher> watcher = nullptr;  // looks at answers; null: nobody does
   const MonotonicClock* clock = &real_clock();      // by which silence, patience and ages are judged
   std::optional<Trial> trial = {};
+  Millis switch_interval = adapt::kSwitchIntervalDefault;
   std::vector<PendingProfiles> pending_profiles = {};  // measured while the fleet runs
 };
 
@@ -136,6 +142,7 @@ class Coordinator {
     SteadyTime again{};                       // when to try that again
     std::size_t number = 0;
     std::shared_ptr<TaskTally> tally;
+    std::shared_ptr<TaskTraffic> traffic = std::make_shared<TaskTraffic>();
     std::shared_ptr<TaskCameras> cameras;  // that its nodes read; null: its frames come from here
     bool rests = false;                    // those nodes have been told to leave them alone
     std::shared_ptr<FrameFeed> feed;       // while it has a place; null: it sends its model's input in turn
@@ -211,6 +218,13 @@ class Coordinator {
   void apply(const Reachable& now, const FleetPlan& plan);
   Place routed_place(const Reachable& now, const FleetPlan& plan, std::size_t task, std::shared_ptr<const Cluster> cluster);
 
+  // Steps the controller, and plans again if it says so, or for new costs. Returns whether it did.
+  bool follow_site(bool has_new_costs);
+  FleetObservation observe(SteadyTime now);
+  void expect_traffic(Task& task) const;
+  void try_slow_nodes();
+  std::string placement_text(const Task& task) const;
+
   // Tasks in tiles.
   Status watch_tile_nodes(const FleetTask& task);
   Place tiled_place(const FleetTask& task, const TiledPlacement& tiled, std::shared_ptr<const Cluster> cluster) const;
@@ -280,6 +294,10 @@ class Coordinator {
   std::vector<UnfitTask> unfit_;
   std::size_t next_number_ = 0;
   NodesSeen seen_;
+  std::unique_ptr<FleetController> controller_;
+  std::unique_ptr<SiteProbes> probes_;
+  SteadyTime sampled_{};
+  std::vector<FleetSwitch> switches_;         // the latest
   std::map<std::size_t, SilentNode> silent_;  // by node
   FleetPlan plan_;                            // of what runs now
   bool has_plan_ = false;

@@ -74,7 +74,7 @@ std::optional<Result<std::string>> Coordinator::go_on_with(Asked& asked) {
     if (const Status begun = begin_submission(asked); !begun) return Result<std::string>(begun.error());
   if (!asked.decided) {
     if (!watch_->is_settled() && setup_.clock->now() < asked.settled_by) return std::nullopt;
-    if (look()) reconcile(setup_.readmit);
+    if (look()) (void)follow_site(false);
     auto decided = submit(asked);
     if (!decided) return Result<std::string>(decided.error());
     asked.decided = std::move(*decided);

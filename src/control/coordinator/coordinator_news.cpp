@@ -104,6 +104,7 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
   if (task.runner) {
     view.gates = task.runner->gates();
     view.notes = task.runner->notes();
+    view.retries = task.runner->retries();
   }
   if (task.state != TaskState::kRunning) return view;
   view.cut = task.plan.cut;
@@ -171,6 +172,7 @@ void Coordinator::make_known() {
     next->node_status.push_back(resource.is_link ? std::nullopt : watch_->status(resource.index));
   next->state_error = state_error_;
   next->sinks = sinks_;
+  next->switches = switches_;
   next->internal_errors = exception_count();
   const std::lock_guard lock(mutex_);
   const auto tell = [&](std::vector<std::string> lines) {

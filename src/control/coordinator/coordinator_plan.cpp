@@ -15,17 +15,6 @@ namespace {
 // For each run of the policy while others wait for the answer.
 constexpr std::chrono::milliseconds kReadmitSearch{50};
 
-Outage outage_of(const NodesSeen& seen) {
-  Outage outage{.nodes = seen.dead};
-  for (const WatchedWay& way : seen.broken) {
-    if (way.node == way.source)
-      outage.sources.insert(way.node);
-    else
-      outage.links.insert({way.gateway == WatchedWay::kStraight ? way.source : way.gateway, way.node});
-  }
-  return outage;
-}
-
 // Of a node and its link, all shares together: what a task that changes takes of others, or gives back.
 double sum_of(const std::vector<TaskRunner::SourcePlan>& ways) {
   double total = 0;
@@ -78,7 +67,7 @@ void Coordinator::note_silence(const NodesSeen& before) {
 }
 
 Coordinator::Reachable Coordinator::reachable() {
-  Outage outage = outage_of(seen_);
+  Outage outage = controller_->basis();
   Reachable now{.fleet = without(setup_.fleet, outage), .tasks = {}, .outage = std::move(outage)};
   std::map<TaskKind, bool> is_possible;
   for (std::size_t t = 0; t < tasks_.size(); ++t) {
@@ -110,6 +99,7 @@ Coordinator::Reachable Coordinator::reachable() {
 
 Status Coordinator::first_plan() {
   (void)look();
+  (void)follow_site(false);
   Reachable now = reachable();
   // With nothing but impossible tasks there is nothing to supervise.
   const auto is_impossible = [](const auto& task) { return !task->removed && task->state == TaskState::kRefused; };
@@ -178,7 +168,7 @@ void Coordinator::apply(const Reachable& now, const FleetPlan& plan) {
       task.state = TaskState::kRefused;
       if (!loss.empty()) {
         task.state = TaskState::kDown;
-        task.why = fmt::format("{}, and without it: {}", loss, plan.tasks[e].why);
+        task.why = loss_and(setup_.fleet, now.outage, asked, plan.tasks[e].why);
       }
       task.place.reset();
       task.tile_nodes.clear();

@@ -60,6 +60,7 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
           {"late", counters.late},
           {"dropped", counters.dropped},
           {"failed", counters.failed},
+          {"retries", task.retries},
           {"lost", all.lost},
           {"on_time", task.runs() && all.on_time()},
           {"recent",
@@ -150,6 +151,12 @@ std::string status_json(const FleetView& view) {
     silent.push_back(
         {{"node", node.name}, {"for_s", std::chrono::duration<double>(now - node.since).count()}, {"tasks", node.tasks}});
   }
+  Json switches = Json::array();
+  for (const FleetSwitch& one : view.switches) {
+    Json moves = Json::array();
+    for (const FleetSwitch::Move& move : one.moves) moves.push_back({{"task", move.task}, {"from", move.from}, {"to", move.to}});
+    switches.push_back({{"at_ms", one.at.count()}, {"why", one.why}, {"tasks", std::move(moves)}});
+  }
   Json sinks = Json::array();
   for (const answers::SinkStatus& sink : view.sinks)
     sinks.push_back({{"name", sink.name},
@@ -178,6 +185,7 @@ std::string status_json(const FleetView& view) {
               {"recent_on_time", count([](const TaskView& task) { return task.runs() && task.recent.on_time(); })},
               {"silent_nodes", std::move(silent_nodes)},
               {"silent", std::move(silent)},
+              {"switches", std::move(switches)},
               {"short_profiles", std::move(short_profiles)},
               {"state_error", text_or_null(view.state_error)},
               {"internal_errors", view.internal_errors},

@@ -61,6 +61,7 @@ struct TaskView {
   std::optional<FrameCounts> frames;
   std::vector<GateCount> gates;         // what they have answered since the task began here
   std::vector<std::string> notes = {};  // settings that are not in effect, and why
+  std::uint64_t retries = 0;            // since the task began here
   bool runs() const { return state != TaskState::kRefused && state != TaskState::kDown; }
 };
 
@@ -70,10 +71,23 @@ struct SilentNode {
   std::vector<std::string> tasks;  // that were there
 };
 
+// A new plan that the controller has caused.
+struct FleetSwitch {
+  struct Move {
+    std::string task;
+    std::string from;
+    std::string to;
+  };
+  Millis at{0};  // since this coordinator started
+  std::string why;
+  std::vector<Move> moves = {};
+};
+
 struct FleetView {
   std::shared_ptr<const StoredFleet> stored;  // counters, as a crash would leave them
   std::vector<TaskView> tasks;                // without those that were removed
   std::vector<SilentNode> silent;
+  std::vector<FleetSwitch> switches;
   std::string policy;
   std::vector<FleetResource> resources;
   std::vector<std::optional<wire::NodeStatus>> node_status;  // of the resources that are nodes

@@ -32,6 +32,28 @@ std::string loss_of_tiles(const Fleet& whole, const FleetProfiles& profiles, con
   return "";
 }
 
+std::string down_on_paths(const Fleet& whole, const Outage& outage, const FleetTask& task) {
+  for (const FleetSource& source : task.sources)
+    if (outage.sources.contains(source.node)) return unreachable_text(whole.cluster, source.node);
+  if (outage.nodes.empty() && outage.links.empty()) return "";
+  for (std::size_t i = 0; i < task.sources.size(); ++i)
+    for (const SitePath& path : paths_of(whole, task, i))
+      if (std::string loss = loss_along(whole.cluster, outage, task.sources[i].node, path.gateway, path.cloud); !loss.empty())
+        return loss;
+  return "";
+}
+
+std::string slow_on_paths(const Fleet& whole, const Outage& outage, const FleetTask& task) {
+  for (std::size_t i = 0; i < task.sources.size() && !outage.slow.empty(); ++i)
+    for (const SitePath& path : paths_of(whole, task, i))
+      for (const SiteResource& resource :
+           {SiteResource::engine(path.gateway), SiteResource::engine(path.cloud), SiteResource{path.gateway, path.cloud},
+            SiteResource{task.sources[i].node, path.gateway}})
+        if (const auto slow = outage.slow.find(resource); slow != outage.slow.end())
+          return slowness_text(whole.cluster, resource, slow->second);
+  return "";
+}
+
 }  // namespace
 
 Fleet without(const Fleet& whole, const Outage& outage) {
@@ -46,18 +68,36 @@ Fleet without(const Fleet& whole, const Outage& outage) {
     else
       site.cluster.links.push_back(link);
   }
+  for (const auto& [resource, slowness] : outage.slow) {
+    if (!resource.is_link()) site.cluster.nodes[resource.to].slowdown *= slowness.factor;
+    const std::size_t index = link_between(site.cluster, resource.from, resource.to);
+    if (index == SitePath::kNoLink) continue;
+    Link& link = site.cluster.links[index];
+    link.bytes_per_s /= slowness.factor;
+    link.back_bytes_per_s /= slowness.factor;
+    link.rtt += slowness.delay;
+  }
   return site;
 }
 
+std::string slowness_text(const Cluster& cluster, const SiteResource& resource, const Slowness& slowness) {
+  if (!resource.is_link())
+    return fmt::format("node '{}' is {:.1f} times slower than its profile", cluster.nodes[resource.to].name, slowness.factor);
+  const Link& link = cluster.links[link_between(cluster, resource.from, resource.to)];
+  return fmt::format("the link {} -> {} has only {} with a round trip of {}", cluster.nodes[resource.from].name,
+                     cluster.nodes[resource.to].name, format_bandwidth(link.bytes_per_s / slowness.factor),
+                     format_millis(link.rtt + slowness.delay));
+}
+
 std::string loss_of(const Fleet& whole, const Outage& outage, const FleetTask& task) {
-  for (const FleetSource& source : task.sources)
-    if (outage.sources.contains(source.node)) return unreachable_text(whole.cluster, source.node);
-  if (outage.nodes.empty() && outage.links.empty()) return "";
-  for (std::size_t i = 0; i < task.sources.size(); ++i)
-    for (const SitePath& path : paths_of(whole, task, i))
-      if (std::string loss = loss_along(whole.cluster, outage, task.sources[i].node, path.gateway, path.cloud); !loss.empty())
-        return loss;
-  return "";
+  const std::string down = down_on_paths(whole, outage, task);
+  return down.empty() ? slow_on_paths(whole, outage, task) : down;
+}
+
+std::string loss_and(const Fleet& whole, const Outage& outage, const FleetTask& task, const std::string& why) {
+  const std::string down = down_on_paths(whole, outage, task);
+  if (!down.empty()) return fmt::format("{}, and without it: {}", down, why);
+  return fmt::format("{}, and at that speed: {}", slow_on_paths(whole, outage, task), why);
 }
 
 std::optional<Stop> what_stops(const Fleet& whole, const Fleet& site, const FleetProfiles& profiles, const Outage& outage,
@@ -68,7 +108,9 @@ std::optional<Stop> what_stops(const Fleet& whole, const Fleet& site, const Flee
   std::string loss = loss_of(whole, outage, task);
   for (std::size_t i = 0; i < task.sources.size(); ++i)
     if (paths_of(site, task, i).empty()) return Stop{.is_outage = true, .error = {ErrorCode::kInfeasible, loss}};
-  if (loss.empty()) loss = loss_of_tiles(whole, profiles, outage, task);
+  if (!loss.empty())
+    return Stop{.is_outage = true, .error = {ErrorCode::kInfeasible, loss_and(whole, outage, task, possible.error().message)}};
+  loss = loss_of_tiles(whole, profiles, outage, task);
   return Stop{.is_outage = true,
               .error = {ErrorCode::kInfeasible, fmt::format("{}, and without it: {}", loss, possible.error().message)}};
 }

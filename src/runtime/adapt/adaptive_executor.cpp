@@ -8,6 +8,7 @@
 
 #include "core/base/guard.h"
 #include "core/base/log.h"
+#include "runtime/adapt/model_replanner.h"
 
 namespace tideline::adapt {
 namespace {
@@ -208,8 +209,8 @@ void AdaptiveExecutor::probe(const Action& action, const Conditions& conditions)
                      .cancel = stop_});
   notify([&](Observation& seen) {
     seen.links.push_back({action.link, reading.is_up, reading.busy});
-    if (reading.bytes_per_s) seen.samples.push_back({Sample::Kind::kBandwidth, action.link, *reading.bytes_per_s / nominal});
-    if (reading.rtt) seen.samples.push_back({Sample::Kind::kRoundTrip, action.link, reading.rtt->count()});
+    for (const Sample& sample : samples_of(options_.cluster.links[action.link], action.link, reading))
+      seen.samples.push_back(sample);
   });
 }
 

@@ -19,11 +19,12 @@ constexpr double kReplanShare = 0.05;
 constexpr double kShortfallMin = 0.02;
 // An installed standby is not replaced for less.
 constexpr double kStandbyGain = 0.25;
-// A node that is slower than this is tried again while it is idle.
-constexpr double kSlowNode = 1.2;
+// A node or a link that is slower than this is watched for its recovery.
+constexpr double kSlow = 1.2;
 // Probes and trials leave a resource alone for so many times their own duration.
 constexpr double kRestFactor = 20;
 constexpr std::size_t kProbesMax = 8;
+constexpr Millis kRoundTripSlack{5};
 constexpr Millis kProbeTimeout{2000};
 // Retries while no plan is ready.
 constexpr Millis kUrgentRetry{50};
@@ -196,7 +197,7 @@ class Step {
     if (state_.proposed.empty() || state_.settings.keeps_all) return;
     Conditions recovered = state_.conditions;
     for (NodeCondition& node : recovered.nodes)
-      if (node.slowdown > kSlowNode) node.slowdown = 1;
+      if (node.slowdown > kSlow) node.slowdown = 1;
     if (recovered == state_.conditions) return;
     const std::vector<PlanId> then = planner_.propose(recovered);
     if (then.empty()) return;
@@ -349,8 +350,7 @@ class Step {
     const Millis period = std::clamp(kRestFactor * outlook(plan->plan)->latency, intervals(kTrialPeriod), intervals(kHoldMax));
     if (now_ - plan->tried_at < period) return;
     for (std::size_t i = 0; i < state_.nodes.size(); ++i)
-      if (state_.conditions.nodes[i].slowdown > kSlowNode && now_ - state_.nodes[i].sampled_at >= period)
-        return start_trial(*plan);
+      if (state_.conditions.nodes[i].slowdown > kSlow && now_ - state_.nodes[i].sampled_at >= period) return start_trial(*plan);
   }
 
   void probe() {
@@ -369,7 +369,12 @@ class Step {
       Action action{.kind = Action::Kind::kProbe};
       action.link = i;
       // A slow request is probably crossing it: echoes would measure what that one leaves, and wait behind it.
-      action.measures = !is_used(i) || now_ - link.sampled_at > intervals(kProbePeriodMax) + 2 * in_use.latency;
+      const bool is_busy = is_used(i) && now_ - link.sampled_at <= intervals(kProbePeriodMax) + 2 * in_use.latency;
+      // Echoes over a fast link are many bytes, and only a slow one has to be seen to recover soon.
+      const bool is_slow = state_.conditions.links[i].bandwidth < 1 / kSlow ||
+                           state_.conditions.links[i].rtt > kSlow * state_.cluster.links[i].rtt + kRoundTripSlack;
+      action.measures = !is_busy && (is_slow || now_ - link.measured_at >= intervals(kProbePeriodMax));
+      if (action.measures) link.measured_at = now_;
       action.timeout = kProbeTimeout + 4 * state_.conditions.links[i].rtt + (is_used(i) ? 2 * in_use.latency : Millis(0));
       decision_.actions.push_back(std::move(action));
     }

@@ -99,8 +99,9 @@ struct ControlState {
     bool is_up = true;
     std::uint32_t outages = 0;  // recent ones
     Millis down_at = kNever;
-    Millis usable_at = kNever;   // after an outage
-    Millis sampled_at = kNever;  // by a request
+    Millis usable_at = kNever;    // after an outage
+    Millis sampled_at = kNever;   // by a request
+    Millis measured_at = kNever;  // by a probe
     Millis probe_at = kNever;
     bool is_in_probe = false;
     bool is_probed = false;

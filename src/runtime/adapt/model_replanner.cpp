@@ -40,6 +40,17 @@ Cluster route_of(const Cluster& cluster, const Estimate& predicted) {
   return route;
 }
 
+bool is_measurable(Millis predicted, Millis measured) {
+  return predicted >= kComputeMin / 10 && std::max(predicted, measured) >= kComputeMin;
+}
+
+std::vector<Sample> samples_of(const Link& link, std::uint32_t index, const LinkReading& reading) {
+  std::vector<Sample> samples;
+  if (reading.bytes_per_s) samples.push_back({Sample::Kind::kBandwidth, index, *reading.bytes_per_s / link.bytes_per_s});
+  if (reading.rtt) samples.push_back({Sample::Kind::kRoundTrip, index, reading.rtt->count()});
+  return samples;
+}
+
 std::vector<Sample> samples_of(const Cluster& cluster, const Estimate& predicted, const RunAnswer& result, std::uint32_t others) {
   std::vector<Sample> samples;
   // A request that left early has done only a part of the predicted work.
@@ -48,8 +59,7 @@ std::vector<Sample> samples_of(const Cluster& cluster, const Estimate& predicted
     const StageReport& stage = result.stages[i];
     const bool is_last = i + 1 == result.stages.size();
     const auto planned = std::ranges::find(predicted.stages, stage.stage, &StageEstimate::at);
-    if (planned != predicted.stages.end() && planned->has_segment && planned->compute >= kComputeMin / 10 &&
-        std::max(planned->compute, stage.compute) >= kComputeMin && (is_complete || !is_last)) {
+    if (planned != predicted.stages.end() && is_measurable(planned->compute, stage.compute) && (is_complete || !is_last)) {
       const Millis foreign = others == 0 ? stage.queue : std::max(Millis(0), stage.queue - others * stage.compute);
       samples.push_back({Sample::Kind::kSlowdown, static_cast<std::uint32_t>(node_index(cluster, planned->node)),
                          (stage.compute + foreign) / planned->compute});

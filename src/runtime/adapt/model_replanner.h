@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "net/client/report.h"
+#include "net/health/link_prober.h"
 #include "planning/planner/planner.h"
 #include "runtime/adapt/replanner.h"
 
@@ -25,6 +26,9 @@ struct KnownPlan {
 Cluster route_of(const Cluster& cluster, const Estimate& predicted);
 std::vector<std::uint32_t> links_of(const Estimate& predicted);
 
+// Whether a measured computing time says something about a node, and not only about its scheduler.
+bool is_measurable(Millis predicted, Millis measured);
+std::vector<Sample> samples_of(const Link& link, std::uint32_t index, const LinkReading& reading);
 // What the timings of a result say of the nodes and links on its route. `others`: requests of the same caller that were in flight
 // beside it, whose share of the queues is not held against a node or a link.
 std::vector<Sample> samples_of(const Cluster& cluster, const Estimate& predicted, const RunAnswer& result, std::uint32_t others);

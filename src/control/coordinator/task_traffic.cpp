@@ -1,0 +1,63 @@
+#include "control/coordinator/task_traffic.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "runtime/adapt/model_replanner.h"
+
+namespace tideline::fleet {
+namespace {
+
+constexpr std::size_t kRecentRequests = 10;
+constexpr std::ptrdiff_t kLateRequestsMin = 2;
+// Between two calls of take_samples().
+constexpr std::size_t kTaskSamplesMax = 64;
+
+}  // namespace
+
+void TaskTraffic::expect(std::map<std::string, Expected> by_node) {
+  const std::lock_guard lock(mutex_);
+  expected_ = std::move(by_node);
+  since_ = std::chrono::steady_clock::now();
+  late_.clear();
+}
+
+void TaskTraffic::count(bool is_late) {
+  if (late_.size() == kRecentRequests) late_.pop_front();
+  late_.push_back(is_late);
+}
+
+void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& answer) {
+  const std::lock_guard lock(mutex_);
+  Millis on_nodes{0};
+  for (const StageReport& stage : answer.stages) on_nodes += stage.compute;
+  // It may have run under the previous plan. A frame that has waited since then still counts, once it cannot have.
+  const Millis age = std::chrono::steady_clock::now() - since_;
+  if (expected_.empty() || answer.stages.empty() || age < std::min(latency, std::max(answer.latency, on_nodes) + deadline))
+    return;
+  count(latency > deadline);
+  if (answer.ending > 0 || !answer.caches.empty() || samples_.size() >= kTaskSamplesMax) return;
+  for (const StageReport& stage : answer.stages) {
+    const auto expected = expected_.find(stage.node);
+    // Queues are no part of it: admission models them.
+    if (expected != expected_.end() && stage.compute > Millis(0) && adapt::is_measurable(expected->second.compute, stage.compute))
+      samples_.push_back({adapt::Sample::Kind::kSlowdown, expected->second.node, stage.compute / expected->second.compute});
+  }
+}
+
+void TaskTraffic::timed_out() {
+  const std::lock_guard lock(mutex_);
+  if (!expected_.empty()) count(true);
+}
+
+bool TaskTraffic::is_late() const {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::count(late_, true) >= kLateRequestsMin;
+}
+
+std::vector<adapt::Sample> TaskTraffic::take_samples() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(samples_, {});
+}
+
+}  // namespace tideline::fleet
