@@ -30,15 +30,18 @@ constexpr double kChunkLoad = 0.04;
 constexpr std::size_t kExhaustiveTasks = 12;
 constexpr std::size_t kExhaustiveSteps = 3000;
 // The budget for improving a greedy plan, in Schedulability::work(): for each task, but for no more than so many on a site.
-constexpr double kWorkPerTask = 40'000;
+constexpr double kWorkPerTask = 80'000;
 constexpr double kFullEffortTasks = 300;
 // The local search ends after so many rounds without a gain, and so many more for each class.
-constexpr std::size_t kPatience = 100;
+constexpr std::size_t kPatience = 500;
 constexpr std::size_t kPatiencePerClass = 20;
 constexpr std::size_t kLastTaskPatience = 4;
 // One of its rounds removes up to so many tasks, or one class, and offers the room to up to so many classes.
 constexpr std::uint32_t kRemovedTasks = 6;
 constexpr std::size_t kOfferedClasses = 16;
+// Of the logarithm of a price.
+constexpr double kMaxNoise = 2;
+constexpr double kLastSurcharge = 30;
 constexpr std::size_t kSingleMoves = 6;
 
 template <class Function>
@@ -108,7 +111,7 @@ class AdmissionSearch::Greedy {
       for (const std::size_t task : search.classes_[task_class])
         if (!search.test_.runs(task) && !search.is_refused_[task]) waiting.tasks.push_back(task);
       if (waiting.tasks.empty()) continue;
-      const double of_class = pricing.noise * random.uniform(-1, 1);
+      const double of_class = pricing.noise * random.uniform(-1, 1) + (pricing.last == task_class ? kLastSurcharge : 0);
       for (const std::uint32_t cut : search.cheapest_first(waiting.tasks.front()))
         options_.push_back({waiting_.size(), cut, std::exp(of_class + pricing.noise * random.uniform(-1, 1))});
       waiting_.push_back(std::move(waiting));
@@ -351,7 +354,7 @@ class AdmissionSearch::LocalSearch {
     for (const std::size_t task : victims) search_.remove(task);
     const Pricing pricing{.steepness = 1 + static_cast<double>(random_.below(2)),
                           .urgency = random_.below(2) == 0 ? 0 : random_.uniform(0, 8),
-                          .noise = random_.uniform(0, 1),
+                          .noise = random_.uniform(0, kMaxNoise),
                           .seed = random_.next()};
     if (search_.refill(classes, priority_, before, pricing)) return search_.running(classes) - before;
     search_.undo_to(mark);
@@ -459,6 +462,12 @@ void AdmissionSearch::improve(const Classes& component, std::int64_t priority) {
     for (const auto& [steepness, urgency] : {std::pair(2.0, 4.0), std::pair(2.0, 0.0), std::pair(1.0, 16.0)})
       if (running(component) < candidates && test_.work() < limit)
         restart(component, priority, {.steepness = steepness, .urgency = urgency});
+  // Greedy passes favour light tasks, even if their deadlines then keep a place nearly idle.
+  if (component.size() <= kOfferedClasses)
+    for (const std::uint32_t task_class : component)
+      if (priority_of(task_class) == priority && running({&task_class, 1}) > 0 && running(component) < candidates &&
+          test_.work() < limit)
+        restart(component, priority, {.steepness = 2, .urgency = 2, .last = task_class});
   LocalSearch(*this, component, priority).run(limit);
 }
 

@@ -41,6 +41,7 @@ class AdmissionSearch {
     double urgency = 0;    // the surcharge on cuts with little slack
     double noise = 0;
     std::uint64_t seed = 0;
+    std::optional<std::uint32_t> last = {};  // a class that gets only what the others leave
   };
   struct Change {
     std::size_t task = 0;
