@@ -50,7 +50,7 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
                  fmt::format("{}: another task reads its camera with `hwaccel: {}`, and a camera has one decoder", context(),
                              demand.hwaccel)};
   const auto wanted = [scale = frame_scale(*inputs.loaded), publisher = inputs.publisher, sinks = task.answers] {
-    return camera::demand_for(scale, publisher && publisher->wants_pictures(sinks));
+    return camera::demand_for(scale, publisher && publisher->wants_pictures(sinks.items()));
   };
   std::shared_ptr<SharedFrames> frames = open_[key].lock();
   // Those that look at it already keep the one that they have.
