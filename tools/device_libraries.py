@@ -33,7 +33,8 @@ WHEELS = {
     ],
 }
 WANTED = {
-    "openvino": r"openvino/libs/(lib(openvino(_c|_onnx_frontend|_ir_frontend|_\w+_[cgn]pu_plugin)?|tbb\w*|hwloc)\.so.*|cache\.json)",
+    "openvino": r"openvino/libs/(lib(openvino(_c|_onnx_frontend|_ir_frontend|_\w+_[cgn]pu_plugin)?"
+                r"|tbb\w*|hwloc)\.so.*|cache\.json)",
     "webgpu": r".*/libonnxruntime_providers_webgpu\.so",
     "cuda": r".*/libonnxruntime_providers_(cuda|shared)\.so|nvidia/\w+/lib/lib[\w-]+\.so[\d.]*",
 }

@@ -106,6 +106,16 @@ TEST_P(Accelerator, UnusedInputsRepeatedOutputsScalarsAndOpenShapes) {
   }
 }
 
+TEST_P(Accelerator, AScalarInput) {
+  onnx::ModelProto model = test::empty_model();
+  add_value(model.mutable_graph()->add_input(), "x", onnx::TensorProto::FLOAT, {});
+  add_value(model.mutable_graph()->add_output(), "y", onnx::TensorProto::FLOAT, {});
+  add_node(model.mutable_graph(), "Neg", {"x"}, {"y"});
+  const auto session = engine_->load_onnx(model.SerializeAsString(), {}).value();
+  const Floats x = pattern({}, 1);
+  EXPECT_EQ(values_of(run_on(*session, {x.view()})[0]), std::vector{-x.values[0]});
+}
+
 TEST_P(Accelerator, BadModelsAndInputsAreErrors) {
   EXPECT_EQ(engine_->load_onnx("not a model", {}).error().code, ErrorCode::kCorrupt);
   onnx::ModelProto model = test::empty_model();

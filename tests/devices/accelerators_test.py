@@ -49,7 +49,8 @@ class Accelerators(DeviceTest):
             self.assertEqual([text[:len(engine)] for text in self.profiled_engines()], [engine])
 
     def test_an_accelerator_has_one_worker_unless_told_otherwise(self):
-        self.describe({"address": self.start("--device", "openvino")}, {"address": self.start("--device", "openvino", "--workers", "3")})
+        self.describe({"address": self.start("--device", "openvino")},
+                      {"address": self.start("--device", "openvino", "--workers", "3")})
         self.assertEqual([node["workers"] for node in self.json("status", "site.yaml")["nodes"]], [1, 3])
         self.assertTrue(self.json("run", "site.yaml", *MODEL, "--cuts", "10", "--verify", "--in-flight", "6", "-n", "60",
                                   "--profile-time", "0.1")["verified"])

@@ -23,7 +23,8 @@ class DeviceTest(unittest.TestCase):
         self.environment = dict(os.environ)
 
     def tideline(self, *words: str, exit_code: int = 0) -> subprocess.CompletedProcess[str]:
-        done = subprocess.run([BINARY, *words], cwd=self.folder, env=self.environment, capture_output=True, text=True, timeout=900)
+        done = subprocess.run([BINARY, *words], cwd=self.folder, env=self.environment, capture_output=True, text=True,
+                              timeout=900)
         self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
         return done
 

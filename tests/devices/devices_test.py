@@ -32,7 +32,8 @@ class WithoutLibraries(DeviceTest):
         for device in ("openvino:GPU", "webgpu", "cuda:1"):
             self.describe({"device": device})
             for words in (("node", "--listen", "127.0.0.1:0", "--device", device), ("profile", *MODEL, "--device", device),
-                          ("plan", "site.yaml", *MODEL, "--measure-here"), ("local", "run", "site.yaml", *MODEL, "--links", "none")):
+                          ("plan", "site.yaml", *MODEL, "--measure-here"),
+                          ("local", "run", "site.yaml", *MODEL, "--links", "none")):
                 with self.subTest(words=words):
                     self.assertRegex(self.tideline(*words, exit_code=3).stderr, f"cannot use device {device}: .*Fix: ")
 

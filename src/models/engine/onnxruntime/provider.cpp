@@ -29,12 +29,12 @@ constexpr std::array kCudaLibraries{"libcudart.so.13", "libnvJitLink.so.13", "li
 Result<std::vector<Ort::ConstEpDevice>> offered_devices(ProcessEnvironment& process, const std::string& path,
                                                         std::string_view provider) {
   try {
-    process.register_provider(std::string(provider), path);
+    // Not under the provider's own name, which a built-in one has taken.
+    process.register_provider(fmt::format("tideline-{}", provider), path);
     std::vector<Ort::ConstEpDevice> devices = process.env.GetEpDevices();
-    std::erase_if(devices, [&](const Ort::ConstEpDevice& device) {
-      // A build of ONNX Runtime may have a provider of that name built in.
-      return device.EpName() != provider || device.EpMetadata().GetValue("library_path") == nullptr;
-    });
+    std::erase_if(devices, [&](const Ort::ConstEpDevice& device) { return device.EpName() != provider; });
+    // A build of ONNX Runtime may have a provider of that name built in; the plug-in's comes first.
+    std::ranges::partition(devices, [](const auto& device) { return device.EpMetadata().GetValue("library_path") != nullptr; });
     return devices;
   } catch (const Ort::Exception& exception) {
     return unusable_device(fmt::format("ONNX Runtime {} refuses {}: {}", Ort::GetVersionString(), printable(path, 400),

@@ -16,6 +16,7 @@ namespace {
 
 constexpr std::string_view kLoading = "loading the model";
 constexpr std::string_view kRunning = "running the model";
+constexpr int kInvalidParameter = -14;
 
 Error refused(std::string_view what) {
   return Error{ErrorCode::kUnsupported, fmt::format("[engine] OpenVINO {}; run this segment on another device", what)};
@@ -232,7 +233,9 @@ class CompiledSession final : public Session {
     TIDELINE_CHECK_OK(api_.check(api_.tensor_get_element_type(made, &type), kRunning));
     if (dtype_of_element(type) != output.spec.dtype) return refused("changed the type of output " + printable(output.spec.name));
     Shape shape;
-    TIDELINE_CHECK_OK(api_.check(api_.tensor_get_shape(made, &shape), kRunning));
+    // For a scalar OpenVINO reports an invalid parameter and leaves the shape empty.
+    if (const int status = api_.tensor_get_shape(made, &shape); status != kInvalidParameter)
+      TIDELINE_CHECK_OK(api_.check(status, kRunning));
     output.spec.shape.assign(shape.dims, shape.dims + shape.rank);
     api_.shape_free(&shape);
     TIDELINE_TRY(const Bytes bytes, byte_size(output.spec.dtype, output.spec.shape));
