@@ -36,6 +36,8 @@ class WithoutLibraries(DeviceTest):
                           ("local", "run", "site.yaml", *MODEL, "--links", "none")):
                 with self.subTest(words=words):
                     self.assertRegex(self.tideline(*words, exit_code=3).stderr, f"cannot use device {device}: .*Fix: ")
+            failed = self.tideline("local", "up", "site.yaml", "--links", "none", exit_code=5)
+            self.assertIn(f"cannot use device {device}", failed.stderr)
 
     def test_unknown_names_and_combinations_are_refused(self):
         self.assertIn("expected cpu, openvino", self.tideline("node", "--device", "openvino:AUTO", exit_code=2).stderr)

@@ -19,12 +19,25 @@ constexpr std::uint16_t kNamespacePort = 7411;
 constexpr std::chrono::seconds kStartTimeout{20};
 constexpr std::chrono::seconds kEndTimeout{3};
 
+// ": " and the error that a daemon ended with, such as an unusable device; its log may be in a temporary folder.
+std::string logged_error(const std::string& log_file) {
+  constexpr std::string_view kPrefix = "tideline: ";
+  constexpr Bytes kLogBytesMax = 1 << 20;
+  const auto text = read_file(log_file, kLogBytesMax);
+  std::string last;
+  for (const std::string& line : split(text ? *text : "", '\n'))
+    if (line.starts_with(kPrefix)) last = ": " + printable(line.substr(kPrefix.size()), 1000);
+  return last;
+}
+
 // "host:port" out of the one line that a daemon prints when it is ready.
-Result<Address> wait_until_ready(Process& daemon, const std::string& node, const CancelToken& cancel) {
+Result<Address> wait_until_ready(Process& daemon, const std::string& node, const std::string& log_file,
+                                 const CancelToken& cancel) {
   const auto line = daemon.read_line(std::chrono::steady_clock::now() + kStartTimeout, cancel);
   if (!line && line.error().code == ErrorCode::kCancelled) return Error{ErrorCode::kCancelled, "[local] interrupted"};
   if (!line && line.error().code == ErrorCode::kDisconnected)
-    return Error{ErrorCode::kDisconnected, fmt::format("[local] the daemon of node '{}' exited before it was ready", node)};
+    return Error{ErrorCode::kDisconnected,
+                 fmt::format("[local] the daemon of node '{}' exited before it was ready{}", node, logged_error(log_file))};
   const std::string said = line ? *line : "";
   auto address = parse_address(std::string_view(said).substr(std::min(said.size(), said.rfind(' ') + 1)));
   if (address && address->port != 0) return address;
@@ -69,7 +82,7 @@ Status LocalCluster::start_daemon(std::size_t i, const LocalOptions& options, co
   TIDELINE_TRY(Process daemon, Process::start(process));
   processes_.push_back(std::move(daemon));
   reported_.push_back(false);
-  TIDELINE_TRY(const Address address, wait_until_ready(processes_.back(), node.name, cancel));
+  TIDELINE_TRY(const Address address, wait_until_ready(processes_.back(), node.name, process.error_file, cancel));
   if (namespaces_) return {};
   cluster_.nodes[i].host = "127.0.0.1";
   cluster_.nodes[i].port = address.port;
