@@ -25,6 +25,8 @@ constexpr int kFingerprintRowStep = 8;
 // Converters write blocks of pixels, and leave out the last block of a row that has no room for all of it.
 constexpr std::size_t kBlockPixels = 64;
 
+std::size_t padded(std::size_t width) { return (width + kBlockPixels - 1) / kBlockPixels * kBlockPixels; }
+
 Error unwritable() { return {ErrorCode::kUnsupported, "a frame of this size or pixel format cannot be converted"}; }
 
 // Whether the header defines its Huffman tables. Cameras leave them out where they are the usual ones.
@@ -91,26 +93,58 @@ Result<ImageView> Converter::convert(const AVFrame& frame, InputSection::Size si
   const int colours = frame.colorspace == AVCOL_SPC_UNSPECIFIED ? guessed : static_cast<int>(frame.colorspace);
   const int range =
       frame.color_range == AVCOL_RANGE_JPEG || format == AV_PIX_FMT_YUVJ420P || format == AV_PIX_FMT_YUVJ422P ? 1 : 0;
+  const bool is_scaled = width != frame.width || height != frame.height;
   const std::array setup{frame.width, frame.height, frame.format, colours, range, width, height};
   if (std::exchange(setup_, setup) != setup || !context_) {
-    // FFmpeg's bilinear filter widens as it shrinks, like that of the resize step.
-    const int flags = width == frame.width && height == frame.height ? SWS_POINT : SWS_BILINEAR | SWS_FULL_CHR_H_INT;
-    context_.reset(
-        sws_getContext(frame.width, frame.height, format, width, height, AV_PIX_FMT_RGB24, flags, nullptr, nullptr, nullptr));
+    // FFmpeg's bilinear filter widens as it shrinks, like that of the resize step. Only its planar RGB output is vectorised at
+    // full chroma resolution, and takes a fifth of the time.
+    context_.reset(sws_getContext(frame.width, frame.height, format, width, height,
+                                  is_scaled ? AV_PIX_FMT_GBRP : AV_PIX_FMT_RGB24,
+                                  is_scaled ? SWS_BILINEAR | SWS_FULL_CHR_H_INT : SWS_POINT, nullptr, nullptr, nullptr));
     if (!context_) return unwritable();
     sws_setColorspaceDetails(context_.get(), sws_getCoefficients(colours), range, sws_getCoefficients(SWS_CS_DEFAULT), 1, 0,
                              1 << 16, 1 << 16);
   }
+  return is_scaled ? convert_planar(frame, size) : convert_packed(frame, size);
+}
 
+Result<ImageView> Converter::convert_planar(const AVFrame& frame, InputSection::Size size) {
+  const std::size_t stride = padded(size.width), plane = stride * size.height;
+  // The planes, and behind them the interleaved pixels.
+  std::uint8_t* const green = reserve(6 * plane);
+  std::uint8_t* const blue = green + plane;
+  std::uint8_t* const red = blue + plane;
+  std::uint8_t* const pixels = red + plane;
+  const std::array<std::uint8_t*, 4> planes{green, blue, red};
+  const auto step = static_cast<int>(stride);
+  const std::array<int, 4> strides{step, step, step};
+  if (sws_scale(context_.get(), frame.data, frame.linesize, 0, frame.height, planes.data(), strides.data()) !=
+      static_cast<int>(size.height))
+    return unwritable();
+  std::uint8_t* next = pixels;
+  for (std::size_t row = 0; row < plane; row += stride)
+    for (std::size_t at = row; at < row + size.width; ++at) {
+      *next++ = red[at];
+      *next++ = green[at];
+      *next++ = blue[at];
+    }
+  return ImageView{size.width, size.height, 3, pixels};
+}
+
+std::uint8_t* Converter::reserve(std::size_t bytes) {
+  if (pixels_.size() != bytes) pixels_ = Buffer(bytes);
+  return reinterpret_cast<std::uint8_t*>(pixels_.data());
+}
+
+Result<ImageView> Converter::convert_packed(const AVFrame& frame, InputSection::Size size) {
   const std::size_t rows = size.height;
   const std::size_t row = std::size_t{size.width} * 3;
-  const std::size_t stride = (size.width + kBlockPixels - 1) / kBlockPixels * kBlockPixels * 3;
-  if (const std::size_t bytes = stride * rows + 3 * kBlockPixels; pixels_.size() != bytes) pixels_ = Buffer(bytes);
-  auto* const pixels = reinterpret_cast<std::uint8_t*>(pixels_.data());
+  const std::size_t stride = padded(size.width) * 3;
+  std::uint8_t* const pixels = reserve(stride * rows + 3 * kBlockPixels);
   // sws_scale() reads four planes, whatever the format.
   const std::array<std::uint8_t*, 4> planes{pixels};
   const std::array<int, 4> strides{static_cast<int>(stride)};
-  if (sws_scale(context_.get(), frame.data, frame.linesize, 0, frame.height, planes.data(), strides.data()) != height)
+  if (sws_scale(context_.get(), frame.data, frame.linesize, 0, frame.height, planes.data(), strides.data()) != frame.height)
     return unwritable();
   if (stride != row)
     for (std::size_t y = 1; y < rows; ++y) std::memmove(pixels + y * row, pixels + y * stride, row);

@@ -23,6 +23,10 @@ class Converter {
   Result<ImageView> convert(const AVFrame& frame, InputSection::Size size);
 
  private:
+  Result<ImageView> convert_planar(const AVFrame& frame, InputSection::Size size);
+  Result<ImageView> convert_packed(const AVFrame& frame, InputSection::Size size);
+  std::uint8_t* reserve(std::size_t bytes);
+
   std::array<int, 7> setup_{};  // what context_ was made for
   Owned<SwsContext> context_;
   Buffer pixels_;

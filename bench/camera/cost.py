@@ -56,7 +56,7 @@ def write_video(options: argparse.Namespace) -> None:
     """A photograph, something that moves, and sensor noise: High profile without B-frames, at a camera's usual bit rate."""
     width, height = options.size
     bits = "4M" if height > 720 else "512k"
-    scene = (f"[0]scale={width}:{height},format=yuv420p,loop=-1:1[still];"
+    scene = (f"[0]scale={width}:{height},setsar=1,format=yuv420p,loop=-1:1[still];"
              "[still][1]overlay=x=t*W/6:y=H/2,noise=c0_strength=4:c0_flags=t")
     ffmpeg = ["ffmpeg", "-nostdin", "-v", "error"]
     subprocess.run([*ffmpeg, "-framerate", str(options.fps), "-i", options.photo, "-f", "lavfi", "-i",
