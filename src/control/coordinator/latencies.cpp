@@ -13,7 +13,7 @@ constexpr double kStep = 1.01;
 // A nanosecond and a month: nothing is faster or slower.
 constexpr double kLeastMs = 1e-6;
 constexpr double kMostMs = 2.7e9;
-constexpr std::int32_t kStepsMax = 4000;
+constexpr std::int32_t kLatencyStepsMax = 4000;
 
 }  // namespace
 
@@ -64,7 +64,7 @@ Result<Latencies> Latencies::parse(std::string_view text) {
     const auto first = std::from_chars(at, end, step);
     if (first.ec != std::errc() || first.ptr == end || *first.ptr != ':') return wrong;
     const auto second = std::from_chars(first.ptr + 1, end, count);
-    if (second.ec != std::errc() || count == 0 || step < -kStepsMax || step > kStepsMax) return wrong;
+    if (second.ec != std::errc() || count == 0 || step < -kLatencyStepsMax || step > kLatencyStepsMax) return wrong;
     if (!parsed.steps_.empty() && step <= parsed.steps_.rbegin()->first) return wrong;
     if (count > UINT64_MAX - parsed.count_) return wrong;
     parsed.steps_[step] = count;
