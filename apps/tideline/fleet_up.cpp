@@ -48,8 +48,9 @@ struct UpArguments {
   std::string state;   // empty: FILE.state
   std::string socket;  // empty: FILE.sock
   PageArguments page;
-  std::uint32_t moves = 0;
-  std::uint32_t evictions = 0;
+  fleet::ReadmitLimits of_submission = {};
+  // When capacity is lost, priorities decide.
+  fleet::ReadmitLimits of_recovery = {.moves = 4, .evictions = limits::kFleetMovesMax};
   std::string switch_interval = "5s";
   FleetPlanArguments plan;
   std::string name;
@@ -91,20 +92,19 @@ Status up(Context& context, const UpArguments& arguments) {
   drop_weights(loaded.models, state);
   const auto transport = make_tcp_transport({});
   TIDELINE_TRY(const Millis switch_interval, parse_duration(arguments.switch_interval));
-  TIDELINE_TRY(const auto coordinator,
-               fleet::Coordinator::start({.fleet = fleet,
-                                          .file_sha256 = sha256(text).hex(),
-                                          .profiles = loaded.profiles,
-                                          .models = loaded.models,
-                                          .groups = loaded.groups,
-                                          .plan = plan,
-                                          .readmit = {.moves = arguments.moves, .evictions = arguments.evictions},
-                                          .state_file = state,
-                                          .spool_prefix = state + ".answers",
-                                          .watcher = page ? page->watcher() : nullptr,
-                                          .switch_interval = switch_interval,
-                                          .pending_profiles = loaded.pending},
-                                         *transport, Control{.cancel = context.interrupted}));
+  TIDELINE_TRY(const auto coordinator, fleet::Coordinator::start({.fleet = fleet,
+                                                                  .file_sha256 = sha256(text).hex(),
+                                                                  .profiles = loaded.profiles,
+                                                                  .models = loaded.models,
+                                                                  .groups = loaded.groups,
+                                                                  .plan = plan,
+                                                                  .readmit = arguments.of_recovery,
+                                                                  .state_file = state,
+                                                                  .spool_prefix = state + ".answers",
+                                                                  .watcher = page ? page->watcher() : nullptr,
+                                                                  .switch_interval = switch_interval,
+                                                                  .pending_profiles = loaded.pending},
+                                                                 *transport, Control{.cancel = context.interrupted}));
   const auto showing =
       page ? page->show({.view = [&] { return coordinator->view(); }, .fleet = fleet, .profiles = loaded.profiles, .plan = plan})
            : nullptr;
@@ -418,8 +418,8 @@ Status submit(Context& context, const UpArguments& arguments) {
   if (arguments.keep_on_source != 0) task["keep_on_source"] = arguments.keep_on_source;
   TIDELINE_TRY(const UpJson json, ask(arguments, {.command = fleet::ControlCommand::kSubmit,
                                                   .task = task.dump(-1, ' ', true, UpJson::error_handler_t::replace),
-                                                  .moves = arguments.moves,
-                                                  .evictions = arguments.evictions}));
+                                                  .moves = arguments.of_submission.moves,
+                                                  .evictions = arguments.of_submission.evictions}));
   if (context.output == Output::kJson) fmt::print("{}\n", json.dump());
   for (const UpJson& each : json["tasks"]) {
     const bool admitted = each["admitted"];
@@ -457,18 +457,18 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
     if (std::string_view(name) != "up") add_output_option(*each, context, has_table);
     return each;
   };
-  const auto add_limits = [&](CLI::App& each, const std::string& whom) {
-    each.add_option("--moves", arguments->moves, "Maximum number of other tasks to re-plan for " + whom)
+  const auto add_limits = [&](CLI::App& each, fleet::ReadmitLimits& most, const std::string& whom) {
+    each.add_option("--moves", most.moves, "Maximum number of other tasks to re-plan for " + whom)
         ->check(CLI::Range(0u, limits::kFleetMovesMax))
         ->capture_default_str();
-    each.add_option("--evictions", arguments->evictions, "Maximum number of lower-priority tasks to preempt for " + whom)
+    each.add_option("--evictions", most.evictions, "Maximum number of lower-priority tasks to preempt for " + whom)
         ->check(CLI::Range(0u, limits::kFleetMovesMax))
         ->capture_default_str();
   };
 
   CLI::App* up_command = add("up", "Plan, deploy and supervise a fleet until `fleet down` or Ctrl-C");
   up_command->add_option("--state", arguments->state, "Coordinator state file (default: FLEET.state)")->type_name("PATH");
-  add_limits(*up_command, "a recovered task");
+  add_limits(*up_command, arguments->of_recovery, "a task that has lost its node");
   up_command->add_option("--switch-interval", arguments->switch_interval, "The least time before a planned change of the plan")
       ->capture_default_str()
       ->type_name("DURATION");
@@ -520,7 +520,7 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
       ->check(CLI::Range(-1000, 1000));
   submit_command->add_option("--keep-on-source", arguments->keep_on_source, "Number of blocks that run on the source node")
       ->check(CLI::Range(0, static_cast<int>(limits::kInstanceLayersMax)));
-  add_limits(*submit_command, "the new task");
+  add_limits(*submit_command, arguments->of_submission, "the new task");
   submit_command->footer(
       "Example:\n  tideline fleet submit site/fleet.yaml gate --model objects --source cam3 --rate 1/s --deadline 400ms --moves "
       "2");

@@ -132,6 +132,8 @@ class Coordinator {
     std::vector<std::string> tile_nodes;        // the workers of its last tiles; none once it is cut
     FleetTaskPlan plan;                         // of a task that has a place
     std::optional<Place> place;
+    double rate_share = 1;                    // of its rate, for which it has that place
+    std::string rate_note;                    // why that is less than 1
     std::vector<std::size_t> nodes;           // of its place, or of the last one that it had
     std::shared_ptr<TaskRunner> runner;       // what sends now
     std::vector<std::size_t> runner_nodes;    // where

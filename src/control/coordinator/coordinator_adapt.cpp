@@ -127,7 +127,9 @@ std::string Coordinator::placement_text(const Task& task) const {
   std::vector<std::string> names;
   for (const std::size_t node : task.plan.nodes) names.push_back(setup_.fleet.cluster.nodes[node].name);
   if (task.plan.tiled) return fmt::format("tiles on {}", fmt::join(names, ", "));
-  return names.size() == 1 ? "on " + names.front() : fmt::format("on {}, cut at {}", fmt::join(names, " and "), task.plan.cut);
+  std::string text = fmt::format("on {}", fmt::join(names, " and "));
+  if (names.size() > 1) text += ", cut at " + task.plan.cut;
+  return task.rate_share < 1 ? fmt::format("{} at {:.3g}/s", text, task.rate_share * task.task.rate_hz) : text;
 }
 
 bool Coordinator::follow_site(bool has_new_costs) {

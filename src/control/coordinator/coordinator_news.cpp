@@ -107,6 +107,8 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
     view.retries = task.runner->retries();
   }
   if (task.state != TaskState::kRunning) return view;
+  view.rate_share = task.rate_share;
+  if (!task.rate_note.empty()) view.notes.push_back(task.rate_note);
   view.cut = task.plan.cut;
   if (task.plan.tiled) view.tiles = tiles_word(task.plan.tiled->tiling);
   for (const std::size_t node : task.plan.nodes) view.nodes.push_back(setup_.fleet.cluster.nodes[node].name);
@@ -120,7 +122,7 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
                            .gateway = name_of(route.gateway),
                            .server = name_of(route.server),
                            .cut = cut_name(*setup_.profiles.of[task.task.model][route.server], route.blocks),
-                           .rate_hz = rate_on(task.task, task.plan.routes, route)});
+                           .rate_hz = task.rate_share * rate_on(task.task, task.plan.routes, route)});
   }
   if (view.frames && view.frames->ended) {
     view.state = TaskState::kEnded;

@@ -15,6 +15,12 @@ namespace {
 // For each run of the policy while others wait for the answer.
 constexpr std::chrono::milliseconds kReadmitSearch{50};
 
+// Whether frames can be left out: not those that a sender waits for, nor those of standard input, of video or of a group.
+bool can_lower_rate(const FleetTask& task, const Fleet& fleet) {
+  return task.frames.kind != FrameOrigin::Kind::kListen && !fleet.models[task.model].is_live && task.devices.empty() &&
+         task.frames.video_bytes_per_s == 0 && task.frames.key_frame_bytes == 0;
+}
+
 // Of a node and its link, all shares together: what a task that changes takes of others, or gives back.
 double sum_of(const std::vector<TaskRunner::SourcePlan>& ways) {
   double total = 0;
@@ -73,9 +79,16 @@ Coordinator::Reachable Coordinator::reachable() {
   for (std::size_t t = 0; t < tasks_.size(); ++t) {
     Task& task = *tasks_[t];
     if (task.removed) continue;
+    FleetTask asked = task.task;
+    const bool may_lower_rate =
+        task.home && can_lower_rate(asked, setup_.fleet) && !loss_of(setup_.fleet, now.outage, asked).empty();
+    if (task.place) asked.rate_hz *= task.rate_share;
+    // What it could do at any rate.
+    FleetTask least = task.task;
+    if (may_lower_rate) least.rate_hz /= kRateSteps;
     // Reasons name their task, so only the absence of one holds for a whole kind.
-    bool& is_known = is_possible[kind_of(task.task)];
-    if (const auto stop = is_known ? std::nullopt : what_stops(setup_.fleet, now.fleet, setup_.profiles, now.outage, task.task)) {
+    bool& is_known = is_possible[kind_of(least)];
+    if (const auto stop = is_known ? std::nullopt : what_stops(setup_.fleet, now.fleet, setup_.profiles, now.outage, least)) {
       task.state = stop->is_outage ? TaskState::kDown : TaskState::kRefused;
       task.why = stop->error.message;
       task.why_code = stop->error.code;
@@ -85,14 +98,16 @@ Coordinator::Reachable Coordinator::reachable() {
     }
     is_known = true;
     now.tasks.push_back(t);
-    now.fleet.tasks.push_back(task.task);
+    now.fleet.tasks.push_back(std::move(asked));
     if (task.place) now.fleet.tasks.back().tiled = task.plan.tiled;
     const bool has_routes = task.place && !task.plan.tiled;
     now.history.push_back({.current = has_routes ? std::optional(task.plan.routes) : std::nullopt,
                            .home = task.home,
                            .is_provisional = has_routes && !task.home && loss_of(setup_.fleet, now.outage, task.task).empty(),
                            .was_down = task.state == TaskState::kDown && !task.place,
-                           .tile_nodes = task.tile_nodes});
+                           .tile_nodes = task.tile_nodes,
+                           .full_rate_hz = task.task.rate_hz,
+                           .may_lower_rate = may_lower_rate});
   }
   return now;
 }
@@ -177,6 +192,11 @@ void Coordinator::apply(const Reachable& now, const FleetPlan& plan) {
     }
     const std::optional<TiledPlacement>& tiled = plan.tasks[e].tiled;
     Place place = tiled ? tiled_place(asked, *tiled, cluster) : routed_place(now, plan, e, cluster);
+    task.rate_share = setup_.trial ? 1 : asked.rate_hz / task.task.rate_hz;
+    for (TaskRunner::SourcePlan& way : place.ways) way.rate_share = task.rate_share;
+    task.rate_note = task.rate_share < 1 ? fmt::format("its rate is lowered from {:.3g}/s to {:.3g}/s: {}", task.task.rate_hz,
+                                                       asked.rate_hz, loss)
+                                         : "";
     task.tile_nodes.clear();
     if (tiled) {
       task.tile_nodes = tiled->tiling.nodes;

@@ -16,7 +16,7 @@ constexpr double kSlownessStep = 1.2;
 constexpr double kSlownessMin = 1.15;
 constexpr Millis kDelayNoise{5};
 // Install, trial and switch of a basis take no time, but a step each.
-constexpr int kStepsMax = 6;
+constexpr int kStepsPerUpdate = 6;
 
 SiteResource ends_of(const Link& link) { return {static_cast<std::size_t>(link.from), static_cast<std::size_t>(link.to)}; }
 
@@ -143,7 +143,7 @@ FleetDecision FleetController::update(const FleetObservation& seen) {
   if (seen.trial_took) trial_time_ = *seen.trial_took;
   if (seen.trial_took && in_trial_) observation.ready.push_back(*std::exchange(in_trial_, std::nullopt));
   previous_switch_ = state_.switched_at;
-  for (int steps = 0; steps < kStepsMax; ++steps) {
+  for (int steps = 0; steps < kStepsPerUpdate; ++steps) {
     // On a copy, so that a step that runs out of memory leaves the state whole.
     adapt::Decision stepped = adapt::step(state_, observation, *this);
     state_ = std::move(stepped.state);

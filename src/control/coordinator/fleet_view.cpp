@@ -56,6 +56,7 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
           {"nodes", task.runs() ? Json(task.nodes) : Json::array()},
           {"routes", task.runs() ? std::move(routes) : Json::array()},
           {"rate_hz", task.task.rate_hz},
+          {"lowered_rate_hz", task.rate_share < 1 ? Json(task.rate_share * task.task.rate_hz) : Json(nullptr)},
           {"requests", counters.requests},
           {"late", counters.late},
           {"dropped", counters.dropped},

@@ -62,6 +62,7 @@ struct TaskView {
   std::vector<GateCount> gates;         // what they have answered since the task began here
   std::vector<std::string> notes = {};  // settings that are not in effect, and why
   std::uint64_t retries = 0;            // since the task began here
+  double rate_share = 1;                // less: its rate is lowered
   bool runs() const { return state != TaskState::kRefused && state != TaskState::kDown; }
 };
 

@@ -231,7 +231,7 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   const auto caches = with_gates ? gates->caches(use) : std::vector<GatedCache>();
   ClusterClient client(setup_.transport, seen);
   TIDELINE_TRY(PlanParts parts, client.push(setup_.loaded.model, setup_.loaded.chain, plan, cancel, shares, exits, caches));
-  const double rate_hz = task.rate_hz * task.sources[source].share;
+  const double rate_hz = task.rate_hz * task.sources[source].share * rate_share_;
   const Nanos patience = std::chrono::duration_cast<Nanos>(task.deadline) + kGrace;
   wire::StartStream stream{.id = own.id, .task = task.name, .camera = task.frames.text};
   stream.interval_us = static_cast<std::uint64_t>(std::max(1.0, 1e6 / rate_hz));

@@ -3,6 +3,7 @@
 // also while that has no place: nodes may have answers for it. Thread-safe.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -41,6 +42,7 @@ class NodeCameras final : public TaskCameras {
   Status deploy(std::size_t source, const Plan& plan, const NodeShares& shares, const Cluster& cluster,
                 const CancelToken& cancel) override;
   // Nodes read its cameras no more; what they have answered is fetched still.
+  void set_rate_share(double share) override { rate_share_ = share; }
   void rest() override;
   // ... and the streams end when they are drained.
   void end() override;
@@ -64,6 +66,7 @@ class NodeCameras final : public TaskCameras {
   std::shared_ptr<const ResultFormat> format_;
   std::vector<std::string> notes_;  // that hold under every plan
   std::vector<std::shared_ptr<Source>> sources_;
+  std::atomic<double> rate_share_ = 1;
 };
 
 }  // namespace tideline::fleet

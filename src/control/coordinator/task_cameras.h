@@ -19,6 +19,8 @@ class TaskCameras {
   // What comes from one source goes by this plan from now on.
   virtual Status deploy(std::size_t source, const Plan& plan, const NodeShares& shares, const Cluster& cluster,
                         const CancelToken& cancel) = 0;
+  // The part of the task's rate at which later calls of deploy() read the cameras. Groups are always read at their full rate.
+  virtual void set_rate_share(double /*share*/) {}
   // The cameras are left alone until the next deploy(); what they have answered still counts.
   virtual void rest() = 0;
   // ... and it does not any more.

@@ -29,6 +29,10 @@ Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePla
                                  const CancelToken& cancel) {
   std::vector<ReplicaPlan> plans;
   for (const SourcePlan& way : ways) plans.push_back({way.plan, setup_.with_shares ? way.shares : NodeShares{}});
+  if (setup_.cameras)
+    setup_.cameras->set_rate_share(ways.front().rate_share);
+  else
+    sources_[source]->set_rate_share(ways.front().rate_share);
   if (setup_.cameras) return setup_.cameras->deploy(source, plans.front().plan, plans.front().shares, cluster, cancel);
   return sources_[source]->deploy(setup_.loaded, plans, cluster, cancel);
 }

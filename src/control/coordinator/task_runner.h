@@ -23,6 +23,7 @@ class TaskRunner {
     NodeShares shares;
     std::size_t source = 0;   // position in FleetTask::sources
     std::size_t replica = 0;  // among its routes
+    double rate_share = 1;    // of the task's rate; the other frames are dropped
     bool operator==(const SourcePlan&) const = default;
   };
   struct Setup {

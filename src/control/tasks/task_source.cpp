@@ -22,6 +22,7 @@
 #include "runtime/executors/replica_executor.h"
 #include "runtime/executors/tiling_executor.h"
 #include "runtime/pipeline/live_source.h"
+#include "runtime/pipeline/thinned_source.h"
 
 namespace tideline::fleet {
 namespace {
@@ -364,8 +365,11 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
   const SourcePace pace = pace_of(task_, source_, timing);
   auto* const posted = dynamic_cast<PostedFrames*>(feed_.get());
   auto on_dropped = sink.dropped;
+  const std::shared_ptr<Source> source =
+      posted != nullptr ? nullptr
+                        : std::make_shared<ThinnedSource>(make_source(start, timing, pace), rate_share_, task_.deadline);
   // The nodes run what is posted beyond the task's rate as far as they have capacity.
-  TIDELINE_TRY(auto pipeline, Pipeline::start(pool, {.source = posted != nullptr ? nullptr : make_source(start, timing, pace),
+  TIDELINE_TRY(auto pipeline, Pipeline::start(pool, {.source = source,
                                                      .executor = switching_,
                                                      .in_flight = posted != nullptr ? timing.in_flight_max : pace.in_flight,
                                                      .timeout = timeout_of(task_),

@@ -4,6 +4,7 @@
 // Thread-safe: deploy() may be called while stream() runs, which goes on with the new plan.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -101,6 +102,8 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
                 const CancelToken& cancel);
   // The plans' route is down: their requests are retried after the next deploy(). Not during deploy().
   void abort();
+  // Below 1, only that part of the frames is sent, evenly spaced, and none that has already missed its deadline.
+  void set_rate_share(double share) { *rate_share_ = share; }
   // Requests wait for a deploy().
   bool has_no_route() const { return !switching_->active(); }
   std::uint64_t retries() const { return switching_->traffic().retries; }
@@ -133,6 +136,7 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   const std::shared_ptr<FrameFeed> feed_;
   Transport& transport_;
   const std::shared_ptr<adapt::SwitchingExecutor> switching_;
+  const std::shared_ptr<std::atomic<double>> rate_share_ = std::make_shared<std::atomic<double>>(1);
   // Of the deploying thread.
   std::shared_ptr<const adapt::Route> route_;
   std::vector<Plan> plans_;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <map>
+#include <numeric>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -27,9 +29,11 @@ class Replanning {
   Result<Replanned> next() {
     release_tiles();
     placement_ = current_placement(site_, profiles_, history_);
+    restore_rates();
     TIDELINE_TRY(FleetPlan plan, shed_until_it_fits());
     return_home();
     admit_others();
+    lower_rates();
     TIDELINE_TRY(plan, shed_until_it_fits());
     return finish(std::move(plan));
   }
@@ -132,6 +136,48 @@ class Replanning {
       for (const std::size_t evicted : in->evicted) reasons_[evicted] = fmt::format("preempted by '{}'", site_.tasks[j].name);
     }
     place_tiles();
+  }
+
+  // Such a task is admitted anew, at its full rate if that fits now.
+  void restore_rates() {
+    for (std::size_t j = 0; j < placement_.size(); ++j) {
+      if (site_.tasks[j].rate_hz >= history_[j].full_rate_hz) continue;
+      site_.tasks[j].rate_hz = history_[j].full_rate_hz;
+      placement_[j].reset();
+    }
+  }
+
+  // By falling priority, each task that is left out gets the highest rate that fits. It may displace less important tasks, whose
+  // turn comes later.
+  void lower_rates() {
+    std::vector<std::size_t> order(placement_.size());
+    std::iota(order.begin(), order.end(), std::size_t{0});
+    std::ranges::stable_sort(order, std::greater<>(), [&](std::size_t j) { return site_.tasks[j].priority; });
+    const ReadmitLimits cuts_only{.moves = limits_.moves, .evictions = limits_.evictions, .may_tile = false};
+    std::set<std::pair<TaskKind, std::int64_t>> refused;
+    for (const std::size_t j : order) {
+      FleetTask& task = site_.tasks[j];
+      const auto key = std::pair(kind_of(task), task.priority);
+      if (placement_[j] || task.tiled || !history_[j].may_lower_rate || refused.contains(key)) continue;
+      const double full = task.rate_hz;
+      std::optional<Readmission> best;
+      std::uint32_t fits = 0;
+      // It may have been displaced after its own turn, so the full rate is among the steps.
+      for (std::uint32_t too_much = kRateSteps + 1; too_much - fits > 1;) {
+        const std::uint32_t steps = fits == 0 ? 1 : (fits + too_much) / 2;
+        task.rate_hz = full * steps / kRateSteps;
+        auto in = readmit(site_, profiles_, placement_, j, cuts_only, unexplained());
+        (in && in->admitted ? fits : too_much) = steps;
+        if (fits == steps) best = std::move(*in);
+      }
+      task.rate_hz = best ? full * fits / kRateSteps : full;
+      if (!best) {
+        refused.insert(key);
+        continue;
+      }
+      placement_ = std::move(best->placement);
+      for (const std::size_t evicted : best->evicted) reasons_[evicted] = fmt::format("preempted by '{}'", task.name);
+    }
   }
 
   // On the nodes that they had.

@@ -22,10 +22,16 @@ struct TaskHistory {
   bool is_provisional = false;                // it has no home, and the outage in which it was placed is over: place it anew
   bool was_down = false;                      // it takes its home back from the tiles of tasks that are no more important
   std::vector<std::string> tile_nodes = {};   // the workers of its last tiles
+  // Of a task that runs at a lower rate rather than not at all: the rate that it asks for. FleetTask::rate_hz is the present one.
+  double full_rate_hz = 0;
+  bool may_lower_rate = false;
 };
 
+// Rates are lowered in steps of one part in so many.
+inline constexpr std::uint32_t kRateSteps = 16;
+
 struct Replanned {
-  Fleet fleet;  // with FleetTask::tiled of the new plan
+  Fleet fleet;  // with FleetTask::tiled and the rates of the new plan
   FleetPlan plan;
 };
 

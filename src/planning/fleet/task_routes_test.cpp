@@ -169,6 +169,27 @@ TEST(Replan, ATaskLeavesANodeThatHasSlowedDown) {
   EXPECT_THAT(site.nodes(next.plan.tasks[0]), ElementsAre("b"));
 }
 
+TEST(Replan, LowPrioritiesLoseTheirRateFirstAndGetItBack) {
+  // 12 ms a request: each task takes 0.24 of the machine, and 0.6 when it is slow.
+  const RoutedSite site = routed_site(
+      {"name: gw, tier: edge"}, {},
+      {"name: low, source: gw, rate: 20/s, deadline: 1s", "name: high, source: gw, rate: 20/s, deadline: 1s, priority: 5"});
+  const TaskPlacement whole{{.blocks = 3}};
+  const TaskHistory running{.current = whole, .home = whole, .full_rate_hz = 20, .may_lower_rate = true};
+  const auto rates = [&](double slowdown, std::vector<double> before) {
+    Fleet now = site.during({.slow = {{SiteResource::engine(0), {.factor = slowdown}}}});
+    for (std::size_t j = 0; j < before.size(); ++j) now.tasks[j].rate_hz = before[j];
+    const Replanned next = replan(now, site.profiles, {running, running}, {.evictions = 4}, {}).value();
+    for (std::size_t j = 0; j < before.size(); ++j) before[j] = next.plan.tasks[j].admitted ? next.fleet.tasks[j].rate_hz : 0;
+    return before;
+  };
+  const std::vector<double> slow = rates(2.5, {20, 20});
+  EXPECT_THAT(slow, ElementsAre(testing::AllOf(testing::Gt(5), testing::Lt(13.4)), 20));
+  EXPECT_EQ(rates(2.5, slow), slow);
+  EXPECT_THAT(rates(10, slow), ElementsAre(testing::Lt(2), testing::AllOf(testing::Gt(5), testing::Lt(8.4))));
+  EXPECT_THAT(rates(1, slow), ElementsAre(20, 20));
+}
+
 TEST(Replan, ADeviceDoesNotTakeOverFromItsDeadGateway) {
   const RoutedSite site = routed_site({"name: cam, tier: device", "name: gw, tier: edge"}, {{"cam", "gw"}},
                                       {"name: t, source: cam, rate: 1/s, deadline: 1s"});

@@ -1,0 +1,45 @@
+// ThinnedSource: a source under overload. While its share is below 1 it passes on that part of the frames, evenly spaced, and
+// none that is older than `max_age`. The others count as dropped.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <memory>
+#include <utility>
+
+#include "runtime/pipeline/source.h"
+
+namespace tideline {
+
+class ThinnedSource final : public Source {
+ public:
+  ThinnedSource(std::shared_ptr<Source> inner, std::shared_ptr<const std::atomic<double>> share, Millis max_age)
+      : inner_(std::move(inner)), share_(std::move(share)), max_age_(max_age) {}
+
+  Poll poll(const CancelToken& stop) override {
+    Poll polled = inner_->poll(stop);
+    if (!polled.frame) return polled;
+    FrameInfo& frame = polled.frame->info;
+    const double share = *share_;
+    // Frames that the source has dropped itself count towards the part that is left out.
+    credit_ = std::min(credit_, 1.0) + share * static_cast<double>(1 + frame.dropped);
+    if (share < 1 && (credit_ < 1 || std::chrono::steady_clock::now() - frame.arrived > max_age_)) {
+      skipped_ += 1 + frame.dropped;
+      ++polled.dropped;
+      polled.frame.reset();
+      return polled;
+    }
+    credit_ = std::max(0.0, credit_ - 1);
+    frame.dropped += std::exchange(skipped_, 0);
+    return polled;
+  }
+
+ private:
+  const std::shared_ptr<Source> inner_;
+  const std::shared_ptr<const std::atomic<double>> share_;
+  const Millis max_age_;
+  double credit_ = 0;          // frames that may pass
+  std::uint64_t skipped_ = 0;  // since the last one that did
+};
+
+}  // namespace tideline
