@@ -65,7 +65,7 @@ class Step {
 
   Decision run(const Observation& seen) && {
     observe(seen);
-    replan(seen.has_new_demand);
+    replan(seen.has_new_demand || has_tried_);
     abort_unusable();
     fail_over();
     follow_candidate();
@@ -117,6 +117,7 @@ class Step {
       Installation* const done = by_id(id);
       if (done == nullptr) continue;
       done->is_ready = true;
+      has_tried_ = has_tried_ || done->trial_since;
       if (done->trial_since) done->tried_at = *std::exchange(done->trial_since, std::nullopt);
     }
     for (const Observation::Failure& failure : seen.failures) note_failure(failure);
@@ -193,16 +194,28 @@ class Step {
   void propose() {
     state_.planned_for = state_.conditions;
     state_.proposed = planner_.propose(state_.conditions);
+    plan_recovery();
+  }
+
+  // Assumes the recovery of the slow nodes that were measured least recently, and of more only if that gains nothing. Otherwise a
+  // node that is still slow would hide another one that has recovered.
+  void plan_recovery() {
     state_.recovery.reset();
     if (state_.proposed.empty() || state_.settings.keeps_all) return;
+    std::vector<std::size_t> slow;
+    for (std::size_t i = 0; i < state_.nodes.size(); ++i)
+      if (state_.conditions.nodes[i].slowdown > kSlow) slow.push_back(i);
+    std::ranges::sort(slow, {}, [&](std::size_t i) { return std::pair(state_.nodes[i].sampled_at, i); });
     Conditions recovered = state_.conditions;
-    for (NodeCondition& node : recovered.nodes)
-      if (node.slowdown > kSlow) node.slowdown = 1;
-    if (recovered == state_.conditions) return;
-    const std::vector<PlanId> then = planner_.propose(recovered);
-    if (then.empty()) return;
-    const auto present = planner_.outlook(state_.proposed.front(), recovered), better = planner_.outlook(then.front(), recovered);
-    if (present && better && gain(*present, *better) >= kGainMin) state_.recovery = then.front();
+    for (std::size_t count = 0; count < slow.size() && !state_.recovery;) {
+      for (const std::size_t end = std::min(slow.size(), std::max(count + 1, 2 * count)); count < end; ++count)
+        recovered.nodes[slow[count]].slowdown = 1;
+      const std::vector<PlanId> then = planner_.propose(recovered);
+      if (then.empty()) return;
+      const auto present = planner_.outlook(state_.proposed.front(), recovered),
+                 better = planner_.outlook(then.front(), recovered);
+      if (present && better && gain(*present, *better) >= kGainMin) state_.recovery = then.front();
+    }
   }
 
   // The active one first, then by outlook; those that are believed unusable last.
@@ -384,6 +397,7 @@ class Step {
   ControlState& state_;
   const Millis now_;
   Replanner& planner_;
+  bool has_tried_ = false;                             // a trial has ended
   std::map<PlanId, std::optional<Outlook>> outlooks_;  // under state_.conditions
 };
 

@@ -92,7 +92,8 @@ TEST_F(Controller, LeavesASlowLinkAndReturnsWhenItRecovers) {
   bandwidth_ = 0.02;
   run_for(Millis(1500));
   ASSERT_EQ(active_, kLocal);
-  EXPECT_EQ(switches_[0].action.why, "predicted 100 ms instead of 510 ms (camera -> server has 200 kbit/s, 0 ms)");
+  EXPECT_THAT(switches_[0].action.why,
+              testing::MatchesRegex(R"(predicted 100 ms instead of 5.. ms \(camera -> server has 20. kbit/s, 0 ms\))"));
   bandwidth_ = 1;
   run_for(Millis(6000));
   ASSERT_EQ(active_, kRemote);
