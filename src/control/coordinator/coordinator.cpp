@@ -232,7 +232,7 @@ Status Coordinator::feed(Task& task) {
                                                 .inputs = inputs,
                                                 .transport = transport_,
                                                 .cluster = setup_.fleet.cluster,
-                                                .profiles = setup_.profiles,
+                                                .profiles = [this] { return view()->profiles; },
                                                 .streams = *streams_,
                                                 .sink = sink_of(task, cluster),
                                                 .in_flight_max = in_flight_max_of(setup_.fleet, setup_.profiles)}));

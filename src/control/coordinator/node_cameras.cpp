@@ -256,7 +256,8 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(plan, seen, use));
   if (use == CameraGates::Use::kAll) stream.gates = gates->of_pictures();
   TIDELINE_TRY(const auto peer, client.peer(own.node(), {deadline_in(limits::kForwardTimeout), cancel}));
-  if (const auto fallback = fallback_plan(plan, task, seen, setup_.profiles); fallback && peer->knows(wire::kCapStreamFallback)) {
+  if (const auto fallback = fallback_plan(plan, task, seen, *setup_.profiles());
+      fallback && peer->knows(wire::kCapStreamFallback)) {
     // It has no shares, so it takes nothing that is reserved for other tasks.
     if (auto pushed = client.push(setup_.loaded.model, setup_.loaded.chain, *fallback, cancel, {}, exits, caches)) {
       stream.fallback_parts = std::move(pushed->parts);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -30,7 +31,7 @@ class NodeCameras final : public TaskCameras {
     const ModelInputs& inputs;  // its publisher
     Transport& transport;
     const Cluster& cluster;
-    const FleetProfiles& profiles;
+    std::function<std::shared_ptr<const FleetProfiles>()> profiles;  // the present ones; called by deploy()
     SiteStreams& streams;
     RequestSink sink;
     std::uint32_t in_flight_max = limits::kFleetInFlightMax;  // of each source
