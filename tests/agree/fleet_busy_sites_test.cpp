@@ -34,7 +34,7 @@ TEST(BusySites, EqualTasksAreAdmittedUpToTheLimitWhateverTheirName) {
     SiteNumbers site = one_server(10);
     add_tasks(site, name, 50, 2, 40);
     const FleetPlan plan = planned_site(site);
-    // 26 keep the limit with the profile's times, and 23 if runs take 5 % longer.
+    // About 26 keep the limit with the profile's times; the margin costs the rest.
     EXPECT_THAT(plan.admitted(), testing::AllOf(testing::Ge(22U), testing::Le(23U))) << name;
     EXPECT_TRUE(plan.tasks.front().admitted && !plan.tasks.back().admitted);
     site.cloud_slowdown = kProfileMargin;

@@ -19,7 +19,7 @@ namespace {
 
 // A worker is left to other tasks only if requests could take this much longer without it: tile times are extrapolated.
 constexpr double kTileHeadroom = 1.5;
-// The share of late requests with random arrivals: well below kLateLimit, since tile times are extrapolated.
+// The share of late requests that a task in tiles may have with random arrivals, of the 1 % that is promised.
 constexpr double kTiledLateShare = 0.004;
 
 // What all but kTiledLateShare of the requests stay below when they run one at a time; infinite if the queue grows without limit.
