@@ -180,7 +180,9 @@ TEST_F(WorkersTest, AFeatureCacheLearnsEachResultBeforeTheNextLookUp) {
   ASSERT_TRUE(client.deploy(*model_, chain_, all_on("camera"), CancelToken(), {}, {}, {}, caches));
   RunStream stream(client, window_);
   for (int i = 0; i < 8; ++i) ASSERT_TRUE(stream.submit(views()));
-  ASSERT_TRUE(soon([&] { return status(0).requests_running == 8; }));
+  ASSERT_TRUE(enter(1));
+  EXPECT_EQ(status(0).requests_done, 0U);
+  EXPECT_EQ(held_.entered(), 1);
   held_.release_all();
   for (int i = 0; i < 8; ++i) EXPECT_EQ(stream.next().value().caches.size(), i == 0 ? 0U : 1U) << i;
 }
