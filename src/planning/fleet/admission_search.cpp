@@ -496,15 +496,16 @@ void AdmissionSearch::fill(std::span<const std::uint32_t> classes, const Pricing
   Greedy(*this, classes, pricing).run();
 }
 
+// Equal tasks with the same cut are then neighbours, and the plan is printed in few lines.
 void AdmissionSearch::give_to_first_names() {
   for (const TaskClass& tasks : classes_) {
-    std::size_t next = 0;
-    for (const std::size_t task : tasks) {
-      if (!test_.runs(task)) continue;
-      if (const std::size_t first = tasks[next++]; first != task) {
-        test_.add(first, test_.cut(task));
-        test_.remove(task);
-      }
+    std::vector<std::uint32_t> cuts;
+    for (const std::size_t task : tasks)
+      if (test_.runs(task)) cuts.push_back(test_.cut(task));
+    std::sort(cuts.begin(), cuts.end());
+    for (std::size_t n = tasks.size(); n-- > 0;) {
+      if (test_.runs(tasks[n]) && (n >= cuts.size() || test_.cut(tasks[n]) != cuts[n])) test_.remove(tasks[n]);
+      if (n < cuts.size() && !test_.runs(tasks[n])) test_.add(tasks[n], cuts[n]);
     }
   }
 }
