@@ -206,14 +206,15 @@ class Step {
     for (std::size_t i = 0; i < state_.nodes.size(); ++i)
       if (state_.conditions.nodes[i].slowdown > kSlow) slow.push_back(i);
     std::ranges::sort(slow, {}, [&](std::size_t i) { return std::pair(state_.nodes[i].sampled_at, i); });
+    const Installation* const active = by_id(state_.active);
     Conditions recovered = state_.conditions;
     for (std::size_t count = 0; count < slow.size() && !state_.recovery;) {
       for (const std::size_t end = std::min(slow.size(), std::max(count + 1, 2 * count)); count < end; ++count)
         recovered.nodes[slow[count]].slowdown = 1;
       const std::vector<PlanId> then = planner_.propose(recovered);
       if (then.empty()) return;
-      const auto present = planner_.outlook(state_.proposed.front(), recovered),
-                 better = planner_.outlook(then.front(), recovered);
+      const auto present = planner_.outlook(active != nullptr ? active->plan : state_.proposed.front(), recovered);
+      const auto better = planner_.outlook(then.front(), recovered);
       if (present && better && gain(*present, *better) >= kGainMin) state_.recovery = then.front();
     }
   }
@@ -256,6 +257,7 @@ class Step {
     state_.lost.reset();
     state_.candidate.reset();
     state_.candidate_since.reset();
+    plan_recovery();
   }
 
   void fail_over() {
