@@ -30,29 +30,29 @@ class Accelerators(DeviceTest):
         self.assertEqual([engine.split(":")[0] for engine in run["other_engines"]], ["n0", "n1"])
 
     def test_an_accelerator_that_computes_nothing_does_not_widen_the_tolerance(self):
-        self.describe({"address": self.start()}, {"address": self.start("--device", "webgpu", "--slowdown", "100")})
-        run = self.json("run", "site.yaml", *MODEL, *RUN)
+        self.describe({"address": self.start()}, {"address": self.start("--device", "webgpu", name="n1")})
+        run = self.json("run", "--cluster", "site.yaml", *MODEL, *RUN)
         self.assertEqual((run["verified"], run["tolerance"], run["other_engines"]), (True, 1e-4, []))
 
     def test_plans_follow_the_profile_of_each_device(self):
         # Lavapipe is many times slower than the CPU, so the model leaves the source only if that is its device.
         for first, second, chosen in (("webgpu", "openvino", "n1"), ("openvino", "webgpu", "n0")):
             self.describe({"device": first}, {"device": second})
-            self.tideline("plan", "site.yaml", *MODEL, "--measure-here", "--profile-time", "0.1", "--plan-out", "plan.json")
+            self.tideline("plan", "--cluster", "site.yaml", *MODEL, "--measure-here", "--profile-time", "0.1", "--plan-out", "plan.json")
             segments = json.loads((self.folder / "plan.json").read_text())["segments"]
             self.assertEqual(max(segments, key=lambda one: one["last_block"] - one["first_block"])["node"], chosen)
 
     def test_a_node_restarted_with_another_device_is_profiled_again(self):
         for device, engine in (("cpu", "ONNX Runtime"), ("openvino", "OpenVINO")):
             self.describe({"address": self.start("--device", device)})
-            self.tideline("plan", "site.yaml", *MODEL, "--profile-time", "2")
+            self.tideline("plan", "--cluster", "site.yaml", *MODEL, "--profile-time", "2")
             self.assertEqual([text[:len(engine)] for text in self.profiled_engines()], [engine])
 
     def test_an_accelerator_has_one_worker_unless_told_otherwise(self):
         self.describe({"address": self.start("--device", "openvino")},
-                      {"address": self.start("--device", "openvino", "--workers", "3")})
+                      {"address": self.start("--device", "openvino", "--workers", "3", name="n1")})
         self.assertEqual([node["workers"] for node in self.json("status", "site.yaml")["nodes"]], [1, 3])
-        self.assertTrue(self.json("run", "site.yaml", *MODEL, "--cuts", "10", "--verify", "--in-flight", "6", "-n", "60",
+        self.assertTrue(self.json("run", "--cluster", "site.yaml", *MODEL, "--cuts", "10", "--verify", "--in-flight", "6", "-n", "60",
                                   "--profile-time", "0.1")["verified"])
 
 

@@ -34,9 +34,10 @@ class DeviceTest(unittest.TestCase):
     def devices(self) -> dict[str, Any]:
         return {entry["device"]: entry for entry in self.json("devices")["devices"]}
 
-    def start(self, *options: str) -> str:
+    def start(self, *options: str, name: str = "n0") -> str:
         """Starts a node and returns its address."""
-        words = [BINARY, "-q", "node", "--listen", "127.0.0.1:0", "--store", tempfile.mkdtemp(dir=self.folder), *options]
+        words = [BINARY, "-q", "node", "--name", name, "--listen", "127.0.0.1:0", "--store", tempfile.mkdtemp(dir=self.folder),
+                 *options]
         node = subprocess.Popen(words, env=self.environment, stdout=subprocess.PIPE, text=True)
         self.addCleanup(node.communicate)
         self.addCleanup(node.terminate)

@@ -32,7 +32,7 @@ class WithoutLibraries(DeviceTest):
         for device in ("openvino:GPU", "webgpu", "cuda:1"):
             self.describe({"device": device})
             for words in (("node", "--listen", "127.0.0.1:0", "--device", device), ("profile", *MODEL, "--device", device),
-                          ("plan", "site.yaml", *MODEL, "--measure-here"),
+                          ("plan", "--cluster", "site.yaml", *MODEL, "--measure-here"),
                           ("local", "run", "site.yaml", *MODEL, "--links", "none")):
                 with self.subTest(words=words):
                     self.assertRegex(self.tideline(*words, exit_code=3).stderr, f"cannot use device {device}: .*Fix: ")
@@ -52,7 +52,7 @@ class WithoutLibraries(DeviceTest):
                       self.json("status", "site.yaml")["nodes"][0]["notes"][0])
         self.tideline("profile", *MODEL, "--time", "100ms", "--out", "cpu.json")
         self.assertIn("cpu.json was measured on cpu, but n0 has cuda:0",
-                      self.tideline("plan", "site.yaml", "--profile", "cpu.json").stderr)
+                      self.tideline("plan", "--cluster", "site.yaml", "--profile", "cpu.json").stderr)
 
 
 if __name__ == "__main__":
