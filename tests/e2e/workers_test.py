@@ -38,8 +38,8 @@ class Workers(unittest.TestCase):
         return json.loads(self.tideline("status", "site.yaml", "-o", "json").stdout)["nodes"][0]
 
     def planned_workers(self):
-        done = self.tideline("plan", "site.yaml", "m.onnx", "--profile-time", "0.1", "-o", "json")
-        values = json.loads(done.stdout)["values"]
+        done = self.tideline("plan", "m.onnx", "--cluster", "site.yaml", "--profile-time", "0.1", "-o", "json")
+        values = json.loads(done.stdout)
         return round(values["latency_ms"] / values["period_ms"]), done.stderr
 
     def test_the_default_follows_the_affinity_and_flags_override_it(self):

@@ -15,8 +15,7 @@ using testing::StartsWith;
 
 constexpr const char* kGood = R"(nodes:
   - {name: camera, tier: device, address: 127.0.0.1:7411, threads: 2, slowdown: 8, memory: 512MB, profile: pi.profile.json}
-  - {name: gateway, tier: edge, address: "[::1]:7412", slowdown: 2.5, workers: 4,
-     power: {compute: 3W, transmit: 900mW, idle: 0.4 W}}
+  - {name: gateway, tier: edge, address: "[::1]:7412", slowdown: 2.5, power: {compute: 3W, transmit: 900mW, idle: 0.4 W}}
   - {name: server, tier: cloud, address: server.example:7413}
 links:
   - {from: gateway, to: server, bandwidth: 100Mbit/s, rtt: 20ms, address: 10.0.1.2:7413, metered: false}
@@ -42,7 +41,6 @@ TEST(Cluster, ReadsEveryKeyAndOrdersLinks) {
                      .port = 7412,
                      .slowdown = 2.5,
                      .power = Power{3, 0.9, 0, 0.4},
-                     .workers = 4,
                      .omits_threads = true};
   EXPECT_EQ(cluster->nodes[1], gateway);
   EXPECT_EQ(cluster->nodes[2].host, "server.example");
