@@ -99,8 +99,10 @@ class JpegCodec(unittest.TestCase):
 
     def test_boxes_keep_the_coordinates_of_the_frame(self):
         def extent(codec):
-            self.tideline(f"{RUN} text.onnx --config text.yaml --input page.png --cuts 2 --codec {codec} --events {codec[:3]}.jsonl")
-            xs, ys = zip(*(corner for box in self.read(f"{codec[:3]}.jsonl")["boxes"] for corner in box["corners"]), strict=True)
+            events = f"{codec[:3]}.jsonl"
+            self.tideline(f"{RUN} text.onnx --config text.yaml --input page.png --cuts 2 --codec {codec} --events {events}")
+            boxes = self.read(events)["answer"]["boxes"]
+            xs, ys = zip(*(corner for box in boxes for corner in box["corners"]), strict=True)
             return [min(xs), min(ys), max(xs)]
 
         exact = extent("raw")
