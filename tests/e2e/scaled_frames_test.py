@@ -98,13 +98,13 @@ class ScaledFrames(unittest.TestCase):
         for event in self.events():
             answer = event["answer"]
             self.assertEqual((answer["picture"]["width"], answer["picture"]["height"]), SIZE, event)
-            left, top, right, bottom = answer["boxes"][0]["box"]
+            left, top, right, bottom = (answer["boxes"][0][key] for key in ("x1", "y1", "x2", "y2"))
             self.assertAlmostEqual((left + right) / 2, CENTRE[0], delta=4, msg=event)
             self.assertAlmostEqual((top + bottom) / 2, CENTRE[1], delta=4, msg=event)
 
     def test_a_link_carries_a_scaled_jpeg_and_results_verify(self):
         run = ("run", "site.yaml", "m.onnx", "--config", "letterbox.yaml", "--input", self.camera, "--requests", "2",
-               "--profile-time", "0.05", "--verify", "--answers", "events.jsonl", "-o", "json")
+               "--profile-time", "0.1", "--verify", "--answers", "events.jsonl", "-o", "json")
         done = self.tideline(*run, "--cuts", "0", "--hwaccel", NO_DEVICE)
         self.assertEqual(done.stderr.count(f"hwaccel {NO_DEVICE} is not used, decoding in software"), 1, done.stderr)
         self.assertLess(json.loads(done.stdout)["stages"][0]["bytes"], 64 * 36 * 3 / 3)
@@ -124,7 +124,7 @@ class ScaledFrames(unittest.TestCase):
                        "answers": [*sinks, {"pictures": "snapshots"}] if name == "d" else sinks}
                       for name, model, frames in tasks]})
         page = f"{own_loopback_address()}:27451"
-        fleet = self.start("fleet", BINARY, "fleet", "up", "fleet.yaml", "--page", page, "--profile-time", "0.05")
+        fleet = self.start("fleet", BINARY, "fleet", "up", "fleet.yaml", "--page", page, "--profile-time", "0.1")
         for name, _, _ in tasks:
             self.wait_for(f"no events of {name}", lambda task=name: len(self.events(task)) >= 2)
         for name in ("c", "e"):
