@@ -150,9 +150,19 @@ TEST_P(Accelerator, AStoppedRunLeavesTheSessionUsable) {
 INSTANTIATE_TEST_SUITE_P(Devices, Accelerator, testing::Values("openvino", "webgpu"),
                          [](const auto& test_case) { return std::string(test_case.param); });
 
-TEST(OpenVino, RefusesLoopsAndWeightsInFiles) {
+// Detectors exported from TensorFlow have loops.
+TEST(OpenVino, RunsALoop) {
+  onnx::ModelProto model;
+  ASSERT_TRUE(model.ParseFromString(test::endless_loop()));
+  model.mutable_graph()->mutable_initializer(0)->set_int64_data(0, 3);
   const auto engine = make_engine({}, "openvino").value();
-  EXPECT_NE(engine->load_onnx(test::endless_loop(), {}).error().message.find("Loop"), std::string::npos);
+  const auto session = engine->load_onnx(model.SerializeAsString(), {}).value();
+  const Floats x{{"x", DType::kFloat32, {4}}, {1, 2, 3, 4}};
+  EXPECT_EQ(values_of(run_on(*session, {x.view()})[0]), (std::vector<float>{8, 16, 24, 32}));
+}
+
+TEST(OpenVino, RefusesWeightsInFiles) {
+  const auto engine = make_engine({}, "openvino").value();
   onnx::ModelProto model;
   ASSERT_TRUE(model.ParseFromString(test::expand(4, true)));
   model.mutable_graph()->mutable_initializer(1)->set_data_location(onnx::TensorProto::EXTERNAL);

@@ -37,7 +37,6 @@ Status check_graph(const onnx::GraphProto& graph);
 
 // Protobuf limits the depth of this recursion when it parses.
 Status check_node(const onnx::NodeProto& node) {
-  if (node.op_type() == "Loop") return refused("cannot stop a Loop operator at a deadline");
   for (const onnx::AttributeProto& attribute : node.attribute()) {
     TIDELINE_CHECK_OK(check_embedded(attribute.t()));
     TIDELINE_CHECK_OK(check_embedded(attribute.sparse_tensor()));
