@@ -123,11 +123,11 @@ class FleetCosts(unittest.TestCase):
         self.start_node("server")
         self.start_fleet("--profile-time", "0.1")
 
-        def measured(*names):
+        def measured():
             status = self.fleet_json("status")
-            cameras = [status["tasks"][name]["camera"] for name in names]
-            return all(camera and camera["decode_cores"] > 0 for camera in cameras) and status
-        status = self.wait_for("the cameras are not measured", lambda: measured("small", "large"))
+            small, large = (status["tasks"][name]["camera"] for name in ("small", "large"))
+            return small and large and large["decode_cores"] > 0 and status
+        status = self.wait_for("the cameras are not measured", measured)
         small, large, late = (status["tasks"][name] for name in ("small", "large", "late"))
         self.assertEqual([(task["camera"]["width"], task["camera"]["height"]) for task in (small, large)],
                          [(160, 120), (1920, 1080)])
@@ -183,6 +183,13 @@ class FleetCosts(unittest.TestCase):
         self.wait_for("no events after the node lost its store", lambda: len(self.answers()) > before + 2)
         self.assertEqual([answer for answer in self.answers() if answer != first], [])
 
+    def test_a_fleet_waits_for_nodes_that_are_all_offline(self):
+        self.write_fleet({"door": {}}, input=self.image(320, 240))
+        self.assertIn("0 of 1 tasks run", self.start_fleet("--profile-time", "0.1"))
+        self.assertIn("cannot be reached", self.fleet_json("status")["tasks"]["door"]["why"])
+        self.start_node("gateway")
+        self.wait_for("no event", self.answers)
+
     def test_run_answers_with_a_short_profile_and_a_later_run_collects_the_full_one(self):
         self.start_node("gateway")
         self.start_node("server")
@@ -200,7 +207,7 @@ class FleetCosts(unittest.TestCase):
         # Another size is scaled from that profile. `plan` does not take the result for a full one.
         image = self.image(640, 480)
         self.assertIn("short profile", run(image))
-        self.tideline("plan", "site.yaml", "m.onnx", "--config", "m.yaml", "--input", image, *PROFILE_TIME)
+        self.tideline("plan", "m.onnx", "--cluster", "site.yaml", "--config", "m.yaml", "--input", image, *PROFILE_TIME)
         self.assertEqual(set(self.profiles()), {"gateway.320x240", "server.320x240", "gateway.640x480", "server.640x480"})
 
 

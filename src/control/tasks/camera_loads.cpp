@@ -114,8 +114,9 @@ bool CameraLoads::observe(const Fleet& fleet, const FleetTask& task, const camer
   const bool have_bytes_changed =
       differ_by(static_cast<double>(load.format.jpeg_bytes), static_cast<double>(before.format.jpeg_bytes), kJpegBytesChange);
   known.format.jpeg_bytes = have_bytes_changed ? rounded_jpeg_bytes(load.format.jpeg_bytes) : before.format.jpeg_bytes;
-  if (load.cores > 0 && differ_by(load.cores, known.cores, kCoresChange) && std::abs(load.cores - known.cores) > kCoresChangeMin)
-    known.cores = load.cores;
+  const bool have_cores_changed =
+      differ_by(load.cores, known.cores, kCoresChange) && std::abs(load.cores - known.cores) > kCoresChangeMin;
+  if (load.cores > 0 && (known.cores == 0 || have_cores_changed)) known.cores = load.cores;
   return known != before;
 }
 

@@ -83,7 +83,8 @@ TEST_F(MeasurementsTest, AModelIsMeasuredBehindOthersAndTwoWaitForOneMeasurement
   EXPECT_EQ(text(*other.profile(2, {.number = more.number, .offset = 4}, later())), "profile");
   EXPECT_EQ(said("words"),
             "profile DIR/model/net.onnx --config=DIR/config/model.yaml --input=DIR/pictures/0003 --input=size=DIR/values/4.npy "
-            "--shape=x=1,3 --codecs=fp16,lz4 --cut-width=1 --threads=1 --time=100ms --out=DIR/profile.json --background\n");
+            "--shape=x=1,3 --codecs=fp16,lz4 --cut-width=1 --threads=1 --device=cpu --time=100ms "
+            "--out=DIR/profile.json --background\n");
   EXPECT_EQ(said("read"), "modelweights");
   // Who asks again wants it measured again.
   EXPECT_NE(client.measure(2, asked, later())->piece.number, begun->piece.number);

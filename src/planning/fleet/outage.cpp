@@ -104,8 +104,11 @@ std::optional<Stop> what_stops(const Fleet& whole, const Fleet& site, const Flee
                                const FleetTask& task) {
   const Status possible = check_alone(site, profiles, task);
   if (possible) return std::nullopt;
-  if (const Status ever = check_alone(whole, profiles, task); !ever) return Stop{.is_outage = false, .error = ever.error()};
   std::string loss = loss_of(whole, outage, task);
+  // A node that has been offline since the start has no profile, so the whole site cannot be judged yet.
+  const bool is_unmeasured = !loss.empty() && !check_profiles(whole, profiles, task);
+  if (const Status ever = check_alone(whole, profiles, task); !ever && !is_unmeasured)
+    return Stop{.is_outage = false, .error = ever.error()};
   for (std::size_t i = 0; i < task.sources.size(); ++i)
     if (paths_of(site, task, i).empty()) return Stop{.is_outage = true, .error = {ErrorCode::kInfeasible, loss}};
   if (!loss.empty())
