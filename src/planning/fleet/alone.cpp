@@ -23,7 +23,7 @@ Error impossible(fmt::format_string<Values...> text, Values&&... values) {
 struct BestRoutes {
   std::optional<TaskRoute> fastest;  // nothing: no route has the memory
   Millis latency{0};
-  std::map<std::size_t, double> rates_hz;  // the highest of the routes that end at a node
+  std::map<std::size_t, double> rates_hz;  // the highest of the routes that end at a node and meet the deadline
   std::vector<std::string> nodes;          // that could compute
 };
 
@@ -48,6 +48,7 @@ Result<BestRoutes> best_routes(const Fleet& fleet, const FleetProfiles& profiles
       if (!time && time.error().code != ErrorCode::kInfeasible) return time.error();
       if (!time) continue;  // no memory for it
       if (!best.fastest || *time <= best.latency) std::tie(best.fastest, best.latency) = std::pair(*route, *time);
+      if (*time > task.time_left()) continue;
       best.rates_hz[route->server] = std::max(best.rates_hz[route->server], kMsPerSecond / slowest);
     }
   }
