@@ -6,6 +6,7 @@
 
 #include "commands.h"
 #include "control/local/local_cluster.h"
+#include "control/local/trace_player.h"
 #include "core/base/units.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
@@ -33,6 +34,7 @@ struct LocalArguments {
   std::string reach = "all";
   std::string cameras;
   std::string sinks;
+  std::string trace;
 };
 
 LinkEmulation emulation_of(const std::string& name) {
@@ -54,6 +56,8 @@ Result<std::unique_ptr<LocalCluster>> start(const LocalArguments& arguments, con
                                             const TempFolder& scratch) {
   LocalOptions options;
   options.emulation = emulation_of(arguments.links);
+  options.is_traced = !arguments.trace.empty();
+  if (options.is_traced) options.emulation = LinkEmulation::kTransport;
   options.reach_all = arguments.reach == "all";
   options.cameras = arguments.cameras;
   options.sinks = arguments.sinks;
@@ -103,6 +107,12 @@ Status run(LocalArguments arguments, Context& context) {
   inputs.find_profiles = profiles_of_this_machine(context, arguments.cluster);
   TIDELINE_TRY(Cluster file, read_cluster(arguments.cluster));
   state_local_workers(file);
+  std::vector<TraceEvent> trace;
+  if (!arguments.trace.empty()) {
+    if (arguments.links != "auto" && arguments.links != "transport")
+      return Error{ErrorCode::kInvalidArgument, "--trace needs --links transport"};
+    TIDELINE_TRY(trace, load_trace(arguments.trace, file));
+  }
   keep_known_cuts(file, arguments.run);
   TIDELINE_TRY(LoadedModel loaded, load_model(inputs.model, StepBar(context).control()));
   note_made_up(context, loaded.made_up_inputs);
@@ -116,10 +126,13 @@ Status run(LocalArguments arguments, Context& context) {
   print_choice(context, chosen);
   settle_in_flight(chosen, settings);
   TIDELINE_TRY(const auto local, start(arguments, file, context, scratch));
+  TracePlayer player(*local, std::move(trace));
+  if (!arguments.trace.empty()) settings.on_start = [&] { player.start(); };
   const auto transport = make_tcp_transport({});
   TIDELINE_TRY(const RunReport report, run_requests(settings, inputs.model.input, loaded, local->cluster(), *transport, chosen,
                                                     StepBar(context).control(), live.get()));
   told.finish(context);
+  TIDELINE_CHECK_OK(player.stop());
   return finish_run(context, arguments.run, report, chosen, file, describe(local->emulation()), answers.path());
 }
 
@@ -170,6 +183,10 @@ void add_local_command(CLI::App& app, Context& context) {
   run_command->get_option("model")->required(false);
   run_command
       ->add_option("--cluster", run_arguments->run.cluster, "Cluster file, as an alternative to the argument before the model")
+      ->type_name("FILE");
+  run_command
+      ->add_option("--trace", run_arguments->trace,
+                   "Replay changes of bandwidth, round trip, load and failures (docs/formats/trace.md)")
       ->type_name("FILE");
   add_run_options(*run_command, run_arguments->run);
   add_output_option(*run_command, context, true);

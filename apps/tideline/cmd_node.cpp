@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 #include <malloc.h>
+#include <poll.h>
+#include <unistd.h>
 
 #include "commands.h"
 #include "core/base/limits.h"
@@ -15,6 +17,7 @@
 #include "core/platform/host.h"
 #include "device_option.h"
 #include "models/engine/devices.h"
+#include "net/transport/shaped/adjustable.h"
 #include "net/transport/transport.h"
 #include "node/daemon/node.h"
 #include "node/streams/streams.h"
@@ -48,6 +51,7 @@ struct NodeArguments {
   std::optional<int> workers;
   std::size_t connections = limits::kNodeConnectionsMax;
   double slowdown = 1;
+  bool follows_input = false;
 };
 
 // For the cloud of the largest fleet that a coordinator keeps: three connections of each of its tasks, a quarter for others.
@@ -122,6 +126,42 @@ void set_workers(const NodeArguments& options, NodeOptions& node) {
   if (is_accelerated && options.device != "openvino:CPU" && options.slowdown <= 1) node.input_workers = cores;
 }
 
+// What `local run --trace` changes while the node runs.
+struct Emulation {
+  std::map<std::string, std::unique_ptr<AdjustableTransport>> links;
+  std::atomic<double> load = 1;
+
+  Status change(const std::string& line) {
+    if (line.starts_with("load ")) {
+      const double factor = std::strtod(line.c_str() + std::string_view("load ").size(), nullptr);
+      if (!(factor >= 1 && factor <= limits::kNodeSlowdownMax))
+        return Error{ErrorCode::kInvalidArgument, "the load is out of range"};
+      load = factor;
+      return {};
+    }
+    TIDELINE_TRY(const auto named, named_link_shape(line));
+    const auto link = links.find(named.first);
+    if (link == links.end()) return Error{ErrorCode::kInvalidArgument, fmt::format("no --link leads to '{}'", named.first)};
+    link->second->reshape(named.second);
+    return {};
+  }
+
+  // Until the input ends, or `stop`.
+  void follow_input(const CancelToken& stop) {
+    constexpr int kPollMs = 100;
+    constexpr std::size_t kLineBytesMax = 1000;
+    std::string line;
+    for (pollfd input{.fd = STDIN_FILENO, .events = POLLIN, .revents = 0}; !stop.cancelled();) {
+      if (::poll(&input, 1, kPollMs) <= 0) continue;
+      char next = 0;
+      if (::read(STDIN_FILENO, &next, 1) != 1) return;
+      if (next != '\n' && line.size() < kLineBytesMax) line += next;
+      if (next != '\n') continue;
+      if (const Status changed = change(std::exchange(line, "")); !changed) log(LogLevel::kWarning, changed.error().message);
+    }
+  }
+};
+
 Status run_node(const NodeArguments& options, Context& context) {
   set_log_level(context.quiet ? LogLevel::kError : log_level_of(options.log_level));
   if (!is_node_name(options.name))
@@ -173,11 +213,12 @@ Status run_node(const NodeArguments& options, Context& context) {
   const auto tcp = make_tcp_transport({.connections_max = options.connections + kPlacesForRefusals});
   const bool shaped = shape.up_bytes_per_s > 0 || shape.down_bytes_per_s > 0 || shape.round_trip > Nanos(0);
   const auto onward = shaped ? make_shaped_transport(*tcp, shape) : nullptr;
-  std::vector<std::unique_ptr<Transport>> links;
+  Emulation emulation;
+  if (options.follows_input) node_options.load = &emulation.load;
   for (const std::string& text : options.links) {
     TIDELINE_TRY(const auto named, named_link_shape(text));
-    links.push_back(make_shaped_transport(*tcp, named.second));
-    if (!node_options.links.emplace(named.first, links.back().get()).second)
+    const auto& link = emulation.links[named.first] = make_adjustable_transport(*tcp, named.second);
+    if (!node_options.links.emplace(named.first, link.get()).second)
       return Error{ErrorCode::kInvalidArgument, fmt::format("--link: node '{}' is named twice", named.first)};
   }
   streams::StreamsOptions streams_options{
@@ -213,6 +254,7 @@ Status run_node(const NodeArguments& options, Context& context) {
   log(LogLevel::kInfo, fmt::format("node '{}' is ready: {}, {} worker(s) of {} thread(s), slowdown {}", options.name,
                                    engine->version(), node_options.workers, engine->threads(), options.slowdown));
 
+  if (options.follows_input) emulation.follow_input(context.interrupted);
   while (!context.interrupted.wait_for(std::chrono::hours(1))) {
   }
   log(LogLevel::kInfo, "draining");
@@ -273,6 +315,8 @@ void add_node_command(CLI::App& app, Context& context) {
                    "Emulate one link: NAME=rtt:4ms,bandwidth:20Mbit/s,back:5Mbit/s for the next node NAME (repeatable)")
       ->type_name("NAME=...")
       ->take_all();
+  command->add_flag("--emulation-input", options->follows_input,
+                    "Read changes from standard input, one per line: a new value of --link, or `load FACTOR` on the slowdown");
   command
       ->add_option("--train", options->train,
                    "Folder of training data. Allows `tideline train --cluster` to launch workers on this node; they can read "

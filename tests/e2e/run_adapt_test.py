@@ -34,6 +34,7 @@ class Adapt(unittest.TestCase):
 
     def setUp(self):
         self.nodes, self.addresses = {}, {}
+        (self.folder / "events.jsonl").unlink(missing_ok=True)
         self.start_node("camera", CAMERA_SLOWDOWN)
         self.start_node("server")
         site = {
@@ -105,6 +106,18 @@ class Adapt(unittest.TestCase):
         self.assertGreaterEqual(len(report["switches"]), 6)
         self.assertEqual(set(report["switches"][0]), {"at_ms", "from", "to", "why", "downtime_ms"})
         self.assertEqual(len((self.folder / "events.jsonl").read_bytes().splitlines()), report["requests"])
+
+    def test_a_trace_moves_the_split(self):
+        (self.folder / "trace.csv").write_text("time,target,bandwidth,state\n0s,server,,down\n0.5s,server,,up\n"
+                                               "0.5s,camera->server,100kbit/s,\n4s,camera->server,1Gbit/s,\n")
+        self.stream = self.spawn(f"local {RUN} --trace trace.csv --adapt --switch-interval 200ms -n 1000000 --timeout 120s "
+                                 "--answers events.jsonl", "run.log")
+        self.wait_for(lambda: "to 'everything on camera'" in self.log())
+        self.wait_until_on("server")
+        self.stream.send_signal(signal.SIGINT)
+        report = json.loads(self.stream.stdout.read())
+        self.assertEqual((report["failed"], report["verified"]), (0, True), self.log())
+        self.assertGreaterEqual(len(report["switches"]), 2)
 
     def test_it_starts_without_the_server(self):
         self.stop_server(signal.SIGKILL)

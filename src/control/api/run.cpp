@@ -412,6 +412,8 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
   if (!loaded.labels_note.empty()) report.notes.push_back(loaded.labels_note);
   Run run(settings, loaded, std::move(requests), model, report, control, live, unsplit ? &*unsplit : nullptr, by_deadline.get());
   TIDELINE_CHECK_OK(run.warm_up());
+  if (settings.on_start) settings.on_start();
+  const SteadyTime began = std::chrono::steady_clock::now();
   report.ended = run.run();
   report.gates = model->tally().counts();
   if (report.answers.empty() && report.ended) return std::move(*report.ended);
@@ -435,6 +437,8 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
   }
   if (adaptive.executor) {
     report.adaptation = adaptive.executor->report();
+    for (adapt::Switch& one : report.adaptation->switches)
+      one.at = std::max(Millis(0), one.at - Millis(began - report.adaptation->began));
     const adapt::KnownPlan& most_taken = adaptive.plans->known(report.main_plan());
     report.predicted = most_taken.estimate;
     report.planner = most_taken.plan.planner;

@@ -48,6 +48,8 @@ struct RunSettings {
   // Publishes every result as an event of `task`, and must outlive the run; null: no events.
   EventPublisher* publisher = nullptr;
   std::string task;
+  // Called after the warm-up, before the first measured request; may be empty.
+  std::function<void()> on_start = {};
   // Called with each measured response, on the calling thread; may be empty.
   std::function<void(const InferResponse&)> observe = {};
   // Of a tiled plan: the blocks before and behind the tiles run in this process instead of on the source.

@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include "core/base/address.h"
 #include "core/base/limits.h"
@@ -47,15 +48,52 @@ Result<Address> wait_until_ready(Process& daemon, const std::string& node, const
 
 }  // namespace
 
-Status LocalCluster::start_daemon(std::size_t i, const LocalOptions& options, const CancelToken& cancel) {
+std::string LocalCluster::link_text(std::size_t index) const {
+  const Link& link = links_[index];
+  std::string shape = fmt::format("{}=rtt:{}ms", cluster_.nodes[static_cast<std::size_t>(link.to)].name, link.rtt.count());
+  if (!namespaces_) shape += fmt::format(",bandwidth:{}B/s,back:{}B/s", link.bytes_per_s, link.back_bytes_per_s);
+  return shape;
+}
+
+// A node that is down gets the present values when it starts.
+void LocalCluster::send(std::size_t node, const std::string& line) {
+  if (!processes_[node].ended()) (void)!::write(processes_[node].input(), (line + "\n").c_str(), line.size() + 1);
+}
+
+Status LocalCluster::apply(const TraceEvent& event, const CancelToken& cancel) {
+  if (event.is_link) {
+    Link& link = links_[event.index];
+    link.rtt = event.rtt.value_or(link.rtt);
+    link.back_bytes_per_s *= event.bytes_per_s.value_or(link.bytes_per_s) / link.bytes_per_s;
+    link.bytes_per_s = event.bytes_per_s.value_or(link.bytes_per_s);
+    send(static_cast<std::size_t>(link.from), link_text(event.index));
+    return {};
+  }
+  Process& process = processes_[event.index];
+  if (event.state == NodeState::kUp && process.ended()) {
+    TIDELINE_CHECK_OK(start_daemon(event.index, cancel));
+  } else if (event.state && !process.ended()) {
+    process.signal(event.state == NodeState::kUp ? SIGCONT : event.state == NodeState::kFrozen ? SIGSTOP : SIGKILL);
+    if (event.state == NodeState::kDown) (void)process.wait(std::chrono::steady_clock::now() + kEndTimeout);
+  }
+  loads_[event.index] = event.load.value_or(loads_[event.index]);
+  send(event.index, fmt::format("load {}", loads_[event.index]));
+  return {};
+}
+
+Status LocalCluster::start_daemon(std::size_t i, const CancelToken& cancel) {
+  const LocalOptions& options = options_;
+  const bool is_restart = i < processes_.size();
   const Node& node = cluster_.nodes[i];
   // Resolved here: in the child, /proc/self/exe would be `ip`.
   std::error_code unresolved;
   const std::filesystem::path resolved = std::filesystem::canonical(options.binary, unresolved);
   ProcessOptions process;
   process.pipe_output = true;
+  process.pipe_input = options.is_traced;
   if (namespaces_) process.words = namespaces_->enter(i);
-  const std::string listen = namespaces_ ? fmt::format("0.0.0.0:{}", kNamespacePort) : "127.0.0.1:0";
+  const std::string listen =
+      namespaces_ ? fmt::format("0.0.0.0:{}", kNamespacePort) : fmt::format("127.0.0.1:{}", is_restart ? node.port : 0);
   for (const std::string& word :
        std::vector<std::string>{unresolved ? options.binary : resolved.string(), "node", "--name=" + node.name, "--listen",
                                 listen, "--threads", std::to_string(node.threads), "--slowdown", fmt::format("{}", node.slowdown),
@@ -70,20 +108,21 @@ Status LocalCluster::start_daemon(std::size_t i, const LocalOptions& options, co
   if (options.connections > 0) process.words.insert(process.words.end(), {"--connections", std::to_string(options.connections)});
   if (!options.cameras.empty()) process.words.insert(process.words.end(), {"--cameras", options.cameras});
   if (!options.sinks.empty()) process.words.insert(process.words.end(), {"--sinks", options.sinks});
-  for (const Link& link : cluster_.links) {
-    if (emulation_ == LinkEmulation::kNone || static_cast<std::size_t>(link.from) != i) continue;
-    std::string shape =
-        fmt::format("--link={}=rtt:{}ms", cluster_.nodes[static_cast<std::size_t>(link.to)].name, link.rtt.count());
-    if (!namespaces_) shape += fmt::format(",bandwidth:{}B/s,back:{}B/s", link.bytes_per_s, link.back_bytes_per_s);
-    process.words.push_back(std::move(shape));
-  }
+  if (options.is_traced) process.words.emplace_back("--emulation-input");
+  for (std::size_t link = 0; link < links_.size(); ++link)
+    if (emulation_ != LinkEmulation::kNone && static_cast<std::size_t>(links_[link].from) == i)
+      process.words.push_back("--link=" + link_text(link));
   if (!options.log_folder.empty())
     process.error_file = fmt::format("{}/{}.log", options.log_folder, file_name_of_node(node.name));
   TIDELINE_TRY(Process daemon, Process::start(process));
-  processes_.push_back(std::move(daemon));
-  reported_.push_back(false);
-  TIDELINE_TRY(const Address address, wait_until_ready(processes_.back(), node.name, process.error_file, cancel));
-  if (namespaces_) return {};
+  if (is_restart) {
+    processes_[i] = std::move(daemon);
+  } else {
+    processes_.push_back(std::move(daemon));
+    reported_.push_back(false);
+  }
+  TIDELINE_TRY(const Address address, wait_until_ready(processes_[i], node.name, process.error_file, cancel));
+  if (namespaces_ || is_restart) return {};
   cluster_.nodes[i].host = "127.0.0.1";
   cluster_.nodes[i].port = address.port;
   return {};
@@ -99,7 +138,10 @@ Result<std::unique_ptr<LocalCluster>> LocalCluster::start(const Cluster& cluster
                    fmt::format("[local] node '{}' can be used for planning but cannot be started: its name must be {}", node.name,
                                kNodeNameRule)};
   std::unique_ptr<LocalCluster> local(new LocalCluster());
+  local->options_ = options;
   local->cluster_ = cluster;
+  local->links_ = cluster.links;
+  local->loads_.assign(cluster.nodes.size(), 1);
   for (Link& link : local->cluster_.links) link.host.clear();
   local->emulation_ = options.emulation;
   if (options.emulation == LinkEmulation::kAuto || options.emulation == LinkEmulation::kNamespaces) {
@@ -127,7 +169,7 @@ Result<std::unique_ptr<LocalCluster>> LocalCluster::start(const Cluster& cluster
         return Error{ErrorCode::kInvalidArgument, fmt::format("[local] no link leads to node '{}'", node.name)};
     }
   }
-  for (std::size_t i = 0; i < cluster.nodes.size(); ++i) TIDELINE_CHECK_OK(local->start_daemon(i, options, cancel));
+  for (std::size_t i = 0; i < cluster.nodes.size(); ++i) TIDELINE_CHECK_OK(local->start_daemon(i, cancel));
   return local;
 }
 

@@ -19,6 +19,7 @@
 #include <sys/types.h>
 
 #include "control/local/namespaces.h"
+#include "control/local/trace.h"
 #include "core/base/cancel.h"
 #include "core/base/result.h"
 #include "core/platform/process.h"
@@ -42,6 +43,7 @@ struct LocalOptions {
   bool reach_all = true;
   std::string cameras;          // every node's file of cameras; empty: they read none
   std::string sinks = {};       // every node's file of sinks; empty: they have none
+  bool is_traced = false;       // apply() will be called; needs kTransport
   std::size_t connections = 0;  // that each daemon takes at most; 0: as it does by itself
 };
 
@@ -63,14 +65,22 @@ class LocalCluster {
   LinkEmulation emulation() const { return emulation_; }
   // Daemons that have ended since the last call, each with how: "node 'camera' has ended: signal 9 (Killed)".
   std::vector<std::string> news();
+  // Changes a link or a node. A node that returns has its address and its stored segments. REQUIRES: LocalOptions::is_traced.
+  Status apply(const TraceEvent& event, const CancelToken& cancel);
   // For fault tests: the daemon of node i.
   pid_t process(std::size_t node) const { return processes_[node].id(); }
 
  private:
   LocalCluster() = default;
-  Status start_daemon(std::size_t node, const LocalOptions& options, const CancelToken& cancel);
+  Status start_daemon(std::size_t node, const CancelToken& cancel);
+  // "server=rtt:4ms,bandwidth:..", as it is now.
+  std::string link_text(std::size_t link) const;
+  void send(std::size_t node, const std::string& line);
 
+  LocalOptions options_;
   Cluster cluster_;
+  std::vector<Link> links_;    // as they are now
+  std::vector<double> loads_;  // by node
   LinkEmulation emulation_ = LinkEmulation::kNone;
   std::unique_ptr<Namespaces> namespaces_;
   std::vector<Process> processes_;

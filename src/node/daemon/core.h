@@ -28,7 +28,9 @@ struct NodeCore {
            std::unique_ptr<KeptAnswers> kept_answers)
       : options(node_options),
         onward(to_next),
-        slow_engine(options.slowdown > 1 ? make_slow_engine(node_engine, options.slowdown) : nullptr),
+        slow_engine(options.slowdown > 1 || options.load != nullptr
+                        ? make_slow_engine(node_engine, options.slowdown, options.load)
+                        : nullptr),
         engine(slow_engine ? *slow_engine : node_engine),
         store(std::move(segment_store)),
         segments(engine, *store, options.memory_bytes, options.memory),

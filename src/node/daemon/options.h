@@ -1,6 +1,7 @@
 // NodeOptions: the one struct of configuration of a node. A value.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <map>
 #include <memory>
@@ -24,6 +25,7 @@ struct NodeOptions {
   Bytes memory_bytes = 0;                // of loaded segments; 0: no limit of their own
   Bytes request_bytes = Bytes{1} << 30;  // of one request's tensors, and of one result's
   double slowdown = 1;
+  const std::atomic<double>* load = nullptr;  // an emulated factor on the slowdown, which may change; outlives the server
   // Emulated links: what carries the calls to the next nodes of these names, instead of `onward`. They outlive the server.
   std::map<std::string, Transport*> links;
   std::size_t connections_max = limits::kNodeConnectionsMax;

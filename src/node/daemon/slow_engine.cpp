@@ -40,8 +40,8 @@ Status sleep_until(SteadyTime until, const RunOptions& options) {
 
 class SlowSession final : public Session {
  public:
-  SlowSession(std::unique_ptr<Session> inner, double factor, bool runs_inline)
-      : inner_(std::move(inner)), factor_(factor), runs_inline_(runs_inline) {}
+  SlowSession(std::unique_ptr<Session> inner, double factor, const std::atomic<double>* load, bool runs_inline)
+      : inner_(std::move(inner)), factor_(factor), load_(load), runs_inline_(runs_inline) {}
   const std::vector<TensorSpec>& inputs() const override { return inner_->inputs(); }
   const std::vector<TensorSpec>& outputs() const override { return inner_->outputs(); }
   Status run(std::span<const TensorView> inputs, std::span<RunOutput> outputs, const RunOptions& options) override {
@@ -55,7 +55,7 @@ class SlowSession final : public Session {
       TIDELINE_CHECK_OK(inner_->run(inputs, outputs, options));
       took = std::min(took, took_since(again));
     }
-    return stretch(began, least(bytes, took), factor_, options);
+    return stretch(began, least(bytes, took), factor_ * (load_ != nullptr ? load_->load() : 1), options);
   }
   Result<std::vector<KernelTime>> kernel_times() override { return inner_->kernel_times(); }
 
@@ -77,6 +77,7 @@ class SlowSession final : public Session {
 
   const std::unique_ptr<Session> inner_;
   const double factor_;
+  const std::atomic<double>* const load_;
   const bool runs_inline_;  // a run is all on the calling thread
   std::mutex mutex_;
   // Guarded by mutex_: the inputs of the last run, and the least that such runs have taken.
@@ -87,7 +88,7 @@ class SlowSession final : public Session {
 
 class SlowEngine final : public Engine {
  public:
-  SlowEngine(Engine& inner, double factor) : inner_(inner), factor_(factor) {}
+  SlowEngine(Engine& inner, double factor, const std::atomic<double>* load) : inner_(inner), factor_(factor), load_(load) {}
   Result<std::unique_ptr<Session>> load(std::string_view package, const SessionOptions& options) override {
     return slow(inner_.load(package, options));
   }
@@ -102,11 +103,12 @@ class SlowEngine final : public Engine {
   Result<std::unique_ptr<Session>> slow(Result<std::unique_ptr<Session>> loaded) const {
     if (!loaded) return loaded;
     return std::unique_ptr<Session>(
-        std::make_unique<SlowSession>(std::move(*loaded), factor_, inner_.threads() == 1 && inner_.device() == "cpu"));
+        std::make_unique<SlowSession>(std::move(*loaded), factor_, load_, inner_.threads() == 1 && inner_.device() == "cpu"));
   }
 
   Engine& inner_;
   const double factor_;
+  const std::atomic<double>* const load_;
 };
 
 }  // namespace
@@ -121,9 +123,9 @@ Status stretch(const Beginning& began, Nanos takes, double factor, const RunOpti
   return sleep_until(began.at + std::chrono::duration_cast<Clock::duration>(longer), options);
 }
 
-std::unique_ptr<Engine> make_slow_engine(Engine& inner, double factor) {
+std::unique_ptr<Engine> make_slow_engine(Engine& inner, double factor, const std::atomic<double>* load) {
   TIDELINE_CHECK(factor >= 1);
-  return std::make_unique<SlowEngine>(inner, factor);
+  return std::make_unique<SlowEngine>(inner, factor, load);
 }
 
 }  // namespace tideline

@@ -5,6 +5,7 @@
 // outlive it.
 #pragma once
 
+#include <atomic>
 #include <memory>
 
 #include "core/base/units.h"
@@ -12,8 +13,8 @@
 
 namespace tideline {
 
-// REQUIRES: factor >= 1.
-std::unique_ptr<Engine> make_slow_engine(Engine& inner, double factor);
+// `load`: a further factor that may change, and outlives the engine; null: none. REQUIRES: factor >= 1.
+std::unique_ptr<Engine> make_slow_engine(Engine& inner, double factor, const std::atomic<double>* load = nullptr);
 
 // When something began: by the clock, and by what this thread had computed.
 struct Beginning {

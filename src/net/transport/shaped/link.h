@@ -19,6 +19,8 @@ class Lane {
   // 0 = not limited.
   explicit Lane(double bytes_per_s) : bytes_per_s_(bytes_per_s) {}
 
+  void set_speed(double bytes_per_s) { bytes_per_s_ = bytes_per_s; }
+
   // What goes through at once: a millisecond's worth, within reason.
   std::size_t chunk_bytes() const;
   // What a sender may be ahead of the link: a twentieth of a second's worth, as the buffers of a socket let it, so that the link
@@ -34,7 +36,7 @@ class Lane {
   void wake();
 
  private:
-  const double bytes_per_s_;
+  std::atomic<double> bytes_per_s_;
   std::mutex mutex_;
   std::condition_variable changed_;
   // Guarded by mutex_.

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "net/transport/receive_parts.h"
+#include "net/transport/shaped/adjustable.h"
 #include "net/transport/shaped/link.h"
 #include "net/transport/wait.h"
 
@@ -26,7 +27,7 @@ using shaped::Lane;
 struct Link {
   explicit Link(const LinkShape& shape) : up(shape.up_bytes_per_s), down(shape.down_bytes_per_s), delay(shape.round_trip / 2) {}
   Lane up, down;
-  const Nanos delay;
+  std::atomic<Nanos> delay;
 };
 
 Error was_shut_down() { return {ErrorCode::kDisconnected, "[transport] the connection was shut down"}; }
@@ -132,7 +133,7 @@ class ShapedConnection final : public Connection {
       if (!chunk) return flying_.close(chunk.error());
       const auto departed = link_->up.pass(chunk->bytes.size(), chunk->time, stop_);
       if (!departed) return;
-      chunk->time = *departed + link_->delay;
+      chunk->time = *departed + link_->delay.load();
       if (!flying_.push(std::move(*chunk), kNoDeadline)) return;
     }
   }
@@ -154,8 +155,9 @@ class ShapedConnection final : public Connection {
   }
 
   void pump() {
-    std::vector<std::byte> buffer(link_->down.chunk_bytes());
+    std::vector<std::byte> buffer;
     while (true) {
+      buffer.resize(link_->down.chunk_bytes());
       // What is there without waiting came while the chunk before it was on the link.
       SteadyTime ready = link_->down.backlog_since();
       auto got = inner_->receive_some(buffer, Clock::now());
@@ -167,7 +169,7 @@ class ShapedConnection final : public Connection {
       if (discarding_.load()) continue;
       const auto departed = link_->down.pass(*got, ready, stop_);
       if (!departed) return;
-      Chunk chunk{.bytes = Buffer::copy_of(std::span(buffer).first(*got)), .time = *departed + link_->delay};
+      Chunk chunk{.bytes = Buffer::copy_of(std::span(buffer).first(*got)), .time = *departed + link_->delay.load()};
       if (!arriving_.push(std::move(chunk), kNoDeadline)) return;
     }
   }
@@ -184,7 +186,7 @@ class ShapedConnection final : public Connection {
   std::thread pace_thread_, deliver_thread_, pump_thread_;
 };
 
-class ShapedTransport final : public Transport {
+class ShapedTransport final : public AdjustableTransport {
  public:
   ShapedTransport(Transport& inner, const LinkShape& shape)
       : inner_(inner),
@@ -197,6 +199,11 @@ class ShapedTransport final : public Transport {
     return std::unique_ptr<Connection>(std::make_unique<ShapedConnection>(std::move(*connected), link_));
   }
   Result<std::unique_ptr<Listener>> listen(const Address& address) override { return inner_.listen(address); }
+  void reshape(const LinkShape& shape) override {
+    link_->up.set_speed(shape.up_bytes_per_s);
+    link_->down.set_speed(shape.down_bytes_per_s);
+    link_->delay = shape.round_trip / 2;
+  }
 
  private:
   Transport& inner_;
@@ -205,6 +212,10 @@ class ShapedTransport final : public Transport {
 };
 
 }  // namespace
+
+std::unique_ptr<AdjustableTransport> make_adjustable_transport(Transport& inner, const LinkShape& shape) {
+  return std::make_unique<ShapedTransport>(inner, shape);
+}
 
 std::unique_ptr<Transport> make_shaped_transport(Transport& inner, const LinkShape& shape) {
   return std::make_unique<ShapedTransport>(inner, shape);
