@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <malloc.h>
 #include <poll.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "commands.h"
@@ -49,7 +50,7 @@ struct NodeArguments {
   std::string device = "cpu";
   std::optional<int> threads;
   std::optional<int> workers;
-  std::size_t connections = limits::kNodeConnectionsMax;
+  std::size_t connections = 0;  // not given
   double slowdown = 1;
   bool follows_input = false;
 };
@@ -162,6 +163,18 @@ struct Emulation {
   }
 };
 
+// A camera with a fall-back plan takes twice the connections, and both of their ends are in this process.
+std::size_t allow_connections(const NodeArguments& options) {
+  if (options.connections > 0) return options.connections;
+  if (options.cameras.empty()) return limits::kNodeConnectionsMax;
+  constexpr rlim_t kDescriptors = 8 * limits::kNodeConnectionsMax;
+  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < kDescriptors) {
+    files.rlim_cur = std::min(kDescriptors, files.rlim_max);
+    ::setrlimit(RLIMIT_NOFILE, &files);
+  }
+  return 2 * limits::kNodeConnectionsMax;
+}
+
 Status run_node(const NodeArguments& options, Context& context) {
   set_log_level(context.quiet ? LogLevel::kError : log_level_of(options.log_level));
   if (!is_node_name(options.name))
@@ -171,9 +184,9 @@ Status run_node(const NodeArguments& options, Context& context) {
   node_options.store_folder = options.store;
   node_options.slowdown = options.slowdown;
   set_workers(options, node_options);
-  node_options.connections_max = options.connections;
+  const std::size_t connections = node_options.connections_max = allow_connections(options);
   // The others stay for everybody else.
-  node_options.connections_per_address_max = options.connections * 3 / 4;
+  node_options.connections_per_address_max = connections * 3 / 4;
   node_options.allow_next = options.allow_next;
   node_options.profile_program = "/proc/self/exe";
   if (!options.train.empty()) {
@@ -210,7 +223,7 @@ Status run_node(const NodeArguments& options, Context& context) {
   // One arena for all has cost a stream no processor time that could be told from noise.
   ::mallopt(M_ARENA_MAX, 1);
   TIDELINE_TRY(const auto engine, make_engine(engine_options, options.device));
-  const auto tcp = make_tcp_transport({.connections_max = options.connections + kPlacesForRefusals});
+  const auto tcp = make_tcp_transport({.connections_max = connections + kPlacesForRefusals});
   const bool shaped = shape.up_bytes_per_s > 0 || shape.down_bytes_per_s > 0 || shape.round_trip > Nanos(0);
   const auto onward = shaped ? make_shaped_transport(*tcp, shape) : nullptr;
   Emulation emulation;
@@ -280,10 +293,10 @@ void add_node_command(CLI::App& app, Context& context) {
                    "with --threads, --slowdown or an accelerator)")
       ->check(CLI::Range(1, limits::kEngineThreadsMax));
   command
-      ->add_option("--connections", options->connections,
-                   "Maximum number of client connections; allow four per offloaded task source")
-      ->check(CLI::Range(std::size_t{16}, kConnectionsMost))
-      ->capture_default_str();
+      ->add_option(
+          "--connections", options->connections,
+          "Maximum number of client connections; allow four per offloaded task source (default: 256, or 512 with --cameras)")
+      ->check(CLI::Range(std::size_t{16}, kConnectionsMost));
   command->add_option("--store", options->store, "Folder for model segments; kept between runs")->capture_default_str();
   command->add_option("--store-bytes", options->store_bytes, "Maximum size of that folder")->capture_default_str();
   command->add_option("--memory", options->memory,

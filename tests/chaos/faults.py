@@ -56,16 +56,27 @@ def restart_coordinator(run, edit):
 
 
 def kill_node(run, name):
-    run.allow_loss(f"{name} killed", before=UNSAVED_FRAMES if name == "gateway" else 0)
+    """Requests in flight on the server are retried, so nothing may be lost with it."""
+    if name == "gateway":
+        run.allow_loss("gateway killed", before=UNSAVED_FRAMES)
     run.services[name].stop(signal.SIGKILL)
     run.hold()
     run.services[name].start()
 
 
 def freeze_node(run, name):
-    run.allow_loss(f"{name} frozen")
+    if name == "gateway":
+        run.allow_loss("gateway frozen")
     with frozen(run, name):
         run.hold()
+
+
+def slow_down_server(run):
+    """Two rolling restarts. In between, the server computes so slowly that requests queue."""
+    for options in (("--slowdown", "1000"), ()):
+        run.services["server"].stop(signal.SIGTERM)
+        run.services["server"].start(*options)
+        run.hold(0.5)
 
 
 def freeze_coordinator(run):
@@ -131,6 +142,7 @@ FAULTS = {
     "kill server": functools.partial(kill_node, name="server"),
     "freeze gateway": functools.partial(freeze_node, name="gateway"),
     "freeze server": functools.partial(freeze_node, name="server"),
+    "slow down server": slow_down_server,
     "freeze coordinator": freeze_coordinator,
     "fill disks": fill_disks,
     "overflow gateway's store": overflow_gateway,
