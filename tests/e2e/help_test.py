@@ -49,7 +49,7 @@ class Help(unittest.TestCase):
 
     def test_every_command_is_in_a_group(self):
         sections = re.findall(r"^([A-Z][a-z ]+):\n((?:  .*\n)+)", self.tideline("--help"), re.M)
-        groups = {title: re.findall(r"^  ([a-z]+)", body, re.M) for title, body in sections if title != "Options"}
+        groups = {title: re.findall(r"^  ([a-z-]+)", body, re.M) for title, body in sections if title != "Options"}
         self.assertEqual(list(groups), ["Get started", "Operate", "Models", "Several devices", "Analyse", "Research", "Shell"])
         self.assertEqual(groups["Get started"], ["init", "plan", "run", "local"])
         self.assertEqual({name for names in groups.values() for name in names} | {"together"}, set(self.completed("")))
