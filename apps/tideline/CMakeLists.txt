@@ -24,7 +24,8 @@ add_executable(tideline
   local_fleet.cpp trial_nodes.cpp trial_report.cpp
   cmd_local.cpp
   cmd_tiles.cpp tiles_report.cpp
-  cmd_together.cpp together_cluster.cpp together_run.cpp)
+  cmd_together.cpp together_cluster.cpp together_run.cpp
+  fixed_plans.cpp run_timeline.cpp)
 target_link_libraries(tideline PRIVATE
   tideline_flags tideline_base tideline_codec tideline_platform tideline_tensor tideline_input tideline_model tideline_zoo
   tideline_cluster tideline_tiles tideline_transport tideline_engine tideline_profile tideline_plan tideline_measure tideline_cost

@@ -10,6 +10,7 @@
 #include "core/base/units.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
+#include "fixed_plans.h"
 #include "fleet_print.h"
 #include "found_config.h"
 #include "missing_profiles.h"
@@ -35,6 +36,7 @@ struct LocalArguments {
   std::string cameras;
   std::string sinks;
   std::string trace;
+  std::vector<std::string> compare;
 };
 
 LinkEmulation emulation_of(const std::string& name) {
@@ -107,11 +109,13 @@ Status run(LocalArguments arguments, Context& context) {
   inputs.find_profiles = profiles_of_this_machine(context, arguments.cluster);
   TIDELINE_TRY(Cluster file, read_cluster(arguments.cluster));
   state_local_workers(file);
-  std::vector<TraceEvent> trace;
+  if (!arguments.compare.empty() && (settings.duration.count() == 0 || settings.requests > 0 || live))
+    return Error{ErrorCode::kInvalidArgument, "--compare needs --duration without -n, and files as --input"};
+  Replay replay;
   if (!arguments.trace.empty()) {
     if (arguments.links != "auto" && arguments.links != "transport")
       return Error{ErrorCode::kInvalidArgument, "--trace needs --links transport"};
-    TIDELINE_TRY(trace, load_trace(arguments.trace, file));
+    TIDELINE_TRY(replay.trace, load_trace(arguments.trace, file));
   }
   keep_known_cuts(file, arguments.run);
   TIDELINE_TRY(LoadedModel loaded, load_model(inputs.model, StepBar(context).control()));
@@ -121,19 +125,46 @@ Status run(LocalArguments arguments, Context& context) {
   PlanChoice choice = choice_by(arguments.run, settings);
   choice.with_candidates = is_prose(context) || !arguments.run.report.empty();
   choice.with_changes = !arguments.run.report.empty();
+  ask_for_fixed_plans(arguments.compare, file, choice);
   TIDELINE_TRY(const PlanAnswer chosen, choose_plan(choice, inputs, &loaded, file, StepBar(context).control()));
   if (!chosen.why_not.empty()) return Error{ErrorCode::kInfeasible, describe(chosen.why_not)};
+  TIDELINE_TRY(const std::vector<PlanAnswer> fixed, fixed_plans(arguments.compare, file, chosen));
   print_choice(context, chosen);
   settle_in_flight(chosen, settings);
-  TIDELINE_TRY(const auto local, start(arguments, file, context, scratch));
-  TracePlayer player(*local, std::move(trace));
-  if (!arguments.trace.empty()) settings.on_start = [&] { player.start(); };
   const auto transport = make_tcp_transport({});
-  TIDELINE_TRY(const RunReport report, run_requests(settings, inputs.model.input, loaded, local->cluster(), *transport, chosen,
-                                                    StepBar(context).control(), live.get()));
-  told.finish(context);
-  TIDELINE_CHECK_OK(player.stop());
-  return finish_run(context, arguments.run, report, chosen, file, describe(local->emulation()), answers.path());
+  std::string emulation;
+  // Each run has new nodes and its own replay of the trace.
+  const auto on_new_nodes = [&](const std::function<Status(const Cluster&)>& measure) -> Status {
+    TIDELINE_TRY(const auto local, start(arguments, file, context, scratch));
+    emulation = describe(local->emulation());
+    TracePlayer player(*local, replay.trace);
+    if (!replay.trace.empty()) settings.on_start = [&] { player.start(); };
+    const Status measured = measure(local->cluster());
+    settings.on_start = {};
+    return measured ? player.stop() : measured;
+  };
+  const auto run_plan = [&](const PlanAnswer& plan, const Cluster& nodes, const RunSettings& how) {
+    return run_requests(how, inputs.model.input, loaded, nodes, *transport, plan, StepBar(context).control(), live.get());
+  };
+  RunReport report;
+  TIDELINE_CHECK_OK(on_new_nodes([&](const Cluster& nodes) -> Status {
+    TIDELINE_TRY(report, run_plan(chosen, nodes, settings));
+    told.finish(context);
+    return {};
+  }));
+  Status compared;
+  for (std::size_t i = 0; compared && i < fixed.size() && !context.interrupted.cancelled(); ++i) {
+    if (!context.quiet) fmt::print(stderr, "repeating the run with {}\n", fixed[i].name);
+    compared = on_new_nodes([&](const Cluster& nodes) -> Status {
+      TIDELINE_TRY(Timeline timeline, measure_fixed_plan(fixed[i].name, settings, context.interrupted,
+                                                         [&](const RunSettings& how) { return run_plan(fixed[i], nodes, how); }));
+      replay.compared.push_back(std::move(timeline));
+      return {};
+    });
+  }
+  // What was measured is reported even if a comparison has failed.
+  TIDELINE_CHECK_OK(finish_run(context, arguments.run, report, chosen, file, emulation, answers.path(), replay));
+  return compared;
 }
 
 void add_local_options(CLI::App& command, LocalArguments& arguments) {
@@ -188,7 +219,15 @@ void add_local_command(CLI::App& app, Context& context) {
       ->add_option("--trace", run_arguments->trace,
                    "Replay changes of bandwidth, round trip, load and failures (docs/formats/trace.md)")
       ->type_name("FILE");
+  auto* compare =
+      run_command
+          ->add_option(
+              "--compare", run_arguments->compare,
+              "Repeat the run and its trace with a fixed plan as a baseline (repeatable): everything on this node, or a plan "
+              "file. Needs --duration")
+          ->type_name("NODE|FILE");
   add_run_options(*run_command, run_arguments->run);
+  compare->excludes("--deadline");
   add_output_option(*run_command, context, true);
   run_command->footer("Example:\n  tideline local run cluster.yaml det.onnx --config det.yaml --input photo.jpg -n 20 --verify");
   on_run(*run_command, context, [run_arguments, &context] {

@@ -164,21 +164,26 @@ Status read_texts(const Context& context, const RunArguments& arguments, const s
 }
 
 Status write_run_page(const Context& context, const RunArguments& arguments, const RunReport& report, const PlanAnswer& plan,
-                      const std::vector<std::string>& advice, const std::string& answers) {
+                      const std::vector<std::string>& advice, const std::string& answers, const Cluster& cluster,
+                      const Replay& replay) {
   if (arguments.report.empty()) return {};
   std::vector<std::string> nodes;
   for (const StageReport& stage : report.stages())
     if (std::find(nodes.begin(), nodes.end(), stage.node) == nodes.end()) nodes.push_back(stage.node);
   const std::string model = std::filesystem::path(arguments.inputs.model.model).filename().string();
   report::Page page(fmt::format("{} on {}", model, fmt::join(nodes, ", ")));
-  if (!plan.candidates.empty()) page.lead(verdict_of(plan));
+  const bool has_timeline = report.adaptation || !replay.empty();
+  if (has_timeline) add_timeline(report, replay, cluster, page);
+  if (!has_timeline && !plan.candidates.empty()) page.lead(verdict_of(plan));
   const std::vector<Seen> pictures = seen_in(arguments.inputs.model.input, answers);
   if (!pictures.empty()) page.heading("Results");
   for (std::size_t i = 0; i < pictures.size() && i < kPicturesShown; ++i) TIDELINE_CHECK_OK(add_picture(pictures[i], page));
   if (pictures.size() > kPicturesShown)
     page.paragraph(fmt::format("The first {} of {} images.", kPicturesShown, pictures.size()));
-  if (plan.is_predicted) add_site(plan, page);
-  page.heading("Latency breakdown");
+  // Both sections explain one plan under the conditions of the cluster file.
+  const bool explains_plan = plan.is_predicted && !(report.adaptation && !report.adaptation->switches.empty());
+  if (explains_plan) add_site(plan, page);
+  page.heading(report.plans.size() > 1 ? "Latency breakdown of the most used plan" : "Latency breakdown");
   page.figure(render(time_figure(report)), "Measured and predicted; hatched parts are network transfers");
   page.table(time_table(report));
   if (std::string verified = verification_text(report); !verified.empty()) {
@@ -186,7 +191,7 @@ Status write_run_page(const Context& context, const RunArguments& arguments, con
     page.paragraph(verified + ".");
   }
   page.list(advice);
-  if (plan.is_predicted) TIDELINE_CHECK_OK(add_rivals(plan, page));
+  if (explains_plan) TIDELINE_CHECK_OK(add_rivals(plan, page));
   return write_page(context, arguments.report, std::move(page));
 }
 

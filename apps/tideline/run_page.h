@@ -11,6 +11,7 @@
 #include "core/platform/temp_folder.h"
 #include "model_options.h"
 #include "plan_page.h"
+#include "run_timeline.h"
 
 namespace tideline::app {
 
@@ -31,6 +32,7 @@ Status read_texts(const Context& context, const RunArguments& arguments, const s
 
 // Nothing without --report. `plan` is absent where nothing was predicted; `advice` is what follows from what was measured.
 Status write_run_page(const Context& context, const RunArguments& arguments, const RunReport& report, const PlanAnswer& plan,
-                      const std::vector<std::string>& advice, const std::string& answers);
+                      const std::vector<std::string>& advice, const std::string& answers, const Cluster& cluster,
+                      const Replay& replay);
 
 }  // namespace tideline::app

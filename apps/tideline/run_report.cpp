@@ -467,10 +467,13 @@ void print_run_notes(const Context& context, const RunReport& report) {
 
 namespace {
 
-void print_run(const Context& context, const RunReport& report, const std::string& emulation, const Advice& advice) {
+void print_run(const Context& context, const RunReport& report, const std::string& emulation, const Advice& advice,
+               const Replay& replay) {
   print_run_notes(context, report);
   if (context.output == Output::kJson) {
-    fmt::print("{}\n", to_json(report, emulation, advice).dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
+    nlohmann::json json = to_json(report, emulation, advice);
+    if (!replay.empty()) json.update(timeline_json(report, replay));
+    fmt::print("{}\n", json.dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
     return;
   }
   if (!is_csv(context)) fmt::print("\n");
@@ -481,6 +484,11 @@ void print_run(const Context& context, const RunReport& report, const std::strin
   print_gates(report);
   if (report.deadline) print_deadline(context, report);
   if (report.adaptation) print_switches(report);
+  if (!replay.compared.empty()) {
+    fmt::print("\n");
+    print_table(context, comparison_table(report, replay), "  ");
+    fmt::print("\n");
+  }
   if (!emulation.empty()) fmt::print("links: {}\n", emulation);
   if (const auto& receipt = report.answers.front().receipt)
     fmt::print("the results are on {}, {}\n", report.result_to.place,
@@ -502,16 +510,16 @@ int exit_code_after(const RunReport& report) {
 }
 
 Status finish_run(Context& context, const RunArguments& arguments, const RunReport& report, const PlanAnswer& chosen,
-                  const Cluster& cluster, const std::string& emulation, const std::string& answers) {
+                  const Cluster& cluster, const std::string& emulation, const std::string& answers, const Replay& replay) {
   // What was measured is printed also where there is no time to think about it.
   Advice advice;
   // It judges a prediction for requests that run to the end.
   if (!context.interrupted.cancelled() && !report.has_early_answers() && !report.deadline && !has_switched(report))
     if (auto given = advise(report, chosen, cluster, StepBar(context).control())) advice = std::move(*given);
-  print_run(context, report, emulation, advice);
+  print_run(context, report, emulation, advice, replay);
   context.exit_code = exit_code_after(report);
   TIDELINE_CHECK_OK(read_texts(context, arguments, answers));
-  TIDELINE_CHECK_OK(write_run_page(context, arguments, report, chosen, advice.sentences, answers));
+  TIDELINE_CHECK_OK(write_run_page(context, arguments, report, chosen, advice.sentences, answers, cluster, replay));
   if (!advice.correction) return {};
   if (arguments.corrected_plan.empty()) {
     if (is_prose(context)) fmt::print("Save that plan with --corrected-plan FILE, and run it with --plan FILE.\n");

@@ -8,6 +8,7 @@
 #include "control/api/run.h"
 #include "core/report/bars_figure.h"
 #include "model_options.h"
+#include "run_timeline.h"
 
 namespace tideline::app {
 
@@ -31,6 +32,6 @@ int exit_code_after(const RunReport& report);
 // the exit code: kExitThresholdMissed when --verify found a difference, that of the error when it ended early. `cluster` is the
 // one that was planned for; `emulation` says how the links were made, empty for real ones; `answers` is where the answers are.
 Status finish_run(Context& context, const RunArguments& arguments, const RunReport& report, const PlanAnswer& chosen,
-                  const Cluster& cluster, const std::string& emulation, const std::string& answers);
+                  const Cluster& cluster, const std::string& emulation, const std::string& answers, const Replay& replay = {});
 
 }  // namespace tideline::app

@@ -131,7 +131,8 @@ class Run {
   }
 
   // Why it ended early, if it did.
-  std::optional<Error> run() {
+  std::optional<Error> run(SteadyTime began) {
+    began_ = began;
     auto source = open_source();
     if (!source) return std::move(source).error();
     PipelineEnd end = run_pipeline(
@@ -259,7 +260,8 @@ class Run {
     const Millis wait = is_paced ? Millis(done.started - frame.arrived) : Millis(0);
     response.latency += wait;
     if (by_deadline_ != nullptr) by_deadline_->add(response, response.latency);
-    if (kept_.next(report_.answers, report_.waits_ms)) {
+    if (kept_.next(report_.answers, report_.waits_ms, report_.finished_ms)) {
+      report_.finished_ms.push_back(Millis(done.finished - began_).count());
       report_.waits_ms.push_back(wait.count());
       report_.answers.push_back(std::move(static_cast<RunAnswer&>(response)));
     }
@@ -296,6 +298,7 @@ class Run {
   bool has_room_ = false;
   bool has_doubt_ = false;
   EvenSample kept_{kRunAnswersKept};
+  SteadyTime began_;
   SteadyTime first_;
   SteadyTime last_;
 };
@@ -414,7 +417,7 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
   TIDELINE_CHECK_OK(run.warm_up());
   if (settings.on_start) settings.on_start();
   const SteadyTime began = std::chrono::steady_clock::now();
-  report.ended = run.run();
+  report.ended = run.run(began);
   report.gates = model->tally().counts();
   if (report.answers.empty() && report.ended) return std::move(*report.ended);
   if (report.answers.empty() && report.last_failure) return std::move(*report.last_failure);
@@ -443,6 +446,10 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
     report.predicted = most_taken.estimate;
     report.planner = most_taken.plan.planner;
   }
+  for (const RunAnswer& answer : report.answers)
+    report.plans.try_emplace(answer.plan, adaptive.executor ? adaptive.plans->known(answer.plan).plan
+                                          : report.deadline ? report.deadline->plans[answer.plan].plan.plan
+                                                            : chosen.plan);
   report.throughput_per_s = run.throughput_per_s();
   std::map<std::string, int> workers;
   for (std::size_t i = 0; i < cluster.nodes.size(); ++i)

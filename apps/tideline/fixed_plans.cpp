@@ -1,0 +1,85 @@
+#include "fixed_plans.h"
+
+#include <algorithm>
+#include <optional>
+
+#include <fmt/format.h>
+
+#include "core/base/text.h"
+#include "planning/choose/placement_text.h"
+#include "runtime/adapt/router.h"
+
+namespace tideline::app {
+namespace {
+
+constexpr std::chrono::milliseconds kRestartPause{100};
+
+bool names_a_node(const std::string& name, const Cluster& cluster) { return node_index(cluster, name) < cluster.nodes.size(); }
+
+Result<Candidate> everything_on(const std::string& node, const PlanAnswer& chosen) {
+  const auto found = std::ranges::find_if(chosen.candidates, [&](const Candidate& one) {
+    return one.kind == Candidate::Kind::kNative && one.plan.segments.size() == 1 && one.plan.segments[0].node == node;
+  });
+  if (found != chosen.candidates.end() && found->ruled_out.empty()) return *found;
+  return Error{ErrorCode::kInfeasible,
+               fmt::format("--compare {}: no plan runs everything on this node{}", printable(node),
+                           found == chosen.candidates.end() ? "" : fmt::format(" ({})", found->ruled_out))};
+}
+
+}  // namespace
+
+void ask_for_fixed_plans(const std::vector<std::string>& names, const Cluster& cluster, PlanChoice& choice) {
+  for (const std::string& name : names) {
+    choice.with_candidates = true;
+    if (!names_a_node(name, cluster)) choice.compare.push_back(name);
+  }
+}
+
+Result<std::vector<PlanAnswer>> fixed_plans(const std::vector<std::string>& names, const Cluster& cluster,
+                                            const PlanAnswer& chosen) {
+  std::vector<PlanAnswer> plans;
+  auto given = chosen.given.begin();
+  for (const std::string& name : names) {
+    Candidate& plan = plans.emplace_back();
+    if (names_a_node(name, cluster)) {
+      TIDELINE_TRY(plan, everything_on(name, chosen));
+    } else if (given != chosen.given.end()) {
+      plan = *given++;
+    } else {
+      return Error{ErrorCode::kInvalidArgument, "--compare needs a profile: add --profile"};
+    }
+    plan.name = placement_text(cluster, plan.plan);
+  }
+  return plans;
+}
+
+Result<Timeline> measure_fixed_plan(std::string name, const RunSettings& settings, const CancelToken& cancel,
+                                    const std::function<Result<RunReport>(const RunSettings&)>& run) {
+  Timeline timeline{.name = std::move(name)};
+  std::optional<SteadyTime> began;
+  const auto elapsed = [&] { return Millis(std::chrono::steady_clock::now() - *began); };
+  Millis start{0};
+  RunSettings attempt = settings;
+  attempt.adapts = attempt.verify = false;
+  attempt.save_output.clear();
+  attempt.publisher = nullptr;
+  attempt.on_start = [&] {
+    if (!began && settings.on_start) settings.on_start();
+    began = began.value_or(std::chrono::steady_clock::now());
+    start = elapsed();
+  };
+  while (attempt.duration.count() > 0) {
+    const Result<RunReport> report = run(attempt);
+    if (report) timeline.append(*report, start);
+    if (report && !report->ended) break;
+    const Error& error = report ? *report->ended : report.error();
+    if (began && elapsed() >= settings.duration) break;
+    if (!began || (!adapt::is_route_failure(error.code) && error.code != ErrorCode::kDeadlineExceeded)) return error;
+    if (cancel.wait_for(kRestartPause)) return Error{ErrorCode::kCancelled, "interrupted"};
+    attempt.warmup = 0;
+    attempt.duration = settings.duration - elapsed();
+  }
+  return timeline;
+}
+
+}  // namespace tideline::app
