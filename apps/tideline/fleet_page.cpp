@@ -54,6 +54,20 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
   return page;
 }
 
+void PageFollower::update() {
+  const auto view = coordinator_.view();
+  if (page_ == nullptr || (first_ && first_->site == view->site)) return;
+  showing_.reset();
+  first_ = view;
+  page_->set_cluster(view->site->cluster);
+  // The page must not see the tasks of another site before it has that site.
+  const auto newest = [this, last = view]() mutable {
+    if (auto now = coordinator_.view(); now->site == last->site) last = std::move(now);
+    return last;
+  };
+  showing_ = page_->show({.view = newest, .fleet = *view->site, .profiles = *view->profiles, .plan = plan_options_(*view->site)});
+}
+
 void report_news(const std::vector<std::string>& news, page::SitePage* page) {
   constexpr std::size_t kNewsBytesMax = 600;
   for (const std::string& line : news) log(LogLevel::kInfo, printable(line, kNewsBytesMax));

@@ -1,11 +1,13 @@
 // The page of a site, as commands offer it: `--page` and `--page-url`.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "command.h"
+#include "control/coordinator/coordinator.h"
 #include "control/dashboard/site_page.h"
 #include "planning/fleet/fleet.h"
 
@@ -22,6 +24,23 @@ void add_page_option(CLI::App& command, PageArguments& arguments);
 // opened. `file`: the fleet's.
 Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const PageArguments& arguments, const std::string& file,
                                                   const fleet::Fleet& fleet, double time_scale = 1);
+
+// Shows a coordinator's fleet on the dashboard, and the new site after each reload.
+class PageFollower {
+ public:
+  using PlanOptions = std::function<fleet::FleetPlanOptions(const fleet::Fleet& site)>;
+  // `page` may be null. Both must outlive it.
+  PageFollower(page::SitePage* page, const fleet::Coordinator& coordinator, PlanOptions plan_options)
+      : page_(page), coordinator_(coordinator), plan_options_(std::move(plan_options)) {}
+  void update();
+
+ private:
+  page::SitePage* const page_;
+  const fleet::Coordinator& coordinator_;
+  const PlanOptions plan_options_;
+  std::shared_ptr<const fleet::FleetView> first_;  // of the site that is shown
+  std::shared_ptr<void> showing_;
+};
 
 // A coordinator's news go to the log, and to the dashboard if there is one.
 void report_news(const std::vector<std::string>& news, page::SitePage* page);

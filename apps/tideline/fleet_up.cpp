@@ -1,4 +1,4 @@
-// tideline fleet up, status, report, submit, remove, down: a fleet that is kept up.
+// tideline fleet up, status, report, reload, submit, remove, down: a fleet that is kept up.
 #include <algorithm>
 #include <charconv>
 #include <cstdio>
@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <malloc.h>
+#include <unistd.h>
 #include <nlohmann/json.hpp>
 
 #include "control/coordinator/coordinator.h"
@@ -23,6 +24,7 @@
 #include "fleet_load.h"
 #include "fleet_page.h"
 #include "fleet_print.h"
+#include "fleet_reload.h"
 #include "models/model/weight_file.h"
 #include "signals.h"
 #include "task_notes.h"
@@ -73,41 +75,62 @@ void drop_weights(std::vector<LoadedModel>& models, const std::string& state_fil
       log(LogLevel::kWarning, fmt::format("{}; they stay in memory", moved.error().message));
 }
 
+// `running`: the cluster of the coordinator that reloads; null at the start. `stop` ends searches for a plan.
+Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArguments& arguments, const Cluster* running,
+                                           const CancelToken& stop) {
+  TIDELINE_TRY(const Millis switch_interval, parse_duration(arguments.switch_interval));
+  TIDELINE_TRY(const std::string text, read_file(arguments.file, limits::kYamlFileBytesMax));
+  TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(arguments.file));
+  if (running != nullptr) parsed = fleet::with_node_indices_of(*running, std::move(parsed));
+  auto files = std::make_shared<const fleet::SiteFiles>(fleet::stamp_files(arguments.file, parsed));
+  TIDELINE_TRY(LoadedFleet read,
+               load_fleet_to_run(context, std::move(parsed), Profiling::kToStart, arguments.plan.profile_seconds));
+  const auto loaded = std::make_shared<LoadedFleet>(std::move(read));
+  warn_of_listeners(loaded->fleet);
+  const std::string state = arguments.state.empty() ? arguments.file + ".state" : arguments.state;
+  drop_weights(loaded->models, state);
+  const fleet::FleetPlanOptions plan = plan_options(loaded->fleet, arguments.plan, stop);
+  return fleet::CoordinatorSetup{.fleet = std::move(loaded->fleet),
+                                 .file_sha256 = sha256(text).hex(),
+                                 .profiles = std::move(loaded->profiles),
+                                 .models = loaded->models,
+                                 .groups = loaded->groups,
+                                 .plan = plan,
+                                 .readmit = arguments.of_recovery,
+                                 .state_file = state,
+                                 .spool_prefix = state + ".answers",
+                                 .switch_interval = switch_interval,
+                                 .pending_profiles = loaded->pending,
+                                 .owner = loaded,
+                                 .files = std::move(files)};
+}
+
 Status up(Context& context, const UpArguments& arguments) {
   // Pictures come and go on hundreds of threads. With an arena for every few of them glibc keeps what they have freed: several
   // times what is in use. malloc_trim() gives back free pages between blocks in use.
   ::mallopt(M_ARENA_MAX, 1);
-  TIDELINE_TRY(const std::string text, read_file(arguments.file, limits::kYamlFileBytesMax));
-  TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(arguments.file));
-  TIDELINE_TRY(LoadedFleet loaded,
-               load_fleet_to_run(context, std::move(parsed), Profiling::kToStart, arguments.plan.profile_seconds));
-  const fleet::Fleet& fleet = loaded.fleet;
-  const fleet::FleetPlanOptions plan = plan_options(fleet, arguments.plan, context.interrupted);
-  warn_of_listeners(fleet);
+  // On a terminal, SIGHUP means that the terminal has been closed.
+  if (::isatty(STDIN_FILENO) == 0 && ::isatty(STDOUT_FILENO) == 0 && ::isatty(STDERR_FILENO) == 0) catch_hang_ups();
+  TIDELINE_TRY(fleet::CoordinatorSetup setup, load_setup(context, arguments, nullptr, context.interrupted));
   // First, so that a second coordinator of the same fleet ends here.
   TIDELINE_TRY(const auto listener, LocalListener::open(socket_of(arguments), {.line_bytes_max = limits::kControlLineBytesMax,
                                                                                .callers_max = limits::kControlCallersMax}));
-  TIDELINE_TRY(const auto page, open_page(context, arguments.page, arguments.file, fleet));
-  const std::string state = arguments.state.empty() ? arguments.file + ".state" : arguments.state;
-  drop_weights(loaded.models, state);
+  TIDELINE_TRY(const auto page, open_page(context, arguments.page, arguments.file, setup.fleet));
+  if (page) setup.watcher = page->watcher();
   const auto transport = make_tcp_transport({});
-  TIDELINE_TRY(const Millis switch_interval, parse_duration(arguments.switch_interval));
-  TIDELINE_TRY(const auto coordinator, fleet::Coordinator::start({.fleet = fleet,
-                                                                  .file_sha256 = sha256(text).hex(),
-                                                                  .profiles = loaded.profiles,
-                                                                  .models = loaded.models,
-                                                                  .groups = loaded.groups,
-                                                                  .plan = plan,
-                                                                  .readmit = arguments.of_recovery,
-                                                                  .state_file = state,
-                                                                  .spool_prefix = state + ".answers",
-                                                                  .watcher = page ? page->watcher() : nullptr,
-                                                                  .switch_interval = switch_interval,
-                                                                  .pending_profiles = loaded.pending},
-                                                                 *transport, Control{.cancel = context.interrupted}));
-  const auto showing =
-      page ? page->show({.view = [&] { return coordinator->view(); }, .fleet = fleet, .profiles = loaded.profiles, .plan = plan})
-           : nullptr;
+  TIDELINE_TRY(const auto coordinator,
+               fleet::Coordinator::start(std::move(setup), *transport, Control{.cancel = context.interrupted}));
+  PageFollower follower(page.get(), *coordinator,
+                        [&](const fleet::Fleet& site) { return plan_options(site, arguments.plan, context.interrupted); });
+  Reloader reloader(
+      context, arguments.file, *coordinator,
+      [&](const Context& own, const Cluster& running) { return load_setup(own, arguments, &running, context.interrupted); },
+      [&](const std::string& line) { report_news({line}, page.get()); });
+  const auto answer = [&](std::string_view line) {
+    const auto request = fleet::parse_control(line);
+    return request && request->command == fleet::ControlCommand::kReload ? reloader.reload(request->file)
+                                                                         : coordinator->answer(line);
+  };
   bool was_short = false, is_said = false;
   SteadyTime next_trim{};
   while (!coordinator->is_ending() && !context.interrupted.cancelled()) {
@@ -115,7 +138,9 @@ Status up(Context& context, const UpArguments& arguments) {
       ::malloc_trim(0);
       next_trim = now + kTrimPeriod;
     }
-    listener->serve(kServePeriod, [&](std::string_view line) { return coordinator->answer(line); });
+    follower.update();
+    listener->serve(kServePeriod, answer);
+    if (take_hang_up()) (void)reloader.reload(arguments.file);
     if (const auto failure = coordinator->failure()) return *failure;
     if (!is_said && coordinator->has_started()) {
       is_said = true;
@@ -282,6 +307,9 @@ void print_status(const UpJson& status) {
     fmt::print("state error {}\n", printable(status["state_error"].get_ref<const std::string&>(), 400));
   if (const std::size_t profiles = status.value("short_profiles", UpJson::array()).size(); profiles > 0)
     fmt::print("profiling   {} of the profiles are short ones; the plan will follow the full ones\n", profiles);
+  if (const auto edited = status.value("edited_files", std::vector<std::string>()); !edited.empty())
+    fmt::print("edited      {}; `tideline fleet reload` applies the changes\n",
+               printable(fmt::format("{}", fmt::join(edited, ", ")), 400));
   print_delivery_summary(status);
   fmt::print("\n{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9}\n", "tasks", "state", "model", "placement",
              "nodes", "deadline", "requests", "late", "dropped", "median", "p99");
@@ -435,6 +463,22 @@ Status submit(Context& context, const UpArguments& arguments) {
   return {};
 }
 
+Status reload(Context& context, const UpArguments& arguments) {
+  std::error_code unknown;
+  const std::string file = std::filesystem::absolute(arguments.file, unknown).string();
+  const auto reply = ask(arguments, {.command = fleet::ControlCommand::kReload, .file = file});
+  if (!reply && reply.error().message.find("down, found 'reload'") != std::string::npos)
+    return Error{
+        ErrorCode::kUnsupported,
+        "the running coordinator is of an earlier release and cannot reload: restart `tideline fleet up` to apply the edit"};
+  if (!reply) return reply.error();
+  if (context.output == Output::kJson)
+    fmt::print("{}\n", reply->dump());
+  else
+    print_reload(nlohmann::json::parse(reply->dump()));
+  return {};
+}
+
 Status simple(Context& context, const UpArguments& arguments, const fleet::ControlRequest& request, std::string_view said) {
   TIDELINE_TRY(const UpJson json, ask(arguments, request));
   if (context.output == Output::kJson)
@@ -491,6 +535,10 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
   report_command->add_option("--svg", arguments->svg, "Also write a figure")->type_name("FILE");
   report_command->footer("Example:\n  tideline fleet report site/fleet.yaml --svg latency.svg");
   on_run(*report_command, context, [arguments, &context] { return report_of(context, *arguments); });
+
+  CLI::App* reload_command = add("reload", "Apply edits to the fleet, cluster and model files; unchanged tasks keep running");
+  reload_command->footer("Example:\n  tideline fleet reload site/fleet.yaml");
+  on_run(*reload_command, context, [arguments, &context] { return reload(context, *arguments); });
 
   CLI::App* submit_command =
       add("submit", "Add a task or a group of tasks to a running fleet; prints the reason if it is refused");

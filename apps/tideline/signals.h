@@ -12,6 +12,9 @@ void block_signals();
 // callbacks run as ordinary code and not inside a signal handler: whoever copies this process does that before. Blocks them
 // itself.
 void watch_signals(const CancelToken& interrupted);
+// From now on SIGHUP does not end the program, and take_hang_up() returns true once after each.
+void catch_hang_ups();
+bool take_hang_up();
 // Whether that was Ctrl-C: a person who has had enough, and no system that stops or restarts a service.
 bool is_ended_by_hand();
 

@@ -14,7 +14,7 @@
 namespace tideline::fleet {
 namespace {
 
-constexpr std::array<std::string_view, 4> kCommandNames{"status", "submit", "remove", "down"};
+constexpr std::array<std::string_view, 5> kCommandNames{"status", "submit", "remove", "down", "reload"};
 constexpr const char* kWhere = "the request";
 
 }  // namespace
@@ -44,6 +44,10 @@ Result<ControlRequest> parse_control(std::string_view line) {
     TIDELINE_TRY(request.name, map.text("name"));
     if (!is_name(request.name)) return map.error("name", fmt::format("a name must be {}", kNameRule));
   }
+  if (request.command == ControlCommand::kReload) {
+    TIDELINE_TRY(request.file, map.text("file"));
+    if (request.file.empty() || request.file.find('\0') != std::string::npos) return map.error("file", "expected a path");
+  }
   TIDELINE_CHECK_OK(map.finish());
   return request;
 }
@@ -56,6 +60,7 @@ std::string write_control(const ControlRequest& request) {
     json["evictions"] = request.evictions;
   }
   if (request.command == ControlCommand::kRemove) json["name"] = request.name;
+  if (request.command == ControlCommand::kReload) json["file"] = request.file;
   return json.dump(-1, ' ', true, nlohmann::ordered_json::error_handler_t::replace);
 }
 

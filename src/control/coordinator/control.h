@@ -4,6 +4,7 @@
 //   {"command": "submit", "task": {"name": "door", "model": "digits", "source": "cam1", "rate": "5/s", "deadline": "200ms"},
 //    "moves": 2, "evictions": 0}
 //   {"command": "remove", "name": "door"}      {"command": "status"}      {"command": "down"}
+//   {"command": "reload", "file": "/srv/site/fleet.yaml"}
 //
 // The answer is {"ok": true, "result": ..} or {"ok": false, "code": N, "message": ".."} with the codes of core/base/result.h.
 // Pure functions; thread-safe.
@@ -17,14 +18,15 @@
 
 namespace tideline::fleet {
 
-enum class ControlCommand : std::uint8_t { kStatus, kSubmit, kRemove, kDown };
+enum class ControlCommand : std::uint8_t { kStatus, kSubmit, kRemove, kDown, kReload };
 
 struct ControlRequest {
   ControlCommand command = ControlCommand::kStatus;
   std::string task;  // of submit: the task's keys, as fleet.yaml has them, as JSON
   std::uint32_t moves = 0;
   std::uint32_t evictions = 0;
-  std::string name;  // of remove
+  std::string name;       // of remove
+  std::string file = {};  // of reload: the fleet file that the caller means
   bool operator==(const ControlRequest&) const = default;
 };
 

@@ -16,6 +16,7 @@ TEST(Control, EveryRequestComesBackAsItWasWritten) {
   for (const ControlRequest& request :
        {ControlRequest{.command = ControlCommand::kStatus}, ControlRequest{.command = ControlCommand::kDown},
         ControlRequest{.command = ControlCommand::kRemove, .name = "door-1"},
+        ControlRequest{.command = ControlCommand::kReload, .file = "/srv/site/fleet.yaml"},
         ControlRequest{
             .command = ControlCommand::kSubmit, .task = R"({"name":"door","rate":"5/s"})", .moves = 2, .evictions = 1}}) {
     const std::string line = write_control(request);
@@ -40,6 +41,8 @@ TEST(Control, WrongLinesSayWhatIsWrong) {
   EXPECT_THAT(refusal(R"({"command":"status","name":"x"})"), HasSubstr("name"));
   EXPECT_THAT(refusal(R"({"command":"remove"})"), HasSubstr("name"));
   EXPECT_THAT(refusal(R"({"command":"remove","name":"a b"})"), HasSubstr("a name must be"));
+  EXPECT_THAT(refusal(R"({"command":"reload"})"), HasSubstr("file"));
+  EXPECT_THAT(refusal(R"({"command":"reload","file":""})"), HasSubstr("expected a path"));
   EXPECT_THAT(refusal(R"({"command":"submit"})"), HasSubstr("task"));
   EXPECT_THAT(refusal(R"({"command":"submit","task":"door"})"), HasSubstr("task"));
   EXPECT_THAT(refusal(R"({"command":"submit","task":{},"moves":-1})"), HasSubstr("moves"));

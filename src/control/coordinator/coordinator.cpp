@@ -6,13 +6,13 @@
 
 #include <fmt/format.h>
 
+#include "control/coordinator/fallback_plan.h"
 #include "control/coordinator/group_cameras.h"
 #include "control/coordinator/node_cameras.h"
 #include "control/coordinator/retired_results.h"
 #include "control/coordinator/state_keys.h"
 #include "control/coordinator/stored_routes.h"
 #include "core/base/guard.h"
-#include "core/base/limits.h"
 #include "core/base/log.h"
 #include "planning/fleet/site_schedule.h"
 
@@ -53,13 +53,18 @@ Coordinator::Coordinator(CoordinatorSetup setup, Transport& transport, const Con
       deploying_(std::make_unique<ThreadPool>(kDeploymentsAtOnce)),
       ending_runners_(std::make_unique<ThreadPool>(kEndingsAtOnce)) {}
 
-Result<std::unique_ptr<Coordinator>> Coordinator::start(CoordinatorSetup setup, Transport& transport, const Control& control) {
+Status Coordinator::check_options(const CoordinatorSetup& setup) {
   const bool is_for_comparison =
       setup.plan.model != FleetModelKind::kQueueing || setup.plan.policy == kAllEdge || setup.plan.policy == kAllCloud;
   if (is_for_comparison && !setup.trial)
     return Error{ErrorCode::kInvalidArgument,
                  "[fleet] `fleet up` requires `model: queueing` and a policy other than all-edge and all-cloud, which are for "
                  "comparisons only"};
+  return {};
+}
+
+Result<std::unique_ptr<Coordinator>> Coordinator::start(CoordinatorSetup setup, Transport& transport, const Control& control) {
+  TIDELINE_CHECK_OK(check_options(setup));
   std::unique_ptr<Coordinator> coordinator(new Coordinator(std::move(setup), transport, control));
   TIDELINE_CHECK_OK(coordinator->open());
   TIDELINE_CHECK_OK(control.check());
@@ -107,28 +112,26 @@ Status Coordinator::open() {
   // The state's lock comes first: a second coordinator must end before it touches a broker or a spool of the first.
   TIDELINE_TRY(store_, FleetStore::open(setup_.state_file));
   TIDELINE_TRY(StoredFleet stored, store_->load());
-  for (const LoadedModel& model : setup_.models) model_keys_.push_back(model_key(model));
-  plan_inputs_ = plan_inputs_key(setup_.file_sha256, setup_.fleet.cluster, model_keys_, setup_.profiles, setup_.plan);
+  TIDELINE_TRY(models_, hold_models(setup_.fleet, setup_.models, setup_.groups, setup_.owner,
+                                    {.verify = setup_.trial && setup_.trial->settings.verify}, control_));
+  has_opened_stdin_ = std::ranges::any_of(setup_.fleet.models, &FleetModel::is_live);
+  plan_inputs_ = plan_inputs_key(setup_.file_sha256, setup_.fleet.cluster, keys_of(models_), setup_.profiles, setup_.plan);
   if (stored.plan_inputs_sha256 != plan_inputs_)
     for (StoredTask& task : stored.tasks) {
       task.blocks.reset();
       task.routes.clear();
       task.tile_nodes.clear();
     }
-  const bool verify = setup_.trial && setup_.trial->settings.verify;
-  for (const FleetModel& model : setup_.fleet.models) {
-    TIDELINE_TRY(ModelInputs inputs, read_inputs(model, setup_.models[inputs_.size()], verify, control_));
-    inputs.other_engine = std::ranges::any_of(setup_.fleet.cluster.nodes,
-                                              [](const Node& node) { return !node.device.empty() && node.device != "cpu"; });
-    if (!inputs.left_out.empty()) news_.push_back(inputs.left_out);
-    inputs_.push_back(std::move(inputs));
-  }
   TIDELINE_TRY(publisher_,
                open_publisher(setup_.fleet, setup_.spool_prefix, setup_.watcher, stored.file_sha256 == setup_.file_sha256));
-  for (ModelInputs& inputs : inputs_) inputs.publisher = publisher_;
+  for (const auto& model : models_) {
+    model->inputs.publisher = publisher_;
+    if (!model->inputs.left_out.empty()) news_.push_back(model->inputs.left_out);
+  }
   seconds_before_ = stored.seconds;
   sinks_before_ = stored.sinks;
   use_ = std::make_shared<UseTally>(stored.used);
+  use_->set_cluster(setup_.fleet.cluster);
   owner_ = stored.owner.empty() ? new_owner(setup_.state_file) : stored.owner;
   streams_ = std::make_unique<SiteStreams>(
       transport_, setup_.fleet.cluster, owner_, stored,
@@ -140,24 +143,33 @@ Status Coordinator::open() {
   TIDELINE_CHECK_OK(adopt_stored(std::move(stored)));
   if (has_new_state) streams_->search_orphans();
   begin_streams();
-  // A connection that fails here fails the next probe too; a refusal shows in failure().
-  const auto renew_term = [term = streams_->term()](const std::string& node, Peer& peer, SteadyTime deadline) {
-    (void)term->renew(node, peer, deadline);
-  };
   TIDELINE_CHECK_OK(adapt::check_switch_interval(setup_.switch_interval));
-  controller_ = std::make_unique<FleetController>(setup_.fleet.cluster, setup_.switch_interval);
-  probes_ = std::make_unique<SiteProbes>(transport_, setup_.fleet.cluster, setup_.switch_interval / kLinkProbesPerInterval);
-  watch_ = std::make_unique<NodeWatch>(transport_, setup_.fleet.cluster, renew_term);
+  make_controller();
+  make_watch();
   for (const auto& task : tasks_) {
     TIDELINE_CHECK_OK(watch(task->task));
     if (!task->tile_nodes.empty()) TIDELINE_CHECK_OK(watch_tile_nodes(task->task));
   }
   shown_profiles_ = std::make_shared<const FleetProfiles>(setup_.profiles);
+  site_ = without_tasks(setup_.fleet);
   if (!setup_.trial)
     costs_ = std::make_unique<PlanCosts>(setup_.fleet, setup_.models, setup_.profiles, setup_.pending_profiles, transport_);
   take_snapshot();
   make_known();
   return {};
+}
+
+void Coordinator::make_controller() {
+  controller_ = std::make_unique<FleetController>(setup_.fleet.cluster, setup_.switch_interval);
+  probes_ = std::make_unique<SiteProbes>(transport_, setup_.fleet.cluster, setup_.switch_interval / kLinkProbesPerInterval);
+}
+
+void Coordinator::make_watch() {
+  // A connection that fails here fails the next probe too; a refusal shows in failure().
+  const auto renew_term = [term = streams_->term()](const std::string& node, Peer& peer, SteadyTime deadline) {
+    (void)term->renew(node, peer, deadline);
+  };
+  watch_ = std::make_unique<NodeWatch>(transport_, setup_.fleet.cluster, renew_term);
 }
 
 void Coordinator::begin_streams() {
@@ -178,22 +190,24 @@ bool Coordinator::is_in_file(const std::string& name) const {
   return std::any_of(setup_.fleet.tasks.begin(), setup_.fleet.tasks.end(), [&](const FleetTask& t) { return t.name == name; });
 }
 
-Status Coordinator::adopt(const FleetTask& task, std::string spec, const StoredTask* before, bool is_same_file) {
+Status Coordinator::adopt(const ListedTask& listed) {
+  const FleetTask& task = listed.task;
+  const StoredTask* const before = listed.stored;
   auto added = std::make_unique<Task>();
   added->task = task;
   // A camera must be opened at the rate at which it is read.
   if (setup_.trial && task.frames.kind != FrameOrigin::Kind::kModel)
     added->task.rate_hz *= setup_.trial->settings.times_rate(task);
-  added->spec = std::move(spec);
+  added->spec = listed.spec;
   added->number = next_number_;
   next_number_ += task.sources.size();
   TaskCounters counters;
   if (before != nullptr) {
     counters = before->counters;
-    if (!before->model_sha256.empty() && before->model_sha256 != model_keys_[task.model]) counters.latencies = {};
+    if (!before->model_sha256.empty() && before->model_sha256 != models_[task.model]->key) counters.latencies = {};
     added->home = stored_placement(setup_.fleet, setup_.profiles, task, *before);
     added->tile_nodes = before->tile_nodes;
-    added->removed = is_same_file && before->removed;
+    added->removed = listed.is_removed;
   }
   added->tally = std::make_shared<TaskTally>(std::move(counters), *setup_.clock);
   // Opened at once, so that a wrong address ends the start and not only its task.
@@ -203,51 +217,67 @@ Status Coordinator::adopt(const FleetTask& task, std::string spec, const StoredT
 }
 
 Status Coordinator::feed(Task& task) {
-  if (task.task.devices.empty() && setup_.groups.contains(task.task.model)) return lacks_devices(setup_.fleet, task.task);
-  const ModelInputs& inputs = inputs_[task.task.model];
+  const HeldModel& model = *models_[task.task.model];
+  if (task.task.devices.empty() && model.group != nullptr) return lacks_devices(setup_.fleet, task.task);
+  const ModelInputs& inputs = model.inputs;
   if (task.task.frames.kind != FrameOrigin::Kind::kCamera) {
     TIDELINE_TRY(task.feed, feeds_.feed_of(task.task, inputs));
     return {};
   }
   const auto cluster = std::make_shared<const Cluster>(setup_.fleet.cluster);
   if (!task.task.devices.empty()) {
-    const auto group = setup_.groups.find(task.task.model);
-    if (group == setup_.groups.end() || group->second.model->devices.size() != task.task.devices.size())
+    if (model.group == nullptr || model.group->model->devices.size() != task.task.devices.size())
       return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] no task in the fleet file uses model '{}' with {} devices",
                                                             setup_.fleet.models[task.task.model].name, task.task.devices.size())};
     TIDELINE_TRY(task.cameras, GroupCameras::make({.task = task.task,
                                                    .is_model_unchanged = is_model_unchanged_[task.task.model],
-                                                   .group = group->second,
-                                                   .behind = setup_.models[task.task.model],
+                                                   .group = *model.group,
+                                                   .behind = *inputs.loaded,
                                                    .inputs = inputs,
                                                    .transport = transport_,
-                                                   .cluster = setup_.fleet.cluster,
+                                                   .cluster = *cluster,
                                                    .streams = *streams_,
                                                    .sink = sink_of(task, cluster)}));
     return {};
   }
+  const auto fallback = [this, own = task.task, name = model.name](const Plan& plan, const Cluster& seen) {
+    return fallback_of(own, name, plan, seen);
+  };
   TIDELINE_TRY(task.cameras, NodeCameras::make({.task = task.task,
                                                 .is_model_unchanged = is_model_unchanged_[task.task.model],
-                                                .loaded = setup_.models[task.task.model],
+                                                .loaded = *inputs.loaded,
                                                 .inputs = inputs,
                                                 .transport = transport_,
-                                                .cluster = setup_.fleet.cluster,
-                                                .profiles = [this] { return view()->profiles; },
+                                                .cluster = *cluster,
+                                                .fallback = fallback,
                                                 .streams = *streams_,
                                                 .sink = sink_of(task, cluster),
                                                 .in_flight_max = in_flight_max_of(setup_.fleet, setup_.profiles)}));
   return {};
 }
 
+std::optional<Plan> Coordinator::fallback_of(FleetTask task, const std::string& model, const Plan& plan,
+                                             const Cluster& seen) const {
+  std::unique_lock lock(mutex_);
+  const auto site = site_;
+  const auto profiles = shown_profiles_;
+  lock.unlock();
+  // A reload may have renumbered the models, or overtaken this deployment.
+  task.model = model_index(*site, model);
+  if (task.model == site->models.size() || seen.nodes.size() != site->cluster.nodes.size()) return std::nullopt;
+  return fallback_plan(plan, task, seen, *profiles);
+}
+
 RequestSink Coordinator::sink_of(const Task& task, std::shared_ptr<const Cluster> cluster) const {
   const auto observer = setup_.trial ? setup_.trial->on_result : nullptr;
   return {.answered =
-              [own = task.task, tally = task.tally, traffic = task.traffic, use = use_, cluster, observer](
-                  Millis latency, const RunAnswer& answer, bool is_right) {
+              [own = task.task, tally = task.tally, traffic = task.traffic, use = use_, model = models_[task.task.model],
+               observer](Millis latency, const RunAnswer& answer, bool is_right) {
                 tally->answered(latency, own.deadline, is_right);
                 traffic->answered(latency, own.deadline, answer);
-                add_use(*cluster, answer, [&](bool is_link, std::size_t index, double amount) {
-                  use->add(is_link ? link_name(*cluster, index) : cluster->nodes[index].name, amount);
+                const auto present = use->cluster();
+                add_use(*present, answer, [&](bool is_link, std::size_t index, double amount) {
+                  use->add(is_link ? link_name(*present, index) : present->nodes[index].name, amount);
                 });
                 if (observer) observer(own, latency, answer);
               },
@@ -274,43 +304,15 @@ void Coordinator::rest(Task& task) {
   task.rests = true;
 }
 
-// The tasks of the file, then those that were submitted; each with what was known of it. A task of the file that was removed, and
-// another one submitted under its name, is that one as long as the file is the same.
 Status Coordinator::adopt_stored(StoredFleet stored) {
-  std::map<std::string, const StoredTask*> known;
-  for (const StoredTask& task : stored.tasks) known[task.name] = &task;
-  const bool is_same_file = stored.file_sha256 == setup_.file_sha256;
-  Fleet all = setup_.fleet;
-  all.tasks.clear();
-  for (const FleetTask& task : setup_.fleet.tasks) {
-    const auto found = known.find(task.name);
-    const StoredTask* before = found == known.end() ? nullptr : found->second;
-    if (before != nullptr && !before->spec.empty()) {
-      if (is_same_file) continue;
-      before = nullptr;
-    }
-    TIDELINE_CHECK_OK(adopt(task, "", before, is_same_file));
-    all.tasks.push_back(task);
+  const std::vector<ListedTask> listed = list_tasks(setup_.fleet, setup_.file_sha256, stored);
+  if (!setup_.trial) TIDELINE_CHECK_OK(check_task_count(listed));
+  for (const ListedTask& task : listed) {
+    const Status adopted = task.unfit.empty() ? adopt(task) : Error{ErrorCode::kInvalidArgument, task.unfit};
+    if (adopted) continue;
+    if (task.spec.empty()) return adopted;
+    unfit_.push_back({*task.stored, adopted.error().message});
   }
-  for (const StoredTask& task : stored.tasks) {
-    if (task.spec.empty() || (!is_same_file && is_in_file(task.name))) continue;
-    const auto parsed = parse_tasks(task.spec, "the submitted task", all);
-    if (!parsed) {
-      unfit_.push_back({task, fmt::format("{}; restore that in the fleet file to run the task again, or remove the task",
-                                          parsed.error().message)});
-      continue;
-    }
-    if (const Status adopted = adopt(parsed->front(), task.spec, &task, is_same_file); !adopted) {
-      unfit_.push_back({task, adopted.error().message});
-      continue;
-    }
-    all.tasks.insert(all.tasks.end(), parsed->begin(), parsed->end());
-  }
-  if (!setup_.trial && tasks_.size() + unfit_.size() > limits::kCoordinatedTasksMax)
-    return Error{
-        ErrorCode::kInvalidArgument,
-        fmt::format("[fleet] one coordinator supervises at most {} tasks, found {}: split the site between several coordinators",
-                    limits::kCoordinatedTasksMax, tasks_.size())};
   return {};
 }
 
@@ -394,12 +396,15 @@ std::optional<Error> Coordinator::failure() const {
   return failure_ ? failure_ : streams_->term()->superseded();
 }
 
-void Coordinator::let_go(std::shared_ptr<TaskRunner> runner) {
+void Coordinator::let_go(std::shared_ptr<TaskRunner> runner, bool drains) {
   if (!runner) return;
   runner->stop();
   // Its end waits for nodes. Without a thread for that it is here that it ends, after a second or so.
   const auto held = std::make_shared<std::shared_ptr<TaskRunner>>(std::move(runner));
-  (void)ending_runners_->post([held] { held->reset(); });
+  (void)ending_runners_->post([held, drains] {
+    if (drains) (*held)->drain();
+    held->reset();
+  });
 }
 
 void Coordinator::advance(Task& task) {
@@ -412,6 +417,7 @@ void Coordinator::advance(Task& task) {
   }
   if (!task.place) {
     let_go(std::move(task.runner));
+    let_go(std::move(task.predecessor), true);
     rest(task);
     // Nobody looks at what its camera sees. Standard input comes once, and who asks by HTTP is to hear why there is no answer.
     if (task.task.frames.kind != FrameOrigin::Kind::kModel && task.task.frames.kind != FrameOrigin::Kind::kListen)
@@ -429,6 +435,7 @@ void Coordinator::begin(Task& task) {
       task.why = fed.error().message;
       task.why_code = fed.error().code;
       task.place.reset();
+      let_go(std::move(task.predecessor), true);
       return;
     }
   }
@@ -437,11 +444,12 @@ void Coordinator::begin(Task& task) {
   const auto deployment = std::make_shared<Deployment>();
   deployment->place = *task.place;
   deployment->runner = task.runner;
+  deployment->predecessor = std::move(task.predecessor);
   const TaskRunner::Setup setup{.task = task.task,
                                 .with_shares = !setup_.trial || setup_.trial->settings.shares,
                                 .fails_over = !setup_.trial,
-                                .loaded = setup_.models[task.task.model],
-                                .inputs = inputs_[task.task.model],
+                                .loaded = *models_[task.task.model]->inputs.loaded,
+                                .inputs = models_[task.task.model]->inputs,
                                 .feed = task.feed,
                                 .cameras = task.cameras,
                                 .transport = transport_,
@@ -460,6 +468,12 @@ void Coordinator::begin(Task& task) {
                                   .is_down = crosses_outage(task.runner_nodes)};
   const bool is_taken = deploying_->post([this, deployment, setup, timing, tally = task.tally, change] {
     Status done;
+    // Also after a failure: the next attempt may need its shares.
+    const auto end_predecessor = [&] {
+      const auto predecessor = std::move(deployment->predecessor);
+      if (predecessor) predecessor->drain();
+      return predecessor != nullptr;
+    };
     try {
       if (deployment->cancel.cancelled()) {
         done = Error{ErrorCode::kCancelled, "[fleet] interrupted"};
@@ -467,12 +481,14 @@ void Coordinator::begin(Task& task) {
         done = deployment->runner->change(change, deployment->cancel);
       } else if (auto runner = TaskRunner::deploy(setup, deployment->place.ways, deployment->cancel)) {
         deployment->runner = std::move(*runner);
+        if (end_predecessor()) deployment->runner->skip_frame();
         // What failed elsewhere says nothing of how it is here.
         tally->begins();
         if (!setup_.trial) done = deployment->runner->start(std::chrono::steady_clock::now(), timing);
       } else {
         done = runner.error();
       }
+      (void)end_predecessor();
     } catch (const std::exception&) {
       report_exception("deploying a task");
       done = kShort;
@@ -572,7 +588,7 @@ void Coordinator::take_snapshot() {
                             .blocks = {},
                             .removed = task->removed,
                             .counters = task->tally->counters(),
-                            .model_sha256 = model_keys_[task->task.model],
+                            .model_sha256 = models_[task->task.model]->key,
                             .tile_nodes = task->tile_nodes});
     if (task->home) store_placement(setup_.fleet, setup_.profiles, task->task, *task->home, stored.tasks.back());
   }

@@ -15,6 +15,7 @@
 //   - What must not be forgotten is in a FleetStore, so that a coordinator that was killed continues where it was: same tasks,
 //     same cuts, same counters. What cannot be stored is refused, and has no effect. After an edit of the fleet, its cluster or
 //     a model, the stored cuts are discarded and the plan is that of `fleet plan`.
+//   - reload() applies an edit while it runs, and restarts only the tasks that the edit changes (coordinator_reload.cpp).
 //   - In a trial (trial.h) the plan is given and never changes. All sources start together when every task is deployed, and end
 //     after the time limit. A task that cannot be deployed is a failure().
 //
@@ -28,6 +29,7 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <functional>
 #include <future>
 #include <list>
 #include <map>
@@ -45,8 +47,10 @@
 #include "control/coordinator/fleet_controller.h"
 #include "control/coordinator/fleet_groups.h"
 #include "control/coordinator/fleet_view.h"
+#include "control/coordinator/held_model.h"
 #include "control/coordinator/node_watch.h"
 #include "control/coordinator/plan_costs.h"
+#include "control/coordinator/site_edit.h"
 #include "control/coordinator/site_probes.h"
 #include "control/coordinator/site_streams.h"
 #include "control/coordinator/task_runner.h"
@@ -68,11 +72,11 @@ struct CoordinatorSetup {
   Fleet fleet;
   std::string file_sha256;  // of the fleet's file
   FleetProfiles profiles;
-  // These two must outlive the coordinator.
-  const std::vector<LoadedModel>& models;
-  const FleetGroups& groups;   // of models that several devices answer together
-  FleetPlanOptions plan;       // how the first plan is made
-  ReadmitLimits readmit = {};  // for tasks that come back
+  // These two must outlive the coordinator, or belong to `owner`.
+  std::reference_wrapper<const std::vector<LoadedModel>> models;
+  std::reference_wrapper<const FleetGroups> groups;  // of models that several devices answer together
+  FleetPlanOptions plan;                             // how the first plan is made
+  ReadmitLimits readmit = {};                        // for tasks that come back
   std::string state_file = {};
   std::string spool_prefix = {};                    // of the sinks' files, as Outlet::open() has it
   std::shared_ptr<EventWatcher> watcher = nullptr;  // looks at answers; null: nobody does
@@ -80,6 +84,8 @@ struct CoordinatorSetup {
   std::optional<Trial> trial = {};
   Millis switch_interval = adapt::kSwitchIntervalDefault;
   std::vector<PendingProfiles> pending_profiles = {};  // measured while the fleet runs
+  std::shared_ptr<const void> owner = nullptr;
+  std::shared_ptr<const SiteFiles> files = nullptr;  // for `fleet status`
 };
 
 class Coordinator {
@@ -97,6 +103,10 @@ class Coordinator {
   void take_down() { ending_ = true; }
   // One request of control.h as a line, and its answer: of `status` within a moment, whatever nodes and disks do.
   std::future<std::string> answer(std::string_view line);
+  // Applies an edited fleet, waits for the tasks that it starts, and returns what has changed as JSON. After an error other than
+  // kCancelled nothing has changed. State file, spools, watcher, clock and limits stay those of start(). One call at a time.
+  // REQUIRES: next.fleet is with_node_indices_of() view()->site.
+  Result<std::string> reload(CoordinatorSetup next, const CancelToken& cancel);
   bool is_ending() const { return ending_; }
   // Every task has run, or has said why it does not.
   bool has_started() const { return has_started_; }
@@ -117,7 +127,8 @@ class Coordinator {
   // What a crew does for one task.
   struct Deployment {
     Place place;
-    std::shared_ptr<TaskRunner> runner;  // that is changed, or has been started
+    std::shared_ptr<TaskRunner> runner;       // that is changed, or has been started
+    std::shared_ptr<TaskRunner> predecessor;  // taken from the task
     CancelToken cancel;
     std::optional<Status> done;  // guarded by mutex_
   };
@@ -136,6 +147,7 @@ class Coordinator {
     std::string rate_note;                    // why that is less than 1
     std::vector<std::size_t> nodes;           // of its place, or of the last one that it had
     std::shared_ptr<TaskRunner> runner;       // what sends now
+    std::shared_ptr<TaskRunner> predecessor;  // of before a reload; it sends until the new runner is deployed
     std::vector<std::size_t> runner_nodes;    // where
     std::shared_ptr<Deployment> deployment;   // what is under way to its place
     bool is_lost = false;                     // a node has lost what was installed
@@ -161,10 +173,23 @@ class Coordinator {
     std::vector<TaskHistory> history = {};
     Outage outage = {};
   };
+  // What reload() has loaded.
+  struct Edit {
+    CoordinatorSetup setup;
+    HeldModels models;
+  };
+  // A task after an edit.
+  struct EditedTask {
+    ListedTask listed;
+    Task* present = nullptr;  // with its name, whether or not it was removed
+    bool goes_on = false;     // with its runner, its feed and its cameras
+    std::shared_ptr<FrameFeed> feed = nullptr;
+  };
   // A request that changes something, until it has its answer.
   struct Asked {
     ControlRequest request;
     std::promise<std::string> promise;
+    std::unique_ptr<Edit> edit;  // of a reload, until it is applied
     // Of a submission, once its nodes are watched:
     std::vector<FleetTask> tasks;
     SteadyTime settled_by{};                // they have answered by then, or are taken not to
@@ -182,16 +207,21 @@ class Coordinator {
   Coordinator(CoordinatorSetup setup, Transport& transport, const Control& control);
   // Of one run of the policy while others wait for the answer.
   FleetPlanOptions quick_search() const;
+  static Status check_options(const CoordinatorSetup& setup);
   Status open();
+  // Sets up what observes the nodes and links of setup_.fleet.
+  void make_controller();
+  void make_watch();
   Status adopt_stored(StoredFleet stored);
-  Status adopt(const FleetTask& task, std::string spec, const StoredTask* before, bool is_same_file);
+  Status adopt(const ListedTask& listed);
   // Starts fetching the results of nodes, also those of streams that no task runs any more.
   void begin_streams();
   bool is_in_file(const std::string& name) const;
   // Where the frames of a task come from.
   Status feed(Task& task);
-  // Counts the task's requests, and what they use of the site.
+  // Counts the task's requests, and what they use of the site. It keeps the task's model and `cluster` alive.
   RequestSink sink_of(const Task& task, std::shared_ptr<const Cluster> cluster) const;
+  std::optional<Plan> fallback_of(FleetTask task, const std::string& model, const Plan& plan, const Cluster& seen) const;
   void rest(Task& task);
   // Has the nodes of a task watched; kOverloaded when the system gives no threads for that.
   Status watch(const FleetTask& task);
@@ -234,7 +264,8 @@ class Coordinator {
   // Begins whatever brings the task to its place, unless that is under way.
   void advance(Task& task);
   void begin(Task& task);
-  void let_go(std::shared_ptr<TaskRunner> runner);
+  // `drains`: its requests in flight are completed first.
+  void let_go(std::shared_ptr<TaskRunner> runner, bool drains = false);
   // These say whether anything has changed.
   bool take_results();
   bool retry();
@@ -260,6 +291,19 @@ class Coordinator {
   Result<nlohmann::json> submit(Asked& asked);
   Result<std::string> remove(const std::string& name);
 
+  // Reloads.
+  std::optional<Result<std::string>> go_on_with_reload(Asked& asked);
+  Result<nlohmann::json> apply_edit(Edit& edit);
+  // Replaces the edit's models with the running ones that are equal.
+  Status carry_models(Edit& edit) const;
+  bool can_go_on(const Task& task, const FleetTask& next, const Edit& edit) const;
+  // Opens the feeds and the sinks; this is the last step that can fail.
+  Result<std::vector<EditedTask>> prepare_tasks(const Edit& edit, const StoredFleet& stored);
+  SiteChanges changes_of(const Edit& edit, const std::vector<EditedTask>& tasks) const;
+  void replace_tasks(std::vector<EditedTask> edited, const HeldModels& models);
+  void replace_site(Edit& edit);
+  void replan_after_edit(bool has_new_cluster, bool has_new_policy);
+
   // An error: nothing of it is stored.
   Status save();
   Status write_snapshot();
@@ -276,9 +320,10 @@ class Coordinator {
   CoordinatorSetup setup_;
   Transport& transport_;
   const Control control_;
-  std::vector<std::string> model_keys_;  // by model
-  std::vector<ModelInputs> inputs_;      // by model
-  TaskFeeds feeds_;                      // of the thread that decides, once it runs
+  HeldModels models_;
+  HeldModels replaced_models_;  // by the last reload; feeds and probes refer to them for a moment
+  std::atomic<bool> has_opened_stdin_{false};
+  TaskFeeds feeds_;  // of the thread that decides, once it runs
   std::shared_ptr<EventPublisher> publisher_;
   const SteadyTime started_;
   std::string owner_;                     // as in the store
@@ -288,8 +333,11 @@ class Coordinator {
   std::unique_ptr<FleetStore> store_;
   std::shared_ptr<UseTally> use_;
   std::unique_ptr<NodeWatch> watch_;
-  std::unique_ptr<PlanCosts> costs_;                     // null in a trial
-  std::shared_ptr<const FleetProfiles> shown_profiles_;  // a copy of setup_.profiles for views
+  std::unique_ptr<PlanCosts> costs_;            // null in a trial
+  std::optional<SteadyTime> watch_settled_by_;  // of a watch that a reload has made
+  // Copies of setup_.profiles and setup_.fleet for views. Written with mutex_, under which other threads read them.
+  std::shared_ptr<const FleetProfiles> shown_profiles_;
+  std::shared_ptr<const Fleet> site_;
   SteadyTime cameras_observed_ = started_;
   double seconds_before_ = 0;
   std::vector<std::unique_ptr<Task>> tasks_;

@@ -111,7 +111,7 @@ void Coordinator::try_slow_nodes() {
         if (compute > Millis(0) && (!trials.contains(node) || compute > trials[node].compute))
           trials[node] = {.node = node,
                           .source = sample.sources[route.source].node,
-                          .loaded = &setup_.models[sample.model],
+                          .loaded = models_[sample.model]->inputs.loaded,
                           .plan = plan_of(setup_.fleet, setup_.profiles, sample, route),
                           .compute = compute};
       }

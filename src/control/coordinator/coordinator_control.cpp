@@ -29,7 +29,12 @@ std::future<std::string> Coordinator::answer(std::string_view line) {
   try {
     auto request = parse_control(line);
     if (!request) return at_once(write_answer(request.error()));
-    if (request->command == ControlCommand::kStatus) return at_once(write_answer(status_json(*saved_view())));
+    if (request->command == ControlCommand::kStatus) {
+      const auto now = saved_view();
+      return at_once(write_answer(status_json(*now, now->files ? edited_files(*now->files) : std::vector<std::string>())));
+    }
+    if (request->command == ControlCommand::kReload)
+      return at_once(write_answer(Error{ErrorCode::kUnsupported, "[fleet] this coordinator cannot reload its files"}));
     if (request->command == ControlCommand::kDown) {
       const std::string reply = with_warnings(nlohmann::json{{"ending", true}}, streams_->unstoppable(""),
                                               "When the node is back, see `tideline status CLUSTER` to stop it");
@@ -69,6 +74,7 @@ std::vector<std::pair<std::promise<std::string>, std::string>> Coordinator::answ
 }
 
 std::optional<Result<std::string>> Coordinator::go_on_with(Asked& asked) {
+  if (asked.request.command == ControlCommand::kReload) return go_on_with_reload(asked);
   if (asked.request.command == ControlCommand::kRemove) return remove(asked.request.name);
   if (asked.tasks.empty())
     if (const Status begun = begin_submission(asked); !begun) return Result<std::string>(begun.error());
@@ -107,7 +113,7 @@ Status Coordinator::begin_submission(Asked& asked) {
   for (const FleetTask& task : tasks) TIDELINE_CHECK_OK(watch(task));
   // Whether its frames can be had at all.
   if (tasks.front().frames.kind != FrameOrigin::Kind::kCamera) {
-    TIDELINE_TRY([[maybe_unused]] const auto feed, feeds_.feed_of(tasks.front(), inputs_[tasks.front().model]));
+    TIDELINE_TRY([[maybe_unused]] const auto feed, feeds_.feed_of(tasks.front(), models_[tasks.front().model]->inputs));
   }
   asked.tasks = std::move(tasks);
   asked.settled_by = setup_.clock->now() + kSettleTime;
@@ -206,6 +212,8 @@ Result<nlohmann::json> Coordinator::submit(Asked& asked) {
     take_snapshot();
     return saved.error();
   }
+  for (const nlohmann::json& said : answers)
+    if (said["admitted"] == true) publisher_->forget_task(said["name"].get<std::string>());
   for (const auto& [e, whom] : put_off) {
     Task& task = *tasks_[now.tasks[e]];
     task.place.reset();

@@ -34,12 +34,12 @@ bool Coordinator::update_costs() {
     return false;
   }
   setup_.profiles = std::move(update->profiles);
-  shown_profiles_ = std::make_shared<const FleetProfiles>(setup_.profiles);
   std::vector<FleetTask*> tasks;
   for (const auto& task : tasks_)
     if (!task->removed) tasks.push_back(&task->task);
   update->cameras.apply(setup_.fleet, tasks);
   const std::lock_guard lock(mutex_);
+  shown_profiles_ = std::make_shared<const FleetProfiles>(setup_.profiles);
   news_.insert(news_.end(), std::make_move_iterator(update->news.begin()), std::make_move_iterator(update->news.end()));
   return true;
 }

@@ -148,6 +148,8 @@ void Coordinator::make_known() {
   next->clock = setup_.clock;
   next->stored = told_;
   next->profiles = shown_profiles_;
+  next->site = site_;
+  next->files = setup_.files;
   bool is_settled = has_plan_;
   for (std::size_t t = 0; t < tasks_.size(); ++t) {
     const Task& task = *tasks_[t];

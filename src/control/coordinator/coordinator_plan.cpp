@@ -45,7 +45,9 @@ FleetPlanOptions Coordinator::quick_search() const {
 }
 
 bool Coordinator::look() {
-  NodesSeen now = watch_->seen();
+  // A new watch counts every node as alive until it has asked.
+  if (watch_settled_by_ && (watch_->is_settled() || setup_.clock->now() > *watch_settled_by_)) watch_settled_by_.reset();
+  NodesSeen now = watch_settled_by_ ? seen_ : watch_->seen();
   if (costs_) now.dead.merge(costs_->unmeasured_nodes());
   if (now == seen_) return false;
   std::swap(now, seen_);

@@ -120,7 +120,7 @@ std::size_t FleetView::running() const {
       std::count_if(tasks.begin(), tasks.end(), [](const TaskView& task) { return task.state == TaskState::kRunning; }));
 }
 
-std::string status_json(const FleetView& view) {
+std::string status_json(const FleetView& view, const std::vector<std::string>& edited) {
   static const StoredFleet kNone;
   const StoredFleet& stored = view.stored ? *view.stored : kNone;
   const auto count = [&](auto is_one) { return std::count_if(view.tasks.begin(), view.tasks.end(), is_one); };
@@ -188,6 +188,7 @@ std::string status_json(const FleetView& view) {
               {"silent", std::move(silent)},
               {"switches", std::move(switches)},
               {"short_profiles", std::move(short_profiles)},
+              {"edited_files", edited},
               {"state_error", text_or_null(view.state_error)},
               {"internal_errors", view.internal_errors},
               {"tasks", std::move(tasks)},

@@ -10,6 +10,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include "control/coordinator/site_files.h"
 #include "control/coordinator/store.h"
 #include "control/coordinator/task_tally.h"
 #include "control/tasks/frame_pipe.h"
@@ -97,6 +98,8 @@ struct FleetView {
   std::uint64_t internal_errors = 0;                         // exception_count()
   const MonotonicClock* clock = &real_clock();               // whose times these are
   std::shared_ptr<const FleetProfiles> profiles;             // that the plan is made with; may be null
+  std::shared_ptr<const Fleet> site;                         // without tasks; another object after each reload; may be null
+  std::shared_ptr<const SiteFiles> files;                    // that it was loaded from; may be null
   struct ShortProfile {
     std::string model;
     std::string node;
@@ -105,8 +108,8 @@ struct FleetView {
   std::size_t running() const;
 };
 
-// The keys of docs/guides/fleets.md, as JSON.
-std::string status_json(const FleetView& view);
+// The keys of docs/guides/fleets.md, as JSON. `edited`: edited_files().
+std::string status_json(const FleetView& view, const std::vector<std::string>& edited = {});
 // The key `frames` of a task, there and in the report of `local fleet`.
 nlohmann::ordered_json frames_json(const std::optional<FrameCounts>& frames);
 

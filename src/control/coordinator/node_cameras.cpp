@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "control/coordinator/fallback_plan.h"
 #include "control/coordinator/result_format.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
@@ -149,13 +148,18 @@ NodeCameras::NodeCameras(Setup setup) : setup_(std::move(setup)), picture_(*pict
   format_ = std::make_shared<const ResultFormat>(std::move(format));
 }
 
-Result<std::shared_ptr<NodeCameras>> NodeCameras::make(Setup setup) {
-  const Chain& chain = setup.loaded.chain;
+Status NodeCameras::check(const FleetTask& task, const LoadedModel& loaded) {
+  const Chain& chain = loaded.chain;
   const auto wrong = [&](std::string_view why) {
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] task '{}' reads camera frames, but {}", setup.task.name, why)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] task '{}' reads camera frames, but {}", task.name, why)};
   };
   if (!picture_tensor(chain)) return wrong("its model does not accept images: give the model a `config` with an input section");
   if (chain.input->batch > 1) return wrong(fmt::format("its model takes {} at a time: set batch: 1", chain.input->batch));
+  return {};
+}
+
+Result<std::shared_ptr<NodeCameras>> NodeCameras::make(Setup setup) {
+  TIDELINE_CHECK_OK(check(setup.task, setup.loaded));
   std::shared_ptr<NodeCameras> cameras(new NodeCameras(std::move(setup)));
   for (std::size_t i = 0; i < cameras->setup_.task.sources.size(); ++i) {
     const LoadedModel& loaded = cameras->setup_.loaded;
@@ -256,8 +260,7 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(plan, seen, use));
   if (use == CameraGates::Use::kAll) stream.gates = gates->of_pictures();
   TIDELINE_TRY(const auto peer, client.peer(own.node(), {deadline_in(limits::kForwardTimeout), cancel}));
-  if (const auto fallback = fallback_plan(plan, task, seen, *setup_.profiles());
-      fallback && peer->knows(wire::kCapStreamFallback)) {
+  if (const auto fallback = setup_.fallback(plan, seen); fallback && peer->knows(wire::kCapStreamFallback)) {
     // It has no shares, so it takes nothing that is reserved for other tasks.
     if (auto pushed = client.push(setup_.loaded.model, setup_.loaded.chain, *fallback, cancel, {}, exits, caches)) {
       stream.fallback_parts = std::move(pushed->parts);

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -31,13 +32,16 @@ class NodeCameras final : public TaskCameras {
     const ModelInputs& inputs;  // its publisher
     Transport& transport;
     const Cluster& cluster;
-    std::function<std::shared_ptr<const FleetProfiles>()> profiles;  // the present ones; called by deploy()
+    // fallback_plan() with the present profiles; called by deploy().
+    std::function<std::optional<Plan>(const Plan& plan, const Cluster& seen)> fallback;
     SiteStreams& streams;
     RequestSink sink;
     std::uint32_t in_flight_max = limits::kFleetInFlightMax;  // of each source
   };
   // What `setup` refers to must outlive it. kUnsupported for a model that no camera's picture can be sent to.
   static Result<std::shared_ptr<NodeCameras>> make(Setup setup);
+  // Whether the model can take a camera's frames. make() checks this too.
+  static Status check(const FleetTask& task, const LoadedModel& loaded);
 
   // Pushes the plan of one source and its fall-back plan (fallback_plan.h), and has its node switch to them.
   Status deploy(std::size_t source, const Plan& plan, const NodeShares& shares, const Cluster& cluster,

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "control/coordinator/site_edit.h"
 #include "core/base/backoff.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
@@ -89,15 +90,15 @@ void count_unanswered(const wire::StreamAnswer& answer, const RequestSink& sink)
 SiteStreams::SiteStreams(Transport& transport, Cluster cluster, std::string owner, const StoredFleet& before,
                          Watermarks watermarks)
     : transport_(transport),
-      cluster_(std::move(cluster)),
+      cluster_(std::make_shared<const Cluster>(std::move(cluster))),
       owner_(std::move(owner)),
       watermarks_(std::move(watermarks)),
       formats_(before.result_formats),
       lost_(before.lost) {
   for (const auto& [text, stored] : before.streams) {
-    const std::size_t node = node_index(cluster_, stored.node);
+    const std::size_t node = node_index(*cluster_, stored.node);
     const auto id = parse_sha256(text);
-    if (!id || node == cluster_.nodes.size()) {
+    if (!id || node == cluster_->nodes.size()) {
       log(LogLevel::kWarning,
           fmt::format("task '{}': node '{}' is no longer in the cluster file, so any results that it still holds are lost",
                       printable(stored.task), printable(stored.node)));
@@ -124,6 +125,26 @@ void SiteStreams::stop() {
     for (const auto& [id, stream] : site->streams) log_lost(*stream);
 }
 
+std::shared_ptr<const Cluster> SiteStreams::present_cluster() const {
+  const std::lock_guard lock(cluster_mutex_);
+  return cluster_;
+}
+
+void SiteStreams::set_cluster(Cluster cluster) {
+  const std::lock_guard lock(cluster_mutex_);
+  // A removed node's streams have yet to be drained and ended.
+  for (std::size_t node = 0; node < cluster_->nodes.size(); ++node)
+    if (is_removed_node(cluster.nodes[node])) cluster.nodes[node] = cluster_->nodes[node];
+  cluster_ = std::make_shared<const Cluster>(std::move(cluster));
+}
+
+void SiteStreams::release(const std::string& task) {
+  const std::lock_guard lock(mutex_);
+  for (const auto& [node, site] : sites_)
+    for (const auto& [id, stream] : site->streams)
+      if (stream->stored.task == task && !stream->is_retired) stream->is_released = true;
+}
+
 SiteStreams::Site& SiteStreams::site(std::size_t node) {
   std::unique_ptr<Site>& found = sites_[node];
   if (!found) found = std::make_unique<Site>();
@@ -139,13 +160,13 @@ Status SiteStreams::wake(std::size_t node) {
     at.thread = std::thread([this, node] { work(node); });
   } catch (const std::system_error& error) {
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[fleet] cannot start a thread for node '{}': {}", cluster_.nodes[node].name, error.what())};
+                 fmt::format("[fleet] cannot start a thread for node '{}': {}", name_of(node), error.what())};
   }
   return {};
 }
 
 Result<Sha256> SiteStreams::listen(const Source& source, std::shared_ptr<Listener> listener) {
-  const std::string& node = cluster_.nodes[source.node].name;
+  const std::string node = name_of(source.node);
   const std::string format = sha256(source.format).hex();
   const Sha256 first = first_stream_id(owner_, source.task, node);
   const Sha256 other = stream_id(first, format);
@@ -164,7 +185,7 @@ Result<Sha256> SiteStreams::listen(const Source& source, std::shared_ptr<Listene
   stream->stored.order = next_order_++;
   stream->camera = source.camera;
   stream->listener = std::move(listener);
-  stream->is_retired = stream->is_drained = stream->is_removed = false;
+  stream->is_retired = stream->is_drained = stream->is_removed = stream->is_released = false;
   formats_[format] = source.format;
   return id;
 }
@@ -177,7 +198,7 @@ void SiteStreams::begin(const std::vector<std::string>& tasks, ListenerFor liste
   std::map<std::string, std::string> present_formats;  // by task
   for (const auto& [node, site] : sites_)
     for (const auto& [id, stream] : site->streams)
-      if (stream->listener) present_formats[stream->stored.task] = stream->stored.format;
+      if (stream->listener && !stream->is_released) present_formats[stream->stored.task] = stream->stored.format;
   const auto listener_of = [&](std::size_t node, const StoredStream& stored) -> Result<std::shared_ptr<Listener>> {
     if (!exists(stored.task)) return Error{ErrorCode::kNotFound, "the task is no longer in the fleet"};
     const bool is_assumed = !formats_.contains(stored.format);
@@ -187,7 +208,7 @@ void SiteStreams::begin(const std::vector<std::string>& tasks, ListenerFor liste
   };
   for (const auto& [node, site] : sites_)
     for (const auto& [id, stream] : site->streams) {
-      if (stream->listener) continue;
+      if (!std::exchange(stream->is_released, false) && stream->listener) continue;
       StoredStream& stored = stream->stored;
       // Earlier releases did not store the task.
       for (auto task = tasks.begin(); stored.task.empty() && task != tasks.end(); ++task)
@@ -214,15 +235,16 @@ void SiteStreams::begin(const std::vector<std::string>& tasks, ListenerFor liste
 void SiteStreams::search_orphans() {
   const std::lock_guard lock(mutex_);
   has_new_state_ = true;
-  for (std::size_t node = 0; node < cluster_.nodes.size(); ++node) {
+  const auto cluster = present_cluster();
+  for (std::size_t node = 0; node < cluster->nodes.size(); ++node) {
     // No task has its source there.
-    if (cluster_.nodes[node].tier == Tier::kCloud) continue;
+    if (cluster->nodes[node].tier == Tier::kCloud) continue;
     if (const Status woken = wake(node); !woken) log(LogLevel::kWarning, woken.error().message);
   }
 }
 
 std::unique_ptr<ClusterClient> SiteStreams::client_at(std::size_t node) const {
-  Cluster seen = cluster_;
+  Cluster seen = *present_cluster();
   seen.source = static_cast<NodeId>(node);
   return std::make_unique<ClusterClient>(transport_, seen);
 }
@@ -248,7 +270,7 @@ Status SiteStreams::start(std::size_t node, wire::StartStream stream, ConstPiece
   const Patience patience(deadline_in(limits::kForwardTimeout), cancel);
   TIDELINE_TRY(const auto peer, client->peer(node, patience));
   TIDELINE_CHECK_OK(sweep(node, *peer, patience));
-  TIDELINE_TRY(stream.claim, term_->claim_for(cluster_.nodes[node].name, *peer, patience));
+  TIDELINE_TRY(stream.claim, term_->claim_for(name_of(node), *peer, patience));
   std::vector<std::span<const std::byte>> payload(inputs.begin(), inputs.end());
   if (peer->knows(wire::kCapTerms)) {
     stream.description_bytes = static_cast<std::uint32_t>(format.size());
@@ -262,7 +284,7 @@ Status SiteStreams::start(std::size_t node, wire::StartStream stream, ConstPiece
 }
 
 Status SiteStreams::end_stream(std::size_t node, Peer& peer, wire::EndStream request, const Patience& patience) {
-  TIDELINE_TRY(request.claim, term_->claim_for(cluster_.nodes[node].name, peer, patience));
+  TIDELINE_TRY(request.claim, term_->claim_for(name_of(node), peer, patience));
   return peer.end_stream(request, patience);
 }
 
@@ -286,7 +308,7 @@ Status SiteStreams::sweep(std::size_t node, Peer& peer, const Patience& patience
   TIDELINE_TRY(const auto reading, peer.read_streams(wire::list_request(peer.knows(wire::kCapTerms)), patience));
   bool has_suspect = false;
   for (const wire::ListedStream& stream : wire::listed_streams(reading.news)) {
-    const bool is_own = is_of_source(stream.id, first_stream_id(owner_, stream.task, cluster_.nodes[node].name));
+    const bool is_own = is_of_source(stream.id, first_stream_id(owner_, stream.task, name_of(node)));
     lock.lock();
     const bool is_known = at.streams.contains(stream.id);
     const Stream* const twin = twin_of(at, stream);
@@ -307,7 +329,7 @@ Status SiteStreams::sweep(std::size_t node, Peer& peer, const Patience& patience
 }
 
 Status SiteStreams::take_over(std::size_t node, Peer& peer, const wire::ListedStream& orphan, const std::string& format) {
-  const std::string& name = cluster_.nodes[node].name;
+  const std::string name = name_of(node);
   // Not cancelled: another owner's stream is not found again once it is paused.
   if (!orphan.is_paused)
     TIDELINE_CHECK_OK(end_stream(node, peer, {.id = orphan.id, .keeps_answers = true}, deadline_in(kSayTimeout)));
@@ -391,7 +413,7 @@ std::vector<answers::SinkStatus> SiteStreams::sink_statuses() const {
   for (const auto& [node, site] : sites_) {
     if (site->streams.empty()) continue;
     for (const wire::StreamNews::Sink& sink : site->sinks)
-      statuses.push_back({.name = fmt::format("{}/{}", cluster_.nodes[node].name, sink.name),
+      statuses.push_back({.name = fmt::format("{}/{}", name_of(node), sink.name),
                           .kind = sink.kind,
                           .delivered = sink.delivered,
                           .queued = sink.queued,
@@ -578,7 +600,7 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
   };
   const auto reading = [&]() -> Result<Peer::StreamReading> {
     if (!peer) return peer.error();
-    const std::string& name = cluster_.nodes[node].name;
+    const std::string name = name_of(node);
     TIDELINE_TRY(poll.request.claim, term_->claim_for(name, **peer, patience));
     TIDELINE_TRY(auto reply, (*peer)->read_streams(poll.request, patience));
     if (reply.news.refused) TIDELINE_CHECK_OK(term_->renew(name, **peer, patience));
@@ -621,6 +643,7 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
 
 void SiteStreams::work(std::size_t node) {
   std::unique_ptr<ClusterClient> client;
+  std::shared_ptr<const Cluster> cluster;  // of the client
   Backoff backoff(kSilentDelay, kSilentDelayMax);
   while (true) {
     CancelToken news;
@@ -639,6 +662,7 @@ void SiteStreams::work(std::size_t node) {
     }
     bool is_there = false;
     guarded("fetching a node's results", [&] {
+      if (const auto now = present_cluster(); std::exchange(cluster, now) != now) client.reset();
       if (!client) client = client_at(node);
       if (!say_wishes(node, *client)) {
         const std::lock_guard lock(mutex_);

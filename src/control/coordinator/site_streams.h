@@ -83,10 +83,14 @@ class SiteStreams {
     bool is_format_assumed = false;  // it was not stored; this is the task's present one
   };
   using ListenerFor = std::function<Result<std::shared_ptr<Listener>>(const Retired& stream)>;
-  // Call it once, when the tasks of the start are listened to. Retires all other streams and starts fetching. Results whose task
-  // is not among `tasks`, or that get no listener, are counted as lost. `listener_for` is also called later, by other threads,
-  // for orphaned streams of those tasks.
+  // Call it when the tasks of the start, or of a reload, are listened to. Retires all other streams and starts fetching. Results
+  // whose task is not among `tasks`, or that get no listener, are counted as lost. `listener_for` is also called later, by other
+  // threads, for orphaned streams of those tasks.
   void begin(const std::vector<std::string>& tasks, ListenerFor listener_for);
+  // The next begin() retires the task's streams, except those that listen() has returned again.
+  void release(const std::string& task);
+  // REQUIRES: the nodes keep their indices (site_edit.h).
+  void set_cluster(Cluster cluster);
   // For a coordinator with a new state, before begin(). Looks for orphans also on nodes where it starts no stream. Its fleet may
   // have had another owner, so a stream that nobody reads counts as an orphan too if it has the task, camera and format of a
   // source.
@@ -122,6 +126,7 @@ class SiteStreams {
     std::string camera;  // of one that a source listens to
     std::shared_ptr<Listener> listener;
     Wish wish = Wish::kAsItIs;  // that the node has not confirmed
+    bool is_released = false;
     bool is_retired = false;
     bool is_drained = false;  // it is retired, and all of its results are fetched
     bool is_removed = false;  // its task is, so that its losses count for the site alone
@@ -175,9 +180,12 @@ class SiteStreams {
   void wait_for_sinks(std::size_t node, bool has_cursor, const CancelToken& news);
   void take(Stream& stream, std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload);
   std::unique_ptr<ClusterClient> client_at(std::size_t node) const;
+  std::shared_ptr<const Cluster> present_cluster() const;
+  std::string name_of(std::size_t node) const { return present_cluster()->nodes[node].name; }
 
   Transport& transport_;
-  const Cluster cluster_;
+  mutable std::mutex cluster_mutex_;        // no other lock is taken under it
+  std::shared_ptr<const Cluster> cluster_;  // guarded by cluster_mutex_
   const std::string owner_;
   const Watermarks watermarks_;
   const std::shared_ptr<FleetTerm> term_ = std::make_shared<FleetTerm>(owner_);

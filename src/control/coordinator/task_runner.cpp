@@ -61,6 +61,18 @@ void TaskRunner::stop() {
   for (const auto& stream : streams_) stream->stop();
 }
 
+void TaskRunner::drain() {
+  stop();
+  const SteadyTime until = deadline_in(std::chrono::duration_cast<Nanos>(setup_.task.deadline) + kGrace);
+  for (const auto& stream : streams_) (void)stream->wait_for(std::max<Nanos>(Nanos(0), until - std::chrono::steady_clock::now()));
+}
+
+void TaskRunner::skip_frame() const {
+  // Standard input gives each frame to one reader only.
+  if (setup_.feed && setup_.task.frames.kind != FrameOrigin::Kind::kModel)
+    (void)setup_.feed->wait(std::chrono::steady_clock::now(), stop_);
+}
+
 Status TaskRunner::change(Change next, const CancelToken& cancel) {
   if (next.is_down)
     for (const auto& source : sources_) source->abort();

@@ -48,6 +48,8 @@ class TaskRunner {
 
   // Once. `timing` is that of the task's first source. kOverloaded when no thread can be started.
   Status start(SteadyTime at, const SourceTiming& timing);
+  // Before start(): skips the camera's present frame, which the task's previous runner may have sent.
+  void skip_frame() const;
   bool is_started() const { return is_started_; }
   // Whether a source in this process has frames or results left.
   bool is_sending() const;
@@ -72,6 +74,8 @@ class TaskRunner {
   std::vector<std::string> notes() const;
   // Sends nothing more. What is under way goes on, and is given up by the destructor.
   void stop();
+  // stop(), and waits for the requests in flight, at most for their timeout.
+  void drain();
 
  private:
   explicit TaskRunner(Setup setup);

@@ -11,6 +11,16 @@ constexpr Millis kFailingLeast{1'000};
 
 }  // namespace
 
+void UseTally::set_cluster(const Cluster& cluster) {
+  const std::lock_guard lock(mutex_);
+  cluster_ = std::make_shared<const Cluster>(cluster);
+}
+
+std::shared_ptr<const Cluster> UseTally::cluster() const {
+  const std::lock_guard lock(mutex_);
+  return cluster_;
+}
+
 void UseTally::add(const std::string& name, double amount) {
   const std::lock_guard lock(mutex_);
   used_[name] += amount;
@@ -69,6 +79,11 @@ void TaskTally::dropped(std::uint64_t count) {
   counters_.dropped += count;
   recent.requests += count;
   recent.dropped += count;
+}
+
+void TaskTally::forget_latencies() {
+  const std::lock_guard lock(mutex_);
+  counters_.latencies = {};
 }
 
 TaskCounters TaskTally::counters() const {

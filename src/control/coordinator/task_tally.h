@@ -9,6 +9,7 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -17,6 +18,7 @@
 #include "core/base/result.h"
 #include "core/base/units.h"
 #include "core/platform/clock.h"
+#include "planning/cluster/cluster.h"
 
 namespace tideline::fleet {
 
@@ -26,10 +28,14 @@ class UseTally {
   explicit UseTally(std::map<std::string, double> before) : used_(std::move(before)) {}
   void add(const std::string& name, double amount);
   std::map<std::string, double> used() const;
+  // The cluster whose links and nodes are counted. A reload replaces it while tasks go on.
+  void set_cluster(const Cluster& cluster);
+  std::shared_ptr<const Cluster> cluster() const;
 
  private:
   mutable std::mutex mutex_;
-  std::map<std::string, double> used_;  // guarded by mutex_
+  std::map<std::string, double> used_;      // guarded by mutex_
+  std::shared_ptr<const Cluster> cluster_;  // the same
 };
 
 struct RequestCounts {
@@ -55,6 +61,8 @@ class TaskTally {
   void answered(Millis latency, Millis deadline, bool is_right = true);
   void failed(const Error& error);
   void dropped(std::uint64_t count);
+  // Those of another model say nothing.
+  void forget_latencies();
   TaskCounters counters() const;
   // Since this process started:
   std::uint64_t wrong() const;

@@ -7,6 +7,7 @@
 #include <set>
 #include <vector>
 
+#include "control/coordinator/site_edit.h"
 #include "control/dashboard/limits.h"
 #include "planning/fleet/site_schedule.h"
 
@@ -57,7 +58,8 @@ class SiteWriter {
   Json nodes() const {
     Json nodes = Json::object();
     for (const Node& node : cluster_.nodes)
-      nodes[node.name] = {{"tier", to_string(node.tier)}, {"used", rounded(1e-3 * past_.use_of(node.name))}};
+      if (!fleet::is_removed_node(node))
+        nodes[node.name] = {{"tier", to_string(node.tier)}, {"used", rounded(1e-3 * past_.use_of(node.name))}};
     for (std::size_t r = 0; r < view_.resources.size(); ++r) {
       const fleet::FleetResource& resource = view_.resources[r];
       if (resource.is_link) continue;

@@ -21,7 +21,7 @@ struct PageEvent {
   std::string text;
 };
 
-// What never changes while a page is up.
+// What only a reload changes.
 struct ShownSite {
   std::string name;
   Cluster cluster;

@@ -77,6 +77,11 @@ SitePage::~SitePage() {
 
 std::string SitePage::url() const { return fmt::format("http://{}/", to_string(server_->address())); }
 
+void SitePage::set_cluster(Cluster cluster) {
+  const std::lock_guard lock(mutex_);
+  site_.cluster = std::move(cluster);
+}
+
 void SitePage::tell(const std::vector<std::string>& events) {
   const std::lock_guard lock(mutex_);
   for (const std::string& text : events) events_.push_back({++events_told_, wall_ms(), text});

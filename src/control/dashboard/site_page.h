@@ -51,6 +51,8 @@ class SitePage {
   std::string url() const;
   Address address() const { return server_->address(); }
   std::shared_ptr<EventWatcher> watcher() const { return answers_; }
+  // After a reload, before the next show().
+  void set_cluster(Cluster cluster);
   // Lines for people, as they stand in the log.
   void tell(const std::vector<std::string>& events);
 
@@ -76,7 +78,7 @@ class SitePage {
   http::Response follow();
   http::Response what_if(const std::string& question);
 
-  const ShownSite site_;
+  ShownSite site_;  // guarded by mutex_
   const PublicUrl proxy_;
   const std::shared_ptr<NewestAnswers> answers_ = std::make_shared<NewestAnswers>();
   std::mutex mutex_;

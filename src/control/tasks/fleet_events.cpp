@@ -23,10 +23,20 @@ std::vector<answers::Route> routes_of(const Fleet& fleet, const std::vector<answ
   return routes;
 }
 
+Status check_results_reach_sinks(const Fleet& fleet) {
+  if (fleet.cluster.result_to != "nowhere" || sinks_of(fleet).empty()) return {};
+  return Error{
+      ErrorCode::kInvalidArgument,
+      "[fleet] `answers` lists sinks, but `result_to: nowhere` in the cluster file discards results: remove one of the two"};
+}
+
+answers::OutletOptions outlet_options(const Fleet& fleet, const std::vector<answers::AnswerSink>& sinks, bool is_same_file) {
+  return {.is_site = true, .folder = fleet.folder, .routes = routes_of(fleet, sinks), .is_same_config = is_same_file};
+}
+
 }  // namespace
 
-Result<std::shared_ptr<EventPublisher>> open_publisher(const Fleet& fleet, const std::string& store,
-                                                       std::shared_ptr<EventWatcher> watcher, bool is_same_file) {
+std::vector<answers::AnswerSink> sinks_of(const Fleet& fleet) {
   std::vector<answers::AnswerSink> all;
   const auto add = [&](const SharedList<answers::AnswerSink>& sinks) {
     for (const answers::AnswerSink& sink : sinks)
@@ -34,13 +44,23 @@ Result<std::shared_ptr<EventPublisher>> open_publisher(const Fleet& fleet, const
   };
   add(fleet.answers);
   for (const FleetTask& task : fleet.tasks) add(task.answers);
-  if (!all.empty() && fleet.cluster.result_to == "nowhere")
-    return Error{
-        ErrorCode::kInvalidArgument,
-        "[fleet] `answers` lists sinks, but `result_to: nowhere` in the cluster file discards results: remove one of the two"};
+  return all;
+}
+
+Status reconfigure_publisher(EventPublisher& publisher, const Fleet& fleet, const std::vector<FleetTask>& tasks) {
+  TIDELINE_CHECK_OK(check_results_reach_sinks(fleet));
+  EventPublisher::SinksByTask by_task;
+  for (const FleetTask& task : tasks) by_task[task.name] = task.answers.items();
+  const std::vector<answers::AnswerSink> all = sinks_of(fleet);
+  return publisher.reconfigure(all, outlet_options(fleet, all, false), by_task);
+}
+
+Result<std::shared_ptr<EventPublisher>> open_publisher(const Fleet& fleet, const std::string& store,
+                                                       std::shared_ptr<EventWatcher> watcher, bool is_same_file) {
+  TIDELINE_CHECK_OK(check_results_reach_sinks(fleet));
+  std::vector<answers::AnswerSink> all = sinks_of(fleet);
   // Also without any sink: the spools of earlier ones are reported.
-  const answers::OutletOptions options{
-      .is_site = true, .folder = fleet.folder, .routes = routes_of(fleet, all), .is_same_config = is_same_file};
+  const answers::OutletOptions options = outlet_options(fleet, all, is_same_file);
   TIDELINE_TRY(auto publisher, EventPublisher::open(std::move(all), store, options, std::move(watcher)));
   return std::shared_ptr<EventPublisher>(std::move(publisher));
 }

@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "core/base/result.h"
 #include "planning/fleet/fleet.h"
@@ -17,6 +18,11 @@ using answers::SinkStatus;
 Result<std::shared_ptr<EventPublisher>> open_publisher(const Fleet& fleet, const std::string& store,
                                                        std::shared_ptr<EventWatcher> watcher = nullptr,
                                                        bool is_same_file = false);
+
+// Gives an open publisher the sinks of an edited fleet. `tasks`: the fleet's and the submitted ones.
+Status reconfigure_publisher(EventPublisher& publisher, const Fleet& fleet, const std::vector<FleetTask>& tasks);
+// Of the fleet and of all its tasks, each once.
+std::vector<answers::AnswerSink> sinks_of(const Fleet& fleet);
 
 // Of the task's source at the node of that name.
 EventSource event_source_of(const FleetTask& task, std::string node, ModelSignature signature, bool has_whole_frames = true);

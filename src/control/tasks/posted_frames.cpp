@@ -75,6 +75,14 @@ FrameCounts PostedFrames::counts() const {
   return counts_;
 }
 
+void PostedFeeds::close_unused(const std::vector<FleetTask>& tasks) {
+  std::erase_if(places_, [&](const auto& place) {
+    return std::ranges::none_of(tasks, [&](const FleetTask& task) {
+      return task.frames.kind == FrameOrigin::Kind::kListen && task.frames.text == place.first;
+    });
+  });
+}
+
 Result<std::shared_ptr<FrameFeed>> PostedFeeds::feed_of(const FleetTask& task, const ModelInputs& inputs) {
   const Chain& chain = inputs.loaded->chain;
   const Answers answers = answers_of(chain);

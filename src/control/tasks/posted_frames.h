@@ -60,6 +60,8 @@ class PostedFeeds {
   // Listens from now on. The task is asked for as long as somebody keeps its feed. kInvalidArgument for a model that answers with
   // neither boxes nor classes, to verify, and for an address that cannot be listened at.
   Result<std::shared_ptr<FrameFeed>> feed_of(const FleetTask& task, const ModelInputs& inputs);
+  // Stops listening at the addresses that none of these tasks has.
+  void close_unused(const std::vector<FleetTask>& tasks);
 
  private:
   struct Place {

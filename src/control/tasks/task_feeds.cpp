@@ -17,9 +17,15 @@ bool is_shared(const FrameOrigin& origin) {
 
 }  // namespace
 
-TaskFeeds::TaskFeeds(const std::vector<FleetTask>& tasks) {
+void TaskFeeds::set_tasks(const std::vector<FleetTask>& tasks) {
+  const std::map<Key, Demand> before = std::exchange(demands_, {});
   for (const FleetTask& task : tasks)
     if (is_shared(task.frames)) add_demand(task);
+  // A connection keeps its decoder and its timeout, so other ones need a new connection.
+  for (const auto& [key, was] : before) {
+    const auto now = demands_.find(key);
+    if (now == demands_.end() || now->second.hwaccel != was.hwaccel || now->second.timeout != was.timeout) open_.erase(key);
+  }
 }
 
 const TaskFeeds::Demand& TaskFeeds::add_demand(const FleetTask& task) {

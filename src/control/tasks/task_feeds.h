@@ -24,7 +24,11 @@ namespace tideline::fleet {
 class TaskFeeds {
  public:
   // `tasks`: those that are known already, so that a camera is opened once for the one that wants most frames.
-  explicit TaskFeeds(const std::vector<FleetTask>& tasks);
+  explicit TaskFeeds(const std::vector<FleetTask>& tasks) { set_tasks(tasks); }
+  // The tasks after an edit. Feeds that exist keep their connections.
+  void set_tasks(const std::vector<FleetTask>& tasks);
+  // Stops listening at the addresses that none of these tasks has.
+  void close_unused(const std::vector<FleetTask>& tasks) { posted_.close_unused(tasks); }
 
   // Null: the task sends its model's input in turn. `inputs` are its model's, and must outlive the feed. kInvalidArgument and
   // kNotFound for what can never be read, kUnsupported for frames that this process cannot get; a camera that does not answer is

@@ -147,7 +147,12 @@ std::shared_ptr<const VisionTask> DeepStack::add(VisionTask task) {
   auto added = std::make_shared<const VisionTask>(std::move(task));
   const std::lock_guard lock(mutex_);
   std::erase_if(tasks_, [](const auto& one) { return one.expired(); });
-  tasks_.push_back(added);
+  // The order decides who serves the default routes, so the successor of a task follows it directly.
+  const auto same = std::find_if(tasks_.begin(), tasks_.end(), [&](const auto& one) {
+    const auto other = one.lock();
+    return other && other->name == added->name;
+  });
+  tasks_.insert(same == tasks_.end() ? same : same + 1, added);
   return added;
 }
 

@@ -1,6 +1,6 @@
 # From results to events.
 tideline_library(events ONCE
-  SOURCES decode_result.cpp event_publisher.cpp make_event.cpp model_signature.cpp saved_answers.cpp stored_result.cpp
+  SOURCES decode_result.cpp event_publisher.cpp event_publisher_reconfigure.cpp make_event.cpp model_signature.cpp saved_answers.cpp stored_result.cpp
   DEPENDS tideline_base tideline_camera tideline_choose tideline_client tideline_executors tideline_image tideline_input
           tideline_load tideline_output tideline_pipeline tideline_platform tideline_results tideline_sinks
           tideline_tensor tideline_wire

@@ -32,6 +32,8 @@ Result<std::unique_ptr<EventPublisher>> EventPublisher::open(std::vector<answers
   std::unique_ptr<EventPublisher> publisher(new EventPublisher);
   TIDELINE_TRY(publisher->outlet_, answers::Outlet::open(sinks, store, options));
   publisher->sinks_ = std::move(sinks);
+  publisher->store_ = store;
+  publisher->options_ = options;
   publisher->watcher_ = std::move(watcher);
   publisher->run_ = fmt::format("{:x}", wall_ms());
   return publisher;
@@ -55,11 +57,19 @@ void EventPublisher::publish(const EventSource& from, const InferRequest& reques
   std::string id = stored_id.empty() && !from.sinks.empty() ? fmt::format("{}-{:x}", run_, events_++) : stored_id;
   answers::Event event = make_event(from, request, response, latency, std::move(id), with_picture);
   event.has_upstream_copy = !stored_id.empty();
-  for (std::size_t i = 0; i < sinks_.size(); ++i) {
-    if (std::find(from.sinks.begin(), from.sinks.end(), sinks_[i]) == from.sinks.end()) continue;
-    check_classes(i, from);
-    outlet_->publish(i, event);
+  std::shared_lock reading(outlet_mutex_);
+  if (outlet_) {
+    const std::vector<answers::AnswerSink>& wanted = sinks_of(from.task, from.sinks);
+    for (std::size_t i = 0; i < sinks_.size(); ++i) {
+      if (std::ranges::find(wanted, sinks_[i]) == wanted.end()) continue;
+      check_classes(i, from);
+      outlet_->publish(i, event);
+    }
+  } else if (!from.sinks.empty()) {
+    const std::lock_guard lock(mutex_);
+    held_.push_back({event, from.sinks});
   }
+  reading.unlock();
   if (is_watched) watcher_->see(std::move(event));
 }
 
@@ -73,20 +83,56 @@ void EventPublisher::check_classes(std::size_t sink, const EventSource& from) {
     if (warned_.insert(note).second) notes_.push_back(std::move(note));
 }
 
+const std::vector<answers::AnswerSink>& EventPublisher::sinks_of(const std::string& task,
+                                                                 const std::vector<answers::AnswerSink>& own) const {
+  const auto found = task_sinks_.find(task);
+  return found == task_sinks_.end() || own.empty() ? own : found->second;
+}
+
+std::vector<answers::SinkStatus> EventPublisher::with_earlier_counts(std::vector<answers::SinkStatus> statuses) const {
+  for (answers::SinkStatus& sink : statuses) {
+    const auto earlier = earlier_.find(sink.id);
+    if (earlier == earlier_.end()) continue;
+    sink.delivered += earlier->second.delivered;
+    sink.lost += earlier->second.lost;
+    if (sink.last_error.empty()) sink.last_error = earlier->second.last_error;
+  }
+  return statuses;
+}
+
+std::vector<answers::SinkStatus> EventPublisher::sink_statuses() const {
+  const std::shared_lock reading(outlet_mutex_);
+  return outlet_ ? with_earlier_counts(outlet_->sink_statuses()) : std::vector<answers::SinkStatus>();
+}
+
+std::uint64_t EventPublisher::published() const {
+  const std::shared_lock reading(outlet_mutex_);
+  return base_ + (outlet_ ? outlet_->published() : 0);
+}
+
+std::uint64_t EventPublisher::secured() const {
+  const std::shared_lock reading(outlet_mutex_);
+  if (!outlet_) return secured_before_;
+  const std::uint64_t mark = outlet_->secured();
+  return mark >= held_end_ ? base_ + mark : secured_before_;
+}
+
 std::vector<std::string> EventPublisher::take_news() {
   std::vector<std::string> news;
   {
     const std::lock_guard lock(mutex_);
     news.swap(notes_);
   }
+  const std::shared_lock reading(outlet_mutex_);
+  if (!outlet_) return news;
   for (std::string& line : outlet_->take_news()) news.push_back(std::move(line));
   return news;
 }
 
 std::vector<std::string> EventPublisher::finish() const {
-  outlet_->close();
+  if (outlet_) outlet_->close();
   std::vector<std::string> lines;
-  for (const answers::SinkStatus& sink : outlet_->sink_statuses()) {
+  for (const answers::SinkStatus& sink : sink_statuses()) {
     if (sink.kind == "orphan") continue;  // the news name them
     std::string line = fmt::format("{}: {} delivered", sink.name, sink.delivered);
     if (sink.queued > 0) line += fmt::format(", {} queued", sink.queued);

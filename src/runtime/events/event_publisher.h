@@ -1,5 +1,5 @@
 // EventPublisher: turns responses into events and hands them to sinks (docs/formats/events.md). Runs, fleets and nodes all use
-// it. Thread-safe; only open() and finish() wait for a sink.
+// it. Thread-safe; only open(), reconfigure() and finish() wait for a sink.
 //
 //   TIDELINE_TRY(const auto publisher, EventPublisher::open(sinks, "run.answers"));
 //   const EventSource door{.task = "door", .source = "cam1", .signature = signature_of(loaded), .sinks = sinks};
@@ -8,9 +8,11 @@
 
 #include <atomic>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <set>
+#include <shared_mutex>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -46,7 +48,17 @@ class EventPublisher {
                                                       const answers::OutletOptions& options = {},
                                                       std::shared_ptr<EventWatcher> watcher = nullptr);
 
+  // Not while reconfigure() runs.
   const std::vector<answers::AnswerSink>& sinks() const { return sinks_; }
+
+  using SinksByTask = std::map<std::string, std::vector<answers::AnswerSink>>;
+  // Changes the sinks while events are published. The events of `tasks` go to the given sinks from now on, whatever their
+  // EventSource says. If the sinks differ, all are closed and opened again; events wait in memory meanwhile, and counters and
+  // sequence numbers continue. After an error, as of open(), the previous sinks are in use. Not concurrently with itself or
+  // finish().
+  Status reconfigure(std::vector<answers::AnswerSink> sinks, const answers::OutletOptions& options, const SinksByTask& tasks);
+  // Undoes reconfigure() for a task name that is used anew.
+  void forget_task(const std::string& task);
 
   // Whether the events of a source with these sinks may need full-size images at present.
   bool wants_pictures(const std::vector<answers::AnswerSink>& sinks) const;
@@ -59,12 +71,12 @@ class EventPublisher {
                const std::string& stored_id = {});
 
   // One entry for each sink, then one for each orphan spool.
-  std::vector<answers::SinkStatus> sink_statuses() const { return outlet_->sink_statuses(); }
+  std::vector<answers::SinkStatus> sink_statuses() const;
   // A sequence number that covers every publish() that has returned.
-  std::uint64_t published() const { return outlet_->published(); }
+  std::uint64_t published() const;
   // For every sink, all events up to this sequence number are delivered, committed to a spool, filtered out or counted as lost.
   // A stored result may be released once secured() reaches the published() that was read after its publish().
-  std::uint64_t secured() const { return outlet_->secured(); }
+  std::uint64_t secured() const;
 
   // Lines for the log since the last call: those of the Outlet, and classes in filters that the model does not know.
   std::vector<std::string> take_news();
@@ -74,9 +86,33 @@ class EventPublisher {
  private:
   EventPublisher() = default;
   void check_classes(std::size_t sink, const EventSource& from);
+  // These two require outlet_mutex_.
+  const std::vector<answers::AnswerSink>& sinks_of(const std::string& task, const std::vector<answers::AnswerSink>& own) const;
+  std::vector<answers::SinkStatus> with_earlier_counts(std::vector<answers::SinkStatus> statuses) const;
+  // Events are held from now on.
+  void close_outlet();
+  // Publishes the held events.
+  void use_outlet(std::unique_ptr<answers::Outlet> outlet, std::vector<answers::AnswerSink> sinks, const SinksByTask& tasks);
 
+  struct HeldEvent {
+    answers::Event event;
+    std::vector<answers::AnswerSink> sinks;  // of its source
+  };
+
+  std::string store_;
+  answers::OutletOptions options_;
+  mutable std::shared_mutex outlet_mutex_;
+  // Guarded by outlet_mutex_:
   std::vector<answers::AnswerSink> sinks_;
-  std::unique_ptr<answers::Outlet> outlet_;
+  std::unique_ptr<answers::Outlet> outlet_;  // null while the sinks are opened again
+  SinksByTask task_sinks_;
+  std::map<std::string, answers::SinkStatus> earlier_;  // of closed outlets, by id
+  // The outlet's sequence numbers follow this one, which stands for the events that were held. Those have the outlet's numbers up
+  // to `held_end_`.
+  std::uint64_t base_ = 0;
+  std::uint64_t held_end_ = 0;
+  std::uint64_t secured_before_ = 0;  // secured() until they are secured
+
   std::shared_ptr<EventWatcher> watcher_;
   std::string run_;  // distinguishes the ids of this start from those of others
   std::atomic<std::uint64_t> events_ = 0;
@@ -85,6 +121,7 @@ class EventPublisher {
   std::set<std::tuple<std::size_t, std::string, std::string>> checked_;  // sink, task, model
   std::set<std::string> warned_;
   std::vector<std::string> notes_;
+  std::vector<HeldEvent> held_;
 };
 
 }  // namespace tideline

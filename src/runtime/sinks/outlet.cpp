@@ -46,8 +46,7 @@ class DeliveryOutlet final : public Outlet {
   DeliveryOutlet& operator=(const DeliveryOutlet&) = delete;
 
   Status start(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options) {
-    const std::vector<std::string> names = distinct_sink_names(sinks, store);
-    for (std::size_t i = 0; i < sinks.size(); ++i) add_entry(sinks[i], names[i], store);
+    add_entries(sinks, store);
     const auto discovery_ids = reserve_discovery_ids(options.routes);
     // All are checked before any of them touches a spool or a broker.
     std::vector<std::unique_ptr<Sink>> opened;
@@ -70,6 +69,20 @@ class DeliveryOutlet final : public Outlet {
       }
     } catch (const std::system_error& failure) {
       return Error{ErrorCode::kOverloaded, fmt::format("[answers] cannot start a delivery thread: {}", failure.what())};
+    }
+    return {};
+  }
+
+  Status check(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options) const override {
+    DeliveryOutlet next;
+    next.add_entries(sinks, store);
+    const auto discovery_ids = next.reserve_discovery_ids(options.routes);
+    for (const auto& lane : next.lanes_) {
+      const bool is_open = std::ranges::any_of(lanes_, [&](const auto& own) { return own->destination == lane->destination; });
+      // A broker's topics depend on the tasks.
+      if (is_open && lane->config.kind != AnswerSink::Kind::kMqtt) continue;
+      if (const auto sink = next.open_sink(*lane, options, discovery_ids); !sink)
+        return with_context(sink.error(), "sink " + lane->health.name());
     }
     return {};
   }
@@ -151,6 +164,11 @@ class DeliveryOutlet final : public Outlet {
     Lane* lane = nullptr;
     EventFilter filter;
   };
+
+  void add_entries(const std::vector<AnswerSink>& sinks, const std::string& store) {
+    const std::vector<std::string> names = distinct_sink_names(sinks, store);
+    for (std::size_t i = 0; i < sinks.size(); ++i) add_entry(sinks[i], names[i], store);
+  }
 
   void add_entry(const AnswerSink& sink, const std::string& name, const std::string& store) {
     Destination destination = destination_of(sink, store);

@@ -39,6 +39,9 @@ class Outlet {
   // Closes, and logs the news that nobody has taken.
   virtual ~Outlet() = default;
 
+  // The error that open() would return for another configuration. Touches no spool, no broker and no file that this has open.
+  virtual Status check(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options) const = 0;
+
   // `sink`: its index in `sinks`.
   virtual void publish(std::size_t sink, Event event) = 0;
 

@@ -1,0 +1,117 @@
+#include "fleet_reload.h"
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "core/base/guard.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/base/yaml.h"
+#include "core/platform/files.h"
+
+namespace tideline::app {
+namespace {
+
+constexpr std::size_t kStoppedTasksShown = 8;
+// Keys of the fleet file whose values errors quote.
+constexpr std::array<std::string_view, 14> kQuotedKeys{"cluster",       "file",       "config",   "input", "profiles",
+                                                       "frames",        "listen",     "pictures", "mqtt",  "post",
+                                                       "password_file", "token_file", "ca_file",  "url"};
+
+struct QuotedValue {
+  std::optional<YamlNode> node;
+  std::pair<bool, std::size_t> rank;  // a path or an address comes before a name, and then the longer one
+};
+
+void find_quoted(const YamlNode& node, std::string_view key, const std::string& message, QuotedValue& best) {
+  if (const auto map = node.map()) {
+    for (const auto& [name, value] : map->entries()) find_quoted(value, key == "profiles" ? key : name, message, best);
+  } else if (const auto list = node.list()) {
+    for (const YamlNode& item : *list) find_quoted(item, key, message, best);
+  } else if (const auto text = node.text(); text && !text->empty()) {
+    const bool is_path = std::ranges::find(kQuotedKeys, key) != kQuotedKeys.end();
+    const std::string quoted = is_path ? *text : fmt::format("'{}'", *text);
+    const std::pair rank(is_path, quoted.size());
+    if ((is_path || key == "name") && message.find(quoted) != std::string::npos && rank > best.rank) best = {node, rank};
+  }
+}
+
+// Whether the message has "FILE:LINE:COLUMN: ".
+bool has_position(std::string_view message) {
+  for (std::size_t end = message.find(": "); end != std::string_view::npos; end = message.find(": ", end + 1)) {
+    std::string_view rest = message.substr(0, end);
+    const auto strip_number = [&] {
+      const std::size_t colon = rest.find_last_not_of("0123456789");
+      if (colon == std::string_view::npos || colon + 1 == rest.size() || rest[colon] != ':') return false;
+      rest = rest.substr(0, colon);
+      return true;
+    };
+    if (strip_number() && strip_number()) return true;
+  }
+  return false;
+}
+
+// Errors of models, cameras and sinks arise long after parsing. They get the position of the value that they quote.
+Error with_position(Error error, const std::string& file) {
+  if (error.code == ErrorCode::kCancelled || has_position(error.message)) return error;
+  QuotedValue best;
+  if (const auto text = read_file(file, limits::kYamlFileBytesMax))
+    if (const auto root = parse_yaml(*text, file)) find_quoted(*root, "", error.message, best);
+  error.message = best.node ? best.node->error(error.message).message : fmt::format("{}: {}", file, error.message);
+  return error;
+}
+
+}  // namespace
+
+Reloader::Reloader(const Context& context, std::string file, fleet::Coordinator& coordinator, Load load,
+                   std::function<void(const std::string& line)> report)
+    : file_(std::move(file)), coordinator_(coordinator), load_(std::move(load)), report_(std::move(report)) {
+  context_.quiet = context.quiet;
+}
+
+std::future<std::string> Reloader::reload(const std::string& file) {
+  const auto reply = std::make_shared<std::promise<std::string>>();
+  std::future<std::string> future = reply->get_future();
+  const Error shortage{ErrorCode::kOverloaded, "[fleet] out of memory or threads; try again later"};
+  const bool is_posted = pool_.post([this, file, reply, shortage] {
+    Result<std::string> result = shortage;
+    guarded("reloading the fleet", [&] { result = run(file); });
+    reply->set_value(fleet::write_answer(result));
+    if (!result && result.error().code != ErrorCode::kCancelled)
+      report_(fmt::format("reload rejected, the fleet runs on unchanged: {}", result.error().message));
+  });
+  if (!is_posted) reply->set_value(fleet::write_answer(shortage));
+  return future;
+}
+
+Result<std::string> Reloader::run(const std::string& file) {
+  if (context_.interrupted.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] the coordinator is stopping"};
+  // If its own file is missing, loading says so.
+  std::error_code error;
+  if (std::filesystem::exists(file_, error) && !std::filesystem::equivalent(file, file_, error))
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] this coordinator runs {}, not {}: edit and reload that file",
+                                                          printable(file_, 400), printable(file, 400))};
+  auto setup = load_(context_, coordinator_.view()->site->cluster);
+  if (!setup) return with_position(setup.error(), file_);
+  auto changes = coordinator_.reload(std::move(*setup), context_.interrupted);
+  if (!changes) return with_position(changes.error(), file_);
+  return changes;
+}
+
+void print_reload(const nlohmann::json& reply) {
+  for (const std::string& line : fleet::change_lines(reply)) fmt::print("{}\n", printable(line, kMessageBytesMax));
+  const nlohmann::json& stopped = reply.at("not_running");
+  for (std::size_t n = 0; n < std::min(stopped.size(), kStoppedTasksShown); ++n)
+    fmt::print("{} ({}): {}\n", stopped[n].value("name", ""), stopped[n].value("state", ""),
+               printable(stopped[n].value("why", ""), 400));
+  if (stopped.size() > kStoppedTasksShown)
+    fmt::print("and {} more tasks do not run (-o json has all)\n", stopped.size() - kStoppedTasksShown);
+}
+
+}  // namespace tideline::app

@@ -1,0 +1,65 @@
+#include "control/coordinator/held_model.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "control/coordinator/state_keys.h"
+#include "core/base/hash.h"
+#include "core/platform/files.h"
+
+namespace tideline::fleet {
+namespace {
+
+// Protobuf's limit, so no model that has been loaded is larger.
+constexpr std::uint64_t kFingerprintedBytesMax = std::uint64_t{1} << 31;
+
+std::string fingerprint_of(const FleetModel& model, const HeldModel& held) {
+  const LoadedModel& loaded = *held.inputs.loaded;
+  std::vector<std::string> files{model.config};
+  if (held.group != nullptr) files.insert(files.end(), {held.group->config, held.group->device.model});
+  for (const GateSection& gate : loaded.gates)
+    if (const auto* filter = std::get_if<ModelGate>(&gate)) files.insert(files.end(), {filter->file, filter->config});
+  std::string all = fmt::format("{} {}\n{}\n", held.key, model.is_live, fmt::join(loaded.labels, "\n"));
+  for (const std::string& file : files) {
+    if (file.empty()) continue;
+    if (const auto text = read_file(file, kFingerprintedBytesMax)) all += sha256(*text).hex();
+  }
+  for (const std::vector<Tensor>& request : held.inputs.values)
+    for (const Tensor& value : request)
+      all += sha256(std::string_view(reinterpret_cast<const char*>(value.data.data()), value.data.size())).hex();
+  return sha256(all).hex();
+}
+
+}  // namespace
+
+Result<HeldModels> hold_models(const Fleet& fleet, const std::vector<LoadedModel>& models, const FleetGroups& groups,
+                               const std::shared_ptr<const void>& owner, const HoldOptions& options, const Control& control) {
+  HeldModels all;
+  for (std::size_t m = 0; m < fleet.models.size(); ++m) {
+    FleetModel model = fleet.models[m];
+    model.is_live = model.is_live && options.opens_stdin;
+    auto held = std::make_shared<HeldModel>();
+    held->owner = owner;
+    held->name = model.name;
+    TIDELINE_TRY(held->inputs, read_inputs(model, models[m], options.verify, control));
+    held->inputs.other_engine =
+        std::ranges::any_of(fleet.cluster.nodes, [](const Node& node) { return !node.device.empty() && node.device != "cpu"; });
+    if (const auto group = groups.find(m); group != groups.end()) held->group = &group->second;
+    held->key = model_key(models[m]);
+    held->fingerprint = fingerprint_of(fleet.models[m], *held);
+    all.push_back(std::move(held));
+  }
+  return all;
+}
+
+std::vector<std::string> keys_of(const HeldModels& models) {
+  std::vector<std::string> keys;
+  for (const auto& model : models) keys.push_back(model->key);
+  return keys;
+}
+
+}  // namespace tideline::fleet

@@ -1,0 +1,33 @@
+// HeldModel: one model of a running fleet, with its inputs. Tasks share it, so it outlives a reload that replaces it for as long
+// as their requests and streams need it.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "control/coordinator/fleet_groups.h"
+#include "control/tasks/task_source.h"
+
+namespace tideline::fleet {
+
+struct HeldModel {
+  std::shared_ptr<const void> owner;  // of inputs.loaded and `group`; first, so that it ends last
+  std::string name;
+  ModelInputs inputs;
+  const FleetGroup* group = nullptr;  // null: it is not a model of several devices
+  std::string key;                    // model_key()
+  std::string fingerprint;            // of all that a running task uses: weights, configuration, labels and inputs
+};
+using HeldModels = std::vector<std::shared_ptr<HeldModel>>;  // by model of the fleet
+
+struct HoldOptions {
+  bool verify = false;      // as read_inputs() has it
+  bool opens_stdin = true;  // false: a model that reads standard input gets no pipe
+};
+// Errors of read_inputs().
+Result<HeldModels> hold_models(const Fleet& fleet, const std::vector<LoadedModel>& models, const FleetGroups& groups,
+                               const std::shared_ptr<const void>& owner, const HoldOptions& options, const Control& control);
+std::vector<std::string> keys_of(const HeldModels& models);
+
+}  // namespace tideline::fleet

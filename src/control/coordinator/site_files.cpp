@@ -1,0 +1,53 @@
+#include "control/coordinator/site_files.h"
+
+#include <filesystem>
+#include <set>
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+
+#include "core/base/hash.h"
+#include "core/platform/files.h"
+
+namespace tideline::fleet {
+namespace {
+
+// A status request must not hash a model's weights.
+constexpr std::uint64_t kHashedBytesMax = 1 << 20;
+
+std::string file_stamp(const std::string& path) {
+  struct stat file {};
+  if (::stat(path.c_str(), &file) != 0) return {};
+  return fmt::format("{} {} {}.{}", file.st_ino, file.st_size, file.st_mtim.tv_sec, file.st_mtim.tv_nsec);
+}
+
+std::string small_file_hash(const std::string& path) {
+  std::error_code error;
+  if (!std::filesystem::is_regular_file(path, error) || std::filesystem::file_size(path, error) > kHashedBytesMax) return {};
+  const auto text = read_file(path, kHashedBytesMax);
+  return text ? sha256(*text).hex() : "";
+}
+
+}  // namespace
+
+SiteFiles stamp_files(const std::string& fleet_file, const Fleet& fleet) {
+  std::set<std::string> paths{fleet_file, fleet.cluster_file};
+  for (const FleetModel& model : fleet.models) {
+    paths.insert({model.file, model.config, model.input, model.profile});
+    for (const auto& [node, profile] : model.profiles) paths.insert(profile);
+  }
+  paths.erase("");
+  SiteFiles files;
+  for (const std::string& path : paths) files.push_back({path, file_stamp(path), small_file_hash(path)});
+  return files;
+}
+
+std::vector<std::string> edited_files(const SiteFiles& files) {
+  std::vector<std::string> edited;
+  for (const SiteFile& file : files)
+    if (file_stamp(file.path) != file.stamp && (file.content.empty() || small_file_hash(file.path) != file.content))
+      edited.push_back(file.path);
+  return edited;
+}
+
+}  // namespace tideline::fleet

@@ -1,0 +1,82 @@
+// Changes the sinks of an EventPublisher that is in use.
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "runtime/events/event_publisher.h"
+
+namespace tideline {
+namespace {
+
+// Only Home Assistant's discovery depends on routes once the sinks are open.
+auto announced_routes(const std::vector<answers::AnswerSink>& sinks, const std::vector<answers::Route>& routes) {
+  std::set<std::tuple<std::size_t, std::string, std::string, std::int64_t>> announced;
+  for (const answers::Route& route : routes)
+    if (sinks[route.sink].home_assistant) announced.emplace(route.sink, route.task, route.source, route.period_ms);
+  return announced;
+}
+
+}  // namespace
+
+Status EventPublisher::reconfigure(std::vector<answers::AnswerSink> sinks, const answers::OutletOptions& options,
+                                   const SinksByTask& tasks) {
+  // This thread alone writes outlet_ and sinks_.
+  if (outlet_) {
+    TIDELINE_CHECK_OK(outlet_->check(sinks, store_, options));
+    if (sinks == sinks_ && announced_routes(sinks, options.routes) == announced_routes(sinks_, options_.routes)) {
+      const std::lock_guard writing(outlet_mutex_);
+      for (const auto& [task, wanted] : tasks) task_sinks_[task] = wanted;
+      return {};
+    }
+    // A spool has one owner at a time.
+    close_outlet();
+  }
+  auto opened = answers::Outlet::open(sinks, store_, options);
+  if (!opened) {
+    if (auto previous = answers::Outlet::open(sinks_, store_, options_)) use_outlet(std::move(*previous), sinks_, {});
+    return opened.error();
+  }
+  options_ = options;
+  use_outlet(std::move(*opened), std::move(sinks), tasks);
+  return {};
+}
+
+void EventPublisher::forget_task(const std::string& task) {
+  const std::lock_guard writing(outlet_mutex_);
+  task_sinks_.erase(task);
+}
+
+void EventPublisher::close_outlet() {
+  const std::uint64_t mark = secured();
+  std::unique_lock writing(outlet_mutex_);
+  const std::unique_ptr<answers::Outlet> outlet = std::move(outlet_);
+  secured_before_ = mark;
+  base_ += outlet->published() + 1;
+  writing.unlock();
+  outlet->close();
+  writing.lock();
+  secured_before_ = base_ - 1;
+  for (const answers::SinkStatus& sink : with_earlier_counts(outlet->sink_statuses()))
+    if (!sink.id.empty()) earlier_[sink.id] = sink;
+  writing.unlock();
+  const std::lock_guard lock(mutex_);
+  std::ranges::move(outlet->take_news(), std::back_inserter(notes_));
+}
+
+void EventPublisher::use_outlet(std::unique_ptr<answers::Outlet> outlet, std::vector<answers::AnswerSink> sinks,
+                                const SinksByTask& tasks) {
+  const std::lock_guard writing(outlet_mutex_);
+  outlet_ = std::move(outlet);
+  sinks_ = std::move(sinks);
+  for (const auto& [task, wanted] : tasks) task_sinks_[task] = wanted;
+  const std::lock_guard lock(mutex_);
+  checked_.clear();
+  for (const HeldEvent& held : std::exchange(held_, {})) {
+    const std::vector<answers::AnswerSink>& wanted = sinks_of(held.event.task, held.sinks);
+    for (std::size_t i = 0; i < sinks_.size(); ++i)
+      if (std::ranges::find(wanted, sinks_[i]) != wanted.end()) outlet_->publish(i, held.event);
+  }
+  held_end_ = outlet_->published();
+}
+
+}  // namespace tideline
