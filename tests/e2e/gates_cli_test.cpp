@@ -13,6 +13,7 @@
 #include "control/api/deployment.h"
 #include "core/image/encode.h"
 #include "core/tensor/npy.h"
+#include "models/load/compare.h"
 #include "models/zoo/zoo.h"
 
 namespace tideline::e2e {
@@ -269,6 +270,30 @@ TEST_F(LosingTheServer, TheGatewaysExitGoesOnAnswering) { goes_on("{exit: exit2,
 // The warm-up has brought the first picture's answer, the first round the other nine.
 TEST_F(LosingTheServer, WhatTheGatewayHasAnsweredItGoesOnAnswering) {
   goes_on("{cache: features, at: 8, max_age: 1h}", name_of(9), 51);
+}
+
+TEST_F(LosingTheServer, AnAdaptiveDeploymentGoesOnWithoutIt) {
+  write("model.yaml", kInput);
+  const std::string model = path("model.onnx") + " --config " + path("model.yaml") + " --input " + path("pictures/" + name_of(0));
+  ASSERT_EQ(run("profile " + model + " --time 0.1s --codecs none --quiet --out " + path("profile.json")).exit_code, 0);
+  nodes_ = start({"local", "up", path("cluster.yaml"), "--links", "none", "--quiet", "--out", path("local.yaml")});
+  ASSERT_TRUE(eventually([&] { return std::filesystem::exists(path("local.yaml")) && children_of(nodes_).size() == 3; }));
+  const auto deployment = Deployment::open({.model = path("model.onnx"),
+                                            .config = path("model.yaml"),
+                                            .sample = path("pictures/" + name_of(0)),
+                                            .cluster = path("local.yaml"),
+                                            .cuts = {4, 14},
+                                            .profiles = {path("profile.json")},
+                                            .adapt = true},
+                                           {});
+  ASSERT_TRUE(deployment) << deployment.error().message;
+  ::kill(children_of(nodes_).back(), SIGKILL);
+  const auto answer = deployment->run(deployment->sample(), {});
+  ASSERT_TRUE(answer) << answer.error().message;
+  EXPECT_TRUE(
+      compare(deployment->run_unsplit(deployment->sample()).value()[0], answer->outputs[0], DType::kFloat32).is_within_tolerance);
+  EXPECT_TRUE(eventually(
+      [&] { return !deployment->switches().empty() && deployment->switches().back().to.find("server") == std::string::npos; }));
 }
 
 TEST_F(LosingTheServer, ADeploymentSaysByWhichGateAnAnswerCame) {

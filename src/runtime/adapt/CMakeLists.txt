@@ -6,5 +6,5 @@ tideline_library(adapt ONCE
           tideline_platform
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(adapt_test
-  SOURCES controller_test.cpp simulator_test.cpp
+  SOURCES controller_test.cpp simulator_test.cpp switching_executor_test.cpp
   DEPENDS tideline_adapt nlohmann_json::nlohmann_json)

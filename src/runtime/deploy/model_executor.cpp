@@ -154,8 +154,7 @@ Result<DeployReport> ModelExecutor::deploy(const Plan& plan, const NodeShares& s
     TIDELINE_TRY(report, deploy_cuts(*client_, plan, shares, control, active));
     TIDELINE_CHECK_OK(tally_.follow(plan, cluster_, active));
     use(std::make_shared<CutExecutor>(client_, options_.fetches), active);
-    const bool is_local = is_own_host(cluster_.nodes[static_cast<std::size_t>(cluster_.source)].host);
-    takes_pixels_ = is_local && takes_pixels_at_source(loaded_, plan, cluster_);
+    follow_input_form(plan);
     return report;
   }
   if (plan.result_to != ResultTo::kSource)
@@ -221,13 +220,15 @@ Result<AdaptiveDeployment> ModelExecutor::deploy_adaptive(const PlanAnswer& chos
   TIDELINE_TRY(const auto executor, adapt::AdaptiveExecutor::open(transport_, std::move(options), control.cancel));
   deployed = installations->finish();
   TIDELINE_CHECK_OK(tally_.follow(chosen.plan, cluster_, active));
-  // The bytes that a gate saves depend on the plan.
+  // The bytes that a gate saves depend on the plan, and so does the form in which a camera's frames travel best.
   const auto follow = [this, plans, active,
                        followed = std::make_shared<std::atomic<adapt::PlanId>>(first)](InferResponse& response) {
-    if (followed->exchange(response.plan) != response.plan)
-      (void)tally_.follow(plans->known(response.plan).plan, cluster_, active);
+    if (followed->exchange(response.plan) == response.plan) return;
+    (void)tally_.follow(plans->known(response.plan).plan, cluster_, active);
+    follow_input_form(plans->known(response.plan).plan);
   };
   use(std::make_shared<Amended>(executor, follow), active);
+  follow_input_form(chosen.plan);
   return AdaptiveDeployment{executor, plans};
 }
 
@@ -256,6 +257,11 @@ Result<std::shared_ptr<DeadlineExecutor>> ModelExecutor::deploy_for_deadline(con
   tally_.follow(Program(), active);
   use(executor, active);
   return executor;
+}
+
+void ModelExecutor::follow_input_form(const Plan& plan) {
+  const bool is_local = is_own_host(cluster_.nodes[static_cast<std::size_t>(cluster_.source)].host);
+  takes_pixels_ = is_local && takes_pixels_at_source(loaded_, plan, cluster_);
 }
 
 void ModelExecutor::use(std::shared_ptr<Executor> executor, const ActiveGates& active) {

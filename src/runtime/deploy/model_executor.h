@@ -88,6 +88,7 @@ class ModelExecutor final : public Executor {
   Result<ActiveGates> gates_for(const Plan& plan);
   Result<DeployReport> deploy_cuts(ClusterClient& client, const Plan& plan, const NodeShares& shares, const Control& control,
                                    ActiveGates& active);
+  void follow_input_form(const Plan& plan);
   void use(std::shared_ptr<Executor> executor, const ActiveGates& active);
 
   const LoadedModel& loaded_;

@@ -4,5 +4,5 @@ tideline_library(pipeline ONCE
   DEPENDS tideline_base tideline_camera tideline_executors tideline_gates tideline_image tideline_load tideline_platform
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(pipeline_test
-  SOURCES live_source_test.cpp pipeline_test.cpp stream_test.cpp
+  SOURCES live_source_test.cpp pipeline_test.cpp stream_test.cpp thinned_source_test.cpp
   DEPENDS tideline_pipeline nlohmann_json::nlohmann_json)
