@@ -2,7 +2,9 @@
 // by hand against golden lines, and a file sink that is read again.
 #include "runtime/events/event_publisher.h"
 
+#include <algorithm>
 #include <cmath>
+#include <thread>
 
 #include <gmock/gmock.h>
 #include <nlohmann/json.hpp>
@@ -185,6 +187,48 @@ TEST(EventPublisherTest, RoutesToTheSinksOfASourceAndToTheWatcher) {
   ASSERT_EQ(watcher->events.size(), 1U);
   EXPECT_EQ(watcher->events[0].task, "yard");
   EXPECT_NE(watcher->events[0].picture, nullptr);
+}
+
+TEST(EventPublisher, SinksChangeWithoutLosingOrRepeatingAnEvent) {
+  const auto folder = TempFolder::make("tideline-events");
+  ASSERT_TRUE(folder);
+  const auto file = [&](const char* name) {
+    answers::AnswerSink sink;
+    sink.target = folder->path() + "/" + name;
+    return sink;
+  };
+  const answers::AnswerSink kept = file("kept.jsonl"), added = file("added.jsonl");
+  const auto opened = EventPublisher::open({kept}, folder->path() + "/spool");
+  ASSERT_TRUE(opened);
+  EventPublisher& publisher = **opened;
+  EventSource door = door_with(kDetector);
+  door.sinks = {kept};
+  const InferRequest request = wide_frame();
+  const InferResponse response = person_and_other();
+  constexpr std::ptrdiff_t kEvents = 500;
+  std::jthread camera([&] {
+    std::uint64_t published = 0;
+    for (std::ptrdiff_t n = 1; n < kEvents; ++n) {
+      publisher.publish(door, request, response, Millis(1));
+      EXPECT_GE(publisher.published(), published);
+      const std::uint64_t secured = publisher.secured();
+      published = publisher.published();
+      EXPECT_LE(secured, published);
+      std::this_thread::sleep_for(std::chrono::microseconds(200));
+    }
+  });
+  EXPECT_FALSE(publisher.reconfigure({file("missing/events.jsonl")}, {}, {}));
+  for (int round = 0; round < 3; ++round) {
+    EXPECT_TRUE(publisher.reconfigure({kept}, {}, {{"door", {kept}}}));
+    EXPECT_TRUE(publisher.reconfigure({added, kept}, {}, {{"door", {added, kept}}}));
+  }
+  camera.join();
+  publisher.publish(door, request, response, Millis(1));
+  (void)publisher.finish();
+  EXPECT_EQ(publisher.secured(), publisher.published());
+  EXPECT_EQ(std::ranges::count(*read_file(kept.target, 1 << 24), '\n'), kEvents);
+  EXPECT_GT(std::ranges::count(*read_file(added.target, 1 << 24), '\n'), 0);
+  EXPECT_EQ(publisher.sink_statuses().back().delivered, static_cast<std::uint64_t>(kEvents));
 }
 
 }  // namespace
