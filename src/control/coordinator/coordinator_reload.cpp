@@ -110,8 +110,6 @@ Result<nlohmann::json> Coordinator::apply_edit(Edit& edit) {
   replace_tasks(std::move(*edited), edit.models);
   replace_site(edit);
   settle_feeds();
-  // Nodes may run new streams only when the state knows them. A full disk does not stop the fleet; its status says so.
-  (void)save();
   replan_after_edit(has_new_cluster, has_new_policy);
   (void)save();
   // These have read their task with the previous models.
@@ -331,6 +329,8 @@ void Coordinator::replan_after_edit(bool has_new_cluster, bool has_new_policy) {
     task->plan = {};
     task->tile_nodes.clear();
   }
+  // Nodes may run new streams only when the state knows them. A full disk does not stop the fleet; its status says so.
+  (void)save();
   (void)look();
   if (controller_->update(observe(setup_.clock->now())).wants_trial) try_slow_nodes();
   if (has_new_policy) {
