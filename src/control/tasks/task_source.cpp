@@ -86,6 +86,14 @@ void share_link(wire::Share& share, double bytes_per_s, double total_bytes_per_s
 
 Nanos timeout_of(const FleetTask& task) { return std::chrono::duration_cast<Nanos>(task.deadline) + kGrace; }
 
+// Whether a result is late only because it waited, at the source or on nodes.
+bool is_late_by_queueing(const Completion& done, Millis deadline) {
+  if (!done.response || done.latency() <= deadline) return false;
+  Millis waited = done.started - done.request.frame.arrived;
+  for (const StageReport& stage : done.response->stages) waited += stage.queue;
+  return done.latency() - waited <= deadline;
+}
+
 // Of a folder of inputs, in one line: "door: 1 of 9 files was left out: ..".
 std::string left_out(const FleetModel& model, const LoadedModel& loaded, const std::vector<UnreadFile>& unread) {
   // More names than fit on a line.
@@ -365,9 +373,15 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
   const SourcePace pace = pace_of(task_, source_, timing);
   auto* const posted = dynamic_cast<PostedFrames*>(feed_.get());
   auto on_dropped = sink.dropped;
-  const std::shared_ptr<Source> source =
+  const std::shared_ptr<ThinnedSource> source =
       posted != nullptr ? nullptr
                         : std::make_shared<ThinnedSource>(make_source(start, timing, pace), rate_share_, task_.deadline);
+  // A plan may fill a node, which then never catches up with a backlog unless frames are dropped.
+  const bool may_drop = source && (feed_ ? dynamic_cast<FramePipe*>(feed_.get()) == nullptr : task_.drop != "none");
+  auto on_result = [own = shared_from_this(), sink = std::move(sink), draining = may_drop ? source : nullptr](Completion& done) {
+    if (draining && !done.request.frame.is_video && is_late_by_queueing(done, own->task_.deadline)) draining->skip_next();
+    own->report(done, sink);
+  };
   // The nodes run what is posted beyond the task's rate as far as they have capacity.
   TIDELINE_TRY(auto pipeline, Pipeline::start(pool, {.source = source,
                                                      .executor = switching_,
@@ -375,8 +389,7 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
                                                      .timeout = timeout_of(task_),
                                                      .begin = start,
                                                      .cancel = cancel,
-                                                     .on_result = [own = shared_from_this(), sink = std::move(sink)](
-                                                                      Completion& done) { own->report(done, sink); },
+                                                     .on_result = std::move(on_result),
                                                      .on_dropped = std::move(on_dropped)}));
   if (posted != nullptr) posted->route_to(source_, task_.sources[source_].share, pipeline);
   return pipeline;

@@ -16,6 +16,9 @@ class ThinnedSource final : public Source {
   ThinnedSource(std::shared_ptr<Source> inner, std::shared_ptr<const std::atomic<double>> share, Millis max_age)
       : inner_(std::move(inner)), share_(std::move(share)), max_age_(max_age) {}
 
+  // Drops the next frame, whatever the share. Thread-safe.
+  void skip_next() { skips_next_ = true; }
+
   Poll poll(const CancelToken& stop) override {
     Poll polled = inner_->poll(stop);
     if (!polled.frame) return polled;
@@ -23,7 +26,8 @@ class ThinnedSource final : public Source {
     const double share = *share_;
     // Frames that the source has dropped itself count towards the part that is left out.
     credit_ = std::min(credit_, 1.0) + share * static_cast<double>(1 + frame.dropped);
-    if (share < 1 && (credit_ < 1 || std::chrono::steady_clock::now() - frame.arrived > max_age_)) {
+    if (skips_next_.exchange(false) ||
+        (share < 1 && (credit_ < 1 || std::chrono::steady_clock::now() - frame.arrived > max_age_))) {
       skipped_ += 1 + frame.dropped;
       ++polled.dropped;
       polled.frame.reset();
@@ -38,6 +42,7 @@ class ThinnedSource final : public Source {
   const std::shared_ptr<Source> inner_;
   const std::shared_ptr<const std::atomic<double>> share_;
   const Millis max_age_;
+  std::atomic<bool> skips_next_ = false;
   double credit_ = 0;          // frames that may pass
   std::uint64_t skipped_ = 0;  // since the last one that did
 };

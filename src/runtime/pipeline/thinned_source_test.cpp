@@ -41,5 +41,13 @@ TEST(ThinnedSource, PassesItsShareEvenlyAndNoStaleFrame) {
   EXPECT_EQ(thinned(1, std::chrono::minutes(2)).size(), 8U);
 }
 
+TEST(ThinnedSource, SkipsOneFrameOnRequest) {
+  ThinnedSource source(std::make_shared<AgedFrames>(Nanos(0)), std::make_shared<std::atomic<double>>(1), Millis(60'000));
+  source.skip_next();
+  source.skip_next();
+  EXPECT_EQ(source.poll({}).dropped, 1U);
+  EXPECT_EQ(source.poll({}).frame.value().info.dropped, 1U);
+}
+
 }  // namespace
 }  // namespace tideline
