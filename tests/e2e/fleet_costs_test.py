@@ -211,5 +211,18 @@ class FleetCosts(unittest.TestCase):
         self.assertEqual(set(self.profiles()), {"gateway.320x240", "server.320x240", "gateway.640x480", "server.640x480"})
 
 
+class ProfileOfInputSteps(unittest.TestCase):
+    def test_decoding_is_counted_also_when_the_time_for_measuring_runs_out(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        Image.effect_noise((1920, 1080), 40).convert("RGB").save(folder / "frame.jpg")
+        (folder / "model.yaml").write_text("input: {size: [224, 224], resize: stretch}")
+        for words in ("zoo shufflenet -o model.onnx",
+                      "profile model.onnx --config model.yaml --input frame.jpg --time 0.05s --codecs none --out profile.json"):
+            subprocess.run([BINARY, *words.split()], cwd=folder, capture_output=True, timeout=300, check=True)
+        profile = json.loads((folder / "profile.json").read_text())
+        # Two million pixels of noise take about as long as the network.
+        self.assertGreater(profile["blocks"][0]["time_ms"], profile["whole_ms"] / 20)
+
+
 if __name__ == "__main__":
     unittest.main()

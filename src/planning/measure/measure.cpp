@@ -149,10 +149,17 @@ class Chooser {
     return {std::min(a, b), std::max(a, b)};
   }
 
-  // In random order, so that a slow minute does not fall on all prefixes, and cut into batches; never none.
+  // A step has no kernel times, so only its own measurement says what it costs.
+  bool is_single_step(const SegmentRange& range) const {
+    return range.first == range.last && chain_.blocks[range.first].is_step();
+  }
+
+  // Single steps first. The others in random order, so that a slow minute does not fall on all prefixes. Cut into batches; never
+  // none.
   std::vector<std::vector<SegmentRange>> batches(std::vector<SegmentRange> ranges, Millis batch_max, std::uint64_t seed) const {
     std::mt19937_64 random(seed);
     shuffle(ranges, random);
+    std::ranges::stable_partition(ranges, [&](const SegmentRange& range) { return is_single_step(range); });
     std::vector<std::vector<SegmentRange>> result;
     Bytes loaded = 0;
     Millis taken(0);
@@ -227,7 +234,7 @@ Result<Timings> measure_batches(SegmentBench& bench, const Chooser& chooser, con
   Millis done(0);
   for (const std::vector<SegmentRange>& batch : chooser.batches(ranges, options.time * kBatchShare, options.seed)) {
     // What was chosen took longer than planned: the batches are in random order, so that the first ones speak for all.
-    if (!timings.empty() && Clock::now() >= end) break;
+    if (!timings.empty() && Clock::now() >= end && !chooser.is_single_step(batch.front())) break;
     report(options, progress_from + (1 - progress_from) * (done / std::max(total, Millis(1e-9))), "segments");
     Millis share(0);
     for (const SegmentRange& range : batch) share += chooser.cost(range);
