@@ -1,4 +1,4 @@
-# A camera, a gateway and a server: the cluster of `make demo`, emulated on one machine.
+# A camera, a gateway and a server, to emulate on one machine with `tideline local run`.
 # The camera computes eight times and the gateway three times slower than this host.
 nodes:
   - {name: camera, tier: device, address: "127.0.0.1:7411", threads: 1, slowdown: 8}
