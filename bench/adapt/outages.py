@@ -18,8 +18,9 @@ class Stream:
     def __init__(self, site: Site, model: Model) -> None:
         self.site = site
         site.start()
-        self.run = site.service("run", "", "run", *model.words, "--cluster", site.file, "--verify", "--adapt", "--switch-interval",
-                                "100ms", "--in-flight", 2, "--duration", "10h", "--events", "events.jsonl", "-o", "json")
+        self.run = site.service("run", "", "run", *model.words, "--cluster", site.file, "--verify", "--adapt",
+                                "--switch-interval", "100ms", "--in-flight", 2, "--duration", "10h", "--events", "events.jsonl",
+                                "-o", "json")
         self.run.start()
         self.wait_for_results(on_server=True)
 

@@ -82,7 +82,8 @@ class Site(contextlib.ExitStack):
         self.file.write_text(json.dumps({
             "nodes": [{"name": name, "tier": tiers[name], "address": self.addresses[name], "slowdown": self.slowdowns[name]}
                       for name in names],
-            "links": [{"from": origin, "to": to, "bandwidth": self.bandwidth, "rtt": f"{self.rtt_ms}ms"} for origin, to in links]}))
+            "links": [{"from": origin, "to": to, "bandwidth": self.bandwidth, "rtt": f"{self.rtt_ms}ms"}
+                      for origin, to in links]}))
 
     def service(self, name: str, ready: str, *arguments: object) -> Service:
         service = Service(name, [BINARY, *arguments], ready, lambda *line: self.lines.append(line), self.folder)

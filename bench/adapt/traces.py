@@ -111,7 +111,7 @@ def latency(folder: pathlib.Path, model: Model, options: argparse.Namespace) -> 
 def recovery(folder: pathlib.Path, model: Model, options: argparse.Namespace) -> list[Row]:
     """From a kill of the server to the next result, less the standby plan's median latency."""
     # The pause outlasts the longest hold-down of a flapping link, eight intervals.
-    interval_ms, down_ms, period_ms = 100, 600, 2200
+    interval_ms, down_ms, period_ms = 100, 1200, 2800
     kills = [1000 + i * period_ms for i in range(math.ceil(12 * options.scale))]
     write_trace(folder / "trace.csv", [{"time": f"{at + after}ms", "target": "server", "state": state}
                                        for at in kills for after, state in ((0, "down"), (down_ms, "up"))])
@@ -120,14 +120,15 @@ def recovery(folder: pathlib.Path, model: Model, options: argparse.Namespace) ->
                       "--switch-interval", f"{interval_ms}ms", "--duration", f"{kills[-1] + down_ms}ms")
     delays = []
     for kill in kills:
-        moves = [move["at_ms"] for move in report["switches"] if kill <= move["at_ms"] < kill + down_ms and "server" in move["from"]]
+        moves = [move["at_ms"] for move in report["switches"]
+                 if kill <= move["at_ms"] < kill + down_ms and "server" in move["from"]]
         # A result that had already left the server is not a recovery.
         after = [result["at_ms"] for result in report["timeline"] if moves and result["at_ms"] > moves[0]]
         standby = within(report["timeline"], after[0], kill + down_ms) if after else []
         if standby:
             delays.append(after[0] - kill - statistics.median(result["latency_ms"] for result in standby))
     if not delays:
-        raise Failure(f"no kill caused a fail-over: {report['switches']}")
+        raise Failure(f"no kill was followed by results of a standby plan ({len(report['switches'])} switches)")
     median = statistics.median(delays)
     return [Row("kill to next result, beyond the request's own time",
                 f"median {median:.1f} ms, at most {max(delays):.1f} ms ({len(delays)} of {len(kills)} kills hit the active plan)",
