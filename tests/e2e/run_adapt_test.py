@@ -9,6 +9,8 @@ import tempfile
 import time
 import unittest
 
+from page_text import text_of
+
 BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 # An address of its own, so that no other test takes the port of a node that is restarted.
 HOST = f"127.45.{os.getpid() // 250 % 250}.{os.getpid() % 250 + 1}"
@@ -111,13 +113,38 @@ class Adapt(unittest.TestCase):
         (self.folder / "trace.csv").write_text("time,target,bandwidth,state\n0s,server,,down\n0.5s,server,,up\n"
                                                "0.5s,camera->server,100kbit/s,\n4s,camera->server,1Gbit/s,\n")
         self.stream = self.spawn(f"local {RUN} --trace trace.csv --adapt --switch-interval 200ms -n 1000000 --timeout 120s "
-                                 "--answers events.jsonl", "run.log")
+                                 "--answers events.jsonl --report run.html", "run.log")
         self.wait_for(lambda: "to 'everything on camera'" in self.log())
         self.wait_until_on("server")
         self.stream.send_signal(signal.SIGINT)
         report = json.loads(self.stream.stdout.read())
         self.assertEqual((report["failed"], report["verified"]), (0, True), self.log())
         self.assertGreaterEqual(len(report["switches"]), 2)
+        self.assertEqual(len(report["timeline"]), report["requests"])
+        page = text_of(self.folder / "run.html")
+        for shown in (f"changed the placement {len(report['switches'])} times", "Where the layers ran", "everything on camera"):
+            self.assertIn(shown, page)
+
+    def test_a_comparison_outlasts_the_death_of_its_server(self):
+        (self.folder / "trace.csv").write_text("time,target,state\n0s,server,down\n")
+        report = json.loads(self.tideline(f"local {RUN} --trace trace.csv --adapt --duration 1s --warmup 0 "
+                                          "--compare camera --compare server --report run.html").stdout)
+        camera, server = report["compared"]
+        self.assertEqual((camera["plan"], server["plan"]), ("everything on camera", "everything on server"))
+        self.assertEqual(len(camera["timeline"]), camera["requests"])
+        self.assertGreater(min(report["requests"], camera["requests"]), 0)
+        self.assertIn(f"{server['requests']} (everything on server)", text_of(self.folder / "run.html"))
+        self.assertIn("--duration", self.tideline(f"local {RUN} --compare camera", exit_code=3).stderr)
+
+    def test_the_example_traces_fit_their_cluster(self):
+        folder = pathlib.Path(__file__).resolve().parents[2] / "examples" / "traces"
+        traces = sorted(folder.glob("*.csv"))
+        self.assertEqual(len(traces), 5)
+        shutil.copy(folder / "site.yaml", self.folder)
+        for trace in traces:
+            shutil.copy(trace, self.folder)
+            self.tideline(f"local run site.yaml model.onnx --profile profile.json --trace {trace.name} "
+                          "--cuts 0,0 -n 1 --warmup 0")
 
     def test_it_starts_without_the_server(self):
         self.stop_server(signal.SIGKILL)
