@@ -16,6 +16,7 @@
 #include "models/model/inner_cuts.h"
 #include "models/model/order.h"
 #include "models/model/weights.h"
+#include "models/output/boxes.h"
 #include "models/output/output_steps.h"
 
 namespace tideline {
@@ -340,6 +341,20 @@ class Maker {
                              .activation_bytes = bytes(k) + bytes(k + 1)});
   }
 
+  // A network that finishes its own boxes returns no more of them than the rows that its outputs declare.
+  OutputStep with_declared_rows(OutputStep step) const {
+    if (step.kind != OutputKind::kBoxes || step.format != BoxFormat::kDetections) return step;
+    const std::vector<bool> varies = sized_by_values();
+    std::vector<TensorSpec> declared;
+    for (const TensorId id : graph_.outputs) {
+      if (varies[index(id)]) return step;
+      declared.push_back(graph_.tensor(id).spec);
+    }
+    if (const auto heads = head_shape(step, declared); heads && heads->rows > 0)
+      step.candidates = static_cast<std::uint32_t>(std::min<std::int64_t>(step.candidates, heads->rows));
+    return step;
+  }
+
   Status add_output_steps() {
     chain_.output_steps = options_.output_steps;
     if (chain_.output_steps.empty()) return {};
@@ -350,10 +365,13 @@ class Maker {
             fmt::format(
                 "the output section reads '{}', an input that the model passes through unchanged; remove it from output.tensors",
                 printable(graph_.tensor(id).spec.name)));
+    // The shapes of a cut are part of the chain's identity, so only its bytes count the declared rows.
+    std::vector<TensorSpec> largest = chain_.cuts.back().tensors;
     for (std::uint32_t k = 0; k < chain_.output_steps.size(); ++k) {
       const OutputStep& step = chain_.output_steps[k];
       const Cut& before = chain_.cuts.back();
       TIDELINE_TRY(std::vector<TensorSpec> made, output_step_specs(step, before.tensors, OpenSizes::kLargest));
+      TIDELINE_TRY(largest, output_step_specs(with_declared_rows(step), largest, OpenSizes::kLargest));
       Cut cut;
       std::uint64_t values = 0;
       for (const TensorSpec& spec : before.tensors) {
@@ -362,7 +380,7 @@ class Maker {
       }
       for (std::size_t i = 0; i < made.size(); ++i) {
         made[i].name = free_name(std::string(output_name(step.kind, i)));
-        TIDELINE_TRY(const Bytes bytes, byte_size(made[i].dtype, made[i].shape));
+        TIDELINE_TRY(const Bytes bytes, byte_size(largest[i].dtype, largest[i].shape));
         cut.bytes += bytes;
       }
       cut.tensors = std::move(made);

@@ -469,6 +469,24 @@ TEST(Order, FinishesOneBranchBeforeTheNext) {
   EXPECT_EQ(cut(proto, 2).chain.blocks.size(), 6u);
 }
 
+TEST(Chain, AResultHasNoMoreBoxesThanTheNetworkDeclares) {
+  const auto result_bytes = [](std::int64_t declared_rows) {
+    onnx::ModelProto proto = empty_model();
+    add_input(proto, "x", {1, declared_rows, 6});
+    add_node(proto, "Relu", {"x"}, {"y"});
+    add_output(proto, "y", {1, declared_rows, 6});
+    Model model = parse(proto).value();
+    const Dims declared{1, declared_rows, 6}, measured{1, 2, 6};
+    const std::vector<Model::KnownShape> shapes{{"x", DType::kFloat32, declared, measured},
+                                                {"y", DType::kFloat32, declared, measured}};
+    EXPECT_TRUE(model.set_shapes(shapes));
+    const auto steps = parse_output_steps(R"([{"boxes": {"format": "detections", "score": 0.5}}])").value();
+    return make_chain(model.graph(), model.sha256(), {.output_steps = steps}).value().cuts.back().bytes;
+  };
+  EXPECT_EQ(result_bytes(2), 2U * 24);
+  EXPECT_EQ(result_bytes(kUnknownDim), 1000U * 24);
+}
+
 TEST(Chain, AVeryWideGraphIsCutInTime) {
   onnx::ModelProto proto = empty_model();
   add_input(proto, "x");
