@@ -42,7 +42,7 @@ void quality(std::size_t count, std::optional<std::size_t> rounds) {
     schedule::Random random(kSeed, n);
     const SiteNumbers site = random_busy_site(random, kTasksMost);
     planning_s -= cpu_seconds();
-    const Choice choice = choice_of(site, planned_site(site));
+    const Choice choice = choice_of(site, planned_site(site, false));
     planning_s += cpu_seconds();
     const std::vector<double> parts = late_parts(site, choice, seconds_for(site, choice, kJudgedRequests));
     const auto over = static_cast<std::size_t>(std::ranges::count_if(parts, [](double part) { return part > 0.01; }));
@@ -59,7 +59,7 @@ void quality(std::size_t count, std::optional<std::size_t> rounds) {
     latest = std::max(latest, std::ranges::max(parts));
   }
   const auto sites = static_cast<double>(count);
-  fmt::print("\n{} admitted, {} of them with over 1 % late requests (at most {:.2f} %); {:.2f} s of CPU time for a plan.\n",
+  fmt::print("\n{} admitted, {} of them with over 1 % late requests (at most {:.2f} %); {:.2f} s of CPU time for a search.\n",
              admitted, late, 100 * latest, planning_s / sites);
   if (rounds)
     fmt::print("Admitted / best found: {:.3f} of all tasks, {:.3f} on the mean site, {:.3f} on the worst.\n",
@@ -67,12 +67,16 @@ void quality(std::size_t count, std::optional<std::size_t> rounds) {
 }
 
 void relations(std::size_t count) {
-  std::size_t fewer = 0, refusals = 0, cured = 0;
-  double loss = 0;
+  std::size_t fewer = 0, refusals = 0, cured = 0, rates = 0, rates_cured = 0, reasons = 0, unconfirmed = 0;
+  double loss = 0, planning_s = 0;
   for (std::size_t n = 0; n < count; ++n) {
     schedule::Random random(kSeed, n);
     const SiteNumbers site = random_busy_site(random, kTasksMost);
+    planning_s -= cpu_seconds();
     const FleetPlan plan = planned_site(site);
+    planning_s += cpu_seconds();
+    reasons += plan.tasks.size() - plan.admitted();
+    for (const FleetTaskPlan& task : plan.tasks) unconfirmed += task.why.ends_with("keep their placements)") ? 1 : 0;
     SiteNumbers more = site;
     std::string what = "one more task";
     if (random.below(3) > 0) {
@@ -81,7 +85,7 @@ void relations(std::size_t count) {
       more.tasks.push_back(site.tasks[random.below(static_cast<std::uint32_t>(site.tasks.size()))]);
       more.tasks.back().name = "more";
     }
-    if (const std::uint32_t after = planned_site(more).admitted(); after < plan.admitted()) {
+    if (const std::uint32_t after = planned_site(more, false).admitted(); after < plan.admitted()) {
       ++fewer;
       loss = std::max(loss, 1 - ratio(after, plan.admitted()));
       fmt::print("- site {}: {} admitted, and {} with {}\n", n, plan.admitted(), after, what);
@@ -89,14 +93,24 @@ void relations(std::size_t count) {
     const auto refused = std::ranges::find_if(plan.tasks, [](const FleetTaskPlan& task) { return !task.admitted; });
     if (refused == plan.tasks.end()) continue;
     ++refusals;
-    const SiteNumbers granted = with_needs_granted(site, plan, static_cast<std::size_t>(refused - plan.tasks.begin()));
-    if (planned_site(granted).admitted() == granted.tasks.size())
+    const auto task = static_cast<std::size_t>(refused - plan.tasks.begin());
+    if (refused->max_rate_hz) {
+      ++rates;
+      if (planned_site(with_max_rate(site, plan, task), false).admitted() > plan.admitted())
+        ++rates_cured;
+      else
+        fmt::print("- site {}: not cured by its rate: {}\n", n, refused->why);
+    }
+    const SiteNumbers granted = with_needs_granted(site, plan, task);
+    if (planned_site(granted, false).admitted() == granted.tasks.size())
       ++cured;
     else
       fmt::print("- site {}: not cured: {}\n", n, refused->why);
   }
   fmt::print("\nFewer tasks on {} of {} better sites, by at most {:.1f} %. Granting its needs cured {} of {} refusals.\n", fewer,
              count, 100 * loss, cured, refusals);
+  fmt::print("The named rate cured {} of {}. {} of {} refusals were unconfirmed. {:.2f} s of CPU time for a whole plan.\n",
+             rates_cured, rates, unconfirmed, reasons, planning_s / static_cast<double>(count));
 }
 
 // Gateways with six different tasks each, which compete for one server.

@@ -100,7 +100,7 @@ TEST(BusySites, NearlyAllThatFitAreAdmittedAndMeetTheirDeadlines) {
   for (std::size_t n = 0; n < sites(5); ++n) {
     schedule::Random random(44, n);
     const SiteNumbers site = random_busy_site(random, 40);
-    const FleetPlan plan = planned_site(site);
+    const FleetPlan plan = planned_site(site, false);
     const Choice choice = choice_of(site, plan);
     EXPECT_LE(std::ranges::max(late_parts(site, choice, 1500)), 0.01) << "site " << n;
     for (std::size_t j = 0; j < site.tasks.size(); ++j)
@@ -115,10 +115,11 @@ TEST(BusySites, NamesUnitsAndOrderDoNotChangeTheCount) {
   for (std::size_t n = 0; n < sites(4); ++n) {
     schedule::Random random(45, n);
     SiteNumbers site = random_busy_site(random, 60);
-    const std::uint32_t admitted = planned_site(site).admitted();
+    const std::uint32_t admitted = planned_site(site, false).admitted();
     for (SiteNumbers::Task& task : site.tasks) task.name = fmt::format("n{}-{}", random.below(1000), task.name);
     const AskedFleet asked = as_fleet(site, {.in_kbit = true, .backwards = true});
-    EXPECT_EQ(plan_fleet(asked.fleet, asked.profiles, {}).value().admitted(), admitted) << "site " << n;
+    EXPECT_EQ(plan_fleet(asked.fleet, asked.profiles, {.cancel = {}, .explains_refusals = false}).value().admitted(), admitted)
+        << "site " << n;
   }
 }
 

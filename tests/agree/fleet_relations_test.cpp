@@ -32,9 +32,9 @@ bool is_as_good(const Answer& after, const Answer& before) {
   return true;
 }
 
-Answer answer(const SiteNumbers& site, const Written& written = {}) {
+Answer answer(const SiteNumbers& site, const Written& written = {}, bool explains_refusals = true) {
   const AskedFleet asked = as_fleet(site, written);
-  const auto plan = plan_fleet(asked.fleet, asked.profiles, {.threads = 1});
+  const auto plan = plan_fleet(asked.fleet, asked.profiles, {.threads = 1, .cancel = {}, .explains_refusals = explains_refusals});
   EXPECT_TRUE(plan) << plan.error().message;
   Answer answer;
   if (!plan) return answer;
@@ -131,7 +131,7 @@ TEST(FleetRelationsOfLargeSites, MoreOfAnythingSeldomLetsInFewer) {
   for (std::size_t n = 0; n < all; ++n) {
     schedule::Random random(6, n);
     SiteNumbers site = random_busy_site(random, kTasks);
-    const Answer before = answer(site);
+    const Answer before = answer(site, {}, false);
     std::string what;
     if (random.below(3) > 0) {
       what = give_more(random, site);
@@ -140,7 +140,7 @@ TEST(FleetRelationsOfLargeSites, MoreOfAnythingSeldomLetsInFewer) {
       site.tasks.back().name = "more";
       what = "one more task";
     }
-    const Answer after = answer(site);
+    const Answer after = answer(site, {}, false);
     if (is_as_good(after, before)) continue;
     ++fewer;
     const double loss = 1 - static_cast<double>(after.in.size()) / static_cast<double>(before.in.size());
@@ -148,6 +148,18 @@ TEST(FleetRelationsOfLargeSites, MoreOfAnythingSeldomLetsInFewer) {
     EXPECT_LE(loss, kLossMost) << "site " << n << ": " << what;
   }
   EXPECT_LE(static_cast<double>(fewer), std::ceil(kSeldom * static_cast<double>(all))) << "of " << all;
+}
+
+// On this site the advice that the admission test gives beside the present placement is too little.
+TEST(FleetAdvice, IsWidenedUntilANewPlanAdmitsTheTask) {
+  schedule::Random random(5, 966);
+  const SiteNumbers site = random_site(random, 6);
+  const FleetPlan plan = planned_site(site);
+  ASSERT_LT(plan.admitted(), site.tasks.size());
+  for (std::size_t j = 0; j < site.tasks.size(); ++j) {
+    if (plan.tasks[j].admitted) continue;
+    EXPECT_EQ(planned_site(with_needs_granted(site, plan, j)).admitted(), plan.admitted() + 1) << plan.tasks[j].why;
+  }
 }
 
 // What a refusal says is lacking, a site gets: then the task runs.
@@ -159,6 +171,10 @@ TEST_F(FleetRelations, ReasonsAreTrue) {
       if (task.admitted) continue;
       ++refused;
       EXPECT_FALSE(task.why.empty());
+      if (task.max_rate_hz) {
+        const SiteNumbers slower = with_max_rate(site, before.plan, j);
+        EXPECT_EQ(answer(slower).in.size(), slower.tasks.size()) << site.tasks[j].name << ": " << task.why;
+      }
       if (task.needs.empty()) continue;
       ++given;
       const SiteNumbers more = with_needs_granted(site, before.plan, j);

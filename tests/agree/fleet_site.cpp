@@ -22,6 +22,15 @@ std::string cloud_name(std::size_t cloud) { return cloud == 0 ? "cloud" : fmt::f
 
 double wide(schedule::Random& random, double low, double high) { return low * std::pow(high / low, random.unit()); }
 
+// The refused task, and then the admitted ones.
+SiteNumbers with_one_refused(const SiteNumbers& site, const FleetPlan& plan, std::size_t refused) {
+  SiteNumbers fewer = site;
+  fewer.tasks = {site.tasks[refused]};
+  for (std::size_t j = 0; j < site.tasks.size(); ++j)
+    if (plan.tasks[j].admitted) fewer.tasks.push_back(site.tasks[j]);
+  return fewer;
+}
+
 }  // namespace
 
 double SiteNumbers::run_ms(const Task& task, std::size_t first, std::size_t end, double slowdown) const {
@@ -147,11 +156,14 @@ std::string give_more(schedule::Random& random, SiteNumbers& site) {
   return fmt::format("{}, times {}", what, times);
 }
 
+SiteNumbers with_max_rate(const SiteNumbers& site, const FleetPlan& plan, std::size_t refused) {
+  SiteNumbers slower = with_one_refused(site, plan, refused);
+  slower.tasks.front().rate_hz = plan.tasks[refused].max_rate_hz.value();
+  return slower;
+}
+
 SiteNumbers with_needs_granted(const SiteNumbers& site, const FleetPlan& plan, std::size_t refused) {
-  SiteNumbers more = site;
-  more.tasks = {site.tasks[refused]};
-  for (std::size_t j = 0; j < site.tasks.size(); ++j)
-    if (plan.tasks[j].admitted) more.tasks.push_back(site.tasks[j]);
+  SiteNumbers more = with_one_refused(site, plan, refused);
   // What is equal for all clouds grows by the most that one of them needs.
   for (const FleetNeed& need : plan.tasks[refused].needs) {
     const double lacking = need.needs - need.free;
@@ -224,9 +236,9 @@ AskedFleet as_fleet(const SiteNumbers& site, const Written& written) {
   return asked;
 }
 
-FleetPlan planned_site(const SiteNumbers& site) {
+FleetPlan planned_site(const SiteNumbers& site, bool explains_refusals) {
   const AskedFleet asked = as_fleet(site);
-  auto plan = plan_fleet(asked.fleet, asked.profiles, {.threads = 1, .cancel = {}});
+  auto plan = plan_fleet(asked.fleet, asked.profiles, {.threads = 1, .cancel = {}, .explains_refusals = explains_refusals});
   if (!plan) throw std::runtime_error(plan.error().message);
   return std::move(*plan);
 }

@@ -63,6 +63,8 @@ SiteNumbers random_busy_site(schedule::Random& random, std::size_t tasks_most);
 std::string give_more(schedule::Random& random, SiteNumbers& site);
 // The admitted tasks and one refused one, on a site that has what its refusal names.
 SiteNumbers with_needs_granted(const SiteNumbers& site, const FleetPlan& plan, std::size_t refused);
+// The same tasks on the unchanged site, the refused one at the rate that its refusal names.
+SiteNumbers with_max_rate(const SiteNumbers& site, const FleetPlan& plan, std::size_t refused);
 
 struct AskedFleet {
   Fleet fleet;
@@ -74,7 +76,7 @@ struct Written {
 };
 AskedFleet as_fleet(const SiteNumbers& site, const Written& written = {});
 // Of the site as written by default.
-FleetPlan planned_site(const SiteNumbers& site);
+FleetPlan planned_site(const SiteNumbers& site, bool explains_refusals = true);
 
 struct Route {
   std::size_t blocks = 0;  // on the gateway

@@ -30,12 +30,16 @@ constexpr double kChunkLoad = 0.04;
 constexpr std::size_t kExhaustiveTasks = 12;
 constexpr std::size_t kExhaustiveSteps = 3000;
 // The budget for improving a greedy plan, in Schedulability::work(): for each task, but for no more than so many on a site.
-constexpr double kWorkPerTask = 80'000;
+constexpr double kWorkPerTask = 50'000;
 constexpr double kFullEffortTasks = 300;
-// The local search ends after so many rounds without a gain, and so many more for each class.
-constexpr std::size_t kPatience = 500;
-constexpr std::size_t kPatiencePerClass = 20;
-constexpr std::size_t kLastTaskPatience = 4;
+// A descent of the local search ends after so many rounds without a gain, and so many more for each class.
+constexpr std::size_t kPatience = 5;
+constexpr std::size_t kPatiencePerClass = 2;
+// The local search ends after so many kicks without a gain.
+constexpr std::size_t kKicks = 40;
+// The probabilities that a round also removes tasks at a second place, and that it refills with one removed class last.
+constexpr double kSecondPlace = 0.3;
+constexpr double kClassLast = 0.2;
 // One of its rounds removes up to so many tasks, or one class, and offers the room to up to so many classes.
 constexpr std::uint32_t kRemovedTasks = 6;
 constexpr std::size_t kOfferedClasses = 16;
@@ -100,7 +104,7 @@ class Components {
 }  // namespace
 
 // Adds the cheapest cut of any waiting task until none passes. A cut that fails is closed, since more tasks cannot help it.
-// Crowded places are verified once for a batch of additions; a batch that fails is repeated in smaller ones.
+// Places are verified once for a batch of additions; a batch that fails is repeated in smaller ones.
 class AdmissionSearch::Greedy {
  public:
   Greedy(AdmissionSearch& search, std::span<const std::uint32_t> classes, const Pricing& pricing)
@@ -124,7 +128,7 @@ class AdmissionSearch::Greedy {
       const std::size_t mark = search_.journal_.size();
       std::vector<Step> steps;
       for (std::size_t added = 0; added < batch && !queue_.empty();)
-        if (step(batch == 1 ? Check::kAll : Check::kDeferred, steps)) ++added;
+        if (step(batch == 1 ? Check::kAll : Check::kSuspects, steps)) ++added;
       if (batch == 1 || search_.test_.verify()) {
         batch *= 2;
         continue;
@@ -257,7 +261,8 @@ class AdmissionSearch::Exhaustive {
 };
 
 // Ruin and recreate: removes some tasks at one place, refills greedily with perturbed prices, and keeps the result unless it has
-// fewer tasks.
+// fewer tasks. Such a descent cannot leave an arrangement in which, say, urgent tasks hold a server, so it is repeated after
+// kicks.
 class AdmissionSearch::LocalSearch {
  public:
   LocalSearch(AdmissionSearch& search, const Classes& component, std::int64_t priority) : search_(search), priority_(priority) {
@@ -273,21 +278,30 @@ class AdmissionSearch::LocalSearch {
   }
 
   void run(std::uint64_t work_limit) {
-    std::size_t best = search_.journal_.size(), refused = search_.size(level_) - search_.running(level_);
-    const std::size_t patience = kPatience + kPatiencePerClass * level_.size();
-    for (std::size_t idle = 0; refused > 0 && search_.test_.work() < work_limit && !search_.cancel_.cancelled(); ++idle) {
-      // The last task is worth more: a refusal has promised that it fits.
-      if (idle >= (refused == 1 ? kLastTaskPatience : 1) * patience) break;
-      const std::size_t gain = round();
-      if (gain == 0) continue;
-      refused -= gain;
+    work_limit_ = work_limit;
+    refused_ = static_cast<std::ptrdiff_t>(search_.size(level_) - search_.running(level_));
+    descend();
+    std::ptrdiff_t least = refused_;
+    std::size_t best = search_.journal_.size();
+    for (std::size_t idle = 0; idle < kKicks && may_go_on(); ++idle) {
+      round(true);
+      descend();
+      if (refused_ < least) idle = 0;
+      if (refused_ > least) search_.undo_to(best);
+      refused_ = least = std::min(least, refused_);
       best = search_.journal_.size();
-      idle = 0;
     }
-    search_.undo_to(best);
   }
 
  private:
+  bool may_go_on() const { return refused_ > 0 && search_.test_.work() < work_limit_ && !search_.cancel_.cancelled(); }
+
+  void descend() {
+    const std::size_t patience = kPatience + kPatiencePerClass * level_.size();
+    for (std::size_t idle = 0; idle < patience && may_go_on(); ++idle)
+      if (round(false) > 0) idle = 0;
+  }
+
   template <class List>
   const auto& any_of(const List& list) {
     return list[random_.below(static_cast<std::uint32_t>(list.size()))];
@@ -304,12 +318,12 @@ class AdmissionSearch::LocalSearch {
     return coarse(search_.test_.load(a)) >= coarse(search_.test_.load(b)) ? a : b;
   }
 
-  std::vector<std::size_t> pick_victims(std::uint32_t place) {
+  std::vector<std::size_t> pick_victims(std::uint32_t place, bool takes_all) {
     std::vector<std::size_t> tasks = search_.test_.tasks_at(place), victims;
     std::sort(tasks.begin(), tasks.end(), [&](std::size_t a, std::size_t b) { return search_.rank_[a] < search_.rank_[b]; });
     if (tasks.empty()) return victims;
     const std::uint32_t kind = random_.below(8);
-    if (kind == 0) return tasks;
+    if (kind == 0 || takes_all) return tasks;
     if (kind <= 2) {
       // An urgent class limits the load of a place as long as one of its tasks is there.
       const std::uint32_t task_class = search_.class_of_[any_of(tasks)];
@@ -324,11 +338,16 @@ class AdmissionSearch::LocalSearch {
     return victims;
   }
 
-  // Returns the tasks gained.
-  std::size_t round() {
+  // Returns the tasks gained. A kick empties places, and is kept even if it loses tasks.
+  std::ptrdiff_t round(bool is_kick) {
     const std::optional<std::uint32_t> place = pick_place();
     if (!place) return 0;
-    const std::vector<std::size_t> victims = pick_victims(*place);
+    std::vector<std::size_t> victims = pick_victims(*place, is_kick);
+    if (const auto second = is_kick || random_.unit() < kSecondPlace ? pick_place() : std::nullopt) {
+      const std::set<std::size_t> taken(victims.begin(), victims.end());
+      for (const std::size_t task : pick_victims(*second, is_kick))
+        if (!taken.contains(task)) victims.push_back(task);
+    }
     Classes classes;
     std::vector<std::uint32_t> freed{*place};
     for (const std::size_t task : victims) {
@@ -352,13 +371,15 @@ class AdmissionSearch::LocalSearch {
     distinct(classes);
     const std::size_t mark = search_.journal_.size(), before = search_.running(classes);
     for (const std::size_t task : victims) search_.remove(task);
-    const Pricing pricing{.steepness = 1 + static_cast<double>(random_.below(2)),
-                          .urgency = random_.below(2) == 0 ? 0 : random_.uniform(0, 8),
-                          .noise = random_.uniform(0, kMaxNoise),
-                          .seed = random_.next()};
-    if (search_.refill(classes, priority_, before, pricing)) return search_.running(classes) - before;
-    search_.undo_to(mark);
-    return 0;
+    Pricing pricing{.steepness = 1 + static_cast<double>(random_.below(2)),
+                    .urgency = random_.below(2) == 0 ? 0 : random_.uniform(0, 8),
+                    .noise = random_.uniform(0, kMaxNoise),
+                    .seed = random_.next()};
+    if (!victims.empty() && (is_kick || random_.unit() < kClassLast)) pricing.last = search_.class_of_[any_of(victims)];
+    if (!search_.refill(classes, priority_, is_kick ? 0 : before, pricing)) search_.undo_to(mark);
+    const auto gain = static_cast<std::ptrdiff_t>(search_.running(classes)) - static_cast<std::ptrdiff_t>(before);
+    refused_ -= gain;
+    return gain;
   }
 
   static void distinct(Classes& classes) {
@@ -371,6 +392,8 @@ class AdmissionSearch::LocalSearch {
   Classes level_;                           // of that priority
   std::map<std::uint32_t, Classes> users_;  // of those, by a place that they can use
   schedule::Random random_{1};
+  std::uint64_t work_limit_ = 0;
+  std::ptrdiff_t refused_ = 0;
 };
 
 AdmissionSearch::AdmissionSearch(const Fleet& fleet, const Demands& demands, Schedulability& test, CancelToken cancel)
@@ -419,7 +442,7 @@ AdmissionSearch::AdmissionSearch(const Fleet& fleet, const Demands& demands, Sch
   }
 }
 
-void AdmissionSearch::admit_all() {
+void AdmissionSearch::admit_all(double effort) {
   Components components(demands_.places());
   for (std::uint32_t first = 0, end = 0; first < classes_.size(); first = end) {
     const std::int64_t priority = priority_of(first);
@@ -437,7 +460,7 @@ void AdmissionSearch::admit_all() {
       if (!improved.insert(components.root(place)).second) continue;
       Classes component = components.members(place);
       std::sort(component.begin(), component.end());
-      improve(component, priority);
+      improve(component, priority, effort);
       journal_.clear();
     }
     for (const std::uint32_t task_class : level)
@@ -447,7 +470,7 @@ void AdmissionSearch::admit_all() {
   is_refused_.assign(is_refused_.size(), false);
 }
 
-void AdmissionSearch::improve(const Classes& component, std::int64_t priority) {
+void AdmissionSearch::improve(const Classes& component, std::int64_t priority, double effort) {
   std::size_t candidates = 0, of_priority = 0;
   for (const std::uint32_t task_class : component) {
     const bool is_open = priority_of(task_class) == priority;
@@ -455,7 +478,7 @@ void AdmissionSearch::improve(const Classes& component, std::int64_t priority) {
     of_priority += is_open ? classes_[task_class].size() : 0;
   }
   if (candidates <= kExhaustiveTasks && Exhaustive(*this, component, priority).run()) return;
-  const double effort = std::min(1.0, kFullEffortTasks / static_cast<double>(contested_));
+  effort *= std::min(1.0, kFullEffortTasks / static_cast<double>(contested_));
   const auto limit = test_.work() + static_cast<std::uint64_t>(kWorkPerTask * effort * static_cast<double>(of_priority));
   // A pass over all tasks of higher priorities is worth it only for a fair part of them.
   if (static_cast<double>(candidates) <= kFullEffortTasks || 4 * of_priority >= candidates)

@@ -22,8 +22,8 @@ class AdmissionSearch {
   // The references must outlive it.
   AdmissionSearch(const Fleet& fleet, const Demands& demands, Schedulability& test, CancelToken cancel = {});
 
-  // Admits as many tasks as it can. REQUIRES: none runs.
-  void admit_all();
+  // Admits as many tasks as it can. With an `effort` below 1 the same search ends earlier. REQUIRES: none runs.
+  void admit_all(double effort = 1);
   // One more task, and nothing else changes.
   bool admit(std::size_t task);
   // One more, with up to so many others moved to another cut.
@@ -57,7 +57,7 @@ class AdmissionSearch {
   std::size_t running(std::span<const std::uint32_t> classes) const;
   std::size_t size(std::span<const std::uint32_t> classes) const;
   void fill(std::span<const std::uint32_t> classes, const Pricing& pricing);
-  void improve(const Classes& component, std::int64_t priority);
+  void improve(const Classes& component, std::int64_t priority, double effort);
   void restart(const Classes& component, std::int64_t priority, const Pricing& pricing);
   bool refill(const Classes& classes, std::int64_t priority, std::size_t must_run, const Pricing& pricing);
   void give_to_first_names();

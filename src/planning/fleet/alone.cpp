@@ -92,7 +92,7 @@ Status check_source(const Fleet& fleet, const FleetProfiles& profiles, const Fle
   if (rate_hz <= most_hz) return {};
   return impossible(
       "task '{}' needs {:.6g} requests per second, but {} can run model '{}' at most {:.4g} times per second: lower its rate or "
-      "spread it over more sources{}",
+      "use a smaller model{}",
       task.name, rate_hz, fmt::join(best.nodes, " and "), model, most_hz,
       conflict.empty() || rate_hz > together_hz ? "" : "; it cannot have replicas: " + conflict);
 }

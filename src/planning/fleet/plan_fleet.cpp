@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "planning/fleet/admission_search.h"
+#include "planning/fleet/advice_trials.h"
 #include "planning/fleet/alone.h"
 #include "planning/fleet/mean_site.h"
 #include "planning/fleet/plan_report.h"
@@ -25,8 +26,10 @@ class Planning {
 
   Result<FleetPlan> plan() {
     AdmissionSearch search(fleet_, demands_, test_, options_.cancel);
+    std::optional<AdviceTrials> trials;
     if (options_.policy == "price" || options_.policy == "exhaustive") {
       search.admit_all();
+      trials.emplace(fleet_, profiles_, test_, options_.cancel);
     } else {
       // The tasks that the policy takes, with its cuts or others, as far as they are in time.
       TIDELINE_TRY(const std::vector<PolicyChoice> choices, policy_choices(fleet_, profiles_, demands_, options_));
@@ -34,7 +37,7 @@ class Planning {
         if (!test_.try_add(choice.task, choice.cut)) search.admit(choice.task);
     }
     if (options_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] interrupted"};
-    TIDELINE_TRY(FleetPlan plan, report());
+    TIDELINE_TRY(FleetPlan plan, report(trials ? &*trials : nullptr));
     TIDELINE_CHECK_OK(add_bound(fleet_, profiles_, demands_, options_, plan));
     return plan;
   }
@@ -47,13 +50,13 @@ class Planning {
       test_.add(j, *cut);
     }
     if (!test_.holds()) return std::optional<FleetPlan>();
-    TIDELINE_TRY(FleetPlan plan, report());
+    TIDELINE_TRY(FleetPlan plan, report(nullptr));
     return std::optional(std::move(plan));
   }
 
  private:
-  Result<FleetPlan> report() {
-    Refusals refusals(fleet_, profiles_, demands_, test_);
+  Result<FleetPlan> report(AdviceTrials* trials) {
+    Refusals refusals(fleet_, profiles_, demands_, test_, trials);
     std::vector<TaskVerdict> verdicts(fleet_.tasks.size());
     for (std::size_t j = 0; j < verdicts.size(); ++j) {
       if (test_.runs(j)) {

@@ -1,6 +1,7 @@
 #include "planning/fleet/refusal.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <functional>
 #include <limits>
@@ -20,8 +21,14 @@ constexpr double kMaxJointSpeedUp = 64;
 constexpr double kMaxDeadlineFactor = 64;
 constexpr double kMaxRateDivisor = 1000;
 constexpr double kPrecision = 1.02;
-// A new plan may arrange the other tasks a little worse than this one.
-constexpr double kHeadroom = 1.02;
+// A new plan may arrange the other tasks worse than this one. Advice is widened in these steps until a trial confirms it.
+struct Widening {
+  double headroom = 1;
+  bool is_broad = false;  // all resources of the task together
+};
+constexpr std::array<Widening, 10> kWidenings{
+    {{1.02}, {1.04}, {1.08}, {1.15}, {1.3}, {1.6}, {1.1, true}, {1.3, true}, {2, true}, {4, true}}};
+constexpr std::array kRateSteps{1.0, 0.95, 0.85, 0.7, 0.5, 0.25};
 // On larger sites a crowded resource is checked only for the tasks that have been late there.
 constexpr std::size_t kFullCheckTasks = 1000;
 constexpr double kBytesPerMegabyte = 1e6;
@@ -35,15 +42,24 @@ double to_three_digits(double value, bool up) {
 
 class Diagnosis {
  public:
-  Diagnosis(const Fleet& fleet, const FleetProfiles& profiles, const Demands& demands, Schedulability& test, std::size_t task)
-      : fleet_(fleet), profiles_(profiles), demands_(demands), test_(test), task_(task), cuts_(demands.cuts(task)) {}
+  Diagnosis(const Fleet& fleet, const FleetProfiles& profiles, const Demands& demands, Schedulability& test, AdviceTrials* trials,
+            std::size_t task)
+      : fleet_(fleet),
+        profiles_(profiles),
+        demands_(demands),
+        test_(test),
+        trials_(trials),
+        task_(task),
+        cuts_(demands.cuts(task)) {}
 
   Refusal run() {
     if (cuts_.empty()) return {.why = "no cut meets its deadline from all of its sources, even without other tasks"};
     if (fits({}, {}, final_check_)) return {.why = "the policy did not select it, although it fits beside the admitted tasks"};
     Refusal refusal = explain();
     refusal.max_rate_hz = max_rate_hz();
+    const bool holds = trials_ == nullptr || (confirm_needs(refusal) && confirm_rate(refusal));
     if (refusal.max_rate_hz) refusal.why += fmt::format("; it fits at a rate of up to {:.3g}/s", *refusal.max_rate_hz);
+    if (!holds) refusal.why += " (if the admitted tasks keep their placements)";
     return refusal;
   }
 
@@ -56,6 +72,33 @@ class Diagnosis {
     double times = 1;
   };
   using Upgrades = std::vector<Upgrade>;
+
+  // Both return false, and leave the refusal as it is, if the trials give no answer.
+  bool confirm_needs(Refusal& refusal) {
+    if (refusal.needs.empty() || trials_->admits_with(task_, refusal.needs)) return true;
+    for (std::size_t step = 1; step < kWidenings.size() && trials_->has_budget(); ++step) {
+      widening_ = kWidenings[step];
+      Refusal wider = explain();
+      if (wider.needs.empty() || !trials_->admits_with(task_, wider.needs)) continue;
+      refusal.why = std::move(wider.why);
+      refusal.needs = std::move(wider.needs);
+      return true;
+    }
+    return false;
+  }
+
+  bool confirm_rate(Refusal& refusal) {
+    if (!refusal.max_rate_hz) return true;
+    for (const double step : kRateSteps) {
+      if (!trials_->has_budget()) return false;
+      const double rate_hz = step == 1 ? *refusal.max_rate_hz : to_three_digits(step * *refusal.max_rate_hz, false);
+      if (!trials_->admits_at(task_, rate_hz)) continue;
+      refusal.max_rate_hz = rate_hz;
+      return true;
+    }
+    refusal.max_rate_hz.reset();
+    return true;
+  }
 
   Refusal explain() {
     // Memory is granted only if nothing helps without it, or if it alone does.
@@ -102,6 +145,7 @@ class Diagnosis {
   // Leaves the cut that the answer is for in `fitting_`.
   std::optional<Refusal> with_more_capacity_or_time() {
     const Upgrades parts = resources();
+    if (widening_.is_broad) return with_all_faster(parts);
     std::optional<Upgrade> best;
     for (Upgrade part : parts) {
       const double most = best ? best->times / kPrecision : kMaxSpeedUp;
@@ -123,8 +167,10 @@ class Diagnosis {
     };
     const auto factor = least_factor(kMaxDeadlineFactor, passes);
     if (!factor) return std::nullopt;
-    const FleetNeed need{
-        .what = "deadline", .unit = "ms", .needs = to_three_digits(*factor * kHeadroom * deadline_ms, true), .free = deadline_ms};
+    const FleetNeed need{.what = "deadline",
+                         .unit = "ms",
+                         .needs = to_three_digits(*factor * widening_.headroom * deadline_ms, true),
+                         .free = deadline_ms};
     return Refusal{
         .why = fmt::format(
             "would miss its deadline beside the other tasks: it would need a deadline of {:.6g} ms instead of {:.6g} ms",
@@ -147,7 +193,7 @@ class Diagnosis {
       };
       if (!passes(1, final_check_)) part.times = least_factor(*joint, passes).value_or(*joint);
     }
-    std::erase_if(parts, [](const Upgrade& part) { return part.times == 1; });
+    if (!widening_.is_broad) std::erase_if(parts, [](const Upgrade& part) { return part.times == 1; });
     return capacity_refusal(parts);
   }
 
@@ -161,7 +207,7 @@ class Diagnosis {
       refusal.needs.push_back(
           {.what = part.is_link ? link_name(fleet_.cluster, part.index) : fleet_.cluster.nodes[part.index].name,
            .unit = part.is_link ? "Mbit/s" : "cores",
-           .needs = to_three_digits(free + capacity * (part.times * kHeadroom - 1), true),
+           .needs = to_three_digits(free + capacity * (part.times * widening_.headroom - 1), true),
            .free = free});
     }
     const TaskRoute& route = cuts_[fitting_].routes.front();
@@ -236,20 +282,23 @@ class Diagnosis {
   const FleetProfiles& profiles_;
   const Demands& demands_;
   Schedulability& test_;
+  AdviceTrials* const trials_;
   const std::size_t task_;
   const std::vector<Cut>& cuts_;
   const Check final_check_ = fleet_.tasks.size() <= kFullCheckTasks ? Check::kAll : Check::kDeferred;
   std::uint32_t fitting_ = 0;
+  Widening widening_ = kWidenings.front();
 };
 
 }  // namespace
 
-Refusals::Refusals(const Fleet& fleet, const FleetProfiles& profiles, const Demands& demands, Schedulability& test)
-    : fleet_(fleet), profiles_(profiles), demands_(demands), test_(test) {}
+Refusals::Refusals(const Fleet& fleet, const FleetProfiles& profiles, const Demands& demands, Schedulability& test,
+                   AdviceTrials* trials)
+    : fleet_(fleet), profiles_(profiles), demands_(demands), test_(test), trials_(trials) {}
 
 const Refusal& Refusals::of(std::size_t task) {
   const auto [entry, is_new] = known_.try_emplace({demands_.kind(task), fleet_.tasks[task].deadline.count()});
-  if (is_new) entry->second = Diagnosis(fleet_, profiles_, demands_, test_, task).run();
+  if (is_new) entry->second = Diagnosis(fleet_, profiles_, demands_, test_, trials_, task).run();
   return entry->second;
 }
 

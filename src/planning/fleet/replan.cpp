@@ -52,7 +52,10 @@ class Replanning {
     }
     if (plan) return finish(std::move(*plan));
     for (FleetTask& task : site_.tasks) task.tiled.reset();
-    TIDELINE_TRY(plan, plan_fleet(site_, profiles_, full));
+    // A running fleet keeps its placement, so its refusals are those of plan_as().
+    FleetPlanOptions search = full;
+    search.explains_refusals = false;
+    TIDELINE_TRY(plan, plan_fleet(site_, profiles_, search));
     for (std::size_t j = 0; j < site_.tasks.size(); ++j) site_.tasks[j].tiled = plan->tasks[j].tiled;
     TIDELINE_TRY(auto exact, plan_as(site_, profiles_, placement_of(*plan), options_));
     return finish(std::move(exact ? *exact : *plan));

@@ -10,7 +10,7 @@ namespace tideline::fleet {
 namespace {
 
 // What admission allows. The rest of kLateLimit is for the error of the model.
-constexpr double kAdmissionLimit = 0.008;
+constexpr double kAdmissionLimit = 0.0075;
 // Engines have their margin in their load. On links, headers take the rest.
 constexpr double kMaxEngineLoad = 0.999;
 constexpr double kMaxLinkLoad = 0.98;
@@ -22,6 +22,11 @@ constexpr double kCoincidingAfterLink = 0.3;
 constexpr double kCoincidingAfterEngine = 0.7;
 constexpr double kAbsorbed = 0.85;
 constexpr int kBoundRefinements = 4;
+// In evaluated flows.
+constexpr std::size_t kWorkOfSum = 6;
+// The caches are emptied at these sizes, about 10 MB each.
+constexpr std::size_t kKnownVerdicts = 250'000;
+constexpr std::size_t kKnownWaits = 32'000;
 // The operating system shares a core between a camera's decoder and a run in slices of about this length.
 constexpr double kDecoderSliceS = 0.003;
 
@@ -74,8 +79,9 @@ std::uint32_t Schedulability::group_for(std::size_t task, std::uint32_t cut) {
   return known[cut];
 }
 
-void Schedulability::build(Group& group, const Variant& variant) const {
+void Schedulability::build(Group& group, const Variant& variant) {
   const Cut& cut = cut_of(group);
+  group.id = ++groups_built_;
   group.time_left_s = fleet_.tasks[group.example].time_left().count() / kMsPerS + variant.extra_time_s;
   std::vector<std::size_t> source_of;  // by traffic
   for (std::size_t i = 0; i < cut.streams.size(); ++i) {
@@ -167,7 +173,7 @@ void Schedulability::remove(std::size_t task) {
 bool Schedulability::try_add(std::span<const std::size_t> tasks, std::uint32_t cut, Check check) {
   const std::uint32_t group = group_for(tasks.front(), cut);
   const auto count = static_cast<int>(tasks.size());
-  ++work_;
+  work_ += kWorkOfSum;
   if (!has_room(groups_[group], count)) return false;
   change(group, count);
   if (!passes_with(group, check)) {
@@ -234,10 +240,10 @@ bool Schedulability::passes_with(std::uint32_t group, Check check) {
   const std::vector<std::uint32_t>& places = groups_[group].places;
   for (const std::uint32_t place : places)
     if (!all_pass_at(place, resources_[place].suspects)) return false;
-  return std::all_of(places.begin(), places.end(), [&](std::uint32_t place) {
-    const std::vector<std::uint32_t>& groups = resources_[place].groups;
-    return (check == Check::kDeferred && groups.size() > kEagerGroups) || all_pass_at(place, groups);
-  });
+  return check == Check::kSuspects || std::all_of(places.begin(), places.end(), [&](std::uint32_t place) {
+           const std::vector<std::uint32_t>& groups = resources_[place].groups;
+           return (check == Check::kDeferred && groups.size() > kEagerGroups) || all_pass_at(place, groups);
+         });
 }
 
 bool Schedulability::all_pass_at(std::uint32_t place, std::span<const std::uint32_t> groups) {
@@ -279,7 +285,7 @@ std::vector<std::size_t> Schedulability::tasks_at(std::uint32_t place) const {
 }
 
 std::uint64_t Schedulability::state_of(const Group& group) const {
-  std::uint64_t state = 1;
+  std::uint64_t state = group.id;
   for (const std::uint32_t place : group.places)
     state = hash_with(hash_with(state, resources_[place].state), resources_[place].queue.scale);
   return state;
@@ -335,11 +341,17 @@ WaitCdf Schedulability::total_wait(const Group& group, Stream& stream, double sl
     Resource& resource = resources_[traffic.place];
     if (const std::uint64_t state = hash_with(hash_with(resource.state, resource.queue.scale), slack_s);
         hop.cached_for != state) {
-      hop.wait = wait_cdf(resource.queue, traffic.flow, slack_s);
+      if (known_waits_.size() >= kKnownWaits) known_waits_.clear();
+      const auto [known, is_new] = known_waits_.try_emplace(hash_with(hash_with(state, group.id), std::uint64_t{hop.traffic}));
+      if (is_new) {
+        known->second = wait_cdf(resource.queue, traffic.flow, slack_s);
+        work_ += (known->second[0] < 1 ? kWaitBins : 0) + resource.queue.flows.size();
+      }
+      hop.wait = known->second;
       hop.cached_for = state;
-      work_ += (hop.wait[0] < 1 ? kWaitBins : 0) + resource.queue.flows.size();
     }
     total = sum_of_waits(total, hop.wait, dependence_at(group, traffic));
+    work_ += kWorkOfSum;
   }
   return total;
 }
@@ -347,6 +359,14 @@ WaitCdf Schedulability::total_wait(const Group& group, Stream& stream, double sl
 bool Schedulability::passes(Group& group, double limit) {
   const std::uint64_t state = state_of(group);
   if (group.passed_for == state) return true;
+  if (known_verdicts_.size() >= kKnownVerdicts) known_verdicts_.clear();
+  const auto [known, is_new] = known_verdicts_.try_emplace(hash_with(state, limit));
+  if (is_new) known->second = is_within(group, limit);
+  if (known->second && limit <= kAdmissionLimit) group.passed_for = state;
+  return known->second;
+}
+
+bool Schedulability::is_within(Group& group, double limit) {
   if (std::any_of(group.places.begin(), group.places.end(), [&](std::uint32_t place) { return is_overloaded(place); }))
     return false;
   for (Stream& stream : group.streams) {
@@ -354,7 +374,6 @@ bool Schedulability::passes(Group& group, double limit) {
     if (slack_s <= 0) return false;
     if (worst_wait_s(group, stream) > slack_s && total_wait(group, stream, slack_s).back() < 1 - limit) return false;
   }
-  if (limit <= kAdmissionLimit) group.passed_for = state;
   return true;
 }
 

@@ -11,6 +11,7 @@
 #include <map>
 #include <optional>
 #include <span>
+#include <unordered_map>
 #include <vector>
 
 #include "planning/fleet/demand.h"
@@ -30,6 +31,8 @@ class Schedulability {
     kAll,
     // At resources with many kinds of task, only those that were late before. verify() checks the rest.
     kDeferred,
+    // The same at all resources.
+    kSuspects,
   };
   // A task as it might have been asked for.
   struct Variant {
@@ -95,6 +98,7 @@ class Schedulability {
   // The running tasks of one kind and cut, which all have the same verdict.
   struct Group {
     std::size_t example = 0;  // a task of the kind
+    std::uint64_t id = 0;     // never used twice
     std::uint32_t cut = 0;
     double time_left_s = 0;
     std::vector<Stream> streams = {};
@@ -122,7 +126,7 @@ class Schedulability {
   };
 
   std::uint32_t group_for(std::size_t task, std::uint32_t cut);
-  void build(Group& group, const Variant& variant) const;
+  void build(Group& group, const Variant& variant);
   const Cut& cut_of(const Group& group) const { return demands_.cuts(group.example)[group.cut]; }
   void change(std::uint32_t group, int count);
   void mark_changed(std::uint32_t place);
@@ -132,6 +136,7 @@ class Schedulability {
   bool passes_with(std::uint32_t group, Check check);
   bool all_pass_at(std::uint32_t place, std::span<const std::uint32_t> groups);
   bool passes(Group& group, double limit);
+  bool is_within(Group& group, double limit);
   std::uint64_t state_of(const Group& group) const;
   double alone_s(const Group& group, const Stream& stream) const;
   double worst_wait_s(const Group& group, const Stream& stream);
@@ -146,6 +151,10 @@ class Schedulability {
   std::vector<std::vector<std::uint32_t>> group_at_;  // by kind and cut
   std::vector<std::uint32_t> group_of_;               // by task
   std::vector<std::uint32_t> changed_;                // places, since verify()
+  // A search returns to the same states again and again. By a hash of all that the value depends on.
+  std::unordered_map<std::uint64_t, bool> known_verdicts_;
+  std::unordered_map<std::uint64_t, WaitCdf> known_waits_;
+  std::uint64_t groups_built_ = 0;
   std::uint64_t work_ = 0;
 };
 
