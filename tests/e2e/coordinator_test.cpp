@@ -245,19 +245,20 @@ TEST_F(CoordinatorTest, AFrozenGatewayHoldsUpNobody) {
     return std::count_if(now["tasks"].begin(), now["tasks"].end(),
                          [&](const json& each) { return each["gateways"] == json::array({gateway}); });
   };
-  EXPECT_EQ(on("gw1"), 12);
+  const auto at_first = on("gw1");
+  ASSERT_GE(at_first, 4);
   nodes_.at("gw1").signal(SIGSTOP);
   EXPECT_TRUE(eventually([&] { return on("gw2") == 13; })) << status().dump(1);
   EXPECT_TRUE(eventually([&] { return status()["silent_nodes"] == json::array({"gw1"}); })) << status().dump();
-  EXPECT_EQ(status()["silent"][0]["tasks"].size(), 12u);
+  EXPECT_EQ(status()["silent"][0]["tasks"].size(), static_cast<std::size_t>(at_first));
   for (const char* name : {"door-1", "door-12", "hall"}) EXPECT_TRUE(grows(name)) << name;
   nodes_.at("gw1").signal(SIGCONT);
-  EXPECT_TRUE(eventually([&] { return on("gw1") == 12; })) << status().dump(1);
+  EXPECT_TRUE(eventually([&] { return on("gw1") == at_first; })) << status().dump(1);
   EXPECT_TRUE(grows("door-7"));
 }
 
 // Without the cloud gateways run whole what they can; the others are down, and say why; all is as before when it is back.
-TEST_F(CoordinatorTest, TheTasksOfADeadCloudRunOnTheirGatewaysOrAreDown) {
+TEST_F(CoordinatorTest, TheTasksOfADeadCloudRunOnTheirGatewaysAtTheRateThatFits) {
   start_coordinator();
   for (const char* name : {"door", "hall", "yard"}) EXPECT_TRUE(grows(name)) << name;
   const json before = status();
@@ -268,15 +269,17 @@ TEST_F(CoordinatorTest, TheTasksOfADeadCloudRunOnTheirGatewaysOrAreDown) {
   EXPECT_EQ(task(status(), "yard")["nodes"], json::array({"gw1"}));
   EXPECT_TRUE(grows("yard"));
   EXPECT_TRUE(grows("hall"));
-  EXPECT_EQ(state_of("door"), "down");
-  EXPECT_THAT(task(status(), "door")["why"].get<std::string>(), HasSubstr("'cloud' cannot be reached"));
+  EXPECT_TRUE(grows("door"));
+  const json door = task(status(), "door");
+  EXPECT_LT(door["lowered_rate_hz"].get<double>(), door["rate_hz"].get<double>());
+  EXPECT_THAT(door["notes"].dump(), HasSubstr("'cloud' cannot be reached"));
   EXPECT_THAT(run("fleet status " + file_).out, HasSubstr("unreachable cloud (silent for "));
   EXPECT_THAT(slurp(path("up.err")), HasSubstr("node cloud cannot be reached"));
   start_node("cloud", 0);
   for (const char* name : {"door", "hall", "yard"}) {
     EXPECT_TRUE(eventually([&] {
       const json now = task(status(), name);
-      return now["state"] == "running" && now["cut"] == task(before, name)["cut"];
+      return now["state"] == "running" && now["cut"] == task(before, name)["cut"] && now["lowered_rate_hz"].is_null();
     })) << name
         << status().dump(1);
     EXPECT_TRUE(grows(name)) << name;

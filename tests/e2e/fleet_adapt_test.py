@@ -60,6 +60,20 @@ class FleetAdapt(unittest.TestCase):
         numbers = [frames.frame_of(arrival.event) for arrival in self.site.arrivals.all]
         self.assertEqual(numbers, sorted(set(numbers)))
 
+    def test_a_server_on_which_every_request_times_out_is_left(self):
+        self.site.write_model(swapped=False)
+        self.site.write_fleet(Fleet(sinks=("file",), tasks=(Task("hall", 1, "coordinator"),)))
+        fleet = json.loads((self.folder / "fleet.yaml").read_text())
+        fleet["tasks"][0]["deadline"] = "1s"
+        write_json(self.folder / "fleet.yaml", fleet)
+        self.coordinator.start()
+        self.wait_for_results_on("server")
+        self.server.stop(signal.SIGKILL)
+        self.server.start("--slowdown", "1000000")
+        # Not only for the moment in which it was down.
+        wait_for(lambda: "\n".join(self.site.lines[-40:]), lambda: any("'server' is" in line and "slower" in line for line in self.site.lines))
+        self.wait_for_results_on("gateway")
+
     def test_a_slow_gateway_is_relieved(self):
         self.site.run("zoo", "shufflenet", "-o", "model.onnx")
         self.site.run("profile", "model.onnx", "--codecs", "none", "--time", "0.3s", "--out", "profile.json")

@@ -462,10 +462,12 @@ void Coordinator::begin(Task& task) {
     task.state = TaskState::kDown;
     if (!task.failing_since) task.why = "starting";
   }
-  const TaskRunner::Change change{.ways = task.place->ways,
-                                  .cluster = task.place->cluster,
-                                  .is_lost = std::exchange(task.is_lost, false),
-                                  .is_down = crosses_outage(task.runner_nodes)};
+  // The requests of a late task are done sooner on its new nodes than behind the queue of the old ones.
+  const TaskRunner::Change change{
+      .ways = task.place->ways,
+      .cluster = task.place->cluster,
+      .is_lost = std::exchange(task.is_lost, false),
+      .is_down = crosses_outage(task.runner_nodes) || (task.is_late && task.runner_nodes != task.place->nodes)};
   const bool is_taken = deploying_->post([this, deployment, setup, timing, tally = task.tally, change] {
     Status done;
     // Also after a failure: the next attempt may need its shares.
@@ -567,7 +569,7 @@ bool Coordinator::retry() {
            std::none_of(task->nodes.begin(), task->nodes.end(), [&](std::size_t node) { return seen_.dead.contains(node); });
   };
   if (now - retried_ <= kRetryPeriod || std::none_of(tasks_.begin(), tasks_.end(), may_run)) return false;
-  reconcile(setup_.readmit);
+  (void)reconcile_because("tasks that were down are tried again", false);
   retried_ = setup_.clock->now();
   return true;
 }

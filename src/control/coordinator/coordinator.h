@@ -157,6 +157,7 @@ class Coordinator {
     std::size_t number = 0;
     std::shared_ptr<TaskTally> tally;
     std::shared_ptr<TaskTraffic> traffic = std::make_shared<TaskTraffic>();
+    bool is_late = false;                  // at the last observation
     std::shared_ptr<TaskCameras> cameras;  // that its nodes read; null: its frames come from here
     bool rests = false;                    // those nodes have been told to leave them alone
     std::shared_ptr<FrameFeed> feed;       // while it has a place; null: it sends its model's input in turn
@@ -252,7 +253,12 @@ class Coordinator {
 
   // Steps the controller, and plans again if it says so, or for new costs. Returns whether it did.
   bool follow_site(bool has_new_costs);
+  // reconcile(), with a line in the log and an entry in the status if it has moved a task. Returns whether it has.
+  bool reconcile_because(const std::string& why, bool counts_stopped_tasks);
   FleetObservation observe(SteadyTime now);
+  bool is_stalled(const Task& task) const;
+  void add_stuck_nodes(const std::vector<const Task*>& stalled, FleetObservation& seen) const;
+  void probe_links(FleetObservation& seen);
   void expect_traffic(Task& task) const;
   void try_slow_nodes();
   std::string placement_text(const Task& task) const;
@@ -347,6 +353,12 @@ class Coordinator {
   std::unique_ptr<FleetController> controller_;
   std::unique_ptr<SiteProbes> probes_;
   SteadyTime sampled_{};
+  std::map<std::size_t, Millis> nodes_sampled_;  // by a result, since the start
+  struct SuspectLink {
+    std::size_t source = 0;  // by way of which it is probed
+    Millis late_at{0};       // when a task on it last was late
+  };
+  std::map<SiteResource, SuspectLink> suspect_links_;
   std::vector<FleetSwitch> switches_;         // the latest
   std::map<std::size_t, SilentNode> silent_;  // by node
   FleetPlan plan_;                            // of what runs now

@@ -13,6 +13,13 @@ namespace {
 
 // The estimator's cost for each node does not depend on the number of samples, so they are collected for a while.
 constexpr double kSamplesPerInterval = 10;
+// A task is stalled after so many deadlines and periods without a result.
+constexpr double kStallFactor = 2;
+// A node that is so much busier than planned, while its tasks are stalled, is the cause.
+constexpr double kStuckFactor = 2;
+constexpr double kStuckCoresMin = 0.2;
+// In switch intervals. A congested link may look dead, and is measured when its tasks have left it.
+constexpr double kSuspectIntervals = 3;
 constexpr std::size_t kMovesNamed = 4;
 constexpr std::size_t kFleetSwitchesKept = 20;
 
@@ -60,34 +67,96 @@ void Coordinator::expect_traffic(Task& task) const {
   task.traffic->expect(std::move(expected));
 }
 
+bool Coordinator::is_stalled(const Task& task) const {
+  const bool sends_by_itself =
+      task.task.frames.kind != FrameOrigin::Kind::kListen && !setup_.fleet.models[task.task.model].is_live;
+  const Millis limit = kStallFactor * (task.task.deadline + Millis(1e3 / (task.task.rate_hz * task.rate_share)));
+  if (task.traffic->silence() < limit) return false;
+  const FrameCounts frames = task.cameras ? task.cameras->counts() : task.feed ? task.feed->counts() : FrameCounts();
+  if (task.place && sends_by_itself && !frames.is_away && !frames.ended) return true;
+  task.traffic->resume();
+  return false;
+}
+
+// A node on which every request times out gives no samples. It is taken for too slow to meet the deadline, until a trial says
+// more.
+void Coordinator::add_stuck_nodes(const std::vector<const Task*>& stalled, FleetObservation& seen) const {
+  std::map<std::size_t, double> planned_cores;
+  for (const auto& task : tasks_)
+    for (const TaskRoute& route : task->place ? task->plan.routes : TaskPlacement())
+      for (const std::size_t node : std::set{route.gateway, route.server})
+        planned_cores[node] += task->rate_share * rate_on(task->task, task->plan.routes, route) *
+                               compute_on(setup_.fleet, setup_.profiles, task->task, route, node).count() / 1e3;
+  for (const Task* task : stalled)
+    for (const TaskRoute& route : task->plan.routes)
+      for (const std::size_t node : std::set{route.gateway, route.server}) {
+        const auto status = watch_->status(node);
+        const Millis compute = compute_on(setup_.fleet, setup_.profiles, task->task, route, node);
+        const auto sampled = nodes_sampled_.find(node);
+        if (!status || compute <= Millis(0) ||
+            (sampled != nodes_sampled_.end() && seen.now - sampled->second < task->traffic->silence() / 2))
+          continue;
+        const double busy_cores = 1e-6 * status->load_ppm * status->workers;
+        const double known = std::max(1.0, controller_->conditions().nodes[node].slowdown);
+        if (busy_cores < std::max(kStuckCoresMin, kStuckFactor * planned_cores[node])) continue;
+        seen.late.insert(SiteResource::engine(node));
+        seen.samples.push_back({adapt::Sample::Kind::kSlowdown, static_cast<std::uint32_t>(node),
+                                std::max(known, kStallFactor * task->task.deadline / compute)});
+      }
+}
+
 // Nothing is probed while all is well, so a metered uplink carries no echoes.
+void Coordinator::probe_links(FleetObservation& seen) {
+  const Outage& basis = controller_->basis();
+  for (const auto& task : tasks_)
+    for (const TaskRoute& route : task->removed || basis.slow.empty() ? TaskPlacement() : task->home.value_or(task->plan.routes))
+      for (const SiteResource& resource : resources_on(task->task, route))
+        if (resource.is_link() && basis.slow.contains(resource))
+          suspect_links_.try_emplace(resource, SuspectLink{task->task.sources[route.source].node, adapt::kNever});
+  for (auto entry = suspect_links_.begin(); entry != suspect_links_.end();) {
+    auto& [resource, suspect] = *entry;
+    const std::size_t link = link_between(setup_.fleet.cluster, resource.from, resource.to);
+    const bool is_down = seen.seen.links.contains(resource) || seen.seen.nodes.contains(resource.to);
+    const bool was_late = seen.now - suspect.late_at < kSuspectIntervals * setup_.switch_interval;
+    if (link == SitePath::kNoLink || !(was_late || basis.slow.contains(resource))) {
+      entry = suspect_links_.erase(entry);
+      continue;
+    }
+    if (was_late && is_down) suspect.late_at = seen.now;
+    if (!was_late) suspect.late_at = adapt::kNever;
+    if (!is_down) probes_->probe_link(suspect.source, link, controller_->conditions().links[link].bandwidth);
+    ++entry;
+  }
+}
+
 FleetObservation Coordinator::observe(SteadyTime now) {
   SiteProbes::Outcomes probed = probes_->take();
   FleetObservation seen{
       .now = now - started_, .seen = outage_of(seen_), .samples = std::move(probed.samples), .trial_took = probed.trial_took};
   const bool takes_samples = now - sampled_ >= setup_.switch_interval / kSamplesPerInterval;
   if (takes_samples) sampled_ = now;
-  const Outage& basis = controller_->basis();
-  const auto probe = [&](const Task& task, const TaskPlacement& routes, bool is_late) {
-    for (const TaskRoute& route : routes)
-      for (const SiteResource& resource : resources_on(task.task, route)) {
-        if (is_late) seen.late.insert(resource);
-        if (!resource.is_link() || !takes_samples || basis.links.contains(resource) ||
-            !(is_late || basis.slow.contains(resource)))
-          continue;
-        const std::size_t link = link_between(setup_.fleet.cluster, resource.from, resource.to);
-        probes_->probe_link(task.task.sources[route.source].node, link, controller_->conditions().links[link].bandwidth);
-      }
-  };
+  std::vector<const Task*> stalled;
   for (const auto& task : tasks_) {
     if (task->removed) continue;
     seen.has_stopped_tasks = seen.has_stopped_tasks || (!task->place && task->state == TaskState::kDown);
-    if (takes_samples)
-      for (const adapt::Sample& sample : task->traffic->take_samples()) seen.samples.push_back(sample);
-    const bool is_late = task->runner && task->place && task->traffic->is_late();
-    if (is_late || (task->place && !basis.slow.empty())) probe(*task, task->plan.routes, is_late);
-    if (task->home && !basis.slow.empty()) probe(*task, *task->home, false);
+    for (const adapt::Sample& sample : takes_samples ? task->traffic->take_samples() : std::vector<adapt::Sample>()) {
+      nodes_sampled_[sample.index] = seen.now;
+      seen.samples.push_back(sample);
+    }
+    const bool has_stalled = is_stalled(*task);
+    if (has_stalled) stalled.push_back(task.get());
+    // A deployment takes its time, and its segments fill the link.
+    task->is_late = task->runner && task->place && !task->deployment && (has_stalled || task->traffic->is_late());
+    for (const TaskRoute& route : task->is_late ? task->plan.routes : TaskPlacement())
+      for (const SiteResource& resource : resources_on(task->task, route)) {
+        seen.late.insert(resource);
+        if (resource.is_link()) suspect_links_[resource] = {task->task.sources[route.source].node, seen.now};
+      }
   }
+  if (!stalled.empty()) add_stuck_nodes(stalled, seen);
+  if (takes_samples) probe_links(seen);
+  for (const auto& [link, suspect] : suspect_links_)
+    if (suspect.late_at != adapt::kNever) seen.late.insert(link);
   return seen;
 }
 
@@ -133,28 +202,29 @@ std::string Coordinator::placement_text(const Task& task) const {
 }
 
 bool Coordinator::follow_site(bool has_new_costs) {
-  const SteadyTime now = setup_.clock->now();
-  const FleetDecision decision = controller_->update(observe(now));
+  const FleetDecision decision = controller_->update(observe(setup_.clock->now()));
   if (decision.wants_trial) try_slow_nodes();
   if (!has_plan_ || !(decision.replans || has_new_costs)) return false;
+  const char* const otherwise = decision.replans ? "the reachable sources have changed" : "profiles or cameras were measured";
+  if (!reconcile_because(decision.why.empty() ? otherwise : decision.why, true) && decision.replans) controller_->forget_switch();
+  return true;
+}
+
+bool Coordinator::reconcile_because(const std::string& why, bool counts_stopped_tasks) {
   std::vector<std::string> before;
-  for (const auto& task : tasks_) before.push_back(placement_text(*task));
+  for (const auto& task : tasks_) before.push_back(task->place || counts_stopped_tasks ? placement_text(*task) : "");
   reconcile(setup_.readmit);
-  if (!decision.replans) return true;
-  FleetSwitch done{.at = now - started_, .why = decision.why};
+  FleetSwitch done{.at = setup_.clock->now() - started_, .why = why};
   std::vector<std::string> named;
   for (std::size_t t = 0; t < tasks_.size(); ++t) {
     const Task& task = *tasks_[t];
     const std::string after = placement_text(task);
-    if (after == before[t]) continue;
+    if (after == before[t] || before[t].empty()) continue;
     done.moves.push_back({task.task.name, before[t], after});
     const std::string bound = task.place && task.plan.bound ? fmt::format(" (within {})", format_millis(*task.plan.bound)) : "";
     if (named.size() < kMovesNamed) named.push_back(fmt::format("{} {}{}", task.task.name, after, bound));
   }
-  if (done.moves.empty() || done.why.empty()) {
-    controller_->forget_switch();
-    return true;
-  }
+  if (done.moves.empty()) return false;
   if (done.moves.size() > named.size()) named.push_back(fmt::format("{} more", done.moves.size() - named.size()));
   const std::string line = fmt::format("new plan, because {}: {}", done.why, fmt::join(named, "; "));
   switches_.push_back(std::move(done));

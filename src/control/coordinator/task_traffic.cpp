@@ -19,6 +19,7 @@ void TaskTraffic::expect(std::map<std::string, Expected> by_node) {
   const std::lock_guard lock(mutex_);
   expected_ = std::move(by_node);
   since_ = std::chrono::steady_clock::now();
+  if (!expected_.empty()) heard_ = since_;
   late_.clear();
 }
 
@@ -29,6 +30,7 @@ void TaskTraffic::count(bool is_late) {
 
 void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& answer) {
   const std::lock_guard lock(mutex_);
+  heard_ = std::chrono::steady_clock::now();
   Millis on_nodes{0};
   for (const StageReport& stage : answer.stages) on_nodes += stage.compute;
   // It may have run under the previous plan. A frame that has waited since then still counts, once it cannot have.
@@ -53,6 +55,16 @@ void TaskTraffic::timed_out() {
 bool TaskTraffic::is_late() const {
   const std::lock_guard lock(mutex_);
   return std::ranges::count(late_, true) >= kLateRequestsMin;
+}
+
+Millis TaskTraffic::silence() const {
+  const std::lock_guard lock(mutex_);
+  return std::chrono::steady_clock::now() - heard_;
+}
+
+void TaskTraffic::resume() {
+  const std::lock_guard lock(mutex_);
+  heard_ = std::chrono::steady_clock::now();
 }
 
 std::vector<adapt::Sample> TaskTraffic::take_samples() {

@@ -28,6 +28,10 @@ class TaskTraffic {
 
   // Two of the last ten requests under this plan were.
   bool is_late() const;
+  // Since the last result, the last new plan or resume().
+  Millis silence() const;
+  // The task has not been expected to have results until now.
+  void resume();
   // Those since the last call.
   std::vector<adapt::Sample> take_samples();
 
@@ -38,6 +42,7 @@ class TaskTraffic {
   // Guarded by mutex_:
   std::map<std::string, Expected> expected_;
   SteadyTime since_{};
+  SteadyTime heard_ = std::chrono::steady_clock::now();
   std::deque<bool> late_;
   std::vector<adapt::Sample> samples_;
 };
