@@ -318,6 +318,10 @@ void Coordinator::replace_site(Edit& edit) {
 }
 
 void Coordinator::replan_after_edit(bool has_new_cluster, bool has_new_policy) {
+  if (has_new_cluster) {
+    suspect_links_.clear();
+    nodes_sampled_.clear();
+  }
   for (const auto& task : tasks_) {
     const auto is_possible = [&](const TaskPlacement& routes) {
       return !has_new_policy && is_valid(setup_.fleet, setup_.profiles, task->task, routes);
