@@ -50,6 +50,19 @@ std::vector<TimelineFigure::Span> outages_of(const Timeline& run, Millis end) {
   return outages;
 }
 
+double outage_seconds(const Timeline& run, Millis end) {
+  double sum = 0;
+  for (const TimelineFigure::Span& span : outages_of(run, end)) sum += span.to - span.from;
+  return sum;
+}
+
+std::vector<double> timeline_latencies(const Timeline& run) {
+  std::vector<double> values;
+  values.reserve(run.entries.size());
+  for (const Timeline::Entry& entry : run.entries) values.push_back(entry.latency.count());
+  return values;
+}
+
 std::string trace_event_text(const TraceEvent& event, const Cluster& cluster) {
   const auto name = [&](auto node) { return cluster.nodes[static_cast<std::size_t>(node)].name; };
   std::vector<std::string> changes;
@@ -104,10 +117,17 @@ std::string timeline_verdict(const RunReport& report, const Replay& replay) {
     text = fmt::format("Tideline changed the placement {} and delivered {}; {} failed",
                        counted(report.adaptation->switches.size(), "time"), text,
                        report.failed == 0 ? "no request" : counted(report.failed, "request"));
-  std::vector<std::string> others;
-  others.reserve(replay.compared.size());
-  for (const Timeline& other : replay.compared) others.push_back(fmt::format("{} ({})", other.results, other.name));
-  return others.empty() ? text + "." : fmt::format("{}. Fixed plans delivered {}.", text, fmt::join(others, " and "));
+  text +=
+      fmt::format(". The median latency was {}.", format_millis(Millis(median(timeline_latencies(timelines_of(report, {})[0])))));
+  for (const Timeline& other : replay.compared) {
+    const double outage = outage_seconds(other, timeline_end(report, replay));
+    std::vector<std::string> facts;
+    if (!other.entries.empty()) facts.push_back("the median was " + format_millis(Millis(median(timeline_latencies(other)))));
+    if (outage > 0) facts.push_back(fmt::format("there were no results for {:.1f} s", outage));
+    if (facts.empty()) facts.emplace_back("there were no results");
+    text += fmt::format(" With {}, {}.", other.name, fmt::join(facts, ", but "));
+  }
+  return text;
 }
 
 }  // namespace
@@ -140,13 +160,10 @@ report::Table comparison_table(const RunReport& report, const Replay& replay) {
                        {"p99", "p99_ms"},
                        {"time without results", "outage_s"}});
   for (const Timeline& run : timelines_of(report, replay)) {
-    std::vector<double> values;
-    values.reserve(run.entries.size());
-    for (const Timeline::Entry& entry : run.entries) values.push_back(entry.latency.count());
+    const std::vector<double> values = timeline_latencies(run);
     const Percentiles latency = values.empty() ? Percentiles{} : percentiles(values);
     const auto time = [&](double ms) { return values.empty() ? std::string() : format_millis(Millis(ms)); };
-    double outage = 0;
-    for (const TimelineFigure::Span& span : outages_of(run, timeline_end(report, replay))) outage += span.to - span.from;
+    const double outage = outage_seconds(run, timeline_end(report, replay));
     table.add({run.name, run.results, time(latency.median), time(latency.p99), fmt::format("{:.1f} s", outage)});
   }
   return table;

@@ -133,7 +133,7 @@ class Adapt(unittest.TestCase):
         self.assertEqual((camera["plan"], server["plan"]), ("everything on camera", "everything on server"))
         self.assertEqual(len(camera["timeline"]), camera["requests"])
         self.assertGreater(min(report["requests"], camera["requests"]), 0)
-        self.assertIn(f"{server['requests']} (everything on server)", text_of(self.folder / "run.html"))
+        self.assertIn("With everything on server,", text_of(self.folder / "run.html"))
         self.assertIn("--duration", self.tideline(f"local {RUN} --compare camera", exit_code=3).stderr)
 
     def test_the_example_traces_fit_their_cluster(self):
