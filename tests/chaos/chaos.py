@@ -67,6 +67,17 @@ class Run:
         self.history.generations.append(invariants.Generation(fleet, self.clock.frame(), drained=self.history.drained))
         self.services["coordinator"].start()
 
+    def reload(self, fleet):
+        """The old and the new fleet are both in force while the command runs."""
+        self.note(f"  reload: {', '.join(task.name for task in fleet.tasks)}")
+        before = self.history.generations[-1]
+        self.deployment.write_fleet(fleet)
+        self.fleet = fleet
+        self.history.generations.append(invariants.Generation(fleet, self.clock.frame() - invariants.SLACK,
+                                                              drained=self.history.drained))
+        self.deployment.run("fleet", "reload", "fleet.yaml")
+        before.stopped = self.clock.frame()
+
     def recover(self):
         """Waits until every destination has caught up."""
         frame = self.clock.frame() + 2

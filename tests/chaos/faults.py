@@ -11,6 +11,7 @@ import signal
 
 from deployment import DESTINATIONS, Task
 from frames import CAMERAS, FPS
+from processes import Failure
 
 # What a killed process may lose: results of its last second at most (docs/formats/cameras.md, docs/formats/events.md).
 UNSAVED_FRAMES = 1 * FPS
@@ -53,6 +54,19 @@ def restart_coordinator(run, edit):
     run.stop_coordinator(run.random.choice((signal.SIGKILL, signal.SIGTERM)))
     run.hold()
     run.start_coordinator(edit(run.fleet, run.random))
+
+
+def reload_fleet(run):
+    """A bad edit, then a task more and another order. The running tasks may lose nothing."""
+    (run.deployment.folder / "fleet.yaml").write_text("tasks: [")
+    try:
+        run.deployment.run("fleet", "reload", "fleet.yaml")
+    except Failure:
+        run.hold(0.5)
+    else:
+        raise Failure("a broken fleet file was reloaded")
+    fleet = add_task(run.fleet, run.random) if len(run.fleet.tasks) < TASKS_MAX else run.fleet
+    run.reload(reorder(fleet, run.random))
 
 
 def kill_node(run, name):
@@ -138,6 +152,7 @@ FAULTS = {
     "restart coordinator, reorder tasks and sinks": functools.partial(restart_coordinator, edit=reorder),
     "restart coordinator, change sinks": functools.partial(restart_coordinator, edit=change_sinks),
     "restart coordinator, swap model and labels": functools.partial(restart_coordinator, edit=swap_labels),
+    "reload, add a task and reorder": reload_fleet,
     "kill gateway": functools.partial(kill_node, name="gateway"),
     "kill server": functools.partial(kill_node, name="server"),
     "freeze gateway": functools.partial(freeze_node, name="gateway"),

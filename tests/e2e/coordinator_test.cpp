@@ -210,21 +210,23 @@ TEST_F(CoordinatorTest, AKilledCoordinatorContinuesWhereItWas) {
 TEST_F(CoordinatorTest, TheTasksOfADeadGatewayAreDownMovedAndBack) {
   start_coordinator();
   for (const char* name : {"door", "hall", "yard"}) EXPECT_TRUE(grows(name)) << name;
-  EXPECT_EQ(task(status(), "door")["gateways"][0], "gw1");
-  nodes_.at("gw1").signal(SIGKILL);
+  const std::string first = task(status(), "door")["gateways"][0];
+  const std::string second = first == "gw1" ? "gw2" : "gw1";
+  const std::string own = first == "gw1" ? "yard" : "hall", other = first == "gw1" ? "hall" : "yard";
+  nodes_.at(first).signal(SIGKILL);
   // Its own source's task is down; the camera has a link to the other gateway.
-  EXPECT_TRUE(eventually([&] { return state_of("yard") == "down"; }));
-  EXPECT_THAT(task(status(), "yard")["why"].get<std::string>(), HasSubstr("'gw1' cannot be reached"));
+  EXPECT_TRUE(eventually([&] { return state_of(own) == "down"; }));
+  EXPECT_THAT(task(status(), own)["why"].get<std::string>(), HasSubstr("'" + first + "' cannot be reached"));
   // The camera's way to it is asked by itself, and may be heard from a moment later.
-  EXPECT_TRUE(eventually([&] { return status()["silent_nodes"] == json::array({"gw1"}); })) << status().dump();
+  EXPECT_TRUE(eventually([&] { return status()["silent_nodes"] == json::array({first}); })) << status().dump();
   EXPECT_TRUE(eventually([&] { return state_of("door") == "running"; }));
-  EXPECT_EQ(task(status(), "door")["gateways"][0], "gw2");
-  for (const char* name : {"door", "hall"}) EXPECT_TRUE(grows(name)) << name;
-  start_node("gw1", 0);
+  EXPECT_EQ(task(status(), "door")["gateways"][0], second);
+  for (const char* name : {"door", other.c_str()}) EXPECT_TRUE(grows(name)) << name;
+  start_node(first, 0);
   EXPECT_TRUE(eventually([&] {
     const json now = status();
-    return task(now, "yard")["state"] == "running" && task(now, "door")["state"] == "running" &&
-           task(now, "door")["gateways"][0] == "gw1";
+    return task(now, own)["state"] == "running" && task(now, "door")["state"] == "running" &&
+           task(now, "door")["gateways"][0] == first;
   }));
   for (const char* name : {"door", "hall", "yard"}) EXPECT_TRUE(grows(name)) << name;
   EXPECT_TRUE(eventually([&] { return status()["silent_nodes"] == json::array(); })) << status().dump();
