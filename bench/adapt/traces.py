@@ -111,7 +111,7 @@ def latency(folder: pathlib.Path, model: Model, options: argparse.Namespace) -> 
 def recovery(folder: pathlib.Path, model: Model, options: argparse.Namespace) -> list[Row]:
     """From a kill of the server to the next result, less the standby plan's median latency."""
     # The pause outlasts the longest hold-down of a flapping link, eight intervals.
-    interval_ms, down_ms, period_ms = 100, 1200, 2800
+    interval_ms, down_ms, period_ms = 100, 1200, 4500
     kills = [1000 + i * period_ms for i in range(math.ceil(12 * options.scale))]
     write_trace(folder / "trace.csv", [{"time": f"{at + after}ms", "target": "server", "state": state}
                                        for at in kills for after, state in ((0, "down"), (down_ms, "up"))])
