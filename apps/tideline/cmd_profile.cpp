@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <thread>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -29,6 +30,7 @@
 #include "planning/choose/tile_offer.h"
 #include "planning/measure/measure.h"
 #include "planning/measure/power_bench.h"
+#include "planning/profile/short_profile.h"
 #include "profile_nodes.h"
 
 namespace tideline::app {
@@ -326,7 +328,12 @@ Result<Calibration> read_calibration(const ProfileArguments& arguments) {
 Status profile_in_background(Context& context, ProfileArguments arguments, Millis time, const std::vector<std::string>& codecs) {
   if (arguments.out.empty()) CLI::refuse("--background", "does not print the profile: add --out FILE");
   if (arguments.check || !arguments.predict.empty()) CLI::refuse("--background", "cannot be combined with --check or --predict");
-  give_way();
+  // A short profile that is timed by wall clock keeps the node's priority, because the full one is checked against it. Priorities
+  // are per thread, so only the process's out-of-memory score changes.
+  if (time <= kShortProfileTime && (arguments.model.threads > 1 || arguments.device != "cpu"))
+    std::thread(give_way).join();
+  else
+    give_way();
   arguments.model.needs_labels = false;
   TIDELINE_TRY(const LoadedModel loaded, load_model(arguments.model, {.cancel = context.interrupted}));
   TIDELINE_TRY(const auto engine, make_engine({.threads = loaded.engine->threads()}, arguments.device));

@@ -210,6 +210,19 @@ class FleetCosts(unittest.TestCase):
         self.tideline("plan", "m.onnx", "--cluster", "site.yaml", "--config", "m.yaml", "--input", image, *PROFILE_TIME)
         self.assertEqual(set(self.profiles()), {"gateway.320x240", "server.320x240", "gateway.640x480", "server.640x480"})
 
+    def test_a_wall_clock_profile_that_is_far_slower_than_the_short_one_is_discarded(self):
+        self.start_node("gateway", "--threads", "2")
+        self.start_node("server")
+        model = ("--config", "m.yaml", "--input", self.image(1920, 1080), *PROFILE_TIME)
+        self.tideline("run", "m.onnx", "site.yaml", *model)
+        # As if the host had been far less busy during the short profiles.
+        for path in self.folder.glob("site.yaml.profiles/*.profile.json"):
+            self.write(path, json.loads(path.read_text(encoding="utf-8")) | {"whole_ms": 0.01})
+        notes = self.tideline("plan", "m.onnx", "--cluster", "site.yaml", *model).stderr
+        self.assertIn("node 'gateway' was too busy", notes)
+        # The server is timed by processor time.
+        self.assertEqual(set(self.profiles()), {"gateway.1920x1080.short", "server.1920x1080"})
+
 
 class ProfileOfInputSteps(unittest.TestCase):
     def test_decoding_is_counted_also_when_the_time_for_measuring_runs_out(self):

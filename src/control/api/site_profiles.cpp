@@ -24,6 +24,7 @@
 #include "net/client/client.h"
 #include "planning/choose/measure_model.h"
 #include "planning/choose/tile_offer.h"
+#include "planning/profile/host_load.h"
 #include "planning/profile/profile.h"
 #include "planning/profile/short_profile.h"
 
@@ -250,8 +251,24 @@ class Asking {
     add_reach(loaded_, *profile);
     // Nodes of earlier releases do not mark it.
     profile->is_short = is_short;
+    if (auto kept = short_if_distorted(i, cache, *profile)) return std::move(*kept);
     TIDELINE_TRY(ProfileCache::Entry entry, cache.store(kinds_[i], *profile));
     return site_profile(std::move(entry), true);
+  }
+
+  // The cached short profile, if it shows that the node's load has distorted `measured`.
+  std::optional<SiteProfile> short_if_distorted(std::size_t i, const ProfileCache& cache, const Profile& measured) const {
+    if (measured.is_short || options_.anew || !is_timed_by_wall_clock(measured)) return std::nullopt;
+    std::optional<ProfileCache::Entry> cached = cache.find(kinds_[i]);
+    if (!cached || !cached->is_short) return std::nullopt;
+    const auto brief = read_profile_file(cached->file);
+    if (!brief || !is_distorted_by_load(measured, *brief)) return std::nullopt;
+    SiteProfile kept = site_profile(std::move(*cached), false);
+    kept.is_distorted = true;
+    kept.note =
+        fmt::format("node '{}' was too busy for a full profile of {} ({:.1f} ms instead of {:.1f}): keeping the short one",
+                    node(i).name, printable(loaded_.model.graph().name), measured.whole.count(), brief->whole.count());
+    return kept;
   }
 
   Result<std::string> fetch(std::size_t i, Peer::Measured part, std::chrono::milliseconds period) {

@@ -31,7 +31,8 @@ struct SiteProfileOptions {
 struct SiteProfile {
   std::string file;
   bool is_new = false;         // measured just now
-  bool is_short = false;       // with may_be_short, or of an unreachable node
+  bool is_short = false;       // with may_be_short, or of an unreachable or busy node
+  bool is_distorted = false;   // the full profile was discarded (planning/profile/host_load.h)
   std::string note;            // for people; empty: nothing is odd
   std::optional<Error> error;  // why there is no file
 };

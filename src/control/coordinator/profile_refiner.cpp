@@ -20,6 +20,8 @@ constexpr std::chrono::milliseconds kProfileRetryMin{250};
 // Tasks wait for a missing profile, and not for a full one.
 constexpr std::chrono::seconds kMissingRetryMax{2};
 constexpr std::chrono::seconds kFullRetryMax{60};
+// Measuring adds to the load of a node that is busy already.
+constexpr std::chrono::minutes kBusyNodeRetry{10};
 
 // The node is offline, or has restarted and lost the measurement.
 bool is_worth_retrying(const Error& error) {
@@ -63,8 +65,10 @@ void ProfileRefiner::work(Stage stage) {
 void ProfileRefiner::measure(PendingProfiles& pending, Stage stage) {
   std::vector<std::size_t>& waiting = stage == Stage::kMissing ? pending.missing_nodes : pending.short_nodes;
   std::unique_lock lock(mutex_);
-  const std::vector<std::size_t> nodes = waiting;
+  std::vector<std::size_t> nodes = waiting;
   lock.unlock();
+  if (stage == Stage::kShort)
+    std::erase_if(nodes, [&](std::size_t node) { return std::chrono::steady_clock::now() < busy_until_[{pending.model, node}]; });
   if (nodes.empty()) return;
   SiteProfileOptions options = pending.options;
   options.may_be_short = options.may_be_short && stage == Stage::kMissing;
@@ -73,7 +77,11 @@ void ProfileRefiner::measure(PendingProfiles& pending, Stage stage) {
       site_profiles(fleet_.cluster, nodes, arguments_of(model), models_[pending.model], transport_, options, {.cancel = stop_});
   for (std::size_t i = 0; found && i < nodes.size(); ++i) {
     Result<Profile> profile = profile_in((*found)[i]);
-    // An offline node has only its short profile to give.
+    if (stage == Stage::kShort && (*found)[i].is_distorted) {
+      log(LogLevel::kInfo, fmt::format("{}; measuring again in {} minutes", (*found)[i].note, kBusyNodeRetry.count()));
+      busy_until_[{pending.model, nodes[i]}] = std::chrono::steady_clock::now() + kBusyNodeRetry;
+    }
+    // An offline or busy node has only its short profile to give.
     if (profile ? profile->is_short && stage == Stage::kShort : is_worth_retrying(profile.error())) continue;
     if (!profile)
       log(LogLevel::kWarning,

@@ -2,10 +2,13 @@
 // lowest priority. A node that was offline is retried, and gives a short profile first. Thread-safe.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <functional>
+#include <map>
 #include <mutex>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "control/api/site_profiles.h"
@@ -53,6 +56,8 @@ class ProfileRefiner {
   const OnProfile on_profile_;
   CancelToken stop_;
   std::size_t threads_ = 0;  // of the caller of start()
+  // By model and node: when a node that was too busy measures again. Used only by the thread of Stage::kShort.
+  std::map<std::pair<std::size_t, std::size_t>, std::chrono::steady_clock::time_point> busy_until_;
   mutable std::mutex mutex_;
   std::vector<PendingProfiles> pending_;  // its lists are guarded by mutex_
   ThreadPool pool_;                       // last, so that it ends first
