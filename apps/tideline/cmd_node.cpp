@@ -15,6 +15,7 @@
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/base/units.h"
+#include "core/platform/cpu_quota.h"
 #include "core/platform/host.h"
 #include "device_option.h"
 #include "models/engine/devices.h"
@@ -121,6 +122,10 @@ void set_workers(const NodeArguments& options, NodeOptions& node) {
   const int threads = options.threads.value_or(1);
   const bool is_accelerated = options.device != "cpu";
   node.workers = options.workers.value_or(options.threads || options.slowdown > 1 || is_accelerated ? 1 : cores);
+  if (const auto quota = cpu_quota_cores(); quota && *quota < node.workers * threads)
+    log(LogLevel::kWarning,
+        fmt::format("the CPU quota is {:.3g} cores, but plans count on {}: this node may be given more work than it can do",
+                    *quota, node.workers * threads));
   // Input steps use one thread, and would leave the other threads of their run idle. An emulated host does one thing at a time.
   if (threads > 1 && options.slowdown <= 1) node.input_workers = std::min(cores, node.workers * threads);
   // An accelerator should not wait for images to be decoded. OpenVINO on the CPU is planned with the cores of its workers.

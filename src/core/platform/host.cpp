@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cmath>
 #include <ctime>
 #include <fstream>
 #include <optional>
@@ -12,6 +11,7 @@
 #include <unistd.h>
 
 #include "core/base/limits.h"
+#include "core/platform/cpu_quota.h"
 
 namespace tideline {
 
@@ -99,11 +99,17 @@ Bytes host_memory_bytes(const std::string& root) {
   return least;
 }
 
-int allowed_cores(const std::string& root) {
-  double cores = affinity_cores();
+std::optional<double> cpu_quota_cores(const std::string& root) {
+  std::optional<double> least;
   for (const std::string& folder : group_folders(root, "cpu"))
-    if (const auto quota = quota_in(folder)) cores = std::min(cores, *quota);
-  return std::max(1, static_cast<int>(std::lround(cores)));
+    if (const auto quota = quota_in(folder)) least = std::min(least.value_or(*quota), *quota);
+  return least;
+}
+
+int allowed_cores(const std::string& root) {
+  const double cores = affinity_cores();
+  // Rounded down: plans count a whole core for each worker.
+  return std::max(1, static_cast<int>(std::min(cores, cpu_quota_cores(root).value_or(cores))));
 }
 
 Bytes memory_share_bytes() {

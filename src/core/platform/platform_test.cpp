@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "core/platform/clock.h"
+#include "core/platform/cpu_quota.h"
 #include "core/platform/files.h"
 #include "core/platform/host.h"
 #include "core/platform/process.h"
@@ -42,6 +43,7 @@ class Host {
   }
   Bytes memory() const { return host_memory_bytes(folder_.path()); }
   int cores() const { return allowed_cores(folder_.path()); }
+  std::optional<double> quota() const { return cpu_quota_cores(folder_.path()); }
 
  private:
   TempFolder folder_ = std::move(*TempFolder::make("tideline-host"));
@@ -76,7 +78,7 @@ TEST(AllowedCores, AreTheLeastOfTheAffinityAndTheQuotas) {
   Host service("1", "0::/system.slice/tideline.service\n");
   service.write("/sys/fs/cgroup/system.slice/tideline.service/cpu.max", "max 100000\n");
   EXPECT_EQ(service.cores(), all);
-  for (const auto& [quota, cores] : {std::pair{"900000000", all}, {"160000", std::min(all, 2)}, {"140000", 1}, {"1000", 1}}) {
+  for (const auto& [quota, cores] : {std::pair{"900000000", all}, {"200000", std::min(all, 2)}, {"190000", 1}, {"1000", 1}}) {
     service.write("/sys/fs/cgroup/system.slice/cpu.max", std::string(quota) + " 100000\n");
     EXPECT_EQ(service.cores(), cores) << quota;
   }
@@ -84,8 +86,10 @@ TEST(AllowedCores, AreTheLeastOfTheAffinityAndTheQuotas) {
   version_1.write("/sys/fs/cgroup/cpu/cpu.cfs_period_us", "50000\n");
   version_1.write("/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "-1\n");
   EXPECT_EQ(version_1.cores(), all);
-  version_1.write("/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "50000\n");
+  EXPECT_FALSE(version_1.quota());
+  version_1.write("/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "25000\n");
   EXPECT_EQ(version_1.cores(), 1);
+  EXPECT_EQ(version_1.quota().value_or(0), 0.5);
 }
 
 TEST(Clock, TheRealOneGoesOnAndTheOtherWhenTold) {
