@@ -459,8 +459,9 @@ void Coordinator::begin(Task& task) {
   const SourceTiming timing{
       .number = task.number, .periodic = setup_.fleet.periodic, .in_flight_max = in_flight_max_of(setup_.fleet, setup_.profiles)};
   if (!task.runner) {
+    // A task that is down keeps its reason until a retry has succeeded.
+    if (task.state != TaskState::kDown || task.why.empty()) task.why = "starting";
     task.state = TaskState::kDown;
-    if (!task.failing_since) task.why = "starting";
   }
   // The requests of a late task are done sooner on its new nodes than behind the queue of the old ones.
   const TaskRunner::Change change{
