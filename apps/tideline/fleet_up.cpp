@@ -249,11 +249,12 @@ void print_uses(const UpJson& status) {
     uses.push_back({node["name"], node["used_cores"], node["reserved_cores"], node["capacity_cores"], "cores"});
   if (uses.empty()) return;
   std::stable_sort(uses.begin(), uses.end(), [](const Use& a, const Use& b) { return a.reserved / a.of > b.reserved / b.of; });
-  fmt::print("\n{:<32} {:>10} {:>10} {:>10}\n", "link or node", "used", "reserved", "capacity");
+  fmt::print("\n{:<32} {:>10} {:>10} {:>10}\n", "link or node", "mean used", "reserved", "capacity");
   for (std::size_t n = 0; n < std::min(uses.size(), kUsesShown); ++n)
     fmt::print("{:<32} {:>10.3f} {:>10.3f} {:>10.3f} {}\n", uses[n].name, uses[n].used, uses[n].reserved, uses[n].of,
                uses[n].unit);
   if (uses.size() > kUsesShown) fmt::print("and {} more (-o json has all)\n", uses.size() - kUsesShown);
+  fmt::print("a node's use is wall-clock time, so it includes waiting for a busy processor\n");
 }
 
 // Nodes that do not answer, since when, and how many tasks they had. Older coordinators name them and no more.
