@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -214,8 +215,8 @@ const std::optional<Demands::RouteDemand>& Demands::demand_on(const FleetTask& t
     for (const HopEstimate& hop : estimated->hops)
       if (hop.at == stage.at) add(up(hop.link), static_cast<double>(hop.bytes) / links[hop.link].bytes_per_s);
   }
-  for (auto hop = estimated->hops.rbegin(); hop != estimated->hops.rend(); ++hop)
-    add(back(hop->link), static_cast<double>(hop->result_bytes) / links[hop->link].back_bytes_per_s);
+  for (const HopEstimate& hop : std::views::reverse(estimated->hops))
+    add(back(hop.link), static_cast<double>(hop.result_bytes) / links[hop.link].back_bytes_per_s);
   std::ranges::sort(visits, {}, &Visit::place);
   entry->second = std::move(demand);
   return entry->second;

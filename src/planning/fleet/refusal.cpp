@@ -28,7 +28,7 @@ struct Widening {
 };
 constexpr std::array<Widening, 10> kWidenings{
     {{1.02}, {1.04}, {1.08}, {1.15}, {1.3}, {1.6}, {1.1, true}, {1.3, true}, {2, true}, {4, true}}};
-constexpr std::array kRateSteps{1.0, 0.95, 0.85, 0.7, 0.5, 0.25};
+constexpr std::array kRateTrials{1.0, 0.95, 0.85, 0.7, 0.5, 0.25};
 // On larger sites a crowded resource is checked only for the tasks that have been late there.
 constexpr std::size_t kFullCheckTasks = 1000;
 constexpr double kBytesPerMegabyte = 1e6;
@@ -89,7 +89,7 @@ class Diagnosis {
 
   bool confirm_rate(Refusal& refusal) {
     if (!refusal.max_rate_hz) return true;
-    for (const double step : kRateSteps) {
+    for (const double step : kRateTrials) {
       if (!trials_->has_budget()) return false;
       const double rate_hz = step == 1 ? *refusal.max_rate_hz : to_three_digits(step * *refusal.max_rate_hz, false);
       if (!trials_->admits_at(task_, rate_hz)) continue;
