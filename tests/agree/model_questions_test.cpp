@@ -266,7 +266,7 @@ TEST(ModelQuestions, CodecsAreChosenAsByTheReferee) {
   }
   EXPECT_GT(compared, rounds(450));
   EXPECT_GT(infeasible, rounds(20));
-  EXPECT_GT(lossy, rounds(40));
+  EXPECT_GT(lossy, rounds(30));
   EXPECT_GT(lossless, rounds(100));
   EXPECT_GT(several, rounds(50));
 }

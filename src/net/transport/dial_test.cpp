@@ -163,16 +163,17 @@ Joined connect(Transport& tcp) {
   return {std::move(sender), listener->accept(soon()).value()};
 }
 
-// Longer than the time after which a silent host is given up, a reader has no room.
+// Longer than the time after which a silent host is given up, a reader has no room. The kernel answers at most one
+// window probe in 500 ms, which can leave a sender without a reply for 1.2 s.
 TEST(PeerTimeout, AReaderThatIsBusyIsNotGone) {
-  const auto tcp = make_tcp_transport({.buffer_bytes = 65536, .peer_timeout = 400ms});
+  const auto tcp = make_tcp_transport({.buffer_bytes = 65536, .peer_timeout = 1500ms});
   const Joined ends = connect(*tcp);
   std::vector<std::byte> bytes(4'000'000, std::byte{7});
   auto sending = std::async(std::launch::async, [&] {
     const std::span<const std::byte> piece(bytes);
     return ends.sender->send({&piece, 1}, soon());
   });
-  std::this_thread::sleep_for(2s);
+  std::this_thread::sleep_for(3s);
   std::vector<std::byte> got(bytes.size());
   const std::span<std::byte> piece(got);
   const Status received = ends.reader->receive({&piece, 1}, soon());

@@ -586,6 +586,17 @@ TEST(StreamTerms, AStartCarriesClaimDescriptionAndFallback) {
   EXPECT_FALSE(encode(EndStream{.id = {}, .claim = FleetClaim{.fleet = {}, .term = 0}}, meta));
 }
 
+// It is a trailer, which a reader of an earlier release does not get: a message that ends before it is whole.
+TEST(StreamLoad, FollowsTheNewsAndIsReadBack) {
+  StreamNews news{.streams = {{.index = 1}, {.index = 2}}};
+  const std::size_t plain_bytes = encoded(news).size();
+  news.streams[1].load = {.format = {.width = 1920, .height = 1080, .is_scaled = true, .jpeg_bytes = 20'000}, .cores = 0.25};
+  const auto meta = encoded(news);
+  EXPECT_GT(meta.size(), plain_bytes);
+  EXPECT_EQ(decode<StreamNews>(meta, 0).value(), news);
+  EXPECT_FALSE(decode<StreamNews>(std::span(meta).first(meta.size() - 1), 0));
+}
+
 TEST(List, CannotAnnounceMoreThanItsBytes) {
   // 1024 hashes announced, none there: nothing may be reserved for them.
   const std::byte bytes[] = {std::byte{0}, std::byte{4}};

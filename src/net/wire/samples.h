@@ -337,9 +337,6 @@ inline StreamNews Samples::make() {
       stream.lacks_plan = number(1) == 0;
       stream.is_on_fallback = stream.run % 2 == 0;
       stream.lacks_fallback = stream.run % 3 == 0;
-      if (stream.run % 5 < 2)
-        stream.load = {.format = {.width = 1920, .height = 1080, .is_scaled = stream.is_up, .jpeg_bytes = stream.run % 500'000},
-                       .cores = 0.25};
     }
     for (auto n = number(2); n > 0; --n) {
       StreamAnswer answer{.number = 9 + number(1u << 30), .taken_ms = static_cast<std::int64_t>(number(1u << 30))};
