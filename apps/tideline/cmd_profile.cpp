@@ -330,7 +330,7 @@ Status profile_in_background(Context& context, ProfileArguments arguments, Milli
   if (arguments.check || !arguments.predict.empty()) CLI::refuse("--background", "cannot be combined with --check or --predict");
   // A short profile that is timed by wall clock keeps the node's priority, because the full one is checked against it. Priorities
   // are per thread, so only the process's out-of-memory score changes.
-  if (time <= kShortProfileTime && (arguments.model.threads > 1 || arguments.device != "cpu"))
+  if (time <= kShortProfileTime && (arguments.model.threads > 1 || (!arguments.device.empty() && arguments.device != "cpu")))
     std::thread(give_way).join();
   else
     give_way();
