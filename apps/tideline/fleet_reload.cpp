@@ -52,7 +52,8 @@ bool has_position(std::string_view message) {
       rest = rest.substr(0, colon);
       return true;
     };
-    if (strip_number() && strip_number()) return true;
+    const bool has_column = strip_number();
+    if (has_column && strip_number()) return true;
   }
   return false;
 }

@@ -38,7 +38,7 @@ Millis timeline_end(const RunReport& report, const Replay& replay) {
 std::vector<TimelineFigure::Span> outages_of(const Timeline& run, Millis end) {
   std::vector<double> gaps;
   for (std::size_t i = 1; i < run.entries.size(); ++i) gaps.push_back((run.entries[i].at - run.entries[i - 1].at).count());
-  const Millis least = std::max(kOutageMin, Millis(gaps.empty() ? 0 : kOutageGaps * median(std::move(gaps))));
+  const Millis least = std::max(kOutageMin, Millis(gaps.empty() ? 0 : kOutageGaps * median(gaps)));
   std::vector<TimelineFigure::Span> outages;
   Millis previous{0};
   const auto add = [&](Millis next, Millis latency) {

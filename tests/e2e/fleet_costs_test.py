@@ -14,12 +14,12 @@ import onnx
 from onnx import TensorProto, helper, numpy_helper
 from PIL import Image
 
-TESTS = pathlib.Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(TESTS / "chaos"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 from deployment import own_loopback_address
 from processes import wait_for
 
+TESTS = pathlib.Path(__file__).resolve().parent.parent
 BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
 # Above the time that is waited for.
 PROFILE_TIME = ("--profile-time", "1.1")

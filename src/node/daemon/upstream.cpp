@@ -116,8 +116,12 @@ void Upstream::add_thread() {
     ++idle_threads_;
   };
   if (threads_.empty()) return start();
-  // The others do its work.
-  guarded("starting a request thread", start);
+  try {
+    start();
+  } catch (const std::exception&) {
+    // The others do its work.
+    report_exception("starting a request thread");
+  }
 }
 
 void Upstream::answered() {

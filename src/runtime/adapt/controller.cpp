@@ -53,7 +53,7 @@ Millis doubled(Millis first, std::uint32_t count, Millis most) {
 }
 
 std::string figures(const Outlook& outlook) {
-  const std::string latency = format_millis(outlook.latency);
+  std::string latency = format_millis(outlook.latency);
   if (outlook.shortfall <= kShortfallMin) return latency;
   return fmt::format("{} with {:.0f} % of the demand unmet", latency, 100 * outlook.shortfall);
 }
