@@ -156,7 +156,7 @@ FleetObservation Coordinator::observe(SteadyTime now) {
   if (!stalled.empty()) add_stuck_nodes(stalled, seen);
   if (takes_samples) probe_links(seen);
   for (const auto& [link, suspect] : suspect_links_)
-    if (suspect.late_at != adapt::kNever) seen.late.insert(link);
+    if (suspect.late_at != adapt::kNever) seen.suspect.insert(link);
   return seen;
 }
 

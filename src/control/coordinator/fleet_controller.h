@@ -21,7 +21,8 @@ struct FleetObservation {
   Millis now{0};
   Outage seen = {};  // by the health probes; without slowness
   std::vector<adapt::Sample> samples = {};
-  std::set<SiteResource> late = {};  // the nodes and links of late tasks
+  std::set<SiteResource> late = {};     // the nodes and links of late tasks
+  std::set<SiteResource> suspect = {};  // links whose tasks were late a moment ago
   // Some task has no route. An unreliable node is then better than none, and returns without a delay.
   bool has_stopped_tasks = false;
   std::optional<Millis> trial_took = {};  // the trial that was asked for has ended
@@ -40,8 +41,9 @@ class FleetController final : private adapt::Replanner {
 
   FleetDecision update(const FleetObservation& seen);
   const Outage& basis() const { return basis_; }
-  // The last decision has moved no task, and does not delay the next.
-  void forget_switch() { state_.switched_at = previous_switch_; }
+  // The last decision has moved no task. It does not delay the next. If tasks stay late, the plan misjudges what is slow, which
+  // then counts as slower still.
+  void forget_switch();
   // As estimated.
   const adapt::Conditions& conditions() const { return state_.conditions; }
 
@@ -51,6 +53,7 @@ class FleetController final : private adapt::Replanner {
   std::string name(adapt::PlanId plan) const override;
 
   Outage basis_for(const adapt::Conditions& conditions) const;
+  void raise_penalties(const FleetObservation& seen);
   void add_health(const FleetObservation& seen, adapt::Observation& observation);
   void perform(const adapt::Action& action, adapt::Observation& next, FleetDecision& decision);
 
@@ -60,6 +63,9 @@ class FleetController final : private adapt::Replanner {
   std::map<adapt::PlanId, Outage> bases_;  // that the controller may still name; without sources
   adapt::PlanId last_id_ = 0;
   std::set<SiteResource> late_;
+  std::map<SiteResource, double> penalties_;  // on the measured slowness, while it lasts
+  Millis now_{0};
+  std::optional<Millis> in_vain_since_;  // the last decision has moved nothing
   std::optional<adapt::InstallId> in_trial_;
   Millis trial_time_{0};
   Millis previous_switch_ = adapt::kNever;

@@ -73,6 +73,22 @@ TEST_F(FleetControl, ASlowLinkEntersTheBasis) {
   EXPECT_EQ(controller_.basis().slow.size(), 1U);
 }
 
+TEST_F(FleetControl, WhatStaysLateWithoutAMoveCountsAsSlowerStill) {
+  measure(adapt::Sample::Kind::kBandwidth, 0.1);
+  seen_.late = {kUplink};
+  run_for(Millis(1000));
+  const double first = controller_.basis().slow.at(kUplink).factor;
+  controller_.forget_switch();
+  EXPECT_EQ(run_for(Millis(3000)).size(), 1U);
+  EXPECT_GT(controller_.basis().slow.at(kUplink).factor, 1.4 * first);
+  // Tasks that have moved do not return while it is as slow.
+  seen_.late = {};
+  EXPECT_TRUE(run_for(Millis(30'000)).empty());
+  measure(adapt::Sample::Kind::kBandwidth, 1);
+  run_for(Millis(1000));
+  EXPECT_EQ(controller_.basis(), Outage());
+}
+
 TEST_F(FleetControl, ADeadNodeCountsAtOnceAndAFlappingOneStaysOut) {
   seen_.seen.nodes = {1};
   const auto decisions = run_for(Millis(100));
