@@ -403,15 +403,27 @@ AdmissionSearch::AdmissionSearch(const Fleet& fleet, const Demands& demands, Sch
       cancel_(std::move(cancel)),
       class_of_(fleet.tasks.size()),
       rank_(fleet.tasks.size()),
-      is_refused_(fleet.tasks.size()) {
+      is_refused_(fleet.tasks.size()),
+      node_keys_(fleet.cluster.nodes.size()) {
   std::map<std::pair<std::int64_t, std::uint32_t>, TaskClass> found;
   for (std::size_t task = 0; task < fleet.tasks.size(); ++task)
     found[{fleet.tasks[task].priority, demands.kind(task)}].push_back(task);
+  for (const auto& [key, tasks] : found) {
+    const FleetTask& task = fleet.tasks[tasks.front()];
+    const double weight = static_cast<double>(tasks.size()) * std::log(2 + task.deadline.count());
+    for (const Cut& cut : demands.cuts(tasks.front()))
+      each_visit(cut, [&](const Visit& visit) {
+        const double load = weight * visit_load(demands, visit);
+        node_keys_[task.sources.front().node] += load;
+        if (demands.is_engine(visit.place)) node_keys_[visit.place] += load;
+      });
+  }
+  for (double& key : node_keys_) key = coarse(key);
   // By length first: a-2 before a-10.
   const auto name = [&](std::size_t task) {
     return std::pair(fleet.tasks[task].name.size(), std::string_view(fleet.tasks[task].name));
   };
-  using Key = std::tuple<double, double, double, double, std::string_view, std::pair<std::size_t, std::string_view>>;
+  using Key = std::tuple<double, double, double, double, double, std::string_view, std::pair<std::size_t, std::string_view>>;
   std::vector<std::pair<std::pair<std::int64_t, Key>, TaskClass>> sorted;
   for (auto& [key, tasks] : found) {
     std::sort(tasks.begin(), tasks.end(), [&](std::size_t a, std::size_t b) { return name(a) < name(b); });
@@ -423,12 +435,10 @@ AdmissionSearch::AdmissionSearch(const Fleet& fleet, const Demands& demands, Sch
       lightest = std::min(lightest, load);
       all += load;
     }
-    const Key order{coarse(lightest),
-                    -coarse(task.deadline.count()),
-                    coarse(task.rate_hz),
-                    coarse(all),
-                    fleet.cluster.nodes[task.sources.front().node].name,
-                    name(tasks.front())};
+    const Key order{
+        coarse(lightest),   -coarse(task.deadline.count()),        coarse(task.rate_hz),
+        coarse(all),        node_keys_[task.sources.front().node], fleet.cluster.nodes[task.sources.front().node].name,
+        name(tasks.front())};
     sorted.emplace_back(std::pair(-task.priority, order), std::move(tasks));
   }
   std::sort(sorted.begin(), sorted.end());
@@ -555,10 +565,11 @@ double AdmissionSearch::cost(std::size_t task, std::uint32_t cut, const Pricing&
 
 std::vector<std::uint32_t> AdmissionSearch::cheapest_first(std::size_t task) const {
   const std::vector<Cut>& cuts = demands_.cuts(task);
-  std::vector<std::tuple<double, double, std::string_view, std::uint32_t>> costs;
+  std::vector<std::tuple<double, double, double, std::string_view, std::uint32_t>> costs;
   for (std::uint32_t cut = 0; cut < cuts.size(); ++cut)
     costs.emplace_back(cost(task, cut, {}), coarse(cuts[cut].streams.front().alone_s),
-                       fleet_.cluster.nodes[cuts[cut].routes.front().server].name, cut);
+                       node_keys_[cuts[cut].routes.front().server], fleet_.cluster.nodes[cuts[cut].routes.front().server].name,
+                       cut);
   std::sort(costs.begin(), costs.end());
   std::vector<std::uint32_t> order;
   for (const auto& each : costs) order.push_back(std::get<std::uint32_t>(each));

@@ -75,6 +75,7 @@ class AdmissionSearch {
   std::vector<std::uint32_t> class_of_;  // by task
   std::vector<std::size_t> rank_;        // by task: its position in all classes
   std::vector<bool> is_refused_;         // by task: for good, because its priority is done
+  std::vector<double> node_keys_;        // what tasks could ask of each node; decides ties before its name does
   std::vector<Change> journal_;
   std::size_t contested_ = 0;  // tasks of the priorities so far
 };

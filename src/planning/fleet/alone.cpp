@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "planning/fleet/readmit.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/tile_admission.h"
@@ -62,7 +63,27 @@ std::string describe_route(const Fleet& fleet, const FleetProfiles& profiles, co
                      fleet.cluster.nodes[route.gateway].name, server);
 }
 
-Status check_source(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, std::size_t source) {
+// The highest rate below `too_high_hz` at which a task with one source is admitted alone, to about 1 %; 0: none was found.
+double admitted_rate_hz(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, double too_high_hz) {
+  constexpr int kBisections = 7;
+  Fleet alone{.cluster = fleet.cluster, .models = fleet.models, .tasks = {task}, .periodic = fleet.periodic, .down = fleet.down};
+  alone.tasks.front().allows_tiles = false;
+  FleetPlanOptions options;
+  options.explains_refusals = false;
+  double fits_hz = 0;
+  for (int step = 0; step < kBisections; ++step) {
+    // As it is printed.
+    const double rate_hz = alone.tasks.front().rate_hz = std::stod(fmt::format("{:.3g}", (fits_hz + too_high_hz) / 2));
+    if (rate_hz <= fits_hz || rate_hz >= too_high_hz) break;
+    const auto tried = readmit(alone, profiles, {std::nullopt}, 0, {.may_tile = false}, options);
+    (tried && tried->admitted ? fits_hz : too_high_hz) = rate_hz;
+  }
+  return fits_hz;
+}
+
+// `limit_hz`: set to what the nodes can compute, if the rate is what is impossible.
+Status check_source(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, std::size_t source,
+                    double& limit_hz) {
   TIDELINE_TRY(const BestRoutes best, best_routes(fleet, profiles, task, source));
   const std::string& model = fleet.models[task.model].name;
   if (best.nodes.empty())
@@ -90,6 +111,7 @@ Status check_source(const Fleet& fleet, const FleetProfiles& profiles, const Fle
   const double most_hz = conflict.empty() ? std::max(single_hz, together_hz) : single_hz;
   const double rate_hz = task.rate_hz * task.sources[source].share;
   if (rate_hz <= most_hz) return {};
+  limit_hz = most_hz;
   return impossible(
       "task '{}' needs {:.6g} requests per second, but {} can run model '{}' at most {:.4g} times per second: lower its rate or "
       "use a smaller model{}",
@@ -107,12 +129,20 @@ Status check_alone(const Fleet& fleet, const FleetProfiles& profiles, const Flee
                  fmt::format("[fleet] task '{}' keeps {} blocks at its source (keep_on_source), and model '{}' has {}", task.name,
                              task.keep_on_source, fleet.models[task.model].name, count)};
   Status cut;
+  double limit_hz = 0;
+  const auto with_rate = [&]() -> Status {
+    const double fits_hz = limit_hz > 0 && task.sources.size() == 1 ? admitted_rate_hz(fleet, profiles, task, limit_hz) : 0;
+    if (fits_hz <= 0) return cut;
+    return Error{cut.error().code,
+                 fmt::format("{}; alone it meets its deadline at up to {:.3g}/s", cut.error().message, fits_hz)};
+  };
   for (std::size_t i = 0; i < task.sources.size() && cut && !task.forced_tiling; ++i)
-    cut = check_source(fleet, profiles, task, i);
-  if (!task.forced_tiling && (cut || cut.error().code != ErrorCode::kInfeasible || !may_tile(fleet, profiles, task))) return cut;
+    cut = check_source(fleet, profiles, task, i, limit_hz);
+  if (!task.forced_tiling && (cut || cut.error().code != ErrorCode::kInfeasible || !may_tile(fleet, profiles, task)))
+    return with_rate();
   const auto tiled = find_tiles_alone(fleet, profiles, task);
   if (tiled) return {};
-  if (!task.forced_tiling) return cut;
+  if (!task.forced_tiling) return with_rate();
   return impossible("task '{}' cannot run in tiles even without other tasks: {}", task.name, tiled.error().message);
 }
 

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "planning/fleet/alone.h"
 #include "planning/fleet/demand.h"
 #include "planning/fleet/outage.h"
 #include "planning/fleet/replan.h"
@@ -146,6 +147,16 @@ TEST(TaskRoutes, TheWaysOfATaskDoNotGrowWithTheServers) {
   }
   const RoutedSite site = routed_site(nodes, links, {"name: t, source: gw, rate: 1/s, deadline: 1s"});
   EXPECT_EQ(Demands(site.fleet, site.profiles).cuts(0).size(), 3 * kPathsMax + 1);
+}
+
+TEST(Routes, AnImpossibleRateNamesOneThatIsAdmitted) {
+  RoutedSite site = routed_site({"name: gw, tier: edge"}, {}, {"name: t, source: gw, rate: 500/s, deadline: 100ms"});
+  const std::string why = check_alone(site.fleet, site.profiles).error().message;
+  const std::string_view before = "at up to ";
+  ASSERT_THAT(why, testing::HasSubstr(before));
+  site.fleet.tasks[0].rate_hz = std::stod(why.substr(why.find(before) + before.size()));
+  EXPECT_GT(site.fleet.tasks[0].rate_hz, 70);  // 12 ms a request
+  EXPECT_EQ(plan_fleet(site.fleet, site.profiles, {}).value().admitted(), 1U);
 }
 
 TEST(Replan, TasksMoveToTheSecondServerAndBack) {
