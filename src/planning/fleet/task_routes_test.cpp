@@ -149,7 +149,7 @@ TEST(TaskRoutes, TheWaysOfATaskDoNotGrowWithTheServers) {
   EXPECT_EQ(Demands(site.fleet, site.profiles).cuts(0).size(), 3 * kPathsMax + 1);
 }
 
-TEST(Routes, AnImpossibleRateNamesOneThatIsAdmitted) {
+TEST(TaskRoutes, AnImpossibleRateNamesOneThatIsAdmitted) {
   RoutedSite site = routed_site({"name: gw, tier: edge"}, {}, {"name: t, source: gw, rate: 500/s, deadline: 100ms"});
   const std::string why = check_alone(site.fleet, site.profiles).error().message;
   const std::string_view before = "at up to ";
