@@ -258,9 +258,8 @@ void add_run_options(CLI::App& command, RunArguments& arguments) {
   for (const char* other : {"--plan", "--cuts", "--exit", "--planner", "--split", "--codec", "--corrected-plan"})
     deadline->excludes(other);
   command
-      .add_option(
-          "--keep-on-source", arguments.choice.keep_on_source,
-          "Blocks that every plan runs on the source: a number, `input` (the input steps), or up to the block of that name")
+      .add_option("--keep-on-source", arguments.choice.keep_on_source,
+                  "Blocks that every plan runs on the source: a number, `input` for the first, or up to the block of that name")
       ->type_name("BLOCKS")
       ->excludes("--plan")
       ->excludes("--cuts");

@@ -217,7 +217,7 @@ async function test() {
 
     // A gateway dies, and its tasks have another one.
     nodes.gw1.child.kill('SIGKILL');
-    await shows('#notes li', /gw1 has been unreachable since .+: its 1 task runs on gw2\./);
+    await shows('#notes li', /gw1 has been unreachable since .+: its 1 task runs on (?!gw1)\w/);
     await shows('#events li', 'gw1 cannot be reached');
     assert.deepEqual(errors, []);
 

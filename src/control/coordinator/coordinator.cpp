@@ -463,12 +463,17 @@ void Coordinator::begin(Task& task) {
     if (task.state != TaskState::kDown || task.why.empty()) task.why = "starting";
     task.state = TaskState::kDown;
   }
-  // The requests of a late task are done sooner on its new nodes than behind the queue of the old ones.
+  // Requests are done sooner on the new nodes than behind the queue of a slow one.
+  const auto is_slow = [&](const std::vector<std::size_t>& nodes) {
+    return std::ranges::any_of(controller_->basis().slow, [&](const auto& slow) {
+      return std::ranges::count(nodes, slow.first.from) > 0 && std::ranges::count(nodes, slow.first.to) > 0;
+    });
+  };
   const TaskRunner::Change change{
       .ways = task.place->ways,
       .cluster = task.place->cluster,
       .is_lost = std::exchange(task.is_lost, false),
-      .is_down = crosses_outage(task.runner_nodes) || (task.is_late && task.runner_nodes != task.place->nodes)};
+      .is_down = crosses_outage(task.runner_nodes) || (task.runner_nodes != task.place->nodes && is_slow(task.runner_nodes))};
   const bool is_taken = deploying_->post([this, deployment, setup, timing, tally = task.tally, change] {
     Status done;
     // Also after a failure: the next attempt may need its shares.

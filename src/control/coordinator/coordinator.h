@@ -157,7 +157,6 @@ class Coordinator {
     std::size_t number = 0;
     std::shared_ptr<TaskTally> tally;
     std::shared_ptr<TaskTraffic> traffic = std::make_shared<TaskTraffic>();
-    bool is_late = false;                  // at the last observation
     std::shared_ptr<TaskCameras> cameras;  // that its nodes read; null: its frames come from here
     bool rests = false;                    // those nodes have been told to leave them alone
     std::shared_ptr<FrameFeed> feed;       // while it has a place; null: it sends its model's input in turn

@@ -146,8 +146,8 @@ FleetObservation Coordinator::observe(SteadyTime now) {
     const bool has_stalled = is_stalled(*task);
     if (has_stalled) stalled.push_back(task.get());
     // A deployment takes its time, and its segments fill the link.
-    task->is_late = task->runner && task->place && !task->deployment && (has_stalled || task->traffic->is_late());
-    for (const TaskRoute& route : task->is_late ? task->plan.routes : TaskPlacement())
+    const bool is_late = task->runner && task->place && !task->deployment && (has_stalled || task->traffic->is_late());
+    for (const TaskRoute& route : is_late ? task->plan.routes : TaskPlacement())
       for (const SiteResource& resource : resources_on(task->task, route)) {
         seen.late.insert(resource);
         if (resource.is_link()) suspect_links_[resource] = {task->task.sources[route.source].node, seen.now};

@@ -91,6 +91,8 @@ void Page::picture(const Picture& picture) {
   std::string list;
   for (std::size_t i = 0; i < picture.marks.size(); ++i) {
     const PictureMark& mark = picture.marks[i];
+    list += fmt::format("<li>{} <small>{}</small></li>", escape_xml(mark.text), escape_xml(mark.detail));
+    // A class has no place in the image.
     if (mark.corners.empty()) continue;
     body_ += "<polygon points=\"";
     for (const Point& corner : mark.corners) body_ += fmt::format("{:.1f},{:.1f} ", corner.x, corner.y);
@@ -100,7 +102,6 @@ void Page::picture(const Picture& picture) {
         "\"/><circle cx=\"{0:.1f}\" cy=\"{1:.1f}\" r=\"{2:.1f}\"/><text x=\"{0:.1f}\" y=\"{1:.1f}\" "
         "font-size=\"{3:.1f}\">{4}</text>",
         x, y, radius, radius * 1.2, i + 1);
-    list += fmt::format("<li>{} <small>{}</small></li>", escape_xml(mark.text), escape_xml(mark.detail));
   }
   body_ += fmt::format("</svg></div><ol>{}</ol></div>\n", list.empty() ? "<li>Nothing was found.</li>" : list);
 }

@@ -34,7 +34,7 @@ class SwitchingExecutor::Request final : public Executor::Pending {
       if (!attempt_) TIDELINE_CHECK_OK(wait_for_route());
       Result<InferResponse> response = attempt_->pending ? (*attempt_->pending)->wait() : attempt_->pending.error();
       if (response) return finish(std::move(*response));
-      if (request_.cancel.cancelled() || !owner_.options_.retries || !is_route_failure(response.error().code)) return response;
+      if (request_.cancel.cancelled() || !owner_.options_.retries || !is_worth_a_retry(response.error())) return response;
       last_error_ = std::move(response).error();
       if (last_error_->code == ErrorCode::kCancelled)
         last_error_ = Error{ErrorCode::kDisconnected, "[adapt] a node or a link on the request's route is down"};
@@ -91,6 +91,13 @@ class SwitchingExecutor::Request final : public Executor::Pending {
                                                          last_error_ ? ": " + last_error_->message : "")};
     begin_attempt(lock);
     return {};
+  }
+
+  bool is_worth_a_retry(const Error& error) const {
+    if (error.code != ErrorCode::kDeadlineExceeded || !owner_.options_.renews_timeout) return is_route_failure(error.code);
+    // The route that was too slow has been replaced.
+    const Lock lock(owner_.mutex_);
+    return !owner_.routes_.contains(attempt_->route->id);
   }
 
   // Whether to retry.

@@ -45,6 +45,15 @@ TEST(SwitchingExecutor, RetriesOnlyWhatTheRouteHasCaused) {
   }
 }
 
+TEST(SwitchingExecutor, ATimeoutIsRetriedOnlyOnANewRoute) {
+  SwitchingExecutor switching({.renews_timeout = true});
+  switching.set_routes({route(1, fails(ErrorCode::kDeadlineExceeded))});
+  EXPECT_FALSE(switching.run({}));
+  const auto pending = switching.start({}).value();
+  switching.set_routes({route(2, works)});
+  EXPECT_EQ(pending->wait().value().plan, 2U);
+}
+
 TEST(SwitchingExecutor, VideoFailsButMovesTheNextRequest) {
   SwitchingExecutor switching({});
   switching.set_routes({route(1, fails(ErrorCode::kDisconnected)), route(2, works)});

@@ -16,7 +16,7 @@ function fate(site, names) {
   const left = names.filter((name) => Object.hasOwn(site.tasks, name));
   for (const name of left) {
     const task = site.tasks[name];
-    const where = runs(task) ? `on ${some(task.gateways ?? [])}` : '';
+    const where = runs(task) ? `on ${some(task.nodes ?? [])}` : '';
     fates.set(where, [...(fates.get(where) ?? []), name]);
   }
   const kind = left.every((name) => site.tasks[name].camera) ? 'camera' : 'task';
