@@ -32,5 +32,13 @@ TEST(Page, TextStaysText) {
   EXPECT_THAT(html, Not(HasSubstr("http://")));
 }
 
+TEST(Page, ListsAClassThoughItHasNoBox) {
+  Page page("run");
+  page.picture({.width = 100, .height = 50, .marks = {{.text = "tabby cat", .detail = "98 %"}}});
+  const std::string html = std::move(page).finish();
+  EXPECT_THAT(html, HasSubstr("<li>tabby cat"));
+  EXPECT_THAT(html, Not(HasSubstr("Nothing was found")));
+}
+
 }  // namespace
 }  // namespace tideline::report
