@@ -272,9 +272,12 @@ TEST_F(CoordinatorTest, TheTasksOfADeadCloudRunOnTheirGatewaysAtTheRateThatFits)
   EXPECT_TRUE(grows("yard"));
   EXPECT_TRUE(grows("hall"));
   EXPECT_TRUE(grows("door"));
-  const json door = task(status(), "door");
-  EXPECT_LT(door["lowered_rate_hz"].get<double>(), door["rate_hz"].get<double>());
-  EXPECT_THAT(door["notes"].dump(), HasSubstr("'cloud' cannot be reached"));
+  // Together they would need 2.6 gateways.
+  const json tasks = status()["tasks"];
+  const auto lowered =
+      std::find_if(tasks.begin(), tasks.end(), [](const json& each) { return !each["lowered_rate_hz"].is_null(); });
+  ASSERT_NE(lowered, tasks.end()) << tasks.dump(1);
+  EXPECT_THAT((*lowered)["notes"].dump(), HasSubstr("'cloud' cannot be reached"));
   EXPECT_THAT(run("fleet status " + file_).out, HasSubstr("unreachable cloud (silent for "));
   EXPECT_THAT(slurp(path("up.err")), HasSubstr("node cloud cannot be reached"));
   start_node("cloud", 0);

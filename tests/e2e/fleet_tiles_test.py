@@ -74,7 +74,7 @@ class FleetTiles(unittest.TestCase):
         self.assertIn(f"in {planned['tiles']} tiles", self.site.run("fleet", "status", "fleet.yaml"))
 
         # It would fit on the idle gateway.
-        words = "fleet submit fleet.yaml late --model detector --source gateway --rate 1/min --deadline 10s"
+        words = "fleet submit fleet.yaml late --model detector --source gateway --rate 1/min --deadline 1s"
         refused = subprocess.run([BINARY, *words.split()], cwd=self.folder, capture_output=True, text=True, timeout=300,
                                  check=False)
         self.assertIn("is used by task 'door' for its tiles", refused.stdout + refused.stderr)

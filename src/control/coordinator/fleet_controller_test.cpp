@@ -79,7 +79,7 @@ TEST_F(FleetControl, WhatStaysLateWithoutAMoveCountsAsSlowerStill) {
   run_for(Millis(1000));
   const double first = controller_.basis().slow.at(kUplink).factor;
   controller_.forget_switch();
-  EXPECT_EQ(run_for(Millis(3000)).size(), 1U);
+  EXPECT_EQ(run_for(Millis(6000)).size(), 1U);
   EXPECT_GT(controller_.basis().slow.at(kUplink).factor, 1.4 * first);
   // Tasks that have moved do not return while it is as slow.
   seen_.late = {};

@@ -470,7 +470,10 @@ void AdmissionSearch::admit_all(double effort) {
       if (!improved.insert(components.root(place)).second) continue;
       Classes component = components.members(place);
       std::sort(component.begin(), component.end());
+      const std::size_t mark = journal_.size(), before = running(component);
       improve(component, priority, effort);
+      // Attempts to make room leave tasks at odd cuts.
+      if (running(component) <= before) undo_to(mark);
       journal_.clear();
     }
     for (const std::uint32_t task_class : level)
