@@ -34,7 +34,7 @@ class FleetTiles(unittest.TestCase):
         tiers = {"gateway": "edge", "server": "cloud", "left": "device", "right": "device"}
         nodes = [{"name": name, "tier": tier, "address": f"{site.host}:{(PORTS | BOARD_PORTS)[name]}"}
                  for name, tier in tiers.items()]
-        links = [{"from": "gateway", "to": name, "bandwidth": "1kbit/s" if name == "server" else "1Gbit/s", "rtt": "0.1ms"}
+        links = [{"from": "gateway", "to": name, "bandwidth": "0.1kbit/s" if name == "server" else "1Gbit/s", "rtt": "0.1ms"}
                  for name in ("server", *BOARD_PORTS)]
         write_json(folder / "site.yaml", {"version": 2, "nodes": nodes, "links": links, "source": "gateway"})
         # One node is too slow for four requests a second, and two are enough.
