@@ -25,8 +25,8 @@ std::shared_ptr<const Route> route(PlanId id, Behaviour behaviour) {
 
 Result<InferResponse> works(const InferRequest&) { return InferResponse(); }
 
-Behaviour fails(ErrorCode code) {
-  return [code](const InferRequest&) { return Error{code, "it failed"}; };
+Behaviour fails(ErrorCode code, const char* message = "it failed") {
+  return [code, message](const InferRequest&) { return Error{code, message}; };
 }
 
 TEST(SwitchingExecutor, RetriesOnlyWhatTheRouteHasCaused) {
@@ -37,12 +37,19 @@ TEST(SwitchingExecutor, RetriesOnlyWhatTheRouteHasCaused) {
     EXPECT_EQ(switching.run({}).value().plan, 2U);
     EXPECT_EQ(switching.traffic().retries, 1U);
   }
-  for (const ErrorCode code : {ErrorCode::kCorrupt, ErrorCode::kInvalidArgument, ErrorCode::kDeadlineExceeded}) {
+  for (const ErrorCode code :
+       {ErrorCode::kCorrupt, ErrorCode::kInvalidArgument, ErrorCode::kDeadlineExceeded, ErrorCode::kOverloaded}) {
     SwitchingExecutor switching({});
     switching.set_routes({route(1, fails(code)), route(2, works)});
     EXPECT_EQ(switching.run({}).error().code, code);
     EXPECT_EQ(switching.active(), 1U);
   }
+}
+
+TEST(SwitchingExecutor, RetriesWhatADrainingNodeRefuses) {
+  SwitchingExecutor switching({});
+  switching.set_routes({route(1, fails(ErrorCode::kOverloaded, "[node] this node is shutting down")), route(2, works)});
+  EXPECT_EQ(switching.run({}).value().plan, 2U);
 }
 
 TEST(SwitchingExecutor, ATimeoutIsRetriedOnlyOnANewRoute) {
