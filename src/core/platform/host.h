@@ -18,7 +18,7 @@ Bytes host_memory_bytes(const std::string& root = "");
 // programs and what is not counted. The same for as long as the process runs.
 Bytes memory_share_bytes();
 // The cores that this process may keep busy, at least 1: those of its affinity mask, or fewer where a control group has a CPU
-// quota. A fraction of a core counts from a half on. `root` as above.
+// quota. A quota is rounded down. `root` as above.
 int allowed_cores(const std::string& root = "");
 // What the calling thread has computed so far: unlike a clock's time, it does not grow while others have the processor.
 Nanos thread_cpu_time();
