@@ -1,4 +1,4 @@
-// tideline fleet up, status, report, reload, submit, remove, down: a fleet that is kept up.
+// tideline fleet up, status, report, reload, submit, remove, down: the commands that operate a running fleet.
 #include <algorithm>
 #include <charconv>
 #include <cstdio>

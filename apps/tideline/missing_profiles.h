@@ -32,7 +32,7 @@ struct AddedProfiles {
   std::vector<std::optional<LoadedModel>> models = {};  // by model: those that had to be loaded
   std::vector<fleet::PendingProfiles> pending = {};     // with kToStart
 };
-// Gives the fleet's models a profile for each node that a task needs and nobody named. A full measurement takes about `seconds`.
+// Supplies the profiles that tasks need and the fleet file does not name. A full measurement takes about `seconds`.
 // An error names the node that cannot be asked, and what to type there.
 Result<AddedProfiles> add_missing_profiles(const Context& context, fleet::Fleet& fleet, Profiling profiling, double seconds);
 

@@ -3,7 +3,7 @@
 // Each is `tideline profile --background` in a process of its own, at the lowest priority: requests of others have the processor
 // first, and a model that takes too much memory costs that process and nothing else. The files of a model have come as segments
 // do and are copied into a folder that goes with the process. Who asks for the same model while it is measured waits for the same
-// measurement; one for which nobody has asked for kMeasureForgotten ends. A finished profile that nobody has fetched is kept for
+// measurement; one for which nobody has asked for kMeasureForgotten ends. An unfetched profile is kept for
 // the next caller with the same request. A short measurement interrupts a full one, which starts again afterwards. Thread-safe.
 //
 //   TIDELINE_TRY(const auto begun, measurements.begin(question));
