@@ -22,6 +22,8 @@ int exit_code_of(ErrorCode code) {
     case ErrorCode::kOverloaded: return kExitResourceLimit;
     case ErrorCode::kDisconnected:
     case ErrorCode::kDeadlineExceeded: return kExitUnreachable;
+    case ErrorCode::kUnauthenticated:
+    case ErrorCode::kPermissionDenied: return kExitDenied;
     case ErrorCode::kInfeasible: return kExitInfeasible;
     case ErrorCode::kCancelled: return kExitInterrupted;
     case ErrorCode::kInternal: return kExitFailure;

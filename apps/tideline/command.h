@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -17,6 +18,10 @@
 #include "core/base/result.h"
 #include "core/report/table.h"
 
+namespace tideline::trust {
+class Credentials;
+}
+
 namespace tideline::app {
 
 enum class Output { kTable, kJson, kCsv, kMarkdown };
@@ -28,6 +33,7 @@ inline constexpr int kExitUsage = 2;
 inline constexpr int kExitBadInput = 3;
 inline constexpr int kExitInfeasible = 4;
 inline constexpr int kExitUnreachable = 5;
+inline constexpr int kExitDenied = 6;
 inline constexpr int kExitResourceLimit = 7;
 inline constexpr int kExitThresholdMissed = 8;
 inline constexpr int kExitInterrupted = 130;
@@ -39,6 +45,9 @@ struct Context {
   CancelToken interrupted;
   // What main() returns unless run() set something else.
   int exit_code = kExitOk;
+  // The value of --trust (trust_option.h), and the opened folder while the command runs. Null: plain TCP.
+  std::string trust_folder = {};
+  std::shared_ptr<trust::Credentials> credentials = nullptr;
 };
 
 int exit_code_of(ErrorCode code);

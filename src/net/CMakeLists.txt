@@ -1,4 +1,5 @@
 add_subdirectory(wire)
+add_subdirectory(trust)
 add_subdirectory(transport)
 add_subdirectory(client)
 add_subdirectory(results)

@@ -42,6 +42,7 @@ struct DeploymentOptions {
   // Re-plan when nodes or links change, and retry failed requests on another route. Not with `plan`, `codecs` or tiles.
   bool adapt = false;
   Millis switch_interval{5000};  // the least time before a planned switch
+  std::string trust{};           // as `--trust`: the folder with this caller's certificate, for nodes that require TLS
 };
 
 class Deployment {

@@ -19,17 +19,20 @@ namespace tideline {
 
 // Says what the caller can do. The numbers travel on the wire (docs/internals/protocol.md) and never change.
 enum class ErrorCode : std::uint16_t {
-  kInvalidArgument = 1,   // the request or file is wrong: correct it
-  kNotFound = 2,          // the named thing does not exist: name another
-  kUnsupported = 3,       // right, but not by this build or node: choose another backend, planner or node
-  kOverloaded = 4,        // a limit is reached: retry later or raise the limit
-  kDisconnected = 5,      // the peer is gone or does not answer: reconnect or plan again
-  kCorrupt = 6,           // the bytes are damaged or hostile: drop them
-  kInternal = 7,          // a defect of this project: report it
-  kDeadlineExceeded = 8,  // time ran out: allow more or plan again
-  kCancelled = 9,         // the caller gave up
-  kInfeasible = 10,       // no plan or schedule satisfies the limits: relax one
+  kInvalidArgument = 1,    // the request or file is wrong: correct it
+  kNotFound = 2,           // the named thing does not exist: name another
+  kUnsupported = 3,        // right, but not by this build or node: choose another backend, planner or node
+  kOverloaded = 4,         // a limit is reached: retry later or raise the limit
+  kDisconnected = 5,       // the peer is gone or does not answer: reconnect or plan again
+  kCorrupt = 6,            // the bytes are damaged or hostile: drop them
+  kInternal = 7,           // a defect of this project: report it
+  kDeadlineExceeded = 8,   // time ran out: allow more or plan again
+  kCancelled = 9,          // the caller gave up
+  kInfeasible = 10,        // no plan or schedule satisfies the limits: relax one
+  kUnauthenticated = 11,   // a certificate or token is missing or not accepted: correct the trust folder
+  kPermissionDenied = 12,  // the proven identity may not do this: use a certificate with another role or name
 };
+inline constexpr ErrorCode kLastErrorCode = ErrorCode::kPermissionDenied;
 
 std::string_view to_string(ErrorCode code);
 

@@ -40,6 +40,8 @@ struct PeerOptions {
   wire::Role role = wire::Role::kCaller;
   // Errors name the peer and not where it is: for a node, whose errors travel to strangers.
   bool hide_address = false;
+  // Of a node that forwards over TLS: the authenticated name of the caller whose session this is.
+  std::string on_behalf_of = {};
 };
 
 // Until when a call waits, and who may end it before that. The token outlives the call, which then returns kCancelled.

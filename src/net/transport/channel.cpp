@@ -26,7 +26,7 @@ std::uint32_t crc32c_of(std::span<const std::span<Byte>> pieces) {
 
 bool is_error_code(std::uint16_t number) {
   return number >= static_cast<std::uint16_t>(ErrorCode::kInvalidArgument) &&
-         number <= static_cast<std::uint16_t>(ErrorCode::kInfeasible);
+         number <= static_cast<std::uint16_t>(kLastErrorCode);
 }
 
 }  // namespace

@@ -1,7 +1,7 @@
 // Transport: reliable, ordered streams of bytes between two hosts, with a deadline on every call.
 //
-// Implementations: tcp/ (real), loopback/ (inside one process), shaped/ (another transport with a bandwidth and a delay). All of
-// them pass net/transport/conformance_test.cpp.
+// Implementations: tcp/ (real), tls/ (tls.h), loopback/ (inside one process), shaped/ (another transport with a bandwidth and a
+// delay). All of them pass net/transport/conformance_test.cpp.
 //
 //   auto transport = make_tcp_transport({});
 //   TIDELINE_TRY(const Address address, parse_address("127.0.0.1:7411"));
@@ -22,6 +22,7 @@
 #include "core/base/cancel.h"
 #include "core/base/result.h"
 #include "core/base/units.h"
+#include "net/trust/identity.h"
 
 namespace tideline {
 
@@ -81,6 +82,8 @@ class Connection {
   // Of what was sent, the bytes that the peer's host has, as far as that can be known: while there are others and these do not
   // grow, nothing gets there. Any thread.
   virtual std::uint64_t arrived_bytes() const { return counters().sent_bytes; }
+  // What the peer has proven; null if the transport does not authenticate. Valid as long as the connection. Any thread.
+  virtual const trust::Identity* identity() const { return nullptr; }
 };
 
 // Thread-safe.

@@ -28,6 +28,7 @@ class WrappedConnection : public Connection {
   std::string peer() const override { return inner_->peer(); }
   ConnectionCounters counters() const override { return inner_->counters(); }
   std::uint64_t arrived_bytes() const override { return inner_->arrived_bytes(); }
+  const trust::Identity* identity() const override { return inner_->identity(); }
 
  private:
   const std::unique_ptr<Connection> inner_;

@@ -19,8 +19,7 @@ using Ref = std::conditional_t<Codec::kReading, Message&, const Message&>;
 template <class Codec>
 void visit(Codec& codec, Ref<Codec, ErrorMessage> message) {
   codec.number(message.code);
-  codec.require(message.code >= ErrorCode::kInvalidArgument && message.code <= ErrorCode::kInfeasible,
-                "has an unknown error code");
+  codec.require(message.code >= ErrorCode::kInvalidArgument && message.code <= kLastErrorCode, "has an unknown error code");
   codec.name(message.node, true);
   codec.message(message.message, limits::kWireMessageBytesMax);
 }
@@ -139,7 +138,7 @@ void visit_absent(Codec& codec, Ref<Codec, std::vector<Absent>> absent) {
     c.number(one.gate);
     c.name(one.node);
     c.number(one.code);
-    c.require(one.code >= ErrorCode::kInvalidArgument && one.code <= ErrorCode::kInfeasible, "has an unknown error code");
+    c.require(one.code >= ErrorCode::kInvalidArgument && one.code <= kLastErrorCode, "has an unknown error code");
     c.message(one.message, kAbsentMessageMax);
   });
 }

@@ -55,6 +55,7 @@ enum Capability : std::uint64_t {
   kCapAsks = 1u << 13,            // gates that ask several nodes, streams of groups, and nodes that were missing
   kCapExpiry = 1u << 14,          // repeated results expire, match the geometry and report their age; motion by region
   kCapWorkers = 1u << 15,         // `workers` in NODE_STATUS
+  kCapHealth = 1u << 16,          // the clock, the free disk space and the certificate's expiry in NODE_STATUS
 };
 
 // Random, made by whoever calls; ties the connections of one caller together along the whole chain.
@@ -601,6 +602,10 @@ struct NodeStatus {
   };
   std::vector<CameraAway> cameras_away;  // at most limits::kNodeConnectionsMax, and only beside `streams`
   std::uint32_t workers = 1;             // concurrent runs, 1 to limits::kEngineThreadsMax; 1 also of a node without kCapWorkers
+  // With kCapHealth; otherwise 0.
+  std::uint64_t clock_unix_ms = 0;
+  std::uint64_t disk_free_bytes = 0;            // of the store's file system
+  std::uint64_t certificate_expiry_unix_s = 0;  // 0 also without TLS
   bool operator==(const NodeStatus&) const = default;
 };
 
