@@ -67,8 +67,10 @@ struct Staying {
 class ClusterClient {
  public:
   // Connects when a plan is deployed, at most `timeout` and limits::kConnectTimeout for each node, and waits no longer than
-  // `timeout` for a node's first word. `transport` must outlive the client.
-  ClusterClient(Transport& transport, const Cluster& cluster, Nanos timeout = limits::kRequestDeadlineDefault);
+  // `timeout` for a node's first word. `transport` must outlive the client. `on_behalf_of`: as in PeerOptions, for a node that
+  // runs a caller's stream.
+  ClusterClient(Transport& transport, const Cluster& cluster, Nanos timeout = limits::kRequestDeadlineDefault,
+                std::string on_behalf_of = {});
   ~ClusterClient();
 
   // May be empty.
@@ -211,6 +213,7 @@ class ClusterClient {
   Transport& transport_;
   Cluster cluster_;
   const Nanos timeout_;
+  const std::string on_behalf_of_;
   std::vector<Way> ways_;  // along the route, by node; empty where the cluster's routes do not lead
   wire::SessionId session_;
   std::uint64_t epochs_ = 0;  // of the deploying thread

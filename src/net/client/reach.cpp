@@ -21,10 +21,11 @@ Address ClusterClient::address_over(const Link& link) const {
   return link.host.empty() ? Address{to.host, to.port} : Address{link.host, link.port};
 }
 
-ClusterClient::ClusterClient(Transport& transport, const Cluster& cluster, Nanos timeout)
+ClusterClient::ClusterClient(Transport& transport, const Cluster& cluster, Nanos timeout, std::string on_behalf_of)
     : transport_(transport),
       cluster_(cluster),
       timeout_(timeout),
+      on_behalf_of_(std::move(on_behalf_of)),
       ways_(cluster.nodes.size()),
       session_(wire::random_session_id()),
       peers_(cluster.nodes.size()),
@@ -116,7 +117,8 @@ Result<std::shared_ptr<Peer>> ClusterClient::peer(std::size_t node, const Patien
                             .session = session_,
                             .own_name = "caller",
                             .peer_name = entry.name,
-                            .role = wire::Role::kCaller},
+                            .role = wire::Role::kCaller,
+                            .on_behalf_of = on_behalf_of_},
                            soon);
     } catch (const std::exception&) {
       report_exception("connecting to a node");
