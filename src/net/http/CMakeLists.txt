@@ -1,6 +1,6 @@
 # HTTP for recorders, pages and scripts: the server, forms, and DeepStack's interface.
 tideline_library(http ONCE
-  SOURCES beast_server.cpp deepstack.cpp feed.cpp form.cpp
+  SOURCES beast_server.cpp deepstack.cpp feed.cpp form.cpp security.cpp
   DEPENDS tideline_base tideline_platform tideline_results
   PRIVATE beast fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 # Its headers take seconds to compile, which nobody should wait for who changes another file.

@@ -1,6 +1,6 @@
 // Server: an HTTP/1.1 server for a handful of programs and people: pages, interfaces, pictures that recorders send. Connections,
-// heads, bodies and times are bounded (limits.h); connections are kept alive. No TLS and no authentication: who listens beyond
-// loopback says so to its user (is_loopback(server->address())).
+// heads, bodies and times are bounded (limits.h); connections are kept alive. HTTPS and authentication are optional
+// (security.h); the handler sees authenticated requests only.
 //
 // The handler is called on threads of the server, for several requests at once, and may wait: each connection has one request at
 // a time. What it throws is answered with status 500.
@@ -25,6 +25,7 @@
 #include "core/base/limits.h"
 #include "core/base/result.h"
 #include "net/http/feed.h"
+#include "net/http/security.h"
 
 namespace tideline::http {
 
@@ -65,6 +66,7 @@ struct ServerSettings {
   std::chrono::milliseconds transfer = limits::kHttpTransfer;
   // Formats the errors that the server reports itself, such as a body that is too large.
   Response (*error_reply)(int status, std::string_view message) = plain_error;
+  Security security = {};
 };
 
 class Server {
