@@ -1,8 +1,10 @@
-// Deployment: a model running on a cluster, for a program that embeds this library.
+// Deployment: a model running on a cluster, or in this process, for a program that embeds this library.
 //
 // open() loads the model, plans unless a plan is given, pushes what the nodes lack and installs it; run() answers one request and
 // may be called from several threads. A resource; movable. The nodes run `tideline node` (or `tideline local up`). Costs: open()
 // measures this host for some seconds when it has to plan and a node has no profile; run() is one walk over the route.
+//
+// Without `cluster` the model runs in this process, and the options that place it are refused.
 //
 //   TIDELINE_TRY(Deployment deployment, Deployment::open({.model = "det.onnx", .cluster = "cluster.yaml"}, {}));
 //   TIDELINE_TRY(Deployment::Answer answer, deployment.run(deployment.sample(), {}));
@@ -14,6 +16,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/control.h"
@@ -23,12 +26,14 @@
 
 namespace tideline {
 
+struct ModelSignature;  // runtime/events/model_signature.h
+
 struct DeploymentOptions {
   std::string model{};                // an .onnx file
   std::string config{};               // model.yaml: how the input arrives; empty: none
   std::string sample{};               // an input to measure with: an image with an input section, otherwise .npy; empty: numbers
   std::vector<std::string> shapes{};  // of inputs that the model leaves open: "x=1,3,480,640"
-  std::string cluster{};              // cluster.yaml: the nodes with their addresses, and the links
+  std::string cluster{};              // cluster.yaml: the nodes with their addresses, and the links; empty: this process
   // How to place it: a *.plan.json, or the first block of each next node of a chain, or (neither) the best plan by the profiles.
   std::string plan{};
   std::vector<std::uint32_t> cuts{};
@@ -43,6 +48,13 @@ struct DeploymentOptions {
   bool adapt = false;
   Millis switch_interval{5000};  // the least time before a planned switch
   std::string trust{};           // as `--trust`: the folder with this caller's certificate, for nodes that require TLS
+  // Dimensions that neither the model nor `shapes` fix may differ between requests. A `sample` fixes them unless this is set.
+  bool dynamic_shapes = false;
+  // Requests come from unrelated clients. A gate that cannot work, such as a motion filter, is switched off with a note.
+  bool is_shared = false;
+  // Without a cluster: the threads of one request (0: one for each core), and how many requests the caller runs at once.
+  int threads = 0;
+  int concurrent_runs = 1;
 };
 
 class Deployment {
@@ -59,6 +71,7 @@ class Deployment {
     std::string exit = {};           // the early output that computed it, also when a gate repeats it; empty: the model's last
     bool is_repeated = false;        // it was computed for an earlier request
     std::optional<Millis> age = {};  // since that request; unknown for a cache on a node of an earlier release
+    Bytes link_bytes = 0;            // sent forward between nodes
   };
   struct Switch {
     Millis at{0};  // since open()
@@ -84,7 +97,16 @@ class Deployment {
   Deployment& operator=(Deployment&&) noexcept;
   ~Deployment();
 
-  // Of the first plan. Of a tiled plan the divided blocks are listed once for each of their nodes, where there is a prediction.
+  // In the order of run(). Dimensions that vary are kUnknownDim. With an input section, inputs()[*image_input()] is the image
+  // file, uint8[?]; with an output section the outputs are those of its last step.
+  const std::vector<TensorSpec>& inputs() const;
+  const std::vector<TensorSpec>& outputs() const;
+  std::optional<std::size_t> image_input() const;
+  // For decode_result(): boxes and classes with their labels.
+  const ModelSignature& signature() const;
+
+  // Of the first plan; empty without a cluster. Of a tiled plan the divided blocks are listed once for each of their nodes,
+  // where there is a prediction.
   const std::vector<Placed>& placed() const;
   std::optional<Millis> predicted() const;  // the latency of a request; nothing without profiles
   // With DeploymentOptions::adapt: the latest changes of the plan, and the number of requests that were sent again.
@@ -97,8 +119,13 @@ class Deployment {
   std::vector<Tensor> copy_of_sample() const;  // a copy of it, for a frame of its own
   // The input that a file holds, as `sample` above.
   Result<std::vector<Tensor>> read(const std::string& file) const;
+  // The same for the bytes of a file.
+  Result<std::vector<Tensor>> read_bytes(std::string_view bytes) const;
 
+  // kInvalidArgument when the number, a type or a shape of `inputs` does not fit inputs(), or the model rejects their values.
   Result<Answer> run(const std::vector<Tensor>& inputs, const CancelToken& cancel) const;
+  // With a timeout other than that of the options.
+  Result<Answer> run(const std::vector<Tensor>& inputs, Millis timeout, const CancelToken& cancel) const;
   // Many requests with several in flight: `source` gives the inputs of frame n, one call at a time on threads of this call;
   // `sink` takes the results on the calling thread, in order. The first error of a request, of `source` or of `sink` ends it and
   // is returned.
