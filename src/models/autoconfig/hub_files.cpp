@@ -9,13 +9,11 @@
 #include "core/base/json.h"
 #include "core/base/large_yaml.h"
 #include "core/platform/files.h"
+#include "models/model/hub_layout.h"
 #include "models/output/labels.h"
 
 namespace tideline {
 namespace {
-
-constexpr const char* kConfigFile = "config.json";
-constexpr const char* kProcessorFile = "preprocessor_config.json";
 
 // An empty object where the file is missing or unreadable.
 nlohmann::json object_of(std::string_view text, std::string_view name, HubFiles& found) {
@@ -35,7 +33,7 @@ void take_labels(const nlohmann::json& config, HubFiles& found) {
   if (!config.contains(key) || config[key].is_null()) return;
   auto labels = parse_labels(config[key].dump(), key);
   if (!labels) {
-    found.notes.push_back(fmt::format("the labels in {} are not used: {}", kConfigFile, labels.error().message));
+    found.notes.push_back(fmt::format("the labels in {} are not used: {}", kHubConfigFile, labels.error().message));
     return;
   }
   // "LABEL_0": nobody gave any.
@@ -46,14 +44,14 @@ void take_labels(const nlohmann::json& config, HubFiles& found) {
 }  // namespace
 
 std::string HubFiles::names() const {
-  const bool has_processor = preparation && preparation->file == kProcessorFile;
-  if (type.empty()) return has_processor ? kProcessorFile : "";
-  return has_processor ? fmt::format("{} and {}", kConfigFile, kProcessorFile) : kConfigFile;
+  const bool has_processor = preparation && preparation->file == kHubProcessorFile;
+  if (type.empty()) return has_processor ? kHubProcessorFile : "";
+  return has_processor ? fmt::format("{} and {}", kHubConfigFile, kHubProcessorFile) : kHubConfigFile;
 }
 
 HubFiles parse_hub_files(std::string_view config_text, std::string_view processor_text) {
   HubFiles found;
-  const nlohmann::json config = object_of(config_text, kConfigFile, found);
+  const nlohmann::json config = object_of(config_text, kHubConfigFile, found);
   found.type = text_of(config, "model_type");
   if (found.type.empty()) found.type = text_of(config, "architecture");
   if (!found.type.empty()) {
@@ -62,21 +60,20 @@ HubFiles parse_hub_files(std::string_view config_text, std::string_view processo
     found.is_regression = text_of(config, "problem_type") == "regression";
     if (config.contains("pretrained_cfg") && config["pretrained_cfg"].is_object()) {
       found.preparation = timm_preparation(config["pretrained_cfg"]);
-      found.preparation->file = kConfigFile;
+      found.preparation->file = kHubConfigFile;
     }
   }
-  const nlohmann::json processor = object_of(processor_text, kProcessorFile, found);
+  const nlohmann::json processor = object_of(processor_text, kHubProcessorFile, found);
   if (processor.contains("image_mean") || processor.contains("size") || processor.contains("image_processor_type")) {
     found.preparation = transformers_preparation(processor, found.type);
-    found.preparation->file = kProcessorFile;
+    found.preparation->file = kHubProcessorFile;
   }
   return found;
 }
 
 HubFiles read_hub_files(const std::string& model) {
   if (model == "-") return {};
-  std::filesystem::path folder = std::filesystem::path(model).parent_path();
-  if (folder.filename() == "onnx") folder = folder.parent_path();
+  const std::filesystem::path folder = hub_config_folder(model);
   std::vector<std::string> notes;
   const auto text = [&](const char* name) {
     std::error_code ignored;
@@ -86,8 +83,8 @@ HubFiles read_hub_files(const std::string& model) {
     notes.push_back(fmt::format("{} is not used: {}", name, read.error().message));
     return std::string();
   };
-  const std::string config = text(kConfigFile);
-  HubFiles found = parse_hub_files(config, text(kProcessorFile));
+  const std::string config = text(kHubConfigFile);
+  HubFiles found = parse_hub_files(config, text(kHubProcessorFile));
   found.notes.insert(found.notes.end(), notes.begin(), notes.end());
   return found;
 }

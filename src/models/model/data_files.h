@@ -14,5 +14,7 @@ struct DataFile {
 };
 // Each file once, sorted by name; none of most models. Errors as of Model::load.
 Result<std::vector<DataFile>> data_files(const std::string& model);
+// Their names alone, unchecked, whether or not the files exist.
+Result<std::vector<std::string>> data_file_names(const std::string& model);
 
 }  // namespace tideline

@@ -346,7 +346,7 @@ Result<onnx::ModelProto> read_onnx(std::string_view bytes, const DataFolders& fo
   return model;
 }
 
-Result<std::vector<DataFile>> data_files(const std::string& model) {
+Result<std::vector<std::string>> data_file_names(const std::string& model) {
   TIDELINE_TRY(const std::string bytes, read_file(model, limits::kModelFileBytesMax));
   TIDELINE_TRY(const Bytes structure, estimate_structure_bytes(bytes));
   onnx::ModelProto proto;
@@ -359,6 +359,11 @@ Result<std::vector<DataFile>> data_files(const std::string& model) {
     locations.insert(std::move(range.location));
     return {};
   }));
+  return std::vector<std::string>(locations.begin(), locations.end());
+}
+
+Result<std::vector<DataFile>> data_files(const std::string& model) {
+  TIDELINE_TRY(const std::vector<std::string> locations, data_file_names(model));
   const std::string parent = std::filesystem::path(model).parent_path().string();
   const DataFolders folders{.folder = parent.empty() ? "." : parent, .behind_link = folder_behind_link(model)};
   std::vector<DataFile> files;

@@ -1,0 +1,18 @@
+// Where a repository of the model hub keeps a model's configuration. models/autoconfig reads these files, and models/hub
+// downloads them. Pure.
+#pragma once
+
+#include <filesystem>
+
+namespace tideline {
+
+inline constexpr const char* kHubConfigFile = "config.json";
+inline constexpr const char* kHubProcessorFile = "preprocessor_config.json";
+
+// The model's folder, or the one above if that is named `onnx`.
+inline std::filesystem::path hub_config_folder(const std::filesystem::path& model) {
+  const std::filesystem::path folder = model.parent_path();
+  return folder.filename() == "onnx" ? folder.parent_path() : folder;
+}
+
+}  // namespace tideline
