@@ -18,6 +18,7 @@ add_executable(tideline
   cmd_completion.cpp completion.cpp
   cmd_manual.cpp manual.cpp
   cmd_codec.cpp
+  cmd_trust.cpp trust_show.cpp
   cmd_evaluate.cpp evaluate_exits.cpp evaluate_page.cpp
   add_exit.cpp cmd_train.cpp train_options.cpp
   cmd_run.cpp run_answers.cpp run_page.cpp run_report.cpp
@@ -33,6 +34,7 @@ target_link_libraries(tideline PRIVATE
   tideline_planner tideline_client tideline_autoconfig tideline_sinks tideline_api tideline_explain tideline_node tideline_streams tideline_local
   tideline_schedule tideline_schedule_online tideline_schedule_extended tideline_schedule_measured tideline_schedule_queueing tideline_fleet tideline_tasks tideline_coordinator tideline_trial tideline_dashboard
   tideline_sim tideline_multiview tideline_reproduce tideline_report tideline_data tideline_evaluate tideline_train_exits tideline_train_job tideline_train_report
+  tideline_authority
   CLI11::CLI11 nlohmann_json::nlohmann_json)
 target_compile_options(tideline PRIVATE ${TIDELINE_ONCE_OPTIONS})
 tideline_use_precompiled(tideline tideline_pch)

@@ -1,6 +1,7 @@
 add_subdirectory(wire)
 add_subdirectory(trust)
 add_subdirectory(transport)
+add_subdirectory(authority)
 add_subdirectory(client)
 add_subdirectory(results)
 add_subdirectory(metrics)

@@ -114,25 +114,11 @@ std::optional<double> size_unit(std::string_view unit) {
   return factor_of(unit, is_small);
 }
 
-constexpr std::array<std::pair<std::string_view, double>, 19> kDurationUnits{{{"us", 1e-3},
-                                                                              {"\u00b5s", 1e-3},
-                                                                              {"\u03bcs", 1e-3},
-                                                                              {"usec", 1e-3},
-                                                                              {"ms", 1},
-                                                                              {"msec", 1},
-                                                                              {"s", 1e3},
-                                                                              {"sec", 1e3},
-                                                                              {"secs", 1e3},
-                                                                              {"second", 1e3},
-                                                                              {"seconds", 1e3},
-                                                                              {"min", 60e3},
-                                                                              {"mins", 60e3},
-                                                                              {"minute", 60e3},
-                                                                              {"minutes", 60e3},
-                                                                              {"h", 3600e3},
-                                                                              {"hour", 3600e3},
-                                                                              {"hours", 3600e3},
-                                                                              {"milliseconds", 1}}};
+constexpr std::array<std::pair<std::string_view, double>, 22> kDurationUnits{
+    {{"us", 1e-3},   {"\u00b5s", 1e-3}, {"\u03bcs", 1e-3}, {"usec", 1e-3},     {"ms", 1},        {"msec", 1},
+     {"s", 1e3},     {"sec", 1e3},      {"secs", 1e3},     {"second", 1e3},    {"seconds", 1e3}, {"min", 60e3},
+     {"mins", 60e3}, {"minute", 60e3},  {"minutes", 60e3}, {"h", 3600e3},      {"hour", 3600e3}, {"hours", 3600e3},
+     {"d", 86400e3}, {"day", 86400e3},  {"days", 86400e3}, {"milliseconds", 1}}};
 constexpr std::array<Unit, 4> kWattUnits{{{"mW", 1e-3}, {"W", 1}, {"kW", 1e3}, {"uW", 1e-6}}};
 constexpr std::array<Unit, 6> kJouleUnits{{{"uJ", 1e-6}, {"mJ", 1e-3}, {"J", 1}, {"kJ", 1e3}, {"mWh", 3.6}, {"Wh", 3600}}};
 
@@ -165,7 +151,7 @@ Result<Millis> parse_duration(std::string_view text) {
   const std::string unit = lower_case(parts.second);
   const auto found =
       std::find_if(kDurationUnits.begin(), kDurationUnits.end(), [&](const auto& known) { return known.first == unit; });
-  if (found == kDurationUnits.end()) return no_unit(text, "a duration", "us, ms, s, min, h");
+  if (found == kDurationUnits.end()) return no_unit(text, "a duration", "us, ms, s, min, h, d");
   // More than anybody means, and little enough for sums of a few to be counted in nanoseconds.
   constexpr Millis kForever = std::chrono::hours(24 * 365 * 50);
   return std::min(kForever, Millis(parts.first * found->second));

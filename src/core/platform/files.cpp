@@ -20,6 +20,7 @@
 #include "core/base/text.h"
 #include "core/base/units.h"
 #include "core/platform/descriptor.h"
+#include "core/platform/private_file.h"
 
 namespace tideline {
 namespace {
@@ -115,11 +116,22 @@ Result<std::string> read_file(const std::string& path, std::uint64_t bytes_max) 
   return read_exactly(file.get(), 0, size, path);
 }
 
-Status write_file_atomic(const std::string& path, std::string_view bytes) {
+namespace {
+
+// Failures leave the file with mode 0600, which is safe.
+void inherit_access(int file, const std::filesystem::path& replaced) {
+  struct stat model {};
+  const bool exists = ::lstat(replaced.c_str(), &model) == 0 && S_ISREG(model.st_mode);
+  if (!exists && ::stat(replaced.has_parent_path() ? replaced.parent_path().c_str() : ".", &model) != 0) return;
+  if (::fchown(file, ::geteuid() == 0 ? model.st_uid : ::geteuid(), model.st_gid) != 0) return;
+  if (exists && (model.st_mode & S_IRGRP) != 0 && (model.st_mode & S_IROTH) == 0) ::fchmod(file, 0640);
+}
+
+Status write_and_rename(const std::string& path, std::string_view bytes, bool is_private) {
   // Through a link to what it names; a device or a pipe is written as it is.
   std::error_code status;
   const std::filesystem::path target = std::filesystem::canonical(path, status);
-  const std::string name = status ? path : target.string();
+  const std::string name = status || is_private ? path : target.string();
   const bool in_place =
       !status && !std::filesystem::is_regular_file(target, status) && !std::filesystem::is_directory(target, status);
   static std::atomic<unsigned> count{0};
@@ -130,8 +142,10 @@ Status write_file_atomic(const std::string& path, std::string_view bytes) {
     return error;
   };
   if (!in_place) ::unlink(temporary.c_str());
-  const Descriptor file(::open(temporary.c_str(), O_WRONLY | O_CLOEXEC | (in_place ? 0 : O_CREAT | O_EXCL), 0644));
+  const Descriptor file(
+      ::open(temporary.c_str(), O_WRONLY | O_CLOEXEC | (in_place ? 0 : O_CREAT | O_EXCL), is_private ? 0600 : 0644));
   if (!file) return failed("create");
+  if (is_private && !in_place) inherit_access(file.get(), name);
   while (!bytes.empty()) {
     const ssize_t written = ::write(file.get(), bytes.data(), std::min<std::size_t>(bytes.size(), 1u << 30));
     if (written < 0 && errno == EINTR) continue;
@@ -144,6 +158,12 @@ Status write_file_atomic(const std::string& path, std::string_view bytes) {
   const std::string folder = std::filesystem::path(name).parent_path().string();
   return sync_folder(folder.empty() ? "." : folder);
 }
+
+}  // namespace
+
+Status write_file_atomic(const std::string& path, std::string_view bytes) { return write_and_rename(path, bytes, false); }
+
+Status write_private_file(const std::string& path, std::string_view bytes) { return write_and_rename(path, bytes, true); }
 
 Status sync_folder(const std::string& folder) {
   const Descriptor opened(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));

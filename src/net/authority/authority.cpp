@@ -1,0 +1,244 @@
+#include "net/authority/authority.h"
+
+#include <algorithm>
+#include <cctype>
+
+#include <fmt/format.h>
+#include <openssl/err.h>
+#include <openssl/x509.h>
+
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/private_file.h"
+#include "net/trust/certificate.h"
+#include "net/trust/credentials.h"
+
+namespace tideline::authority {
+namespace {
+
+constexpr std::string_view kIssuerFolder = "issuer";
+// The list then fits trust::kPemBytesMax. Certificates that expired first are left out first.
+constexpr int kRevocationsMax = 80'000;
+
+Error not_accepted(std::string_view why) { return {ErrorCode::kUnauthenticated, fmt::format("[trust] {}", why)}; }
+
+Error bad_token(std::string_view why) {
+  return not_accepted(fmt::format("the join token {}; create a new one with `tideline trust token`", why));
+}
+
+bool is_pair(const X509& certificate, const EVP_PKEY& key) {
+  const bool matches = X509_check_private_key(&certificate, &key) == 1;
+  ERR_clear_error();
+  return matches;
+}
+
+}  // namespace
+
+Result<Authority> Authority::create(const std::string& folder) {
+  TIDELINE_CHECK_OK(make_private_folder(folder));
+  TIDELINE_TRY(FolderLock lock, FolderLock::take(folder));
+  for (const std::string_view name : {kAuthorityKeyFile, trust::kAuthorityFile, kLedgerFile, trust::kRevokedFile})
+    if (has_file(folder, name))
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("[trust] '{}' already exists, and an authority is never overwritten; name an empty folder",
+                               printable(file_in(folder, name), 400))};
+  TIDELINE_TRY(Root root, make_root(kRootLifetime));
+  TIDELINE_TRY(const std::string key, private_key_pem(*root.key));
+  TIDELINE_TRY(std::string pem, to_pem(*root.certificate));
+  TIDELINE_TRY(Ledger ledger, Ledger::create(folder, std::move(lock)));
+  Authority authority(folder, std::move(root), std::move(pem));
+  TIDELINE_CHECK_OK(authority.publish(ledger));
+  TIDELINE_CHECK_OK(write_private_file(file_in(folder, trust::kAuthorityFile), authority.root_pem_));
+  TIDELINE_CHECK_OK(write_private_file(file_in(folder, kAuthorityKeyFile), key));
+  return authority;
+}
+
+Result<Authority> Authority::open(const std::string& folder) {
+  if (!has_file(folder, kAuthorityKeyFile))
+    return Error{ErrorCode::kNotFound,
+                 fmt::format("[trust] '{}' has no readable {}; name the folder that `tideline trust init` created",
+                             printable(folder, 400), kAuthorityKeyFile)};
+  Root root;
+  TIDELINE_TRY(root.key, read_key(file_in(folder, kAuthorityKeyFile)));
+  TIDELINE_TRY(auto certificates, read_certificates(file_in(folder, trust::kAuthorityFile)));
+  root.certificate = std::move(certificates.front());
+  if (!is_pair(*root.certificate, *root.key))
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[trust] in '{}', {} is not the key of {}", printable(folder, 400),
+                                                          kAuthorityKeyFile, trust::kAuthorityFile)};
+  TIDELINE_TRY(std::string pem, to_pem(*root.certificate));
+  return Authority(folder, std::move(root), std::move(pem));
+}
+
+WallTime Authority::end() const { return trust::to_wall_time(*X509_get0_notAfter(root_.certificate.get())); }
+
+Result<std::string> Authority::revocation_list_pem() const {
+  return read_file(file_in(folder_, trust::kRevokedFile), trust::kPemBytesMax);
+}
+
+Status Authority::check(const Grant& grant) const {
+  TIDELINE_CHECK_OK(check_subject(grant.subject));
+  if (grant.subject.role == trust::Role::kIssuer)
+    return Error{ErrorCode::kInvalidArgument, "[trust] only `tideline trust serve` has the role issuer"};
+  if (grant.lifetime < Seconds(1))
+    return Error{ErrorCode::kInvalidArgument, "[trust] a certificate is valid for at least a second"};
+  if (trust::wall_now() + grant.lifetime > end())
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("[trust] the certificate would outlive the authority, which expires at {}; shorten --valid",
+                             trust::format_time(end()))};
+  return {};
+}
+
+Result<CertificateRecord> Authority::sign(Ledger& ledger, const Grant& grant, EVP_PKEY& key,
+                                          const std::string& token_hash) const {
+  Validity validity = valid_for(grant.lifetime);
+  // A host without a clock would issue certificates that expired long ago.
+  if (const WallTime start = trust::to_wall_time(*X509_get0_notBefore(root_.certificate.get())), now = trust::wall_now();
+      now < start || now >= end())
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("[trust] the authority is valid from {} to {}, but its host's clock says {}",
+                             trust::format_time(start), trust::format_time(end()), trust::format_time(now))};
+  validity.not_after = std::min(validity.not_after, end());
+  TIDELINE_TRY(const trust::Certificate certificate, sign_certificate(root_, grant.subject, key, validity));
+  TIDELINE_TRY(trust::Identity identity, trust::identity_of(*certificate));
+  TIDELINE_TRY(std::string id, key_id(key));
+  TIDELINE_TRY(std::string pem, to_pem(*certificate));
+  CertificateRecord record{grant, std::move(identity), std::move(id), std::move(pem)};
+  TIDELINE_CHECK_OK(ledger.add(record, token_hash));
+  return record;
+}
+
+Result<trust::Identity> Authority::issue(const Grant& grant, const std::string& out, const std::optional<Address>& issuer) const {
+  TIDELINE_CHECK_OK(check(grant));
+  TIDELINE_CHECK_OK(make_trust_folder(out));
+  TIDELINE_TRY(const trust::Key key, make_key());
+  TIDELINE_TRY(const std::string key_pem, private_key_pem(*key));
+  TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
+  if (!has_file(folder_, trust::kRevokedFile)) TIDELINE_CHECK_OK(publish(ledger));
+  TIDELINE_TRY(const std::string revoked, revocation_list_pem());
+  TIDELINE_TRY(const FolderLock lock, FolderLock::take(out));
+  TIDELINE_TRY(const CertificateRecord record, sign(ledger, grant, *key));
+  TIDELINE_CHECK_OK(write_folder(out, {root_pem_, record.pem, key_pem, revoked, issuer}));
+  return record.identity;
+}
+
+Result<Token> Authority::make_token(const Grant& grant, Seconds expires_in) const {
+  TIDELINE_CHECK_OK(check(grant));
+  TIDELINE_TRY(std::string secret, random_hex(kSecretBytes));
+  TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
+  TIDELINE_CHECK_OK(ledger.add(TokenRecord{sha256(secret).hex(), grant, trust::wall_now() + expires_in}));
+  return Token{trust::fingerprint(root()), std::move(secret)};
+}
+
+Status Authority::publish(Ledger& ledger) const {
+  TIDELINE_TRY(const auto revoked, ledger.revocations(kRevocationsMax));
+  TIDELINE_TRY(const std::int64_t number, ledger.next_list_number());
+  TIDELINE_TRY(const trust::RevocationList list, sign_revocation_list(root_, revoked, number));
+  TIDELINE_TRY(const std::string pem, to_pem(*list));
+  TIDELINE_CHECK_OK(write_private_file(file_in(folder_, trust::kRevokedFile), pem));
+  if (!has_file(folder_, kIssuerFolder)) return {};
+  return write_private_file(file_in(file_in(folder_, kIssuerFolder), trust::kRevokedFile), pem);
+}
+
+Status Authority::publish_revocations() const {
+  TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
+  return publish(ledger);
+}
+
+Result<Revoked> Authority::revoke(Ledger& ledger, Ledger::By by, const std::string& value) const {
+  Revoked revoked;
+  TIDELINE_TRY(const auto records, ledger.certificates(by, value));
+  for (const CertificateRecord& record : records) revoked.certificates.push_back(record.identity);
+  TIDELINE_TRY(revoked.tokens, ledger.revoke(by, value));
+  if (records.empty() && revoked.tokens == 0)
+    return Error{ErrorCode::kNotFound, fmt::format("[trust] '{}' has no certificate and no unused token; `tideline trust show "
+                                                   "{}` lists them",
+                                                   printable(value), printable(folder_, 400))};
+  TIDELINE_CHECK_OK(publish(ledger));
+  return revoked;
+}
+
+Result<Revoked> Authority::revoke_name(const std::string& name) const {
+  TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
+  return revoke(ledger, Ledger::By::kName, name);
+}
+
+Result<Revoked> Authority::revoke_serial(std::string serial) const {
+  std::erase(serial, ':');
+  std::ranges::transform(serial, serial.begin(), [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
+  TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
+  TIDELINE_TRY(const auto records, ledger.certificates(Ledger::By::kSerial, serial));
+  if (records.empty())
+    return Error{ErrorCode::kNotFound,
+                 fmt::format("[trust] this authority has issued no certificate with the serial number {}", printable(serial))};
+  return revoke(ledger, Ledger::By::kKey, records.front().key_id);
+}
+
+Result<CertificateRecord> Authority::redeem(const Application& application) const {
+  TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
+  TIDELINE_TRY(const auto tokens, ledger.tokens(sha256(application.secret).hex()));
+  if (tokens.empty()) return bad_token("is unknown");
+  const TokenRecord& token = tokens.front();
+  const Subject& subject = token.grant.subject;
+  if (token.revoked) return bad_token("was revoked");
+  if ((!application.name.empty() && application.name != subject.name) || application.role.value_or(subject.role) != subject.role)
+    return Error{ErrorCode::kPermissionDenied,
+                 fmt::format("[trust] the join token is for the {} '{}', not for the {} '{}'", to_string(subject.role),
+                             subject.name, to_string(application.role.value_or(subject.role)),
+                             printable(application.name.empty() ? subject.name : application.name))};
+  TIDELINE_TRY(const trust::Key key, key_of_signing_request(application.signing_request));
+  const WallTime now = trust::wall_now();
+  if (token.serial.empty()) {
+    if (now > token.expires) return bad_token("expired at " + trust::format_time(token.expires));
+    return sign(ledger, token.grant, *key, token.hash);
+  }
+  TIDELINE_TRY(const std::string id, key_id(*key));
+  TIDELINE_TRY(const auto issued, ledger.certificates(Ledger::By::kSerial, token.serial));
+  if (issued.empty() || issued.front().key_id != id || issued.front().revoked || now >= issued.front().identity.not_after)
+    return bad_token("was already used");
+  return issued.front();
+}
+
+Result<CertificateRecord> Authority::renew(const std::string& serial) const {
+  TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
+  TIDELINE_TRY(const auto found, ledger.certificates(Ledger::By::kSerial, serial));
+  if (found.empty()) return not_accepted("the certificate is not in the authority's ledger");
+  const CertificateRecord& held = found.front();
+  const WallTime now = trust::wall_now();
+  if (held.revoked) return not_accepted("the certificate was revoked");
+  if (now >= held.identity.not_after) return not_accepted("the certificate has expired");
+  // Repeated requests get the same answer, so a holder cannot fill the ledger.
+  TIDELINE_TRY(const auto same_key, ledger.certificates(Ledger::By::kKey, held.key_id));
+  for (const CertificateRecord& other : same_key)
+    if (other.identity.name == held.identity.name && other.identity.role == held.identity.role && !other.revoked &&
+        (now < renewal_time(other.identity) || other.identity.not_after >= std::min(end(), now + held.grant.lifetime)))
+      return other;
+  TIDELINE_TRY(const auto certificates, trust::parse_certificates(held.pem));
+  const trust::Key key(X509_get_pubkey(certificates.front().get()));
+  if (!key) return Error{ErrorCode::kCorrupt, "[trust] a certificate in the ledger has no key: " + trust::openssl_reason()};
+  return sign(ledger, held.grant, *key);
+}
+
+Result<std::string> Authority::refresh_issuer_folder() const {
+  const std::string out = file_in(folder_, kIssuerFolder);
+  TIDELINE_TRY(const FolderLock lock, FolderLock::take(folder_));
+  TIDELINE_CHECK_OK(make_private_folder(out));
+  auto key = read_key(file_in(out, trust::kKeyFile));
+  const auto chain = read_certificates(file_in(out, trust::kCertificateFile));
+  const WallTime now = trust::wall_now();
+  if (key && chain && is_pair(*chain->front(), **key) && X509_cmp(chain->back().get(), &root()) == 0 &&
+      trust::to_wall_time(*X509_get0_notAfter(chain->front().get())) >= std::min(end(), now + kRenewedLifetime / 3))
+    return out;
+  if (!key) key = make_key();
+  if (!key) return key.error();
+  // It begins with the root, so that a host whose clock is behind can still renew.
+  const Validity validity{trust::to_wall_time(*X509_get0_notBefore(&root())), std::min(end(), now + kRenewedLifetime)};
+  TIDELINE_TRY(const trust::Certificate certificate, sign_certificate(root_, {"issuer", trust::Role::kIssuer}, **key, validity));
+  TIDELINE_TRY(const std::string pem, to_pem(*certificate));
+  TIDELINE_TRY(const std::string key_pem, private_key_pem(**key));
+  TIDELINE_TRY(const std::string revoked, revocation_list_pem());
+  // Joining hosts know only the root's fingerprint, so the chain includes the root.
+  TIDELINE_CHECK_OK(write_folder(out, {root_pem_, pem + root_pem_, key_pem, revoked}));
+  return out;
+}
+
+}  // namespace tideline::authority

@@ -1,0 +1,192 @@
+#include "net/authority/folder.h"
+
+#include <cerrno>
+#include <filesystem>
+#include <thread>
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <openssl/err.h>
+#include <openssl/x509.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+#include "core/base/backoff.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/private_file.h"
+#include "net/authority/signing.h"
+#include "net/trust/certificate.h"
+#include "net/trust/credentials.h"
+
+namespace tideline::authority {
+namespace {
+
+// Holders only write a few small files.
+constexpr Seconds kLockWait{10};
+
+template <class Value>
+Result<Value> naming_file(Result<Value> parsed, const std::string& path) {
+  if (!parsed) return with_context(parsed.error(), fmt::format("[trust] '{}'", printable(path, 400)));
+  return parsed;
+}
+
+bool is_signed_by(X509& certificate, const X509& root) {
+  const bool is_signed = X509_verify(&certificate, X509_get0_pubkey(&root)) == 1;
+  ERR_clear_error();
+  return is_signed;
+}
+
+bool is_signed_by(X509_CRL& list, const X509& root) {
+  const bool is_signed = X509_CRL_verify(&list, X509_get0_pubkey(&root)) == 1;
+  ERR_clear_error();
+  return is_signed;
+}
+
+// A missing or damaged file has none, and is replaced by the next list.
+std::vector<trust::RevocationList> stored_lists(const std::string& folder) {
+  const auto text = read_file(file_in(folder, trust::kRevokedFile), trust::kPemBytesMax);
+  if (!text) return {};
+  auto lists = trust::parse_revocation_lists(*text);
+  if (!lists) return {};
+  return std::move(*lists);
+}
+
+}  // namespace
+
+std::string file_in(const std::string& folder, std::string_view name) { return (std::filesystem::path(folder) / name).string(); }
+
+bool has_file(const std::string& folder, std::string_view name) {
+  struct stat status {};
+  return ::lstat(file_in(folder, name).c_str(), &status) == 0;
+}
+
+Status make_private_folder(const std::string& folder) {
+  if (folder.empty()) return Error{ErrorCode::kInvalidArgument, "[trust] the folder's name is empty"};
+  if (std::error_code status; std::filesystem::is_directory(folder, status)) return {};
+  TIDELINE_CHECK_OK(make_folders(folder));
+  ::chmod(folder.c_str(), 0700);
+  return {};
+}
+
+Status make_trust_folder(const std::string& folder) {
+  if (has_file(folder, kAuthorityKeyFile))
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("[trust] '{}' holds an authority; a certificate needs a folder of its own", printable(folder, 400))};
+  return make_private_folder(folder);
+}
+
+Result<FolderLock> FolderLock::take(const std::string& folder) {
+  const auto failed = [&](ErrorCode code, const std::string& why) {
+    return Error{code, fmt::format("[trust] cannot lock '{}': {}", printable(folder, 400), why)};
+  };
+  Descriptor opened(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!opened) return failed(ErrorCode::kNotFound, std::generic_category().message(errno));
+  const auto deadline = std::chrono::steady_clock::now() + kLockWait;
+  Backoff backoff(std::chrono::milliseconds(2), std::chrono::milliseconds(50));
+  while (::flock(opened.get(), LOCK_EX | LOCK_NB) != 0) {
+    if (errno != EWOULDBLOCK && errno != EINTR) return failed(ErrorCode::kNotFound, std::generic_category().message(errno));
+    if (std::chrono::steady_clock::now() > deadline) return failed(ErrorCode::kOverloaded, "another process is writing to it");
+    std::this_thread::sleep_for(backoff.next());
+  }
+  return FolderLock(std::move(opened));
+}
+
+Result<std::vector<trust::Certificate>> read_certificates(const std::string& path) {
+  TIDELINE_TRY(const std::string text, read_file(path, trust::kPemBytesMax));
+  return naming_file(trust::parse_certificates(text), path);
+}
+
+Result<trust::Key> read_key(const std::string& path) {
+  TIDELINE_TRY(const std::string text, read_file(path, trust::kPemBytesMax));
+  return naming_file(trust::parse_key(text), path);
+}
+
+Result<Address> parse_issuer(std::string_view text) {
+  TIDELINE_TRY(Address address, parse_address(text));
+  if (address.port == 0) return Error{ErrorCode::kInvalidArgument, "[trust] the issuer's address needs a port other than 0"};
+  return address;
+}
+
+Result<std::optional<Address>> read_issuer(const std::string& folder) {
+  constexpr std::uint64_t kFileBytesMax = 1024;
+  if (!has_file(folder, kIssuerFile)) return std::optional<Address>();
+  const std::string path = file_in(folder, kIssuerFile);
+  TIDELINE_TRY(const std::string text, read_file(path, kFileBytesMax));
+  TIDELINE_TRY(Address address, naming_file(parse_issuer(text.substr(0, text.find_last_not_of(" \t\r\n") + 1)), path));
+  return std::optional(std::move(address));
+}
+
+Status write_issuer(const std::string& folder, const std::optional<Address>& issuer) {
+  const std::string path = file_in(folder, kIssuerFile);
+  if (issuer) return write_private_file(path, to_string(*issuer) + "\n");
+  std::error_code status;
+  std::filesystem::remove(path, status);
+  if (status)
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("[trust] cannot remove '{}': {}", printable(path, 400), status.message())};
+  return {};
+}
+
+Status write_folder(const std::string& folder, const FolderFiles& files) {
+  TIDELINE_CHECK_OK(write_private_file(file_in(folder, trust::kAuthorityFile), files.authority));
+  TIDELINE_CHECK_OK(write_private_file(file_in(folder, trust::kRevokedFile), files.revoked));
+  TIDELINE_CHECK_OK(write_issuer(folder, files.issuer));
+  TIDELINE_CHECK_OK(write_private_file(file_in(folder, trust::kKeyFile), files.key));
+  return write_private_file(file_in(folder, trust::kCertificateFile), files.certificate);
+}
+
+Result<trust::Certificate> own_root(const std::string& folder) {
+  TIDELINE_TRY(const auto chain, read_certificates(file_in(folder, trust::kCertificateFile)));
+  TIDELINE_TRY(auto roots, read_certificates(file_in(folder, trust::kAuthorityFile)));
+  for (trust::Certificate& root : roots)
+    if (is_signed_by(*chain.front(), *root)) return std::move(root);
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("[trust] no root in '{}' has signed {}", printable(file_in(folder, trust::kAuthorityFile), 400),
+                           trust::kCertificateFile)};
+}
+
+std::int64_t revocation_number(const std::string& folder, X509& root) {
+  for (const trust::RevocationList& list : stored_lists(folder))
+    if (is_signed_by(*list, root)) return number_of(*list);
+  return 0;
+}
+
+Result<bool> install_certificate(const std::string& folder, X509& root, const std::string& pem) {
+  const Error foreign{ErrorCode::kCorrupt, "[trust] the issuer sent a certificate that does not renew ours"};
+  const auto offered = trust::parse_certificates(pem);
+  if (!offered || !is_signed_by(*offered->front(), root)) return foreign;
+  TIDELINE_TRY(const trust::Identity renewed, trust::identity_of(*offered->front()));
+
+  TIDELINE_TRY(const FolderLock lock, FolderLock::take(folder));
+  const std::string path = file_in(folder, trust::kCertificateFile);
+  TIDELINE_TRY(const auto stored, read_certificates(path));
+  TIDELINE_TRY(const trust::Identity current, trust::identity_of(*stored.front()));
+  if (X509_PUBKEY_eq(X509_get_X509_PUBKEY(offered->front().get()), X509_get_X509_PUBKEY(stored.front().get())) != 1 ||
+      renewed.name != current.name || renewed.role != current.role)
+    return foreign;
+  if (renewed.not_after <= current.not_after) return false;
+  TIDELINE_CHECK_OK(write_private_file(path, pem));
+  return true;
+}
+
+Result<bool> install_revocation_list(const std::string& folder, X509& root, const std::string& pem) {
+  const auto offered = trust::parse_revocation_lists(pem);
+  if (!offered || !is_signed_by(*offered->front(), root))
+    return Error{ErrorCode::kCorrupt, "[trust] the issuer sent a revocation list that our authority has not signed"};
+  TIDELINE_TRY(std::string text, to_pem(*offered->front()));
+
+  TIDELINE_TRY(const FolderLock lock, FolderLock::take(folder));
+  for (const trust::RevocationList& list : stored_lists(folder)) {
+    if (!is_signed_by(*list, root)) {
+      TIDELINE_TRY(const std::string other, to_pem(*list));
+      text += other;
+    } else if (number_of(*list) >= number_of(*offered->front())) {
+      return false;
+    }
+  }
+  TIDELINE_CHECK_OK(write_private_file(file_in(folder, trust::kRevokedFile), text));
+  return true;
+}
+
+}  // namespace tideline::authority

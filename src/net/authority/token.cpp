@@ -1,0 +1,40 @@
+#include "net/authority/token.h"
+
+#include <fmt/format.h>
+
+#include "core/base/text.h"
+#include "core/platform/files.h"
+
+namespace tideline::authority {
+
+std::string format_token(const Token& token) { return fmt::format("{}{}.{}", kTokenPrefix, token.authority.hex(), token.secret); }
+
+Result<Token> parse_token(std::string_view text) {
+  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf", kSpace = " \t\r\n";
+  constexpr std::size_t kDigits = 2 * kSecretBytes;
+  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
+  text.remove_prefix(std::min(text.size(), text.find_first_not_of(kSpace)));
+  text = text.substr(0, text.find_last_not_of(kSpace) + 1);
+  if (!text.starts_with(kTokenPrefix))
+    return Error{ErrorCode::kInvalidArgument, "not a join token; create one with `tideline trust token`"};
+  text.remove_prefix(kTokenPrefix.size());
+  if (text.size() == 2 * kDigits + 1 && text[kDigits] == '.') {
+    const auto authority = parse_sha256(text.substr(0, kDigits)), secret = parse_sha256(text.substr(kDigits + 1));
+    if (authority && secret) return Token{*authority, secret->hex()};
+  }
+  return Error{ErrorCode::kInvalidArgument, "the join token is incomplete or damaged; copy it again"};
+}
+
+Result<Token> read_token(const std::string& path) {
+  constexpr std::uint64_t kFileBytesMax = 4096;
+  // The error of a missing file would quote it.
+  if (path.find(kTokenPrefix) != std::string::npos)
+    return Error{ErrorCode::kInvalidArgument,
+                 "[trust] --token-file takes the name of a file, not the token: other users can read a command line"};
+  TIDELINE_TRY(const std::string text, read_file(path, kFileBytesMax));
+  auto token = parse_token(text);
+  if (!token) return with_context(token.error(), fmt::format("[trust] '{}'", printable(path)));
+  return token;
+}
+
+}  // namespace tideline::authority
