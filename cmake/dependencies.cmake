@@ -60,6 +60,11 @@ find_path(BOOST_INCLUDE boost/beast/http.hpp REQUIRED)
 add_library(beast INTERFACE)
 target_include_directories(beast SYSTEM INTERFACE "${BOOST_INCLUDE}")
 
+# Password hashes of HTTP logins (libxcrypt).
+find_library(CRYPT_LIBRARY crypt REQUIRED)
+add_library(libcrypt INTERFACE)
+target_link_libraries(libcrypt INTERFACE "${CRYPT_LIBRARY}")
+
 # Answers to an MQTT broker.
 find_library(MOSQUITTO_LIBRARY mosquitto REQUIRED)
 add_library(mosquitto INTERFACE)

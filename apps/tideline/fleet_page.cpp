@@ -9,6 +9,7 @@
 #include "core/base/address.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
+#include "http_options.h"
 
 namespace tideline::app {
 
@@ -22,10 +23,11 @@ void add_page_option(CLI::App& command, PageArguments& arguments) {
       .add_option("--dashboard-url,--page-url", arguments.url,
                   "Public URL of the dashboard behind a reverse proxy, such as https://site.example.org")
       ->type_name("URL");
+  add_http_options(command, arguments.http);
 }
 
 Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const PageArguments& arguments, const std::string& file,
-                                                  const fleet::Fleet& fleet, double time_scale) {
+                                                  const fleet::Fleet& fleet, const http::Security& security, double time_scale) {
   const std::string& address = arguments.address;
   page::PublicUrl proxy;
   if (!arguments.url.empty()) {
@@ -40,16 +42,13 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
   const std::string stem = path.stem().string(), folder = path.parent_path().filename().string();
   auto page = page::SitePage::open(
       address, {.name = stem == "fleet" && !folder.empty() ? folder : stem, .cluster = fleet.cluster, .time_scale = time_scale},
-      std::move(proxy));
+      std::move(proxy), security);
   if (!page && !(address.empty() && arguments.url.empty())) return page;
   if (!page) {
     log(LogLevel::kWarning, fmt::format("the dashboard is not available: {}", page.error().message));
     return std::unique_ptr<page::SitePage>();
   }
-  if (!is_loopback((*page)->address()))
-    log(LogLevel::kWarning,
-        fmt::format("the dashboard at {} listens on a non-loopback address and has no password: use only on a trusted network",
-                    (*page)->url()));
+  warn_if_exposed("the dashboard", (*page)->address(), security);
   if (!context.quiet) fmt::print(stderr, "dashboard page at {}\n", (*page)->url());
   return page;
 }

@@ -1,4 +1,4 @@
-// The page of a site, as commands offer it: `--page` and `--page-url`.
+// The dashboard as commands offer it: `--dashboard`, `--dashboard-url` and the flags of http_options.h.
 #pragma once
 
 #include <functional>
@@ -14,8 +14,9 @@
 namespace tideline::app {
 
 struct PageArguments {
-  std::string address;  // empty: the default one
-  std::string url;      // of a reverse proxy; empty: there is none
+  std::string address;       // empty: the default one
+  std::string url;           // of a reverse proxy; empty: there is none
+  http::SecurityFiles http;  // also for the recorder endpoints
 };
 
 void add_page_option(CLI::App& command, PageArguments& arguments);
@@ -23,7 +24,8 @@ void add_page_option(CLI::App& command, PageArguments& arguments);
 // Prints the dashboard's address on standard error. Null: the address is "off", or none was given and the default cannot be
 // opened. `file`: the fleet's.
 Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const PageArguments& arguments, const std::string& file,
-                                                  const fleet::Fleet& fleet, double time_scale = 1);
+                                                  const fleet::Fleet& fleet, const http::Security& security,
+                                                  double time_scale = 1);
 
 // Shows a coordinator's fleet on the dashboard, and the new site after each reload.
 class PageFollower {

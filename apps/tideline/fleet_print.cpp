@@ -7,8 +7,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "core/base/address.h"
-#include "core/base/log.h"
 #include "core/base/text.h"
 
 namespace tideline::app {
@@ -231,17 +229,6 @@ void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
                    ? fmt::format("{:.3g} tasks per {}", resource->price, resource->is_link ? "Mbit/s" : "core")
                    : "-");
   }
-}
-
-void warn_of_listeners(const fleet::Fleet& fleet) {
-  std::set<std::string> open;
-  for (const fleet::FleetTask& task : fleet.tasks)
-    if (task.frames.kind == fleet::FrameOrigin::Kind::kListen)
-      if (const auto address = parse_address(task.frames.text); address && !is_loopback(*address)) open.insert(task.frames.text);
-  for (const std::string& address : open)
-    log(LogLevel::kWarning,
-        fmt::format("accepting images at {}, a non-loopback address, without authentication: use only on a trusted network",
-                    address));
 }
 
 }  // namespace tideline::app

@@ -32,9 +32,6 @@ report::Table::Cell placement_cell(const std::string& cut, const std::string& ti
 // fleet::tiles_word() of a task in tiles, otherwise empty.
 std::string tiles_of(const fleet::FleetTaskPlan& task);
 
-// Of tasks that listen for pictures beyond loopback, in the log.
-void warn_of_listeners(const fleet::Fleet& fleet);
-
 // `tideline fleet up`, `status`, `report`, `submit`, `remove` and `down`, below `tideline fleet`.
 void add_fleet_up_commands(CLI::App& fleet, Context& context);
 // `tideline local fleet`, below `tideline local`.

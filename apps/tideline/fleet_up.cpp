@@ -86,7 +86,6 @@ Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArgum
   TIDELINE_TRY(LoadedFleet read,
                load_fleet_to_run(context, std::move(parsed), Profiling::kToStart, arguments.plan.profile_seconds));
   const auto loaded = std::make_shared<LoadedFleet>(std::move(read));
-  warn_of_listeners(loaded->fleet);
   const std::string state = arguments.state.empty() ? arguments.file + ".state" : arguments.state;
   drop_weights(loaded->models, state);
   const fleet::FleetPlanOptions plan = plan_options(loaded->fleet, arguments.plan, stop);
@@ -111,11 +110,13 @@ Status up(Context& context, const UpArguments& arguments) {
   ::mallopt(M_ARENA_MAX, 1);
   // On a terminal, SIGHUP means that the terminal has been closed.
   if (::isatty(STDIN_FILENO) == 0 && ::isatty(STDOUT_FILENO) == 0 && ::isatty(STDERR_FILENO) == 0) catch_hang_ups();
+  TIDELINE_TRY(const http::Security security, http::open_security(arguments.page.http));
   TIDELINE_TRY(fleet::CoordinatorSetup setup, load_setup(context, arguments, nullptr, context.interrupted));
+  setup.http_security = security;
   // First, so that a second coordinator of the same fleet ends here.
   TIDELINE_TRY(const auto listener, LocalListener::open(socket_of(arguments), {.line_bytes_max = limits::kControlLineBytesMax,
                                                                                .callers_max = limits::kControlCallersMax}));
-  TIDELINE_TRY(const auto page, open_page(context, arguments.page, arguments.file, setup.fleet));
+  TIDELINE_TRY(const auto page, open_page(context, arguments.page, arguments.file, setup.fleet, security));
   if (page) setup.watcher = page->watcher();
   const auto transport = make_tcp_transport({});
   TIDELINE_TRY(const auto coordinator,

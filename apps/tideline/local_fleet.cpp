@@ -18,6 +18,7 @@
 #include "fleet_page.h"
 #include "fleet_print.h"
 #include "fleet_run_page.h"
+#include "http_options.h"
 #include "page_file.h"
 #include "trial_nodes.h"
 #include "trial_report.h"
@@ -90,6 +91,10 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
   TIDELINE_TRY(settings.duration, parse_duration(arguments.duration));
   TIDELINE_TRY(settings.overdrive, overdrive_of(arguments.overdrive));
   TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(arguments.file));
+  const auto listens = [](const fleet::FleetTask& task) { return task.frames.kind == fleet::FrameOrigin::Kind::kListen; };
+  if (arguments.page.address == "off" && std::ranges::none_of(parsed.tasks, listens))
+    TIDELINE_CHECK_OK(refuse_http_options(arguments.page.http, "the dashboard or a task with `frames: {listen: ...}`"));
+  TIDELINE_TRY(const http::Security security, http::open_security(arguments.page.http));
   state_local_workers(parsed.cluster);
   TIDELINE_CHECK_OK(fleet::check_trial(parsed, settings));
   TIDELINE_TRY(const LoadedFleet loaded,
@@ -99,8 +104,7 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
   TIDELINE_TRY(const fleet::FleetPlan plan, fleet::plan_fleet(fleet, loaded.profiles, options));
   TIDELINE_TRY(const TempFolder scratch, TempFolder::make("tideline-fleet"));
   TIDELINE_TRY(const LocalOptions nodes, trial_node_options(context, fleet, plan, arguments.nodes, scratch.path()));
-  warn_of_listeners(fleet);
-  TIDELINE_TRY(const auto page, open_page(context, arguments.page, arguments.file, fleet, arguments.time_scale));
+  TIDELINE_TRY(const auto page, open_page(context, arguments.page, arguments.file, fleet, security, arguments.time_scale));
   TIDELINE_TRY(const auto local, LocalCluster::start(fleet.cluster, nodes, context.interrupted));
   const auto transport = make_tcp_transport({});
   // Events that a sink has not taken wait for the next trial. A site's spools are beside its state file.
@@ -114,6 +118,7 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
                                 .watcher = page ? page->watcher() : nullptr,
                                 .trial = fleet::Trial{.plan = plan, .settings = settings}};
   setup.fleet.cluster = local->cluster();
+  setup.http_security = security;
   std::vector<fleet::LoneRequest> alone;
   if (arguments.simulate) {
     TIDELINE_TRY(alone, fleet::calibrate_trial(setup, *transport, StepBar(context).control()));

@@ -48,7 +48,7 @@ Coordinator::Coordinator(CoordinatorSetup setup, Transport& transport, const Con
     : setup_(std::move(setup)),
       transport_(transport),
       control_(control),
-      feeds_(setup_.fleet.tasks),
+      feeds_(setup_.fleet.tasks, setup_.http_security),
       started_(setup_.clock->now()),
       deploying_(std::make_unique<ThreadPool>(kDeploymentsAtOnce)),
       ending_runners_(std::make_unique<ThreadPool>(kEndingsAtOnce)) {}

@@ -86,6 +86,7 @@ struct CoordinatorSetup {
   std::vector<PendingProfiles> pending_profiles = {};  // measured while the fleet runs
   std::shared_ptr<const void> owner = nullptr;
   std::shared_ptr<const SiteFiles> files = nullptr;  // for `fleet status`
+  http::Security http_security = {};                 // of the recorder endpoints; a reload keeps it
 };
 
 class Coordinator {

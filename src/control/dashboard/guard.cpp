@@ -9,6 +9,7 @@
 #include "core/base/address.h"
 #include "core/base/text.h"
 #include "net/http/form.h"
+#include "net/http/server_certificate.h"
 
 namespace tideline::page {
 namespace {
@@ -53,10 +54,12 @@ Result<PublicUrl> parse_public_url(std::string_view text) {
   return PublicUrl{.host = std::string(host), .origin = fmt::format("{}://{}{}", is_secure ? "https" : "http", host, port)};
 }
 
-std::optional<http::Response> refuse_stranger(const http::Request& request, std::string_view own_name, const PublicUrl& proxy) {
+std::optional<http::Response> refuse_stranger(const http::Request& request, std::string_view own_name, const PublicUrl& proxy,
+                                              const http::Security& security) {
   const std::string_view name = host_of(request.header("host"));
   const bool is_known = is_address(name) || is_same_word(name, "localhost") ||
-                        (!name.empty() && (is_same_word(name, own_name) || is_same_word(name, proxy.host)));
+                        (!name.empty() && (is_same_word(name, own_name) || is_same_word(name, proxy.host))) ||
+                        security.authenticator || (security.certificate && security.certificate->covers(name));
   if (request.header_count("host") != 1 || !is_known)
     return refuse(
         fmt::format("unknown host name '{}': open the dashboard by its IP address, or start it with that name (--dashboard "

@@ -21,9 +21,10 @@ struct PublicUrl {
 Result<PublicUrl> parse_public_url(std::string_view text);
 
 // Why the request is refused; nothing: it is not. `own_name`: the name that the server was told to listen at, besides localhost
-// and addresses in numbers.
+// and addresses in numbers. The names of the HTTPS certificate are accepted too. With credentials any name is: a browser sends
+// them only to the name for which they were entered.
 std::optional<http::Response> refuse_stranger(const http::Request& request, std::string_view own_name,
-                                              const PublicUrl& proxy = {});
+                                              const PublicUrl& proxy = {}, const http::Security& security = {});
 
 // What every answer says to the browser: nothing from elsewhere is loaded, and nobody else may read, frame or keep it.
 http::Headers safe_headers();

@@ -42,12 +42,13 @@ int status_of(ErrorCode code) {
 
 }  // namespace
 
-Result<std::unique_ptr<SitePage>> SitePage::open(const std::string& address, ShownSite site, PublicUrl proxy) {
+Result<std::unique_ptr<SitePage>> SitePage::open(const std::string& address, ShownSite site, PublicUrl proxy,
+                                                 http::Security security) {
   Address wanted{.host = "127.0.0.1", .port = kDefaultPort};
   if (!address.empty()) {
     TIDELINE_TRY(wanted, parse_address(address));
   }
-  std::unique_ptr<SitePage> page(new SitePage(std::move(site), std::move(proxy)));
+  std::unique_ptr<SitePage> page(new SitePage(std::move(site), std::move(proxy), std::move(security)));
   const auto handler = [raw = page.get(), own_name = wanted.host](const http::Request& request) {
     return raw->answer(request, own_name);
   };
@@ -58,7 +59,8 @@ Result<std::unique_ptr<SitePage>> SitePage::open(const std::string& address, Sho
   };
   for (int tried = 0;; ++tried) {
     if (!address.empty() || wanted.port == 0 || !is_of_a_node(wanted.port)) {
-      auto server = http::Server::open({.listen = wanted, .body_bytes_max = kQuestionBytesMax}, handler);
+      auto server =
+          http::Server::open({.listen = wanted, .body_bytes_max = kQuestionBytesMax, .security = page->security_}, handler);
       if (server) {
         page->server_ = std::move(*server);
         return page;
@@ -75,7 +77,7 @@ SitePage::~SitePage() {
   for (const auto& page : pages_) page->end();
 }
 
-std::string SitePage::url() const { return fmt::format("http://{}/", to_string(server_->address())); }
+std::string SitePage::url() const { return security_.url(server_->address()) + "/"; }
 
 void SitePage::set_cluster(Cluster cluster) {
   const std::lock_guard lock(mutex_);
@@ -167,7 +169,7 @@ const SharedText& SitePage::whole() {
 }
 
 Response SitePage::answer(const http::Request& request, std::string_view own_name) {
-  auto refused = refuse_stranger(request, own_name, proxy_);
+  auto refused = refuse_stranger(request, own_name, proxy_, security_);
   Response response = refused ? std::move(*refused) : answer_known(request);
   for (auto& header : safe_headers()) response.headers.push_back(std::move(header));
   return response;

@@ -2,7 +2,7 @@
 // (docs/operate/dashboard.md): the page's own files, the state as one JSON document, and what changes in it as server-sent
 // events. What is sent is made once for all open pages, and not at all while none is open.
 //
-// Thread-safe. There is no password: who listens beyond loopback says so to its user.
+// Thread-safe.
 //
 //   TIDELINE_TRY(const auto page, SitePage::open("", {.name = "home", .cluster = fleet.cluster}));
 //   fmt::print(stderr, "page at {}\n", page->url());
@@ -43,7 +43,8 @@ class SitePage {
   // `address`: as parse_address() has it. Empty: loopback at kDefaultPort, or the next port that is free and no node of the
   // site's. kOverloaded when the address that was asked for is taken.
   // `proxy`: where browsers open the page, if it is behind a reverse proxy.
-  static Result<std::unique_ptr<SitePage>> open(const std::string& address, ShownSite site, PublicUrl proxy = {});
+  static Result<std::unique_ptr<SitePage>> open(const std::string& address, ShownSite site, PublicUrl proxy = {},
+                                                http::Security security = {});
   ~SitePage();
   SitePage(const SitePage&) = delete;
   SitePage& operator=(const SitePage&) = delete;
@@ -66,7 +67,8 @@ class SitePage {
   [[nodiscard]] std::shared_ptr<void> show(Source source);
 
  private:
-  SitePage(ShownSite site, PublicUrl proxy) : site_(std::move(site)), proxy_(std::move(proxy)) {}
+  SitePage(ShownSite site, PublicUrl proxy, http::Security security)
+      : site_(std::move(site)), proxy_(std::move(proxy)), security_(std::move(security)) {}
   void watch();
   // With mutex_:
   void look();
@@ -80,6 +82,7 @@ class SitePage {
 
   ShownSite site_;  // guarded by mutex_
   const PublicUrl proxy_;
+  const http::Security security_;
   const std::shared_ptr<NewestAnswers> answers_ = std::make_shared<NewestAnswers>();
   std::mutex mutex_;
   // Guarded by mutex_:

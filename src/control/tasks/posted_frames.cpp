@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/address.h"
+#include "core/base/log.h"
 #include "core/platform/wall_time.h"
 #include "models/output/output_steps.h"
 #include "runtime/events/decode_result.h"
@@ -75,6 +76,8 @@ FrameCounts PostedFrames::counts() const {
   return counts_;
 }
 
+PostedFeeds::PostedFeeds(http::Security security) : security_(std::move(security)) { security_.accepts_form_key = true; }
+
 void PostedFeeds::close_unused(const std::vector<FleetTask>& tasks) {
   std::erase_if(places_, [&](const auto& place) {
     return std::ranges::none_of(tasks, [&](const FleetTask& task) {
@@ -101,10 +104,11 @@ Result<std::shared_ptr<FrameFeed>> PostedFeeds::feed_of(const FleetTask& task, c
   Place& place = places_[task.frames.text];
   if (!place.server) {
     TIDELINE_TRY(const Address address, parse_address(task.frames.text));
-    auto server = http::Server::open({.listen = address, .error_reply = http::DeepStack::error_reply},
+    auto server = http::Server::open({.listen = address, .error_reply = http::DeepStack::error_reply, .security = security_},
                                      [tasks = place.tasks](const http::Request& request) { return tasks->handle(request); });
     if (!server) return with_context(server.error(), fmt::format("[fleet] task '{}'", task.name));
     place.server = std::move(*server);
+    if (const auto warning = security_.exposure("the recorder endpoint", address)) log(LogLevel::kWarning, *warning);
   }
   const auto frames = std::make_shared<PostedFrames>(task.name, *inputs.loaded);
   // Both end together: the feed that is given away is the task as the server knows it.

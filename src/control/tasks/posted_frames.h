@@ -57,6 +57,7 @@ class PostedFrames final : public FrameFeed {
 
 class PostedFeeds {
  public:
+  explicit PostedFeeds(http::Security security);
   // Listens from now on. The task is asked for as long as somebody keeps its feed. kInvalidArgument for a model that answers with
   // neither boxes nor classes, to verify, and for an address that cannot be listened at.
   Result<std::shared_ptr<FrameFeed>> feed_of(const FleetTask& task, const ModelInputs& inputs);
@@ -68,6 +69,7 @@ class PostedFeeds {
     std::shared_ptr<http::DeepStack> tasks = std::make_shared<http::DeepStack>();
     std::unique_ptr<http::Server> server;
   };
+  http::Security security_;
   std::map<std::string, Place> places_;  // by address
 };
 

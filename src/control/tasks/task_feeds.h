@@ -24,7 +24,10 @@ namespace tideline::fleet {
 class TaskFeeds {
  public:
   // `tasks`: those that are known already, so that a camera is opened once for the one that wants most frames.
-  explicit TaskFeeds(const std::vector<FleetTask>& tasks) { set_tasks(tasks); }
+  // `security`: of the tasks that listen for images.
+  explicit TaskFeeds(const std::vector<FleetTask>& tasks, http::Security security = {}) : posted_(std::move(security)) {
+    set_tasks(tasks);
+  }
   // The tasks after an edit. Feeds that exist keep their connections.
   void set_tasks(const std::vector<FleetTask>& tasks);
   // Stops listening at the addresses that none of these tasks has.

@@ -1,4 +1,4 @@
-// The only file that includes Boost.Asio and Boost.Beast: they take seconds to compile.
+// Only this file and stream.cpp include Boost.Asio and Boost.Beast: they take seconds to compile.
 //
 // One thread moves all bytes; handlers run on a ThreadPool. A session (a connection) belongs to whoever has something to do for
 // it: the operation under way, or the handler. So it ends when neither is left, whatever went wrong.
@@ -18,13 +18,16 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/write.hpp>
-#include <boost/beast/core.hpp>
+#include <boost/beast/core/flat_buffer.hpp>
 #include <boost/beast/http.hpp>
 
 #include "core/base/guard.h"
 #include "core/platform/thread_pool.h"
+#include "net/http/admission.h"
 #include "net/http/form.h"
 #include "net/http/server.h"
+#include "net/http/server_certificate.h"
+#include "net/http/stream.h"
 
 namespace tideline::http {
 namespace {
@@ -39,6 +42,11 @@ using Failure = boost::system::error_code;
 constexpr std::chrono::seconds kLinger{2};
 constexpr std::chrono::seconds kFarewell{1};
 constexpr std::chrono::milliseconds kAcceptPause{100};
+constexpr std::chrono::milliseconds kHandshake{10'000};
+// How often a request asks whether its password has been hashed.
+constexpr std::chrono::milliseconds kHashPoll{20};
+// Of all bodies whose key has not arrived yet. A budget of their own, so that they cannot displace authenticated requests.
+constexpr std::uint64_t kUnauthenticatedBytesMax = 8 * kBytesBeforeKeyMax;
 // What is read at once; heads fit too.
 constexpr std::size_t kBufferBytesMax = 65'536;
 static_assert(limits::kHttpHeadBytesMax <= kBufferBytesMax);
@@ -49,7 +57,9 @@ struct Shared {
   const Handler handler;
   ThreadPool workers{settings.connections_max};
   std::atomic<std::uint64_t> body_bytes = 0;  // of requests under way
-  bool is_stopping = false;                   // of the thread that moves bytes
+  std::atomic<std::uint64_t> unauthenticated_bytes = 0;
+  LogLimit refusals = {};
+  bool is_stopping = false;  // of the thread that moves bytes
 };
 
 Response call(const Shared& shared, const Request& request) {
@@ -68,8 +78,19 @@ class Session : public std::enable_shared_from_this<Session> {
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
 
+  void start() {
+    const auto& certificate = shared_.settings.security.certificate;
+    if (!certificate) return read_head();
+    waits_since_ = std::chrono::steady_clock::now();
+    stream_.expires_after(std::min(kHandshake, shared_.settings.idle));
+    stream_.accept_tls(certificate->context(), [self = shared_from_this()](Failure failure) {
+      if (!failure) self->read_head();
+    });
+  }
+
   void read_head() {
     give_room_back();
+    admission_.reset();
     waits_since_ = std::chrono::steady_clock::now();
     is_head_ = false;
     parser_.emplace();
@@ -81,6 +102,7 @@ class Session : public std::enable_shared_from_this<Session> {
   }
 
   // Since when nothing, or not even a whole head, has come, long ago where nothing is to come; nothing: there is a request.
+  // A request counts only once it is authenticated, so that others cannot occupy all connections.
   std::optional<std::chrono::steady_clock::time_point> waits_since() const { return waits_since_; }
   // Goes on for as long as its caller likes.
   bool is_fed() const { return feed_ != nullptr; }
@@ -88,13 +110,54 @@ class Session : public std::enable_shared_from_this<Session> {
 
  private:
   void on_head(Failure failure) {
-    waits_since_.reset();
     if (failure) return refuse(failure);
+    const Security& security = shared_.settings.security;
+    request_ = std::make_shared<Request>(head_of(parser_->get()));
+    is_head_ = parser_->get().method() == bhttp::verb::head;
+    if (security.certificate && !stream_.is_tls()) return fail(400, "this port serves HTTPS: use https:// in the address");
+    stream_.expires_after(shared_.settings.transfer);
+    if (!security.authenticator) return admit();
+    admission_.emplace(shared_.settings, shared_.refusals, stream_.client(), *request_, !parser_->is_done());
+    authenticate();
+  }
+
+  Request head_of(const bhttp::request<bhttp::string_body>& message) const {
+    Request request;
+    request.method = view(message.method_string());
+    const std::string_view target = view(message.target());
+    const std::size_t question = std::min(target.find('?'), target.size());
+    request.path = target.substr(0, question);
+    request.query = target.substr(std::min(question + 1, target.size()));
+    for (const auto& field : message) request.headers.emplace_back(view(field.name_string()), view(field.value()));
+    request.is_https = stream_.is_tls();
+    return request;
+  }
+
+  void authenticate() {
+    switch (admission_->state()) {
+      case Admission::State::kAdmitted:
+      case Admission::State::kPublic: return admit();
+      case Admission::State::kRefused: return write(admission_->refusal(), false);
+      case Admission::State::kNeedsBody: return begin_body();
+      case Admission::State::kHashing: break;
+    }
+    hash_poll_.expires_after(kHashPoll);
+    hash_poll_.async_wait([self = shared_from_this()](Failure) {
+      if (!self->stream_.is_open()) return;
+      self->admission_->check();
+      self->authenticate();
+    });
+  }
+
+  void admit() {
+    waits_since_.reset();
     if (parser_->is_done()) return answer();
-    if (!take_room(parser_->content_length().value_or(0))) return;
+    if (take_room(parser_->content_length().value_or(0))) begin_body();
+  }
+
+  void begin_body() {
     // Beast reads only as much as the buffer's capacity, and 512 bytes at first.
     buffer_.reserve(kBufferBytesMax);
-    stream_.expires_after(shared_.settings.transfer);
     if (!is_same_word(view(parser_->get()[bhttp::field::expect]), "100-continue")) return read_body();
     // Callers with a large file ask first, and wait a second for this.
     auto go_on = std::make_shared<bhttp::response<bhttp::empty_body>>(bhttp::status::continue_, 11);
@@ -106,11 +169,28 @@ class Session : public std::enable_shared_from_this<Session> {
   void read_body() {
     bhttp::async_read_some(stream_, buffer_, *parser_, [self = shared_from_this()](Failure failure, std::size_t) {
       if (failure) return self->refuse(failure);
+      if (self->admission_ && self->admission_->state() == Admission::State::kNeedsBody) return self->find_key();
       // A chunked body has no declared length, and counts with the bytes that have arrived.
       if (!self->take_room(self->parser_->get().body().size())) return;
       if (self->parser_->is_done()) return self->answer();
       self->read_body();
     });
+  }
+
+  void find_key() {
+    const std::string& body = parser_->get().body();
+    const Admission::State state = admission_->read_form(body, parser_->is_done());
+    if (state == Admission::State::kRefused) return write(admission_->refusal(), false);
+    give_room_back();
+    if (state == Admission::State::kAdmitted) {
+      waits_since_.reset();
+      if (!take_room(parser_->content_length().value_or(body.size()))) return;
+      return parser_->is_done() ? answer() : read_body();
+    }
+    unauthenticated_room_ = body.size();
+    if (shared_.unauthenticated_bytes.fetch_add(body.size()) + body.size() > kUnauthenticatedBytesMax)
+      return fail(503, "too many uploads in progress; try again, or send the field api_key before the image");
+    read_body();
   }
 
   // Grows this request's part of the memory for bodies to `bytes`. False: the request has been refused.
@@ -128,14 +208,8 @@ class Session : public std::enable_shared_from_this<Session> {
   void answer() {
     auto message = parser_->release();
     keeps_alive_ = message.keep_alive();
-    is_head_ = message.method() == bhttp::verb::head;
-    auto request = std::make_shared<Request>();
-    request->method = view(message.method_string());
-    const std::string_view target = view(message.target());
-    const std::size_t question = std::min(target.find('?'), target.size());
-    request->path = target.substr(0, question);
-    request->query = target.substr(std::min(question + 1, target.size()));
-    for (const auto& field : message) request->headers.emplace_back(view(field.name_string()), view(field.value()));
+    stream_.expires_never();
+    auto request = std::move(request_);
     request->body = std::move(message.body());
     // Nothing is under way on the connection meanwhile, so the thread must be told to stay.
     auto stays = asio::make_work_guard(stream_.get_executor());
@@ -162,6 +236,8 @@ class Session : public std::enable_shared_from_this<Session> {
 
   void write(Response response, bool keeps_alive) {
     keeps_alive = keeps_alive && !shared_.is_stopping;
+    if (admission_ && admission_->state() == Admission::State::kPublic && !shared_.is_stopping)
+      waits_since_ = std::chrono::steady_clock::now();
     answer_.emplace(static_cast<bhttp::status>(response.status), 11);
     answer_->set(bhttp::field::content_type, response.type);
     for (const auto& [name, value] : response.headers) answer_->set(name, value);
@@ -175,12 +251,12 @@ class Session : public std::enable_shared_from_this<Session> {
     bhttp::async_write(stream_, *answer_, [self = shared_from_this(), keeps_alive](Failure failure, std::size_t) {
       if (failure) return self->stream_.close();
       if (keeps_alive && !self->shared_.is_stopping) return self->read_head();
-      self->stream_.socket().shutdown(tcp::socket::shutdown_send, failure);
       self->stream_.expires_after(kLinger);
       self->give_room_back();
+      self->parser_.reset();
       self->buffer_.clear();
       self->waits_since_.emplace();  // nobody gives way sooner
-      self->linger();
+      self->stream_.finish_sending([self] { self->linger(); });
     });
   }
 
@@ -222,12 +298,15 @@ class Session : public std::enable_shared_from_this<Session> {
       if (feed_->is_over()) stream_.close();
       return;
     }
+    // A feed ends when its key or login is removed.
+    if (admission_ && admission_->check() == Admission::State::kRefused) return stream_.close();
     std::vector<asio::const_buffer> buffers;
     for (const SharedText& piece : pieces_) buffers.emplace_back(piece->data(), piece->size());
     stream_.expires_after(shared_.settings.transfer);
     asio::async_write(stream_, buffers, [self = shared_from_this()](Failure failure, std::size_t) {
       self->pieces_.clear();
       if (failure) return self->stream_.close();
+      self->stream_.expires_never();
       self->send_pieces();
     });
   }
@@ -241,22 +320,29 @@ class Session : public std::enable_shared_from_this<Session> {
     });
   }
 
-  void give_room_back() { shared_.body_bytes.fetch_sub(std::exchange(room_, 0)); }
+  void give_room_back() {
+    shared_.body_bytes.fetch_sub(std::exchange(room_, 0));
+    shared_.unauthenticated_bytes.fetch_sub(std::exchange(unauthenticated_room_, 0));
+  }
 
   template <typename Text>  // boost::string_view, or boost::core::string_view of later releases
   static std::string_view view(const Text& text) {
     return {text.data(), text.size()};
   }
 
-  beast::tcp_stream stream_;
+  Stream stream_;
+  asio::steady_timer hash_poll_{stream_.get_executor()};
   Shared& shared_;
   beast::flat_buffer buffer_{kBufferBytesMax};
   std::optional<bhttp::request_parser<bhttp::string_body>> parser_;
+  std::shared_ptr<Request> request_;    // until the handler has it
+  std::optional<Admission> admission_;  // nothing: no credentials are required
   std::optional<bhttp::response<bhttp::string_body>> answer_;
   std::optional<std::chrono::steady_clock::time_point> waits_since_;
   std::shared_ptr<Feed> feed_;      // behind the last answer
   std::vector<SharedText> pieces_;  // of it, on their way
   std::uint64_t room_ = 0;
+  std::uint64_t unauthenticated_room_ = 0;
   bool keeps_alive_ = false;
   bool is_head_ = false;
 };
@@ -343,7 +429,7 @@ class BeastServer final : public Server {
     socket.set_option(tcp::no_delay(true), ignored);
     const auto session = std::make_shared<Session>(std::move(socket), shared_);
     sessions_.push_back(session);
-    session->read_head();
+    session->start();
   }
 
   // Closes the connection that has asked for nothing for the longest time.
@@ -395,6 +481,7 @@ bool Request::is_cross_origin() const {
   if (header_count("origin") != 1) return header_count("origin") > 1;
   const std::string_view origin = header("origin");
   const std::size_t scheme = origin.find("://");
+  if (is_https && !is_same_word(origin.substr(0, scheme), "https")) return true;
   return scheme == std::string_view::npos || !is_same_word(origin.substr(scheme + 3), header("host"));
 }
 

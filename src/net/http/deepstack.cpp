@@ -73,19 +73,10 @@ bool read_number(std::string_view text, Number& number) {
   return error == std::errc() && end == text.data() + text.size();
 }
 
-std::optional<std::string_view> query_value(std::string_view query, std::string_view name) {
-  while (!query.empty()) {
-    const std::string_view pair = query.substr(0, query.find('&'));
-    if (pair.substr(0, pair.find('=')) == name) return pair.substr(std::min(name.size() + 1, pair.size()));
-    query.remove_prefix(std::min(pair.size() + 1, query.size()));
-  }
-  return std::nullopt;
-}
-
-// Frigate does not name itself. With its default settings it sends exactly this; DeepStack's SDK always adds min_confidence.
+// Frigate does not name itself. It sends exactly this; DeepStack's SDK always adds min_confidence.
 bool is_from_frigate(const Request& request, const std::vector<FormPart>& parts) {
   return request.header("user-agent").starts_with("python-requests/") && parts.size() == 2 && parts[0].name == "api_key" &&
-         parts[0].content.empty() && parts[1].file == "image";
+         parts[1].file == "image";
 }
 
 bool has_picture(const Request& request) {

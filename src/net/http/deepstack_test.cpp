@@ -106,10 +106,11 @@ TEST_F(DeepStackTest, FrigateGetsTheTwentyBestBoxesAndOtherClientsAll) {
   ASSERT_EQ(frigate.size(), 20U);
   EXPECT_EQ(frigate.front()["x_min"], 24);
   EXPECT_EQ(frigate.back()["x_min"], 5);
-  for (const std::string& fields : {std::string(), field("api_key", "key"), no_key + field("min_confidence", "0.45")})
+  for (const std::string& fields : {std::string(), no_key + field("min_confidence", "0.45")})
     EXPECT_EQ(post(python, fields).body["predictions"].size(), 25U) << fields;
   EXPECT_EQ(post("curl/8.0", no_key).body["predictions"].size(), 25U);
-  EXPECT_EQ(post(python, field("api_key", "key"), "a=b&max_predictions=20").body["predictions"], frigate);
+  EXPECT_EQ(post(python, field("api_key", "key")).body["predictions"], frigate);
+  EXPECT_EQ(post(python, "", "a=b&max_predictions=20").body["predictions"], frigate);
   EXPECT_EQ(post(python, no_key, "max_predictions=100").body["predictions"].size(), 25U);
   for (const char* query : {"max_predictions", "max_predictions=0", "max_predictions=-1", "max_predictions=2x"})
     EXPECT_EQ(post(python, "", query).status, 400) << query;

@@ -1,6 +1,7 @@
 #include "net/http/form.h"
 
 #include <algorithm>
+#include <charconv>
 
 #include <fmt/format.h>
 
@@ -11,14 +12,10 @@ namespace tideline::http {
 namespace {
 
 constexpr std::string_view kLineEnd = "\r\n";
+constexpr std::string_view kMultipart = "multipart/form-data";
+constexpr std::string_view kUrlEncoded = "application/x-www-form-urlencoded";
 
 char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
-
-std::string_view trimmed(std::string_view text) {
-  const auto first = text.find_first_not_of(" \t");
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(" \t") - first + 1);
-}
 
 Error bad_form(std::string message) { return {ErrorCode::kInvalidArgument, "[http] " + std::move(message)}; }
 
@@ -38,7 +35,72 @@ Result<FormPart> read_head(std::string_view head) {
   return bad_form("a part of the form has no name: each needs a line 'Content-Disposition: form-data; name=\"..\"'");
 }
 
+std::string_view media_type(std::string_view content_type) { return trimmed(content_type.substr(0, content_type.find(';'))); }
+
+std::string url_decoded(std::string_view text) {
+  std::string decoded;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const char* const digits = text.data() + i + 1;
+    unsigned char byte = 0;
+    if (text[i] == '%' && i + 2 < text.size() && std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2) {
+      decoded += static_cast<char>(byte);
+      i += 2;
+    } else {
+      decoded += text[i] == '+' ? ' ' : text[i];
+    }
+  }
+  return decoded;
+}
+
+// After an error, `parts` has those that came before it.
+Status read_parts(std::string_view content_type, std::string_view body, std::vector<FormPart>& parts) {
+  const std::string_view type = media_type(content_type);
+  if (!is_same_word(type, kMultipart))
+    return bad_form(fmt::format("expected a form with a file (multipart/form-data), got {}",
+                                type.empty() ? "a request without a Content-Type" : "'" + printable(type) + "'"));
+  const auto boundary = parameter_of(content_type, "boundary");
+  if (!boundary || boundary->empty() || boundary->size() > limits::kFormBoundaryBytesMax)
+    return bad_form(fmt::format("the Content-Type has no boundary of 1 to {} characters", limits::kFormBoundaryBytesMax));
+  // The first one may stand at the very beginning.
+  const std::string mark = "\r\n--" + *boundary;
+  std::size_t at = 0;
+  if (body.starts_with(std::string_view(mark).substr(kLineEnd.size()))) {
+    at = mark.size() - kLineEnd.size();
+  } else {
+    at = body.find(mark);
+    if (at == std::string_view::npos) return bad_form("the form does not contain the boundary given in its Content-Type");
+    at += mark.size();
+  }
+  while (!body.substr(at).starts_with("--")) {
+    if (parts.size() == limits::kFormPartsMax)
+      return bad_form(fmt::format("the form has more than {} fields", limits::kFormPartsMax));
+    at = std::min(body.find_first_not_of(" \t", at), body.size());
+    if (!body.substr(at).starts_with(kLineEnd)) return bad_form("the form ends too early, or its boundary is part of a file");
+    // A part without a head begins with an empty line.
+    const std::size_t head_end = body.substr(at, limits::kFormHeadBytesMax).find("\r\n\r\n");
+    if (head_end == std::string_view::npos)
+      return bad_form(
+          fmt::format("a part of the form has missing headers, or more than {} bytes of them", limits::kFormHeadBytesMax));
+    const std::string_view head = body.substr(at, head_end);
+    TIDELINE_TRY(FormPart part, read_head(head.substr(std::min(kLineEnd.size(), head.size()))));
+    at += head_end + 2 * kLineEnd.size();
+    // An empty content may share its line end with the head.
+    std::size_t end = body.find(mark, at - kLineEnd.size());
+    if (end == std::string_view::npos) return bad_form(fmt::format("the form ends within '{}'", printable(part.name)));
+    part.content = body.substr(at, std::max(end, at) - at);
+    parts.push_back(std::move(part));
+    at = end + mark.size();
+  }
+  return {};
+}
+
 }  // namespace
+
+std::string_view trimmed(std::string_view text) {
+  const auto first = text.find_first_not_of(" \t");
+  if (first == std::string_view::npos) return {};
+  return text.substr(first, text.find_last_not_of(" \t") - first + 1);
+}
 
 bool is_same_word(std::string_view a, std::string_view b) {
   return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](char x, char y) { return lower(x) == lower(y); });
@@ -75,45 +137,35 @@ std::optional<std::string> parameter_of(std::string_view value, std::string_view
 }
 
 Result<std::vector<FormPart>> parse_form(std::string_view content_type, std::string_view body) {
-  const std::string_view type = trimmed(content_type.substr(0, content_type.find(';')));
-  if (!is_same_word(type, "multipart/form-data"))
-    return bad_form(fmt::format("expected a form with a file (multipart/form-data), got {}",
-                                type.empty() ? "a request without a Content-Type" : "'" + printable(type) + "'"));
-  const auto boundary = parameter_of(content_type, "boundary");
-  if (!boundary || boundary->empty() || boundary->size() > limits::kFormBoundaryBytesMax)
-    return bad_form(fmt::format("the Content-Type has no boundary of 1 to {} characters", limits::kFormBoundaryBytesMax));
-  // The first one may stand at the very beginning.
-  const std::string mark = "\r\n--" + *boundary;
-  std::size_t at = 0;
-  if (body.starts_with(std::string_view(mark).substr(kLineEnd.size()))) {
-    at = mark.size() - kLineEnd.size();
-  } else {
-    at = body.find(mark);
-    if (at == std::string_view::npos) return bad_form("the form does not contain the boundary given in its Content-Type");
-    at += mark.size();
+  std::vector<FormPart> parts;
+  TIDELINE_CHECK_OK(read_parts(content_type, body, parts));
+  return parts;
+}
+
+bool is_form(std::string_view content_type) {
+  return is_same_word(media_type(content_type), kMultipart) || is_same_word(media_type(content_type), kUrlEncoded);
+}
+
+std::optional<std::string> find_field(std::string_view content_type, std::string_view body, bool is_complete,
+                                      std::string_view name) {
+  if (is_same_word(media_type(content_type), kUrlEncoded)) {
+    // The last pair may be cut off.
+    const auto value = query_value(is_complete ? body : body.substr(0, body.rfind('&') + 1), name);
+    return value ? std::optional(url_decoded(*value)) : std::nullopt;
   }
   std::vector<FormPart> parts;
-  while (!body.substr(at).starts_with("--")) {
-    if (parts.size() == limits::kFormPartsMax)
-      return bad_form(fmt::format("the form has more than {} fields", limits::kFormPartsMax));
-    at = std::min(body.find_first_not_of(" \t", at), body.size());
-    if (!body.substr(at).starts_with(kLineEnd)) return bad_form("the form ends too early, or its boundary is part of a file");
-    // A part without a head begins with an empty line.
-    const std::size_t head_end = body.substr(at, limits::kFormHeadBytesMax).find("\r\n\r\n");
-    if (head_end == std::string_view::npos)
-      return bad_form(
-          fmt::format("a part of the form has missing headers, or more than {} bytes of them", limits::kFormHeadBytesMax));
-    const std::string_view head = body.substr(at, head_end);
-    TIDELINE_TRY(FormPart part, read_head(head.substr(std::min(kLineEnd.size(), head.size()))));
-    at += head_end + 2 * kLineEnd.size();
-    // An empty content may share its line end with the head.
-    std::size_t end = body.find(mark, at - kLineEnd.size());
-    if (end == std::string_view::npos) return bad_form(fmt::format("the form ends within '{}'", printable(part.name)));
-    part.content = body.substr(at, std::max(end, at) - at);
-    parts.push_back(std::move(part));
-    at = end + mark.size();
+  (void)read_parts(content_type, body, parts);
+  const FormPart* const part = find_part(parts, name);
+  return part == nullptr ? std::nullopt : std::optional(std::string(part->content));
+}
+
+std::optional<std::string_view> query_value(std::string_view query, std::string_view name) {
+  while (!query.empty()) {
+    const std::string_view pair = query.substr(0, query.find('&'));
+    if (pair.substr(0, pair.find('=')) == name) return pair.substr(std::min(name.size() + 1, pair.size()));
+    query.remove_prefix(std::min(pair.size() + 1, query.size()));
   }
-  return parts;
+  return std::nullopt;
 }
 
 const FormPart* find_part(const std::vector<FormPart>& parts, std::string_view name) {

@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "net/http/authenticator.h"
+#include "net/http/server_certificate.h"
+
 namespace tideline::http {
 
 std::string Security::url(const Address& address) const {
@@ -18,8 +21,20 @@ std::optional<std::string> Security::exposure(std::string_view what, const Addre
 }
 
 Result<Security> open_security(const SecurityFiles& files) {
-  if (files.api_keys.empty() && files.logins.empty() && files.certificate.empty() && files.key.empty()) return Security{};
-  return Error{ErrorCode::kUnsupported, "[http] keys, logins and HTTPS are not available in this build"};
+  if (files.certificate.empty() != files.key.empty())
+    return Error{ErrorCode::kInvalidArgument, "[http] HTTPS needs both --https-certificate and --https-key"};
+  Security security;
+  if (!files.api_keys.empty() || !files.logins.empty()) {
+    auto authenticator = Authenticator::open(files.api_keys, files.logins);
+    if (!authenticator) return with_context(authenticator.error(), "[http] credentials");
+    security.authenticator = std::move(*authenticator);
+  }
+  if (!files.certificate.empty()) {
+    auto certificate = ServerCertificate::open(files.certificate, files.key);
+    if (!certificate) return with_context(certificate.error(), "[http] HTTPS");
+    security.certificate = std::move(*certificate);
+  }
+  return security;
 }
 
 }  // namespace tideline::http

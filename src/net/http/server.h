@@ -37,10 +37,12 @@ struct Request {
   std::string query;   // what follows that
   Headers headers;
   std::string body;
+  bool is_https = false;
   // The first of that name, in whatever case; empty: there is none.
   std::string_view header(std::string_view name) const;
   std::size_t header_count(std::string_view name) const;
-  // Whether a browser sent it for a page of another site: it has an `Origin` other than its `Host`.
+  // Whether a browser sent it for a page of another site: it has an `Origin` other than its `Host`, or one without HTTPS
+  // although the request used it.
   bool is_cross_origin() const;
 };
 

@@ -100,7 +100,8 @@ async function ask() {
   }
   isAsking = true;
   try {
-    const response = await fetch('/what-if', {
+    // fetch() refuses a relative address if the page's own contains a login.
+    const response = await fetch(`${location.origin}/what-if`, {
       method: 'POST',
       headers: { 'Content-Type': 'application/json' },
       body: JSON.stringify(question),
