@@ -13,6 +13,7 @@ tideline_fuzz(image SOURCES image_fuzz.cpp DEPENDS tideline_camera tideline_imag
 tideline_fuzz(labels SOURCES labels_fuzz.cpp DEPENDS tideline_output)
 tideline_fuzz(output SOURCES output_fuzz.cpp DEPENDS tideline_output)
 tideline_fuzz(reading SOURCES reading_fuzz.cpp DEPENDS tideline_autoconfig nlohmann_json::nlohmann_json)
+tideline_fuzz(hub SOURCES hub_fuzz.cpp DEPENDS tideline_hub)
 tideline_fuzz(npy SOURCES npy_fuzz.cpp DEPENDS tideline_tensor)
 tideline_fuzz(safetensors SOURCES safetensors_fuzz.cpp DEPENDS tideline_tensor)
 tideline_fuzz(idx SOURCES idx_fuzz.cpp DEPENDS tideline_data)

@@ -8,7 +8,9 @@
 #include "core/platform/files.h"
 #include "core/platform/process.h"
 #include "core/platform/writable.h"
+#include "hub_models.h"
 #include "train/exits/add_exit.h"
+#include "train/job/job_models.h"
 #include "train_options.h"
 
 namespace tideline::app {
@@ -57,6 +59,7 @@ Status run_add_exit(const Context& context, const AddExitArguments& arguments, c
   TIDELINE_TRY(const std::string program, training_program());
   train::AddExitRequest request{.cut = arguments.cut, .joint = arguments.joint, .out = out};
   TIDELINE_TRY(request.job, train::load_job(job));
+  TIDELINE_CHECK_OK(train::resolve_models(request.job, DownloadBar(context).control()));
   TIDELINE_CHECK_OK(check_writable(out, 0));
   const train::AddExitControl control{
       .train = [&](const train::Job& each, const std::string& folder) { return train_job(context, program, each, folder); },

@@ -15,6 +15,7 @@
 #include "evaluate_exits.h"
 #include "evaluate_page.h"
 #include "found_config.h"
+#include "hub_models.h"
 #include "model_options.h"
 #include "models/data/class_folders.h"
 #include "models/evaluate/evaluate.h"
@@ -199,7 +200,7 @@ Status run_evaluate(const Context& context, const EvaluateArguments& arguments) 
 void add_evaluate_command(CLI::App& app, Context& context) {
   CLI::App& command = *app.add_subcommand("evaluate", "Measure a classifier's accuracy on a data set");
   const auto arguments = std::make_shared<EvaluateArguments>();
-  command.add_option("model", arguments->model, "The ONNX file; \"-\": standard input")->required()->type_name("MODEL");
+  command.add_option("model", arguments->model, std::string(kModelHelp) + "; -: standard input")->required()->type_name("MODEL");
   command.add_option("--data", arguments->data, "idx:PREFIX, npy:FOLDER, or images:FOLDER with --config")
       ->required()
       ->type_name("DATA");
@@ -242,7 +243,10 @@ void add_evaluate_command(CLI::App& app, Context& context) {
       "  tideline evaluate with-exit/model.onnx --config with-exit/model.yaml --data idx:build/third_party/fashion-mnist/t10k "
       "--exits\n"
       "  tideline evaluate lenet5.onnx --data idx:build/third_party/fashion-mnist/t10k --mean 0.286 --std 0.353");
-  on_run(command, context, [&context, arguments] { return run_evaluate(context, *arguments); });
+  on_run(command, context, [&context, arguments]() -> Status {
+    TIDELINE_CHECK_OK(fetch_model(context, arguments->model));
+    return run_evaluate(context, *arguments);
+  });
 }
 
 }  // namespace tideline::app

@@ -15,9 +15,11 @@
 #include "core/platform/source.h"
 #include "core/platform/temp_folder.h"
 #include "core/report/table.h"
+#include "hub_models.h"
 #include "model_options.h"
 #include "models/autoconfig/aspect_ratio.h"
 #include "models/autoconfig/reading.h"
+#include "models/hub/reference.h"
 #include "models/load/configured.h"
 #include "photo_answer.h"
 #include "way_trials.h"
@@ -121,6 +123,10 @@ nlohmann::ordered_json to_json(const Reading& reading) {
 }
 
 Status run_init(const Context& context, InitArguments arguments) {
+  if (arguments.out.empty() && hub::is_reference(arguments.model)) {
+    TIDELINE_TRY(const hub::Reference reference, hub::parse_reference(arguments.model));
+    arguments.out = reference.name + ".yaml";
+  }
   if (arguments.out.empty()) arguments.out = arguments.model == "-" ? "model.yaml" : beside(arguments.model, ".yaml");
   std::error_code ignored;
   if (fs::is_directory(arguments.input, ignored))
@@ -139,6 +145,7 @@ Status run_init(const Context& context, InitArguments arguments) {
     arguments.picture = beside(fs::path(arguments.input).filename().string(), ".found.jpg");
   TIDELINE_CHECK_OK(check_free(arguments, arguments.out, "--out"));
   if (!arguments.input.empty()) TIDELINE_CHECK_OK(check_free(arguments, arguments.picture, "--picture"));
+  TIDELINE_CHECK_OK(fetch_model(context, arguments.model));
   TIDELINE_TRY(const Configured given, configure({.shapes = arguments.shapes}));
   TIDELINE_TRY(const double aspect_ratio, requested_aspect_ratio(arguments));
   const ReadingOptions options{.photo = arguments.input,
@@ -187,9 +194,11 @@ Status run_init(const Context& context, InitArguments arguments) {
 void add_init_command(CLI::App& app, Context& context) {
   CLI::App& command = *app.add_subcommand("init", "Generate a model's model.yaml: its preprocessing and output format");
   const auto arguments = std::make_shared<InitArguments>();
-  command.add_option("model", arguments->model, "The model: an .onnx file")->required()->type_name("MODEL");
+  command.add_option("model", arguments->model, kModelHelp)->required()->type_name("MODEL");
   command.add_option("--input", arguments->input, "Run the model on this photo and draw the result")->type_name("FILE");
-  command.add_option("--out", arguments->out, "Where to write the model.yaml (default: next to the model, with the same name)")
+  command
+      .add_option("--out", arguments->out,
+                  "Where to write the model.yaml (default: next to the model, with the same name; NAME.yaml for hf:OWNER/NAME)")
       ->type_name("FILE");
   command
       .add_option("--picture", arguments->picture,

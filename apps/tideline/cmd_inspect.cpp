@@ -13,6 +13,7 @@
 #include "core/platform/files.h"
 #include "core/report/table.h"
 #include "found_config.h"
+#include "hub_models.h"
 #include "model_options.h"
 #include "models/engine/probe.h"
 #include "models/model/random_ops.h"
@@ -351,7 +352,10 @@ void add_inspect_command(CLI::App& app, Context& context) {
       "  tideline inspect det.onnx --shape x=1,3,640,640 --cut-width 2 -o json\n"
       "  tideline inspect det.onnx --config det.yaml\n"
       "  tideline inspect resnet50.onnx --extract 0:4 --out head.onnx");
-  on_run(*command, context, [&context, arguments] { return run_inspect(context, *arguments); });
+  on_run(*command, context, [&context, arguments]() -> Status {
+    TIDELINE_CHECK_OK(fetch_model(context, arguments->model.model));
+    return run_inspect(context, *arguments);
+  });
 }
 
 }  // namespace tideline::app

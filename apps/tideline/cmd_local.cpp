@@ -230,10 +230,11 @@ void add_local_command(CLI::App& app, Context& context) {
   compare->excludes("--deadline");
   add_output_option(*run_command, context, true);
   run_command->footer("Example:\n  tideline local run cluster.yaml det.onnx --config det.yaml --input photo.jpg -n 20 --verify");
-  on_run(*run_command, context, [run_arguments, &context] {
+  on_run(*run_command, context, [run_arguments, &context]() -> Status {
     std::string& model = run_arguments->run.inputs.model.model;
     settle_words(std::string(run_arguments->cluster), std::string(model), true, model, run_arguments->run.cluster);
     run_arguments->cluster = run_arguments->run.cluster;
+    TIDELINE_CHECK_OK(fetch_models(context, run_arguments->run));
     return run(*run_arguments, context);
   });
   add_local_fleet_command(*local, context);

@@ -8,6 +8,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "found_config.h"
+#include "hub_models.h"
 #include "missing_profiles.h"
 #include "model_options.h"
 #include "plan_group.h"
@@ -167,7 +168,10 @@ void add_plan_command(CLI::App& app, Context& context) {
       "  tideline plan --table examples/tables/alexnet.json\n"
       "  tideline plan --table examples/tables/site.json --objective energy --limit latency=200ms\n"
       "  tideline plan --table examples/tables/site.json --pareto latency,energy,accuracy");
-  on_run(*command, context, [&context, options] { return plan(context, *options); });
+  on_run(*command, context, [&context, options]() -> Status {
+    TIDELINE_CHECK_OK(fetch_model(context, options->inputs.model.model));
+    return plan(context, *options);
+  });
 }
 
 }  // namespace tideline::app

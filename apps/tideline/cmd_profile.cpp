@@ -23,6 +23,7 @@
 #include "core/report/table.h"
 #include "device_option.h"
 #include "found_config.h"
+#include "hub_models.h"
 #include "model_options.h"
 #include "models/engine/devices.h"
 #include "models/load/unsplit.h"
@@ -498,7 +499,10 @@ void add_profile_command(CLI::App& app, Context& context) {
       "  tideline profile det.onnx --shape x=1,3,640,640 --threads 2 --check\n"
       "  tideline profile det.onnx --shape x=1,3,640,640 --codecs fp16,int8,int8c --out pi.profile.json\n"
       "  tideline profile cls.onnx --config model.yaml --input photo.jpg -o json");
-  on_run(*command, context, [&context, arguments] { return profile(context, *arguments); });
+  on_run(*command, context, [&context, arguments]() -> Status {
+    TIDELINE_CHECK_OK(fetch_model(context, arguments->model.model));
+    return profile(context, *arguments);
+  });
 }
 
 }  // namespace tideline::app

@@ -75,9 +75,10 @@ void add_run_command(CLI::App& app, Context& context) {
       "  tideline run det.onnx --config det.yaml --cluster cluster.yaml --input photos/ --plan best.plan.json\n"
       "  tideline run det.onnx --config det.yaml --cluster cluster.yaml --input rtsp://192.0.2.30/stream1   (until Ctrl-C)\n"
       "  tideline run branchy.onnx --config branchy.yaml --cluster cluster.yaml --exit exit1   (the best plan for that exit)");
-  on_run(*command, context, [arguments, beside, &context] {
+  on_run(*command, context, [arguments, beside, &context]() -> Status {
     std::string& model = arguments->inputs.model.model;
     settle_words(std::string(model), *beside, false, model, arguments->cluster);
+    TIDELINE_CHECK_OK(fetch_models(context, *arguments));
     return run(*arguments, context);
   });
 }

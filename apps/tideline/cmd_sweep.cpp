@@ -12,6 +12,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
+#include "hub_models.h"
 #include "model_options.h"
 #include "models/zoo/zoo.h"
 #include "page_file.h"
@@ -291,7 +292,10 @@ void add_sweep_command(CLI::App& app, Context& context) {
       "  tideline sweep --profile det.profile.json --cluster home.yaml --vary link:camera-gateway:bandwidth=1..100Mbit/s\n"
       "  tideline sweep --profile det.profile.json --cluster home.yaml --vary load:server=0..0.9 --out figures\n"
       "  tideline sweep --table examples/tables/site.json --vary deadline=20..500ms --objective energy -o csv");
-  on_run(*command, context, [&context, options] { return sweep(context, *options); });
+  on_run(*command, context, [&context, options]() -> Status {
+    TIDELINE_CHECK_OK(fetch_model(context, options->inputs.model.model));
+    return sweep(context, *options);
+  });
 }
 
 }  // namespace tideline::app

@@ -223,10 +223,11 @@ void add_tiles_command(CLI::App& app, Context& context) {
       "  tideline tiles yolov2.onnx --cluster boards.yaml --grid 3x3 --verify\n"
       "  tideline tiles yolov2.onnx --cluster boards.yaml --strips\n"
       "  tideline tiles vgg16.onnx --cluster boards.yaml --nodes left,right -n 50 -o json");
-  on_run(command, context, [&context, &command, arguments] {
+  on_run(command, context, [&context, &command, arguments]() -> Status {
     for (const char* name : {"--rate", "--camera-timeout", "--duration", "--drop", "--save-output", "--events"})
       if (arguments->run.cluster.empty() && command.get_option(name)->count() > 0)
         CLI::refuse(name, "needs a run on nodes: add --cluster FILE");
+    TIDELINE_CHECK_OK(fetch_models(context, arguments->run));
     return run(context, *arguments);
   });
 }

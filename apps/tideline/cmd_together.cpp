@@ -9,6 +9,7 @@
 #include "core/platform/files.h"
 #include "core/report/svg.h"
 #include "core/report/table.h"
+#include "hub_models.h"
 #include "run_answers.h"
 #include "runtime/multiview/absent_devices.h"
 #include "together_cluster.h"
@@ -171,7 +172,10 @@ void add_together_command(CLI::App& app, Context& context) {
       "  tideline multiview ddnn.onnx --config ddnn.yaml --cluster site.yaml --input views/\n"
       "  tideline multiview ddnn.onnx --config ddnn.yaml --cluster site.yaml --cameras door --rate 2 --events seen.jsonl\n"
       "  tideline multiview ddnn.onnx --config ddnn.yaml --data npy:views/test --svg dead.svg");
-  on_run(command, context, [&context, &command, arguments] { return run(context, command, *arguments); });
+  on_run(command, context, [&context, &command, arguments]() -> Status {
+    TIDELINE_CHECK_OK(fetch_model(context, arguments->model));
+    return run(context, command, *arguments);
+  });
 }
 
 }  // namespace tideline::app

@@ -11,7 +11,9 @@
 #include "core/base/limits.h"
 #include "core/platform/files.h"
 #include "core/platform/source.h"
+#include "hub_models.h"
 #include "page_file.h"
+#include "train/job/job_models.h"
 #include "train/report/page.h"
 #include "train/report/report.h"
 #include "train_options.h"
@@ -38,6 +40,8 @@ std::string_view word_of(Output output) {
 // Does not return when it goes well: this process becomes that program.
 Status become_trainer(const Context& context, const TrainArguments& arguments) {
   TIDELINE_TRY(const std::string program, training_program());
+  // Into the cache: that program cannot be interrupted before it has started its workers. It reports errors of the job itself.
+  if (auto job = train::load_job(arguments.job)) TIDELINE_CHECK_OK(train::resolve_models(*job, DownloadBar(context).control()));
   std::vector<std::string> words{
       program, "run", arguments.job, "--out", arguments.out, "-o", std::string(word_of(context.output))};
   if (arguments.resume) words.emplace_back("--resume");

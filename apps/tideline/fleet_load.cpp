@@ -9,11 +9,21 @@
 #include "control/tasks/fleet_models.h"
 #include "control/tasks/frame_profiles.h"
 #include "fleet_devices.h"
+#include "hub_models.h"
 #include "model_options.h"
 
 namespace tideline::app {
+namespace {
+
+Status fetch_fleet_models(const Context& context, fleet::Fleet& fleet) {
+  for (fleet::FleetModel& model : fleet.models) TIDELINE_CHECK_OK(fetch_model(context, model.file));
+  return {};
+}
+
+}  // namespace
 
 Result<LoadedFleet> load_fleet_to_run(const Context& context, fleet::Fleet fleet, Profiling profiling, double profile_seconds) {
+  TIDELINE_CHECK_OK(fetch_fleet_models(context, fleet));
   TIDELINE_TRY(fleet::FleetGroups groups, take_groups(context, fleet, profiling == Profiling::kLocal, profile_seconds));
   TIDELINE_TRY(FoundConfig found, FoundConfig::find(context, fleet));
   TIDELINE_TRY(AddedProfiles added, add_missing_profiles(context, fleet, profiling, profile_seconds));
@@ -30,6 +40,7 @@ Result<LoadedFleet> load_fleet_to_run(const Context& context, fleet::Fleet fleet
 }
 
 Result<fleet::FleetProfiles> load_fleet_to_plan(const Context& context, fleet::Fleet& fleet, double profile_seconds) {
+  TIDELINE_CHECK_OK(fetch_fleet_models(context, fleet));
   TIDELINE_CHECK_OK(take_groups(context, fleet, false, profile_seconds));
   TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, fleet));
   TIDELINE_TRY(AddedProfiles added, add_missing_profiles(context, fleet, Profiling::kOnNodes, profile_seconds));

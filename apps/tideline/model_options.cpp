@@ -11,6 +11,8 @@
 #include "core/codec/codec.h"
 #include "core/endpoints/hwaccel.h"
 #include "core/endpoints/timeouts.h"
+#include "hub_models.h"
+#include "models/hub/reference.h"
 #include "models/load/inputs.h"
 #include "models/load/text_reader.h"
 #include "page_file.h"
@@ -20,7 +22,7 @@
 namespace tideline::app {
 
 void add_model_options(CLI::App& command, ModelArguments& arguments) {
-  command.add_option("model", arguments.model, "The model: an .onnx file")->required()->type_name("MODEL");
+  command.add_option("model", arguments.model, kModelHelp)->required()->type_name("MODEL");
   command
       .add_option("--config", arguments.config, "model.yaml: input section, output section and shapes (docs/formats/model.md)")
       ->type_name("FILE");
@@ -72,7 +74,7 @@ void settle_words(const std::string& first, const std::string& second, bool clus
     return;
   }
   if (second.empty()) CLI::refuse("--cluster", "no cluster given: add --cluster FILE (docs/formats/cluster.md)");
-  const auto is_model = [](const std::string& word) { return word.ends_with(".onnx"); };
+  const auto is_model = [](const std::string& word) { return word.ends_with(".onnx") || hub::is_reference(word); };
   if (is_model(first) != is_model(second)) cluster_first = is_model(second);
   cluster = cluster_first ? first : second;
   model = cluster_first ? second : first;
@@ -271,6 +273,11 @@ void add_run_options(CLI::App& command, RunArguments& arguments) {
       .add_option("--switch-interval", arguments.switch_interval,
                   "With --adapt: the least time before a planned switch (default: 5s)")
       ->type_name("DURATION");
+}
+
+Status fetch_models(const Context& context, RunArguments& arguments) {
+  TIDELINE_CHECK_OK(fetch_model(context, arguments.inputs.model.model));
+  return fetch_model(context, arguments.reader);
 }
 
 void keep_known_cuts(const Cluster& cluster, RunArguments& arguments) {

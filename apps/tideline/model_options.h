@@ -63,6 +63,8 @@ struct RunArguments {
   std::string characters;
   std::vector<std::string> answers;  // places that are told of each answer
 };
+// fetch_model() of the model and of --reader.
+Status fetch_models(const Context& context, RunArguments& arguments);
 // --rate, --camera-timeout, --duration and --drop.
 void add_source_options(CLI::App& command, RunArguments& arguments);
 // --save-output.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/base/limits.h"
+#include "models/hub/resolve.h"
 #include "models/load/inputs.h"
 #include "models/load/load.h"
 #include "models/load/multi_view.h"
@@ -73,7 +74,8 @@ Result<Deployment> Deployment::open(const DeploymentOptions& options, const Cont
   arguments.profiles = options.profiles;
   arguments.profile_seconds = options.profile_seconds;
   TIDELINE_TRY(Cluster cluster, read_cluster(options.cluster));
-  TIDELINE_CHECK_OK(check_single_view(options.model));
+  TIDELINE_CHECK_OK(hub::resolve_in_place(arguments.model.model, control));
+  TIDELINE_CHECK_OK(check_single_view(arguments.model.model));
   // Commands may have chosen a wider cut for the plan or the profiles.
   arguments.model.known_chains = known_chains(cluster, options.profiles, options.plan);
   if (!arguments.model.known_chains.empty()) arguments.model.cut_width.reset();

@@ -29,7 +29,7 @@ namespace tideline {
 struct ModelSignature;  // runtime/events/model_signature.h
 
 struct DeploymentOptions {
-  std::string model{};                // an .onnx file
+  std::string model{};                // an .onnx file, or hf:OWNER/NAME[/FILE][@REVISION] of the model hub
   std::string config{};               // model.yaml: how the input arrives; empty: none
   std::string sample{};               // an input to measure with: an image with an input section, otherwise .npy; empty: numbers
   std::vector<std::string> shapes{};  // of inputs that the model leaves open: "x=1,3,480,640"

@@ -26,7 +26,9 @@ std::string fingerprint_of(const FleetModel& model, const HeldModel& held) {
   std::string all = fmt::format("{} {}\n{}\n", held.key, model.is_live, fmt::join(loaded.labels, "\n"));
   for (const std::string& file : files) {
     if (file.empty()) continue;
-    if (const auto text = read_file(file, kFingerprintedBytesMax)) all += sha256(*text).hex();
+    // A filter model of the hub is known by its name.
+    const auto text = read_file(file, kFingerprintedBytesMax);
+    all += text ? sha256(*text).hex() : file;
   }
   for (const std::vector<Tensor>& request : held.inputs.values)
     for (const Tensor& value : request)

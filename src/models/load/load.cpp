@@ -13,6 +13,7 @@
 #include "core/platform/source.h"
 #include "core/tensor/npy.h"
 #include "models/engine/probe.h"
+#include "models/hub/reference.h"
 #include "models/input/input_steps.h"
 #include "models/input/picture_batch.h"
 #include "models/load/answer_checks.h"
@@ -268,7 +269,7 @@ Result<Configured> configure(const ModelArguments& arguments) {
     configured.gates = std::move(config.gates);
     for (GateSection& gate : configured.gates)
       if (auto* model = std::get_if<ModelGate>(&gate)) {
-        model->file = beside(arguments.config, model->file);
+        if (!hub::is_reference(model->file)) model->file = beside(arguments.config, model->file);
         if (!model->config.empty()) model->config = beside(arguments.config, model->config);
       }
     if (configured.output && arguments.needs_labels) TIDELINE_CHECK_OK(read_labels(arguments.config, *configured.output));

@@ -5,6 +5,6 @@ tideline_library(fleet
           site_policies.cpp site_use.cpp task_routes.cpp tile_admission.cpp waiting_time.cpp
   DEPENDS tideline_base tideline_endpoints tideline_platform tideline_cluster tideline_profile tideline_plan tideline_cost tideline_schedule
           tideline_schedule_online tideline_schedule_extended tideline_schedule_queueing
-  PRIVATE tideline_choose tideline_model fmt::fmt)
+  PRIVATE tideline_choose tideline_hub tideline_model fmt::fmt)
 tideline_test(fleet_test SOURCES fleet_test.cpp plan_fleet_test.cpp readmit_test.cpp task_routes_test.cpp tile_admission_test.cpp
               waiting_time_test.cpp DEPENDS tideline_fleet)

@@ -17,6 +17,7 @@
 #include "core/codec/codec.h"
 #include "core/endpoints/camera_address.h"
 #include "core/platform/files.h"
+#include "models/hub/reference.h"
 #include "models/model/model_config.h"
 #include "planning/choose/tiled_choice.h"
 #include "planning/fleet/fleet.h"
@@ -71,6 +72,8 @@ Result<FleetModel> read_model(const YamlNode& yaml, const std::vector<FleetModel
   const YamlNode file = map.required("file");
   TIDELINE_TRY(model.file, file.text());
   if (model.file.empty()) return file.error("expected the name of an .onnx file");
+  if (const auto reference = hub::parse_reference(model.file); !reference && hub::is_reference(model.file))
+    return file.error(reference.error().message);
   TIDELINE_TRY(model.config, map.optional("config").text_or(""));
   TIDELINE_TRY(model.input, map.optional("input").text_or(""));
   if (const YamlNode frames = map.optional("frames"); frames.present()) {
@@ -514,7 +517,8 @@ Result<Fleet> load_fleet(const std::string& path) {
   fleet.folder = std::filesystem::path(path).parent_path().string();
   fleet.cluster_file = beside(fleet.cluster_file);
   for (FleetModel& model : fleet.models) {
-    for (std::string* file : {&model.file, &model.config, &model.input, &model.profile}) *file = beside(*file);
+    if (!hub::is_reference(model.file)) model.file = beside(model.file);
+    for (std::string* file : {&model.config, &model.input, &model.profile}) *file = beside(*file);
     for (auto& [node, file] : model.profiles) file = beside(file);
     read_model_traits(model);
   }

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
+#include "models/hub/resolve.h"
 #include "models/load/configured.h"
 #include "models/model/exit_rule.h"
 #include "models/model/logits.h"
@@ -64,10 +65,12 @@ Result<InputSection> section_for(const std::string& file, InputSection section) 
 }
 
 Result<LoadedModel> load_small(const LoadedModel& large, const ModelGate& gate) {
-  const ModelArguments arguments{.model = gate.file, .config = gate.config, .needs_sample = false, .needs_labels = false};
+  // Not in configure(), which nodes also call on the files that their clients send.
+  TIDELINE_TRY(const hub::ResolvedModel filter, hub::resolve_model(gate.file, {}));
+  const ModelArguments arguments{.model = filter.file, .config = gate.config, .needs_sample = false, .needs_labels = false};
   TIDELINE_TRY(Configured configured, configure(arguments));
   if (!configured.section) {
-    TIDELINE_TRY(configured.section, section_for(gate.file, *large.chain.input));
+    TIDELINE_TRY(configured.section, section_for(filter.file, *large.chain.input));
   }
   // Its scores are read, whatever an answer of its own would be.
   if (configured.output) configured.output->steps.clear();

@@ -12,6 +12,7 @@
 #include "core/base/text.h"
 #include "core/base/yaml.h"
 #include "core/platform/files.h"
+#include "models/hub/reference.h"
 #include "models/input/normalisation.h"
 #include "train/job/job.h"
 #include "train/job/stage_keys.h"
@@ -491,6 +492,8 @@ Result<Job> parse_job(std::string_view yaml, std::string_view name) {
   const YamlNode model = map.required("model");
   TIDELINE_TRY(job.model, model.text());
   if (job.model.empty()) return model.error("expected the name of an .onnx file");
+  if (const auto reference = hub::parse_reference(job.model); !reference && hub::is_reference(job.model))
+    return model.error(reference.error().message);
   if (const YamlNode output = map.optional("output"); output.present()) {
     TIDELINE_TRY(job.output, output.text());
     if (job.output.empty()) return output.error("expected the name of one of the model's outputs");
@@ -524,8 +527,8 @@ Result<Job> load_job(const std::string& path, WorkersAre where) {
   };
   TIDELINE_TRY(const std::string text, read_file(path, limits::kYamlFileBytesMax));
   TIDELINE_TRY(Job job, parse_job(text, path));
-  job.model = beside(job.model);
-  if (job.teacher) job.teacher->model = beside(job.teacher->model);
+  if (!hub::is_reference(job.model)) job.model = beside(job.model);
+  if (job.teacher && !hub::is_reference(job.teacher->model)) job.teacher->model = beside(job.teacher->model);
   job.checkpoint_folder = beside(job.checkpoint_folder);
   for (std::string* word : {&job.train_data, &job.test_data}) {
     const std::size_t name = word->find(':') + 1;

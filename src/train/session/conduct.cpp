@@ -22,6 +22,7 @@
 #include "train/engine/net_graph.h"
 #include "train/hire/hire.h"
 #include "train/hire/paced.h"
+#include "train/job/job_models.h"
 #include "train/learn/net_blocks.h"
 #include "train/learn/net_learner.h"
 #include "train/report/report.h"
@@ -279,6 +280,7 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
                              job.nodes.front())};
   if (request.resume && job.checkpoint_folder.empty())
     return Error{ErrorCode::kInvalidArgument, "--resume needs `checkpoint: {folder: DIR}` in the job"};
+  TIDELINE_CHECK_OK(resolve_models(job, {.cancel = control.cancel}));
   TIDELINE_TRY(const std::string file, read_file(job.model, limits::kTrainModelBytesMax));
   // Before hours have gone by, not after.
   TIDELINE_CHECK_OK(check_writable(request.out, file.size()));

@@ -1,0 +1,44 @@
+// Any bytes as a model's name, as each reply of the hub and as a record of the cache. No accepted path leaves its folder.
+#include <cstdint>
+#include <cstdlib>
+#include <filesystem>
+#include <string>
+#include <string_view>
+
+#include "models/hub/listing.h"
+
+using namespace tideline;
+
+namespace {
+
+void require(bool holds) {
+  if (!holds) std::abort();
+}
+
+void require_inside(const std::string& path) {
+  require(path.find('\0') == std::string::npos);
+  require((std::filesystem::path("/cache") / path).lexically_normal().string() == "/cache/" + path);
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  const std::string_view text(reinterpret_cast<const char*>(data), size);
+  if (const auto reference = hub::parse_reference(text)) {
+    require(hub::to_string(*reference) == text);
+    require_inside(reference->repository() + "/" + reference->file);
+  }
+  if (const auto commit = hub::parse_commit(text)) require_inside(*commit);
+  require(hub::next_page_query(text).size() <= size);
+  if (const auto files = hub::parse_tree(text)) {
+    for (const hub::File& file : *files) require_inside(file.path);
+    if (const auto model = hub::choose_model({.owner = "o", .name = "n"}, *files))
+      (void)hub::companions_of(*model, {files->back().path}, *files);
+  }
+  if (const auto snapshot = hub::parse_snapshot(text)) {
+    for (const hub::File& file : snapshot->files) require_inside(snapshot->commit + "/" + file.path);
+    const auto again = hub::parse_snapshot(hub::write_snapshot(*snapshot));
+    require(again && *again == *snapshot);
+  }
+  return 0;
+}

@@ -1,0 +1,149 @@
+#include "models/hub/resolve.h"
+
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "core/base/characters.h"
+#include "core/base/limits.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "core/base/units.h"
+#include "models/hub/cache.h"
+#include "models/model/data_files.h"
+
+namespace tideline::hub {
+namespace {
+
+constexpr const char* kDefaultBranch = "main";
+// A bar of 30 characters needs no more.
+constexpr std::uint64_t kProgressSteps = 200;
+
+Result<bool> is_offline() {
+  const std::string value = lower_case(environment_value("HF_HUB_OFFLINE"));
+  if (value == "1" || value == "true" || value == "yes" || value == "on") return true;
+  if (value.empty() || value == "0" || value == "false" || value == "no" || value == "off") return false;
+  return Error{ErrorCode::kInvalidArgument, fmt::format("HF_HUB_OFFLINE: expected 1 or 0, found '{}'", printable(value))};
+}
+
+class Download {
+ public:
+  Download(const Reference& reference, const Cache& cache, const Client& client, const Control& control)
+      : reference_(reference), cache_(cache), client_(client), control_(control) {}
+
+  Result<Snapshot> run(const std::string& commit) const {
+    TIDELINE_TRY(const std::vector<File> files, client_.list(reference_, commit));
+    TIDELINE_TRY(const File model, choose_model(reference_, files));
+    if (model.size > limits::kModelFileBytesMax)
+      return Error{ErrorCode::kUnsupported,
+                   fmt::format("{} has {}, but ONNX files are limited to 2 GB", printable(model.path), format_bytes(model.size))};
+    TIDELINE_CHECK_OK(fetch(commit, model));
+    TIDELINE_TRY(const std::vector<std::string> data_names, data_file_names(cache_.path_of(commit, model)));
+    TIDELINE_TRY(const std::vector<File> companions, companions_of(model, data_names, files));
+    Snapshot snapshot{.commit = commit, .files = {model}};
+    for (const File& file : companions) {
+      TIDELINE_CHECK_OK(fetch(commit, file));
+      snapshot.files.push_back(file);
+    }
+    TIDELINE_CHECK_OK(record_names(snapshot, files));
+    return snapshot;
+  }
+
+ private:
+  Status fetch(const std::string& commit, const File& file) const {
+    if (file.hash.empty())
+      return Error{ErrorCode::kPermissionDenied,
+                   fmt::format("the hub withholds the hash of {}: a gated model needs its terms accepted, and HF_TOKEN",
+                               printable(file.path))};
+    if (cache_.has(commit, file)) return {};
+    const std::string what = "Downloading " + printable(file.path, 60);
+    std::uint64_t done = 0, reported = 0;
+    const auto report = [&] {
+      reported = done;
+      control_.report({what, (done + 999) / 1000, (file.size + 999) / 1000, "kB"});
+    };
+    const Status stored = cache_.store(commit, file, [&](const Client::Receiver& receive) {
+      report();
+      return client_.download(reference_, commit, file, [&](std::string_view bytes) -> Status {
+        TIDELINE_CHECK_OK(receive(bytes));
+        done += bytes.size();
+        if (done == file.size || done - reported > file.size / kProgressSteps) report();
+        return {};
+      });
+    });
+    return stored ? stored : with_context(stored.error(), printable(file.path));
+  }
+
+  // Under every name that means this snapshot, so that all of them work offline.
+  Status record_names(const Snapshot& snapshot, const std::vector<File>& files) const {
+    Reference name{.owner = reference_.owner, .name = reference_.name};
+    std::vector<std::string> paths{snapshot.files.front().path};
+    if (const auto obvious = choose_model(name, files); obvious && obvious->path == paths.front()) paths.emplace_back();
+    for (const std::string& revision : std::set{snapshot.commit, reference_.revision})
+      for (const std::string& path : paths) {
+        name.revision = revision;
+        name.file = path;
+        TIDELINE_CHECK_OK(cache_.record(name, snapshot));
+      }
+    return {};
+  }
+
+  const Reference& reference_;
+  const Cache& cache_;
+  const Client& client_;
+  const Control& control_;
+};
+
+Result<Snapshot> newest_snapshot(const Reference& reference, const Cache& cache, const std::optional<Snapshot>& cached,
+                                 const Control& control) {
+  TIDELINE_TRY(const Client client, Client::from_environment(control.cancel));
+  std::string commit = reference.revision;
+  if (!is_commit(commit)) {
+    TIDELINE_TRY(commit, client.commit_of(reference));
+  }
+  if (cached && cached->commit == commit) return *cached;
+  return Download(reference, cache, client, control).run(commit);
+}
+
+Result<ResolvedModel> resolve_reference(Reference reference, const Control& control) {
+  const bool follows_branch = !reference.revision.empty() && !is_commit(reference.revision);
+  if (reference.revision.empty()) reference.revision = kDefaultBranch;
+  TIDELINE_TRY(const bool offline, is_offline());
+  TIDELINE_TRY(const Cache cache, Cache::of(reference));
+  std::optional<Snapshot> snapshot = cache.find(reference);
+  if (!snapshot && offline)
+    return Error{ErrorCode::kNotFound, "the cache has no intact copy, and HF_HUB_OFFLINE forbids the download"};
+  if (!snapshot || (follows_branch && !offline)) {
+    auto newest = newest_snapshot(reference, cache, snapshot, control);
+    if (!newest && (!snapshot || newest.error().code == ErrorCode::kCancelled)) return newest.error();
+    if (newest)
+      snapshot = std::move(*newest);
+    else
+      log(LogLevel::kWarning,
+          fmt::format("using the cached copy of {}: {}", printable(to_string(reference), 400), newest.error().message));
+  }
+  reference.file = snapshot->files.front().path;
+  reference.revision = snapshot->commit;
+  return ResolvedModel{.file = cache.path_of(snapshot->commit, snapshot->files.front()), .pinned = to_string(reference)};
+}
+
+}  // namespace
+
+Result<ResolvedModel> resolve_model(const std::string& model, const Control& control) {
+  if (!is_reference(model)) return ResolvedModel{.file = model};
+  TIDELINE_TRY(Reference reference, parse_reference(model));
+  auto resolved = resolve_reference(std::move(reference), control);
+  if (!resolved) return with_context(resolved.error(), printable(model, 400));
+  return resolved;
+}
+
+Status resolve_in_place(std::string& model, const Control& control) {
+  TIDELINE_TRY(ResolvedModel resolved, resolve_model(model, control));
+  model = std::move(resolved.file);
+  return {};
+}
+
+}  // namespace tideline::hub
