@@ -48,6 +48,7 @@ target_link_libraries(write_train_seeds PRIVATE tideline_flags tideline_train_se
 tideline_fuzz(control SOURCES control_fuzz.cpp DEPENDS tideline_coordinator)
 tideline_fuzz(frames SOURCES frames_fuzz.cpp DEPENDS tideline_camera)
 tideline_fuzz(form SOURCES form_fuzz.cpp DEPENDS tideline_http)
+tideline_fuzz(http SOURCES http_fuzz.cpp DEPENDS tideline_http)
 tideline_fuzz(stream_list SOURCES stream_list_fuzz.cpp DEPENDS tideline_wire)
 tideline_fuzz(signature SOURCES signature_fuzz.cpp DEPENDS tideline_events)
 tideline_fuzz(camera SOURCES camera_fuzz.cpp DEPENDS tideline_camera)

@@ -153,6 +153,32 @@ async function askFromElsewhere(browser, url) {
   assert.deepEqual(heard, ['nothing', 'nothing', 'nothing', 'nothing']);
 }
 
+/** With a login and HTTPS: the page, its event stream, its images and its POSTs work, and other sites still get nothing. */
+async function logIn(browser) {
+  const openssl = (...words) => execFileSync('openssl', words, { cwd: folder, stdio: 'pipe' });
+  const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-keyout', 'key.pem'];
+  openssl('req', '-x509', ...key, '-subj', '/CN=localhost', '-out', 'certificate.pem');
+  writeFileSync(join(folder, 'logins'), `admin:${openssl('passwd', '-6', 'correct-horse')}`);
+  const flags = ['--login-file', 'logins', '--https-certificate', 'certificate.pem', '--https-key', 'key.pem'];
+  const trial = start('local', 'fleet', 'trial.yaml', '--page', '127.0.0.1:0', '--duration', '200s', '--links', 'none', ...flags);
+  const url = (await trial.says(/page at (https:\S+)/))[1];
+  const context = await browser.newContext({ ignoreHTTPSErrors: true });
+  context.setDefaultTimeout(kPatience);
+  assert.equal((await context.request.get(`${url}state`)).status(), 401);
+  const page = await context.newPage();
+  // The browser answers the challenge with the login of the address, and then remembers it as if it had been typed.
+  await page.goto(url.replace('//', '//admin:correct-horse@'));
+  await page.locator('#summary', { hasText: '5 of 5 tasks run' }).waitFor();
+  await page.waitForFunction(() => document.querySelector('#answers img')?.naturalWidth > 0);
+  await page.getByLabel('Rate of').selectOption('door');
+  await page.getByLabel('Rate', { exact: true }).press('End');
+  await page.locator('#verdict', { hasText: 'of 5 tasks would fit' }).waitFor();
+  await askFromElsewhere(context, url);
+  await context.close();
+  trial.child.kill('SIGINT');
+  assert.doesNotMatch((await trial.ended).text, /correct-horse/);
+}
+
 async function test() {
   writeFleet();
   const names = ['cam1', 'gw1', 'gw2', 'cloud'];
@@ -223,6 +249,9 @@ async function test() {
 
     up.child.kill('SIGINT');
     await shows('#connection', 'Disconnected');
+
+    await without.ended;
+    await logIn(browser);
   } finally {
     await browser.close();
   }

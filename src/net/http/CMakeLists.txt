@@ -8,3 +8,4 @@ tideline_library(http ONCE
 set_source_files_properties(beast_server.cpp stream.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 tideline_test(http_test SOURCES deepstack_test.cpp form_test.cpp server_test.cpp
               DEPENDS tideline_http tideline_platform nlohmann_json::nlohmann_json)
+tideline_test(http_security_test SOURCES security_test.cpp DEPENDS tideline_http tideline_platform fmt::fmt)
