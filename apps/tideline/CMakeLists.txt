@@ -11,6 +11,7 @@ add_executable(tideline
   page_file.cpp pages.cpp
   http_options.cpp
   cmd_sweep.cpp
+  metrics_option.cpp
   cmd_config.cpp
   cmd_calibrate.cpp
   cmd_profile.cpp missing_profiles.cpp model_options.cpp profile_nodes.cpp

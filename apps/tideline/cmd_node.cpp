@@ -18,6 +18,7 @@
 #include "core/platform/cpu_quota.h"
 #include "core/platform/host.h"
 #include "device_option.h"
+#include "metrics_option.h"
 #include "models/engine/devices.h"
 #include "net/transport/shaped/adjustable.h"
 #include "net/transport/transport.h"
@@ -54,6 +55,7 @@ struct NodeArguments {
   std::size_t connections = 0;  // not given
   double slowdown = 1;
   bool follows_input = false;
+  MetricsArguments metrics;
 };
 
 // For the cloud of the largest fleet that a coordinator keeps: three connections of each of its tasks, a quarter for others.
@@ -262,6 +264,12 @@ Status run_node(const NodeArguments& options, Context& context) {
   node_options.video = &video;
   TIDELINE_TRY(const auto node, NodeServer::start(node_options, *tcp, onward ? *onward : *tcp, *engine));
 
+  const auto collect_metrics = [&](metrics::Exposition& out) {
+    node->add_metrics(out);
+    if (cameras) cameras->add_metrics(out);
+  };
+  TIDELINE_TRY(const auto metrics_endpoint, serve_metrics(options.metrics, collect_metrics));
+
   if (cameras) cameras->serve(node->address());
 
   // The one line of data: who started this waits for it.
@@ -350,6 +358,7 @@ void add_node_command(CLI::App& app, Context& context) {
                    "File of the sinks to which this node may publish its cameras' events, as NAME: {mqtt: ...}. Fleets refer to "
                    "them as {node_sink: NAME}. They keep working while the coordinator is down")
       ->type_name("FILE");
+  add_metrics_option(*command, options->metrics);
   command->add_option("--drain", options->drain, "On SIGTERM, time for running requests to finish")->capture_default_str();
   command->add_option("--log-level", options->log_level, "debug, info, warning or error")
       ->check(CLI::IsMember({"debug", "info", "warning", "error"}));

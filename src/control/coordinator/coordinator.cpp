@@ -129,7 +129,10 @@ Status Coordinator::open() {
     if (!model->inputs.left_out.empty()) news_.push_back(model->inputs.left_out);
   }
   seconds_before_ = stored.seconds;
-  sinks_before_ = stored.sinks;
+  const auto at_start = std::make_shared<StoredFleet>();
+  at_start->used = stored.used;
+  at_start->sinks = stored.sinks;
+  at_start_ = at_start;
   use_ = std::make_shared<UseTally>(stored.used);
   use_->set_cluster(setup_.fleet.cluster);
   owner_ = stored.owner.empty() ? new_owner(setup_.state_file) : stored.owner;
@@ -604,7 +607,7 @@ void Coordinator::take_snapshot() {
   sinks_ = publisher_->sink_statuses();
   for (answers::SinkStatus& sink : sinks_) {
     if (sink.id.empty()) continue;
-    if (const auto before = sinks_before_.find(sink.id); before != sinks_before_.end()) {
+    if (const auto before = at_start_->sinks.find(sink.id); before != at_start_->sinks.end()) {
       sink.delivered += before->second.delivered;
       sink.lost += before->second.lost;
       if (sink.last_error.empty()) sink.last_error = before->second.last_error;

@@ -363,9 +363,10 @@ class Coordinator {
   std::map<std::size_t, SilentNode> silent_;  // by node
   FleetPlan plan_;                            // of what runs now
   bool has_plan_ = false;
-  std::shared_ptr<const StoredFleet> told_;           // the latest snapshot
-  std::map<std::string, SinkCounters> sinks_before_;  // as the state had them at the start
-  std::vector<answers::SinkStatus> sinks_;            // of the latest snapshot
+  std::shared_ptr<const StoredFleet> told_;      // the latest snapshot
+  std::shared_ptr<const StoredFleet> at_start_;  // `used` and `sinks` of the state that was loaded
+  std::uint64_t switch_count_ = 0;
+  std::vector<answers::SinkStatus> sinks_;  // of the latest snapshot
   std::string state_error_;
   SteadyTime snapshot_at_{};
   SteadyTime saved_{};

@@ -228,6 +228,7 @@ bool Coordinator::reconcile_because(const std::string& why, bool counts_stopped_
   if (done.moves.size() > named.size()) named.push_back(fmt::format("{} more", done.moves.size() - named.size()));
   const std::string line = fmt::format("new plan, because {}: {}", done.why, fmt::join(named, "; "));
   switches_.push_back(std::move(done));
+  ++switch_count_;
   if (switches_.size() > kFleetSwitchesKept) switches_.erase(switches_.begin());
   const std::lock_guard lock(mutex_);
   news_.push_back(line);

@@ -98,7 +98,8 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
                 .predicted = task.plan.predicted,
                 .bound = task.plan.bound,
                 .recent = task.tally->recent(now),
-                .last_failure = task.tally->last_failure()};
+                .last_failure = task.tally->last_failure(),
+                .totals = task.tally->totals()};
   if (task.feed) view.frames = task.feed->counts();
   if (task.cameras) view.frames = task.cameras->counts();
   if (task.runner) {
@@ -177,6 +178,8 @@ void Coordinator::make_known() {
   next->state_error = state_error_;
   next->sinks = sinks_;
   next->switches = switches_;
+  next->switch_count = switch_count_;
+  next->at_start = at_start_;
   next->internal_errors = exception_count();
   const std::lock_guard lock(mutex_);
   const auto tell = [&](std::vector<std::string> lines) {

@@ -60,10 +60,11 @@ struct TaskView {
   RequestCounts recent;
   std::string last_failure;
   std::optional<FrameCounts> frames;
-  std::vector<GateCount> gates;         // what they have answered since the task began here
-  std::vector<std::string> notes = {};  // settings that are not in effect, and why
-  std::uint64_t retries = 0;            // since the task began here
-  double rate_share = 1;                // less: its rate is lowered
+  std::vector<GateCount> gates;           // what they have answered since the task began here
+  std::vector<std::string> notes = {};    // settings that are not in effect, and why
+  std::uint64_t retries = 0;              // since the task began here
+  double rate_share = 1;                  // less: its rate is lowered
+  std::optional<TaskTotals> totals = {};  // none for a submitted task that no longer fits the fleet
   bool runs() const { return state != TaskState::kRefused && state != TaskState::kDown; }
 };
 
@@ -105,6 +106,8 @@ struct FleetView {
     std::string node;
   };
   std::vector<ShortProfile> short_profiles;
+  std::shared_ptr<const StoredFleet> at_start;  // `used` and `sinks` as this process found them; may be null
+  std::uint64_t switch_count = 0;               // since this process started; `switches` has only the latest
   std::size_t running() const;
 };
 

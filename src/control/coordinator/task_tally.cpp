@@ -54,6 +54,7 @@ void TaskTally::answered(Millis latency, Millis deadline, bool is_right) {
   }
   if (!is_right) ++wrong_;
   counters_.latencies.add(latency.count());
+  histogram_.observe(latency);
   fails_since_.reset();
 }
 
@@ -89,6 +90,14 @@ void TaskTally::forget_latencies() {
 TaskCounters TaskTally::counters() const {
   const std::lock_guard lock(mutex_);
   return counters_;
+}
+
+TaskTotals TaskTally::totals() const {
+  const std::lock_guard lock(mutex_);
+  return {.late = counters_.late - at_start_.late,
+          .dropped = counters_.dropped - at_start_.dropped,
+          .failed = counters_.failed - at_start_.failed,
+          .latency = histogram_.counts()};
 }
 
 std::uint64_t TaskTally::wrong() const {

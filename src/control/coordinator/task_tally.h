@@ -18,6 +18,7 @@
 #include "core/base/result.h"
 #include "core/base/units.h"
 #include "core/platform/clock.h"
+#include "net/metrics/histogram.h"
 #include "planning/cluster/cluster.h"
 
 namespace tideline::fleet {
@@ -48,13 +49,23 @@ struct RequestCounts {
   bool on_time() const { return requests > 0 && 100 * (late + dropped + lost) <= requests + lost; }
 };
 
+// Since this process started. They never decrease, not even when the model changes.
+struct TaskTotals {
+  std::uint64_t late = 0;  // answered after the deadline, or not at all
+  std::uint64_t dropped = 0;
+  std::uint64_t failed = 0;
+  metrics::HistogramCounts latency = {};  // of all answered requests
+};
+
 class TaskTally {
  public:
   // The last minutes, for recent().
   static constexpr std::chrono::minutes kRecent{5};
 
   explicit TaskTally(TaskCounters before, const MonotonicClock& clock = real_clock())
-      : clock_(clock), counters_(std::move(before)) {}
+      : clock_(clock),
+        counters_(std::move(before)),
+        at_start_{.late = counters_.late, .dropped = counters_.dropped, .failed = counters_.failed} {}
   // The task runs from now on, for the first time or elsewhere than before.
   void begins();
   // `is_right`: false if the result differs from the reference.
@@ -65,6 +76,7 @@ class TaskTally {
   void forget_latencies();
   TaskCounters counters() const;
   // Since this process started:
+  TaskTotals totals() const;
   std::uint64_t wrong() const;
   std::optional<Error> first_failure() const;
   std::string last_failure() const;
@@ -84,6 +96,8 @@ class TaskTally {
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   TaskCounters counters_;
+  const RequestCounts at_start_;
+  metrics::Histogram histogram_;
   std::uint64_t wrong_ = 0;
   std::optional<Error> first_failure_;
   std::string last_failure_;

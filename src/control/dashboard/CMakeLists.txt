@@ -8,7 +8,7 @@ add_custom_command(OUTPUT "${page_source}" VERBATIM
                            "-DFILES=${page_names}" -P "${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake"
                    DEPENDS ${page_paths} embed.cmake)
 tideline_library(dashboard ONCE
-  SOURCES guard.cpp newest_answers.cpp past.cpp patch.cpp site_json.cpp site_page.cpp what_if.cpp "${page_source}"
+  SOURCES fleet_metrics.cpp guard.cpp newest_answers.cpp past.cpp patch.cpp site_json.cpp site_page.cpp what_if.cpp "${page_source}"
   DEPENDS tideline_coordinator tideline_tasks tideline_fleet tideline_http tideline_sinks tideline_cluster tideline_platform
           tideline_base
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json)

@@ -8,6 +8,7 @@
 #include <pthread.h>
 
 #include "control/dashboard/files.h"
+#include "control/dashboard/fleet_metrics.h"
 #include "control/dashboard/guard.h"
 #include "control/dashboard/limits.h"
 #include "control/dashboard/patch.h"
@@ -15,6 +16,7 @@
 #include "core/base/guard.h"
 #include "core/platform/host.h"
 #include "core/platform/wall_time.h"
+#include "net/metrics/exposition.h"
 
 namespace tideline::page {
 namespace {
@@ -103,6 +105,7 @@ std::shared_ptr<void> SitePage::show(Source source) {
       {
         const std::lock_guard lock(page.mutex_);
         page.is_over_ = true;
+        if (page.view_) page.last_view_ = page.view_();
         page.view_ = nullptr;
         page.what_if_ = nullptr;
         page.changed_.notify_all();
@@ -185,6 +188,7 @@ Response SitePage::answer_known(const http::Request& request) {
   }
   if (is_question) return what_if(request.body);
   if (path == "/events") return follow();
+  if (path == "/metrics") return scrape();
   if (path == "/state") {
     const std::lock_guard lock(mutex_);
     return {.body = *whole()};
@@ -199,7 +203,15 @@ Response SitePage::answer_known(const http::Request& request) {
     return {.type = picture->starts_with("\x89") ? "image/png" : "image/jpeg", .body = *picture};
   }
   if (const PageFile* const file = page_file(path)) return {.type = std::string(file->type), .body = std::string(file->content)};
-  return refuse(404, "not found; the paths are /, /state, /events and /what-if");
+  return refuse(404, "not found; the paths are /, /state, /events, /metrics and /what-if");
+}
+
+Response SitePage::scrape() {
+  std::unique_lock lock(mutex_);
+  const auto view = view_ ? view_() : last_view_;
+  lock.unlock();
+  if (!view) return refuse(503, "the fleet is starting; retry shortly");
+  return {.type = metrics::kContentType, .body = fleet_metrics(*view)};
 }
 
 Response SitePage::follow() {

@@ -77,6 +77,7 @@ class SitePage {
 
   http::Response answer(const http::Request& request, std::string_view own_name);
   http::Response answer_known(const http::Request& request);
+  http::Response scrape();
   http::Response follow();
   http::Response what_if(const std::string& question);
 
@@ -89,6 +90,7 @@ class SitePage {
   std::condition_variable changed_;
   bool is_over_ = false;
   std::function<std::shared_ptr<const fleet::FleetView>()> view_;  // empty: nothing is shown
+  std::shared_ptr<const fleet::FleetView> last_view_;              // for scrapes during a reload
   std::shared_ptr<WhatIf> what_if_;
   Past past_;
   std::deque<PageEvent> events_;

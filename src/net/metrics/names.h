@@ -1,4 +1,4 @@
-// The metric families that `serve` and the dashboard share. The first label is `model` in `serve` and `task` in a fleet.
+// The metric families that several commands export. The first label is `model` in `serve` and `task` in a fleet.
 // docs/operate/metrics.md lists all families with their labels.
 #pragma once
 
@@ -22,5 +22,22 @@ inline constexpr GaugeName kRequestsQueued{"tideline_requests_queued", "Requests
 inline constexpr CounterName kPlanSwitches{"tideline_plan_switches_total", "Plan changes caused by adaptation or fail-over."};
 // Label: `link`.
 inline constexpr CounterName kLinkBytes{"tideline_link_bytes_total", "Tensor bytes sent over a link."};
+
+struct SinkFigures {
+  std::string name;
+  std::uint64_t delivered = 0;
+  std::uint64_t lost = 0;
+  std::uint64_t queued = 0;
+  bool is_failing = false;
+};
+
+inline void add_sink(Exposition& out, const SinkFigures& sink) {
+  const Labels labels{{"sink", sink.name}};
+  out.add(CounterName{"tideline_sink_events_delivered_total", "Events that a sink has accepted."}, labels, sink.delivered);
+  out.add(CounterName{"tideline_sink_events_lost_total", "Events that will never reach a sink."}, labels, sink.lost);
+  out.add(GaugeName{"tideline_sink_backlog_events", "Events that wait for a sink, in memory or in its spool."}, labels,
+          static_cast<double>(sink.queued));
+  out.add(GaugeName{"tideline_sink_failing", "1 while delivery to a sink fails."}, labels, sink.is_failing ? 1 : 0);
+}
 
 }  // namespace tideline::metrics

@@ -105,6 +105,11 @@ double ComputeSlot::load() const {
   return shared_->load.at(std::chrono::steady_clock::now());
 }
 
+std::size_t ComputeSlot::waiting() const {
+  const std::lock_guard lock(shared_->mutex);
+  return shared_->waiting.size();
+}
+
 ComputeSlot::Turn::~Turn() {
   if (shared_) end(std::chrono::steady_clock::now());
 }

@@ -70,6 +70,7 @@ class ComputeSlot {
                        const std::optional<Beyond>& beyond = std::nullopt, bool is_exclusive = false);
   // The utilisation of all workers together over the last seconds, 0 to 1.
   double load() const;
+  std::size_t waiting() const;
 
  private:
   // Both with the mutex.

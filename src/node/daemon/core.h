@@ -15,6 +15,7 @@
 #include "node/daemon/fleet_terms.h"
 #include "node/daemon/measurements.h"
 #include "node/daemon/next_node.h"
+#include "node/daemon/node_metrics.h"
 #include "node/daemon/options.h"
 #include "node/daemon/segment_store.h"
 #include "node/daemon/segments.h"
@@ -61,6 +62,7 @@ struct NodeCore {
   std::atomic<bool> stopping{false};
   std::atomic<std::uint64_t> requests_done{0};
   std::atomic<std::uint64_t> requests_failed{0};
+  RequestMetrics request_metrics;
   std::atomic<std::uint32_t> connections{0};
   std::atomic<std::uint32_t> worker_processes{0};  // of training
   std::atomic<std::uint32_t> asked_nodes{0};       // by stages that ask several, each counted for itself

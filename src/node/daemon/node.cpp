@@ -30,6 +30,8 @@ struct NodeServer::Served {
 
 NodeServer::NodeServer(std::unique_ptr<NodeCore> core) : core_(std::move(core)) {}
 
+void NodeServer::add_metrics(metrics::Exposition& out) const { add_node_metrics(*core_, out); }
+
 Result<std::unique_ptr<NodeServer>> NodeServer::start(const NodeOptions& options, Transport& transport, Transport& onward,
                                                       Engine& engine) {
   TIDELINE_TRY(auto store, SegmentStore::open(options.store_folder, options.store_bytes));

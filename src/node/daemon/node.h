@@ -23,6 +23,10 @@
 #include "node/daemon/buffer_pool.h"
 #include "node/daemon/options.h"
 
+namespace tideline::metrics {
+class Exposition;
+}
+
 namespace tideline {
 
 class NodeConnection;
@@ -42,6 +46,8 @@ class NodeServer {
   // `patience`; then stops.
   void drain(std::chrono::milliseconds patience);
   void stop();
+  // From any thread.
+  void add_metrics(metrics::Exposition& out) const;
   // Of the memory of requests; for tests.
   BufferPool::Figures buffer_figures() const;
   void fill_idle_buffers(std::byte value);

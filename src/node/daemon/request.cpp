@@ -32,6 +32,8 @@ class OutgoingAnswer final : public Outgoing {
   wire::RunResult result;
   TensorSet tensors;
   std::optional<wire::ErrorMessage> error;
+  Nanos latency{0};
+  bool is_late = false;
 
   Status write(Channel& channel) override {
     leave();
@@ -42,13 +44,21 @@ class OutgoingAnswer final : public Outgoing {
       error = wire::to_message(sent.error(), upstream_->core().options.name);
       sent = channel.send(id_, *error, until);
     }
-    ++(error ? upstream_->core().requests_failed : upstream_->core().requests_done);
+    count();
     if (logs(LogLevel::kDebug)) log(LogLevel::kDebug, describe());
     return sent;
   }
   void dropped(const Error&) override {}
 
  private:
+  void count() const {
+    NodeCore& core = upstream_->core();
+    ++(error ? core.requests_failed : core.requests_done);
+    if (is_late) ++core.request_metrics.deadlines_missed;
+    if (error) return;
+    core.request_metrics.latency.observe(latency);
+    core.request_metrics.bytes_returned += tensors.total_bytes();
+  }
   // "request 7 of 'caller': 12.3 ms, 11.9 ms of it in the engine; 40 B back".
   std::string describe() const {
     const std::string whose = fmt::format("request {} of '{}'", id_, upstream_->caller().name());
@@ -77,6 +87,7 @@ Result<std::unique_ptr<Request>> Request::begin(std::shared_ptr<Upstream> from, 
   std::unique_ptr<Request> request(new Request(std::move(from), id, epoch, arrived, deadline));
   TIDELINE_TRY(request->cancel, request->from_->begin(id, bytes, deadline));
   request->answered_ = false;
+  request->from_->core().request_metrics.bytes_received += bytes;
   return request;
 }
 
@@ -116,7 +127,10 @@ void Request::answer(std::unique_ptr<Request> request) {
     outgoing->result.tensors = std::move(*tensors);
   else
     outgoing->error = wire::to_message(tensors.error(), request->from_->core().options.name);
-  if (!request->timings.empty()) request->timings.back().total_ns = nanoseconds(Clock::now() - request->arrived);
+  const SteadyTime now = Clock::now();
+  outgoing->latency = now - request->arrived;
+  outgoing->is_late = now > request->deadline;
+  if (!request->timings.empty()) request->timings.back().total_ns = nanoseconds(outgoing->latency);
   outgoing->result.stages = std::move(request->timings);
   if (!request->from_->knows_codecs())
     for (wire::StageTiming& timing : outgoing->result.stages) timing.decode_ns = timing.encode_ns = 0;
@@ -133,6 +147,7 @@ void Request::fail(std::unique_ptr<Request> request, const Error& error) {
 
 void Request::fail(std::unique_ptr<Request> request, wire::ErrorMessage message) {
   auto outgoing = std::make_unique<OutgoingAnswer>(request->from_, request->id_);
+  outgoing->is_late = message.code == ErrorCode::kDeadlineExceeded || Clock::now() > request->deadline;
   outgoing->error = std::move(message);
   request->answered_ = outgoing->counts = true;
   request->from_->outbox().post(std::move(outgoing));

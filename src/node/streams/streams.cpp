@@ -10,6 +10,7 @@
 #include "core/base/log.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
+#include "net/metrics/names.h"
 #include "net/wire/stream_cursor.h"
 #include "net/wire/stream_list.h"
 
@@ -292,6 +293,18 @@ Streams::Figures Streams::figures() const {
     figures.away.push_back({state.name, printable(state.camera.trouble, kTroubleBytesMax)});
   }
   return figures;
+}
+
+void Streams::add_metrics(metrics::Exposition& out) const {
+  for (const wire::StreamNews::Sink& sink : sinks_->statuses())
+    metrics::add_sink(out, {sink.name, sink.delivered, sink.lost, sink.queued, !sink.error.empty()});
+  out.add(metrics::GaugeName{"tideline_node_cameras_offline", "Cameras of this node that send no frames."}, {},
+          static_cast<double>(figures().away.size()));
+  const std::lock_guard lock(mutex_);
+  std::uint64_t waiting = 0;
+  for (const auto& [id, stream] : streams_) waiting += store_->figures(id).waiting;
+  out.add(metrics::GaugeName{"tideline_node_backlog_results", "Results of running cameras that await the coordinator."}, {},
+          static_cast<double>(waiting));
 }
 
 void Streams::work() {

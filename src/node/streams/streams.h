@@ -19,6 +19,7 @@
 #include <thread>
 
 #include "core/base/units.h"
+#include "net/metrics/exposition.h"
 #include "node/daemon/streams.h"
 #include "node/streams/camera_stream.h"
 #include "node/streams/cameras_file.h"
@@ -54,6 +55,8 @@ class Streams final : public NodeStreams {
   void end(const wire::EndStream& stream) override;
   Reading read(const wire::ReadStreams& wanted, const std::function<bool()>& is_over) override;
   Figures figures() const override;
+  // Of the result store and the sinks.
+  void add_metrics(metrics::Exposition& out) const;
 
  private:
   Streams(StreamsOptions options, std::unique_ptr<StreamStore> store, std::unique_ptr<NodeSinks> sinks, Transport& transport)

@@ -1,0 +1,86 @@
+#include "control/dashboard/fleet_metrics.h"
+
+#include <algorithm>
+
+#include "net/metrics/names.h"
+#include "planning/fleet/site_schedule.h"
+
+namespace tideline::page {
+namespace {
+
+using metrics::CounterName;
+using metrics::GaugeName;
+
+template <typename Value>
+Value value_or_zero(const std::map<std::string, Value>& values, const std::string& key) {
+  const auto found = values.find(key);
+  return found == values.end() ? Value{} : found->second;
+}
+
+template <typename Number>
+Number increase(Number now, Number at_start) {
+  return now - std::min(now, at_start);
+}
+
+void add_task_metrics(const fleet::TaskView& task, const fleet::StoredFleet& stored, metrics::Exposition& out) {
+  using enum fleet::TaskState;
+  const std::string& name = task.task.name;
+  for (const fleet::TaskState state : {kRunning, kFailing, kAway, kEnded, kRefused, kDown})
+    out.add(GaugeName{"tideline_task_state", "1 for the current state of a task, 0 for the others."},
+            {{"task", name}, {"state", std::string(to_string(state))}}, state == task.state ? 1 : 0);
+  if (!task.totals) return;
+  const fleet::TaskTotals& totals = *task.totals;
+  out.add(metrics::kRequests, {{"task", name}, {"outcome", metrics::kOutcomeOk}}, totals.latency.count());
+  out.add(metrics::kRequests, {{"task", name}, {"outcome", metrics::kOutcomeDropped}}, totals.dropped);
+  out.add(metrics::kRequests, {{"task", name}, {"outcome", metrics::kOutcomeFailed}}, totals.failed);
+  out.add(metrics::kDeadlinesMissed, {{"task", name}}, totals.late);
+  out.add(metrics::kRequestDuration, {{"task", name}}, totals.latency);
+  // Losses are saved at once, so this one can continue across restarts.
+  out.add(CounterName{"tideline_results_lost_total", "Results that a node computed and that were never published."},
+          {{"task", name}}, value_or_zero(stored.lost, name));
+}
+
+void add_cluster_metrics(const Cluster& cluster, const fleet::FleetView& view, metrics::Exposition& out) {
+  const auto used = [&](const std::string& name) {
+    return increase(value_or_zero(view.stored->used, name), value_or_zero(view.at_start->used, name));
+  };
+  for (std::size_t link = 0; link < cluster.links.size(); ++link) {
+    const std::string name = fleet::link_name(cluster, link);
+    out.add(metrics::kLinkBytes, {{"link", name}}, used(name));
+  }
+  for (const Node& node : cluster.nodes) {
+    const bool is_silent = std::ranges::find(view.silent, node.name, &fleet::SilentNode::name) != view.silent.end();
+    out.add(GaugeName{"tideline_fleet_node_unreachable", "1 while a node that the fleet uses does not respond."},
+            {{"node", node.name}}, is_silent ? 1 : 0);
+    out.add(CounterName{"tideline_fleet_node_busy_seconds_total", "Compute time of the fleet's tasks on a node."},
+            {{"node", node.name}}, used(node.name) / 1e3);
+  }
+  for (std::size_t n = 0; n < view.node_status.size(); ++n)
+    if (view.node_status[n])
+      out.add(GaugeName{"tideline_fleet_node_requests_in_flight", "Running and queued requests of all callers of a node."},
+              {{"node", view.resources[n].name}}, view.node_status[n]->requests_running);
+}
+
+}  // namespace
+
+std::string fleet_metrics(const fleet::FleetView& view) {
+  metrics::Exposition out;
+  out.add(metrics::kPlanSwitches, {}, view.switch_count);
+  out.add(CounterName{"tideline_internal_errors_total", "Exceptions that the process has survived."}, {}, view.internal_errors);
+  out.add(GaugeName{"tideline_state_file_failing", "1 while the state file cannot be written."}, {},
+          view.state_error.empty() ? 0 : 1);
+  if (!view.stored || !view.at_start) return out.text();
+  for (const fleet::TaskView& task : view.tasks) add_task_metrics(task, *view.stored, out);
+  if (view.site) add_cluster_metrics(view.site->cluster, view, out);
+  for (const answers::SinkStatus& sink : view.sinks) {
+    const fleet::SinkCounters at_start = value_or_zero(view.at_start->sinks, sink.id);
+    metrics::add_sink(out, {.name = sink.name,
+                            .delivered = increase(sink.delivered, at_start.delivered),
+                            .lost = increase(sink.lost, at_start.lost),
+                            .queued = sink.queued,
+                            .is_failing = !sink.error.empty()});
+  }
+  return out.text();
+}
+
+}  // namespace tideline::page

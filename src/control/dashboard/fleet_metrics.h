@@ -1,0 +1,15 @@
+// A fleet's Prometheus metrics (docs/operate/metrics.md). Labels are the names of its current tasks, nodes, links and sinks.
+// Pure.
+#pragma once
+
+#include <string>
+
+#include "control/coordinator/fleet_view.h"
+
+namespace tideline::page {
+
+// Unlike those of the status, the counters start at zero with the process. The state file lags behind them, so after a crash
+// they would fall slightly, and Prometheus would take their whole value for an increase.
+std::string fleet_metrics(const fleet::FleetView& view);
+
+}  // namespace tideline::page
