@@ -4,7 +4,7 @@ add_executable(tideline
   cmd_inspect.cpp
   cmd_init.cpp found_config.cpp photo_answer.cpp way_trials.cpp
   cmd_zoo.cpp
-  hub_models.cpp
+  cmd_watch.cpp hub_models.cpp
   cmd_schedule.cpp
   cmd_reproduce.cpp cmd_simulate.cpp cmd_simulate_cluster.cpp
   cmd_plan.cpp plan_group.cpp plan_page.cpp plan_print.cpp plan_question.cpp
@@ -37,7 +37,7 @@ target_link_libraries(tideline PRIVATE
   tideline_schedule tideline_schedule_online tideline_schedule_extended tideline_schedule_measured tideline_schedule_queueing tideline_fleet tideline_tasks tideline_coordinator tideline_trial tideline_dashboard
   tideline_sim tideline_multiview tideline_reproduce tideline_report tideline_data tideline_evaluate tideline_train_exits tideline_train_job tideline_train_report
   tideline_authority
-  tideline_hub
+  tideline_hub tideline_watch
   CLI11::CLI11 nlohmann_json::nlohmann_json)
 target_compile_options(tideline PRIVATE ${TIDELINE_ONCE_OPTIONS})
 tideline_use_precompiled(tideline tideline_pch)

@@ -7,6 +7,7 @@ namespace tideline::app {
 
 // One line per file cmd_NAME.cpp; main.cpp orders and groups them for --help.
 void add_inspect_command(CLI::App& app, Context& context);
+void add_watch_command(CLI::App& app, Context& context);
 void add_init_command(CLI::App& app, Context& context);
 void add_zoo_command(CLI::App& app, Context& context);
 void add_schedule_command(CLI::App& app, Context& context);

@@ -1,4 +1,6 @@
 // tideline fleet up, status, report, reload, submit, remove, down: the commands that operate a running fleet.
+#include "fleet_up.h"
+
 #include <algorithm>
 #include <charconv>
 #include <cstdio>
@@ -104,12 +106,12 @@ Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArgum
                                  .files = std::move(files)};
 }
 
-Status up(Context& context, const UpArguments& arguments) {
+Status up(Context& context, const UpArguments& arguments, const FleetOwner& owner = {}) {
   // Pictures come and go on hundreds of threads. With an arena for every few of them glibc keeps what they have freed: several
   // times what is in use. malloc_trim() gives back free pages between blocks in use.
   ::mallopt(M_ARENA_MAX, 1);
   // On a terminal, SIGHUP means that the terminal has been closed.
-  if (::isatty(STDIN_FILENO) == 0 && ::isatty(STDOUT_FILENO) == 0 && ::isatty(STDERR_FILENO) == 0) catch_hang_ups();
+  if (!owner && ::isatty(STDIN_FILENO) == 0 && ::isatty(STDOUT_FILENO) == 0 && ::isatty(STDERR_FILENO) == 0) catch_hang_ups();
   TIDELINE_TRY(const http::Security security, http::open_security(arguments.page.http));
   TIDELINE_TRY(fleet::CoordinatorSetup setup, load_setup(context, arguments, nullptr, context.interrupted));
   setup.http_security = security;
@@ -123,13 +125,13 @@ Status up(Context& context, const UpArguments& arguments) {
                fleet::Coordinator::start(std::move(setup), *transport, Control{.cancel = context.interrupted}));
   PageFollower follower(page.get(), *coordinator,
                         [&](const fleet::Fleet& site) { return plan_options(site, arguments.plan, context.interrupted); });
-  Reloader reloader(
+  auto reloader = std::make_unique<Reloader>(
       context, arguments.file, *coordinator,
       [&](const Context& own, const Cluster& running) { return load_setup(own, arguments, &running, context.interrupted); },
       [&](const std::string& line) { report_news({line}, page.get()); });
   const auto answer = [&](std::string_view line) {
     const auto request = fleet::parse_control(line);
-    return request && request->command == fleet::ControlCommand::kReload ? reloader.reload(request->file)
+    return request && request->command == fleet::ControlCommand::kReload ? reloader->reload(request->file)
                                                                          : coordinator->answer(line);
   };
   bool was_short = false, is_said = false;
@@ -141,13 +143,13 @@ Status up(Context& context, const UpArguments& arguments) {
     }
     follower.update();
     listener->serve(kServePeriod, answer);
-    if (take_hang_up()) (void)reloader.reload(arguments.file);
+    if (take_hang_up()) (void)reloader->reload(arguments.file);
     if (const auto failure = coordinator->failure()) return *failure;
     if (!is_said && coordinator->has_started()) {
       is_said = true;
       next_trim = {};
       const auto view = coordinator->view();
-      fmt::print("{} of {} tasks run; control at {}\n", view->running(), view->tasks.size(), socket_of(arguments));
+      if (!owner) fmt::print("{} of {} tasks run; control at {}\n", view->running(), view->tasks.size(), socket_of(arguments));
       std::fflush(stdout);
     }
     const std::vector<std::string> news = coordinator->take_news();
@@ -157,8 +159,15 @@ Status up(Context& context, const UpArguments& arguments) {
     if (listener->is_short() && !was_short)
       log(LogLevel::kWarning, "out of file descriptors: new connections wait until some are free (see ulimit -n)");
     was_short = listener->is_short();
+    if (!owner || !is_said) continue;
+    TIDELINE_TRY(const FleetStep step, owner(*coordinator->view()));
+    if (step == FleetStep::kStop) break;
+    if (step == FleetStep::kReload) (void)reloader->reload(arguments.file);
   }
   if (is_ended_by_hand()) coordinator->take_down();
+  if (!owner || context.quiet) return {};
+  reloader.reset();
+  for (const std::string& line : coordinator->stop()) fmt::print(stderr, "events to {}\n", printable(line, kMessageBytesMax));
   return {};
 }
 
@@ -493,6 +502,15 @@ Status simple(Context& context, const UpArguments& arguments, const fleet::Contr
 }
 
 }  // namespace
+
+Status run_owned_fleet(Context& context, const std::string& file, const PageArguments& page, const FleetPlanArguments& plan,
+                       const FleetOwner& owner) {
+  UpArguments arguments;
+  arguments.file = file;
+  arguments.page = page;
+  arguments.plan = plan;
+  return up(context, arguments, owner);
+}
 
 void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
   const auto arguments = std::make_shared<UpArguments>();

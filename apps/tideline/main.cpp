@@ -48,6 +48,7 @@ int run(int argc, char** argv) {
   app.fallthrough();
 
   // COMMANDS
+  add_watch_command(app, context);
   add_init_command(app, context);
   add_plan_command(app, context);
   add_run_command(app, context);

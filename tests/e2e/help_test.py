@@ -51,7 +51,7 @@ class Help(unittest.TestCase):
         sections = re.findall(r"^([A-Z][a-z ]+):\n((?:  .*\n)+)", self.tideline("--help"), re.M)
         groups = {title: re.findall(r"^  ([a-z-]+)", body, re.M) for title, body in sections if title != "Options"}
         self.assertEqual(list(groups), ["Get started", "Operate", "Models", "Several devices", "Analyse", "Research", "Shell"])
-        self.assertEqual(groups["Get started"], ["init", "plan", "run", "local"])
+        self.assertEqual(groups["Get started"], ["watch", "init", "plan", "run", "local"])
         self.assertEqual({name for names in groups.values() for name in names} | {"together"}, set(self.completed("")))
         self.assertIn("Subcommands:", self.tideline("fleet --help"))
 

@@ -1,0 +1,242 @@
+// tideline watch: a model on cameras or videos, as a one-node fleet in a temporary folder.
+#include <algorithm>
+#include <filesystem>
+#include <memory>
+#include <optional>
+
+#include <fmt/format.h>
+
+#include "commands.h"
+#include "control/local/local_cluster.h"
+#include "control/watch/site.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/host.h"
+#include "device_option.h"
+#include "fleet_load.h"
+#include "fleet_up.h"
+#include "hub_models.h"
+#include "model_options.h"
+#include "models/autoconfig/reading.h"
+#include "models/hub/reference.h"
+#include "models/hub/resolve.h"
+#include "net/http/security.h"
+#include "run_answers.h"
+#include "runtime/camera/first_frame.h"
+
+namespace tideline::app {
+namespace {
+
+// Where `tideline node` listens by default.
+constexpr const char* kSavedNodeAddress = "127.0.0.1:7411";
+// The dashboard takes its title from this name.
+constexpr const char* kWatchFleetFile = "watch.yaml";
+constexpr std::chrono::seconds kPaceReviewPeriod{5};
+
+struct WatchArguments {
+  std::string model;
+  std::vector<std::string> sources;
+  std::string config;
+  std::vector<std::string> answers;
+  double max_rate_hz = 5;
+  std::string save;
+  std::string device;
+  PageArguments page;
+  FleetPlanArguments plan;
+};
+
+std::string absolute_path_of(const std::string& path) {
+  std::error_code ignored;
+  return path.empty() ? path : std::filesystem::absolute(path, ignored).string();
+}
+
+std::string pace_text(const watch::Pace& pace) {
+  return fmt::format("{:g} frames/s per source, deadline {:g} s", pace.rate_hz, pace.deadline.count() / 1e3);
+}
+
+// A frame of the first source that sends one. The coordinator keeps trying the others.
+Result<std::string> sample_frame(const Context& context, const watch::Site& site) {
+  for (const watch::Source& source : site.sources) {
+    auto frame = camera::first_frame({.address = source.address, .logs = false}, StepBar(context).control());
+    if (frame) return std::move(frame->bytes);
+    if (frame.error().code != ErrorCode::kDisconnected || &source == &site.sources.back())
+      return with_context(frame.error(), source.task);
+    print_note(context, fmt::format("{}: {}", source.task, printable(frame.error().message, 400)));
+  }
+  return Error{ErrorCode::kInvalidArgument, "no source given"};
+}
+
+Result<std::string> inferred_config(const Context& context, const std::string& model, const std::string& photo) {
+  const auto reading = read_a_model(model, {.photo = photo, .shapes = {}}, context.interrupted);
+  if (!reading) return with_context(reading.error(), "the model needs a model.yaml (--config), and none could be generated");
+  print_note(context, fmt::format("treating {} as {}; `tideline init` explains these settings", printable(reading->model, 200),
+                                  printable(summary(*reading), 400)));
+  return write_model_yaml(*reading);
+}
+
+// Starts the node, and writes its address to the cluster file in `folder`.
+Result<std::unique_ptr<LocalCluster>> start_watch_node(const Context& context, const watch::Site& site,
+                                                       const std::string& folder) {
+  const std::string file = fmt::format("{}/{}", folder, watch::kClusterFile);
+  TIDELINE_TRY(Cluster cluster, parse_cluster(watch::cluster_yaml(site, kSavedNodeAddress), file));
+  // As `tideline node` does by default.
+  cluster.nodes.front().workers = site.device.empty() ? allowed_cores() : 1;
+  const LocalOptions options{
+      .store_folder = folder + "/segments", .emulation = LinkEmulation::kNone, .log_folder = folder + "/logs", .cameras = {}};
+  TIDELINE_TRY(auto local, LocalCluster::start(cluster, options, context.interrupted));
+  const Node& node = local->cluster().nodes.front();
+  TIDELINE_CHECK_OK(write_file_atomic(file, watch::cluster_yaml(site, fmt::format("{}:{}", node.host, node.port))));
+  return local;
+}
+
+// The profile stays beside the cluster file, where the coordinator finds it.
+Result<watch::Pace> measure_pace(const Context& context, const WatchArguments& arguments, const std::string& file) {
+  print_note(context, "measuring the model on this machine");
+  Context silent = context;
+  silent.quiet = true;
+  TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(file));
+  TIDELINE_TRY(const LoadedFleet loaded,
+               load_fleet_to_run(silent, std::move(parsed), Profiling::kToStart, arguments.plan.profile_seconds));
+  return watch::choose_pace(loaded.fleet, loaded.profiles, arguments.max_rate_hz);
+}
+
+Status save_site(const Context& context, const std::string& folder, const watch::Site& site, watch::Files files) {
+  files[watch::kClusterFile] = watch::cluster_yaml(site, kSavedNodeAddress);
+  files[watch::kFleetFile] = watch::fleet_yaml(site);
+  TIDELINE_CHECK_OK(watch::write_new_files(folder, files));
+  std::string steps;
+  for (const watch::Secret& secret : site.secrets)
+    steps += fmt::format("\n  export {}=...   # {}", secret.variable, secret.meaning);
+  print_note(context,
+             fmt::format("saved the site in {0}; to run it:{1}\n  tideline node --name {2}{3} &\n  tideline fleet up {0}/{4}",
+                         printable(folder, 400), steps, watch::kNodeName, site.device.empty() ? "" : " --device " + site.device,
+                         watch::kFleetFile));
+  return {};
+}
+
+// Ends the fleet with its node or its videos, and lowers the rate if later measurements get a task refused.
+class WatchOwner {
+ public:
+  WatchOwner(const Context& context, watch::Site site, std::string file, LocalCluster& node)
+      : context_(context), site_(std::move(site)), file_(std::move(file)), node_(node) {}
+
+  Result<FleetStep> operator()(const fleet::FleetView& view) {
+    if (const std::vector<std::string> ended = node_.news(); !ended.empty())
+      return Error{ErrorCode::kDisconnected, ended.front()};
+    const SteadyTime now = std::chrono::steady_clock::now();
+    const auto count = [&](fleet::TaskState state) {
+      return static_cast<std::size_t>(std::ranges::count(view.tasks, state, &fleet::TaskView::state));
+    };
+    // The last results are due one deadline after the last frame.
+    if (count(fleet::TaskState::kEnded) < view.tasks.size()) last_active_ = now;
+    if (now - last_active_ > site_.pace.deadline) return FleetStep::kStop;
+    if (count(fleet::TaskState::kRefused) == 0 || now < next_review_) return FleetStep::kContinue;
+    next_review_ = now + kPaceReviewPeriod;
+    return review_pace(view);
+  }
+
+ private:
+  Result<FleetStep> review_pace(const fleet::FleetView& view) {
+    if (!view.site || !view.profiles) return FleetStep::kContinue;
+    fleet::Fleet measured = *view.site;
+    measured.tasks.clear();
+    for (const fleet::TaskView& task : view.tasks)
+      if (!task.submitted) measured.tasks.push_back(task.task);
+    if (measured.tasks.empty()) return FleetStep::kContinue;
+    // If nothing fits, the coordinator has logged why.
+    auto pace = watch::choose_pace(std::move(measured), *view.profiles, site_.pace.rate_hz);
+    if (pace) pace->deadline = std::max(pace->deadline, site_.pace.deadline);
+    if (!pace || *pace == site_.pace) return FleetStep::kContinue;
+    site_.pace = *pace;
+    print_note(context_, "the load is higher than first measured: changing to " + pace_text(site_.pace));
+    TIDELINE_CHECK_OK(write_file_atomic(file_, watch::fleet_yaml(site_)));
+    return FleetStep::kReload;
+  }
+
+  const Context& context_;
+  watch::Site site_;
+  const std::string file_;
+  LocalCluster& node_;
+  SteadyTime last_active_ = std::chrono::steady_clock::now();
+  SteadyTime next_review_{};
+};
+
+Status run_watch(Context& context, const WatchArguments& arguments) {
+  if (arguments.model == "-" || arguments.config == "-")
+    return Error{ErrorCode::kInvalidArgument, "`watch` cannot read the model or --config from standard input: name a file"};
+  if (is_live_input(arguments.model) && !hub::is_reference(arguments.model))
+    return Error{ErrorCode::kInvalidArgument, "the model comes first: tideline watch MODEL SOURCE..."};
+  TIDELINE_TRY(watch::Site site, watch::site_of(arguments.sources, arguments.answers));
+  TIDELINE_CHECK_OK(watch::export_secrets(site.secrets));
+  site.config = absolute_path_of(arguments.config);
+  if (arguments.device != "cpu") site.device = arguments.device;
+  if (!arguments.save.empty()) TIDELINE_CHECK_OK(watch::check_unused(arguments.save, site));
+  // Wrong flags should not wait for a download and a measurement.
+  TIDELINE_CHECK_OK(http::open_security(arguments.page.http));
+  TIDELINE_TRY(const hub::ResolvedModel model, hub::resolve_model(arguments.model, DownloadBar(context).control()));
+  site.model = model.pinned.empty() ? absolute_path_of(model.file) : model.pinned;
+
+  TIDELINE_TRY(const TempFolder folder, TempFolder::make("tideline-watch"));
+  const auto path_of = [&](const char* name) { return fmt::format("{}/{}", folder.path(), name); };
+  watch::Files files;
+  TIDELINE_TRY(files[watch::kSampleFile], sample_frame(context, site));
+  TIDELINE_CHECK_OK(write_file_atomic(path_of(watch::kSampleFile), files[watch::kSampleFile]));
+  if (site.config.empty()) {
+    TIDELINE_TRY(files[watch::kConfigFile], inferred_config(context, model.file, path_of(watch::kSampleFile)));
+    TIDELINE_CHECK_OK(write_file_atomic(path_of(watch::kConfigFile), files[watch::kConfigFile]));
+  }
+  TIDELINE_TRY(const auto node, start_watch_node(context, site, folder.path()));
+  const std::string file = path_of(kWatchFleetFile);
+  TIDELINE_CHECK_OK(write_file_atomic(file, watch::fleet_yaml(site)));
+  TIDELINE_TRY(site.pace, measure_pace(context, arguments, file));
+  TIDELINE_CHECK_OK(write_file_atomic(file, watch::fleet_yaml(site)));
+
+  for (const watch::Source& source : site.sources)
+    print_note(context, fmt::format("task {} reads {}", source.task, source.shown));
+  print_note(context,
+             pace_text(site.pace) + (site.pace.rate_hz < arguments.max_rate_hz ? ": this machine sustains no more" : ""));
+  if (!arguments.save.empty()) TIDELINE_CHECK_OK(save_site(context, arguments.save, site, std::move(files)));
+  print_note(context, "Ctrl-C stops; for counters run: tideline fleet status " + printable(file, 400));
+  return run_owned_fleet(context, file, arguments.page, arguments.plan, WatchOwner(context, std::move(site), file, *node));
+}
+
+}  // namespace
+
+void add_watch_command(CLI::App& app, Context& context) {
+  CLI::App& command = *app.add_subcommand("watch", "Run a model on cameras or video files on this machine, with a dashboard");
+  const auto arguments = std::make_shared<WatchArguments>();
+  command.add_option("model", arguments->model, kModelHelp)->required()->type_name("MODEL");
+  command.add_option("sources", arguments->sources, "Cameras (rtsp://.., http://.., /dev/video0) or video files")
+      ->required()
+      ->type_name("SOURCE");
+  command.add_option("--config", arguments->config, "model.yaml (default: inferred from the model, as by `tideline init`)")
+      ->type_name("FILE");
+  add_answers_option(command, arguments->answers);
+  command
+      .add_option("--rate", arguments->max_rate_hz, "Frames per second for each source; lowered to what this machine sustains")
+      ->check(CLI::Range(1e-3, 1e3))
+      ->capture_default_str()
+      ->type_name("PER_S");
+  command
+      .add_option("--save", arguments->save,
+                  "Also write the files for `tideline node` and `tideline fleet up` to this folder. Passwords become environment "
+                  "variables, and no file is overwritten")
+      ->type_name("DIR");
+  add_device_option(command, arguments->device);
+  add_page_option(command, arguments->page);
+  command
+      .add_option("--profile-time", arguments->plan.profile_seconds, "Approximate time of the background profiling, in seconds")
+      ->check(CLI::Range(0.1, 3600.0))
+      ->capture_default_str()
+      ->type_name("SECONDS");
+  command.footer(
+      "Runs until Ctrl-C, or until all videos have ended (docs/start/first-camera.md).\n"
+      "Examples:\n"
+      "  tideline watch yolov8n.onnx /dev/video0\n"
+      "  tideline watch yolov8n.onnx clip.mp4 --events -\n"
+      "  tideline watch yolov8n.onnx 'rtsp://viewer:${PASSWORD}@192.0.2.31/stream' --events mqtt://192.0.2.40 --save site");
+  on_run(command, context, [&context, arguments] { return run_watch(context, *arguments); });
+}
+
+}  // namespace tideline::app

@@ -1,0 +1,66 @@
+#include "control/watch/pace.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include <fmt/format.h>
+
+#include "planning/fleet/plan_fleet.h"
+
+namespace tideline::watch {
+namespace {
+
+constexpr double kRateReserve = 1.5;
+// Times the wait of the last frame when all sources send at once.
+constexpr double kDeadlineReserve = 3;
+// Enough for two digits over the whole range of rates.
+constexpr int kBisections = 12;
+
+void set_pace(fleet::Fleet& site, const Pace& pace) {
+  for (fleet::FleetTask& task : site.tasks) {
+    task.rate_hz = pace.rate_hz;
+    task.deadline = pace.deadline;
+  }
+}
+
+double floor_to_two_digits(double value) {
+  const double scale = std::pow(10, 1 - std::floor(std::log10(value)));
+  return std::floor(value * scale) / scale;
+}
+
+}  // namespace
+
+Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles, double max_rate_hz) {
+  const Pace slowest{.rate_hz = std::min(Pace{}.rate_hz, max_rate_hz)};
+  set_pace(site, slowest);
+  TIDELINE_TRY(const fleet::FleetPlan idle, fleet::plan_fleet(site, profiles, {}));
+  Millis latency{0};
+  for (const fleet::FleetTaskPlan& task : idle.tasks) {
+    if (!task.admitted) return Error{ErrorCode::kInfeasible, "this machine cannot run these sources at any rate: " + task.why};
+    latency = std::max(latency, task.predicted.value_or(Millis(0)));
+  }
+  const fleet::Placement placement = fleet::placement_of(idle);
+  fleet::FleetPlanOptions options;
+  options.explains_refusals = false;
+  const auto fits = [&](double rate_hz, Millis deadline) {
+    set_pace(site, {.rate_hz = kRateReserve * rate_hz, .deadline = deadline});
+    const auto plan = fleet::plan_as(site, profiles, placement, options);
+    return plan && plan->has_value();
+  };
+
+  const double turns = std::ceil(static_cast<double>(site.tasks.size()) / fleet::workers_of(site, profiles, 0));
+  Millis deadline(1e3 * std::max(1.0, std::ceil(kDeadlineReserve * turns * latency.count() / 1e3)));
+  while (!fits(slowest.rate_hz, deadline)) {
+    deadline *= 2;
+    if (deadline >= slowest.deadline) return slowest;
+  }
+  if (fits(max_rate_hz, deadline)) return Pace{.rate_hz = max_rate_hz, .deadline = deadline};
+  double low = slowest.rate_hz, high = max_rate_hz;
+  for (int step = 0; step < kBisections; ++step) {
+    const double middle = std::sqrt(low * high);
+    (fits(middle, deadline) ? low : high) = middle;
+  }
+  return Pace{.rate_hz = floor_to_two_digits(low), .deadline = deadline};
+}
+
+}  // namespace tideline::watch

@@ -1,0 +1,22 @@
+// Pace: one rate and one deadline for all tasks of a fleet, chosen so that admission control accepts them all. Pure.
+#pragma once
+
+#include "core/base/result.h"
+#include "core/base/units.h"
+#include "planning/fleet/profiles.h"
+
+namespace tideline::watch {
+
+// The default fits any machine that can run the model at all.
+struct Pace {
+  double rate_hz = 0.001;
+  Millis deadline{3'600'000};
+  bool operator==(const Pace&) const = default;
+};
+
+// The highest rate up to `max_rate_hz` at which half as many frames again would still be admitted; the reserve is for decoding
+// and for the error of a short profile. The deadline is a whole number of seconds. kInfeasible says why no rate fits.
+// REQUIRES: the fleet has at least one task, and one node.
+Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles, double max_rate_hz);
+
+}  // namespace tideline::watch

@@ -1,0 +1,82 @@
+#include "control/watch/secrets.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cstdlib>
+
+#include <fmt/format.h>
+
+#include "core/base/address_parts.h"
+#include "core/base/text.h"
+#include "core/platform/environment.h"
+
+namespace tideline::watch {
+namespace {
+
+// As in channel=1&subtype=0.
+constexpr std::size_t kHarmlessDigitsMax = 2;
+
+bool is_one_variable(std::string_view text) { return text.starts_with("${") && text.find('}') + 1 == text.size(); }
+
+// Cameras expect passwords under many keys, and also in paths such as /user=admin&password=secret.
+bool may_hold_secret(std::string_view rest) {
+  if (rest.find('@') != std::string_view::npos) return true;
+  const std::size_t first = rest.find_first_of("?=");
+  if (first == std::string_view::npos) return false;
+  const std::string_view parameters = rest.substr(rest[first] == '?' ? first + 1 : first);
+  return std::ranges::any_of(split(parameters, '&'), [](const std::string& parameter) {
+    const std::string value = parameter.substr(parameter.find('=') + 1);
+    const bool is_small_number = value.size() <= kHarmlessDigitsMax && value.find_first_not_of("0123456789") == std::string::npos;
+    return !is_small_number && !is_one_variable(value);
+  });
+}
+
+std::string percent_decoded(std::string_view text) {
+  std::string decoded;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    unsigned char byte = 0;
+    const bool is_escape = text[i] == '%' && i + 2 < text.size() &&
+                           std::from_chars(&text[i + 1], &text[i + 2] + 1, byte, 16).ptr == &text[i + 2] + 1;
+    decoded += is_escape ? static_cast<char>(byte) : text[i];
+    if (is_escape) i += 2;
+  }
+  return decoded;
+}
+
+std::string add_secret(Secret secret, std::vector<Secret>& secrets) {
+  const auto is_taken = [&] {
+    const char* const present = std::getenv(secret.variable.c_str());
+    return present != nullptr && *present != '\0' && present != secret.value;
+  };
+  while (is_taken()) secret.variable += '_';
+  secrets.push_back(std::move(secret));
+  return "${" + secrets.back().variable + "}";
+}
+
+}  // namespace
+
+Result<std::string> conceal(const std::string& address, const std::string& prefix, std::vector<Secret>& secrets,
+                            std::string_view also_reserved) {
+  TIDELINE_TRY(const std::string expanded, with_environment(address, also_reserved));
+  const AddressParts parts = address_parts(address);
+  // Without a colon, all of it.
+  const std::size_t start = parts.credentials.find(':') + 1;
+  const std::string_view password = parts.credentials.substr(start);
+  const bool has_literal = !password.empty() && !is_one_variable(password);
+  const std::string decoded = percent_decoded(password);
+  const bool fits_a_variable = start > 0 && !has_variables(password) &&
+                               std::ranges::none_of(decoded, [](char each) { return static_cast<unsigned char>(each) < ' '; });
+  if (may_hold_secret(parts.rest) || (has_literal && !fits_a_variable))
+    return add_secret({prefix + "_URL", expanded, "the whole address of " + shown_host(address)}, secrets);
+  if (!has_literal) return address;
+  return fmt::format("{}{}{}@{}", parts.scheme, parts.credentials.substr(0, start),
+                     add_secret({prefix + "_PASSWORD", decoded, "the password of " + shown_host(address)}, secrets), parts.rest);
+}
+
+Status export_secrets(const std::vector<Secret>& secrets) {
+  for (const Secret& secret : secrets)
+    if (::setenv(secret.variable.c_str(), secret.value.c_str(), 1) != 0) return Error{ErrorCode::kOverloaded, "out of memory"};
+  return {};
+}
+
+}  // namespace tideline::watch

@@ -1,0 +1,26 @@
+// Moves the secrets of addresses into environment variables, so that files can name the addresses (docs/formats/addresses.md).
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "core/base/result.h"
+
+namespace tideline::watch {
+
+struct Secret {
+  std::string variable = {};
+  std::string value = {};
+  std::string meaning = {};  // "the password of rtsp://192.0.2.30/live"; holds nothing secret
+};
+
+// `address` with ${PREFIX_PASSWORD} in place of a literal password. If a secret may be elsewhere (in a query, or as a lone user
+// name), ${PREFIX_URL} replaces all of it. Appends the variable to `secrets`; its name is none that has another value in the
+// environment. Errors of with_environment(), which gets `also_reserved`.
+Result<std::string> conceal(const std::string& address, const std::string& prefix, std::vector<Secret>& secrets,
+                            std::string_view also_reserved = "");
+
+// Sets the variables for this process. Not while another thread reads the environment.
+Status export_secrets(const std::vector<Secret>& secrets);
+
+}  // namespace tideline::watch

@@ -1,0 +1,204 @@
+#include "control/watch/site.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <nlohmann/json.hpp>
+
+#include "core/base/address_parts.h"
+#include "core/base/limits.h"
+#include "core/base/name.h"
+#include "core/base/text.h"
+#include "core/endpoints/camera_address.h"
+#include "core/platform/environment.h"
+#include "core/platform/files.h"
+
+namespace tideline::watch {
+namespace {
+
+namespace fs = std::filesystem;
+using answers::AnswerSink;
+
+// Leaves room for a number.
+constexpr std::size_t kTaskNameBytesMax = 56;
+
+// A JSON string is one in YAML too.
+std::string yaml_text(const std::string& text) {
+  return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+std::string shell_word(const std::string& text) {
+  std::string word = "'";
+  for (const char each : text) word += each == '\'' ? std::string("'\\''") : std::string(1, each);
+  return word + "'";
+}
+
+std::string video_task_name(const std::string& path) {
+  std::string name = fs::path(path).stem().string().substr(0, kTaskNameBytesMax);
+  for (char& each : name)
+    if (!is_name(std::string("a") + each)) each = '_';
+  return is_name(name) ? name : "video";
+}
+
+Status add_source(const std::string& given, const fs::path& here, Site& site) {
+  const std::size_t number = site.sources.size() + 1;
+  Source source{.task = fmt::format("camera{}", number), .address = given, .shown = camera::without_credentials(given)};
+  TIDELINE_TRY(const std::string expanded, with_environment(given));
+  const camera::AddressKind kind = camera::address_kind(expanded);
+  std::error_code ignored;
+  if (kind == camera::AddressKind::kNone || (kind == camera::AddressKind::kFile && !fs::exists(expanded, ignored)))
+    return Error{kind == camera::AddressKind::kNone ? ErrorCode::kInvalidArgument : ErrorCode::kNotFound,
+                 fmt::format("'{}' is no camera (rtsp://.., http://.., /dev/video0) and no existing video file; for images use "
+                             "`tideline init --input` or `tideline local run`",
+                             source.shown)};
+  if (kind == camera::AddressKind::kFile) {
+    source.task = video_task_name(expanded);
+    source.address = (here / expanded).string();
+  } else if (kind != camera::AddressKind::kDevice) {
+    TIDELINE_TRY(source.address, conceal(given, fmt::format("CAMERA{}", number), site.secrets));
+  }
+  const std::string stem = source.task;
+  for (std::size_t n = 2; std::ranges::count(site.sources, source.task, &Source::task) > 0; ++n)
+    source.task = fmt::format("{}_{}", stem, n);
+  site.sources.push_back(std::move(source));
+  return {};
+}
+
+Status add_sink(AnswerSink sink, const fs::path& here, Site& site) {
+  answers::resolve_paths(sink, here.string());
+  if (sink.kind == AnswerSink::Kind::kCommand) sink.target = fmt::format("cd {} || exit; {}", shell_word(here), sink.target);
+  if (sink.kind == AnswerSink::Kind::kPost) {
+    TIDELINE_TRY(sink.target, conceal(sink.target, fmt::format("SINK{}", site.sinks.size() + 1), site.secrets, "{}"));
+  }
+  site.sinks.push_back(std::move(sink));
+  return {};
+}
+
+const char* key_of(AnswerSink::Kind kind) {
+  switch (kind) {
+    case AnswerSink::Kind::kCommand: return "command";
+    case AnswerSink::Kind::kMqtt: return "mqtt";
+    case AnswerSink::Kind::kPost: return "post";
+    case AnswerSink::Kind::kPictures: return "pictures";
+    case AnswerSink::Kind::kFile: break;
+  }
+  return "file";
+}
+
+// The inverse of read_answer_sink().
+std::string sink_yaml(const AnswerSink& sink) {
+  std::vector<std::string> keys;
+  for (const auto& [key, value] : {std::pair{key_of(sink.kind), &sink.target},
+                                   {"topic", &sink.topic},
+                                   {"user", &sink.user},
+                                   {"password_file", &sink.password_file},
+                                   {"token_file", &sink.token_file},
+                                   {"ca", &sink.ca_file}})
+    if (!value->empty()) keys.push_back(fmt::format("{}: {}", key, yaml_text(*value)));
+  if (sink.picture) keys.emplace_back("picture: true");
+  if (sink.home_assistant) keys.emplace_back("home_assistant: true");
+  if (sink.is_mqtt5) keys.emplace_back("version: 5");
+  if (sink.bytes_max != AnswerSink{}.bytes_max) keys.push_back(fmt::format("bytes: {}B", sink.bytes_max));
+  std::vector<std::string> classes;
+  for (const std::string& name : sink.filter.classes) classes.push_back(yaml_text(name));
+  if (!classes.empty()) keys.push_back(fmt::format("classes: [{}]", fmt::join(classes, ", ")));
+  if (sink.filter.score > 0) keys.push_back(fmt::format("score: {}", sink.filter.score));
+  if (sink.filter.changes) keys.emplace_back("changes: true");
+  return fmt::format("{{{}}}", fmt::join(keys, ", "));
+}
+
+Error already_exists(const fs::path& path) {
+  return {ErrorCode::kInvalidArgument,
+          fmt::format("{} already exists: save to another folder, or remove it", printable(path.string(), 400))};
+}
+
+Status write_new_file(const fs::path& path, const std::string& content, std::vector<fs::path>& created) {
+  const auto failure = [&] {
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("cannot write {}: {}", printable(path.string(), 400), std::strerror(errno))};
+  };
+  std::FILE* const file = std::fopen(path.c_str(), "wxe");
+  if (file == nullptr) return errno == EEXIST ? already_exists(path) : failure();
+  const bool is_written = std::fwrite(content.data(), 1, content.size(), file) == content.size();
+  const bool is_closed = std::fclose(file) == 0;
+  created.push_back(path);
+  return is_written && is_closed ? Status() : Status(failure());
+}
+
+}  // namespace
+
+Result<Site> site_of(const std::vector<std::string>& sources, const std::vector<std::string>& sinks) {
+  if (sources.empty() || sources.size() > limits::kCoordinatedTasksMax)
+    return Error{ErrorCode::kInvalidArgument, fmt::format("expected 1 to {} sources", limits::kCoordinatedTasksMax)};
+  if (sinks.size() > limits::kAnswerSinksMax)
+    return Error{ErrorCode::kInvalidArgument, fmt::format("--events (--answers): at most {} sinks", limits::kAnswerSinksMax)};
+  std::error_code error;
+  const fs::path here = fs::current_path(error);
+  if (error) return Error{ErrorCode::kNotFound, "cannot find the current folder: " + error.message()};
+  Site site;
+  for (const std::string& source : sources) TIDELINE_CHECK_OK(add_source(source, here, site));
+  std::vector<AnswerSink> seen;
+  for (const std::string& text : sinks) {
+    TIDELINE_TRY(const AnswerSink sink, answers::parse_answer_sink(text));
+    if (std::ranges::find(seen, sink) != seen.end()) continue;
+    seen.push_back(sink);
+    TIDELINE_CHECK_OK(add_sink(sink, here, site));
+  }
+  return site;
+}
+
+std::string cluster_yaml(const Site& site, const std::string& address) {
+  return fmt::format(
+      "# To use more machines, add their nodes and the links to them (docs/formats/cluster.md).\n"
+      "version: 2\n"
+      "nodes:\n"
+      "  - {{name: {}, tier: edge, address: {}{}}}\n",
+      kNodeName, yaml_text(address), site.device.empty() ? "" : ", device: " + yaml_text(site.device));
+}
+
+std::string fleet_yaml(const Site& site) {
+  std::string text = "# Written by `tideline watch`; docs/formats/fleet.md describes the keys.\n";
+  for (const Secret& secret : site.secrets) text += fmt::format("# Set {} to {}.\n", secret.variable, secret.meaning);
+  text +=
+      fmt::format("version: 1\ncluster: {}\nmodels:\n  - name: model\n    file: {}\n    config: {}\n    input: {}\n",
+                  kClusterFile, yaml_text(site.model), site.config.empty() ? kConfigFile : yaml_text(site.config), kSampleFile);
+  if (!site.sinks.empty()) text += "answers:\n";
+  for (const AnswerSink& sink : site.sinks) text += fmt::format("  - {}\n", sink_yaml(sink));
+  text += "tasks:\n";
+  for (const Source& source : site.sources)
+    text += fmt::format("  - name: {}\n    model: model\n    source: {}\n    rate: {}/s\n    deadline: {}s\n    frames: {}\n",
+                        yaml_text(source.task), kNodeName, site.pace.rate_hz, site.pace.deadline.count() / 1e3,
+                        yaml_text(source.address));
+  return text;
+}
+
+Status check_unused(const std::string& folder, const Site& site) {
+  std::error_code ignored;
+  if (fs::exists(folder, ignored) && !fs::is_directory(folder, ignored)) return already_exists(folder);
+  for (const std::string_view name : {kFleetFile, kClusterFile, kSampleFile, kConfigFile}) {
+    const fs::path path = fs::path(folder) / name;
+    if ((name != kConfigFile || site.config.empty()) && fs::exists(fs::symlink_status(path, ignored)))
+      return already_exists(path);
+  }
+  return {};
+}
+
+Status write_new_files(const std::string& folder, const Files& files) {
+  TIDELINE_CHECK_OK(make_folders(folder));
+  std::vector<fs::path> created;
+  for (const auto& [name, content] : files) {
+    Status written = write_new_file(fs::path(folder) / name, content, created);
+    if (written) continue;
+    std::error_code ignored;
+    for (const fs::path& path : created) fs::remove(path, ignored);
+    return written;
+  }
+  return {};
+}
+
+}  // namespace tideline::watch
