@@ -156,18 +156,20 @@ Result<Deployment::StreamResult> Deployment::stream(const StreamOptions& options
     TIDELINE_TRY(std::vector<Tensor> inputs, source(number));
     return share_inputs(std::move(inputs));
   };
-  const PipelineEnd end =
-      run_pipeline({.source = std::make_shared<ClockSource>(pace, std::chrono::steady_clock::now(), read_inputs_of),
-                    .executor = state_->model,
-                    .in_flight = std::min(options.in_flight, limits::kStreamInFlightMax),
-                    .timeout = state_->timeout,
-                    .cancel = cancel},
-                   [&](Completion& done) {
-                     ++result.answers;
-                     // A frame with a rate may have waited for its turn.
-                     if (options.rate_per_s > 0) done.response->latency = done.latency();
-                     return sink(done.request.frame.number, state_->answer_of(std::move(*done.response)));
-                   });
+  const PipelineEnd end = run_pipeline(
+      {.source = std::make_shared<ClockSource>(pace, std::chrono::steady_clock::now(), read_inputs_of),
+       .executor = state_->model,
+       .in_flight = std::min(options.in_flight, limits::kStreamInFlightMax),
+       .timeout = state_->timeout,
+       .cancel = cancel},
+      [&](Completion& done) {
+        if (!done.response) return options.on_error(done.request.frame.number, done.response.error());
+        ++result.answers;
+        // A frame with a rate may have waited for its turn.
+        if (options.rate_per_s > 0) done.response->latency = done.latency();
+        return sink(done.request.frame.number, state_->answer_of(std::move(*done.response)));
+      },
+      options.on_error ? OnFailure::kContinue : OnFailure::kEnd);
   result.dropped = end.dropped;
   if (end.error) return *end.error;
   return result;

@@ -85,6 +85,8 @@ class Deployment {
     double rate_per_s = 0;        // of the source; 0: a frame whenever the route takes one
     bool drop_oldest = false;     // when the source is too fast, the frame that waits goes; otherwise frames wait
     std::uint64_t frames = 0;     // 0: until `cancel`
+    // Takes the error of a failed frame, in the order of the results, and the stream goes on unless it returns one.
+    std::function<Status(std::uint64_t, const Error&)> on_error = {};
   };
   struct StreamResult {
     std::uint64_t answers = 0;
@@ -128,7 +130,7 @@ class Deployment {
   Result<Answer> run(const std::vector<Tensor>& inputs, Millis timeout, const CancelToken& cancel) const;
   // Many requests with several in flight: `source` gives the inputs of frame n, one call at a time on threads of this call;
   // `sink` takes the results on the calling thread, in order. The first error of a request, of `source` or of `sink` ends it and
-  // is returned.
+  // is returned, but see `on_error`.
   Result<StreamResult> stream(const StreamOptions& options,
                               const std::function<Result<std::vector<Tensor>>(std::uint64_t)>& source,
                               const std::function<Status(std::uint64_t, Answer)>& sink, const CancelToken& cancel) const;
