@@ -6,6 +6,7 @@ if(ONNXRUNTIME_ROOT)
   find_path(ORT_INCLUDE onnxruntime_c_api.h REQUIRED NO_DEFAULT_PATH NO_CACHE
             PATHS "${ONNXRUNTIME_ROOT}/include" "${ONNXRUNTIME_ROOT}/include/onnxruntime" "${ONNXRUNTIME_ROOT}/include/onnxruntime/core/session")
   find_library(ORT_LIBRARY NAMES onnxruntime libonnxruntime.so.1 REQUIRED NO_DEFAULT_PATH NO_CACHE PATHS "${ONNXRUNTIME_ROOT}/lib" "${ONNXRUNTIME_ROOT}")
+  set(ort_licences "${ONNXRUNTIME_ROOT}")
 else()
   set(ort_arch x64)
   if(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64|arm64")
@@ -13,12 +14,16 @@ else()
   endif()
   set(ORT_LIBRARY "${TIDELINE_THIRD_PARTY}/node_modules/onnxruntime-node/bin/napi-v6/linux/${ort_arch}/libonnxruntime.so.1")
   set(ORT_INCLUDE "${TIDELINE_THIRD_PARTY}/onnxruntime")
+  set(ort_licences "${TIDELINE_THIRD_PARTY}/onnxruntime-licences")
   if(NOT EXISTS "${ORT_LIBRARY}" OR NOT EXISTS "${ORT_INCLUDE}/onnxruntime_c_api.h")
     message(FATAL_ERROR "What Tideline is built with is not there yet. Type this once, then configure again:\n"
                         "  ${PROJECT_SOURCE_DIR}/tools/setup\n"
                         "Or name an ONNX Runtime of your own: -DONNXRUNTIME_ROOT=DIR")
   endif()
 endif()
+# In the cache, where packaging/deb.py reads them.
+set(TIDELINE_ENGINE_LIBRARY "${ORT_LIBRARY}" CACHE INTERNAL "")
+set(TIDELINE_ENGINE_LICENCES "${ort_licences}" CACHE INTERNAL "")
 add_library(onnxruntime SHARED IMPORTED)
 set_target_properties(onnxruntime PROPERTIES IMPORTED_LOCATION "${ORT_LIBRARY}" INTERFACE_INCLUDE_DIRECTORIES "${ORT_INCLUDE}")
 

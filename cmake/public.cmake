@@ -31,6 +31,7 @@ endif()
 
 # bin/tideline, lib/libtideline.a, lib/ with the engine and every shared library that a bare system does not have,
 # include/tideline, lib/cmake/tideline. The folder runs where it is copied.
+# The wheel takes the components `programs` and `manual`.
 include(GNUInstallDirs)
 get_property(rooms GLOBAL PROPERTY tideline_libraries)
 list(REMOVE_ITEM rooms tideline_train_engine tideline_train_learn tideline_train_session)  # need libtorch, which does not come along
@@ -42,6 +43,8 @@ endforeach()
 if(SQLITECPP_LIBRARY MATCHES "[.]a$")
   string(APPEND archives "addlib ${SQLITECPP_LIBRARY}\\n")
 endif()
+# All of glibc stays out, since its parts work only with the libc of the same build; so does the compiler's runtime.
+set(system_libraries "c|m|mvec|dl|rt|pthread|resolv|util|anl|BrokenLocale|thread_db|nss_[a-z]+|stdc[+][+]|gcc_s")
 install(CODE "
   set(script \"\${CMAKE_CURRENT_BINARY_DIR}/libtideline.mri\")
   set(prefix \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}\")
@@ -52,7 +55,7 @@ install(CODE "
   file(INSTALL \"\${made}\" DESTINATION \"\${prefix}/lib\")
   # What the program needs, but not what every system has; the engine by its own name.
   file(GET_RUNTIME_DEPENDENCIES EXECUTABLES \"$<TARGET_FILE:tideline>\" RESOLVED_DEPENDENCIES_VAR found UNRESOLVED_DEPENDENCIES_VAR lost
-       PRE_EXCLUDE_REGEXES \"^(libc|libm|libdl|librt|libpthread|libstdc\\\\+\\\\+|libgcc_s|ld-linux.*)[.]so\")
+       PRE_EXCLUDE_REGEXES \"^lib(${system_libraries})[.]so\" \"^libnsl[.]so[.]1\" \"^ld-linux\")
   if(lost)
     message(FATAL_ERROR \"not found: \${lost}\")
   endif()
@@ -63,8 +66,10 @@ install(CODE "
     string(APPEND bundled \" \${name}\")
   endforeach()
   file(WRITE \"\${prefix}/lib/cmake/tideline/tidelineLibraries.cmake\" \"set(tideline_bundled\${bundled})\\n\")
+  execute_process(COMMAND \"${PROJECT_SOURCE_DIR}/packaging/licences.py\" \"\${prefix}/share/doc/tideline/third-party\"
+                          --engine \"${TIDELINE_ENGINE_LICENCES}\" --libraries \${found} COMMAND_ERROR_IS_FATAL ANY)
 ")
-install(TARGETS tideline RUNTIME DESTINATION bin)
+install(TARGETS tideline RUNTIME DESTINATION bin COMPONENT programs)
 # RPATH and not RUNPATH: it is also how the libraries that come along find each other.
 set_target_properties(tideline PROPERTIES INSTALL_RPATH "$ORIGIN/../lib")
 target_link_options(tideline PRIVATE -Wl,--disable-new-dtags)
@@ -76,7 +81,7 @@ if(TARGET tideline-train)
 endif()
 # FFmpeg's libraries are the system's as well.
 if(TARGET tideline-camera)
-  install(TARGETS tideline-camera RUNTIME DESTINATION bin OPTIONAL)
+  install(TARGETS tideline-camera RUNTIME DESTINATION bin COMPONENT programs OPTIONAL)
   set_target_properties(tideline-camera PROPERTIES INSTALL_RPATH "$ORIGIN/../lib")
   target_link_options(tideline-camera PRIVATE -Wl,--disable-new-dtags)
 endif()
@@ -88,8 +93,8 @@ include(CMakePackageConfigHelpers)
 write_basic_package_version_file("${PROJECT_BINARY_DIR}/tidelineConfigVersion.cmake" COMPATIBILITY AnyNewerVersion)
 install(FILES cmake/tidelineConfig.cmake "${PROJECT_BINARY_DIR}/tidelineConfigVersion.cmake" DESTINATION lib/cmake/tideline)
 # The pages that help and errors name, and those that these lead to, in folders as here.
-install(FILES README.md LICENSE ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md DESTINATION share/doc/tideline)
-install(DIRECTORY docs examples DESTINATION share/doc/tideline)
+install(FILES README.md LICENSE ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md DESTINATION share/doc/tideline COMPONENT manual)
+install(DIRECTORY docs examples DESTINATION share/doc/tideline COMPONENT manual)
 foreach(shell IN ITEMS bash zsh fish)
   set(folder_bash share/bash-completion/completions/tideline)
   set(folder_zsh share/zsh/site-functions/_tideline)

@@ -50,11 +50,13 @@ TEST_F(EmbedTest, AnInstalledFolderRunsWhereItIsCopiedAndCanBeBuiltUpon) {
                            line.find("libstdc++") != std::string::npos || line.find("libgcc_s") != std::string::npos ||
                            line.find("libdl.so") != std::string::npos || line.find("librt.so") != std::string::npos ||
                            line.find("libpthread.so") != std::string::npos || line.find("ld-linux") != std::string::npos ||
-                           line.find("linux-vdso") != std::string::npos;
+                           line.find("libresolv.so") != std::string::npos || line.find("linux-vdso") != std::string::npos;
     if (!is_system) {
       EXPECT_THAT(line, HasSubstr(moved));
     }
   }
+
+  EXPECT_FALSE(std::filesystem::exists(moved + "/lib/libresolv.so.2")) << "a part of glibc works only with its own libc";
 
   // Every page and example that help names is there, and so are the pages that these lead to.
   const std::string pages = moved + "/share/doc/tideline/";
