@@ -1,7 +1,8 @@
 # The thin front door. Every target does its own set-up (tools/setup); a second run does nothing twice.
 #   make demo    a real model on a real photograph, split over three nodes of this machine
 #   make test    builds and runs every test
-#   make test-full  the same, and the tests that need large downloads: accelerators
+#   make test-full  the same, and the tests that need large downloads: accelerators, packages, the wheel, arm64
+#   make package  Debian packages and OCI images in build/packages, for ARCHITECTURES (this machine's and arm64)
 #   make soak    the chaos test for SOAK_ROUNDS (300) rounds, with a random seed or SEED
 #   make bench   runs the benchmarks and prints a report; docs/performance.md summarises it
 #   make fuzz    every fuzz target for FUZZ_SECONDS (60) each
@@ -10,7 +11,7 @@
 #   make fmt     formats the sources;  make tidy  checks the rules of CONTRIBUTING.md
 # Without training (and its libtorch): make test CMAKE_ARGS=-DTIDELINE_TRAIN=OFF
 # A user's own ONNX Runtime: make build CMAKE_ARGS=-DONNXRUNTIME_ROOT=/opt/onnxruntime
-.PHONY: build demo test test-full soak bench fuzz dev tsan fmt lint tidy clean setup
+.PHONY: build demo test test-full package package-native package-cross soak bench fuzz dev tsan fmt lint tidy clean setup
 .DEFAULT_GOAL := build
 
 CMAKE_ARGS ?=
@@ -19,6 +20,10 @@ SOAK_ROUNDS ?= 300
 JOBS ?= $(shell nproc)
 # A sixth of the tests' time is waiting, for nodes that are killed and links that are slow: one more than there are processors.
 TEST_JOBS ?= $(shell expr $(JOBS) + 1)
+NATIVE = $(shell dpkg --print-architecture)
+ARCHITECTURES ?= $(sort $(NATIVE) arm64)
+WITHOUT_TRAINING = $(findstring TIDELINE_TRAIN=OFF,$(CMAKE_ARGS))
+PACKAGE_OPTIONS = -Wno-dev -DTIDELINE_TESTS=OFF -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON $(CMAKE_ARGS)
 
 setup:
 	@tools/setup
@@ -37,7 +42,7 @@ demo:
 # Training needs libtorch, which nothing else does: the tests want it unless CMAKE_ARGS leaves training out.
 test:
 	@echo "make test: builds everything and runs every test. On two cores the first run takes about 30 minutes, a later one about 10."
-	@tools/setup $(if $(findstring TIDELINE_TRAIN=OFF,$(CMAKE_ARGS)),test-without-training,test)
+	@tools/setup $(if $(WITHOUT_TRAINING),test-without-training,test)
 	@tools/lint_scripts --changed
 	@tools/lint --changed
 	@cmake --preset release -Wno-dev -DTIDELINE_TESTS=ON -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON $(CMAKE_ARGS) >build/configure.log || { cat build/configure.log; exit 1; }
@@ -48,6 +53,25 @@ test:
 test-full: test
 	@cmake --build --preset release --target accelerator_test
 	@tests/devices/run
+	@$(MAKE) --no-print-directory package
+	@tests/packages/run
+
+package:
+	$(if $(filter-out $(NATIVE) arm64,$(ARCHITECTURES)),$(error this machine can build packages for $(sort $(NATIVE) arm64) only))
+	@tools/setup $(if $(WITHOUT_TRAINING),package-without-training,package)
+	@$(MAKE) --no-print-directory $(foreach one,$(ARCHITECTURES),$(if $(filter $(NATIVE),$(one)),package-native,package-cross))
+	@for one in $(ARCHITECTURES); do packaging/image/build build/packages/tideline_*_$$one.deb build/image-$$one || exit 1; done
+
+package-native:
+	@cmake --preset release $(PACKAGE_OPTIONS) >build/configure.log || { cat build/configure.log; exit 1; }
+	@cmake --build --preset release -j $(JOBS)
+	@packaging/deb.py build/release build/packages
+
+package-cross:
+	@packaging/arm64/sysroot build/arm64-sysroot $(if $(WITHOUT_TRAINING),,libtorch-dev)
+	@cmake --preset arm64 $(PACKAGE_OPTIONS) >build/configure.log || { cat build/configure.log; exit 1; }
+	@cmake --build --preset arm64 -j $(JOBS)
+	@packaging/deb.py build/arm64 build/packages
 
 soak: build
 	@tools/setup test-without-training
@@ -86,4 +110,4 @@ tidy:
 	@tools/locks
 
 clean:
-	rm -rf build/release build/dev build/tsan build/bench build/fuzz
+	rm -rf build/release build/dev build/tsan build/bench build/fuzz build/arm64 build/wheel build/packages
