@@ -1,0 +1,28 @@
+"""Checks of arguments that sessions and plan() share."""
+import math
+import os
+from collections.abc import Iterable
+
+from .errors import InvalidArgumentError
+
+Path = str | os.PathLike[str]
+
+
+def path_of(name: str, value: Path | None) -> str:
+    """The library takes an empty path for none, so an empty `cluster` or `trust` must not pass as such."""
+    if value is None:
+        return ""
+    path = os.fsdecode(value)
+    if not path or "\0" in path:
+        raise InvalidArgumentError(f"{name} must be a path or None, not {path!r}")
+    return path
+
+
+def texts_of(name: str, values: Path | Iterable[Path]) -> list[str]:
+    return [path_of(name, value) for value in ([values] if isinstance(values, (str, os.PathLike)) else values)]
+
+
+def seconds_of(name: str, value: float) -> float:
+    if not (math.isfinite(value) and value > 0):
+        raise InvalidArgumentError(f"{name} must be a positive number of seconds, not {value!r}")
+    return float(value)
