@@ -1,0 +1,202 @@
+"""The Debian packages pass Debian's checks, and their services run, upgrade and purge on a bare system.
+
+Method: a root from debootstrap, entered with bubblewrap. No systemd runs there: each unit's command is started as the unit's
+user, with its environment file, on a root that is read-only except for its state folder.
+"""
+import json
+import pathlib
+import re
+import shlex
+import shutil
+import signal
+import unittest
+
+from support import (DETECTOR, DETECTOR_CONFIG, PACKAGES, PHOTO, ROOT, Case, built, free_port, native_architecture, run, wait_for,
+                     write_cluster)
+
+NODE, FLEET = "tideline-node", "tideline-fleet"
+PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
+
+
+def assignments(path):
+    return dict(re.findall(r"^(\w+)=(.*)$", path.read_text(), re.M))
+
+
+def bare_debian():
+    """Kept between runs, with the downloads of apt."""
+    folder = ROOT / "build/bare-debian"
+    if not (folder / "ok").exists():
+        shutil.rmtree(folder, ignore_errors=True)
+        (folder / "archives/partial").mkdir(parents=True)
+        suite = assignments(pathlib.Path("/etc/os-release"))["VERSION_CODENAME"]
+        mirror = run("apt-get", "indextargets", "--format", "$(REPO_URI)", f"Codename: {suite}", "Origin: Debian").split()[0]
+        run("unshare", "--mount", "debootstrap", "--variant=minbase", suite, folder / "root", mirror)
+        (folder / "ok").touch()
+    return folder
+
+
+class Checks(Case):
+    def test_lintian_reports_no_errors(self):
+        built(f"tideline_*_{native_architecture()}.deb")
+        run("lintian", "--fail-on", "error", *PACKAGES.glob("*.deb"))
+
+    def test_the_engine_is_the_only_bundled_library(self):
+        package = built(f"tideline_*_{native_architecture()}.deb")
+        files = run("dpkg-deb", "--contents", package)
+        self.assertEqual(re.findall(r"\S+\.so\S*", files), ["./usr/lib/tideline/libonnxruntime.so.1"])
+        for name in ("third-party/onnxruntime/ThirdPartyNotices.txt", "third-party/fonts-dejavu-core/copyright", "tideline.1.gz",
+                     "completions/tideline", "_tideline", "tideline.fish", "bin/tideline-camera"):
+            self.assertIn(name, files)
+        self.assertNotIn("torch", run("dpkg-deb", "--field", package, "Depends"))
+        self.assertIn("libavdevice", run("dpkg-deb", "--field", package, "Recommends"))
+
+    def test_an_installed_folder_has_no_glibc_and_a_licence_for_each_library(self):
+        run("cmake", "--install", ROOT / "build/release", "--prefix", self.folder)
+        bundled = {path.name for path in self.folder.glob("lib/*.so*") if "onnxruntime_providers" not in path.name}
+        glibc = {path.rpartition("/")[2] for path in run("dpkg-query", "--listfiles", "libc6").split()}
+        self.assertEqual(bundled & glibc, set())
+        licences = self.folder / "share/doc/tideline/third-party"
+        index = dict(re.findall(r"^(\S+): (\S+)/", (licences / "INDEX").read_text(), re.M))
+        covered = {(self.folder / "lib" / name).resolve() for name in index}
+        self.assertEqual([name for name in bundled if (self.folder / "lib" / name).resolve() not in covered], [])
+        self.assertTrue(all(any((licences / project).iterdir()) for project in index.values()))
+
+
+class BareSystem(Case):
+    def setUp(self):
+        super().setUp()
+        self.bare = bare_debian()
+        self.root = self.folder / "root"
+        run("cp", "--archive", self.bare / "root", self.root)
+
+    def enter(self, *options, bind="--bind"):
+        return ["bwrap", bind, self.root, "/", "--dev", "/dev", "--proc", "/proc", "--ro-bind", "/sys", "/sys", "--unshare-pid",
+                "--die-with-parent", "--clearenv", "--setenv", "PATH", PATH, *options]
+
+    def inside(self, script):
+        return run(*self.enter("--setenv", "DEBIAN_FRONTEND", "noninteractive"), "sh", "-ec", script)
+
+    def install(self, package):
+        """The host's apt downloads what the root lacks."""
+        archives = self.bare / "archives"
+        apt = ["apt-get", "-o", f"Dir::State::status={self.root}/var/lib/dpkg/status", "-o", "Dir::Cache::pkgcache=",
+               "-o", "Debug::NoLocking=true", "-qq", "--no-install-recommends", "install", package]
+        run(*apt, "-o", f"Dir::Cache::archives={archives}", "--download-only")
+        (self.folder / "empty/partial").mkdir(parents=True, exist_ok=True)
+        listing = run(*apt, "-o", f"Dir::Cache::archives={self.folder}/empty", "--print-uris")
+        needed = [f"/mnt/{line.split()[1]}" for line in listing.splitlines() if not line.startswith("'file:")]
+        shutil.copy(package, self.root / "tmp")
+        run(*self.enter("--setenv", "DEBIAN_FRONTEND", "noninteractive", "--ro-bind", archives, "/mnt"), "apt-get", "-qq",
+            "-o", "Dpkg::Options::=--force-unsafe-io", "--no-install-recommends", "install", f"/tmp/{package.name}", *needed)
+
+    def command_of(self, service, key):
+        unit = assignments(self.root / f"lib/systemd/system/{service}.service")
+        variables = {name: " ".join(shlex.split(value))
+                     for name, value in assignments(self.root / unit["EnvironmentFile"].lstrip("-/")).items()}
+        state = f"/var/lib/{unit['StateDirectory']}"
+        words = re.sub(r"\$\{?(\w+)\}?", lambda match: variables[match[1]], unit[key]).split()
+        return [*self.enter("--bind", f"{self.root}{state}", state, "--perms", "1777", "--tmpfs", "/tmp",
+                            "--chdir", unit["WorkingDirectory"], "--setenv", "HOME", state, bind="--ro-bind"),
+                "setpriv", "--reuid", unit["User"], "--regid", unit["User"], "--init-groups", *words]
+
+    def make_site(self):
+        """One node with TLS, and a fleet that finds text in a video."""
+        site, address = self.root / f"var/lib/{FLEET}", f"127.0.0.1:{free_port()}"
+        for source, name in ((DETECTOR, "text.onnx"), (DETECTOR_CONFIG, "text.yaml"), (PHOTO, "page.png")):
+            shutil.copy(source, site / name)
+        run("ffmpeg", "-loglevel", "error", "-loop", "1", "-framerate", "1", "-i", PHOTO, "-t", "600", "-vf", "scale=384:192",
+            "-pix_fmt", "yuv420p", "-preset", "ultrafast", site / "page.mp4")
+        write_cluster(site / "cluster.yaml", gateway=address)
+        (site / "fleet.yaml").write_text(json.dumps({
+            "version": 1, "cluster": "cluster.yaml", "answers": [{"file": "events.jsonl"}],
+            "models": [{"name": "text", "file": "text.onnx", "config": "text.yaml", "input": "page.png"}],
+            "tasks": [{"name": "page", "model": "text", "source": "gateway", "rate": "1/s", "deadline": "20s",
+                       "frames": "page.mp4"}]}))
+        self.inside(f"""tideline trust init /srv/ca
+                        tideline trust issue /srv/ca gateway --role node --out /var/lib/{NODE}/trust
+                        tideline trust issue /srv/ca site --role caller --out /var/lib/{FLEET}/trust
+                        chown -R {NODE}: /var/lib/{NODE}
+                        chown -R {FLEET}: /var/lib/{FLEET}""")
+        for service, options in ((NODE, f"--name gateway --listen {address}"), (FLEET, "--dashboard off --profile-time 1")):
+            with (self.root / f"etc/default/{service}").open("a") as file:
+                file.write(f'OPTIONS="{options} --trust trust"\n')
+
+    def events(self):
+        path = self.root / f"var/lib/{FLEET}/events.jsonl"
+        return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []
+
+    def run_services(self):
+        before = len(self.events())
+        node = self.start(NODE, self.command_of(NODE, "ExecStart"), "listening on")
+        fleet = self.start(FLEET, self.command_of(FLEET, "ExecStart"), "")
+        wait_for(lambda: f"no events: {fleet.lines}", lambda: fleet.check_alive() or len(self.events()) >= before + 3, 300)
+        self.assertGreaterEqual(len(self.events()[-1]["answer"]["boxes"]), 5, "the page has more lines of text")
+        run(*self.command_of(FLEET, "ExecReload"))
+        for service in (fleet, node):
+            service.stop(signal.SIGKILL)
+        wait_for("the services' processes stay", lambda: not any(service.reader.is_alive() for service in (fleet, node)))
+
+    def kept(self):
+        return self.inside(f"find /var/lib/{NODE} /var/lib/{FLEET} -type f -exec sha256sum {{}} + -printf '%p %u %m\\n' | sort")
+
+    def next_version(self, package):
+        tree = self.folder / "next"
+        run("dpkg-deb", "--raw-extract", package, tree)
+        control = tree / "DEBIAN/control"
+        control.write_text(re.sub(r"^(Version: .*)$", r"\1+1", control.read_text(), flags=re.M))
+        run("dpkg-deb", "-Znone", "--build", tree, self.folder / "next.deb")
+        return self.folder / "next.deb"
+
+    def check_units(self):
+        """With the host's systemd, which must find the program."""
+        copies = [self.folder / f"{service}.service" for service in (NODE, FLEET)]
+        for copy in copies:
+            unit = (self.root / "lib/systemd/system" / copy.name).read_text()
+            copy.write_text(unit.replace("=/usr/bin/", f"={self.root}/usr/bin/"))
+        run("systemd-analyze", "verify", "--recursive-errors=no", "--man=no", *copies)
+        for copy in copies:
+            run("systemd-analyze", "security", "--offline=true", "--threshold=25", copy)
+            hiding_devices = {"PrivateDevices", "DevicePolicy", "DeviceAllow", "ProtectClock", "PrivateUsers"}
+            self.assertEqual(hiding_devices & set(assignments(copy)), set())
+
+    def test_install_run_upgrade_and_purge(self):
+        package = built(f"tideline_*_{native_architecture()}.deb")
+        self.install(package)
+        self.check_units()
+        self.assertIn("video", self.inside(f"id -nG {NODE}").split())
+        self.assertIn("/usr/share/doc/tideline", self.inside("tideline plan --help"))
+        self.make_site()
+        self.run_services()
+        self.inside(f"! setpriv --reuid {NODE} --regid {NODE} --init-groups test -r /var/lib/{FLEET}/trust/key.pem")
+
+        state, options = self.kept(), self.inside("cat /etc/default/tideline-*")
+        self.assertIn("fleet.yaml.state", state)
+        self.install(self.next_version(package))
+        self.assertTrue(self.inside("dpkg-query --show tideline").strip().endswith("+1"))
+        self.assertEqual((self.kept(), self.inside("cat /etc/default/tideline-*")), (state, options))
+        self.run_services()
+
+        state = self.kept()
+        self.assertIn(f"/var/lib/{NODE} is kept", self.inside("dpkg --purge tideline"))
+        self.assertEqual(self.kept(), state)
+        self.assertEqual(self.inside("find /etc /usr /lib/ -name '*tideline*'"), "")
+
+    def test_the_training_package_adds_the_training_program(self):
+        if not list(PACKAGES.glob(f"tideline-train_*_{native_architecture()}.deb")):
+            self.skipTest("built without training")
+        self.install(built(f"tideline_*_{native_architecture()}.deb"))
+        self.assertIn("training is not installed", self.inside("touch job.yaml; tideline train job.yaml 2>&1 || true"))
+        self.install(built(f"tideline-train_*_{native_architecture()}.deb"))
+        self.assertIn("tideline-train", self.inside("tideline-train --version"))
+        self.assertIn("job.yaml", self.inside("tideline train job.yaml 2>&1 || true"))
+
+    def test_a_wheel_build_names_the_missing_packages_and_installs_none(self):
+        (self.root / "srv/tools").mkdir()
+        shutil.copy(ROOT / "tools/setup", self.root / "srv/tools")
+        said = self.inside("! /srv/tools/setup wheel 2>&1")
+        self.assertRegex(said, r"sudo apt-get install g\+\+ .*libonnx-dev .*npm python3-dev")
+        self.assertFalse((self.root / "usr/bin/g++").exists())
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,291 @@
+"""The installed wheel behaves like onnxruntime, which is the judge. Run by `run`, in an environment outside the checkout."""
+import concurrent.futures
+import itertools
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import threading
+import tomllib
+import unittest
+
+import numpy as np
+import onnx
+import onnx.parser
+import onnxruntime
+import tideline
+from support import DETECTOR, DETECTOR_CONFIG, PHOTO, ROOT, Case, run, wait_for, write_cluster
+
+COMMAND = pathlib.Path(sys.executable).with_name("tideline")
+TWO_OUTPUTS = """(float[batch, 4] x, int64[batch] k) => (float[batch, 4] y, int64[batch] j) {
+    a = Relu(x)  b = Mul(a, a)  c = Neg(b)  y = Add(c, x)  j = Add(k, k) }"""
+# Fails in the engine, not in the checks of the input, when the index is out of range.
+LOOKUP = "(int64[1] i) => (float[1] y) <float[3] table = {10, 11, 12}> { y = Gather(table, i) }"
+# Runs `n` steps.
+LOOP = """(int64 n, float[1] x) => (float[1] y) <bool yes = {1}> {
+    y = Loop(n, yes, x)
+        <body = step (int64 i, bool go, float[1] a) => (bool on, float[1] b) { on = Identity(go) b = Neg(a) }> }"""
+
+
+def feed(rows, seed=0):
+    return {"x": np.random.default_rng(seed).normal(size=(rows, 4)).astype(np.float32), "k": np.arange(rows) + seed}
+
+
+class WheelCase(Case):
+    def model(self, graph, name="model"):
+        model = onnx.parser.parse_model(f'<ir_version: 8, opset_import: ["": 17], producer_name: "test"> {name} {graph}')
+        onnx.helper.set_model_props(model, {"names": "{0: 'person'}"})
+        onnx.save(model, self.folder / f"{name}.onnx")
+        return self.folder / f"{name}.onnx"
+
+    def cluster(self, *names, trust=False):
+        self.nodes = {name: self.start_node([COMMAND], name, *(["--trust", name] if trust else [])) for name in names}
+        return write_cluster(self.folder / "site.yaml", **{name: node.address for name, node in self.nodes.items()})
+
+    def assert_same(self, found, expected):
+        self.assertEqual(len(found), len(expected))
+        for array, wanted in zip(found, expected):
+            np.testing.assert_array_equal(array, wanted, strict=True)
+
+    def script(self, text, *arguments):
+        return run(sys.executable, "-c", text, *arguments, cwd=self.folder)
+
+
+class Installation(WheelCase):
+    def test_the_wheel_is_self_contained(self):
+        package = pathlib.Path(tideline.__file__).parent
+        self.assertFalse(package.is_relative_to(ROOT))
+        for binary in (package / "bin/tideline", tideline._native.__file__):
+            self.assertRegex(run("ldd", binary), rf"libonnxruntime.so.1 => {package}/")
+        version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
+        self.assertEqual((run(COMMAND, "--version"), tideline.__version__), (f"tideline {version}\n", version))
+        for name in ("onnxruntime/LICENSE", "nanobind/LICENSE"):
+            self.assertTrue((package / "share/doc/tideline/third-party" / name).exists(), name)
+
+    def test_both_import_orders(self):
+        for order in ("tideline, onnx, onnxruntime", "onnxruntime, onnx, tideline"):
+            said = self.script(f"import sys, {order}\nfor one in {order.replace(' onnx,', '')}:\n"
+                               "    print(one.InferenceSession(sys.argv[1]).run(None, {'i': [1]}))", self.model(LOOKUP))
+            self.assertEqual(said, "[array([11.], dtype=float32)]\n" * 2)
+
+    def test_types_reach_a_type_checker(self):
+        run(sys.executable, "-m", "mypy", "--strict", "-p", "tideline", cwd=self.folder)
+        (self.folder / "user.py").write_text("import tideline\ntideline.InferenceSession('m.onnx', cuts='3')\n")
+        done = subprocess.run([sys.executable, "-m", "mypy", "user.py"], cwd=self.folder, capture_output=True, text=True)
+        self.assertIn('Argument "cuts"', done.stdout)
+
+    def test_each_error_code_has_an_exception(self):
+        exported = [getattr(tideline, name) for name in tideline.__all__ if name.endswith("Error") and name != "Error"]
+        self.assertCountEqual([kind.code for kind in exported], tideline._native.ERROR_CODES)
+
+
+class LikeOnnxRuntime(WheelCase):
+    def test_results_and_descriptions(self):
+        path = self.model(TWO_OUTPUTS)
+        judge = onnxruntime.InferenceSession(path)
+        cluster = self.cluster("gateway", "server")
+        for session in (tideline.InferenceSession(path), tideline.InferenceSession(path.read_bytes()),
+                        tideline.InferenceSession(path, cluster=cluster, profile_time=0.1)):
+            for ours, theirs in ((session.get_inputs(), judge.get_inputs()), (session.get_outputs(), judge.get_outputs())):
+                self.assertEqual([(a.name, a.type, a.shape) for a in ours], [(a.name, a.type, a.shape) for a in theirs])
+            for key, value in vars(session.get_modelmeta()).items():
+                self.assertEqual(value, getattr(judge.get_modelmeta(), key), key)
+            wide = feed(6)
+            feeds = [feed(1), feed(7), feed(0), {"k": [1, 2], "x": [[1, 2, 3, 4], [5, 6, 7, 8.5]]},
+                     {"x": wide["x"][::-2], "k": wide["k"][::2]}, {"x": np.asfortranarray(wide["x"]), "k": wide["k"]},
+                     {"x": np.broadcast_to(np.float32(2), (6, 4)), "k": wide["k"]}]
+            for one, names in itertools.product(feeds, (None, [], ["j"], ["j", "y"])):
+                self.assert_same(session.run(names, one), judge.run(names, one))
+            self.assert_same(session.run(None, {**wide, "x": wide["x"].astype(">f4")}), judge.run(None, wide))
+
+    def test_types_scalars_and_outputs_that_outlive_the_session(self):
+        for kind, dtype in (("float16", "f2"), ("double", "f8"), ("bool", "?"), ("int8", "i1"), ("uint8", "u1"), ("int32", "i4")):
+            with tideline.InferenceSession(self.model(f"({kind} x) => ({kind} y) {{ y = Identity(x) }}")) as session:
+                self.assertEqual(session.get_inputs(), [tideline.NodeArg("x", f"tensor({kind})", [])])
+                found = session.run(None, {"x": np.array(1, dtype)})
+            self.assert_same(found, [np.array(1, dtype)])
+            self.assertTrue(found[0].flags.writeable)
+        with self.assertRaisesRegex(tideline.InvalidArgumentError, "closed"):
+            session.run(None, {"x": np.array(1, dtype)})
+
+    def test_a_trained_model_in_a_split(self):
+        cluster = self.cluster("gateway", "server")
+        judge = onnxruntime.InferenceSession(DETECTOR)
+        session = tideline.InferenceSession(DETECTOR, cluster=cluster, cuts=[5], profile_time=0.1)
+        self.assertEqual([stage.node for stage in session.placement], ["gateway", "server"])
+        for shape in ((1, 3, 64, 96), (2, 3, 32, 32)):
+            x = {"x": np.random.default_rng(1).normal(size=shape).astype(np.float32)}
+            np.testing.assert_allclose(session.run(None, x)[0], judge.run(None, x)[0], atol=1e-5)
+        configured = tideline.InferenceSession(DETECTOR, config=DETECTOR_CONFIG)
+        boxes = configured.run(None, {configured.get_inputs()[0].name: PHOTO.read_bytes()})[0]
+        self.assertGreaterEqual(np.count_nonzero(boxes), 20)
+
+    def test_wrong_requests(self):
+        session, good = tideline.InferenceSession(self.model(TWO_OUTPUTS)), feed(2)
+        for names, wrong, message in (
+                (None, {**good, "x": good["x"].astype(np.float64)}, "'x': expected float32, got float64"),
+                (None, {**good, "x": np.array([["a"] * 4] * 2, object)}, "got object"),
+                (None, {**good, "x": good["x"][0]}, r"shape \[\?, 4\], got \[4\]"),
+                (None, {**good, "x": good["x"][:, :3]}, r"got \[2, 3\]"),
+                (None, {**good, "x": [[1], [2, 3]]}, "the list"), (None, {**good, "x": None}, "got NoneType"),
+                (None, {"x": good["x"]}, r"missing inputs \['k'\]"), (None, {**good, "z": 1}, r"unknown inputs \['z'\]"),
+                (None, [good["x"]], "a dict"), (["z"], good, "unknown outputs"), ("y", good, "a list of names")):
+            with self.assertRaisesRegex(tideline.InvalidArgumentError, message):
+                session.run(names, wrong)
+        with self.assertRaises(tideline.UnsupportedError):
+            session.run(None, good, onnxruntime.RunOptions())
+        self.assertEqual(len(session.run(None, good)), 2)
+
+    def test_settings_work_or_are_refused(self):
+        path, cpu = self.model(LOOKUP), "CPUExecutionProvider"
+
+        def threads_of(count):
+            before = len(os.listdir("/proc/self/task"))
+            with tideline.InferenceSession(path, tideline.SessionOptions(intra_op_num_threads=count), [cpu]):
+                return len(os.listdir("/proc/self/task")) - before
+
+        self.assertGreater(threads_of(16), threads_of(1) + 8)
+        with self.assertRaises(AttributeError):
+            tideline.SessionOptions().enable_profiling = True
+        for options in ({"providers": ["CUDAExecutionProvider", cpu]}, {"providers": [(cpu, {"use_arena": 0})]},
+                        {"providers": [cpu], "provider_options": [{"use_arena": 0}]}, {"providers": [cpu], "cluster": "a.yaml"},
+                        {"sess_options": onnxruntime.SessionOptions()},
+                        {"sess_options": tideline.SessionOptions(2), "cluster": "a.yaml"}):
+            with self.subTest(options), self.assertRaises(tideline.UnsupportedError):
+                tideline.InferenceSession(path, **options)
+        for options in ({"cuts": [1]}, {"cuts": [-1]}, {"trust": "a"}, {"adapt": True}, {"profile_time": 1}, {"cluster": ""},
+                        {"timeout": 0}, {"timeout": float("nan")}):
+            with self.subTest(options), self.assertRaises(tideline.InvalidArgumentError):
+                tideline.InferenceSession(path, **options)
+        with self.assertRaisesRegex(tideline.NotFoundError, "absent.onnx"):
+            tideline.InferenceSession("absent.onnx")
+        with self.assertRaises((tideline.CorruptError, tideline.InvalidArgumentError)):
+            tideline.InferenceSession(b"\xff\xfe no model")
+
+
+class Streams(WheelCase):
+    def test_results_keep_their_order(self):
+        path = self.model(TWO_OUTPUTS)
+        judge = onnxruntime.InferenceSession(path)
+        for options in ({}, {"cluster": self.cluster("gateway", "server"), "profile_time": 0.1}):
+            session = tideline.InferenceSession(path, **options)
+            for count, in_flight in ((0, 4), (1, 4), (5, 1), (200, 8)):
+                feeds = [feed(1 + number % 3, number) for number in range(count)]
+                found = list(session.stream(["y"], iter(feeds), in_flight=in_flight))
+                self.assert_same([y for y, in found], [judge.run(["y"], one)[0] for one in feeds])
+
+    def test_an_error_follows_the_earlier_results(self):
+        session = tideline.InferenceSession(self.model(LOOKUP))
+
+        def broken():
+            yield from ({"i": [0]}, {"i": [1]})
+            raise OSError("the camera is gone")
+
+        for feeds, error in ((broken(), OSError), ([{"i": [0]}, {"i": [1]}, {"z": [1]}], tideline.InvalidArgumentError),
+                             ([{"i": [0]}, {"i": [1]}, {"i": [9]}, {"i": [2]}], tideline.InvalidArgumentError)):
+            found = []
+            with self.assertRaises(error):
+                found.extend(y[0] for y, in session.stream(None, feeds))
+            self.assertEqual(found, [10, 11])
+
+    def test_an_endless_source_is_read_only_as_far_as_needed(self):
+        session, numbers = tideline.InferenceSession(self.model(LOOKUP)), itertools.count()
+        results = session.stream(None, ({"i": [number % 3]} for number in numbers), in_flight=4)
+        self.assertEqual(len(list(itertools.islice(results, 10))), 10)
+        results.close()
+        self.assertLessEqual(next(numbers), 14)
+
+
+class Waiting(WheelCase):
+    def test_other_threads_run_while_a_request_waits(self):
+        session = tideline.InferenceSession(self.model(LOOKUP), cluster=self.cluster("gateway"), profile_time=0.1, timeout=90)
+        node = self.nodes["gateway"]
+        node.signal(signal.SIGSTOP)
+        # Only this thread lets the request finish.
+        threading.Timer(0.2, node.signal, [signal.SIGCONT]).start()
+        self.assertEqual(session.run(None, {"i": [2]})[0], 12)
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            found = pool.map(lambda number: session.run(None, {"i": [number % 3]})[0][0], range(90))
+        self.assertEqual(list(found), [10, 11, 12] * 30)
+
+    def test_ctrl_c_cancels_a_request_and_the_session_goes_on(self):
+        path = self.model(LOOP)
+        endless, short = ({"n": np.array(steps), "x": [1]} for steps in (2**60, 3))
+        for options in ({}, {"cluster": self.cluster("gateway"), "profile_time": 0.1}):
+            session = tideline.InferenceSession(path, timeout=600, **options)
+            for call in (session.run, lambda names, one, session=session: list(session.stream(names, [one]))):
+                with self.assertRaises(KeyboardInterrupt):
+                    threading.Timer(0.3, os.kill, [os.getpid(), signal.SIGINT]).start()
+                    call(None, endless)
+                self.assertEqual(session.run(None, short)[0], -1)
+            with self.assertRaises(tideline.DeadlineExceededError):
+                session.run(None, endless, timeout=0.2)
+
+    def test_exit_with_requests_in_flight_and_fork(self):
+        said = self.script("""if True:
+            import os, sys, threading, tideline
+            session = tideline.InferenceSession(sys.argv[1])
+            if os.fork() == 0:
+                try:
+                    session.run(None, {"i": [0]})
+                except tideline.UnsupportedError as error:
+                    sys.exit(print(error))
+            os.wait()
+            stream = session.stream(None, iter(lambda: {"i": [0]}, None))
+            next(stream)
+            started = threading.Event()
+            def work():
+                while session.run(None, {"i": [0]}):
+                    started.set()
+            threading.Thread(target=work, daemon=True).start()
+            started.wait()
+            """, self.model(LOOKUP))
+        self.assertIn("after fork()", said)
+
+
+class Clusters(WheelCase):
+    def test_a_lost_node(self):
+        path, cluster = self.model(TWO_OUTPUTS), self.cluster("gateway", "server")
+        options = {"cluster": cluster, "cuts": [1], "profile_time": 0.1}
+        fixed, adaptive = tideline.InferenceSession(path, **options), tideline.InferenceSession(path, adapt=True, **options)
+        expected = fixed.run(None, feed(2))
+        self.nodes["server"].close()
+        with self.assertRaises(tideline.DisconnectedError):
+            fixed.run(None, feed(2))
+        self.assert_same(adaptive.run(None, feed(2)), expected)
+        self.assertIn("server", wait_for("no switch is reported", lambda: adaptive.switches)[0].old)
+
+    def test_trust(self):
+        for authority in ("ca", "other"):
+            run(COMMAND, "trust", "init", authority, cwd=self.folder)
+        for authority, name, role in (("ca", "gateway", "node"), ("ca", "caller", "caller"), ("ca", "observer", "observer"),
+                                      ("other", "stranger", "caller")):
+            run(COMMAND, "trust", "issue", authority, name, "--role", role, "--out", name, cwd=self.folder)
+        path, cluster = self.model(LOOKUP), self.cluster("gateway", trust=True)
+
+        def request(trust):
+            return tideline.InferenceSession(path, cluster=cluster, trust=trust, profile_time=0.1).run(None, {"i": [1]})[0]
+
+        self.assertEqual(request(self.folder / "caller"), 11)
+        for trust, error in ((None, tideline.UnauthenticatedError), (self.folder / "stranger", tideline.UnauthenticatedError),
+                             (self.folder / "observer", tideline.PermissionDeniedError)):
+            with self.subTest(trust), self.assertRaises(error):
+                request(trust)
+
+    def test_plan_agrees_with_the_command(self):
+        table = ROOT / "examples/tables/site.json"
+        plan = tideline.plan(table=table, objective="energy", limits=["latency=200ms"])
+        printed = run(COMMAND, "plan", "--table", table, "--objective", "energy", "--limit", "latency=200ms")
+        self.assertIn(plan.verdict[:20], printed)
+        self.assertLessEqual(plan.best.latency_ms, 200)
+        with self.assertRaises(tideline.InfeasibleError):
+            tideline.plan(table=table, limits="latency=1us")
+        with self.assertRaisesRegex(tideline.InvalidArgumentError, "latency"):
+            tideline.plan(table=table, objective="speed")
+        plan = tideline.plan(self.model(LOOKUP), cluster=ROOT / "examples/clusters/camera-gateway-server.yaml")
+        self.assertEqual(plan.best.stages[0].first_block, 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
