@@ -13,6 +13,7 @@
 #include "planning/fleet/plan_fleet.h"
 #include "planning/schedule/online/run.h"
 #include "planning/schedule/policy.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -76,12 +77,14 @@ void add_fleet_command(CLI::App& app, Context& context) {
   plan_command->footer(
       "Examples:\n  tideline fleet plan site/fleet.yaml\n  tideline fleet plan site/fleet.yaml --model paper --policy fixed:2 -o "
       "json");
+  add_trust_option(*plan_command, context);
   on_run(*plan_command, context, [arguments, &context] { return plan(context, *arguments); });
   CLI::App* instance_command = add("instance", "Export the fleet as an instance file for `tideline schedule`");
   instance_command->add_option("--out", arguments->out, "Output file")->type_name("FILE");
   instance_command->footer(
       "Example:\n  tideline fleet instance fleet.yaml --out city.json\n  tideline schedule city.json --model queueing --arrivals "
       "periodic --cloud-gflops 1000");
+  add_trust_option(*instance_command, context);
   on_run(*instance_command, context, [arguments, &context] { return write_fleet_instance(context, *arguments); });
   add_fleet_up_commands(*command, context);
 }

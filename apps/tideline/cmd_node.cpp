@@ -22,16 +22,19 @@
 #include "models/engine/devices.h"
 #include "net/transport/shaped/adjustable.h"
 #include "net/transport/transport.h"
+#include "net/trust/credentials.h"
 #include "node/daemon/node.h"
 #include "node/streams/streams.h"
 #include "node/streams/video_decoders.h"
 #include "train_options.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
 
 struct NodeArguments {
   std::string name = "node";
+  bool has_name = false;
   std::string listen = "127.0.0.1:7411";
   std::string store = "tideline-segments";
   std::string store_bytes = "20GB";
@@ -170,20 +173,43 @@ struct Emulation {
   }
 };
 
-// A camera with a fall-back plan takes twice the connections, and both of their ends are in this process.
-std::size_t allow_connections(const NodeArguments& options) {
-  if (options.connections > 0) return options.connections;
-  if (options.cameras.empty()) return limits::kNodeConnectionsMax;
+void allow_descriptors() {
   constexpr rlim_t kDescriptors = 8 * limits::kNodeConnectionsMax;
   if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < kDescriptors) {
     files.rlim_cur = std::min(kDescriptors, files.rlim_max);
     ::setrlimit(RLIMIT_NOFILE, &files);
   }
+}
+
+// A camera with a fall-back plan takes twice the connections, and both of their ends are in this process.
+std::size_t allow_connections(const NodeArguments& options) {
+  if (options.connections > 0) return options.connections;
+  if (options.cameras.empty()) return limits::kNodeConnectionsMax;
+  allow_descriptors();
   return 2 * limits::kNodeConnectionsMax;
 }
 
-Status run_node(const NodeArguments& options, Context& context) {
+// With TLS the certificate names the node.
+Status take_certificate_name(trust::Credentials& credentials, NodeArguments& options) {
+  const trust::Identity own = credentials.identity();
+  if (own.role != trust::Role::kNode)
+    return Error{ErrorCode::kPermissionDenied, fmt::format("the certificate of '{}' has the role {}; issue one with --role node",
+                                                           own.name, to_string(own.role))};
+  if (options.has_name && options.name != own.name)
+    return Error{ErrorCode::kUnauthenticated,
+                 fmt::format("--name is '{}', but the certificate is for '{}'; leave out --name, or issue another certificate",
+                             printable(options.name), own.name)};
+  options.name = own.name;
+  return credentials.check();
+}
+
+Status run_node(NodeArguments options, Context& context) {
   set_log_level(context.quiet ? LogLevel::kError : log_level_of(options.log_level));
+  if (context.credentials) {
+    TIDELINE_CHECK_OK(take_certificate_name(*context.credentials, options));
+    // Handshakes take descriptors beside the connections.
+    allow_descriptors();
+  }
   if (!is_node_name(options.name))
     return Error{ErrorCode::kInvalidArgument, fmt::format("--name '{}': a name is {}", printable(options.name), kNodeNameRule)};
   NodeOptions node_options;
@@ -230,7 +256,7 @@ Status run_node(const NodeArguments& options, Context& context) {
   // One arena for all has cost a stream no processor time that could be told from noise.
   ::mallopt(M_ARENA_MAX, 1);
   TIDELINE_TRY(const auto engine, make_engine(engine_options, options.device));
-  const auto tcp = make_tcp_transport({.connections_max = connections + kPlacesForRefusals});
+  const auto tcp = make_node_transport(context.credentials, {.connections_max = connections + kPlacesForRefusals});
   const bool shaped = shape.up_bytes_per_s > 0 || shape.down_bytes_per_s > 0 || shape.round_trip > Nanos(0);
   const auto onward = shaped ? make_shaped_transport(*tcp, shape) : nullptr;
   Emulation emulation;
@@ -275,8 +301,9 @@ Status run_node(const NodeArguments& options, Context& context) {
   // The one line of data: who started this waits for it.
   fmt::print("listening on {}\n", to_string(node->address()));
   std::fflush(stdout);
-  if (!is_loopback(node_options.listen))
-    log(LogLevel::kWarning, "listening on a non-loopback address without authentication: use only on a trusted network");
+  if (!context.credentials && !is_loopback(node_options.listen))
+    log(LogLevel::kWarning,
+        "listening on a non-loopback address without authentication: anyone who connects can use this node; add --trust");
   log(LogLevel::kInfo, fmt::format("node '{}' is ready: {}, {} worker(s) of {} thread(s), slowdown {}", options.name,
                                    engine->version(), node_options.workers, engine->threads(), options.slowdown));
 
@@ -294,9 +321,9 @@ Status run_node(const NodeArguments& options, Context& context) {
 void add_node_command(CLI::App& app, Context& context) {
   auto* command = app.add_subcommand("node", "Run the node daemon on this host");
   const auto options = std::make_shared<NodeArguments>();
-  command->add_option("--name", options->name, "This node's name in the cluster file")->capture_default_str();
-  command->add_option("--listen", options->listen, "Address to listen on; use a non-loopback address only on a trusted network")
+  command->add_option("--name", options->name, "This node's name in the cluster file; with --trust, the certificate's name")
       ->capture_default_str();
+  command->add_option("--listen", options->listen, "Address to listen on; beyond loopback, use --trust")->capture_default_str();
   command->add_option("--threads", options->threads, "Threads per inference run (default: 1)")
       ->check(CLI::Range(1, limits::kEngineThreadsMax));
   add_device_option(*command, options->device);
@@ -371,7 +398,11 @@ void add_node_command(CLI::App& app, Context& context) {
       "  tideline node --name gateway --listen 192.0.2.20:7411 --cameras /etc/tideline/cameras.yaml --sinks "
       "/etc/tideline/sinks.yaml\n"
       "SIGTERM, SIGHUP or Ctrl-C drains: running requests finish, new ones are refused.");
-  on_run(*command, context, [options, &context] { return run_node(*options, context); });
+  add_trust_option(*command, context);
+  on_run(*command, context, [options, command, &context] {
+    options->has_name = command->get_option("--name")->count() > 0;
+    return run_node(*options, context);
+  });
 }
 
 }  // namespace tideline::app

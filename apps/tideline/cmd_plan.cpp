@@ -18,6 +18,7 @@
 #include "planning/choose/choose.h"
 #include "planning/choose/read_inputs.h"
 #include "planning/cluster/routes.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -168,6 +169,7 @@ void add_plan_command(CLI::App& app, Context& context) {
       "  tideline plan --table examples/tables/alexnet.json\n"
       "  tideline plan --table examples/tables/site.json --objective energy --limit latency=200ms\n"
       "  tideline plan --table examples/tables/site.json --pareto latency,energy,accuracy");
+  add_trust_option(*command, context);
   on_run(*command, context, [&context, options]() -> Status {
     TIDELINE_CHECK_OK(fetch_model(context, options->inputs.model.model));
     return plan(context, *options);

@@ -33,6 +33,7 @@
 #include "planning/measure/power_bench.h"
 #include "planning/profile/short_profile.h"
 #include "profile_nodes.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -364,6 +365,7 @@ Status profile(Context& context, ProfileArguments arguments) {
   TIDELINE_TRY(const Millis time, parse_duration(arguments.time));
   TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, arguments.model));
   if (!arguments.cluster.empty()) return profile_on_nodes(context, arguments, time);
+  if (context.credentials) CLI::refuse("--trust", "needs --cluster FILE");
   if (!arguments.nodes.empty()) CLI::refuse("--node", "needs --cluster FILE");
   TIDELINE_TRY(const std::vector<std::string> codecs, codecs_of(arguments));
   if (arguments.background) return profile_in_background(context, arguments, time, codecs);
@@ -499,6 +501,7 @@ void add_profile_command(CLI::App& app, Context& context) {
       "  tideline profile det.onnx --shape x=1,3,640,640 --threads 2 --check\n"
       "  tideline profile det.onnx --shape x=1,3,640,640 --codecs fp16,int8,int8c --out pi.profile.json\n"
       "  tideline profile cls.onnx --config model.yaml --input photo.jpg -o json");
+  add_trust_option(*command, context);
   on_run(*command, context, [&context, arguments]() -> Status {
     TIDELINE_CHECK_OK(fetch_model(context, arguments->model.model));
     return profile(context, *arguments);

@@ -13,6 +13,7 @@
 #include "run_answers.h"
 #include "run_page.h"
 #include "run_report.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -46,7 +47,7 @@ Status run(RunArguments arguments, Context& context) {
   if (!chosen.why_not.empty()) return Error{ErrorCode::kInfeasible, describe(chosen.why_not)};
   print_choice(context, chosen);
   settle_in_flight(chosen, settings);
-  const auto transport = make_tcp_transport({});
+  const auto transport = make_node_transport(context.credentials);
   TIDELINE_TRY(const RunReport report, run_requests(settings, arguments.inputs.model.input, loaded, cluster, *transport, chosen,
                                                     StepBar(context).control(), live.get()));
   told.finish(context);
@@ -75,6 +76,7 @@ void add_run_command(CLI::App& app, Context& context) {
       "  tideline run det.onnx --config det.yaml --cluster cluster.yaml --input photos/ --plan best.plan.json\n"
       "  tideline run det.onnx --config det.yaml --cluster cluster.yaml --input rtsp://192.0.2.30/stream1   (until Ctrl-C)\n"
       "  tideline run branchy.onnx --config branchy.yaml --cluster cluster.yaml --exit exit1   (the best plan for that exit)");
+  add_trust_option(*command, context);
   on_run(*command, context, [arguments, beside, &context]() -> Status {
     std::string& model = arguments->inputs.model.model;
     settle_words(std::string(model), *beside, false, model, arguments->cluster);

@@ -14,6 +14,7 @@
 #include "net/wire/stream_list.h"
 #include "planning/choose/read_inputs.h"
 #include "planning/cluster/routes.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -285,7 +286,7 @@ class SiteStatus {
 
   const Cluster& cluster_;
   const Context& context_;
-  const std::unique_ptr<Transport> tcp_ = make_tcp_transport({});
+  const std::unique_ptr<Transport> tcp_ = make_node_transport(context_.credentials);
   ClusterClient client_;
   Routes routes_;
   std::vector<Seen> seen_;  // by node
@@ -344,6 +345,7 @@ void add_status_command(CLI::App& app, Context& context) {
       "Examples:\n"
       "  tideline status cluster.yaml\n"
       "  tideline status cluster.yaml --links -o json");
+  add_trust_option(*command, context);
   on_run(*command, context, [arguments, &context] { return show(*arguments, context); });
 }
 

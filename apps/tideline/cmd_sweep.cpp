@@ -20,6 +20,7 @@
 #include "planning/choose/choose.h"
 #include "planning/choose/read_inputs.h"
 #include "planning/explain/vary.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -292,6 +293,7 @@ void add_sweep_command(CLI::App& app, Context& context) {
       "  tideline sweep --profile det.profile.json --cluster home.yaml --vary link:camera-gateway:bandwidth=1..100Mbit/s\n"
       "  tideline sweep --profile det.profile.json --cluster home.yaml --vary load:server=0..0.9 --out figures\n"
       "  tideline sweep --table examples/tables/site.json --vary deadline=20..500ms --objective energy -o csv");
+  add_trust_option(*command, context);
   on_run(*command, context, [&context, options]() -> Status {
     TIDELINE_CHECK_OK(fetch_model(context, options->inputs.model.model));
     return sweep(context, *options);

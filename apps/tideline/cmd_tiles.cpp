@@ -16,6 +16,7 @@
 #include "run_answers.h"
 #include "run_report.h"
 #include "tiles_report.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -146,7 +147,7 @@ Status run_on_nodes(Context& context, TilesArguments arguments, const std::optio
   chosen.plan = make_tiled_plan(std::move(tiling), cluster, loaded.chain.model_sha256, shape_of(loaded.chain));
   TilesReport figures;
   settings.observe = [&figures](const InferResponse& response) { figures.add(response); };
-  const auto transport = make_tcp_transport({});
+  const auto transport = make_node_transport(context.credentials);
   TIDELINE_TRY(const RunReport report,
                run_requests(settings, model.input, loaded, cluster, *transport, chosen, StepBar(context).control(), live.get()));
   events.finish(context);
@@ -223,8 +224,9 @@ void add_tiles_command(CLI::App& app, Context& context) {
       "  tideline tiles yolov2.onnx --cluster boards.yaml --grid 3x3 --verify\n"
       "  tideline tiles yolov2.onnx --cluster boards.yaml --strips\n"
       "  tideline tiles vgg16.onnx --cluster boards.yaml --nodes left,right -n 50 -o json");
+  add_trust_option(command, context);
   on_run(command, context, [&context, &command, arguments]() -> Status {
-    for (const char* name : {"--rate", "--camera-timeout", "--duration", "--drop", "--save-output", "--events"})
+    for (const char* name : {"--rate", "--camera-timeout", "--duration", "--drop", "--save-output", "--events", "--trust"})
       if (arguments->run.cluster.empty() && command.get_option(name)->count() > 0)
         CLI::refuse(name, "needs a run on nodes: add --cluster FILE");
     TIDELINE_CHECK_OK(fetch_models(context, arguments->run));

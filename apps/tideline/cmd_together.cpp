@@ -13,6 +13,7 @@
 #include "run_answers.h"
 #include "runtime/multiview/absent_devices.h"
 #include "together_cluster.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -92,7 +93,7 @@ Status check_mode_options(CLI::App& command, const TogetherArguments& arguments)
   };
   if (arguments.cluster.empty())
     return refuse({"--input", "--cameras", "--rate", "--recent", "--events", "--devices", "--plan", "--device-timeout",
-                   "--timeout", "--requests", "--verify"},
+                   "--timeout", "--requests", "--verify", "--trust"},
                   "needs --cluster FILE");
   TIDELINE_CHECK_OK(refuse({"--data", "--svg"}, "belongs to the evaluation in this process: omit it, or omit --cluster"));
   return arguments.cameras.empty() ? refuse({"--recent"}, "is the maximum age of a camera frame, and needs --cameras") : Status();
@@ -172,6 +173,7 @@ void add_together_command(CLI::App& app, Context& context) {
       "  tideline multiview ddnn.onnx --config ddnn.yaml --cluster site.yaml --input views/\n"
       "  tideline multiview ddnn.onnx --config ddnn.yaml --cluster site.yaml --cameras door --rate 2 --events seen.jsonl\n"
       "  tideline multiview ddnn.onnx --config ddnn.yaml --data npy:views/test --svg dead.svg");
+  add_trust_option(command, context);
   on_run(command, context, [&context, &command, arguments]() -> Status {
     TIDELINE_CHECK_OK(fetch_model(context, arguments->model));
     return run(context, command, *arguments);

@@ -10,6 +10,7 @@
 
 #include "core/base/text.h"
 #include "pages.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 
@@ -48,7 +49,7 @@ void print_error_json(std::string_view code, std::string_view message) {
 
 void on_run(CLI::App& command, Context& context, std::function<Status()> body) {
   command.callback([&context, body = std::move(body)] {
-    if (const Status status = body(); !status) context.exit_code = report(context, status.error());
+    if (const Status status = with_trust(context, body); !status) context.exit_code = report(context, status.error());
   });
 }
 

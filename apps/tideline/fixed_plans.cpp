@@ -74,7 +74,7 @@ Result<Timeline> measure_fixed_plan(std::string name, const RunSettings& setting
     if (report && !report->ended) break;
     const Error& error = report ? *report->ended : report.error();
     if (began && elapsed() >= settings.duration) break;
-    if (!began || (!adapt::is_route_failure(error.code) && error.code != ErrorCode::kDeadlineExceeded)) return error;
+    if (!began || (!adapt::is_route_failure(error) && error.code != ErrorCode::kDeadlineExceeded)) return error;
     if (cancel.wait_for(kRestartPause)) return Error{ErrorCode::kCancelled, "interrupted"};
     attempt.warmup = 0;
     attempt.duration = settings.duration - elapsed();

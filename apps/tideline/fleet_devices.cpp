@@ -13,6 +13,7 @@
 #include "model_options.h"
 #include "models/load/sample_picture.h"
 #include "planning/profile/profile.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -26,7 +27,7 @@ Result<std::vector<Millis>> measure_devices(const Context& context, const fleet:
   const std::vector<std::size_t> nodes(devices.begin(), devices.end());
   TIDELINE_TRY(const LoadedModel loaded, load_camera_model(group.device, StepBar(context).control()));
   const SiteProfileOptions options{.folder = profiles_folder(fleet.cluster_file), .time = Millis{seconds * 1e3}, .codecs = {}};
-  const auto transport = make_tcp_transport({});
+  const auto transport = make_node_transport(context.credentials);
   TIDELINE_TRY(const std::vector<SiteProfile> found,
                is_local
                    ? local_profiles(fleet.cluster, nodes, loaded, options, StepBar(context).control())

@@ -28,8 +28,10 @@
 #include "fleet_print.h"
 #include "fleet_reload.h"
 #include "models/model/weight_file.h"
+#include "net/trust/credentials.h"
 #include "signals.h"
 #include "task_notes.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -107,6 +109,8 @@ Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArgum
 }
 
 Status up(Context& context, const UpArguments& arguments, const FleetOwner& owner = {}) {
+  if (context.credentials && context.credentials->identity().role == trust::Role::kObserver)
+    return Error{ErrorCode::kPermissionDenied, "an observer's certificate reads status only; issue one with --role caller"};
   // Pictures come and go on hundreds of threads. With an arena for every few of them glibc keeps what they have freed: several
   // times what is in use. malloc_trim() gives back free pages between blocks in use.
   ::mallopt(M_ARENA_MAX, 1);
@@ -120,7 +124,7 @@ Status up(Context& context, const UpArguments& arguments, const FleetOwner& owne
                                                                                .callers_max = limits::kControlCallersMax}));
   TIDELINE_TRY(const auto page, open_page(context, arguments.page, arguments.file, setup.fleet, security));
   if (page) setup.watcher = page->watcher();
-  const auto transport = make_tcp_transport({});
+  const auto transport = make_node_transport(context.credentials);
   TIDELINE_TRY(const auto coordinator,
                fleet::Coordinator::start(std::move(setup), *transport, Control{.cancel = context.interrupted}));
   PageFollower follower(page.get(), *coordinator,
@@ -544,6 +548,7 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
       "  tideline fleet status site/fleet.yaml\n"
       "For a task with `frames: stdin`:\n"
       "  ffmpeg -loglevel error -f v4l2 -i /dev/video0 -vf fps=5 -f image2pipe -c:v mjpeg - | tideline fleet up site/fleet.yaml");
+  add_trust_option(*up_command, context);
   on_run(*up_command, context, [arguments, &context] { return up(context, *arguments); });
 
   CLI::App* status_command = add("status", "Show which tasks run, and why the others do not");

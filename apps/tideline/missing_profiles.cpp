@@ -9,9 +9,11 @@
 
 #include "control/api/site_profiles.h"
 #include "control/tasks/fleet_models.h"
+#include "core/base/error_kinds.h"
 #include "core/base/text.h"
 #include "model_options.h"
 #include "planning/fleet/task_routes.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -53,11 +55,14 @@ FindProfiles finder(const Context& context, const std::string& cluster_file, boo
                                      .time = Millis{arguments.profile_seconds * 1e3},
                                      .codecs = arguments.codecs,
                                      .may_be_short = refine != nullptr && arguments.profile_seconds > kWaitedSecondsMax};
-    const auto transport = make_tcp_transport({});
+    const auto transport = make_node_transport(context.credentials);
     const auto found = is_local ? local_profiles(cluster, nodes, loaded, options, control)
                                 : site_profiles(cluster, nodes, arguments.model, loaded, *transport, options, control);
     std::vector<std::string> files(nodes.size());
     if (!found && found.error().code == ErrorCode::kCancelled) return found.error();
+    if (found)
+      for (const SiteProfile& each : *found)
+        if (each.error && is_denial(each.error->code)) return *each.error;
     if (!found) {
       print_note(context, fmt::format("{}; profiling this host instead", printable(found.error().message, 400)));
       return files;
@@ -65,7 +70,8 @@ FindProfiles finder(const Context& context, const std::string& cluster_file, boo
     say_where(context, *found, folder, loaded.model.graph().name, options.may_be_short);
     if (options.may_be_short && std::ranges::any_of(*found, &SiteProfile::is_short))
       *refine = [&context, cluster, nodes, model = arguments.model, &loaded, options] {
-        (void)site_profiles(cluster, nodes, model, loaded, *make_tcp_transport({}), options, {.cancel = context.interrupted});
+        (void)site_profiles(cluster, nodes, model, loaded, *make_node_transport(context.credentials), options,
+                            {.cancel = context.interrupted});
       };
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       files[i] = (*found)[i].file;
@@ -123,7 +129,7 @@ FindProfiles short_profiles_of_nodes(const Context& context, const std::string& 
 
 Result<AddedProfiles> add_missing_profiles(const Context& context, fleet::Fleet& fleet, Profiling profiling, double seconds) {
   const std::string folder = profiles_folder(fleet.cluster_file);
-  const auto transport = make_tcp_transport({});
+  const auto transport = make_node_transport(context.credentials);
   AddedProfiles added;
   added.models.resize(fleet.models.size());
   for (std::size_t m = 0; m < fleet.models.size(); ++m) {

@@ -6,11 +6,13 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "net/health/measured_load.h"
 #include "net/transport/transport.h"
 #include "page_file.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -163,10 +165,11 @@ Result<std::vector<double>> loads_of(const Context& context, const QuestionArgum
   TIDELINE_TRY(std::vector<double> shares, loads_of(given, names));
   if (std::find(is_asked.begin(), is_asked.end(), true) == is_asked.end()) return shares;
   shares.resize(names.size());
-  const auto tcp = make_tcp_transport({});
+  const auto tcp = make_node_transport(context.credentials);
   const auto measured = measured_loads(cluster, *tcp, StepBar(context).control());
   for (std::size_t node = 0; node < names.size(); ++node) {
     if (!is_asked[node]) continue;
+    if (!measured[node] && is_denial(measured[node].error().code)) return measured[node].error();
     if (!measured[node])
       return Error{
           ErrorCode::kDisconnected,

@@ -12,6 +12,7 @@
 #include "model_options.h"
 #include "planning/choose/read_inputs.h"
 #include "planning/profile/profile.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -41,7 +42,7 @@ Status profile_nodes(Context& context, const ProfileNodesArguments& arguments) {
   print_note(context, loaded.width_note);
   const SiteProfileOptions options{
       .folder = profiles_folder(arguments.cluster), .time = arguments.time, .codecs = arguments.codecs, .anew = true};
-  const auto transport = make_tcp_transport({});
+  const auto transport = make_node_transport(context.credentials);
   TIDELINE_TRY(const std::vector<SiteProfile> found,
                site_profiles(cluster, nodes, arguments.model, loaded, *transport, options, StepBar(context).control()));
   Table table({{"node", "node", Table::kLeft},

@@ -19,6 +19,7 @@
 #include "runtime/multiview/moments.h"
 #include "runtime/pipeline/pipeline.h"
 #include "together_run.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -243,7 +244,7 @@ Status run_group(Context& context, const TogetherArguments& arguments) {
     std::size_t printed = 0;
     print_unread(*folder, printed);
   }
-  const auto transport = make_tcp_transport({});
+  const auto transport = make_node_transport(context.credentials);
   TIDELINE_TRY(const std::shared_ptr<GroupExecutor> group,
                GroupExecutor::open(model, cluster, *transport, choice, StepBar(context).control()));
   const PipelineOptions options{

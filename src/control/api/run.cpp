@@ -217,7 +217,7 @@ class Run {
 
   // Only a camera waits for its nodes without end.
   Status count_failure(const Error& error) {
-    if (!adapt::is_route_failure(error.code) && error.code != ErrorCode::kDeadlineExceeded) return error;
+    if (!adapt::is_route_failure(error) && error.code != ErrorCode::kDeadlineExceeded) return error;
     ++report_.failed;
     report_.last_failure = error;
     return live_ == nullptr && ++failed_in_a_row_ >= kFailedWindowsMax * settings_.in_flight ? Status(error) : Status();

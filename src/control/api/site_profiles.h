@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "core/base/error_kinds.h"
 #include "models/load/load.h"
 #include "net/transport/transport.h"
 #include "planning/cluster/cluster.h"
@@ -36,11 +37,6 @@ struct SiteProfile {
   std::string note;            // for people; empty: nothing is odd
   std::optional<Error> error;  // why there is no file
 };
-
-// Whether SiteProfile::error says that the node does not answer.
-inline bool is_offline(const Error& error) {
-  return error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded;
-}
 
 // The folder of a cluster file's profiles.
 std::string profiles_folder(const std::string& cluster_file);

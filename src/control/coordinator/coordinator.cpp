@@ -19,6 +19,9 @@
 namespace tideline::fleet {
 namespace {
 
+// Nodes that deny access do so within two round trips.
+constexpr std::chrono::seconds kAccessCheckTime{1};
+
 // What the thread that decides looks at by itself.
 constexpr std::chrono::milliseconds kLookPeriod{100};
 constexpr std::chrono::milliseconds kSnapshotPeriod{500};
@@ -153,6 +156,7 @@ Status Coordinator::open() {
     TIDELINE_CHECK_OK(watch(task->task));
     if (!task->tile_nodes.empty()) TIDELINE_CHECK_OK(watch_tile_nodes(task->task));
   }
+  TIDELINE_CHECK_OK(watch_->check_access(deadline_in(kAccessCheckTime)));
   shown_profiles_ = std::make_shared<const FleetProfiles>(setup_.profiles);
   site_ = without_tasks(setup_.fleet);
   if (!setup_.trial)

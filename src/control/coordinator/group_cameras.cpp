@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/backoff.h"
+#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "runtime/multiview/group_program.h"
@@ -74,7 +75,7 @@ Status GroupCameras::deploy(std::size_t /*source*/, const Plan& plan, const Node
   stop_asking();
   if (kept_up || cancel.cancelled()) return kept_up;
   // An older node does not learn it; a site of which nothing answers may do so soon.
-  is_passing_ = kept_up.error().code == ErrorCode::kDisconnected || kept_up.error().code == ErrorCode::kDeadlineExceeded;
+  is_passing_ = is_offline(kept_up.error());
   log(LogLevel::kInfo,
       fmt::format("task '{}': the coordinator queries its devices directly: {}", setup_.task.name, kept_up.error().message));
   setup_.streams.rest(node_, id_);

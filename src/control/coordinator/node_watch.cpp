@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <system_error>
 
+#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
+#include "core/base/log.h"
 #include "net/client/client.h"
 
 namespace tideline::fleet {
@@ -82,6 +84,12 @@ void NodeWatch::watch(Watched& watched, const WatchedWay& way) {
     const SteadyTime asked = std::chrono::steady_clock::now();
     const auto status = client.status(way.node, deadline_in(kAskTimeout));
     was_late = std::chrono::steady_clock::now() - asked >= kAskTimeout + kAskPeriod;
+    {
+      const bool is_denied = !status && is_denial(status.error().code);
+      const std::lock_guard lock(mutex_);
+      if (is_denied && !watched.denial) log(LogLevel::kWarning, status.error().message);
+      watched.denial = is_denied ? std::optional(status.error()) : std::nullopt;
+    }
     // Nodes that are too busy live, and what this process lacks says nothing of them.
     if (!status) return status.error().code == ErrorCode::kOverloaded;
     const Millis uptime(static_cast<double>(status->uptime_ms));
@@ -139,6 +147,16 @@ NodesSeen NodeWatch::seen() const {
       if (!watched->asked || watched->answers) answers[way] = watched->answers.value_or(true);
   }
   return seen_on(answers);
+}
+
+Status NodeWatch::check_access(SteadyTime deadline) {
+  const auto has_status = [](const auto& entry) { return entry.second->status.has_value(); };
+  std::unique_lock lock(mutex_);
+  changed_.wait_until(lock, deadline, [&] { return all_asked() || std::ranges::any_of(watched_, has_status); });
+  if (std::ranges::any_of(watched_, has_status)) return {};
+  for (const auto& [way, watched] : watched_)
+    if (watched->denial) return *watched->denial;
+  return {};
 }
 
 std::optional<wire::NodeStatus> NodeWatch::status(std::size_t node) const {

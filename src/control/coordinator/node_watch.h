@@ -74,6 +74,9 @@ class NodeWatch {
   bool is_settled() const;
   // Waits for that; all at the same time, so the slowest one counts.
   void settle(SteadyTime deadline);
+  // Waits until a node has responded or every way has been probed. Fails if none has responded and one has denied access: then
+  // this process most likely has the wrong certificate, or none.
+  Status check_access(SteadyTime deadline);
   // Ways that did not answer when they were asked last, twice in a row. One that was not asked yet counts as living.
   NodesSeen seen() const;
   // What a node said of itself when it answered last.
@@ -90,6 +93,7 @@ class NodeWatch {
     Answers answers;
     bool restarted = false;
     std::optional<wire::NodeStatus> status;
+    std::optional<Error> denial;  // of the last probe
     std::thread thread;
   };
   void watch(Watched& watched, const WatchedWay& way);

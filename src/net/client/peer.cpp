@@ -39,6 +39,14 @@ std::string_view what_for(wire::FrameType type) {
   }
 }
 
+Status check_node(const trust::Identity& proven, const PeerOptions& options) {
+  if (proven.role == trust::Role::kNode && (options.peer_name.empty() || proven.name == options.peer_name)) return {};
+  return Error{
+      ErrorCode::kUnauthenticated,
+      fmt::format("[peer] expected the certificate of node '{}', found that of {} '{}'; check the addresses in the cluster file",
+                  options.peer_name, to_string(proven.role), proven.name)};
+}
+
 // While it lives, whoever waits on the channel is woken when the caller gives up.
 class EndsWith {
  public:
@@ -116,6 +124,8 @@ Error Peer::explain(Error error) const {
 Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Patience& patience) {
   const SteadyTime soon = std::min(patience.deadline, deadline_in(limits::kConnectTimeout));
   TIDELINE_TRY(auto connection, options_.transport->connect(options_.address, soon, patience.cancel));
+  // Before HELLO, which reveals the session.
+  if (const trust::Identity* proven = connection->identity()) TIDELINE_CHECK_OK(check_node(*proven, options_));
   auto channel = std::make_unique<Channel>(std::move(connection));
   const EndsWith ending(*channel, patience);
   wire::Hello hello;
@@ -123,6 +133,7 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
   hello.kind = kind;
   hello.session = options_.session;
   hello.name = options_.own_name;
+  hello.message = options_.on_behalf_of;
   const auto theirs = channel->greet(hello, std::min(patience.deadline, deadline_in(limits::kHandshakeTimeout)));
   if (!theirs) return patience.cancelled() ? interrupted() : theirs.error();
   if (kind == wire::ConnectionKind::kControl) capabilities_ = theirs->capabilities;

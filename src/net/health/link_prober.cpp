@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/error_kinds.h"
+
 namespace tideline {
 namespace {
 
@@ -16,10 +18,6 @@ constexpr double kProbeBytesMin = 500;
 constexpr double kProbeBytesFirst = 16'000;
 constexpr double kProbeBytesMax = 1'000'000;
 constexpr double kProbeGrowth = 4;
-
-bool is_silence(const Error& error) {
-  return error.code == ErrorCode::kDeadlineExceeded || error.code == ErrorCode::kDisconnected;
-}
 
 }  // namespace
 
@@ -52,7 +50,7 @@ LinkReading LinkProber::probe(const LinkProbe& asked) {
     known.usable = std::move(usable);
   }
   const auto far = echo(asked, true, 0);
-  if (!far && is_silence(far.error())) {
+  if (!far && is_offline(far.error())) {
     // A connection that was cut silently would stay silent after the link has returned.
     known.client.reset();
     return {.is_up = false};

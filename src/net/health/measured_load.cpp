@@ -9,13 +9,13 @@ constexpr std::chrono::seconds kAnswersWithin{3};
 
 }  // namespace
 
-std::vector<std::optional<double>> measured_loads(const Cluster& cluster, Transport& transport, const Control& control) {
+std::vector<Result<double>> measured_loads(const Cluster& cluster, Transport& transport, const Control& control) {
   ClusterClient client(transport, cluster, kAnswersWithin);
-  std::vector<std::optional<double>> loads;
+  std::vector<Result<double>> loads;
   for (std::size_t node = 0; node < cluster.nodes.size(); ++node) {
-    loads.emplace_back();
-    if (!control.check()) continue;
-    if (const auto status = client.status(node, deadline_in(kAnswersWithin))) loads.back() = 1e-6 * status->load_ppm;
+    const Status goes_on = control.check();
+    const auto status = goes_on ? client.status(node, deadline_in(kAnswersWithin)) : goes_on.error();
+    loads.push_back(status ? Result<double>(1e-6 * status->load_ppm) : status.error());
   }
   return loads;
 }

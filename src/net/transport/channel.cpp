@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "core/base/check.h"
+#include "net/transport/tls/session.h"
 #include "net/wire/stream_messages.h"
 
 namespace tideline {
@@ -15,6 +16,7 @@ namespace {
 constexpr std::size_t kReadAheadBytes = 8192;
 // 100 kbit/s: the slowest link that a tensor is ever sent over.
 constexpr std::uint64_t kSlowestLinkBytesPerS = 12'500;
+constexpr std::chrono::milliseconds kTlsClientLeaves{200};
 
 // A checksum over all pieces.
 template <class Byte>
@@ -49,6 +51,12 @@ Result<wire::Hello> Channel::receive_hello(SteadyTime deadline) {
   std::array<std::byte, wire::kHelloBytes> bytes;
   const std::span<std::byte> piece(bytes);
   TIDELINE_CHECK_OK(connection_->receive({&piece, 1}, deadline));
+  if (bytes[0] == tls::kHandshakeRecord && connection_->identity() == nullptr) {
+    // One byte is enough for a TLS client to recognise a plain node.
+    const std::span<const std::byte> reply(&tls::kPlainHello, 1);
+    if (connection_->send({&reply, 1}, deadline)) connection_->finish(std::min(deadline, deadline_in(kTlsClientLeaves)));
+    return Error{ErrorCode::kCorrupt, "[wire] the peer uses TLS, and this process runs without --trust"};
+  }
   return wire::decode_hello(bytes);
 }
 

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -111,7 +112,7 @@ Status NodeConnection::greet() {
     return channel_.welcome(ours, hello_, &full, deadline_in(kFarewell));
   }
   if (core_.draining) {
-    const Error draining{ErrorCode::kOverloaded, "[node] this node is shutting down; use another or wait"};
+    const Error draining = draining_error();
     return channel_.welcome(ours, hello_, &draining, deadline);
   }
   auto caller = core_.callers.join(hello_);

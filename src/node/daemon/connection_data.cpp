@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -349,7 +350,7 @@ Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool p
     return fail({ErrorCode::kNotFound, fmt::format("[node] plan {} is not installed here; install it again", run->epoch)});
   if (stage->fires_on_answer())
     return fail({ErrorCode::kInvalidArgument, fmt::format("[node] stage {} accepts responses, not requests", run->stage)});
-  if (core_.draining) return fail({ErrorCode::kOverloaded, "[node] this node is shutting down"});
+  if (core_.draining) return fail(draining_error());
   // Also of what it becomes once it is decoded.
   const std::uint64_t bytes = std::max(frame.header.payload_bytes, decoded_bytes(run->tensors));
   if (bytes > core_.options.request_bytes)

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -197,7 +198,7 @@ Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& questio
       known->is_fetched = known->has_ended();
       return part_of(known.get(), 0);
     }
-  if (stops_) return Error{ErrorCode::kOverloaded, "[node] this node is shutting down"};
+  if (stops_) return draining_error();
   // Who has asked for one that has ended has had it, or asks again.
   if (jobs_.size() >= kMeasurementsMax)
     if (const auto ended = std::find_if(jobs_.begin(), jobs_.end(), [](const auto& known) { return known->has_ended(); });

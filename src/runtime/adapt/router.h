@@ -7,6 +7,7 @@
 #include <set>
 #include <vector>
 
+#include "core/base/error_kinds.h"
 #include "core/base/result.h"
 #include "runtime/adapt/controller.h"
 
@@ -17,8 +18,9 @@ inline constexpr std::uint32_t kAttemptsMax = 8;
 
 // Whether the route is at fault, and not the request. A node that shuts down cancels its requests. kCorrupt is also the code of a
 // damaged image, which would fail on every route.
-inline bool is_route_failure(ErrorCode code) {
-  return code == ErrorCode::kDisconnected || code == ErrorCode::kNotFound || code == ErrorCode::kCancelled;
+inline bool is_route_failure(const Error& error) {
+  return error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kNotFound || error.code == ErrorCode::kCancelled ||
+         error.code == ErrorCode::kUnauthenticated || is_draining(error);
 }
 
 class Router {

@@ -94,9 +94,7 @@ class SwitchingExecutor::Request final : public Executor::Pending {
   }
 
   bool is_worth_a_retry(const Error& error) const {
-    // A node that drains refuses with the code of a full queue. Only the text differs, also in released nodes.
-    if (error.code == ErrorCode::kOverloaded) return error.message.find("is shutting down") != std::string::npos;
-    if (error.code != ErrorCode::kDeadlineExceeded || !owner_.options_.renews_timeout) return is_route_failure(error.code);
+    if (error.code != ErrorCode::kDeadlineExceeded || !owner_.options_.renews_timeout) return is_route_failure(error);
     // The route that was too slow has been replaced.
     const Lock lock(owner_.mutex_);
     return !owner_.routes_.contains(attempt_->route->id);

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "runtime/executors/cut_executor.h"
@@ -82,7 +83,7 @@ Result<RunAnswer> TilingNode::run(std::size_t part, const std::vector<TensorView
     return answer;
   }
   const ErrorCode code = answer.error().code;
-  const bool has_lost_plan = code == ErrorCode::kDisconnected || code == ErrorCode::kNotFound;
+  const bool has_lost_plan = code == ErrorCode::kDisconnected || code == ErrorCode::kNotFound || is_denial(code);
   if (client == client_ && !request.cancel.cancelled() && (has_lost_plan || drop == Drop::kOnAnyError)) {
     client_ = nullptr;
     fail(answer.error());

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/tensor/lists.h"
 #include "net/client/absent.h"
 #include "planning/choose/gated_exits.h"
@@ -99,7 +100,7 @@ Status JoinedGroup::install(bool ends_at_source, const Control& control) {
 Status JoinedGroup::deploy(bool has_lost_parts, const Control& control) {
   Status whole = install(false, control);
   if (whole || plan_.route.size() == 1) return whole;
-  if (whole.error().code != ErrorCode::kDisconnected && whole.error().code != ErrorCode::kDeadlineExceeded) return whole;
+  if (!is_offline(whole.error())) return whole;
   {
     const std::lock_guard lock(mutex_);
     upstream_error_ = reason_of(whole.error());
@@ -113,7 +114,7 @@ Result<GroupResult> JoinedGroup::ask(const Moment& pictures, SteadyTime deadline
   if (!result) {
     Error error = result.error();
     // The source, or all devices, may have restarted without their segments.
-    if (error.code == ErrorCode::kNotFound || error.code == ErrorCode::kDisconnected) repair(true);
+    if (error.code == ErrorCode::kNotFound || error.code == ErrorCode::kDisconnected || is_denial(error.code)) repair(true);
     error.message = explain_zero_features(std::move(error.message));
     return error;
   }

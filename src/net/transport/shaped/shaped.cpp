@@ -125,6 +125,7 @@ class ShapedConnection final : public Connection {
             send_calls_.load(std::memory_order_relaxed), receive_calls_.load(std::memory_order_relaxed)};
   }
   std::uint64_t arrived_bytes() const override { return inner_->arrived_bytes(); }
+  const trust::Identity* identity() const override { return inner_->identity(); }
 
  private:
   void pace() {

@@ -135,6 +135,7 @@ class TcpConnection final : public Connection {
   }
 
   std::string peer() const override { return peer_; }
+  int descriptor() const { return socket_.get(); }
 
   ConnectionCounters counters() const override {
     return {sent_bytes_.load(std::memory_order_relaxed), received_bytes_.load(std::memory_order_relaxed),
@@ -260,6 +261,8 @@ Error error_of(int number, const std::string& what) {
     default: return {ErrorCode::kInternal, text};
   }
 }
+
+int descriptor_of(const Connection& connection) { return dynamic_cast<const TcpConnection&>(connection).descriptor(); }
 
 int poll_timeout(SteadyTime deadline) {
   if (deadline == kNoDeadline) return -1;

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "core/base/result.h"
 #include "core/platform/descriptor.h"
@@ -40,5 +41,9 @@ class OpenCount {
 // Takes a connected socket. An error when an option that we rely on cannot be set.
 Result<std::unique_ptr<Connection>> make_connection(Descriptor socket, std::string peer, const TcpOptions& options,
                                                     OpenCount count);
+
+// For poll(). REQUIRES: they were made by the TCP transport.
+int descriptor_of(const Connection& connection);
+std::vector<int> descriptors_of(const Listener& listener);
 
 }  // namespace tideline::tcp

@@ -70,6 +70,7 @@ class TcpListener final : public Listener {
   }
 
   Address address() const override { return address_; }
+  const std::vector<Descriptor>& sockets() const { return sockets_; }
 
   void shutdown() override {
     shut_down_.store(true);
@@ -181,6 +182,12 @@ class TcpTransport final : public Transport {
 };
 
 }  // namespace
+
+std::vector<int> tcp::descriptors_of(const Listener& listener) {
+  std::vector<int> descriptors;
+  for (const Descriptor& socket : dynamic_cast<const TcpListener&>(listener).sockets()) descriptors.push_back(socket.get());
+  return descriptors;
+}
 
 std::unique_ptr<Transport> make_tcp_transport(const TcpOptions& options) { return std::make_unique<TcpTransport>(options); }
 

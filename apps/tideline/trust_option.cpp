@@ -1,0 +1,29 @@
+#include "trust_option.h"
+
+#include "net/trust/credentials.h"
+
+namespace tideline::app {
+
+void add_trust_option(CLI::App& command, Context& context) {
+  command
+      .add_option_function<std::string>(
+          "--trust",
+          [&context](const std::string& folder) {
+            // An unset shell variable must not turn TLS off.
+            if (folder.empty()) CLI::refuse("--trust", "the name of the folder is empty");
+            context.trust_folder = folder;
+          },
+          "Use mutual TLS, with the certificate, key and authority in this folder (docs/operate/security.md)")
+      ->type_name("FOLDER");
+}
+
+Status with_trust(Context& context, const std::function<Status()>& body) {
+  if (!context.trust_folder.empty()) {
+    TIDELINE_TRY(context.credentials, trust::Credentials::open(context.trust_folder));
+  }
+  Status status = body();
+  context.credentials = nullptr;
+  return status;
+}
+
+}  // namespace tideline::app

@@ -1,0 +1,17 @@
+// --trust FOLDER, of every command that talks to nodes.
+#pragma once
+
+#include <functional>
+
+#include "command.h"
+#include "net/transport/tls.h"
+
+namespace tideline::app {
+
+// The command then uses make_node_transport(context.credentials).
+void add_trust_option(CLI::App& command, Context& context);
+
+// Runs a command with context.credentials opened from context.trust_folder, if that is set.
+Status with_trust(Context& context, const std::function<Status()>& body);
+
+}  // namespace tideline::app

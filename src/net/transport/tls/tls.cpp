@@ -1,0 +1,54 @@
+#include "net/transport/tls.h"
+
+#include <optional>
+
+#include "net/transport/tls/connection.h"
+#include "net/transport/tls/listener.h"
+
+namespace tideline {
+namespace {
+
+class TlsTransport final : public Transport {
+ public:
+  TlsTransport(std::shared_ptr<trust::Credentials> credentials, TlsOptions options)
+      : credentials_(std::move(credentials)), anonymous_clients_(options.anonymous_clients) {
+    // Handshakes must not use up the connections of authenticated peers. One more is accepted before the oldest is dropped.
+    options.tcp.connections_max += tls::handshakes_max() + 1;
+    tcp_ = make_tcp_transport(options.tcp);
+  }
+
+  Result<std::unique_ptr<Connection>> connect(const Address& address, SteadyTime deadline, const CancelToken* cancel) override {
+    TIDELINE_TRY(auto socket, tcp_->connect(address, deadline, cancel));
+    auto connection = std::make_unique<tls::TlsConnection>(std::move(socket), credentials_, trust::Side::kClient, false);
+    std::optional<CancelToken::Watch> watch;
+    if (cancel != nullptr) watch.emplace(cancel->source(), [raw = connection.get()] { raw->shutdown(); });
+    const Status done = connection->handshake(deadline);
+    watch.reset();
+    if (cancel != nullptr && cancel->cancelled()) return Error{ErrorCode::kCancelled, "[tls] the handshake was interrupted"};
+    TIDELINE_CHECK_OK(done);
+    return std::unique_ptr<Connection>(std::move(connection));
+  }
+
+  Result<std::unique_ptr<Listener>> listen(const Address& address) override {
+    if (credentials_->folder().empty()) return Error{ErrorCode::kInvalidArgument, "[tls] listening needs a certificate"};
+    TIDELINE_TRY(auto listener, tcp_->listen(address));
+    return tls::make_listener(std::move(listener), credentials_, anonymous_clients_);
+  }
+
+ private:
+  const std::shared_ptr<trust::Credentials> credentials_;
+  const bool anonymous_clients_;
+  std::unique_ptr<Transport> tcp_;
+};
+
+}  // namespace
+
+std::unique_ptr<Transport> make_tls_transport(std::shared_ptr<trust::Credentials> credentials, const TlsOptions& options) {
+  return std::make_unique<TlsTransport>(std::move(credentials), options);
+}
+
+std::unique_ptr<Transport> make_node_transport(std::shared_ptr<trust::Credentials> credentials, const TcpOptions& options) {
+  return credentials ? make_tls_transport(std::move(credentials), {.tcp = options}) : make_tcp_transport(options);
+}
+
+}  // namespace tideline
