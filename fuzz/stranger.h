@@ -28,15 +28,17 @@ class Stranger final : public Connection {
     const std::size_t count = std::min({step_, into.size(), left_.size()});
     std::memcpy(into.data(), left_.data(), count);
     left_ = left_.subspan(count);
+    counters_.received_bytes += count;
     return count;
   }
   void shutdown() override { left_ = {}; }
   void finish(SteadyTime) override { left_ = {}; }
   bool ended() const override { return left_.empty(); }
   std::string peer() const override { return "stranger"; }
-  ConnectionCounters counters() const override { return {}; }
+  ConnectionCounters counters() const override { return counters_; }
 
  private:
+  ConnectionCounters counters_;
   std::span<const std::byte> left_;
   const std::size_t step_;
 };

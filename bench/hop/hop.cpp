@@ -2,7 +2,9 @@
 // the plainest program that moves the same bytes. Both run in the same rounds, one after the other, so that both meet the same
 // machine.
 //
-//   hop [--share 0.1] [--json]
+//   hop [--share 0.1] [--json] [--tls]
+//
+// With --tls both use TLS 1.3, and the plain program is a raw OpenSSL echo.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -10,20 +12,26 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include "core/base/buffer.h"
 #include "net/transport/channel.h"
+#include "net/transport/tls.h"
+#include "net/trust/authority_fixture.h"
+#include "raw_tls.h"
 
 namespace tideline {
 namespace {
 
 using Clock = std::chrono::steady_clock;
+using Credentials = std::shared_ptr<trust::Credentials>;  // null: plain TCP
 
 constexpr std::size_t kReplyBytes = 4096;
 
@@ -57,7 +65,7 @@ double median(std::vector<double> values) {
 // The plainest program: blocking sockets, Nagle off at both ends, buffers made once.
 class RawEcho {
  public:
-  explicit RawEcho(std::size_t bytes) : bytes_(bytes), sent_(bytes), reply_(kReplyBytes) {
+  RawEcho(std::size_t bytes, trust::Credentials* credentials) : bytes_(bytes), sent_(bytes), reply_(kReplyBytes) {
     std::memset(sent_.data(), 1, bytes);
     const int listener = ::socket(AF_INET, SOCK_STREAM, 0);
     sockaddr_in address{};
@@ -73,10 +81,14 @@ class RawEcho {
     const int on = 1;
     ::setsockopt(socket_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
     ::setsockopt(accepted, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    server_ = std::thread([accepted, bytes] {
+    if (credentials != nullptr) tls_.emplace(*credentials, trust::Side::kClient, socket_);
+    server_ = std::thread([accepted, bytes, credentials] {
       Buffer buffer(bytes), reply(kReplyBytes);
       std::memset(reply.data(), 1, reply.size());
-      while (receive(accepted, buffer.data(), bytes) && send(accepted, reply.data(), reply.size())) {
+      std::optional<RawTls> tls;
+      if (credentials != nullptr) tls.emplace(*credentials, trust::Side::kServer, accepted);
+      while (tls ? tls->receive(buffer.data(), bytes) && tls->send(reply.data(), reply.size())
+                 : receive(accepted, buffer.data(), bytes) && send(accepted, reply.data(), reply.size())) {
       }
       ::close(accepted);
     });
@@ -87,7 +99,9 @@ class RawEcho {
   }
   double round_trip() {
     const auto start = Clock::now();
-    if (!send(socket_, sent_.data(), bytes_) || !receive(socket_, reply_.data(), kReplyBytes)) fail("the raw echo broke");
+    const bool is_echoed = tls_ ? tls_->send(sent_.data(), bytes_) && tls_->receive(reply_.data(), kReplyBytes)
+                                : send(socket_, sent_.data(), bytes_) && receive(socket_, reply_.data(), kReplyBytes);
+    if (!is_echoed) fail("the raw echo broke");
     return microseconds(start);
   }
 
@@ -114,14 +128,18 @@ class RawEcho {
   const std::size_t bytes_;
   Buffer sent_, reply_;
   int socket_ = -1;
+  std::optional<RawTls> tls_;
   std::thread server_;
 };
 
 // A node's data connection with nothing to compute: everything of a hop but the engine.
 class TidelineHop {
  public:
-  explicit TidelineHop(std::size_t bytes, const LinkShape& shape = {})
-      : tcp_(make_tcp_transport({})), transport_(make_shaped_transport(*tcp_, shape)), sent_(bytes), reply_(kReplyBytes) {
+  TidelineHop(std::size_t bytes, const Credentials& credentials, const LinkShape& shape = {})
+      : tcp_(make_node_transport(credentials)),
+        transport_(make_shaped_transport(*tcp_, shape)),
+        sent_(bytes),
+        reply_(kReplyBytes) {
     std::memset(sent_.data(), 1, bytes);
     auto listener = need(transport_->listen({"127.0.0.1", 0}));
     channel_ = std::make_unique<Channel>(need(transport_->connect(listener->address(), deadline_in(std::chrono::seconds(3)))));
@@ -191,9 +209,9 @@ struct Row {
   double raw_us, hop_us, ratio, calls;
 };
 
-Row measure(const Size& size, double share) {
-  RawEcho raw(size.bytes);
-  TidelineHop hop(size.bytes);
+Row measure(const Size& size, double share, const Credentials& credentials) {
+  RawEcho raw(size.bytes, credentials.get());
+  TidelineHop hop(size.bytes, credentials);
   const int rounds = std::max(20, static_cast<int>(size.rounds * share));
   for (int i = 0; i < rounds / 10 + 5; ++i) {
     raw.round_trip();
@@ -219,9 +237,10 @@ struct ShapedRow {
   double mbit_per_s, rtt_ms, expected_ms, measured_ms;
 };
 
-ShapedRow measure_shaped(double mbit_per_s, std::chrono::milliseconds rtt, std::size_t bytes, int rounds) {
+ShapedRow measure_shaped(double mbit_per_s, std::chrono::milliseconds rtt, std::size_t bytes, int rounds,
+                         const Credentials& credentials) {
   const double bytes_per_s = mbit_per_s * 1e6 / 8;
-  TidelineHop hop(bytes, {.up_bytes_per_s = bytes_per_s, .down_bytes_per_s = bytes_per_s, .round_trip = rtt});
+  TidelineHop hop(bytes, credentials, {.up_bytes_per_s = bytes_per_s, .down_bytes_per_s = bytes_per_s, .round_trip = rtt});
   hop.round_trip();
   std::vector<double> times_ms;
   for (int i = 0; i < rounds; ++i) times_ms.push_back(hop.round_trip() / 1000);
@@ -235,13 +254,19 @@ ShapedRow measure_shaped(double mbit_per_s, std::chrono::milliseconds rtt, std::
 int main(int argc, char** argv) {
   double share = 1.0;
   bool json = false;
+  tideline::trust::TestAuthority authority;
+  tideline::Credentials credentials;
+  // OpenSSL writes an alert to a socket that the echo has closed.
+  std::signal(SIGPIPE, SIG_IGN);
   for (int i = 1; i < argc; ++i) {
     if (std::strcmp(argv[i], "--json") == 0) {
       json = true;
+    } else if (std::strcmp(argv[i], "--tls") == 0) {
+      credentials = authority.credentials("node", tideline::trust::Role::kNode);
     } else if (std::strcmp(argv[i], "--share") == 0 && i + 1 < argc) {
       share = std::strtod(argv[++i], nullptr);
     } else {
-      std::fprintf(stderr, "usage: hop [--share 0.1] [--json]\n  --share  part of the full number of rounds\n");
+      std::fprintf(stderr, "usage: hop [--share 0.1] [--json] [--tls]\n  --share  part of the full number of rounds\n");
       return 2;
     }
   }
@@ -249,7 +274,7 @@ int main(int argc, char** argv) {
     std::printf("%-8s  %12s  %12s  %6s  %s\n", "up", "raw echo us", "hop us", "ratio", "caller's system calls per request");
   std::string rows;
   for (const auto& size : tideline::kSizes) {
-    const auto row = tideline::measure(size, share);
+    const auto row = tideline::measure(size, share, credentials);
     char text[256];
     if (json) {
       std::snprintf(text, sizeof(text), "%s{\"up_bytes\":%zu,\"raw_us\":%.1f,\"hop_us\":%.1f,\"ratio\":%.3f}",
@@ -266,7 +291,8 @@ int main(int argc, char** argv) {
     std::printf("\nshaped link, 602 kB up and 4 kB back\n%8s  %8s  %12s  %12s  %6s\n", "Mbit/s", "RTT ms", "expected ms",
                 "measured ms", "ratio");
   for (const double mbit_per_s : {10.0, 100.0, 1000.0}) {
-    const auto row = tideline::measure_shaped(mbit_per_s, std::chrono::milliseconds(10), 602'112, mbit_per_s < 50 ? 3 : 15);
+    const auto row =
+        tideline::measure_shaped(mbit_per_s, std::chrono::milliseconds(10), 602'112, mbit_per_s < 50 ? 3 : 15, credentials);
     char text[256];
     const double ratio = row.measured_ms / row.expected_ms;
     if (json) {

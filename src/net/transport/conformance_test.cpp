@@ -8,7 +8,9 @@
 #include <thread>
 
 #include "net/transport/test_times.h"
+#include "net/transport/tls.h"
 #include "net/transport/transport.h"
+#include "net/trust/authority_fixture.h"
 
 namespace tideline {
 namespace {
@@ -24,7 +26,13 @@ struct World {
 struct Kind {
   std::string name;
   World (*make)();
+  bool counts_overhead = false;  // its counters include the handshake and the records' headers
 };
+
+std::unique_ptr<Transport> tls_transport(const TcpOptions& options) {
+  static trust::TestAuthority authority;
+  return make_node_transport(authority.credentials("node", trust::Role::kNode), options);
+}
 
 World shaped(std::unique_ptr<Transport> inner, const LinkShape& shape) {
   auto transport = make_shaped_transport(*inner, shape);
@@ -40,6 +48,18 @@ const Kind kKinds[] = {
      [] {
        return World{nullptr, make_tcp_transport({.buffer_bytes = 65536})};
      }},
+    {"tls",
+     [] {
+       return World{nullptr, tls_transport({})};
+     },
+     true},
+    {"tls_small_buffers",
+     [] {
+       return World{nullptr, tls_transport({.buffer_bytes = 65536})};
+     },
+     true},
+    {"shaped_tls", [] { return shaped(tls_transport({}), {.up_bytes_per_s = 2e8, .down_bytes_per_s = 3e8, .round_trip = 1ms}); },
+     true},
     {"loopback",
      [] {
        return World{nullptr, make_loopback_transport()};
@@ -134,8 +154,10 @@ TEST_P(Conformance, GathersAndScattersPiecesOfAllSizesAndEmptyOnes) {
   EXPECT_TRUE(received) << received.error().message;
   EXPECT_TRUE(sending.get());
   EXPECT_TRUE(got == bytes);
-  EXPECT_EQ(caller_->counters().sent_bytes, bytes.size());
-  EXPECT_EQ(node_->counters().received_bytes, bytes.size());
+  const auto is_all =
+      testing::AllOf(testing::Ge(bytes.size()), testing::Le(bytes.size() + (GetParam().counts_overhead ? 20'000 : 0)));
+  EXPECT_THAT(caller_->counters().sent_bytes, is_all);
+  EXPECT_THAT(node_->counters().received_bytes, is_all);
 }
 
 TEST_P(Conformance, NothingToSendOrReceiveIsFine) {
