@@ -3,16 +3,25 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "control/api/request_model.h"
+#include "control/api/site_profiles.h"
 #include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/host.h"
+#include "models/engine/engine_rules.h"
 #include "models/hub/resolve.h"
 #include "models/load/inputs.h"
 #include "models/load/load.h"
 #include "models/load/multi_view.h"
 #include "models/load/unsplit.h"
-#include "net/transport/transport.h"
+#include "net/transport/tls.h"
+#include "net/trust/credentials.h"
 #include "planning/choose/choose.h"
 #include "planning/choose/read_inputs.h"
 #include "runtime/deploy/model_executor.h"
+#include "runtime/events/model_signature.h"
 #include "runtime/pipeline/pipeline.h"
 
 namespace tideline {
@@ -35,81 +44,213 @@ std::vector<Deployment::Placed> placement_of(const PlanAnswer& chosen) {
   return placed;
 }
 
+Status check_deployment_options(const DeploymentOptions& options) {
+  const auto refused = [](std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; };
+  if (options.timeout.count() <= 0) return refused("a timeout must be above 0");
+  if (options.cluster.empty()) {
+    for (const auto& [name, is_set] : {std::pair{"plan", !options.plan.empty()},
+                                       {"cuts", !options.cuts.empty()},
+                                       {"codecs", !options.codecs.empty()},
+                                       {"profiles", !options.profiles.empty()},
+                                       {"profiles_on_nodes", options.profiles_on_nodes},
+                                       {"tiles", options.tiles != "auto" && options.tiles != "off"},
+                                       {"keep_on_source", !options.keep_on_source.empty()},
+                                       {"adapt", options.adapt},
+                                       {"trust", !options.trust.empty()}})
+      if (is_set) return refused(fmt::format("`{}` needs a `cluster`: without one the model runs in this process", name));
+    return {};
+  }
+  if (options.threads != 0 || options.concurrent_runs != 1)
+    return refused("`threads` and `concurrent_runs` are for a model in this process: with a cluster, set them on its nodes");
+  if (options.adapt && !(options.plan.empty() && options.codecs.empty()))
+    return refused("`adapt` makes its own plans: leave out `plan` and `codecs`");
+  if (!options.keep_on_source.empty() && !(options.plan.empty() && options.cuts.empty()))
+    return refused("`keep_on_source` limits the planner: leave out `plan` and `cuts`");
+  return {};
+}
+
+ModelArguments model_arguments_of(const DeploymentOptions& options) {
+  return {.model = options.model, .config = options.config, .shapes = options.shapes, .input = options.sample};
+}
+
+ModelExecutorOptions executor_options_of(const DeploymentOptions& options, Nanos timeout) {
+  return {.connect_timeout = timeout, .fetches = true, .is_unattended = options.is_shared, .has_one_camera = !options.is_shared};
+}
+
+Nanos bounded_timeout(Millis timeout) {
+  return std::chrono::duration_cast<Nanos>(std::min<Millis>(timeout, limits::kRequestDeadlineMax));
+}
+
+// A node that cannot be asked is left out, with a note. `transport` and `notes` must outlive the result.
+FindProfiles profile_on_nodes(const std::string& cluster_file, Transport& transport, std::vector<std::string>& notes) {
+  return [folder = profiles_folder(cluster_file), &transport, &notes](
+             const Cluster& cluster, const std::vector<std::size_t>& nodes, const PlanInputArguments& arguments,
+             const LoadedModel& loaded, const Control& control) -> Result<std::vector<std::string>> {
+    const SiteProfileOptions options{
+        .folder = folder, .time = Millis{arguments.profile_seconds * 1e3}, .codecs = arguments.codecs};
+    const auto found = site_profiles(cluster, nodes, arguments.model, loaded, transport, options, control);
+    if (!found && found.error().code == ErrorCode::kCancelled) return found.error();
+    const auto note = [&](const Error& error) { notes.push_back(error.message + "; this host was profiled instead"); };
+    std::vector<std::string> files(nodes.size());
+    if (!found) note(found.error());
+    for (std::size_t i = 0; found && i < nodes.size(); ++i) {
+      const SiteProfile& profile = (*found)[i];
+      if (profile.error)
+        note(*profile.error);
+      else
+        files[i] = profile.file;
+    }
+    return files;
+  };
+}
+
 }  // namespace
 
 struct Deployment::State {
   LoadedModel loaded;
-  PlanAnswer chosen;
-  std::vector<std::string> notes;
-  std::vector<Placed> placed = {};
   Nanos timeout{0};
+  PlanAnswer chosen = {};
+  std::vector<std::string> notes = {};
+  std::vector<Placed> placed = {};
+  std::vector<TensorSpec> inputs = {};
+  std::vector<TensorSpec> outputs = {};
+  ModelSignature signature = {};
   // In this order: the model ends before its transport.
-  std::unique_ptr<Transport> transport = make_tcp_transport({});
+  std::unique_ptr<Transport> transport = nullptr;
   std::shared_ptr<ModelExecutor> model = nullptr;
   AdaptiveDeployment adaptive = {};
 
+  static Result<std::unique_ptr<State>> open_here(const DeploymentOptions& options, const Control& control);
+  static Result<std::unique_ptr<State>> open_on_cluster(const DeploymentOptions& options, const Control& control);
+
+  Status check(const std::vector<Tensor>& given) const {
+    if (given.size() != inputs.size())
+      return Error{ErrorCode::kInvalidArgument, fmt::format("the model has {} inputs, not {}", inputs.size(), given.size())};
+    for (std::size_t i = 0; i < given.size(); ++i) {
+      const TensorSpec& spec = given[i].spec;
+      const auto agrees = [](std::int64_t declared, std::int64_t dim) { return declared == kUnknownDim || declared == dim; };
+      if (spec.dtype != inputs[i].dtype ||
+          (has_rank(inputs[i].shape) && !std::ranges::equal(inputs[i].shape, spec.shape, agrees)))
+        return Error{ErrorCode::kInvalidArgument, fmt::format("input '{}' must be {}, not {}", printable(inputs[i].name),
+                                                              describe(inputs[i]), describe(spec))};
+    }
+    return {};
+  }
+
   Answer answer_of(InferResponse response) const {
+    std::vector<Transfer> transfers;
+    for (std::size_t i = 0; i + 1 < response.stages.size(); ++i)
+      if (const StageReport& stage = response.stages[i]; stage.bytes > 0 && stage.node != response.stages[i + 1].node)
+        transfers.push_back({stage.node, response.stages[i + 1].node, stage.bytes});
     return {.outputs = std::move(response.outputs),
             .latency = response.latency,
             .left_by = response.gate ? name_of(loaded.gates[*response.gate]) : "",
             .exit = response.origin.exit,
             .is_repeated = response.origin.is_repeated,
-            .age = response.origin.age};
+            .age = response.origin.age,
+            .transfers = std::move(transfers)};
   }
 };
 
-Deployment::Deployment(std::unique_ptr<State> state) : state_(std::move(state)) {}
-Deployment::Deployment(Deployment&&) noexcept = default;
-Deployment& Deployment::operator=(Deployment&&) noexcept = default;
-Deployment::~Deployment() = default;
+Result<std::unique_ptr<Deployment::State>> Deployment::State::open_here(const DeploymentOptions& options,
+                                                                        const Control& control) {
+  const EngineOptions engine{
+      .threads = options.threads == 0 ? std::min(allowed_cores(), limits::kEngineThreadsMax) : options.threads,
+      .concurrent_runs = options.concurrent_runs};
+  TIDELINE_CHECK_OK(check_engine_options(engine));
+  const ModelArguments arguments = model_arguments_of(options);
+  const bool needs_probe = !options.config.empty() || !options.sample.empty();
+  TIDELINE_TRY(RequestModel model,
+               needs_probe ? load_request_model(arguments, options.dynamic_shapes, control) : load_uncut_model(arguments));
+  auto state = std::unique_ptr<State>(new State{std::move(model.loaded), bounded_timeout(options.timeout)});
+  state->transport = make_tcp_transport({});
+  TIDELINE_TRY(state->model,
+               ModelExecutor::make(state->loaded, {}, *state->transport, executor_options_of(options, state->timeout)));
+  TIDELINE_CHECK_OK(state->model->deploy_here(engine, control));
+  return state;
+}
 
-Result<Deployment> Deployment::open(const DeploymentOptions& options, const Control& control) {
-  if (options.timeout.count() <= 0) return Error{ErrorCode::kInvalidArgument, "a timeout must be above 0"};
-  if (options.adapt && !(options.plan.empty() && options.codecs.empty()))
-    return Error{ErrorCode::kInvalidArgument, "`adapt` makes its own plans: leave out `plan` and `codecs`"};
-  if (!options.keep_on_source.empty() && !(options.plan.empty() && options.cuts.empty()))
-    return Error{ErrorCode::kInvalidArgument, "`keep_on_source` limits the planner: leave out `plan` and `cuts`"};
+Result<std::unique_ptr<Deployment::State>> Deployment::State::open_on_cluster(const DeploymentOptions& options,
+                                                                              const Control& control) {
+  TIDELINE_TRY(Cluster cluster, read_cluster(options.cluster));
+  std::shared_ptr<trust::Credentials> credentials;
+  if (!options.trust.empty()) {
+    TIDELINE_TRY(credentials, trust::Credentials::open(options.trust));
+  }
+  std::unique_ptr<Transport> transport = make_node_transport(std::move(credentials));
+  ModelArguments named = model_arguments_of(options);
+  // Commands may have chosen a wider cut for the plan or the profiles.
+  named.known_chains = known_chains(cluster, options.profiles, options.plan);
+  if (!named.known_chains.empty() || options.profiles_on_nodes) named.cut_width.reset();
+  TIDELINE_TRY(RequestModel model, load_request_model(std::move(named), options.dynamic_shapes, control));
+  std::vector<std::string> notes;
+  if (!model.note.empty()) notes.push_back(model.note);
   PlanInputArguments arguments;
-  arguments.model = {.model = options.model, .config = options.config, .shapes = options.shapes, .input = options.sample};
+  arguments.model = model.arguments;
   arguments.profiles = options.profiles;
   arguments.profile_seconds = options.profile_seconds;
-  TIDELINE_TRY(Cluster cluster, read_cluster(options.cluster));
-  TIDELINE_CHECK_OK(hub::resolve_in_place(arguments.model.model, control));
-  TIDELINE_CHECK_OK(check_single_view(arguments.model.model));
-  // Commands may have chosen a wider cut for the plan or the profiles.
-  arguments.model.known_chains = known_chains(cluster, options.profiles, options.plan);
-  if (!arguments.model.known_chains.empty()) arguments.model.cut_width.reset();
-  TIDELINE_TRY(LoadedModel loaded, load_model(arguments.model, control));
-  std::vector<std::string> notes;
+  if (options.profiles_on_nodes && options.cluster != "-")
+    arguments.find_profiles = profile_on_nodes(options.cluster, *transport, notes);
   const auto choose = [&](const std::string& overridden) {
     if (!overridden.empty())
       notes.push_back("`result_to: " + overridden + "` is not used: run() returns the results, at the source");
-    return choose_plan({.plan = options.plan,
-                        .cuts = options.cuts,
-                        .codecs = options.codecs,
-                        .result_to = overridden.empty() ? "" : "source",
-                        .keep_on_source = options.keep_on_source,
-                        .tiles = options.adapt && options.tiles == "auto" ? "off" : options.tiles,
-                        .is_pipelined = true},  // for stream()
-                       arguments, &loaded, cluster, control);
+    return choose_plan(
+        {.plan = options.plan,
+         .cuts = options.cuts,
+         .codecs = options.codecs,
+         .result_to = overridden.empty() ? "" : "source",
+         .keep_on_source = options.keep_on_source,
+         .tiles = (options.adapt || has_open_inputs(model.loaded)) && options.tiles == "auto" ? "off" : options.tiles,
+         .is_pipelined = true},  // for stream()
+        arguments, &model.loaded, cluster, control);
   };
-  TIDELINE_TRY(PlanAnswer chosen, choose(can_follow_result_to(cluster.result_to, loaded) ? "" : cluster.result_to));
-  if (const std::string place = chosen.plan.result_to.place; !can_follow_result_to(place, loaded)) {
+  TIDELINE_TRY(PlanAnswer chosen, choose(can_follow_result_to(cluster.result_to, model.loaded) ? "" : cluster.result_to));
+  if (const std::string place = chosen.plan.result_to.place; !can_follow_result_to(place, model.loaded)) {
     TIDELINE_TRY(chosen, choose(place));
   }
-  auto state = std::unique_ptr<State>(new State{std::move(loaded), std::move(chosen), std::move(notes)});
-  state->timeout = std::chrono::duration_cast<Nanos>(std::min<Millis>(options.timeout, limits::kRequestDeadlineMax));
+  if (chosen.plan.tiling && has_open_inputs(model.loaded))
+    return Error{ErrorCode::kUnsupported, "tiles and strips need inputs of one size: set `shapes`, or use a plan with cuts"};
+  auto state = std::unique_ptr<State>(
+      new State{std::move(model.loaded), bounded_timeout(options.timeout), std::move(chosen), std::move(notes)});
+  state->transport = std::move(transport);
   state->placed = placement_of(state->chosen);
-  TIDELINE_TRY(state->model, ModelExecutor::make(state->loaded, cluster, *state->transport,
-                                                 {.connect_timeout = state->timeout, .fetches = true}));
+  TIDELINE_TRY(state->model,
+               ModelExecutor::make(state->loaded, cluster, *state->transport, executor_options_of(options, state->timeout)));
   DeployReport report;
   if (options.adapt) {
     TIDELINE_TRY(state->adaptive, state->model->deploy_adaptive(state->chosen, {options.switch_interval}, control, report));
   } else {
     TIDELINE_TRY(report, state->model->deploy(state->chosen.plan, {}, control));
   }
+  return state;
+}
+
+Deployment::Deployment(std::unique_ptr<State> state) : state_(std::move(state)) {}
+Deployment::Deployment(Deployment&&) noexcept = default;
+Deployment& Deployment::operator=(Deployment&&) noexcept = default;
+Deployment::~Deployment() = default;
+
+Result<Deployment> Deployment::open(const DeploymentOptions& given, const Control& control) {
+  TIDELINE_CHECK_OK(check_deployment_options(given));
+  DeploymentOptions options = given;
+  TIDELINE_CHECK_OK(hub::resolve_in_place(options.model, control));
+  TIDELINE_CHECK_OK(check_single_view(options.model));
+  TIDELINE_TRY(std::unique_ptr<State> state,
+               options.cluster.empty() ? State::open_here(options, control) : State::open_on_cluster(options, control));
+  state->inputs = request_inputs(state->loaded);
+  state->outputs = request_outputs(state->loaded);
+  state->signature = signature_of(state->loaded);
+  for (std::string& note : state->model->notes()) state->notes.push_back(std::move(note));
   return Deployment(std::move(state));
 }
+
+const std::vector<TensorSpec>& Deployment::inputs() const { return state_->inputs; }
+
+const std::vector<TensorSpec>& Deployment::outputs() const { return state_->outputs; }
+
+std::optional<std::size_t> Deployment::image_input() const { return picture_tensor(state_->loaded.chain); }
+
+const ModelSignature& Deployment::signature() const { return state_->signature; }
 
 const std::vector<Deployment::Placed>& Deployment::placed() const { return state_->placed; }
 
@@ -128,6 +269,8 @@ std::vector<Deployment::Switch> Deployment::switches() const {
 
 std::uint64_t Deployment::retries() const { return state_->adaptive.executor ? state_->adaptive.executor->report().retries : 0; }
 
+bool Deployment::is_ready() const { return !state_->adaptive.executor || state_->adaptive.executor->active().has_value(); }
+
 const std::vector<std::string>& Deployment::notes() const { return state_->notes; }
 
 const std::vector<Tensor>& Deployment::sample() const { return state_->loaded.sample; }
@@ -136,10 +279,20 @@ std::vector<Tensor> Deployment::copy_of_sample() const { return copies_of(state_
 
 Result<std::vector<Tensor>> Deployment::read(const std::string& file) const { return read_input(state_->loaded, file); }
 
+Result<std::vector<Tensor>> Deployment::read_bytes(std::string_view bytes) const {
+  return read_input_bytes(state_->loaded, bytes, "the input");
+}
+
 Result<Deployment::Answer> Deployment::run(const std::vector<Tensor>& inputs, const CancelToken& cancel) const {
+  return run(inputs, state_->timeout, cancel);
+}
+
+Result<Deployment::Answer> Deployment::run(const std::vector<Tensor>& inputs, Millis timeout, const CancelToken& cancel) const {
+  if (!(timeout.count() > 0)) return Error{ErrorCode::kInvalidArgument, "a timeout must be above 0"};
+  TIDELINE_CHECK_OK(state_->check(inputs));
   TIDELINE_TRY(InferResponse response, state_->model->run({.inputs = borrow_inputs(inputs),
                                                            .frame = {.arrived = std::chrono::steady_clock::now()},
-                                                           .timeout = state_->timeout,
+                                                           .timeout = bounded_timeout(timeout),
                                                            .cancel = cancel}));
   return state_->answer_of(std::move(response));
 }
@@ -154,6 +307,7 @@ Result<Deployment::StreamResult> Deployment::stream(const StreamOptions& options
                            .frames = options.frames};
   const auto read_inputs_of = [&](std::uint64_t number) -> Result<SharedInputs> {
     TIDELINE_TRY(std::vector<Tensor> inputs, source(number));
+    TIDELINE_CHECK_OK(state_->check(inputs));
     return share_inputs(std::move(inputs));
   };
   const PipelineEnd end = run_pipeline(

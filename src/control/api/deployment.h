@@ -52,6 +52,8 @@ struct DeploymentOptions {
   bool dynamic_shapes = false;
   // Requests come from unrelated clients. A gate that cannot work, such as a motion filter, is switched off with a note.
   bool is_shared = false;
+  // Missing profiles are measured on the nodes and kept beside `cluster`, as commands do. Otherwise this host stands in for them.
+  bool profiles_on_nodes = false;
   // Without a cluster: the threads of one request (0: one for each core), and how many requests the caller runs at once.
   int threads = 0;
   int concurrent_runs = 1;
@@ -64,6 +66,11 @@ class Deployment {
     std::uint32_t first_block = 0;
     std::uint32_t last_block = 0;
   };
+  struct Transfer {
+    std::string from;
+    std::string to;
+    Bytes bytes = 0;
+  };
   struct Answer {
     std::vector<Tensor> outputs;
     Millis latency{0};
@@ -71,7 +78,7 @@ class Deployment {
     std::string exit = {};           // the early output that computed it, also when a gate repeats it; empty: the model's last
     bool is_repeated = false;        // it was computed for an earlier request
     std::optional<Millis> age = {};  // since that request; unknown for a cache on a node of an earlier release
-    Bytes link_bytes = 0;            // sent forward between nodes
+    std::vector<Transfer> transfers = {};  // of the request, in the order of its route
   };
   struct Switch {
     Millis at{0};  // since open()
@@ -114,7 +121,9 @@ class Deployment {
   // With DeploymentOptions::adapt: the latest changes of the plan, and the number of requests that were sent again.
   std::vector<Switch> switches() const;
   std::uint64_t retries() const;
-  // Settings that this deployment cannot follow, and why.
+  // False while `adapt` has no plan whose nodes are up.
+  bool is_ready() const;
+  // Settings that this deployment cannot follow and why, and what it has assumed.
   const std::vector<std::string>& notes() const;
   // The input that was loaded: one tensor for each of the model's (or the image file's bytes).
   const std::vector<Tensor>& sample() const;

@@ -11,6 +11,7 @@
 #include "planning/choose/gated_exits.h"
 #include "planning/choose/node_caches.h"
 #include "runtime/executors/cut_executor.h"
+#include "runtime/executors/local_executor.h"
 #include "runtime/executors/tiling_executor.h"
 #include "runtime/gating/source_rules.h"
 #include "runtime/pipeline/scaled_input.h"
@@ -170,6 +171,17 @@ Result<DeployReport> ModelExecutor::deploy(const Plan& plan, const NodeShares& s
   tally_.follow(Program(), active);
   use(std::move(executor), active);
   return report;
+}
+
+Status ModelExecutor::deploy_here(const EngineOptions& engine, const Control& control) {
+  if (source_gate_positions(loaded_).size() < loaded_.gates.size())
+    TIDELINE_CHECK_OK(switch_off("early exits and feature caches run on nodes, and cannot be used without a cluster",
+                                 "give a cluster, or remove these gates from model.yaml"));
+  TIDELINE_TRY(auto executor, open_local_executor(loaded_, engine, control.cancel));
+  const ActiveGates active{.at_source = at_source_};
+  tally_.follow(Program(), active);
+  use(std::move(executor), active);
+  return {};
 }
 
 Result<DeployReport> ModelExecutor::deploy_cuts(ClusterClient& client, const Plan& plan, const NodeShares& shares,

@@ -56,6 +56,8 @@ class ModelExecutor final : public Executor {
 
   // Later requests run by this plan. Those in flight end under the previous one.
   Result<DeployReport> deploy(const Plan& plan, const NodeShares& shares, const Control& control);
+  // The same for the whole model in this process. The cluster is not used, and may be empty.
+  Status deploy_here(const EngineOptions& engine, const Control& control);
   // Begins with the chosen plan, moves the split when nodes or links change, and retries failed requests on another route. The
   // result must not outlive this.
   Result<AdaptiveDeployment> deploy_adaptive(const PlanAnswer& chosen, const Adaptation& adaptation, const Control& control,

@@ -1,0 +1,103 @@
+#include "runtime/executors/local_executor.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "core/base/text.h"
+#include "models/model/segment.h"
+
+namespace tideline {
+namespace {
+
+std::optional<std::size_t> position_by_name(const std::vector<TensorSpec>& specs, const std::string& name) {
+  const auto found = std::ranges::find(specs, name, &TensorSpec::name);
+  if (found == specs.end()) return std::nullopt;
+  return static_cast<std::size_t>(found - specs.begin());
+}
+
+Result<std::unique_ptr<Session>> load_whole_model(const LoadedModel& loaded, Engine& engine, const CancelToken& cancel) {
+  const Chain& chain = loaded.chain;
+  const SessionOptions options{.deadline = std::nullopt, .cancel = &cancel};
+  if (std::ranges::none_of(chain.blocks, &Block::is_step) && loaded.exits.empty() && loaded.exit_gates.empty()) {
+    TIDELINE_TRY(const std::string onnx, loaded.model.onnx_bytes());
+    return engine.load_onnx(onnx, options);
+  }
+  TIDELINE_TRY(const Segment segment, extract_segment(loaded.model, chain, 0, chain.block_count() - 1));
+  return engine.load(segment.bytes, options);
+}
+
+class LocalExecutor final : public BlockingExecutor {
+ public:
+  LocalExecutor(std::unique_ptr<Engine> engine, std::unique_ptr<Session> session)
+      : engine_(std::move(engine)), session_(std::move(session)) {}
+
+  // A session omits inputs that it does not read, and outputs that are inputs.
+  Status connect(const std::vector<TensorSpec>& inputs, const std::vector<TensorSpec>& outputs) {
+    input_count_ = inputs.size();
+    for (const TensorSpec& spec : session_->inputs()) {
+      const auto position = position_by_name(inputs, spec.name);
+      if (!position)
+        return Error{ErrorCode::kInternal, fmt::format("[runtime] the model has no input '{}'", printable(spec.name))};
+      read_.push_back(*position);
+    }
+    for (const TensorSpec& spec : outputs) {
+      const auto made = position_by_name(session_->outputs(), spec.name);
+      const auto position = made ? made : position_by_name(inputs, spec.name);
+      if (!position || (made && element_bytes(session_->outputs()[*made].dtype) == 0))
+        return Error{ErrorCode::kUnsupported,
+                     fmt::format("[runtime] the model's output '{}' is not a numeric or boolean tensor; select the others with "
+                                 "output.tensors in model.yaml",
+                                 printable(spec.name))};
+      results_.push_back({spec.name, made.has_value(), *position});
+    }
+    return {};
+  }
+
+ protected:
+  Result<InferResponse> execute(const InferRequest& request) override {
+    const SteadyTime began = std::chrono::steady_clock::now();
+    const std::vector<Tensor>& given = *request.inputs;
+    if (given.size() != input_count_)
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("[runtime] the model has {} inputs, not {}", input_count_, given.size())};
+    std::vector<TensorView> inputs;
+    for (const std::size_t position : read_) inputs.push_back(view(given[position]));
+    std::vector<RunOutput> made(session_->outputs().size());
+    TIDELINE_CHECK_OK(session_->run(inputs, made, {.deadline = began + request.timeout, .cancel = &request.cancel}));
+    InferResponse response;
+    for (const Output& result : results_) {
+      const TensorView value =
+          result.is_made ? TensorView{&made[result.position].spec, made[result.position].bytes} : view(given[result.position]);
+      response.outputs.push_back({{result.name, value.spec->dtype, value.spec->shape}, Buffer::copy_of(value.bytes)});
+    }
+    response.latency = std::chrono::steady_clock::now() - began;
+    return response;
+  }
+
+ private:
+  struct Output {
+    std::string name;
+    bool is_made = false;  // by the session; otherwise it is an input
+    std::size_t position = 0;
+  };
+
+  const std::unique_ptr<Engine> engine_;
+  const std::unique_ptr<Session> session_;
+  std::size_t input_count_ = 0;
+  std::vector<std::size_t> read_;  // for each input of the session, its position in a request
+  std::vector<Output> results_;
+};
+
+}  // namespace
+
+Result<std::shared_ptr<Executor>> open_local_executor(const LoadedModel& loaded, const EngineOptions& options,
+                                                      const CancelToken& cancel) {
+  TIDELINE_TRY(std::unique_ptr<Engine> engine, make_engine(options));
+  TIDELINE_TRY(std::unique_ptr<Session> session, load_whole_model(loaded, *engine, cancel));
+  const auto executor = std::make_shared<LocalExecutor>(std::move(engine), std::move(session));
+  TIDELINE_CHECK_OK(executor->connect(loaded.chain.cuts.front().tensors, loaded.chain.cuts.back().tensors));
+  return std::shared_ptr<Executor>(executor);
+}
+
+}  // namespace tideline
