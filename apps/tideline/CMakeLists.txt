@@ -16,6 +16,7 @@ add_executable(tideline
   cmd_calibrate.cpp
   cmd_profile.cpp missing_profiles.cpp model_options.cpp profile_nodes.cpp
   cmd_node.cpp cmd_devices.cpp
+  cmd_serve.cpp
   cmd_status.cpp
   cmd_completion.cpp completion.cpp
   cmd_manual.cpp manual.cpp
@@ -38,6 +39,7 @@ target_link_libraries(tideline PRIVATE
   tideline_sim tideline_multiview tideline_reproduce tideline_report tideline_data tideline_evaluate tideline_train_exits tideline_train_job tideline_train_report
   tideline_authority
   tideline_hub tideline_watch
+  tideline_serve
   CLI11::CLI11 nlohmann_json::nlohmann_json)
 target_compile_options(tideline PRIVATE ${TIDELINE_ONCE_OPTIONS})
 tideline_use_precompiled(tideline tideline_pch)

@@ -1,0 +1,41 @@
+// InferenceService: the HTTP handler of `tideline serve`. It routes the Open Inference Protocol to the models of a repository,
+// and serves /metrics and /openapi.json. Thread-safe.
+//
+//   InferenceService service(std::move(repository), options);
+//   TIDELINE_TRY(auto server, http::Server::open(settings, [&](const http::Request& request) { return service.handle(request);
+//   })); TIDELINE_CHECK_OK(service.load(control));
+#pragma once
+
+#include <atomic>
+#include <deque>
+#include <string_view>
+
+#include "control/serve/served_model.h"
+#include "net/kserve/route.h"
+
+namespace tideline::serve {
+
+class InferenceService {
+ public:
+  InferenceService(Repository repository, ServeOptions options);
+
+  // Loads the models one by one; each takes requests as soon as it is loaded. A model that fails is logged and reported as not
+  // ready. The first error if all fail; kCancelled.
+  Status load(const Control& control);
+  http::Response handle(const http::Request& request);
+
+  // The server's health probes, which reveal nothing and so need no credentials.
+  static bool is_public(std::string_view path);
+
+ private:
+  http::Response handle_model(const kserve::Route& route, const http::Request& request);
+  http::Response readiness() const;
+  http::Response repository_index() const;
+  http::Response scrape();
+
+  const ServeOptions options_;
+  std::deque<ServedModel> models_;  // by name, then by version
+  std::atomic<bool> has_loaded_ = false;
+};
+
+}  // namespace tideline::serve

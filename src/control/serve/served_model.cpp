@@ -1,0 +1,276 @@
+#include "control/serve/served_model.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <nlohmann/json.hpp>
+
+#include "core/base/guard.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/image/image.h"
+#include "models/load/configured.h"
+#include "models/load/inputs.h"
+#include "net/http/form.h"
+#include "net/kserve/content_encoding.h"
+#include "net/kserve/datatype.h"
+#include "net/metrics/names.h"
+#include "net/results/result_json.h"
+#include "runtime/events/decode_result.h"
+
+namespace tideline::serve {
+namespace {
+
+Error bad_request(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
+
+int status_of(ErrorCode code) {
+  switch (code) {
+    case ErrorCode::kInvalidArgument:
+    case ErrorCode::kUnsupported: return 400;
+    case ErrorCode::kOverloaded:
+    case ErrorCode::kDisconnected:
+    case ErrorCode::kCancelled: return 503;
+    case ErrorCode::kDeadlineExceeded: return 504;
+    default: return 500;
+  }
+}
+
+bool has_media_type(const http::Request& request, std::string_view prefix) {
+  return http::is_same_word(request.header("content-type").substr(0, prefix.size()), prefix);
+}
+
+// The image that was posted as the body, or as the only file of a form. Nothing: the body is a request of the protocol.
+Result<std::optional<std::string_view>> posted_image(const http::Request& request, std::string_view body) {
+  if (has_media_type(request, "multipart/form-data")) {
+    const auto parts = http::parse_form(request.header("content-type"), body);
+    if (!parts) return parts.error();
+    if (parts->size() != 1) return bad_request("a form must have exactly one part, the image");
+    return std::optional(parts->front().content);
+  }
+  // curl and many libraries send a file without its type.
+  const bool looks_like_image =
+      request.header(kserve::kHeaderLength).empty() && image_format(std::as_bytes(std::span(body))) != ImageFormat::kUnknown;
+  return has_media_type(request, "image/") || looks_like_image ? std::optional(body) : std::nullopt;
+}
+
+std::string placement_text(const Deployment& deployment) {
+  std::vector<std::string> parts;
+  for (const Deployment::Placed& placed : deployment.placed())
+    parts.push_back(fmt::format("{} {}-{}", placed.node, placed.first_block, placed.last_block));
+  return parts.empty() ? "in this process" : fmt::format("on {}", fmt::join(parts, " | "));
+}
+
+}  // namespace
+
+ServedModel::ServedModel(RepositoryEntry entry, const ServeOptions& options)
+    : entry_(std::move(entry)), options_(options), queue_(options.queue) {}
+
+Result<ServedModel::Entrance> ServedModel::open_entrance(const std::string& config, const std::string& sample,
+                                                         const Control& control) const {
+  DeploymentOptions options = options_.deployment;
+  options.model = entry_.model;
+  options.config = config;
+  // A sample serves planning and the probe of model.yaml; the file alone needs neither.
+  if (!config.empty() || !options.cluster.empty()) options.sample = sample;
+  options.dynamic_shapes = true;
+  options.is_shared = true;
+  TIDELINE_TRY(Deployment deployment, Deployment::open(options, control));
+  for (const std::vector<TensorSpec>* specs : {&deployment.inputs(), &deployment.outputs()})
+    for (const TensorSpec& spec : *specs)
+      if (kserve::datatype_name(spec.dtype).empty() || spec.dtype == DType::kString)
+        return Error{ErrorCode::kUnsupported, fmt::format("the tensor '{}' has the type {}, which cannot be served",
+                                                          printable(spec.name), to_string(spec.dtype))};
+  std::vector<TensorSpec> inputs = deployment.inputs();
+  if (const auto image = deployment.image_input()) inputs[*image] = {inputs[*image].name, DType::kString, {1}};
+  const std::string title = fmt::format("model '{}' version {}", printable(name()), version());
+  log(LogLevel::kInfo,
+      fmt::format("{} takes {} {}", title, deployment.image_input() ? "images" : "tensors", placement_text(deployment)));
+  for (const std::string& note : deployment.notes()) log(LogLevel::kInfo, fmt::format("{}: {}", title, printable(note, 800)));
+  return Entrance{std::move(deployment), std::move(inputs)};
+}
+
+Status ServedModel::open_deployments(const Control& control) {
+  if (entry_.error) return *entry_.error;
+  ModelArguments arguments;
+  arguments.config = entry_.config;
+  TIDELINE_TRY(const Configured configured, configure(arguments));
+  if (!configured.section) {
+    TIDELINE_TRY(tensors_, open_entrance(entry_.config, entry_.sample, control));
+    return {};
+  }
+  const bool has_tensor_sample = !entry_.sample.empty() && (is_folder(entry_.sample) || is_array_file(entry_.sample));
+  TIDELINE_TRY(images_, open_entrance(entry_.config, has_tensor_sample ? "" : entry_.sample, control));
+  Result<Entrance> plain = open_entrance("", has_tensor_sample ? entry_.sample : "", control);
+  if (plain)
+    tensors_ = std::move(*plain);
+  else if (plain.error().code == ErrorCode::kCancelled)
+    return plain.error();
+  else
+    log(LogLevel::kWarning,
+        fmt::format("model '{}' takes only images: {}", printable(name()), printable(plain.error().message, 800)));
+  return {};
+}
+
+Status ServedModel::load(const Control& control) {
+  Status status = Error{ErrorCode::kInternal, "loading failed; see the log"};
+  guarded("loading a model", [&] { status = open_deployments(control); });
+  if (!status) failure_ = status.error().message;
+  state_ = status ? State::kLoaded : State::kFailed;
+  return status;
+}
+
+std::optional<std::string> ServedModel::why_not_loaded() const {
+  const State state = state_;
+  if (state == State::kLoaded) return std::nullopt;
+  return fmt::format("model '{}' version {} {}", name(), version(),
+                     state == State::kLoading ? "is loading" : "failed to load: " + failure_);
+}
+
+std::optional<std::string> ServedModel::why_not_ready() const {
+  if (auto reason = why_not_loaded()) return reason;
+  if ((!tensors_ || tensors_->deployment.is_ready()) && (!images_ || images_->deployment.is_ready())) return std::nullopt;
+  return fmt::format("model '{}' version {} has no plan whose nodes are up", name(), version());
+}
+
+kserve::ModelDescription ServedModel::description() const {
+  const Entrance& entrance = default_entrance();
+  return {.name = name(), .versions = {}, .inputs = entrance.inputs, .outputs = entrance.deployment.outputs()};
+}
+
+http::Response ServedModel::infer(const http::Request& request) {
+  const SteadyTime arrived = std::chrono::steady_clock::now();
+  http::Response response = respond(request, arrived);
+  if (response.status == 200) {
+    ++succeeded_;
+    latencies_.observe(std::chrono::steady_clock::now() - arrived);
+  }
+  return response;
+}
+
+http::Response ServedModel::respond(const http::Request& request, SteadyTime arrived) {
+  const auto refuse = [](std::atomic<std::uint64_t>& counter, int status, const std::string& message) {
+    ++counter;
+    return kserve::error_response(status, message);
+  };
+  if (const auto reason = why_not_loaded()) return refuse(failed_, 503, *reason);
+  // Decoding comes after the queue, so that a refusal is cheap and only running requests hold tensors.
+  const auto slot = queue_.enter(arrived + std::chrono::duration_cast<Nanos>(options_.deployment.timeout));
+  if (!slot) {
+    const bool is_late = slot.error().code == ErrorCode::kDeadlineExceeded;
+    if (is_late) ++deadlines_missed_;
+    return refuse(dropped_, is_late ? 503 : 429, slot.error().message);
+  }
+  std::string_view body = request.body;
+  Result<std::string> plain = std::string();
+  if (const std::string_view encoding = request.header("content-encoding");
+      !encoding.empty() && !http::is_same_word(encoding, "identity")) {
+    plain = kserve::decompress_body(encoding, body, options_.request_bytes_max);
+    if (!plain) {
+      const ErrorCode code = plain.error().code;
+      return refuse(invalid_,
+                    code == ErrorCode::kUnsupported  ? 415
+                    : code == ErrorCode::kOverloaded ? 413
+                                                     : 400,
+                    plain.error().message);
+    }
+    body = *plain;
+  }
+  Result<kserve::InferRequest> decoded = decode(request, body);
+  if (!decoded) return refuse(invalid_, 400, decoded.error().message);
+  Result<http::Response> response = run(std::move(*decoded), arrived);
+  if (response) return std::move(*response);
+  const Error& error = response.error();
+  const int status = status_of(error.code);
+  if (status == 400) return refuse(invalid_, status, error.message);
+  if (error.code == ErrorCode::kDeadlineExceeded) ++deadlines_missed_;
+  failure_log_.log(LogLevel::kWarning,
+                   fmt::format("a request for '{}' failed: {}", printable(name()), printable(error.message, 800)));
+  return refuse(failed_, status, error.message);
+}
+
+Result<kserve::InferRequest> ServedModel::decode(const http::Request& request, std::string_view body) const {
+  const std::string_view header_length = request.header(kserve::kHeaderLength);
+  if (header_length == "0" && tensors_) return kserve::raw_infer_request(body, tensors_->inputs);
+  TIDELINE_TRY(const std::optional<std::string_view> image, posted_image(request, body));
+  if (!image) return kserve::parse_infer_request(body, header_length);
+  if (!images_)
+    return bad_request("the model takes tensors; images need a model.yaml with an input section, which `tideline init` writes");
+  kserve::InferRequest decoded;
+  decoded.inputs.push_back(
+      {images_->inputs[*images_->deployment.image_input()], Buffer::copy_of(std::as_bytes(std::span(*image)))});
+  return decoded;
+}
+
+Result<http::Response> ServedModel::run(kserve::InferRequest request, SteadyTime arrived) {
+  bool has_image = false;
+  for (Tensor& input : request.inputs)
+    if (input.spec.dtype == DType::kString) {
+      has_image = true;
+      input.spec.shape = {1};
+    }
+  const Entrance& entrance = has_image && images_ ? *images_ : default_entrance();
+  const Deployment& deployment = entrance.deployment;
+  TIDELINE_TRY(std::vector<Tensor> inputs, kserve::arrange_inputs(std::move(request.inputs), entrance.inputs));
+  TIDELINE_TRY(const std::vector<kserve::SelectedOutput> selected, kserve::select_outputs(request, deployment.outputs()));
+  const std::optional<std::size_t> image = deployment.image_input();
+  if (image) {
+    const Buffer& file = inputs[*image].data;
+    if (file.size() > limits::kImageFileBytesMax || image_format(file.span()) == ImageFormat::kUnknown)
+      return bad_request(
+          fmt::format("the image must be a JPEG or PNG file of at most {}", format_bytes(limits::kImageFileBytesMax)));
+    TIDELINE_TRY(std::vector<Tensor> packed, deployment.read_bytes({reinterpret_cast<const char*>(file.data()), file.size()}));
+    inputs[*image] = std::move(packed[*image]);
+  }
+  const Millis timeout = std::min(options_.deployment.timeout, request.timeout.value_or(Millis::max()));
+  const Millis left = timeout - (std::chrono::steady_clock::now() - arrived);
+  if (left.count() <= 0) return Error{ErrorCode::kDeadlineExceeded, "the request timed out before it could run"};
+  Result<Deployment::Answer> answer = deployment.run(inputs, left, CancelToken::none());
+  // Image decoders report a damaged file so.
+  if (!answer && image && answer.error().code == ErrorCode::kCorrupt) return bad_request(answer.error().message);
+  if (!answer) return answer.error();
+  if (!answer->transfers.empty()) {
+    const MutexLock lock(mutex_);
+    for (const Deployment::Transfer& sent : answer->transfers) link_bytes_[sent.from + " -> " + sent.to] += sent.bytes;
+  }
+  nlohmann::ordered_json head{{"model_name", name()}, {"model_version", version()}};
+  if (request.id) head["id"] = std::move(*request.id);
+  if (!answer->exit.empty()) head["parameters"]["exit"] = answer->exit;
+  if (!answer->left_by.empty()) head["parameters"]["gate"] = answer->left_by;
+  if (const ModelSignature& signature = deployment.signature(); !signature.steps.empty()) {
+    const ModelResult result = decode_result(signature, answer->outputs, seen_pictures(signature, inputs));
+    if (!std::holds_alternative<OutputArrays>(result)) head["result"] = result_json(rounded(result));
+  }
+  if (answer->outputs.size() != deployment.outputs().size())
+    return Error{ErrorCode::kInternal, "the result has other outputs than the model declares"};
+  // An early exit has names of its own.
+  for (std::size_t i = 0; i < answer->outputs.size(); ++i) answer->outputs[i].spec.name = deployment.outputs()[i].name;
+  return kserve::infer_response(head, answer->outputs, selected);
+}
+
+void ServedModel::add_metrics(metrics::Exposition& exposition) {
+  const metrics::Labels labels{{"model", name()}};
+  for (const auto& [outcome, count] : {std::pair{metrics::kOutcomeOk, succeeded_.load()},
+                                       {metrics::kOutcomeInvalid, invalid_.load()},
+                                       {metrics::kOutcomeDropped, dropped_.load()},
+                                       {metrics::kOutcomeFailed, failed_.load()}})
+    exposition.add(metrics::kRequests, {{"model", name()}, {"outcome", outcome}}, count);
+  exposition.add(metrics::kRequestDuration, labels, latencies_.counts());
+  exposition.add(metrics::kDeadlinesMissed, labels, deadlines_missed_.load());
+  const RequestQueue::Load queued = queue_.load();
+  exposition.add(metrics::kRequestsInFlight, labels, static_cast<double>(queued.running));
+  exposition.add(metrics::kRequestsQueued, labels, static_cast<double>(queued.waiting));
+  if (why_not_loaded()) return;
+  const MutexLock lock(mutex_);
+  for (const auto& [link, bytes] : link_bytes_) exposition.add(metrics::kLinkBytes, {{"link", link}}, bytes);
+  for (std::optional<Entrance>* held : {&tensors_, &images_}) {
+    if (!*held) continue;
+    Entrance& entrance = **held;
+    const std::vector<Deployment::Switch> switches = entrance.deployment.switches();
+    for (const Deployment::Switch& change : switches) entrance.switches += change.at > entrance.last_switch ? 1U : 0U;
+    if (!switches.empty()) entrance.last_switch = switches.back().at;
+    exposition.add(metrics::kPlanSwitches, labels, entrance.switches);
+  }
+}
+
+}  // namespace tideline::serve

@@ -1,0 +1,83 @@
+// ServedModel: one version of a model, with its deployments, its queue and its counters. Thread-safe.
+//
+// A model whose model.yaml has an input section has two deployments. Tensors go to the ONNX file as it is, so that adding a
+// model.yaml does not change what existing clients get. Images go through model.yaml.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "control/api/deployment.h"
+#include "control/serve/repository.h"
+#include "control/serve/request_queue.h"
+#include "core/base/log.h"
+#include "net/http/server.h"
+#include "net/kserve/responses.h"
+#include "net/metrics/exposition.h"
+
+namespace tideline::serve {
+
+struct ServeOptions {
+  DeploymentOptions deployment = {};  // for every model; without `model`, `config` and `sample`
+  RequestQueue::Load queue = {};      // the limits of each model
+  Bytes request_bytes_max = 0;        // after decompression
+};
+
+class ServedModel {
+ public:
+  // `options` must outlive it.
+  ServedModel(RepositoryEntry entry, const ServeOptions& options);
+
+  // Once. Requests may arrive meanwhile.
+  Status load(const Control& control);
+
+  const std::string& name() const { return entry_.name; }
+  std::string version() const { return std::to_string(entry_.version); }
+  // Why it has no deployment: it is loading, or has failed to. Nothing: it is loaded.
+  std::optional<std::string> why_not_loaded() const;
+  // The same, or that its nodes are down.
+  std::optional<std::string> why_not_ready() const;
+  // Without `versions`. REQUIRES: it is loaded.
+  kserve::ModelDescription description() const;
+
+  // Waits in the queue, and runs the request on this thread.
+  http::Response infer(const http::Request& request);
+  void add_metrics(metrics::Exposition& exposition);
+
+ private:
+  enum class State : std::uint8_t { kLoading, kLoaded, kFailed };
+  struct Entrance {
+    Deployment deployment;
+    std::vector<TensorSpec> inputs;  // as requests have them: an image is BYTES
+    // Guarded by mutex_. The deployment keeps only the latest switches.
+    std::uint64_t switches = 0;
+    Millis last_switch{-1};
+  };
+
+  Status open_deployments(const Control& control);
+  Result<Entrance> open_entrance(const std::string& config, const std::string& sample, const Control& control) const;
+  const Entrance& default_entrance() const { return tensors_ ? *tensors_ : *images_; }
+  http::Response respond(const http::Request& request, SteadyTime arrived);
+  Result<kserve::InferRequest> decode(const http::Request& request, std::string_view body) const;
+  Result<http::Response> run(kserve::InferRequest request, SteadyTime arrived);
+
+  const RepositoryEntry entry_;
+  const ServeOptions& options_;
+  RequestQueue queue_;
+  // These three are constant once state_ has left kLoading.
+  std::optional<Entrance> tensors_;
+  std::optional<Entrance> images_;
+  std::string failure_;
+  std::atomic<State> state_ = State::kLoading;
+
+  std::atomic<std::uint64_t> succeeded_ = 0, invalid_ = 0, dropped_ = 0, failed_ = 0, deadlines_missed_ = 0;
+  metrics::Histogram latencies_;
+  LogLimit failure_log_;
+  Mutex mutex_;
+  std::map<std::string, Bytes> link_bytes_ TIDELINE_GUARDED_BY(mutex_);
+};
+
+}  // namespace tideline::serve

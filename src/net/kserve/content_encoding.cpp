@@ -1,0 +1,49 @@
+#include "net/kserve/content_encoding.h"
+
+#include <array>
+#include <limits>
+#include <memory>
+
+#include <fmt/format.h>
+#include <zlib.h>
+
+#include "core/base/text.h"
+#include "net/http/form.h"
+
+namespace tideline::kserve {
+
+Result<std::string> decompress_body(std::string_view encoding, std::string_view body, Bytes bytes_max) {
+  // Added to zlib's window bits, it selects the gzip container.
+  constexpr int kGzipContainer = 16;
+  const bool is_gzip = http::is_same_word(encoding, "gzip");
+  if (!is_gzip && !http::is_same_word(encoding, "deflate"))
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("Content-Encoding '{}' is not supported: use gzip or deflate", printable(encoding))};
+  const Error too_large{ErrorCode::kOverloaded,
+                        fmt::format("a request may have at most {} bytes after decompression", bytes_max)};
+  if (body.size() > std::numeric_limits<uInt>::max()) return too_large;
+  z_stream stream{};
+  if (inflateInit2(&stream, MAX_WBITS + (is_gzip ? kGzipContainer : 0)) != Z_OK)
+    return Error{ErrorCode::kInternal, "cannot start decompressing the request"};
+  const std::unique_ptr<z_stream, decltype(&inflateEnd)> end(&stream, inflateEnd);
+  stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(body.data()));
+  stream.avail_in = static_cast<uInt>(body.size());
+  std::string plain;
+  std::array<char, 65'536> piece;
+  for (int code = Z_OK; code != Z_STREAM_END || stream.avail_in > 0;) {
+    // A gzip file may have several members.
+    if (code == Z_STREAM_END) inflateReset(&stream);
+    stream.next_out = reinterpret_cast<Bytef*>(piece.data());
+    stream.avail_out = static_cast<uInt>(piece.size());
+    code = inflate(&stream, Z_NO_FLUSH);
+    if (code != Z_OK && code != Z_STREAM_END)
+      return Error{ErrorCode::kInvalidArgument, fmt::format("the body is not valid {} data: {}", is_gzip ? "gzip" : "deflate",
+                                                            stream.msg != nullptr ? stream.msg : "it ends early")};
+    const std::size_t made = piece.size() - stream.avail_out;
+    if (plain.size() + made > bytes_max) return too_large;
+    plain.append(piece.data(), made);
+  }
+  return plain;
+}
+
+}  // namespace tideline::kserve

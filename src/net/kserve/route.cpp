@@ -1,0 +1,56 @@
+#include "net/kserve/route.h"
+
+#include <algorithm>
+#include <charconv>
+
+namespace tideline::kserve {
+namespace {
+
+bool take_prefix(std::string_view& path, std::string_view prefix) {
+  if (!path.starts_with(prefix)) return false;
+  path.remove_prefix(prefix.size());
+  return true;
+}
+
+// Up to the next slash. A '%' without two hexadecimal digits stands for itself.
+std::string take_segment(std::string_view& path) {
+  const std::string_view text = path.substr(0, path.find('/'));
+  path.remove_prefix(text.size());
+  std::string segment;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    unsigned char byte = 0;
+    const bool is_escape = text[i] == '%' && i + 2 < text.size() &&
+                           std::from_chars(text.data() + i + 1, text.data() + i + 3, byte, 16).ptr == text.data() + i + 3;
+    segment += is_escape ? static_cast<char>(byte) : text[i];
+    if (is_escape) i += 2;
+  }
+  return segment;
+}
+
+}  // namespace
+
+std::optional<Route> parse_route(std::string_view path) {
+  if (path.ends_with('/')) path.remove_suffix(1);
+  if (path == "/v2") return Route{Endpoint::kServerMetadata};
+  if (path == "/v2/health/live") return Route{Endpoint::kServerLive};
+  if (path == "/v2/health/ready") return Route{Endpoint::kServerReady};
+  if (path == "/v2/repository/index") return Route{Endpoint::kRepositoryIndex};
+  if (!take_prefix(path, "/v2/models/")) return std::nullopt;
+  Route route{Endpoint::kModelMetadata, take_segment(path)};
+  if (route.model.empty()) return std::nullopt;
+  if (take_prefix(path, "/versions/")) {
+    route.version = take_segment(path);
+    if (route.version.empty()) return std::nullopt;
+  }
+  if (path == "/infer")
+    route.endpoint = Endpoint::kInfer;
+  else if (path == "/ready")
+    route.endpoint = Endpoint::kModelReady;
+  else if (path == "/config")
+    route.endpoint = Endpoint::kModelConfig;
+  else if (!path.empty())
+    return std::nullopt;
+  return route;
+}
+
+}  // namespace tideline::kserve

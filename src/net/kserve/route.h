@@ -1,0 +1,33 @@
+// The protocol's URL paths. Pure; thread-safe.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace tideline::kserve {
+
+enum class Endpoint {
+  kServerMetadata,
+  kServerLive,
+  kServerReady,
+  kRepositoryIndex,
+  kModelMetadata,
+  kModelConfig,
+  kModelReady,
+  kInfer
+};
+
+struct Route {
+  Endpoint endpoint = Endpoint::kServerMetadata;
+  std::string model = {};    // percent-decoded; empty for the server's own endpoints
+  std::string version = {};  // empty: the default
+
+  bool is_post() const { return endpoint == Endpoint::kInfer || endpoint == Endpoint::kRepositoryIndex; }
+  bool is_health() const { return endpoint == Endpoint::kServerLive || endpoint == Endpoint::kServerReady; }
+};
+
+// Nothing for any other path. A trailing slash is accepted.
+std::optional<Route> parse_route(std::string_view path);
+
+}  // namespace tideline::kserve
