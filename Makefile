@@ -53,6 +53,7 @@ test:
 test-full: test
 	@cmake --build --preset release --target accelerator_test
 	@tests/devices/run
+	@tests/serve/run_kserve
 	@$(MAKE) --no-print-directory package
 	@tests/packages/run
 

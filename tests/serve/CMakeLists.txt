@@ -1,0 +1,7 @@
+# With the Python of tools/setup that has Triton's client and onnxruntime. kserve_test.py belongs to `make test-full`.
+foreach(part IN ITEMS Local Split)
+  string(TOLOWER "serve_${part}_test" name)
+  add_test(NAME ${name}
+           COMMAND "${TIDELINE_THIRD_PARTY}/tritonclient/bin/python" -B -u "${CMAKE_CURRENT_SOURCE_DIR}/serve_test.py" ${part})
+  set_tests_properties(${name} PROPERTIES LABELS e2e TIMEOUT 600 ENVIRONMENT "${tideline_test_environment}")
+endforeach()
