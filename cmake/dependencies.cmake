@@ -75,6 +75,11 @@ find_library(MOSQUITTO_LIBRARY mosquitto REQUIRED)
 add_library(mosquitto INTERFACE)
 target_link_libraries(mosquitto INTERFACE "${MOSQUITTO_LIBRARY}")
 
+# Frigate's detector protocol.
+find_library(ZMQ_LIBRARY zmq REQUIRED)
+add_library(zmq INTERFACE)
+target_link_libraries(zmq INTERFACE "${ZMQ_LIBRARY}")
+
 # Answers to an HTTP server.
 find_library(CURL_LIBRARY curl REQUIRED)
 add_library(curl INTERFACE)

@@ -35,6 +35,7 @@ endif()
 include(GNUInstallDirs)
 get_property(rooms GLOBAL PROPERTY tideline_libraries)
 list(REMOVE_ITEM rooms tideline_train_engine tideline_train_learn tideline_train_session)  # need libtorch, which does not come along
+list(REMOVE_ITEM rooms tideline_frigate)  # only the program uses it, and it needs libzmq
 set(archives "")
 foreach(room IN LISTS rooms)
   string(APPEND archives "addlib $<TARGET_FILE:${room}>\\n")

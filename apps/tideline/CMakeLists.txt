@@ -12,6 +12,7 @@ add_executable(tideline
   http_options.cpp
   cmd_sweep.cpp
   metrics_option.cpp
+  cmd_detector.cpp
   cmd_config.cpp
   cmd_calibrate.cpp
   cmd_profile.cpp missing_profiles.cpp model_options.cpp profile_nodes.cpp
@@ -40,6 +41,7 @@ target_link_libraries(tideline PRIVATE
   tideline_authority
   tideline_hub tideline_watch
   tideline_serve
+  tideline_frigate
   CLI11::CLI11 nlohmann_json::nlohmann_json)
 target_compile_options(tideline PRIVATE ${TIDELINE_ONCE_OPTIONS})
 tideline_use_precompiled(tideline tideline_pch)

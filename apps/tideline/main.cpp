@@ -57,6 +57,7 @@ int run(int argc, char** argv) {
   add_node_command(app, context);
   add_fleet_command(app, context);
   add_serve_command(app, context);
+  add_detector_command(app, context);
   add_status_command(app, context);
   add_trust_command(app, context);
   add_devices_command(app, context);

@@ -124,8 +124,8 @@ class Reader(contextlib.ExitStack):
 
     def start_and_wait(self, line):
         command = self.start(line)
-        if node := re.match(r"tideline node .*--listen ([\d.]+):(\d+)", line):
-            self.wait_for(line, lambda: accepts_connections(node[1], node[2]))
+        if server := re.match(r"tideline (?:node|detector) .*--listen (?:tcp://)?([\d.]+):(\d+)", line):
+            self.wait_for(line, lambda: accepts_connections(server[1], server[2]))
         elif fleet := re.match(r"tideline fleet up (\S+)", line):
             self.coordinator = command
             self.wait_for(line, command.lines)

@@ -1,0 +1,123 @@
+#include "control/frigate/detector.h"
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+
+#include <fmt/format.h>
+
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "core/image/stored_png.h"
+#include "core/platform/files.h"
+#include "runtime/events/decode_result.h"
+
+namespace tideline::frigate {
+namespace {
+
+// Leaves room for a local run that is slower than measured. On a host that is too slow for that, the cluster still gets half of
+// the timeout, and the request that discovers an outage is late.
+Millis cluster_timeout(Millis timeout, Millis local_run) {
+  constexpr double kLocalMargin = 1.5;
+  constexpr double kOverheadShare = 0.1;
+  return std::max(timeout * (1 - kOverheadShare) - kLocalMargin * local_run, timeout / 2);
+}
+
+Tensor size_tensor(FrameSize size) {
+  const std::array<std::int64_t, 2> values{size.width, size.height};
+  return {{"", DType::kInt64, {1, 2}}, Buffer::copy_of(std::as_bytes(std::span(values)))};
+}
+
+}  // namespace
+
+Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const Variant& wanted, const DetectorOptions& options,
+                                                 const CancelToken& cancel) {
+  const auto load = [&] { return Model::load(paths.model); };
+  TIDELINE_TRY(const ModelSetup setup, set_up_model(load, paths.config, wanted, cancel));
+  DeploymentOptions common{.model = paths.model, .config = paths.config, .shapes = setup.shapes, .is_shared = true};
+  std::optional<TempFolder> folder;
+  if (!setup.generated_config.empty()) {
+    TIDELINE_TRY(folder, TempFolder::make("tideline-detector"));
+    common.config = folder->path() + "/model.yaml";
+    TIDELINE_CHECK_OK(write_file_atomic(common.config, setup.generated_config));
+  }
+  DeploymentOptions local_options = common;
+  local_options.threads = options.threads;
+  TIDELINE_TRY(Deployment local, Deployment::open(local_options, {.cancel = cancel}));
+  for (std::size_t i = 0; local.image_input() && i < local.inputs().size(); ++i)
+    if (const TensorSpec& spec = local.inputs()[i]; i != *local.image_input() && !is_size_input(spec))
+      return Error{ErrorCode::kUnsupported,
+                   fmt::format("[frigate] Frigate sends no value for the input '{}'", printable(spec.name))};
+  const std::string name = printable(std::filesystem::path(paths.model).filename().string());
+  for (const std::string& note : local.notes()) log(LogLevel::kInfo, fmt::format("{}: {}", name, note));
+
+  const std::shared_ptr<Detector> detector(new Detector(setup.variant, std::move(folder), std::move(local)));
+  TIDELINE_TRY(const Millis local_run, detector->time_local_run(cancel));
+  const auto& [type, size] = setup.variant;
+  log(LogLevel::kInfo, fmt::format("{}: loaded {}{}; {} per frame on this host", name,
+                                   type ? fmt::format("as {}", to_string(*type)) : "with " + printable(paths.config, 400),
+                                   size ? fmt::format(" for {} x {}", size->width, size->height) : "", format_millis(local_run)));
+  if (local_run > options.timeout)
+    log(LogLevel::kWarning, fmt::format("{}: this host is too slow for a timeout of {}: raise Frigate's request_timeout_ms and "
+                                        "--timeout, or use a smaller model",
+                                        name, format_millis(options.timeout)));
+  if (!options.cluster.empty()) {
+    common.cluster = options.cluster;
+    common.trust = options.trust;
+    common.adapt = true;
+    common.profiles_on_nodes = true;
+    common.profile_seconds = options.profile_seconds;
+    detector->offload_ = std::make_unique<Offload>(std::move(common), cluster_timeout(options.timeout, local_run), name);
+  }
+  return detector;
+}
+
+// The first run is a warm-up.
+Result<Millis> Detector::time_local_run(const CancelToken& cancel) const {
+  Millis fastest = Millis::max();
+  for (int run = 0; run < 3; ++run) {
+    TIDELINE_TRY(const Deployment::Answer answer, local_.run(local_.sample(), cancel));
+    fastest = std::min(fastest, answer.latency);
+  }
+  return fastest;
+}
+
+bool Detector::serves(const Variant& wanted) const {
+  const auto fits = [](const auto& own, const auto& other) { return !own || !other || own == other; };
+  return fits(variant_.type, wanted.type) && fits(variant_.size, wanted.size);
+}
+
+Result<std::vector<Tensor>> Detector::inputs_for(const Frame& frame) const {
+  std::vector<Tensor> inputs;
+  if (const auto& section = local_.signature().input) {
+    TIDELINE_TRY(const std::string png, encode_stored_png(to_image(frame).view()));
+    TIDELINE_TRY(inputs, local_.read_bytes(png));
+    const auto [width, height] = section->size_for(frame.size.width, frame.size.height);
+    for (std::size_t i = 0; i < inputs.size(); ++i)
+      if (i != *local_.image_input()) inputs[i] = size_tensor({width, height});
+  } else {
+    for (const TensorSpec& spec : local_.inputs()) {
+      const auto layout = layout_of(spec.shape);
+      TIDELINE_TRY(Tensor input, layout ? to_tensor(frame, *layout, spec.dtype) : size_tensor(frame.size));
+      inputs.push_back(std::move(input));
+    }
+  }
+  for (std::size_t i = 0; i < inputs.size(); ++i) inputs[i].spec.name = local_.inputs()[i].name;
+  return inputs;
+}
+
+Result<Detector::Found> Detector::detect(const Frame& frame, const CancelToken& cancel) const {
+  TIDELINE_TRY(const std::vector<Tensor> inputs, inputs_for(frame));
+  std::optional<Deployment::Answer> answer = offload_ ? offload_->run(inputs) : std::nullopt;
+  const bool is_fallback = offload_ && !answer;
+  if (!answer) {
+    TIDELINE_TRY(answer, local_.run(inputs, cancel));
+  }
+  const ModelSignature& signature = local_.signature();
+  const ModelResult result = decode_result(signature, answer->outputs, seen_pictures(signature, inputs));
+  const std::vector<Detection>* const boxes = boxes_of(result);
+  if (boxes == nullptr) return Error{ErrorCode::kUnsupported, "[frigate] the model's last output step returns no boxes"};
+  return Found{*boxes, is_fallback};
+}
+
+}  // namespace tideline::frigate

@@ -1,0 +1,71 @@
+#include "control/frigate/model_folder.h"
+
+#include <filesystem>
+
+#include <fmt/format.h>
+
+#include "core/base/name.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+
+namespace tideline::frigate {
+namespace {
+
+namespace fs = std::filesystem;
+
+// The models of Frigate+ have no extension.
+Result<ModelPaths> paths_in(const std::string& folder, const std::string& name) {
+  if (!is_name(name))
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[frigate] model name '{}': a name is {}", printable(name), kNameRule)};
+  const fs::path model = fs::path(folder) / name;
+  if (model.has_extension() && model.extension() != ".onnx")
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[frigate] model name '{}': only ONNX models are supported", name)};
+  const fs::path config = fs::path(model).replace_extension(".yaml");
+  std::error_code ignored;
+  return ModelPaths{model.string(), fs::exists(config, ignored) ? config.string() : ""};
+}
+
+Result<Bytes> bytes_in(const std::string& folder) {
+  TIDELINE_TRY(const std::vector<std::string> names, list_files(folder));
+  Bytes total = 0;
+  for (const std::string& name : names) {
+    std::error_code error;
+    const Bytes size = fs::file_size(fs::path(folder) / name, error);
+    if (!error) total += size;
+  }
+  return total;
+}
+
+}  // namespace
+
+Result<ModelPaths> ModelFolder::find(const std::string& name) const {
+  TIDELINE_TRY(ModelPaths paths, paths_in(path, name));
+  if (std::error_code ignored; fs::is_regular_file(paths.model, ignored)) return paths;
+  return Error{ErrorCode::kNotFound,
+               fmt::format("[frigate] there is no model '{}'{}", name,
+                           allows_uploads ? "" : ": copy it to the --models folder, or use --allow-uploads")};
+}
+
+Result<bool> ModelFolder::save(const std::string& name, std::string_view bytes, const CancelToken& cancel) const {
+  if (!allows_uploads) return Error{ErrorCode::kPermissionDenied, "[frigate] uploads need --models and --allow-uploads"};
+  TIDELINE_TRY(const ModelPaths paths, paths_in(path, name));
+  if (bytes.size() > upload_bytes_max)
+    return Error{ErrorCode::kOverloaded, fmt::format("[frigate] '{}' has {}, but --upload-bytes is {}", name,
+                                                     format_bytes(bytes.size()), format_bytes(upload_bytes_max))};
+  if (std::error_code ignored; fs::exists(fs::symlink_status(paths.model, ignored))) {
+    if (const auto present = read_file(paths.model, bytes.size()); present && *present == bytes) return false;
+    return Error{ErrorCode::kPermissionDenied, fmt::format("[frigate] '{}' exists, and uploads never replace a file", name)};
+  }
+  TIDELINE_TRY(const Bytes used, bytes_in(path));
+  if (used + bytes.size() > folder_bytes_max)
+    return Error{ErrorCode::kOverloaded, fmt::format("[frigate] '{}' would grow the folder beyond --models-bytes {}", name,
+                                                     format_bytes(folder_bytes_max))};
+  // Without a folder, a model that refers to other files is refused.
+  const auto load = [&] { return Model::parse(bytes, name, ""); };
+  if (const auto model = load(); !model) return model.error();
+  if (const auto setup = set_up_model(load, paths.config, {}, cancel); !setup) return with_context(setup.error(), name);
+  TIDELINE_CHECK_OK(write_file_atomic(paths.model, bytes));
+  return true;
+}
+
+}  // namespace tideline::frigate
