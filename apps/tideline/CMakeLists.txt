@@ -8,7 +8,7 @@ add_executable(tideline
   cmd_schedule.cpp
   cmd_reproduce.cpp cmd_simulate.cpp cmd_simulate_cluster.cpp
   cmd_plan.cpp plan_group.cpp plan_page.cpp plan_print.cpp plan_question.cpp
-  page_file.cpp pages.cpp
+  page_file.cpp pages.cpp quota_options.cpp
   http_options.cpp
   cmd_sweep.cpp
   metrics_option.cpp

@@ -26,6 +26,7 @@
 #include "node/daemon/node.h"
 #include "node/streams/streams.h"
 #include "node/streams/video_decoders.h"
+#include "quota_options.h"
 #include "train_options.h"
 #include "trust_option.h"
 
@@ -42,6 +43,7 @@ struct NodeArguments {
   std::string request_bytes;
   std::string answers;
   std::string answers_bytes = "1GB";
+  QuotaArguments quotas;
   std::string next_rtt = "0";
   std::string next_bandwidth;
   std::string next_bandwidth_back;
@@ -239,6 +241,8 @@ Status run_node(NodeArguments options, Context& context) {
   }
   node_options.answers_folder = options.answers;
   TIDELINE_TRY(node_options.answers_bytes, parse_bytes(options.answers_bytes));
+  TIDELINE_TRY(node_options.quotas, quotas_of(options.quotas, node_options, context.credentials != nullptr));
+  if (context.credentials) node_options.trust_folder = std::filesystem::absolute(context.credentials->folder()).string();
   Bytes memory = memory_share_bytes();
   if (!options.memory.empty()) {
     TIDELINE_TRY(memory, parse_memory(options.memory));
@@ -268,7 +272,7 @@ Status run_node(NodeArguments options, Context& context) {
       return Error{ErrorCode::kInvalidArgument, fmt::format("--link: node '{}' is named twice", named.first)};
   }
   streams::StreamsOptions streams_options{
-      .node = options.name, .cameras = {}, .folder = options.store + "/streams", .bytes = node_options.answers_bytes};
+      .node = options.name, .cameras = {}, .folder = options.store + "/streams", .bytes = node_options.answers_bytes, .quota = node_options.quotas.results_bytes};
   std::optional<streams::CameraPictures> pictures;
   if (!options.cameras.empty()) {
     TIDELINE_TRY(streams_options.cameras, streams::load_cameras(options.cameras));
@@ -353,6 +357,7 @@ void add_node_command(CLI::App& app, Context& context) {
       ->add_option("--results-bytes,--answers-bytes", options->answers_bytes,
                    "Maximum size of the stored results; the oldest are deleted first")
       ->capture_default_str();
+  add_quota_options(*command, options->quotas);
   command->add_option("--slowdown", options->slowdown, "Emulate a slower host: stretch measured compute time by this factor")
       ->check(CLI::Range(1.0, limits::kNodeSlowdownMax))
       ->capture_default_str();

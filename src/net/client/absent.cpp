@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.h"
+#include "net/wire/denials.h"
 
 namespace tideline {
 
@@ -32,7 +33,7 @@ Error nobody_answers(const std::vector<wire::Absent>& absent) {
   }
   // A dead node says nothing; a camera that is away may come back.
   const auto last = std::find_if(absent.begin(), absent.end(), [](const wire::Absent& one) {
-    return one.code == ErrorCode::kInvalidArgument || one.code == ErrorCode::kUnsupported;
+    return one.code == ErrorCode::kInvalidArgument || one.code == ErrorCode::kUnsupported || wire::is_denial(one.code);
   });
   const bool is_for_ever = last != absent.end() && std::none_of(absent.begin(), absent.end(), [](const wire::Absent& one) {
                              return one.code == ErrorCode::kOverloaded;

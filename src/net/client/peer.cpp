@@ -9,9 +9,11 @@
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
+#include "core/base/log.h"
 #include "core/base/units.h"
 #include "net/client/stage_cache.h"
 #include "net/transport/silence.h"
+#include "net/wire/denials.h"
 
 namespace tideline {
 namespace {
@@ -114,6 +116,11 @@ Error Peer::explain(Error error) const {
       return Error{error.code, fmt::format("[peer] node '{}' is offline or cannot be reached", name_)};
     if (error.code == ErrorCode::kDeadlineExceeded)
       return Error{error.code, fmt::format("[peer] node '{}' did not respond before the deadline", name_)};
+    // What another node has reported begins with its name and has no address.
+    if (error.code == ErrorCode::kUnauthenticated && !error.message.starts_with("node ")) {
+      log(LogLevel::kWarning, fmt::format("next node '{}': {}", name_, error.message));
+      return Error{error.code, fmt::format("[peer] node '{}' and '{}' failed to authenticate each other; see the log of '{}'", name_, options_.own_name, options_.own_name)};
+    }
     return error;
   }
   if (error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded)
@@ -134,6 +141,7 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
   hello.session = options_.session;
   hello.name = options_.own_name;
   hello.message = options_.on_behalf_of;
+  hello.capabilities |= wire::kCapDenials;
   const auto theirs = channel->greet(hello, std::min(patience.deadline, deadline_in(limits::kHandshakeTimeout)));
   if (!theirs) return patience.cancelled() ? interrupted() : theirs.error();
   if (kind == wire::ConnectionKind::kControl) capabilities_ = theirs->capabilities;

@@ -12,6 +12,7 @@
 #include "core/platform/wall_time.h"
 #include "core/tensor/npy.h"
 #include "node/daemon/kept_event.h"
+#include "node/daemon/quotas.h"
 
 namespace tideline {
 namespace {
@@ -38,13 +39,13 @@ bool is_answer(const fs::directory_entry& folder) {
 
 }  // namespace
 
-KeptAnswers::KeptAnswers(std::string folder, Bytes folder_bytes, std::string node)
-    : folder_(std::move(folder)), folder_bytes_(folder_bytes), node_(std::move(node)), start_ms_(wall_ms()) {}
+KeptAnswers::KeptAnswers(std::string folder, Bytes folder_bytes, std::string node, Bytes quota)
+    : folder_(std::move(folder)), folder_bytes_(folder_bytes), node_(std::move(node)), quota_(quota), start_ms_(wall_ms()) {}
 
 std::string KeptAnswers::path_of(std::uint64_t number) const { return fmt::format("{}/{:020}", folder_, number); }
 
-Result<std::unique_ptr<KeptAnswers>> KeptAnswers::open(const std::string& folder, Bytes folder_bytes, const std::string& node) {
-  std::unique_ptr<KeptAnswers> answers(new KeptAnswers(folder, folder_bytes, node));
+Result<std::unique_ptr<KeptAnswers>> KeptAnswers::open(const std::string& folder, Bytes folder_bytes, const std::string& node, std::optional<Bytes> quota) {
+  std::unique_ptr<KeptAnswers> answers(new KeptAnswers(folder, folder_bytes, node, quota.value_or(default_quota(folder_bytes))));
   if (folder.empty()) return answers;
   TIDELINE_CHECK_OK(make_folders(folder));
   std::error_code error;
@@ -65,7 +66,37 @@ Result<std::unique_ptr<KeptAnswers>> KeptAnswers::open(const std::string& folder
   return answers;
 }
 
-Status KeptAnswers::write(std::uint64_t number, const TensorSet& answer) {
+std::vector<std::uint64_t> KeptAnswers::add_written(const Written& result) {
+  const std::lock_guard lock(mutex_);
+  written_.push_back(result);
+  written_bytes_ += result.bytes;
+  Usage unlimited;
+  Usage& own = result.owner.empty() ? unlimited : written_by_[result.owner];
+  own.bytes += result.bytes;
+  ++own.count;
+  std::vector<std::uint64_t> old;
+  while (true) {
+    const bool is_full = written_bytes_ > folder_bytes_ || written_.size() > limits::kNodeAnswersMax;
+    const bool is_over_quota =
+        !result.owner.empty() && (own.bytes > quota_ || own.count > default_quota(limits::kNodeAnswersMax));
+    if (!is_full && !is_over_quota) break;
+    const auto newest = std::prev(written_.end());
+    const auto oldest = std::find_if(written_.begin(), newest, [&](const Written& one) {
+      return one.owner == result.owner || (is_full && one.owner.empty());
+    });
+    if (oldest == newest) break;
+    written_bytes_ -= oldest->bytes;
+    if (!oldest->owner.empty()) {
+      own.bytes -= oldest->bytes;
+      --own.count;
+    }
+    old.push_back(oldest->number);
+    written_.erase(oldest);
+  }
+  return old;
+}
+
+Status KeptAnswers::write(std::uint64_t number, const TensorSet& answer, const std::string& owner) {
   const std::string path = path_of(number);
   const std::string part = path + ".part";
   const auto failed = [&](const std::string& why) {
@@ -94,22 +125,14 @@ Status KeptAnswers::write(std::uint64_t number, const TensorSet& answer) {
   }
   fs::rename(part, path, error);
   if (error) return failed(error.message());
-  std::vector<std::uint64_t> old;
-  {
-    const std::lock_guard lock(mutex_);
-    written_.push_back({number, bytes});
-    written_bytes_ += bytes;
-    while (written_.size() > 1 && (written_bytes_ > folder_bytes_ || written_.size() > limits::kNodeAnswersMax)) {
-      written_bytes_ -= written_.front().bytes;
-      old.push_back(written_.front().number);
-      written_.pop_front();
-    }
-  }
-  for (const std::uint64_t gone : old) fs::remove_all(path_of(gone), error);
+  for (const std::uint64_t gone : add_written({number, bytes, owner})) fs::remove_all(path_of(gone), error);
   return {};
 }
 
-Result<wire::Receipt> KeptAnswers::keep(const wire::SessionId& session, TensorSet answer, bool is_whole) {
+Result<wire::Receipt> KeptAnswers::keep(const wire::SessionId& session, TensorSet answer, bool is_whole, const std::string& owner) {
+  if (!owner.empty() && answer.total_bytes() > quota_)
+    return Error{ErrorCode::kOverloaded, fmt::format("[node] a result of {} exceeds the quota of '{}', {} (--identity-results-bytes)",
+                                                     format_bytes(answer.total_bytes()), owner, format_bytes(quota_))};
   // In memory of its own size: what it came in may be a larger buffer on loan, or part of the engine's.
   for (std::size_t i = 0; i < answer.size(); ++i) {
     const auto own = std::make_shared<Buffer>(Buffer::copy_of(answer.bytes[i]));
@@ -122,11 +145,11 @@ Result<wire::Receipt> KeptAnswers::keep(const wire::SessionId& session, TensorSe
     const std::lock_guard lock(mutex_);
     receipt.number = ++last_;
   }
-  if (receipt.is_written) TIDELINE_CHECK_OK(write(receipt.number, *kept));
+  if (receipt.is_written) TIDELINE_CHECK_OK(write(receipt.number, *kept, owner));
   // What goes is freed after the lock.
   std::vector<Entry> gone;
   const std::lock_guard lock(mutex_);
-  entries_.push_back({session, receipt.number, kept});
+  entries_.push_back({session, receipt.number, kept, owner});
   entries_bytes_ += kept->total_bytes();
   const auto drop = [&](std::deque<Entry>::iterator entry) {
     entries_bytes_ -= entry->answer->total_bytes();
@@ -136,7 +159,15 @@ Result<wire::Receipt> KeptAnswers::keep(const wire::SessionId& session, TensorSe
   const auto is_own = [&](const Entry& entry) { return entry.session == session; };
   if (std::count_if(entries_.begin(), entries_.end(), is_own) > static_cast<std::ptrdiff_t>(limits::kAnswersKeptPerSession))
     drop(std::find_if(entries_.begin(), entries_.end(), is_own));
-  while (entries_.size() > 1 && entries_bytes_ > limits::kAnswersKeptBytes) drop(entries_.begin());
+  Bytes others = 0;
+  for (const Entry& entry : entries_) others += entry.owner == owner ? 0 : entry.answer->total_bytes();
+  Bytes limit = limits::kAnswersKeptBytes;
+  if (!owner.empty()) limit = std::min(limit, others + std::min(quota_, default_quota(limit)));
+  while (entries_bytes_ > limit) {
+    const auto oldest = std::ranges::find(entries_, owner, &Entry::owner);
+    if (oldest->number == receipt.number) break;
+    drop(oldest);
+  }
   return receipt;
 }
 

@@ -141,17 +141,19 @@ void Caller::keep(std::shared_ptr<NextNode> next) {
   before = std::exchange(kept_[next->name()], std::move(next));
 }
 
-Result<std::shared_ptr<Caller>> Callers::join(const wire::Hello& hello) {
+Result<std::shared_ptr<Caller>> Callers::join(const wire::Hello& hello, const Principal& principal) {
+  const SessionOrigin origin{hello.session, principal};
+  const wire::SessionId session = origin.key();
   if (hello.role == wire::Role::kNode)
-    for (const auto& other : of_session(hello.session))
+    for (const auto& other : of_session(session))
       if (other->ways()->lead_to(hello.name))
         return Error{
             ErrorCode::kInvalidArgument,
             fmt::format("[node] the route of this session leads to '{}' and back to this node: routing loop", hello.name)};
   const std::lock_guard lock(mutex_);
-  std::weak_ptr<Caller>& known = callers_[{hello.session, hello.role, hello.name}];
+  std::weak_ptr<Caller>& known = callers_[{session, hello.role, hello.name}];
   auto caller = known.lock();
-  if (!caller) known = caller = std::make_shared<Caller>(hello.session, hello.role, hello.name);
+  if (!caller) known = caller = std::make_shared<Caller>(origin, hello.role, hello.name);
   return caller;
 }
 

@@ -6,7 +6,7 @@
 // connections alone, no ring of nodes can keep itself alive.
 // Thread-safe.
 //
-//   TIDELINE_TRY(const auto caller, callers.join(hello));
+//   TIDELINE_TRY(const auto caller, callers.join(hello, principal));
 //   TIDELINE_TRY(const CancelToken token, caller->begin(connection, request_id));
 //   caller->end(connection, request_id);
 #pragma once
@@ -33,9 +33,12 @@ class Caller {
  public:
   using StageKey = std::pair<std::uint64_t, std::uint32_t>;  // epoch, stage
 
-  Caller(const wire::SessionId& session, wire::Role role, std::string name)
-      : session_(session), role_(role), name_(std::move(name)) {}
+  Caller(SessionOrigin origin, wire::Role role, std::string name)
+      : origin_(std::move(origin)), session_(origin_.key()), role_(role), name_(std::move(name)) {}
 
+  const SessionOrigin& origin() const { return origin_; }
+  const Principal& principal() const { return origin_.principal; }
+  // The session's key at this node, which is not its id on the wire if the principal is authenticated.
   const wire::SessionId& session() const { return session_; }
   wire::Role role() const { return role_; }
   const std::string& name() const { return name_; }
@@ -76,6 +79,7 @@ class Caller {
   };
   std::vector<Running>::iterator find_running(const void* connection, std::uint64_t id);  // with mutex_
 
+  const SessionOrigin origin_;
   const wire::SessionId session_;
   const wire::Role role_;
   const std::string name_;
@@ -99,9 +103,9 @@ class Caller {
 // The callers of one node. Thread-safe.
 class Callers {
  public:
-  // The Caller of that session, role and name. kInvalidArgument for one that would close a ring: a node that this session leads
+  // The Caller of that principal's session, role and name. kInvalidArgument for one that would close a ring: a node that this session leads
   // to already.
-  Result<std::shared_ptr<Caller>> join(const wire::Hello& hello);
+  Result<std::shared_ptr<Caller>> join(const wire::Hello& hello, const Principal& principal);
   // A stage for a request of `caller`: its own, or another's of the same session (who installs is not always who sends).
   std::shared_ptr<Stage> find_stage(const Caller& caller, const Caller::StageKey& key);
   bool has_caller(const wire::SessionId& session, wire::Role role, const std::string& name);

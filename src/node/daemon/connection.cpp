@@ -27,13 +27,30 @@ constexpr int kSilentPeriods = limits::kHeartbeatsMissedMax + 1 - 2;
 
 std::string without_port(const std::string& peer) { return peer.substr(0, peer.rfind(':')); }
 
+std::string name_or_empty(const trust::Identity* identity) { return identity != nullptr ? identity->name : std::string(); }
+
 }  // namespace
 
 NodeConnection::NodeConnection(NodeCore& core, std::unique_ptr<Connection> connection)
     : core_(core),
       channel_(std::move(connection)),
       address_(without_port(channel_.connection().peer())),
+      peer_name_(name_or_empty(channel_.connection().identity())),
       heard_at_(Clock::now()) {}
+
+Status NodeConnection::admit_identity() {
+  const trust::Identity* const peer = channel_.connection().identity();
+  // A node's connection counts for the originator that its HELLO names.
+  if (peer == nullptr || peer->role == trust::Role::kNode) return {};
+  TIDELINE_CHECK_OK(may_connect(*peer));
+  TIDELINE_TRY(quota_, core_.connection_quota.reserve({peer->name, peer->role}));
+  return {};
+}
+
+void NodeConnection::refuse_instead(Error error) {
+  refusal_ = std::move(error);
+  quota_.reset();
+}
 
 SteadyTime NodeConnection::silent_since() const {
   if (refusal_ || has_hired_) return kNoDeadline;
@@ -85,6 +102,7 @@ void NodeConnection::serve() {
     log(LogLevel::kError, fmt::format("connection {} ended: {}", channel_.connection().peer(), error.what()));
   }
   channel_.shutdown();
+  quota_.reset();
   hired_.reset();
   // What only this connection kept goes outside the lock: it may close others.
   std::shared_ptr<Caller> last;
@@ -94,12 +112,25 @@ void NodeConnection::serve() {
   requests.swap(upstream_);
 }
 
+Result<std::shared_ptr<Caller>> NodeConnection::join_caller() {
+  if (core_.draining) return draining_error();
+  TIDELINE_TRY(const Principal principal, principal_of(channel_.connection().identity(), hello_));
+  if (!quota_) {
+    TIDELINE_TRY(quota_, core_.connection_quota.reserve(principal));
+  }
+  if (principal.is_authenticated()) {
+    hello_.name = peer_name_;
+    hello_.capabilities |= wire::kCapDenials;
+  }
+  return core_.callers.join(hello_, principal);
+}
+
 Status NodeConnection::greet() {
   const SteadyTime deadline = deadline_in(refusal_ ? limits::kHandshakeTimeout / 5 : limits::kHandshakeTimeout);
   TIDELINE_TRY(hello_, channel_.await_hello(deadline));
   heard(std::chrono::steady_clock::now());
   wire::Hello ours;
-  ours.capabilities |= wire::kCapTerms;
+  ours.capabilities |= wire::kCapDenials | wire::kCapTerms;
   if (core_.options.streams != nullptr)
     ours.capabilities |=
         wire::kCapStreamCursor | wire::kCapStreamSinks | wire::kCapStreamScale | wire::kCapCameraLoads | wire::kCapStreamFallback;
@@ -107,15 +138,8 @@ Status NodeConnection::greet() {
   ours.kind = hello_.kind;
   ours.session = hello_.session;
   ours.name = core_.options.name;
-  if (refusal_) {
-    const Error full{ErrorCode::kOverloaded, "[node] this node has too many connections; try again later"};
-    return channel_.welcome(ours, hello_, &full, deadline_in(kFarewell));
-  }
-  if (core_.draining) {
-    const Error draining = draining_error();
-    return channel_.welcome(ours, hello_, &draining, deadline);
-  }
-  auto caller = core_.callers.join(hello_);
+  if (refusal_) return channel_.welcome(ours, hello_, &*refusal_, deadline_in(kFarewell));
+  auto caller = join_caller();
   if (!caller) return channel_.welcome(ours, hello_, &caller.error(), deadline);
   // Before the peer hears that it is in: what ends its other connections ends this one too.
   (*caller)->join(channel_, hello_.kind);
@@ -172,7 +196,9 @@ Status NodeConnection::send_with(const std::function<Status(Channel&)>& write) {
 }
 
 Status NodeConnection::refuse(std::uint64_t request_id, const Error& error) {
-  return send(request_id, wire::to_message(error, core_.options.name), {}, deadline_in(limits::kTransferTimeout));
+  wire::ErrorMessage message = wire::to_message(error, core_.options.name);
+  if (!knows_denials()) wire::downgrade_denials(message);
+  return send(request_id, message, {}, deadline_in(limits::kTransferTimeout));
 }
 
 Status NodeConnection::refuse(const Frame& frame, const Error& error) {
@@ -204,7 +230,7 @@ void NodeConnection::serve_control() {
     }
     heard(std::chrono::steady_clock::now());
     silence.reset();
-    if (!guarded(*frame, [&] { return handle_control(*frame); })) return;
+    if (!dispatch(*frame, [&] { return handle_control(*frame); })) return;
   }
 }
 

@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 
@@ -15,6 +16,8 @@
 
 #include "core/base/log.h"
 #include "net/transport/channel.h"
+#include "net/wire/denials.h"
+#include "node/daemon/authorisation.h"
 #include "node/daemon/core.h"
 #include "node/daemon/hired_workers.h"
 #include "node/daemon/upstream.h"
@@ -25,8 +28,11 @@ class NodeConnection {
  public:
   // The core must outlive it.
   NodeConnection(NodeCore& core, std::unique_ptr<Connection> connection);
-  // Greets only to say that there is no room. REQUIRES: before serve().
-  void refuse_instead() { refusal_ = true; }
+  // Applies what the peer's certificate alone decides, so that a peer cannot exceed its quota by withholding HELLO. REQUIRES:
+  // before serve().
+  Status admit_identity();
+  // Greets only to report that error. REQUIRES: before serve().
+  void refuse_instead(Error error);
 
   // Until either side ends it. Whatever a peer makes us throw ends this connection and nothing else.
   void serve();
@@ -34,7 +40,8 @@ class NodeConnection {
   // The node drains: told to callers on their control connections.
   void say_goodbye();
 
-  bool is_refusal() const { return refusal_; }
+  bool is_refusal() const { return refusal_.has_value(); }
+  const std::string& peer_name() const { return peer_name_; }  // in its certificate; empty on plain TCP
   const std::string& address() const { return address_; }  // of the peer, without its port
   // Since when nothing has come from a peer that has no request here and whose caller does not beat; never: kNoDeadline.
   SteadyTime silent_since() const;
@@ -43,6 +50,8 @@ class NodeConnection {
 
  private:
   Status greet();
+  // The party that hello_ joins, or why the connection is refused.
+  Result<std::shared_ptr<Caller>> join_caller();
   void serve_control();
   void serve_data();
   // Errors of the request are answered; an Error from here means that the connection cannot go on.
@@ -66,6 +75,8 @@ class NodeConnection {
   // Skips the payload first.
   Status refuse(const Frame& frame, const Error& error);
   wire::NodeStatus status() const;
+  const std::string& owner() const { return caller_->principal().name; }
+  bool knows_denials() const { return (hello_.capabilities & wire::kCapDenials) != 0; }
   bool knows_answers() const { return (hello_.capabilities & wire::kCapAnswers) != 0; }
   bool takes_many_tensors() const { return (hello_.capabilities & wire::kCapManyTensors) != 0; }
   bool knows_workers() const { return (hello_.capabilities & wire::kCapWorkers) != 0; }
@@ -74,15 +85,17 @@ class NodeConnection {
   template <class Message>
   Status send(std::uint64_t request_id, const Message& message, ConstPieces payload, SteadyTime deadline);
   Status send_with(const std::function<Status(Channel&)>& write);
-  // Calls `handle` and answers the frame with ERROR when it throws.
+  // Every frame passes here. Calls `handle` if the frame is authorised, and responds with ERROR if it is not or `handle` throws.
   template <class Handle>
-  Status guarded(const Frame& frame, Handle handle);
+  Status dispatch(const Frame& frame, Handle handle);
   void heard(SteadyTime now) { heard_at_.store(now, std::memory_order_relaxed); }
 
   NodeCore& core_;
-  bool refusal_ = false;
+  std::optional<Error> refusal_;
   Channel channel_;
   const std::string address_;
+  const std::string peer_name_;
+  std::shared_ptr<void> quota_;  // counts this connection for its principal
   std::mutex send_mutex_;
   std::atomic<SteadyTime> heard_at_;
   std::atomic<bool> is_control_{false};
@@ -104,8 +117,9 @@ Status NodeConnection::send(std::uint64_t request_id, const Message& message, Co
 }
 
 template <class Handle>
-Status NodeConnection::guarded(const Frame& frame, Handle handle) {
+Status NodeConnection::dispatch(const Frame& frame, Handle handle) {
   try {
+    if (const Status allowed = authorise(caller_->principal(), frame); !allowed) return refuse(frame, allowed.error());
     return handle();
   } catch (const std::exception& error) {
     log(LogLevel::kError,

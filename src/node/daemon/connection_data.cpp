@@ -52,7 +52,7 @@ void NodeConnection::serve_data() {
         upstream_->wait_until_answered(upstream_->patience(0));
       return;
     }
-    if (!guarded(*frame, [&] { return handle(*frame, arrived, pipelined); })) return;
+    if (!dispatch(*frame, [&] { return handle(*frame, arrived, pipelined); })) return;
     heard(Clock::now());
   }
 }
@@ -83,7 +83,7 @@ Status NodeConnection::handle(const Frame& frame, SteadyTime arrived, bool pipel
       wire::SegmentsMissing answer;
       for (const Sha256& hash : question->hashes) {
         if (core_.store->has(hash)) continue;
-        answer.missing.push_back({hash, core_.store->resume_at(caller_->session(), hash)});
+        answer.missing.push_back({hash, core_.store->resume_at(caller_->session(), hash, owner())});
       }
       return send(id, answer, {}, deadline);
     }
@@ -165,7 +165,7 @@ Status NodeConnection::handle_hire(const Frame& frame) {
   if (!request) return refuse(frame, request.error());
   const std::uint64_t id = frame.header.request_id;
   if (hired_) return refuse(id, Error{ErrorCode::kOverloaded, "[node] this connection already has training workers"});
-  auto hired = HiredWorkers::start(core_.options, *request, core_.worker_processes,
+  auto hired = HiredWorkers::start(core_.options, *request, owner(), core_.worker_processes,
                                    [this] { return core_.stopping || channel_.connection().ended(); });
   if (!hired) return refuse(id, hired.error());
   hired_ = std::move(*hired);
@@ -180,11 +180,11 @@ Status NodeConnection::handle_measure(const Frame& frame) {
   if (frame.header.type == wire::FrameType::kMeasureModel) {
     const auto question = decode<wire::MeasureModel>(frame);
     if (!question) return refuse(frame, question.error());
-    part = core_.measurements.begin(*question);
+    part = core_.measurements.begin(*question, owner());
   } else {
     const auto question = decode<wire::GetProfile>(frame);
     if (!question) return refuse(frame, question.error());
-    part = core_.measurements.part(question->number, question->offset);
+    part = core_.measurements.part(question->number, question->offset, owner());
   }
   if (!part) return refuse(id, part.error());
   ConstPieces payload;
@@ -204,7 +204,7 @@ Status NodeConnection::handle_put(const Frame& frame) {
   const std::span<std::byte> piece = lent.bytes;
   const std::span<std::byte> pieces[] = {piece};
   TIDELINE_CHECK_OK(channel_.receive_payload(frame, pieces, transfer_deadline(frame.header.payload_bytes)));
-  const auto stored = core_.store->put(caller_->session(), request->hash, request->total_bytes, request->offset, piece);
+  const auto stored = core_.store->put(caller_->session(), request->hash, request->total_bytes, request->offset, piece, owner());
   if (!stored) return refuse(frame.header.request_id, stored.error());
   // Also the answer to a piece from the wrong place: where the upload stands.
   return send(frame.header.request_id, wire::SegmentProgress{request->hash, stored->have_bytes, stored->complete}, {},
@@ -220,7 +220,7 @@ Status NodeConnection::handle_forward(const Frame& frame) {
   if (channel_.owes_payload())
     TIDELINE_CHECK_OK(channel_.receive_payload(frame, pieces, transfer_deadline(frame.header.payload_bytes)));
   const auto next =
-      reach_next_node(core_, caller_->session(), *caller_->ways(), forward->path.front().node, forward->path.front().address);
+      reach_next_node(core_, caller_->origin(), *caller_->ways(), forward->path.front().node, forward->path.front().address);
   if (!next) return refuse(id, next.error());
   caller_->keep(*next);
   const auto peer = (*next)->connected(deadline_in(limits::kConnectTimeout));
@@ -231,6 +231,12 @@ Status NodeConnection::handle_forward(const Frame& frame) {
   auto answer = forward->path.empty() ? (*peer)->relay(forward->inner, forward->meta, inner, deadline_in(limits::kForwardTimeout))
                                       : (*peer)->relay(*forward, inner, deadline_in(limits::kForwardTimeout));
   if (!answer) return refuse(id, answer.error());
+  if (answer->type == wire::FrameType::kError && !knows_denials()) {
+    auto error = wire::decode<wire::ErrorMessage>(answer->meta, answer->payload.size());
+    if (!error) return refuse(id, error.error());
+    wire::downgrade_denials(*error);
+    return send(id, *error, {}, transfer_deadline(0));
+  }
   if (answer->type == wire::FrameType::kNodeStatus &&
       !(knows_answers() && takes_many_tensors() && knows_streams() && knows_workers())) {
     // That node has told us more than this caller can read.
@@ -286,7 +292,7 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
     }
     std::shared_ptr<NextNode> next;
     if (program.calls) {
-      TIDELINE_TRY(next, reach_next_node(core_, caller_->session(), *caller_->ways(), program.next_node, program.next_address));
+      TIDELINE_TRY(next, reach_next_node(core_, caller_->origin(), *caller_->ways(), program.next_node, program.next_address));
       TIDELINE_CHECK_OK(next->prepare(deadline_in(limits::kConnectTimeout)));
     }
     stage_options.engine_share = nullptr;
@@ -302,9 +308,9 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
       TIDELINE_TRY(stage, Stage::make(program, std::move(segment), std::move(next), core_.slot, stage_options));
     } else {
       const auto load = [&](const Sha256& hash) { return core_.segments.load(hash); };
-      const auto reach = [&core = core_, session = caller_->session(), ways = caller_->ways()](const std::string& name,
+      const auto reach = [&core = core_, origin = caller_->origin(), ways = caller_->ways()](const std::string& name,
                                                                                                const std::string& address) {
-        return reach_next_node(core, session, *ways, name, address);
+        return reach_next_node(core, origin, *ways, name, address);
       };
       const AskedNodes::Place place{
           .epoch = epoch, .reach = reach, .bytes_max = core_.options.request_bytes, .asked = core_.asked_nodes};

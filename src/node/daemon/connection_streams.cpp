@@ -11,8 +11,8 @@ namespace tideline {
 namespace {
 
 // Requests without a claim, as earlier releases send them, are always accepted.
-std::optional<wire::HeldTerm> refusal_of_claim(NodeCore& core, const std::optional<wire::FleetClaim>& claim) {
-  return claim ? core.terms.claim(*claim, std::chrono::steady_clock::now()) : std::nullopt;
+std::optional<wire::HeldTerm> refusal_of_claim(NodeCore& core, const std::optional<wire::FleetClaim>& claim, const std::string& owner) {
+  return claim ? core.terms.claim(*claim, std::chrono::steady_clock::now(), owner) : std::nullopt;
 }
 
 Error stale_term(const wire::HeldTerm& held) {
@@ -30,13 +30,13 @@ Status NodeConnection::handle_start_stream(const Frame& frame) {
     TIDELINE_CHECK_OK(channel_.receive_payload(frame, pieces, transfer_deadline(frame.header.payload_bytes)));
   const std::uint64_t id = frame.header.request_id;
   if (core_.options.streams == nullptr) return refuse(id, reads_no_cameras(request->camera));
-  if (const auto held = refusal_of_claim(core_, std::exchange(request->claim, std::nullopt)))
+  if (const auto held = refusal_of_claim(core_, std::exchange(request->claim, std::nullopt), owner()))
     return refuse(id, stale_term(*held));
   for (const auto* parts : {&request->parts, &request->fallback_parts})
     for (const wire::StartStream::Part& part : *parts)
       for (const wire::Forward::Hop& hop : part.way)
         if (const Status allowed = may_call(core_, hop.node, hop.address); !allowed) return refuse(id, allowed.error());
-  const Status started = core_.options.streams->start(*request, lent.bytes);
+  const Status started = core_.options.streams->start(*request, lent.bytes, owner());
   if (!started) return refuse(id, started.error());
   return send(id, wire::StreamNews{}, {}, transfer_deadline(0));
 }
@@ -44,8 +44,9 @@ Status NodeConnection::handle_start_stream(const Frame& frame) {
 Status NodeConnection::handle_end_stream(const Frame& frame) {
   const auto request = decode<wire::EndStream>(frame);
   if (!request) return refuse(frame, request.error());
-  if (const auto held = refusal_of_claim(core_, request->claim)) return refuse(frame, stale_term(*held));
-  if (core_.options.streams != nullptr) core_.options.streams->end(*request);
+  if (const auto held = refusal_of_claim(core_, request->claim, owner())) return refuse(frame, stale_term(*held));
+  if (core_.options.streams != nullptr)
+    if (const Status ended = core_.options.streams->end(*request, owner()); !ended) return refuse(frame, ended.error());
   return send(frame.header.request_id, wire::StreamNews{}, {}, transfer_deadline(0));
 }
 
@@ -53,16 +54,17 @@ Status NodeConnection::handle_read_streams(const Frame& frame) {
   const auto request = decode<wire::ReadStreams>(frame);
   if (!request) return refuse(frame, request.error());
   NodeStreams::Reading reading;
-  if (const auto held = refusal_of_claim(core_, request->claim)) {
+  if (const auto held = refusal_of_claim(core_, request->claim, owner())) {
     reading.news.refused = held;
   } else if (core_.options.streams != nullptr) {
     reading = core_.options.streams->read(*request,
-                                          [this] { return core_.stopping || core_.draining || channel_.connection().ended(); });
+                                          [this] { return core_.stopping || core_.draining || channel_.connection().ended(); }, owner());
   } else {
     for (std::size_t i = 0; i < request->streams.size(); ++i)
       reading.news.streams.push_back({.index = static_cast<std::uint16_t>(i), .exists = false});
   }
   wire::cut_for(hello_.capabilities, reading.news);
+  if (!knows_denials()) wire::downgrade_denials(reading.news);
   std::vector<std::span<const std::byte>> pieces;
   std::uint64_t bytes = 0;
   for (const std::string& piece : reading.payload) {

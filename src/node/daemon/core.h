@@ -56,6 +56,7 @@ struct NodeCore {
   BufferPool buffers;
   NextNodes next_nodes;
   Callers callers;
+  ConnectionQuota connection_quota{options.quotas.connections.value_or(default_quota(options.connections_max))};
   FleetTerms terms{options.store_folder, options.name};
   const SteadyTime started_at = std::chrono::steady_clock::now();
   std::atomic<bool> draining{false};

@@ -45,7 +45,8 @@ Result<TensorSet> keep_answer(const Request& request, const Stage& stage, NodeCo
   TensorSet leaving = take_first(answer, stage.sent_outputs());
   // Who acts on whole answers has nothing to do with a part.
   const bool is_whole = leaving.size() == 0;
-  TIDELINE_TRY(const wire::Receipt receipt, core.answers->keep(request.from()->caller().session(), std::move(answer), is_whole));
+  const Caller& caller = request.from()->caller();
+  TIDELINE_TRY(const wire::Receipt receipt, core.answers->keep(caller.session(), std::move(answer), is_whole, caller.principal().name));
   add_receipt(receipt, core.buffers, leaving);
   return leaving;
 }

@@ -11,8 +11,8 @@
 namespace tideline {
 namespace {
 
-// A hash and two numbers.
-constexpr std::size_t kTermLineBytesMax = 128;
+// A hash, two numbers and a name.
+constexpr std::size_t kTermLineBytesMax = 192;
 // Keeps the arithmetic on a claimed uptime within the clock's range.
 constexpr std::uint64_t kClaimedUptimeMsMax = std::uint64_t{1} << 40U;
 
@@ -23,18 +23,30 @@ FleetTerms::FleetTerms(const std::string& store_folder, const std::string& node)
   const auto text = read_file(path_, kFleetsMax * kTermLineBytesMax);
   if (!text) return;
   std::istringstream lines(*text);
-  std::string fleet;
-  for (Lead lead; leads_.size() < kFleetsMax && lines >> fleet >> lead.term >> lead.holder;)
-    if (const auto id = parse_sha256(fleet)) leads_[*id] = lead;
+  for (std::string line; leads_.size() < kFleetsMax && std::getline(lines, line);) {
+    std::istringstream fields(line);
+    std::string fleet, owner;
+    Lead lead;
+    if (!(fields >> fleet >> lead.term >> lead.holder)) break;
+    fields >> owner;
+    if (const auto id = parse_sha256(fleet)) leads_[{owner, *id}] = lead;
+  }
 }
 
-std::optional<wire::HeldTerm> FleetTerms::claim(const wire::FleetClaim& claim, SteadyTime now) {
+void FleetTerms::forget_one() {
+  std::map<std::string, std::ptrdiff_t> fleets;
+  for (const auto& [key, lead] : leads_) ++fleets[key.first];
+  leads_.erase(std::ranges::min_element(
+      leads_, {}, [&](const auto& entry) { return std::pair(-fleets[entry.first.first], entry.second.used); }));
+}
+
+std::optional<wire::HeldTerm> FleetTerms::claim(const wire::FleetClaim& claim, SteadyTime now, const std::string& owner) {
   const SteadyTime started =
       now - std::chrono::milliseconds(static_cast<std::int64_t>(std::min(claim.uptime_ms, kClaimedUptimeMsMax)));
   const std::lock_guard lock(mutex_);
-  if (leads_.size() >= kFleetsMax && !leads_.contains(claim.fleet))
-    leads_.erase(std::ranges::min_element(leads_, {}, [](const auto& entry) { return entry.second.used; }));
-  Lead& lead = leads_[claim.fleet];
+  const std::pair key(owner, claim.fleet);
+  if (leads_.size() >= kFleetsMax && !leads_.contains(key)) forget_one();
+  Lead& lead = leads_[key];
   const bool is_holder = lead.holder == claim.holder;
   if (!is_holder && claim.term <= lead.term)
     return wire::HeldTerm{.term = lead.term, .is_holder_newer = lead.started && *lead.started > started};
@@ -50,7 +62,10 @@ std::optional<wire::HeldTerm> FleetTerms::claim(const wire::FleetClaim& claim, S
 
 void FleetTerms::save(SteadyTime now) {
   std::string text;
-  for (const auto& [fleet, lead] : leads_) text += fmt::format("{} {} {}\n", fleet.hex(), lead.term, lead.holder);
+  for (const auto& [key, lead] : leads_) {
+    const auto& [owner, fleet] = key;
+    text += fmt::format("{} {} {}{}{}\n", fleet.hex(), lead.term, lead.holder, owner.empty() ? "" : " ", owner);
+  }
   Status saved = make_folders(folder_);
   if (saved) saved = write_file_atomic(path_, text);
   if (saved) {

@@ -10,6 +10,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "core/base/backoff.h"
 #include "core/base/log.h"
@@ -20,14 +21,14 @@ namespace tideline {
 
 class FleetTerms {
  public:
-  // Claims come from the network. Beyond this, the fleet that has been silent longest is forgotten.
+  // Claims come from the network. Beyond this, the identity with the most fleets loses the one that has been silent longest.
   static constexpr std::size_t kFleetsMax = 256;
 
   // Reads the terms of that node from its store. Those in a damaged part of the file are forgotten.
   FleetTerms(const std::string& store_folder, const std::string& node);
 
-  // Nothing if the claim is accepted.
-  std::optional<wire::HeldTerm> claim(const wire::FleetClaim& claim, SteadyTime now);
+  // Nothing if the claim is accepted. Each `owner`, an authenticated name or empty on plain TCP, has its own terms.
+  std::optional<wire::HeldTerm> claim(const wire::FleetClaim& claim, SteadyTime now, const std::string& owner = {});
 
  private:
   struct Lead {
@@ -36,13 +37,15 @@ class FleetTerms {
     std::optional<SteadyTime> started = {};  // unknown until the holder has claimed since this node started
     std::uint64_t used = 0;                  // the number of its last claim
   };
-  void save(SteadyTime now);  // with mutex_
+  // With mutex_:
+  void forget_one();
+  void save(SteadyTime now);
 
   const std::string folder_;
   const std::string path_;
   std::mutex mutex_;
   // Guarded by mutex_:
-  std::map<Sha256, Lead> leads_;
+  std::map<std::pair<std::string, Sha256>, Lead> leads_;  // by owner and fleet
   std::uint64_t claims_ = 0;
   std::optional<SteadyTime> retry_at_;  // set while the file is out of date
   Backoff backoff_{std::chrono::seconds(1), std::chrono::seconds(30)};

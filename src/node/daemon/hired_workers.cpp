@@ -35,7 +35,7 @@ Status check_data_name(const std::string& data) {
 
 }  // namespace
 
-Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& options, const wire::HireWorkers& request,
+Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& options, const wire::HireWorkers& request, const std::string& coordinator,
                                                           std::atomic<std::uint32_t>& running,
                                                           const std::function<bool()>& is_over) {
   if (options.train_folder.empty())
@@ -43,16 +43,20 @@ Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& opt
         ErrorCode::kUnsupported,
         fmt::format("[node] training is disabled on node '{}': start it with --train DIR, its data folder", options.name)};
   TIDELINE_CHECK_OK(check_data_name(request.data));
+  std::vector<std::string> words{options.train_program, "worker", "--quiet", "--root", options.train_folder, "--data", request.data, "--listen",
+                 options.listen.host, "--first", std::to_string(request.first), "--count", std::to_string(request.count)};
+  if (!coordinator.empty()) {
+    if (options.trust_folder.empty())
+      return Error{ErrorCode::kUnsupported, "[node] this node has no trust folder for its training workers"};
+    words.insert(words.end(), {"--trust=" + options.trust_folder, "--coordinator=" + coordinator});
+  }
   if (++running > limits::kNodeWorkerProcessesMax) {
     --running;
     return Error{ErrorCode::kOverloaded,
                  fmt::format("[node] {} training runs are already active on this node; wait for one to finish",
                              limits::kNodeWorkerProcessesMax)};
   }
-  auto process = Process::start(
-      {.words = {options.train_program, "worker", "--quiet", "--root", options.train_folder, "--data", request.data, "--listen",
-                 options.listen.host, "--first", std::to_string(request.first), "--count", std::to_string(request.count)},
-       .pipe_output = true});
+  auto process = Process::start({.words = std::move(words), .pipe_output = true});
   if (!process) {
     --running;
     return process.error();

@@ -4,7 +4,7 @@
 // given and nothing else. A resource: the destructor ends the process, and so does the end of the thread that started it. Not
 // thread-safe.
 //
-//   TIDELINE_TRY(const auto workers, HiredWorkers::start(options, request, running, [&] { return stopping; }));
+//   TIDELINE_TRY(const auto workers, HiredWorkers::start(options, request, name, running, [&] { return stopping; }));
 //   answer({workers->ports()});
 #pragma once
 
@@ -26,7 +26,8 @@ class HiredWorkers {
   // kUnsupported when the node has no folder of training data; kInvalidArgument when the data's name is none or leads out of it;
   // kOverloaded when `running`, which counts the processes of this node, is at its limit; kDisconnected when the process ends at
   // once; kCancelled when `is_over` says so while it starts, kDeadlineExceeded when that takes too long.
-  static Result<std::unique_ptr<HiredWorkers>> start(const NodeOptions& options, const wire::HireWorkers& request,
+  // `coordinator`: the authenticated name that hires them, and the only one that they obey; empty on plain TCP.
+  static Result<std::unique_ptr<HiredWorkers>> start(const NodeOptions& options, const wire::HireWorkers& request, const std::string& coordinator,
                                                      std::atomic<std::uint32_t>& running, const std::function<bool()>& is_over);
   ~HiredWorkers();
   HiredWorkers(const HiredWorkers&) = delete;

@@ -131,6 +131,7 @@ std::uint64_t random_number() {
 struct Measurements::Job {
   const std::uint64_t number;
   const wire::MeasureModel question;
+  const std::string owner;
   std::vector<std::shared_ptr<void>> kept;  // its files in the store
   // Guarded by the mutex:
   SteadyTime asked_at;
@@ -179,12 +180,12 @@ Measurements::Part Measurements::part_of(const Job* job, std::uint64_t offset) c
   return part;
 }
 
-Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& question) {
+Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& question, const std::string& owner) {
   if (options_.profile_program.empty())
     return Error{ErrorCode::kUnsupported, fmt::format("[node] node '{}' does not measure models", options_.name)};
   if (question.files.empty()) return part_of(nullptr, 0);
   TIDELINE_CHECK_OK(check_names(question));
-  const auto job = std::make_shared<Job>(Job{.number = random_number(), .question = question, .asked_at = Clock::now()});
+  const auto job = std::make_shared<Job>(Job{.number = random_number(), .question = question, .owner = owner, .asked_at = Clock::now()});
   for (const wire::MeasureModel::File& file : question.files) {
     job->kept.push_back(store_.keep(file.hash));
     if (!store_.has(file.hash))
@@ -193,20 +194,24 @@ Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& questio
   }
   const std::lock_guard lock(mutex_);
   for (const auto& known : jobs_)
-    if ((!known->has_ended() || known->is_unfetched()) && known->question == question) {
+    if ((!known->has_ended() || known->is_unfetched()) && known->owner == owner && known->question == question) {
       known->asked_at = Clock::now();
       known->is_fetched = known->has_ended();
       return part_of(known.get(), 0);
     }
   if (stops_) return draining_error();
   // Who has asked for one that has ended has had it, or asks again.
-  if (jobs_.size() >= kMeasurementsMax)
-    if (const auto ended = std::find_if(jobs_.begin(), jobs_.end(), [](const auto& known) { return known->has_ended(); });
-        ended != jobs_.end())
-      jobs_.erase(ended);
-  if (jobs_.size() >= kMeasurementsMax)
+  const auto is_own = [&](const auto& known) { return known->owner == owner; };
+  const std::size_t own_max = owner.empty() ? kMeasurementsMax : default_quota(kMeasurementsMax);
+  const auto is_full = [&] {
+    return jobs_.size() >= kMeasurementsMax || static_cast<std::size_t>(std::ranges::count_if(jobs_, is_own)) >= own_max;
+  };
+  const auto is_spare = [&](const auto& known) { return is_own(known) && known->has_ended(); };
+  if (is_full())
+    if (const auto ended = std::ranges::find_if(jobs_, is_spare); ended != jobs_.end()) jobs_.erase(ended);
+  if (is_full())
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[node] {} models are being measured here already; try again later", kMeasurementsMax)};
+                 fmt::format("[node] {} models are being measured here already; try again later", jobs_.size())};
   if (!works_) {
     // The last thread has nothing more to do with the mutex.
     if (thread_.joinable()) thread_.join();
@@ -218,9 +223,9 @@ Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& questio
   return part_of(job.get(), 0);
 }
 
-Result<Measurements::Part> Measurements::part(std::uint64_t number, std::uint64_t offset) {
+Result<Measurements::Part> Measurements::part(std::uint64_t number, std::uint64_t offset, const std::string& owner) {
   const std::lock_guard lock(mutex_);
-  const auto job = std::find_if(jobs_.begin(), jobs_.end(), [&](const auto& known) { return known->number == number; });
+  const auto job = std::find_if(jobs_.begin(), jobs_.end(), [&](const auto& known) { return known->number == number && known->owner == owner; });
   if (job == jobs_.end()) return Error{ErrorCode::kNotFound, "[node] this measurement has expired: request it again"};
   (*job)->asked_at = Clock::now();
   if ((*job)->failed) return *(*job)->failed;

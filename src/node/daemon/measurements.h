@@ -4,10 +4,11 @@
 // first, and a model that takes too much memory costs that process and nothing else. The files of a model have come as segments
 // do and are copied into a folder that goes with the process. Who asks for the same model while it is measured waits for the same
 // measurement; one for which nobody has asked for kMeasureForgotten ends. An unfetched profile is kept for
-// the next caller with the same request. A short measurement interrupts a full one, which starts again afterwards. Thread-safe.
+// the next caller with the same request. A short measurement interrupts a full one, which starts again afterwards. A measurement
+// belongs to `owner`, the authenticated name that began it (empty on plain TCP): no other can join or fetch it. Thread-safe.
 //
-//   TIDELINE_TRY(const auto begun, measurements.begin(question));
-//   TIDELINE_TRY(const auto part, measurements.part(begun.message.number, 0));   // again and again, until part.message.bytes > 0
+//   TIDELINE_TRY(const auto begun, measurements.begin(question, owner));
+//   TIDELINE_TRY(const auto part, measurements.part(begun.message.number, 0, owner));   // repeat until part.message.bytes > 0
 #pragma once
 
 #include <chrono>
@@ -49,9 +50,9 @@ class Measurements {
   };
   // Begins to measure, or joins who has asked for the same. Without files: only what this node is. kUnsupported when it does not
   // measure; kNotFound when a file has not come; kInvalidArgument for names that lead out of the model's folder; kOverloaded.
-  Result<Part> begin(const wire::MeasureModel& question);
+  Result<Part> begin(const wire::MeasureModel& question, const std::string& owner);
   // kNotFound when there is no such measurement, or not any more; otherwise its own error, once it has one.
-  Result<Part> part(std::uint64_t number, std::uint64_t offset);
+  Result<Part> part(std::uint64_t number, std::uint64_t offset, const std::string& owner);
   // Ends what is under way and begins nothing more.
   void stop();
 

@@ -7,6 +7,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "net/wire/denials.h"
 #include "node/daemon/call_line.h"
 #include "node/daemon/core.h"
 #include "node/daemon/request.h"
@@ -50,7 +51,8 @@ Result<std::shared_ptr<Peer>> NextNode::connected(SteadyTime deadline) {
   if (!made) {
     log(LogLevel::kInfo, fmt::format("cannot reach next node '{}' at {}: {}", options_.peer_name, to_string(options_.address),
                                      made.error().message));
-    return unreachable;
+    // The peer has removed addresses from these.
+    return wire::is_denial(made.error().code) || is_connection_quota(made.error()) ? made.error() : unreachable;
   }
   connecting.result = std::move(*made);
   return connecting.result;
@@ -215,9 +217,9 @@ Status may_call(const NodeCore& core, const std::string& name, const std::string
                fmt::format("[node] this node may not call '{}' at the address given (--allow-next)", name)};
 }
 
-Result<std::shared_ptr<NextNode>> reach_next_node(NodeCore& core, const wire::SessionId& session, NextWays& ways,
+Result<std::shared_ptr<NextNode>> reach_next_node(NodeCore& core, const SessionOrigin& session, NextWays& ways,
                                                   const std::string& name, const std::string& address) {
-  if (name == core.options.name || core.callers.has_caller(session, wire::Role::kNode, name))
+  if (name == core.options.name || core.callers.has_caller(session.key(), wire::Role::kNode, name))
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[node] the stage leads back to '{}', which the request has already passed: routing loop", name)};
   return ways.find(name, address, [&]() -> Result<std::shared_ptr<NextNode>> {
@@ -226,11 +228,12 @@ Result<std::shared_ptr<NextNode>> reach_next_node(NodeCore& core, const wire::Se
     const auto link = core.options.links.find(name);
     auto next = core.next_nodes.make(core, {.transport = link == core.options.links.end() ? &core.onward : link->second,
                                             .address = where,
-                                            .session = session,
+                                            .session = session.id,
                                             .own_name = core.options.name,
                                             .peer_name = name,
                                             .role = wire::Role::kNode,
-                                            .hide_address = true});
+                                            .hide_address = true,
+ .on_behalf_of = session.principal.on_behalf_of()});
     TIDELINE_TRY([[maybe_unused]] const auto peer, next->connected(deadline_in(limits::kConnectTimeout)));
     return next;
   });

@@ -1,5 +1,6 @@
 // NextNode: the way from this node to the next one of a session: connects when it is needed, and anew when the node was lost.
-// All failures look the same from outside, so that nobody learns through us what is open where. Thread-safe.
+// Failures look the same from outside, so that nobody learns through us what is open where; only failed authentication and
+// refusals of an identity have their own codes. Thread-safe.
 //
 // Who owns what: the stages that lead there, and the requests that are there, keep it. It has threads of its own, and the last
 // owner may be one of them; so it is taken apart by others (NextNodes).
@@ -15,6 +16,7 @@
 #include <vector>
 
 #include "net/client/peer.h"
+#include "node/daemon/authorisation.h"
 
 namespace tideline {
 
@@ -30,7 +32,7 @@ class NextNode {
   NextNode& operator=(const NextNode&) = delete;
 
   const std::string& name() const { return options_.peer_name; }
-  // kDisconnected, whatever the reason is (the log has it).
+  // kUnauthenticated, kPermissionDenied, kOverloaded for a quota; otherwise kDisconnected, whatever the reason is (the log has it).
   Result<std::shared_ptr<Peer>> connected(SteadyTime deadline);
   // Opens the connection of the calls, so that the first of them does not pay for it.
   Status prepare(SteadyTime deadline);
@@ -107,7 +109,7 @@ Status may_call(const NodeCore& core, const std::string& name, const std::string
 
 // The way from here to that node for the stages of the session's caller that has `ways`. kInvalidArgument when the request has
 // passed the node already, or when may_call() says no.
-Result<std::shared_ptr<NextNode>> reach_next_node(NodeCore& core, const wire::SessionId& session, NextWays& ways,
+Result<std::shared_ptr<NextNode>> reach_next_node(NodeCore& core, const SessionOrigin& session, NextWays& ways,
                                                   const std::string& name, const std::string& address);
 
 }  // namespace tideline

@@ -34,8 +34,8 @@ void NodeServer::add_metrics(metrics::Exposition& out) const { add_node_metrics(
 
 Result<std::unique_ptr<NodeServer>> NodeServer::start(const NodeOptions& options, Transport& transport, Transport& onward,
                                                       Engine& engine) {
-  TIDELINE_TRY(auto store, SegmentStore::open(options.store_folder, options.store_bytes));
-  TIDELINE_TRY(auto answers, KeptAnswers::open(options.answers_folder, options.answers_bytes, options.name));
+  TIDELINE_TRY(auto store, SegmentStore::open(options.store_folder, options.store_bytes, real_clock(), options.quotas.store_bytes));
+  TIDELINE_TRY(auto answers, KeptAnswers::open(options.answers_folder, options.answers_bytes, options.name, options.quotas.results_bytes));
   std::unique_ptr<NodeServer> node(
       new NodeServer(std::make_unique<NodeCore>(options, onward, engine, std::move(store), std::move(answers))));
   TIDELINE_TRY(node->listener_, transport.listen(options.listen));
@@ -101,11 +101,11 @@ void NodeServer::accept_loop() {
   }
 }
 
-NodeServer::Served* NodeServer::most_silent(const std::string* address) {
+NodeServer::Served* NodeServer::most_silent(const std::string& name, const std::string* address) {
   Served* found = nullptr;
   SteadyTime since = kNoDeadline;
   for (const auto& served : served_) {
-    if (served->evicted || served->finished) continue;
+    if (served->evicted || served->finished || served->connection.peer_name() != name) continue;
     if (address != nullptr && served->connection.address() != *address) continue;
     const SteadyTime silent = served->connection.silent_since();
     if (silent < since) {
@@ -133,15 +133,18 @@ void NodeServer::admit(std::unique_ptr<Connection> connection) {
     if (other->connection.address() == address) ++from_there;
   }
   const bool share_used = from_there >= core_->options.connections_per_address_max;
-  if (share_used || here >= core_->options.connections_max) {
-    if (Served* silent = most_silent(share_used ? &address : nullptr)) {
+  Status admitted = served->connection.admit_identity();
+  if (admitted && (share_used || here >= core_->options.connections_max)) {
+    if (Served* silent = most_silent(served->connection.peer_name(), share_used ? &address : nullptr)) {
       silent->evicted = true;
       silent->connection.shutdown();
-    } else if (refusals < limits::kNodeRefusalsMax) {
-      served->connection.refuse_instead();
     } else {
-      return;
+      admitted = Error{ErrorCode::kOverloaded, "[node] this node has too many connections; try again later"};
     }
+  }
+  if (!admitted) {
+    if (refusals >= limits::kNodeRefusalsMax) return;
+    served->connection.refuse_instead(admitted.error());
   }
   Served& entry = *served_.emplace_back(std::move(served));
   try {

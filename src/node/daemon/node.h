@@ -59,8 +59,8 @@ class NodeServer {
   explicit NodeServer(std::unique_ptr<NodeCore> core);
   void accept_loop();
   void admit(std::unique_ptr<Connection> connection);
-  // The connection that has been silent for longest, of that address or of any.
-  Served* most_silent(const std::string* address) TIDELINE_REQUIRES(mutex_);
+  // Of the connections with that authenticated name, the one that has been silent for longest, of that address or of any.
+  Served* most_silent(const std::string& name, const std::string* address) TIDELINE_REQUIRES(mutex_);
   // Joins the threads of those that have ended.
   void reap(bool all);
   // What is left of sessions without connections is anybody's from now on. Also for those that a request has outlived.

@@ -12,6 +12,7 @@
 #include "core/base/memory_budget.h"
 #include "core/base/units.h"
 #include "net/transport/transport.h"
+#include "node/daemon/quotas.h"
 #include "node/daemon/streams.h"
 #include "node/daemon/video.h"
 
@@ -53,6 +54,8 @@ struct NodeOptions {
   // Requests whose input steps run at once beside those runs. 0: a run's worker does them, which is right where a worker is one
   // core.
   int input_workers = 0;
+  Quotas quotas = {};
+  std::string trust_folder = {};  // for the training workers that authenticated callers hire
 
   // How many requests of one connection are executed at once. More than the workers, so that a request that has finished and
   // waits for an earlier one leaves no worker idle.

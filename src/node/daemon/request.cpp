@@ -7,6 +7,7 @@
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "net/client/stage_cache.h"
+#include "net/wire/denials.h"
 #include "node/daemon/coding.h"
 #include "node/daemon/core.h"
 #include "node/daemon/upstream.h"
@@ -37,6 +38,10 @@ class OutgoingAnswer final : public Outgoing {
 
   Status write(Channel& channel) override {
     leave();
+    if (!upstream_->knows_denials()) {
+      if (error) wire::downgrade_denials(*error);
+      wire::downgrade_denials(result.absent);
+    }
     const SteadyTime until = upstream_->patience(tensors.total_bytes());
     Status sent = error ? channel.send(id_, *error, until) : channel.send(id_, result, tensors.bytes, until);
     // What may not be sent was not: the caller hears why.

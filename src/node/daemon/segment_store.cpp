@@ -16,6 +16,7 @@
 
 #include "core/base/limits.h"
 #include "core/platform/files.h"
+#include "node/daemon/quotas.h"
 
 namespace tideline {
 namespace {
@@ -127,6 +128,7 @@ struct SegmentStore::Partial {
   // Guarded by the store's mutex_:
   std::optional<wire::SessionId> session;  // absent: an orphan
   std::uint64_t total = 0;                 // of an orphan: its size
+  std::string owner;  // also of an orphan, unless it was found at the start
   SteadyTime touched{};
 
   std::mutex mutex;
@@ -138,20 +140,22 @@ struct SegmentStore::Partial {
   bool dropped = false;
 };
 
-SegmentStore::SegmentStore(std::string folder, Bytes bytes_max, const MonotonicClock& clock)
+SegmentStore::SegmentStore(std::string folder, Bytes bytes_max, Bytes quota, const MonotonicClock& clock)
     : folder_(std::move(folder)),
       bytes_max_(bytes_max),
+      quota_(quota),
       clock_(clock),
-      users_(::open(folder_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)) {
+      users_(::open(folder_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)),
+      owners_(folder_) {
   if (users_) ::flock(users_.get(), LOCK_SH);
 }
 
 SegmentStore::~SegmentStore() = default;
 
 Result<std::unique_ptr<SegmentStore>> SegmentStore::open(const std::string& folder, Bytes bytes_max,
-                                                         const MonotonicClock& clock) {
+                                                         const MonotonicClock& clock, std::optional<Bytes> quota) {
   TIDELINE_CHECK_OK(make_folders(folder));
-  std::unique_ptr<SegmentStore> store(new SegmentStore(folder, bytes_max, clock));
+  std::unique_ptr<SegmentStore> store(new SegmentStore(folder, bytes_max, quota.value_or(default_quota(bytes_max)), clock));
   store->find_orphans();
   return store;
 }
@@ -264,7 +268,7 @@ void SegmentStore::drop(const std::shared_ptr<Partial>& partial) {
   std::erase(partials_, partial);
 }
 
-SegmentStore::Use SegmentStore::drop_segments(const Use& wanted) {
+SegmentStore::Use SegmentStore::drop_segments(const Use& wanted, const std::string& owner) {
   // The lock is shared again whether or not it could be had alone.
   const bool is_alone = users_ && ::flock(users_.get(), LOCK_EX | LOCK_NB) == 0;
   if (users_) ::flock(users_.get(), LOCK_SH);
@@ -272,7 +276,7 @@ SegmentStore::Use SegmentStore::drop_segments(const Use& wanted) {
   if (!is_alone) return gone;
   struct Spare {
     std::chrono::seconds age;
-    std::string path;
+    Sha256 hash;
     Bytes bytes;
   };
   std::vector<Spare> spare;
@@ -282,30 +286,34 @@ SegmentStore::Use SegmentStore::drop_segments(const Use& wanted) {
     struct stat status {};
     if (!hash || it->path() != path(*hash) || ::lstat(it->path().c_str(), &status) != 0 || age_of(status) <= kSpared) continue;
     if (const auto kept = kept_.find(*hash); kept != kept_.end() && !kept->second.expired()) continue;
-    spare.push_back({age_of(status), it->path().native(), static_cast<Bytes>(status.st_size)});
+    if (!owner.empty() && !owners_.is_owner(*hash, owner)) continue;
+    spare.push_back({age_of(status), *hash, static_cast<Bytes>(status.st_size)});
   }
   std::sort(spare.begin(), spare.end(), [](const Spare& a, const Spare& b) { return a.age > b.age; });
   for (const Spare& segment : spare) {
     if (gone.bytes >= wanted.bytes && gone.segments >= wanted.segments) break;
-    if (::unlink(segment.path.c_str()) != 0) continue;
+    if (::unlink(path(segment.hash).c_str()) != 0) continue;
+    owners_.set(segment.hash, {});
     gone.bytes += segment.bytes;
     ++gone.segments;
   }
   return gone;
 }
 
+bool SegmentStore::drop_if_abandoned(const std::shared_ptr<Partial>& partial) {
+  if (partial->session && clock_.now() - partial->touched < limits::kUploadIdle) return false;
+  const std::unique_lock idle(partial->mutex, std::try_to_lock);
+  if (!idle.owns_lock()) return false;
+  partial->dropped = true;
+  partial->file.reset();
+  drop(partial);
+  return true;
+}
+
 bool SegmentStore::free_disk(const Partial& for_this) {
   const std::lock_guard lock(mutex_);
-  const SteadyTime now = clock_.now();
-  for (const auto& partial : std::vector(partials_)) {
-    if (partial.get() == &for_this || (partial->session && now - partial->touched < limits::kUploadIdle)) continue;
-    const std::unique_lock idle(partial->mutex, std::try_to_lock);
-    if (!idle.owns_lock()) continue;
-    partial->dropped = true;
-    partial->file.reset();
-    drop(partial);
-    return true;
-  }
+  for (const auto& partial : std::vector(partials_))
+    if (partial.get() != &for_this && drop_if_abandoned(partial)) return true;
   return drop_segments({.segments = 1}).segments > 0;
 }
 
@@ -320,31 +328,80 @@ void SegmentStore::drop_expired() {
   }
 }
 
-std::shared_ptr<SegmentStore::Partial> SegmentStore::find(const wire::SessionId& session, const Sha256& hash) {
+std::shared_ptr<SegmentStore::Partial> SegmentStore::find(const wire::SessionId& session, const std::string& owner, const Sha256& hash) {
   std::shared_ptr<Partial> orphan;
   for (const auto& partial : partials_) {
     if (partial->hash != hash) continue;
     if (partial->session == session) return partial;
-    if (!partial->session) orphan = partial;
+    if (!partial->session && (partial->owner.empty() || partial->owner == owner)) orphan = partial;
   }
   return orphan;
 }
 
-std::uint64_t SegmentStore::resume_at(const wire::SessionId& session, const Sha256& hash) {
+std::uint64_t SegmentStore::resume_at(const wire::SessionId& session, const Sha256& hash, const std::string& owner) {
   std::shared_ptr<Partial> partial;
   {
     const std::lock_guard lock(mutex_);
     drop_expired();
-    partial = find(session, hash);
+    partial = find(session, owner, hash);
   }
   if (!partial) return 0;
   const std::lock_guard lock(partial->mutex);
   return partial->dropped ? 0 : partial->bytes;
 }
 
+SegmentStore::Use SegmentStore::use_by(const std::string& owner) {
+  Use use;
+  for (const Sha256& hash : owners_.segments_of(owner)) {
+    if (const auto bytes = size(hash)) {
+      use.bytes += *bytes;
+      ++use.segments;
+    } else {
+      owners_.set(hash, {});
+    }
+  }
+  return use;
+}
+
+Status SegmentStore::make_room_in_quota(const std::string& owner, Bytes total) {
+  constexpr std::size_t kSegmentsMax = default_quota(limits::kNodeSegmentsMax);
+  constexpr std::size_t kUploadsMax = default_quota(limits::kStoreUploadsMax);
+  Use wanted = use_by(owner);
+  wanted.bytes += total;
+  ++wanted.segments;
+  std::vector<std::shared_ptr<Partial>> uploads;
+  std::ranges::copy_if(partials_, std::back_inserter(uploads), [&](const auto& partial) { return partial->owner == owner; });
+  for (const auto& partial : uploads) wanted.bytes += partial->total;
+  std::size_t upload_count = uploads.size() + 1;
+  if (total <= quota_) {
+    for (const auto& partial : uploads) {
+      if ((wanted.bytes <= quota_ && upload_count <= kUploadsMax) || !drop_if_abandoned(partial)) continue;
+      wanted.bytes -= partial->total;
+      --upload_count;
+    }
+    const Use excess{.bytes = std::max(wanted.bytes, quota_) - quota_,
+                     .segments = std::max(wanted.segments, kSegmentsMax) - kSegmentsMax};
+    if (excess.bytes > 0 || excess.segments > 0) {
+      const Use gone = drop_segments(excess, owner);
+      wanted.bytes -= std::min(gone.bytes, wanted.bytes - total);
+      wanted.segments -= std::min(gone.segments, wanted.segments);
+    }
+  }
+  if (wanted.bytes > quota_)
+    return Error{ErrorCode::kOverloaded,
+                 fmt::format("[store] a segment of {} does not fit: '{}' stores {} and may store {} (--identity-store-bytes)",
+                             format_bytes(total), owner, format_bytes(wanted.bytes - total), format_bytes(quota_))};
+  if (wanted.segments > kSegmentsMax || upload_count > kUploadsMax)
+    return Error{ErrorCode::kOverloaded,
+                 fmt::format("[store] '{}' has reached the limit of {} segments or {} concurrent uploads; try again later", owner,
+                             kSegmentsMax, kUploadsMax)};
+  return {};
+}
+
 // Room for an upload of `total` bytes, first by deleting segments that nobody needs, then by ending other uploads: those that
 // nobody owns or that have been silent first, then those of whoever holds more than this session would.
-Status SegmentStore::make_room(const wire::SessionId& session, Bytes total) {
+Status SegmentStore::make_room(const wire::SessionId& session, const std::string& owner, Bytes total) {
+  if (!owner.empty()) TIDELINE_CHECK_OK(make_room_in_quota(owner, total));
   std::set<std::string> uploads;
   Bytes under_way = total;
   for (const auto& partial : partials_) {
@@ -391,7 +448,7 @@ Status SegmentStore::make_room(const wire::SessionId& session, Bytes total) {
       if (partial.session != session && !own_fit) return 3;  // would not help
       if (!partial.session) return 0;
       if (now - partial.touched >= limits::kUploadIdle) return 1;
-      if (partial.session == session) return 3;
+      if (partial.session == session || partial.owner != owner) return 3;
       const auto& [bytes, count] = held[*partial.session];
       return bytes > own_bytes + total || count > own_count + 1 ? 2 : 3;
     };
@@ -415,13 +472,14 @@ Status SegmentStore::make_room(const wire::SessionId& session, Bytes total) {
   }
 }
 
-Result<std::shared_ptr<SegmentStore::Partial>> SegmentStore::begin(const wire::SessionId& session, const Sha256& hash,
+Result<std::shared_ptr<SegmentStore::Partial>> SegmentStore::begin(const wire::SessionId& session, const std::string& owner, const Sha256& hash,
                                                                    std::uint64_t total) {
-  TIDELINE_CHECK_OK(make_room(session, total));
+  TIDELINE_CHECK_OK(make_room(session, owner, total));
   auto partial = std::make_shared<Partial>();
   partial->path = fmt::format("{}/{}.{}-{}{}", folder_, hash.hex(), ::getpid(), next_partial_++, kPartialEnd);
   partial->hash = hash;
   partial->session = session;
+  partial->owner = owner;
   partial->total = total;
   partial->stream = std::make_unique<Sha256Stream>();
   partial->file = create(partial->path);
@@ -455,7 +513,7 @@ Status SegmentStore::append(Partial& partial, std::span<const std::byte> piece) 
 }
 
 Result<SegmentStore::Upload> SegmentStore::put(const wire::SessionId& session, const Sha256& hash, std::uint64_t total,
-                                               std::uint64_t offset, std::span<const std::byte> piece) {
+                                               std::uint64_t offset, std::span<const std::byte> piece, const std::string& owner) {
   if (has(hash)) return Upload{total, true};
   if (total == 0 || total > limits::kSegmentBytesMax)
     return Error{ErrorCode::kInvalidArgument, fmt::format("[store] a segment of {} is outside 1 B to {}", format_bytes(total),
@@ -468,19 +526,20 @@ Result<SegmentStore::Upload> SegmentStore::put(const wire::SessionId& session, c
   {
     const std::lock_guard lock(mutex_);
     drop_expired();
-    partial = find(session, hash);
+    partial = find(session, owner, hash);
     if (!partial && offset == 0) {
-      TIDELINE_TRY(partial, begin(session, hash, total));
+      TIDELINE_TRY(partial, begin(session, owner, hash, total));
     }
     if (!partial) return Upload{0, false};
     if (!partial->session) {
       // Its promise was not remembered: the new one counts. Without it among the orphans, room is made beside it.
       adopt = true;
       std::erase(partials_, partial);
-      const Status room = total >= partial->total ? make_room(session, total) : Status();
+      const Status room = total >= partial->total ? make_room(session, owner, total) : Status();
       partials_.push_back(partial);
       TIDELINE_CHECK_OK(room);
       partial->session = session;
+      partial->owner = owner;
       partial->total = total;
     } else if (partial->total != total) {
       return Error{ErrorCode::kInvalidArgument, fmt::format("[store] the segment was announced as {}, but is now {}",
@@ -552,6 +611,7 @@ Result<SegmentStore::Upload> SegmentStore::finish(const std::shared_ptr<Partial>
   }
   {
     const std::lock_guard lock(mutex_);
+    if (stored && !again) owners_.set(partial->hash, partial->owner);
     drop(partial);
   }
   TIDELINE_CHECK_OK(stored);

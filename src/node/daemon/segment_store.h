@@ -5,6 +5,9 @@
 // the same segment next goes on with it; should the bytes then be wrong, they are dropped and the sender begins anew. What an
 // upload promises counts against the store's limit from its first piece on; uploads that nobody goes on with give way, and so do
 // segments that no plan keeps, the one used last the longest ago first.
+//
+// Uploads and segments count towards the quota of their `owner`, the authenticated name that sent them; it is empty on plain TCP,
+// which has no quota. An owner at its quota evicts only its own, and never ends another owner's active upload.
 // Thread-safe. Several stores, also of several processes, may share one folder: each counts what the others have written, and
 // deletes no whole segment, because the others may need it.
 #pragma once
@@ -13,6 +16,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -24,6 +28,7 @@
 #include "core/platform/clock.h"
 #include "core/platform/descriptor.h"
 #include "net/wire/messages.h"
+#include "node/daemon/segment_owners.h"
 
 namespace tideline {
 
@@ -41,9 +46,9 @@ class SegmentStore {
   };
 
   // Creates the folder. `bytes_max` bounds everything in it, and what the uploads under way still promise; limits.h bounds the
-  // number of its files. `clock` must outlive the store.
+  // number of its files. `clock` must outlive the store. `quota`: as Quotas::store_bytes.
   static Result<std::unique_ptr<SegmentStore>> open(const std::string& folder, Bytes bytes_max,
-                                                    const MonotonicClock& clock = real_clock());
+                                                    const MonotonicClock& clock = real_clock(), std::optional<Bytes> quota = {});
   ~SegmentStore();
 
   // Whether read() will give it: the file's bytes have been verified since they last changed. Damaged files are deleted.
@@ -61,12 +66,12 @@ class SegmentStore {
   Status copy_to(const Sha256& hash, const std::string& file) const;
 
   // Bytes of an unfinished upload that are already here and that `session` may go on with; 0 when there is none.
-  std::uint64_t resume_at(const wire::SessionId& session, const Sha256& hash);
+  std::uint64_t resume_at(const wire::SessionId& session, const Sha256& hash, const std::string& owner = {});
   // Appends one piece of a segment of `total` bytes, if `offset` is where the upload stands, and says where it stands then.
   // With the last piece the whole is hashed and synced. kCorrupt when it has another hash (it is deleted then); kInvalidArgument
   // for another `total` than before or outside the limits; kOverloaded when it does not fit or the disk takes no more.
   Result<Upload> put(const wire::SessionId& session, const Sha256& hash, std::uint64_t total, std::uint64_t offset,
-                     std::span<const std::byte> piece);
+                     std::span<const std::byte> piece, const std::string& owner = {});
   // The session is gone: others may go on with its uploads.
   void leave(const wire::SessionId& session);
 
@@ -74,20 +79,25 @@ class SegmentStore {
   struct Partial;
   struct Verified;
 
-  SegmentStore(std::string folder, Bytes bytes_max, const MonotonicClock& clock);
+  SegmentStore(std::string folder, Bytes bytes_max, Bytes quota, const MonotonicClock& clock);
   std::string path(const Sha256& hash) const { return folder_ + "/" + hash.hex() + ".segment"; }
   // The file of that segment was used now.
   void touch(const Sha256& hash, int file) const;
   // These REQUIRE mutex_.
   void find_orphans();
   void drop_expired();
-  std::shared_ptr<Partial> find(const wire::SessionId& session, const Sha256& hash);
-  Status make_room(const wire::SessionId& session, Bytes total);
-  Result<std::shared_ptr<Partial>> begin(const wire::SessionId& session, const Sha256& hash, std::uint64_t total);
+  std::shared_ptr<Partial> find(const wire::SessionId& session, const std::string& owner, const Sha256& hash);
+  // Of the owner's whole segments.
+  Use use_by(const std::string& owner);
+  Status make_room_in_quota(const std::string& owner, Bytes total);
+  Status make_room(const wire::SessionId& session, const std::string& owner, Bytes total);
+  Result<std::shared_ptr<Partial>> begin(const wire::SessionId& session, const std::string& owner, const Sha256& hash, std::uint64_t total);
+  // Drops an upload that has no session or has been idle, unless it is being written.
+  bool drop_if_abandoned(const std::shared_ptr<Partial>& partial);
   void drop(const std::shared_ptr<Partial>& partial);
   // Deletes whole segments that can be missed, those that can be missed most first, until that much is gone or there are no more.
-  // Returns what is gone.
-  Use drop_segments(const Use& wanted);
+  // Returns what is gone. With an `owner`, only its segments.
+  Use drop_segments(const Use& wanted, const std::string& owner = {});
   // Ends one upload that nobody owns or that has been silent, or deletes a segment, for an upload that the disk has no room for.
   // False when there is none. Takes mutex_.
   bool free_disk(const Partial& for_this);
@@ -96,6 +106,7 @@ class SegmentStore {
 
   const std::string folder_;
   const Bytes bytes_max_;
+  const Bytes quota_;
   const MonotonicClock& clock_;
   const Descriptor users_;  // the folder, locked by every store that uses it
 
@@ -104,6 +115,7 @@ class SegmentStore {
   std::vector<std::shared_ptr<Partial>> partials_;
   std::uint64_t next_partial_ = 0;
   std::map<Sha256, std::weak_ptr<void>> kept_;
+  SegmentOwners owners_;
 
   mutable std::mutex verified_mutex_;
   mutable std::map<Sha256, Verified> verified_;  // guarded by verified_mutex_

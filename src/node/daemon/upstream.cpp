@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/guard.h"
+#include "net/wire/denials.h"
 #include "node/daemon/core.h"
 
 namespace tideline {
@@ -31,6 +32,7 @@ Upstream::Upstream(NodeCore& core, std::shared_ptr<Caller> caller, Channel& chan
       channel_(channel),
       flow_((capabilities & wire::kCapFlow) != 0),
       knows_codecs_((capabilities & wire::kCapCodecs) != 0),
+      knows_denials_((capabilities & wire::kCapDenials) != 0),
       turns_max_(core.options.connection_turns()),
       credit_requests_(static_cast<std::uint32_t>(
           std::clamp<std::size_t>(2 * turns_max_, wire::kCreditRequests, limits::kNodeRequestsPerCallerMax))),

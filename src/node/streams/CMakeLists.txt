@@ -7,3 +7,4 @@ tideline_library(streams ONCE
 tideline_test(streams_test SOURCES camera_pictures_test.cpp cameras_file_test.cpp moment_source_test.cpp node_sinks_test.cpp
                                    stream_store_test.cpp streams_test.cpp
               DEPENDS tideline_streams tideline_sqlite tideline_image tideline_api tideline_zoo onnx_proto)
+tideline_test(stream_owners_test SOURCES stream_owners_test.cpp DEPENDS tideline_streams tideline_image tideline_api tideline_zoo onnx_proto)

@@ -242,7 +242,7 @@ void CameraStream::resume() {
 Status CameraStream::change(const Begun& next, Start start) {
   const Begun previous = now_;
   Status done = try_change(next, start);
-  if (lacks_room(done, next->request)) {
+  if (lacks_room(done, *next)) {
     done = hand_over(next);
     if (!done && now_ != previous) (void)hand_over(previous);
   }
@@ -252,17 +252,17 @@ Status CameraStream::change(const Begun& next, Start start) {
   return done;
 }
 
-bool CameraStream::lacks_room(const Status& changed, const wire::StartStream& request) const {
+bool CameraStream::lacks_room(const Status& changed, const StreamStore::Stream& next) const {
   if (changed || changed.error().code != ErrorCode::kOverloaded || !plans_.first) return false;
   // Within one session the client makes room itself.
-  const auto cluster = cluster_of(place_.node, place_.address, request.parts);
-  return cluster && *cluster != plans_.first->cluster();
+  const auto cluster = cluster_of(place_.node, place_.address, next.request.parts);
+  return cluster && !plans_.first->has_session_for(*cluster, next.owner);
 }
 
 Status CameraStream::hand_over(const Begun& next) {
   const std::weak_ptr<const void> previous = plans_.first ? plans_.first->session() : std::weak_ptr<const void>();
   const auto unreserved =
-      std::make_shared<const StreamStore::Stream>(StreamStore::Stream{without_shares(next->request), next->inputs});
+      std::make_shared<const StreamStore::Stream>(StreamStore::Stream{without_shares(next->request), next->inputs, next->owner});
   if (!try_change(unreserved, Start::kFirstPlan)) {
     // Memory or connections are lacking too. No frames are taken meanwhile.
     Plans released;
@@ -289,7 +289,7 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   {
     const std::lock_guard lock(mutex_);
     // Whoever has lost sight of it asks for the same again.
-    const bool is_same = request == now_->request && next->inputs == now_->inputs;
+    const bool is_same = request == now_->request && next->inputs == now_->inputs && next->owner == now_->owner;
     if (plans_.first && camera_ && !lacks_segment() && is_same) return {};
     if (request.camera == now_->request.camera && request.interval_us == now_->request.interval_us &&
         codec_of(request) == codec_of(now_->request))
@@ -310,7 +310,7 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   }
   TIDELINE_TRY(std::shared_ptr<SourceGates> gates, make_source_gates(request));
   // After the swap it holds the previous plans, whose end must not happen under the lock.
-  TIDELINE_TRY(Plans plans, install(request, start));
+  TIDELINE_TRY(Plans plans, install(*next, start));
   const std::lock_guard lock(mutex_);
   publisher_ = std::move(publisher);
   std::swap(plans_, plans);
@@ -352,16 +352,17 @@ Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::Star
   return place_.open(settings);
 }
 
-Result<CameraStream::Plans> CameraStream::install(const wire::StartStream& request, Start start) {
+Result<CameraStream::Plans> CameraStream::install(const StreamStore::Stream& stream, Start start) {
+  const wire::StartStream& request = stream.request;
   TIDELINE_TRY(Cluster cluster, cluster_of(place_.node, place_.address, request.parts));
   PlanParts parts{.parts = request.parts, .roots = request.roots, .outputs = request.outputs, .endings = request.endings};
   // Only a change writes plans_.
   Plans plans{.first = plans_.first};
   Status installed;
-  if (plans.first && plans.first->cluster() == cluster) {
+  if (plans.first && plans.first->has_session_for(cluster, stream.owner)) {
     installed = plans.first->replace(parts, stop_);
   } else {
-    plans.first = std::make_shared<StreamPlan>(place_.transport, std::move(cluster), parts);
+    plans.first = std::make_shared<StreamPlan>(place_.transport, std::move(cluster), parts, stream.owner);
     installed = plans.first->install(stop_);
   }
   if (!installed && (start == Start::kFirstPlan || request.fallback_parts.empty())) return installed.error();
@@ -369,7 +370,7 @@ Result<CameraStream::Plans> CameraStream::install(const wire::StartStream& reque
   TIDELINE_TRY(Cluster remaining, cluster_of(place_.node, place_.address, request.fallback_parts));
   parts.parts = request.fallback_parts;
   parts.roots = request.fallback_roots;
-  const auto fallback = std::make_shared<StreamPlan>(place_.transport, std::move(remaining), std::move(parts));
+  const auto fallback = std::make_shared<StreamPlan>(place_.transport, std::move(remaining), std::move(parts), stream.owner);
   TIDELINE_TRY(plans.both, FallbackExecutor::open(place_.transport, request.task, plans.first, fallback, stop_));
   return plans;
 }

@@ -81,10 +81,10 @@ class CameraStream {
   Status change(const Begun& next, Start start);
   Status try_change(const Begun& next, Start start);
   // Whether the present plan may hold the shares that the requested one was refused.
-  bool lacks_room(const Status& changed, const wire::StartStream& request) const;
+  bool lacks_room(const Status& changed, const StreamStore::Stream& next) const;
   // Make before break for that case: `next` runs without shares until the present plan has ended.
   Status hand_over(const Begun& next);
-  Result<Plans> install(const wire::StartStream& request, Start start);
+  Result<Plans> install(const StreamStore::Stream& stream, Start start);
 
   bool lacks_segment() const;  // with mutex_
   Result<std::unique_ptr<camera::FrameReader>> open(const wire::StartStream& request, const camera::FrameDemand& demand) const;

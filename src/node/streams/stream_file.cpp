@@ -26,6 +26,9 @@ constexpr sqlite::Format kStreamFileFormat{
 // that a file of an earlier release opens on a full disk.
 constexpr const char* kBacklogTable = "CREATE TABLE IF NOT EXISTS backlog (place INTEGER PRIMARY KEY, results INTEGER NOT NULL)";
 
+// Created with the first stream that has an owner. Earlier releases ignore it.
+constexpr const char* kOwnersTable = "CREATE TABLE IF NOT EXISTS owners (id BLOB PRIMARY KEY, name TEXT NOT NULL)";
+
 // A result's own fields.
 constexpr Bytes kResultOwnBytes = 200;
 constexpr std::int64_t kPlaceMax = (std::int64_t{1} << 22) - 1;
@@ -96,6 +99,20 @@ std::optional<StreamRecord> record_in(const SQLite::Statement& row) {
   return record;
 }
 
+std::string select_owner(const Sha256& id) { return fmt::format("SELECT name FROM owners WHERE id = x'{}'", id.hex()); }
+
+void write_owner(SQLite::Database& db, const Sha256& id, const std::string& owner) {
+  if (owner.empty()) {
+    if (db.tableExists("owners")) db.exec(fmt::format("DELETE FROM owners WHERE id = x'{}'", id.hex()));
+    return;
+  }
+  db.exec(kOwnersTable);
+  SQLite::Statement insert(db, "INSERT OR REPLACE INTO owners VALUES (?, ?)");
+  bind_blob(insert, 1, std::as_bytes(std::span(id.bytes)));
+  insert.bind(2, owner);
+  insert.exec();
+}
+
 void insert_result(SQLite::Statement& insert, const StreamRecord& stream, const KeptAnswer& kept) {
   std::vector<std::byte> head;
   const wire::StreamNews alone{.streams = {{.run = kept.run, .damaged = checksum_of(kept.payload), .answers = {kept.answer}}}};
@@ -118,6 +135,7 @@ void write_record(SQLite::Database& db, const StreamRecord& stream, bool with_de
     bind_blob(define, 4, bytes_in(stream.inputs));
     define.bind(5, static_cast<std::int64_t>(stream.first_run));
     define.exec();
+    write_owner(db, stream.id, stream.owner);
   }
   // SQLite writes no page whose content stays the same.
   db.exec(fmt::format(
@@ -246,10 +264,15 @@ bool StreamFile::is_in_place() const { return database_->is_in_place(); }
 Result<std::vector<StreamRecord>> StreamFile::load() {
   std::vector<StreamRecord> records;
   TIDELINE_CHECK_OK(database_->run([&](SQLite::Database& db) {
+    const bool has_owners = db.tableExists("owners");
     SQLite::Statement streams(db, kSelectStreams);
     while (streams.executeStep()) {
       auto record = record_in(streams);
       if (!record) throw_unreadable("a stream");
+      if (has_owners) {
+        SQLite::Statement owner(db, select_owner(record->id));
+        if (owner.executeStep()) record->owner = owner.getColumn(0).getString();
+      }
       // Payloads are not read here: they may be a gigabyte.
       SQLite::Statement rows(db, "SELECT key, head, length(payload) FROM answers WHERE key > ? AND key <= ? ORDER BY key");
       rows.bind(1, key_of(*record, 0));
@@ -314,6 +337,7 @@ Status StreamFile::write(const std::vector<Sha256>& removed, const std::vector<C
       stream.place = db.execAndGet(fmt::format("SELECT (SELECT place FROM streams WHERE id = x'{}')", id.hex())).getInt64();
       delete_results(stream, kResultNumberMax);
       db.exec(fmt::format("DELETE FROM streams WHERE place = {0}; DELETE FROM backlog WHERE place = {0}", stream.place));
+      write_owner(db, id, {});
     }
     SQLite::Statement insert(db, kInsertResult);
     bool has_deleted = !removed.empty();
@@ -340,7 +364,8 @@ Result<std::unique_ptr<StreamFile>> StreamFile::salvage(const std::string& path,
     (void)from.rows(kSelectStreams, [&](const SQLite::Statement& row) {
       if (auto record = record_in(row)) streams.push_back({.record = std::move(*record)});
     });
-    for (const Salvaged& stream : streams) {
+    for (Salvaged& stream : streams) {
+      (void)from.rows(select_owner(stream.record.id), [&](const SQLite::Statement& row) { stream.record.owner = row.getColumn(0).getString(); });
       auto& count = expected.emplace_back();
       (void)from.rows(fmt::format("SELECT results FROM backlog WHERE place = {}", stream.record.place),
                       [&](const SQLite::Statement& row) { count = count_in(row.getColumn(0)); });

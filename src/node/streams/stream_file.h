@@ -42,6 +42,7 @@ struct StreamRecord {
   Sha256 id;
   std::string request;  // an encoded wire::StartStream
   std::string inputs;
+  std::string owner;  // the authenticated name that started it; empty: none has used it
   std::uint64_t first_run = 0;  // of the results that name no run: those of earlier releases
   bool is_paused = false;
   std::uint64_t reserved = 1;  // smaller numbers may have been used
@@ -83,7 +84,7 @@ class StreamFile {
 
   struct Change {
     const StreamRecord* stream = nullptr;
-    bool with_definition = false;  // request and inputs, too
+    bool with_definition = false;  // request, inputs and owner, too
     std::uint64_t delete_up_to = 0;
     std::vector<std::shared_ptr<const KeptAnswer>> added;
   };

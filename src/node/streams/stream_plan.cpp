@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/limits.h"
+#include "node/daemon/authorisation.h"
 #include "runtime/executors/cut_executor.h"
 
 namespace tideline::streams {
@@ -32,8 +34,8 @@ Result<Cluster> cluster_of(const std::string& node, const Address& address, cons
   return cluster;
 }
 
-StreamPlan::StreamPlan(Transport& transport, Cluster cluster, PlanParts parts)
-    : cluster_(std::move(cluster)), client_(std::make_shared<ClusterClient>(transport, cluster_)), parts_(std::move(parts)) {}
+StreamPlan::StreamPlan(Transport& transport, Cluster cluster, PlanParts parts, const std::string& owner)
+    : cluster_(std::move(cluster)), owner_(owner), client_(std::make_shared<ClusterClient>(transport, cluster_, limits::kRequestDeadlineDefault, Principal{owner, trust::Role::kCaller}.on_behalf_of())), parts_(std::move(parts)) {}
 
 Status StreamPlan::install(const CancelToken& cancel) {
   const std::lock_guard installing(installing_);

@@ -19,10 +19,12 @@ Result<Cluster> cluster_of(const std::string& node, const Address& address, cons
 
 class StreamPlan {
  public:
-  // Installs nothing. `transport` must outlive it.
-  StreamPlan(Transport& transport, Cluster cluster, PlanParts parts);
+  // Installs nothing. `transport` must outlive it. The session belongs to `owner`, or to this node if that is empty.
+  StreamPlan(Transport& transport, Cluster cluster, PlanParts parts, const std::string& owner);
 
   const Cluster& cluster() const { return cluster_; }
+  // Whether a plan over those nodes for that owner can replace this one within its session.
+  bool has_session_for(const Cluster& cluster, const std::string& owner) const { return cluster == cluster_ && owner == owner_; }
   // Installs the present plan, also a second time.
   Status install(const CancelToken& cancel);
   // Installs `next` in its place; requests in flight end under the present one, which stays after an error.
@@ -36,6 +38,7 @@ class StreamPlan {
 
  private:
   const Cluster cluster_;
+  const std::string owner_;
   const std::shared_ptr<ClusterClient> client_;
   std::mutex installing_;
   PlanParts parts_;  // guarded by installing_

@@ -4,6 +4,7 @@
 #include <deque>
 #include <filesystem>
 #include <random>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -56,6 +57,7 @@ struct StreamStore::Shelf {
   std::uint64_t next = 1;
   std::uint64_t released = 0;
   bool has_released_rows = false;  // that are still in the file
+  bool has_grown = false;  // in the file, since the limits were last enforced
   // Results that are not in the file yet:
   struct Fresh {
     std::shared_ptr<const KeptAnswer> kept;
@@ -68,6 +70,7 @@ struct StreamStore::Shelf {
   LogLimit drops;
 
   Bytes bytes() const { return record.stored.bytes + in_memory.bytes; }
+  Bytes definition_bytes() const { return record.request.size() + record.inputs.size(); }
   void push(KeptAnswer kept, SteadyTime now) {
     kept.run = run;
     kept.answer.number = next;
@@ -94,13 +97,13 @@ struct StreamStore::Shelf {
   void redefine() { is_changed = is_redefined = needs_sync = true; }
 };
 
-StreamStore::StreamStore(std::string path, Bytes bytes_max, const MonotonicClock& clock)
-    : path_(std::move(path)), bytes_max_(bytes_max), clock_(clock), ticked_(clock.now()) {}
+StreamStore::StreamStore(std::string path, Bytes bytes_max, std::optional<Bytes> quota, const MonotonicClock& clock)
+    : path_(std::move(path)), bytes_max_(bytes_max), quota_(quota), clock_(clock), ticked_(clock.now()) {}
 
-Result<std::unique_ptr<StreamStore>> StreamStore::open(const std::string& path, Bytes bytes_max, const MonotonicClock& clock) {
+Result<std::unique_ptr<StreamStore>> StreamStore::open(const std::string& path, Bytes bytes_max, const MonotonicClock& clock, std::optional<Bytes> quota) {
   std::error_code is_missing;
   const std::filesystem::path target = std::filesystem::canonical(path, is_missing);
-  std::unique_ptr<StreamStore> store(new StreamStore(is_missing ? path : target.string(), bytes_max, clock));
+  std::unique_ptr<StreamStore> store(new StreamStore(is_missing ? path : target.string(), bytes_max, quota, clock));
   const std::lock_guard lock(store->mutex_);
   const Status attached = store->attach();
   if (attached) return store;
@@ -184,6 +187,7 @@ void StreamStore::adopt(StreamRecord record) {
     // The stream was started while the file could not be opened: its results follow those of the file, in a new run.
     shelf->record.request = slot->record.request;
     shelf->record.inputs = slot->record.inputs;
+    if (shelf->record.owner.empty()) shelf->record.owner = slot->record.owner;
     shelf->record.is_paused = slot->record.is_paused;
     shelf->record.lost = std::max(shelf->record.lost, slot->record.lost);
     shelf->silent = slot->silent;
@@ -246,7 +250,7 @@ Result<std::vector<StreamStore::Stream>> StreamStore::streams(bool with_paused) 
     if (shelf->record.is_paused && !with_paused) continue;
     auto request = request_of(shelf->record);
     if (request)
-      found.push_back({std::move(*request), shelf->record.inputs});
+      found.push_back({std::move(*request), shelf->record.inputs, shelf->record.owner});
     else
       log(LogLevel::kWarning,
           fmt::format("a stored stream waits for its coordinator, because it cannot be read: {}", request.error().message));
@@ -254,7 +258,34 @@ Result<std::vector<StreamStore::Stream>> StreamStore::streams(bool with_paused) 
   return found;
 }
 
-Status StreamStore::keep(const wire::StartStream& request, std::string_view inputs) {
+Status StreamStore::check_quota(const Stream& stream) const {
+  if (!quota_ || stream.owner.empty()) return {};
+  std::vector<std::byte> message;
+  TIDELINE_CHECK_OK(wire::encode(stream.request, message));
+  Bytes bytes = message.size() + stream.inputs.size();
+  const std::lock_guard lock(mutex_);
+  for (const auto& [id, shelf] : shelves_)
+    if (shelf->record.owner == stream.owner && id != stream.request.id) bytes += shelf->definition_bytes();
+  if (bytes <= *quota_) return {};
+  return Error{ErrorCode::kOverloaded,
+               fmt::format("[streams] the streams of '{}' need {}, and it may store {} (--identity-results-bytes)", stream.owner,
+                           format_bytes(bytes), format_bytes(*quota_))};
+}
+
+StreamStore::Access StreamStore::access(const Sha256& id, const std::string& caller) {
+  const std::lock_guard lock(mutex_);
+  Shelf* const shelf = find(id);
+  if (shelf == nullptr) return Access::kNoStream;
+  if (caller.empty() || shelf->record.owner == caller) return Access::kGranted;
+  if (!shelf->record.owner.empty()) return Access::kDenied;
+  log(LogLevel::kInfo, fmt::format("task '{}': '{}' adopts its stream, which had no owner", task_of(shelf->record), caller));
+  shelf->record.owner = caller;
+  shelf->redefine();
+  write(SteadyTime::min());
+  return Access::kGranted;
+}
+
+Status StreamStore::keep(const wire::StartStream& request, std::string_view inputs, const std::string& owner) {
   std::vector<std::byte> message;
   TIDELINE_CHECK_OK(wire::encode(request, message));
   const std::lock_guard lock(mutex_);
@@ -268,6 +299,7 @@ Status StreamStore::keep(const wire::StartStream& request, std::string_view inpu
   }
   shelf->record.request.assign(reinterpret_cast<const char*>(message.data()), message.size());
   shelf->record.inputs = inputs;
+  if (!owner.empty()) shelf->record.owner = owner;
   shelf->record.is_paused = false;
   shelf->redefine();
   write(SteadyTime::min());
@@ -472,6 +504,7 @@ Status StreamStore::write_changes(SteadyTime until) {
     for (const auto& kept : change.added) {
       shelf.record.note_stored(kept->run, kept->answer.number, kept->payload.size());
       shelf.pop_oldest();
+      shelf.has_grown = true;
     }
   }
   if (retry_at_ && until != SteadyTime::min()) {
@@ -490,24 +523,57 @@ void StreamStore::note_dropped(Shelf& shelf, std::uint64_t count, std::string_vi
                                         shelf.record.lost, why));
 }
 
+bool StreamStore::drop_oldest(Shelf& shelf, std::string_view why) {
+  if (shelf.record.stored.count == 0) return false;
+  const auto last = file_->number_after(shelf.record, shelf.released, shelf.record.stored.count / kDropFraction);
+  if (!last) {
+    on_read_error(last.error());
+    return false;
+  }
+  const std::uint64_t dropped = release_up_to(shelf, *last);
+  if (dropped > 0) note_dropped(shelf, dropped, why);
+  return dropped > 0;
+}
+
+void StreamStore::enforce_quota(Bytes quota) {
+  struct Usage {
+    Bytes bytes = 0;
+    Shelf* largest = nullptr;
+  };
+  for (bool has_dropped = true; has_dropped;) {
+    std::map<std::string, Usage> owners;
+    for (const auto& [id, shelf] : shelves_) {
+      if (shelf->record.owner.empty()) continue;
+      Usage& usage = owners[shelf->record.owner];
+      usage.bytes += shelf->definition_bytes() + shelf->record.stored.bytes;
+      if (usage.largest == nullptr || shelf->record.stored.bytes > usage.largest->record.stored.bytes) usage.largest = shelf.get();
+    }
+    has_dropped = std::ranges::any_of(owners, [&](const auto& owner) {
+      return owner.second.bytes > quota && drop_oldest(*owner.second.largest, "its owner's results exceed --identity-results-bytes");
+    });
+  }
+}
+
 void StreamStore::make_room() {
-  // The shelf with the most bytes by that measure, if all together exceed the limit.
+  if (quota_) enforce_quota(*quota_);
+  std::set<std::string> growing;
+  for (const auto& [id, shelf] : shelves_)
+    if (std::exchange(shelf->has_grown, false)) growing.insert(shelf->record.owner);
+  // The shelf with the most bytes by that measure, if all together exceed the limit. Owners that have added results come first.
   const auto over = [&](Bytes limit, const auto& bytes_of) -> Shelf* {
+    const auto rank = [&](const Shelf& shelf) {
+      return std::pair(quota_ && bytes_of(shelf) > 0 && growing.contains(shelf.record.owner), bytes_of(shelf));
+    };
     Shelf* largest = nullptr;
     Bytes sum = 0;
     for (const auto& [id, shelf] : shelves_) {
       sum += bytes_of(*shelf);
-      if (largest == nullptr || bytes_of(*shelf) > bytes_of(*largest)) largest = shelf.get();
+      if (largest == nullptr || rank(*shelf) > rank(*largest)) largest = shelf.get();
     }
     return sum > limit ? largest : nullptr;
   };
-  while (Shelf* const shelf = over(bytes_max_, [](const Shelf& one) { return one.record.stored.bytes; })) {
-    const auto last = file_->number_after(shelf->record, shelf->released, shelf->record.stored.count / kDropFraction);
-    if (!last) return on_read_error(last.error());
-    const std::uint64_t dropped = release_up_to(*shelf, *last);
-    if (dropped == 0) return;
-    note_dropped(*shelf, dropped, "the stored results exceed --answers-bytes");
-  }
+  while (Shelf* const shelf = over(bytes_max_, [](const Shelf& one) { return one.record.stored.bytes; }))
+    if (!drop_oldest(*shelf, "the stored results exceed --answers-bytes")) return;
   while (Shelf* const shelf = retry_at_ ? over(kFreshBytesMax, [](const Shelf& one) { return one.in_memory.bytes; }) : nullptr) {
     shelf->pop_oldest();
     note_dropped(*shelf, 1, "the disk is not writable and the memory buffer is full");

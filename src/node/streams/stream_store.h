@@ -2,7 +2,8 @@
 //
 //   - Results that are acknowledged within a second never reach the disk, which spares the flash of a small board. A node that is
 //     killed loses that second; one that shuts down loses nothing.
-//   - Over the size limit, the largest backlog drops its oldest results. They are counted as lost and logged.
+//   - Over the size limit, the largest backlog drops its oldest results. They are counted as lost and logged. An owner's
+//     streams and results also have a quota, and an owner that adds nothing loses nothing to others.
 //   - While the disk takes nothing, streams and results stay in memory and the write is retried.
 //   - A damaged file is set aside. What is readable is copied to a new one, and the rest is counted as lost.
 //   - Each opening starts a new run of every stream, so that run and number identify a result whatever the file has lost.
@@ -39,20 +40,28 @@ class StreamStore {
   struct Stream {
     wire::StartStream request;
     std::string inputs;  // the request's payload
+    std::string owner = {};  // an authenticated name; empty: it has none
   };
   using Position = wire::ReadStreams::Wanted;
 
   // Creates the file if it is missing. kOverloaded while another process has it; kUnsupported if a later release wrote it.
+  // `quota`: the bytes of one owner; absent: no limit.
   static Result<std::unique_ptr<StreamStore>> open(const std::string& path, Bytes bytes_max,
-                                                   const MonotonicClock& clock = real_clock());
+                                                   const MonotonicClock& clock = real_clock(), std::optional<Bytes> quota = {});
   // Writes what is not on the disk yet.
   ~StreamStore();
   StreamStore(const StreamStore&) = delete;
   StreamStore& operator=(const StreamStore&) = delete;
 
   Result<std::vector<Stream>> streams(bool with_paused = false);
-  // Adds a stream or replaces its definition. It is on the disk on return, if the disk takes it.
-  Status keep(const wire::StartStream& request, std::string_view inputs);
+  // Adds a stream or replaces its definition. It is on the disk on return, if the disk takes it. An empty `owner` leaves the
+  // stream's owner unchanged.
+  Status keep(const wire::StartStream& request, std::string_view inputs, const std::string& owner = {});
+  // kOverloaded if the owner's definitions would exceed its quota with this one.
+  Status check_quota(const Stream& stream) const;
+  enum class Access : std::uint8_t { kNoStream, kGranted, kDenied };
+  // Whether `caller` may use the stream; an empty name may use all. The first name that asks for a stream without an owner adopts it.
+  Access access(const Sha256& id, const std::string& caller);
   // It is not resumed after a restart; its results stay.
   void pause(const Sha256& id);
   void forget(const Sha256& id);
@@ -86,7 +95,7 @@ class StreamStore {
 
  private:
   struct Shelf;
-  StreamStore(std::string path, Bytes bytes_max, const MonotonicClock& clock);
+  StreamStore(std::string path, Bytes bytes_max, std::optional<Bytes> quota, const MonotonicClock& clock);
   // All with mutex_:
   Shelf* find(const Sha256& id) const;
   // Opens the file and merges its streams with those in memory.
@@ -103,10 +112,14 @@ class StreamStore {
   // Returns how many results that were.
   std::uint64_t release_up_to(Shelf& shelf, std::uint64_t number);
   void make_room();
+  void enforce_quota(Bytes quota);
+  // Drops a part of the backlog in the file; false if that was not possible.
+  bool drop_oldest(Shelf& shelf, std::string_view why);
   void note_dropped(Shelf& shelf, std::uint64_t count, std::string_view why);
 
   const std::string path_;
   const Bytes bytes_max_;
+  const std::optional<Bytes> quota_;
   const MonotonicClock& clock_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:

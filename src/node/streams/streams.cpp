@@ -49,12 +49,17 @@ std::size_t meta_bytes_of(const wire::StreamAnswer& answer) {
   return bytes;
 }
 
+Error owned_by_another(const std::string& caller) {
+  return {ErrorCode::kPermissionDenied,
+          fmt::format("[streams] the stream belongs to another identity than '{}'; use the certificate name that started it", caller)};
+}
+
 }  // namespace
 
 Result<std::unique_ptr<Streams>> Streams::open(StreamsOptions options, Transport& transport) {
   const std::string prefix = fmt::format("{}/{}", options.folder, file_name_of_node(options.node));
   // The store's lock comes first: a second node of this name must not touch a broker or a spool of the first.
-  TIDELINE_TRY(auto store, StreamStore::open(prefix + ".sqlite", options.bytes));
+  TIDELINE_TRY(auto store, StreamStore::open(prefix + ".sqlite", options.bytes, real_clock(), options.quota));
   const NodeSinks::Options named{
       .node = options.node, .sinks = options.sinks, .folder = options.sinks_folder, .store = prefix + ".events"};
   TIDELINE_TRY(auto sinks, NodeSinks::open(named));
@@ -111,14 +116,16 @@ void Streams::stop() {
   guarded("closing the node's sinks", [this] { sinks_->close(); });
 }
 
-Status Streams::start(const wire::StartStream& stream, std::span<const std::byte> inputs) {
-  const StreamStore::Stream next{stream, {reinterpret_cast<const char*>(inputs.data()), inputs.size()}};
+Status Streams::start(const wire::StartStream& stream, std::span<const std::byte> inputs, const std::string& caller) {
+  const StreamStore::Stream next{stream, {reinterpret_cast<const char*>(inputs.data()), inputs.size()}, caller};
   std::shared_ptr<CameraStream> own;
   bool is_new = false;
   bool had_answers = false;
   {
     const std::lock_guard lock(mutex_);
     if (!place_ || stop_) return Error{ErrorCode::kOverloaded, "[streams] the node is starting or stopping; try again"};
+    if (store_->access(stream.id, caller) == StreamStore::Access::kDenied) return owned_by_another(caller);
+    TIDELINE_CHECK_OK(store_->check_quota(next));
     const auto found = streams_.find(stream.id);
     is_new = found == streams_.end();
     if (is_new && streams_.size() >= limits::kNodeConnectionsMax)
@@ -127,7 +134,7 @@ Status Streams::start(const wire::StartStream& stream, std::span<const std::byte
     // One that rested goes on resting if it cannot begin.
     had_answers = store_->figures(stream.id).run != 0;
     // Its numbers are the store's, which has to know it first.
-    if (is_new) TIDELINE_CHECK_OK(store_->keep(stream, next.inputs));
+    if (is_new) TIDELINE_CHECK_OK(store_->keep(stream, next.inputs, caller));
     if (is_new)
       own = streams_[stream.id] = std::make_shared<CameraStream>(*place_, next);
     else
@@ -135,14 +142,21 @@ Status Streams::start(const wire::StartStream& stream, std::span<const std::byte
     changed_.notify_all();
   }
   Status started = own->start(next);
-  if (started && !is_new) return store_->keep(stream, next.inputs);
-  if (!started && is_new) end({.id = stream.id, .keeps_answers = had_answers});
+  if (started && !is_new) return store_->keep(stream, next.inputs, caller);
+  if (!started && is_new) remove({.id = stream.id, .keeps_answers = had_answers});
   if (started)
     log(LogLevel::kInfo, fmt::format("camera '{}' is read for task '{}'", printable(stream.camera), printable(stream.task)));
   return started;
 }
 
-void Streams::end(const wire::EndStream& stream) {
+Status Streams::end(const wire::EndStream& stream, const std::string& caller) {
+  const StreamStore::Access access = store_->access(stream.id, caller);
+  if (access == StreamStore::Access::kDenied) return owned_by_another(caller);
+  if (access == StreamStore::Access::kGranted || caller.empty()) remove(stream);
+  return {};
+}
+
+void Streams::remove(const wire::EndStream& stream) {
   // First, so that resume_stored() does not start it again.
   store_->pause(stream.id);
   std::shared_ptr<CameraStream> ending;
@@ -158,7 +172,7 @@ void Streams::end(const wire::EndStream& stream) {
   if (!stream.keeps_answers) store_->forget(stream.id);
 }
 
-Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t turn) {
+Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t turn, const std::string& caller) {
   const std::size_t count = wanted.streams.size();
   Reading reading;
   reading.news.streams.resize(count);
@@ -168,8 +182,11 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
   meta_left -= reading.news.sinks.size() * kSinkMetaBytesMax;
   Bytes left = limits::kPingPayloadBytesMax;
   bool is_full = false;
-  for (std::size_t i = 0; i < count; ++i)
-    if (!wire::is_cursor(wanted, i)) store_->release(wanted.streams[i]);
+  std::vector<bool> is_granted(count);
+  for (std::size_t i = 0; i < count; ++i) {
+    is_granted[i] = store_->access(wanted.streams[i].id, caller) == StreamStore::Access::kGranted;
+    if (is_granted[i] && !wire::is_cursor(wanted, i)) store_->release(wanted.streams[i]);
+  }
   for (std::size_t k = 0; k < count; ++k) {
     const std::size_t i = (k + turn) % count;
     wire::StreamNews::Stream& told = reading.news.streams[i];
@@ -182,7 +199,7 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
       if (found != streams_.end()) stream = found->second;
     }
     const StreamStore::Figures figures = store_->figures(id);
-    told.exists = figures.run != 0;
+    told.exists = is_granted[i] && figures.run != 0;
     if (!told.exists) continue;
     told.run = figures.run;
     if (wire::is_cursor(wanted, i + 1)) continue;
@@ -219,10 +236,11 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
   return reading;
 }
 
-Streams::Reading Streams::list(const wire::ReadStreams& wanted) const {
+Streams::Reading Streams::list(const wire::ReadStreams& wanted, const std::string& caller) const {
   Reading reading;
   auto stored = store_->streams(wanted.wants_list);
   if (!stored) return reading;
+  if (!caller.empty()) std::erase_if(*stored, [&](const auto& stream) { return !stream.owner.empty() && stream.owner != caller; });
   const std::lock_guard lock(mutex_);
   std::partition(stored->begin(), stored->end(), [&](const auto& stream) { return streams_.contains(stream.request.id); });
   if (stored->size() > limits::kNodeConnectionsMax) stored->resize(limits::kNodeConnectionsMax);
@@ -254,8 +272,8 @@ Streams::Reading Streams::list(const wire::ReadStreams& wanted) const {
   return reading;
 }
 
-Streams::Reading Streams::read(const wire::ReadStreams& wanted, const std::function<bool()>& is_over) {
-  if (wanted.wants_list || wanted == wire::list_request(false)) return list(wanted);
+Streams::Reading Streams::read(const wire::ReadStreams& wanted, const std::function<bool()>& is_over, const std::string& caller) {
+  if (wanted.wants_list || wanted == wire::list_request(false)) return list(wanted, caller);
   const SteadyTime until = deadline_in(std::min<Nanos>(std::chrono::milliseconds(wanted.patience_ms), kPatienceMax));
   while (true) {
     std::uint64_t seen = 0;
@@ -265,7 +283,7 @@ Streams::Reading Streams::read(const wire::ReadStreams& wanted, const std::funct
       seen = news_;
       turn = turns_++;
     }
-    Reading reading = read_now(wanted, turn);
+    Reading reading = read_now(wanted, turn, caller);
     if (!reading.payload.empty() || std::chrono::steady_clock::now() >= until || is_over()) return reading;
     std::unique_lock lock(mutex_);
     while (news_ == seen && !stop_ && std::chrono::steady_clock::now() < until) {
@@ -333,7 +351,7 @@ void Streams::end_forgotten() {
     log(LogLevel::kWarning,
         fmt::format("no coordinator has read a stream for {} days: it is removed, and its {} results are lost",
                     kForgotten / std::chrono::hours(24), store_->figures(id).waiting));
-    end({.id = id});
+    remove({.id = id});
   }
 }
 

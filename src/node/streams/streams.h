@@ -36,6 +36,7 @@ struct StreamsOptions {
   OpenCamera open = open_camera;
   NamedSinks sinks = {};
   std::string sinks_folder = {};  // the working directory of their commands
+  std::optional<Bytes> quota = {};  // of one owner's streams and results; absent: no limit
 };
 
 class Streams final : public NodeStreams {
@@ -51,9 +52,9 @@ class Streams final : public NodeStreams {
   // Requests under way have a moment for their answers. The node must still be there.
   void stop();
 
-  Status start(const wire::StartStream& stream, std::span<const std::byte> inputs) override;
-  void end(const wire::EndStream& stream) override;
-  Reading read(const wire::ReadStreams& wanted, const std::function<bool()>& is_over) override;
+  Status start(const wire::StartStream& stream, std::span<const std::byte> inputs, const std::string& caller) override;
+  Status end(const wire::EndStream& stream, const std::string& caller) override;
+  Reading read(const wire::ReadStreams& wanted, const std::function<bool()>& is_over, const std::string& caller) override;
   Figures figures() const override;
   // Of the result store and the sinks.
   void add_metrics(metrics::Exposition& out) const;
@@ -62,8 +63,9 @@ class Streams final : public NodeStreams {
   Streams(StreamsOptions options, std::unique_ptr<StreamStore> store, std::unique_ptr<NodeSinks> sinks, Transport& transport)
       : options_(std::move(options)), store_(std::move(store)), sinks_(std::move(sinks)), transport_(transport) {}
   // What there is now; `turn` says whose answers come first.
-  Reading read_now(const wire::ReadStreams& wanted, std::size_t turn);
-  Reading list(const wire::ReadStreams& wanted) const;
+  Reading read_now(const wire::ReadStreams& wanted, std::size_t turn, const std::string& caller);
+  Reading list(const wire::ReadStreams& wanted, const std::string& caller) const;
+  void remove(const wire::EndStream& stream);
   // Starts the stored streams that are not running. With mutex_.
   void resume_stored();
   void work();
