@@ -53,7 +53,8 @@ void print_run(const Context& context, const train::TrainedRun& run) {
   fmt::print("{}\n", model);
 }
 
-Status run_job(Context& context, const TrainArguments& arguments) {
+Status run_job(Context& context, TrainArguments arguments) {
+  arguments.credentials = context.credentials;
   std::optional<Progress> progress;
   const train::RunControl control{
       .serve = [&](const train::ServeRequest& workers) { return run_copied_workers(context, workers); },

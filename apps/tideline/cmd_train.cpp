@@ -53,6 +53,7 @@ Status become_trainer(const Context& context, const TrainArguments& arguments) {
                                     {"--rtt", &arguments.rtt}})
     if (!value->empty()) words.insert(words.end(), {name, *value});
   if (arguments.slowdown != 1) words.insert(words.end(), {"--slowdown", fmt::format("{}", arguments.slowdown)});
+  if (!context.trust_folder.empty()) words.push_back("--trust=" + context.trust_folder);
   if (context.quiet) words.emplace_back("--quiet");
   std::vector<char*> argv;
   for (std::string& word : words) argv.push_back(word.data());
@@ -107,6 +108,8 @@ Status run_train(Context& context, const TrainCommandArguments& arguments) {
   if (arguments.compare.empty() == arguments.train.job.empty())
     return Error{ErrorCode::kInvalidArgument, "give either a job file or --compare with runs, not both"};
   if (arguments.exit.joint && arguments.exit.cut.empty()) return Error{ErrorCode::kInvalidArgument, "--joint needs --add-exit"};
+  if (context.credentials && (!arguments.compare.empty() || !arguments.exit.cut.empty()))
+    return Error{ErrorCode::kInvalidArgument, "--compare and --add-exit open no connection; leave out --trust"};
   if (!arguments.exit.cut.empty()) {
     if (arguments.train.job.empty() || !arguments.train.cluster.empty() || !arguments.train.report.empty() ||
         arguments.train.resume)

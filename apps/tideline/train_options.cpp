@@ -6,6 +6,7 @@
 
 #include "core/base/limits.h"
 #include "page_file.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 
@@ -19,6 +20,7 @@ void add_train_options(CLI::App& command, TrainArguments& arguments, Context& co
       ->capture_default_str();
   add_report_option(command, arguments.report, "final metrics and training curves");
   command.add_flag("--resume", arguments.resume, "Resume from the job's checkpoint");
+  add_trust_option(command, context);
   add_output_option(command, context, true);
 }
 

@@ -8,6 +8,7 @@
 
 #include "core/base/limits.h"
 #include "train/protocol/guarded.h"
+#include "train/protocol/members.h"
 
 namespace tideline::train {
 namespace {
@@ -22,7 +23,7 @@ Error of_node(const Node& node, const Error& error) {
 
 Result<std::unique_ptr<Channel>> call_node(Transport& transport, const Node& node, const wire::SessionId& session,
                                            const CancelToken& cancel) {
-  TIDELINE_TRY(auto connection, transport.connect({node.host, node.port}, deadline_in(limits::kConnectTimeout), &cancel));
+  TIDELINE_TRY(auto connection, connect_member(transport, {{node.host, node.port}, node.name}, kNoDeadline, &cancel));
   auto channel = std::make_unique<Channel>(std::move(connection));
   wire::Hello hello{.kind = wire::ConnectionKind::kData, .session = session, .name = "coordinator"};
   hello.capabilities &= ~wire::kCapFlow;  // no requests will come, so no credit is needed for them
@@ -191,6 +192,7 @@ Result<std::unique_ptr<Hired>> Hired::hire(Transport& transport, const Cluster& 
     if (!addresses) return cancel.cancelled() ? Error{ErrorCode::kCancelled, "interrupted"} : addresses.error();
     hired->addresses_.insert(hired->addresses_.end(), addresses->begin(), addresses->end());
     const NodeShare& share = home->share;
+    hired->nodes_.insert(hired->nodes_.end(), share.count, home->node.name);
     const bool is_server = share.first >= job.workers;
     const std::size_t first = share.first - (is_server ? job.workers : 0), last = first + share.count - 1;
     const std::string_view what = is_server ? "server" : "worker";

@@ -41,6 +41,7 @@ class Hired {
 
   // Of worker 0, 1, ...
   const std::vector<Address>& addresses() const { return addresses_; }
+  const std::vector<std::string>& nodes() const { return nodes_; }
   // "worker 2 on gateway", "workers 0 to 4 on camera".
   const std::vector<std::string>& places() const { return places_; }
   // Where a member that is lost can be called now, as TrainOptions::find_again wants it. While its daemon lives that is where it
@@ -60,11 +61,13 @@ class Hired {
   const std::string data_;
   std::vector<std::unique_ptr<Home>> homes_;
   std::vector<Address> addresses_;
+  std::vector<std::string> nodes_;
   std::vector<std::string> places_;
 };
 
 // All nodes start theirs at the same time. What a node says against it, with its name before it: kUnsupported from one that does
-// not train; kDisconnected from one that is not there; kNotFound when another node listens there. kCancelled.
+// not train; kDisconnected from one that is not there; kNotFound when another node listens there, or on TLS
+// kUnauthenticated. kCancelled.
 Result<std::unique_ptr<Hired>> hire_workers(Transport& transport, const Cluster& cluster, const Job& job,
                                             const CancelToken& cancel);
 // The job's parameter servers in the same way: a member of a run is whatever its coordinator makes of it.

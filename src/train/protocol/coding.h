@@ -28,7 +28,7 @@ template <class Codec, class Member>
 void visit_member(Codec& codec, Member& member) {
   codec.number(member.worker);
   codec.require(member.worker < limits::kTrainWorkersMax, "names a member that there is not");
-  codec.message(member.address, limits::kHostBytesMax + 8);
+  codec.message(member.address, limits::kNodeNameBytesMax + 1 + limits::kHostBytesMax + 8);
 }
 
 // What every answer to a work order begins with.

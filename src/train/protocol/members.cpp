@@ -27,10 +27,33 @@ Result<std::uint32_t> worker_of_name(std::string_view name) {
   return Error{ErrorCode::kInvalidArgument, fmt::format("[train] '{}' is not a worker", printable(name))};
 }
 
+std::string format_member_address(const MemberAddress& member) {
+  return fmt::format("{}{}{}", member.node, member.node.empty() ? "" : "@", to_string(member.address));
+}
+
+Result<MemberAddress> parse_member_address(std::string_view text) {
+  MemberAddress member;
+  if (const std::size_t at = text.find('@'); at != std::string_view::npos) {
+    member.node = text.substr(0, at);
+    text.remove_prefix(at + 1);
+  }
+  TIDELINE_TRY(member.address, parse_address(text));
+  return member;
+}
+
+Result<std::unique_ptr<Connection>> connect_member(Transport& transport, const MemberAddress& member, SteadyTime deadline,
+                                                   const CancelToken* cancel) {
+  TIDELINE_TRY(auto connection, transport.connect(member.address, std::min(deadline, deadline_in(limits::kConnectTimeout)), cancel));
+  const trust::Identity* const proven = connection->identity();
+  if (proven == nullptr || (proven->role == trust::Role::kNode && proven->name == member.node)) return connection;
+  return Error{ErrorCode::kUnauthenticated, fmt::format("expected the certificate of node '{}', found that of {} '{}'",
+                                                        printable(member.node), trust::to_string(proven->role), proven->name)};
+}
+
 Result<std::unique_ptr<Channel>> call_member(Transport& transport, const TrainWork::Member& other, const wire::SessionId& session,
                                              std::uint32_t own, SteadyTime deadline) {
-  TIDELINE_TRY(const Address address, parse_address(other.address));
-  TIDELINE_TRY(auto connection, transport.connect(address, std::min(deadline, deadline_in(limits::kConnectTimeout))));
+  TIDELINE_TRY(const MemberAddress address, parse_member_address(other.address));
+  TIDELINE_TRY(auto connection, connect_member(transport, address, deadline));
   auto channel = std::make_unique<Channel>(std::move(connection));
   const wire::Hello hello{.session = session, .name = worker_name(own)};
   TIDELINE_CHECK_OK(channel->greet(hello, std::min(deadline, deadline_in(limits::kHandshakeTimeout))));

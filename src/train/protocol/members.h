@@ -15,7 +15,21 @@ std::string worker_name(std::uint32_t worker);
 // The number in it; kInvalidArgument.
 Result<std::uint32_t> worker_of_name(std::string_view name);
 
-// A connection to another member, after the HELLO; of a run with that session. Errors as Transport::connect() and
+// `node` is the name that the certificate at that address must have; it is empty on plain TCP.
+struct MemberAddress {
+  Address address;
+  std::string node = {};
+};
+// As in TrainWork::Member: "gateway@192.0.2.20:40112", or without a node "192.0.2.20:40112".
+std::string format_member_address(const MemberAddress& member);
+Result<MemberAddress> parse_member_address(std::string_view text);
+
+// A connection to a node or to a worker on it, before HELLO. Errors as Transport::connect(); on TLS also kUnauthenticated unless the
+// peer has role node and the expected name.
+Result<std::unique_ptr<Connection>> connect_member(Transport& transport, const MemberAddress& member, SteadyTime deadline,
+                                                   const CancelToken* cancel = nullptr);
+
+// A connection to another member, after the HELLO; of a run with that session. Errors as connect_member() and
 // Channel::greet().
 Result<std::unique_ptr<Channel>> call_member(Transport& transport, const TrainWork::Member& other, const wire::SessionId& session,
                                              std::uint32_t own, SteadyTime deadline);

@@ -58,6 +58,10 @@ struct TrainOptions {
   // After every round, and when something happens to a worker. On the calling thread; may be empty.
   std::function<void(const RoundRecord&)> on_round{};
   std::function<void(const std::string&)> on_news{};
+  // On TLS, the node names that the workers and then the servers must prove. Empty on plain TCP.
+  std::vector<std::string> nodes{};
+
+  std::string node_of(std::size_t member) const { return member < nodes.size() ? nodes[member] : std::string(); }
 };
 
 struct TrainReport {

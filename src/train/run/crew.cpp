@@ -87,7 +87,7 @@ Status Crew::call(std::uint32_t worker, std::span<const std::byte> state) {
 
 Status Crew::find_classes() {
   watch_.emplace(options_.cancel.source(), [this] { answers_.wake(); });
-  for (std::uint32_t worker = 0; worker < job_.workers; ++worker) places_[worker].address = options_.workers[worker];
+  for (std::uint32_t worker = 0; worker < job_.workers; ++worker) places_[worker].address = {options_.workers[worker], options_.node_of(worker)};
   if (!job_.input) return {};
   classes_ = job_.classes;
   if (classes_.empty()) {
@@ -193,7 +193,7 @@ void Crew::call_lost() {
     const auto address = options_.find_again(worker);
     if (address) {
       count(worker, true, peer_bytes_);
-      place.address = *address;
+      place.address.address = *address;
     }
     if (!address || !call(worker, {})) call_later(place);
   }
@@ -310,7 +310,7 @@ void Crew::stage(std::uint32_t worker, TrainStage order, SharedBytes state, std:
 }
 void Crew::measure(std::uint32_t worker, TrainMeasure question) { ask(worker).measure(last_tag_, std::move(question)); }
 
-std::string Crew::address(std::uint32_t worker) const { return to_string(places_[worker].address); }
+std::string Crew::address(std::uint32_t worker) const { return format_member_address(places_[worker].address); }
 
 void Crew::tell(std::string news) {
   if (options_.on_news) options_.on_news(news);

@@ -89,7 +89,7 @@ class Crew {
  private:
   struct Place {
     std::unique_ptr<WorkerLink> link;
-    Address address;
+    MemberAddress address;
     bool is_there = false;
     bool is_trusted = true;
     bool is_busy = false;

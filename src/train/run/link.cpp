@@ -116,8 +116,8 @@ Result<Message> WorkerLink::receive(Answer& answer, std::uint64_t tag, std::uint
   return message;
 }
 
-Status WorkerLink::connect(Transport& transport, const Address& address, const wire::Hello& hello) {
-  TIDELINE_TRY(auto connection, transport.connect(address, deadline_in(limits::kConnectTimeout), &hang_up_));
+Status WorkerLink::connect(Transport& transport, const MemberAddress& address, const wire::Hello& hello) {
+  TIDELINE_TRY(auto connection, connect_member(transport, address, kNoDeadline, &hang_up_));
   {
     const std::lock_guard lock(mutex_);
     channel_ = std::make_unique<Channel>(std::move(connection));
@@ -164,7 +164,7 @@ Answer WorkerLink::set_up(std::uint64_t tag, const TrainSetup& message, const Sh
   return answer;
 }
 
-void WorkerLink::call(std::uint64_t tag, Transport& transport, const Address& address, const wire::Hello& hello,
+void WorkerLink::call(std::uint64_t tag, Transport& transport, const MemberAddress& address, const wire::Hello& hello,
                       TrainSetup message, SharedBytes classes, SharedBytes model, SharedBytes state) {
   give(tag, [this, tag, &transport, address, hello, message = std::move(message), classes, model, state] {
     Answer answer;
@@ -175,7 +175,7 @@ void WorkerLink::call(std::uint64_t tag, Transport& transport, const Address& ad
   });
 }
 
-void WorkerLink::ask_classes(std::uint64_t tag, Transport& transport, const Address& address, const wire::Hello& hello) {
+void WorkerLink::ask_classes(std::uint64_t tag, Transport& transport, const MemberAddress& address, const wire::Hello& hello) {
   give(tag, [this, tag, &transport, address, hello] {
     Answer answer;
     answer.status = connect(transport, address, hello);

@@ -15,6 +15,7 @@
 #include "core/base/cancel.h"
 #include "net/transport/channel.h"
 #include "train/exchange/update_codec.h"
+#include "train/protocol/members.h"
 #include "train/protocol/stage_messages.h"
 #include "train/strategy/strategy.h"
 
@@ -64,9 +65,9 @@ class WorkerLink {
   // One at a time (REQUIRES: the last one is answered). The answer has the same tag. The first one is call(), which connects,
   // says HELLO and sets the worker up, or ask_classes(), which does no more than ask and is followed by setup(); is_lost when any
   // of it fails. `transport` outlives the link. `classes`: write_names() of the job's, or nothing.
-  void call(std::uint64_t tag, Transport& transport, const Address& address, const wire::Hello& hello, TrainSetup message,
+  void call(std::uint64_t tag, Transport& transport, const MemberAddress& address, const wire::Hello& hello, TrainSetup message,
             SharedBytes classes, SharedBytes model, SharedBytes state);
-  void ask_classes(std::uint64_t tag, Transport& transport, const Address& address, const wire::Hello& hello);
+  void ask_classes(std::uint64_t tag, Transport& transport, const MemberAddress& address, const wire::Hello& hello);
   // Once more, of a worker that has been called: another state.
   void setup(std::uint64_t tag, TrainSetup message, SharedBytes classes, SharedBytes model, SharedBytes state);
   void work(std::uint64_t tag, TrainWork message, SharedBytes model);
@@ -81,7 +82,7 @@ class WorkerLink {
 
  private:
   using Order = std::function<Answer()>;
-  Status connect(Transport& transport, const Address& address, const wire::Hello& hello);
+  Status connect(Transport& transport, const MemberAddress& address, const wire::Hello& hello);
   Answer set_up(std::uint64_t tag, const TrainSetup& message, const SharedBytes& classes, const SharedBytes& model,
                 const SharedBytes& state);
   Answer tell_classes(std::uint64_t tag, std::span<const std::byte> classes);

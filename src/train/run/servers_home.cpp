@@ -51,7 +51,7 @@ class ServersHome final : public ModelHome {
     const SteadyTime deadline = deadline_in(limits::kTrainWorkerStart);
     for (std::size_t s = 0; s < servers_.size(); ++s) {
       Server& server = servers_[s];
-      server.member = {static_cast<std::uint32_t>(job_.workers + s), to_string(options_.servers[s])};
+      server.member = {static_cast<std::uint32_t>(job_.workers + s), format_member_address({options_.servers[s], options_.node_of(job_.workers + s)})};
       if (const Status called = call(server, deadline); !called)
         return Error{called.error().code, fmt::format("[train] server {}: {}", s, called.error().message)};
     }
@@ -156,8 +156,8 @@ class ServersHome final : public ModelHome {
   };
 
   Status call(Server& server, SteadyTime deadline) {
-    TIDELINE_TRY(const Address address, parse_address(server.member.address));
-    TIDELINE_TRY(auto connection, options_.transport.connect(address, std::min(deadline, deadline_in(limits::kConnectTimeout))));
+    TIDELINE_TRY(const MemberAddress address, parse_member_address(server.member.address));
+    TIDELINE_TRY(auto connection, connect_member(options_.transport, address, deadline));
     server.channel = std::make_unique<Channel>(std::move(connection));
     TIDELINE_CHECK_OK(server.channel->greet(crew_.hello(), deadline));
     const std::string job = write_job_of_members(job_);

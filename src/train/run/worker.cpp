@@ -29,11 +29,23 @@
 namespace tideline::train {
 namespace {
 
+// `peer` is null on plain TCP. Members of a run use their node's certificate.
+Status authorise_peer(const trust::Identity* peer, bool is_member, const std::string& coordinator) {
+  if (peer == nullptr) return {};
+  const bool has_role = peer->role == trust::Role::kNode || (!is_member && peer->role == trust::Role::kCaller);
+  if (!has_role)
+    return Error{ErrorCode::kPermissionDenied, fmt::format("{}; the certificate has role {}",
+                                                           is_member ? "a member of a run needs role node" : "a coordinator needs role caller or node",
+                                                           trust::to_string(peer->role))};
+  if (is_member || peer->name == coordinator) return {};
+  return Error{ErrorCode::kPermissionDenied, fmt::format("this worker was hired by another identity than '{}'", peer->name)};
+}
+
 // Who calls a worker: first its coordinator, then other workers of the same run.
 class Doorway {
  public:
-  Doorway(Listener& listener, const CancelToken& cancel)
-      : listener_(listener), watch_(cancel.watch([this] { close(); })), acceptor_([this] { accept(); }) {}
+  Doorway(Listener& listener, std::string coordinator, const CancelToken& cancel)
+      : listener_(listener), coordinator_name_(std::move(coordinator)), watch_(cancel.watch([this] { close(); })), acceptor_([this] { accept(); }) {}
   ~Doorway() {
     close();
     acceptor_.join();
@@ -124,7 +136,9 @@ class Doorway {
   void take(std::unique_ptr<Channel> channel, const wire::Hello& hello, std::unique_lock<std::mutex>& lock) {
     const auto worker = worker_of_name(hello.name);
     std::optional<Error> refusal;
-    if (worker && !session_) {
+    if (const Status allowed = authorise_peer(channel->connection().identity(), worker.has_value(), coordinator_name_); !allowed) {
+      refusal = allowed.error();
+    } else if (worker && !session_) {
       refusal = Error{ErrorCode::kInvalidArgument, "this worker has no coordinator yet"};
     } else if (worker ? hello.session != *session_ : !is_free_) {
       refusal = Error{ErrorCode::kInvalidArgument, "this worker belongs to another run"};
@@ -163,6 +177,7 @@ class Doorway {
   }
 
   Listener& listener_;
+  const std::string coordinator_name_;
   std::mutex mutex_;
   std::condition_variable changed_;
   bool closed_ = false;
@@ -463,7 +478,7 @@ class WorkerRun {
 }  // namespace
 
 Status run_worker(const WorkerOptions& options) {
-  Doorway doorway(options.listener, options.cancel);
+  Doorway doorway(options.listener, options.coordinator, options.cancel);
   std::unique_ptr<WorkerRun> run;
   std::unique_ptr<Channel> channel;
   Status last;

@@ -32,6 +32,8 @@ struct WorkerOptions {
   CancelToken cancel{};
   // How long it waits for a coordinator that was lost without a goodbye.
   std::chrono::nanoseconds return_patience = std::chrono::seconds(15);
+  // On TLS, the only name that may coordinate this worker.
+  std::string coordinator{};
 };
 
 // Returns when the coordinator has ended the run (ok), never came, or is gone and has not come back in time (kDisconnected),

@@ -18,6 +18,8 @@
 #include "core/platform/writable.h"
 #include "models/data/class_folders.h"
 #include "models/data/model_files.h"
+#include "net/transport/tls.h"
+#include "net/trust/credentials.h"
 #include "planning/cluster/cluster.h"
 #include "train/engine/net_graph.h"
 #include "train/hire/hire.h"
@@ -43,15 +45,18 @@ constexpr std::chrono::milliseconds kGlance{2};
 class WorkerProcesses {
  public:
   // `places`: one for each worker, or none where nothing is emulated. REQUIRES: this process has no other threads yet.
-  static Result<std::unique_ptr<WorkerProcesses>> start(const Job& job, std::vector<WorkerPlace> places,
-                                                        const std::function<int(const ServeRequest&)>& serve,
+  static Result<std::unique_ptr<WorkerProcesses>> start(const Job& job, std::vector<WorkerPlace> places, const std::shared_ptr<trust::Credentials>& credentials,
+ const std::function<int(const ServeRequest&)>& serve,
                                                         const CancelToken& cancel) {
     std::unique_ptr<WorkerProcesses> all(new WorkerProcesses(job.train_data, std::move(places), cancel));
+    if (credentials) TIDELINE_CHECK_OK(check_worker_credentials(*credentials));
+    all->credentials_ = credentials;
+    all->own_name_ = credentials ? credentials->identity().name : std::string();
     std::error_code unresolved;
     all->self_ = std::filesystem::canonical("/proc/self/exe", unresolved).string();
     if (unresolved) return Error{ErrorCode::kNotFound, "cannot find this program's executable in /proc"};
     const auto copy_one = [&](std::size_t first, std::size_t count) -> Status {
-      ServeRequest request{.data = all->data_, .first = first, .count = count};
+      ServeRequest request{.data = all->data_, .first = first, .count = count, .credentials = credentials, .coordinator = all->own_name_};
       // Of data that all workers read one of them speaks.
       request.is_silent = first > 0 && all->data_.find("{worker}") == std::string::npos;
       for (std::size_t worker = first; worker < std::min(first + count, all->places_.size()); ++worker)
@@ -94,6 +99,8 @@ class WorkerProcesses {
     return all;
   }
   const std::vector<WorkerPlace>& places() const { return places_; }
+  // In the certificate of all of them; empty on plain TCP.
+  const std::string& name() const { return own_name_; }
 
   // Where a worker that is lost can be called now. Starts its process anew if that has ended, and does not wait for it.
   Result<Address> find_again(std::uint32_t worker) {
@@ -122,9 +129,9 @@ class WorkerProcesses {
 
   // With a program that loads the library again: this process has threads by now.
   Result<Process> start_one(std::size_t first, std::size_t count) const {
-    return Process::start({.words = {self_, "worker", "--quiet", "--data", data_, "--first", std::to_string(first), "--count",
-                                     std::to_string(count)},
-                           .pipe_output = true});
+    std::vector<std::string> words{self_, "worker", "--quiet", "--data", data_, "--first", std::to_string(first), "--count", std::to_string(count)};
+    if (credentials_) words.insert(words.end(), {"--trust=" + credentials_->folder(), "--coordinator=" + own_name_});
+    return Process::start({.words = std::move(words), .pipe_output = true});
   }
 
   // Until it has said where all its workers listen: each line ends with an address.
@@ -140,6 +147,8 @@ class WorkerProcesses {
   const std::string data_;
   const std::vector<WorkerPlace> places_;
   const CancelToken cancel_;
+  std::shared_ptr<trust::Credentials> credentials_;
+  std::string own_name_;
   std::string self_;
   std::vector<Home> homes_;
 };
@@ -152,6 +161,7 @@ struct Workers {
   std::unique_ptr<Transport> paced;  // to workers whose links are emulated
   std::vector<Address> addresses;
   std::vector<Address> servers;
+  std::vector<std::string> nodes = {};  // of the workers, then of the servers
 };
 
 // None where nothing is emulated.
@@ -185,6 +195,7 @@ Result<Workers> find_workers(const Job& job, const RunRequest& request, Transpor
     const std::vector<WorkerPlace>& places = workers.here->places();
     std::vector<std::pair<Address, LinkShape>> links;
     workers.addresses = workers.here->addresses();
+    workers.nodes.assign(workers.addresses.size(), workers.here->name());
     const auto first_server = workers.addresses.begin() + static_cast<std::ptrdiff_t>(job.workers);
     workers.servers.assign(first_server, workers.addresses.end());
     workers.addresses.erase(first_server, workers.addresses.end());
@@ -195,10 +206,12 @@ Result<Workers> find_workers(const Job& job, const RunRequest& request, Transpor
   TIDELINE_TRY(const Cluster cluster, load_cluster(request.cluster));
   TIDELINE_TRY(workers.elsewhere, hire_workers(transport, cluster, job, control.cancel));
   workers.addresses = workers.elsewhere->addresses();
+  workers.nodes = workers.elsewhere->nodes();
   std::vector<std::string> places = workers.elsewhere->places();
   if (job.servers.count > 0) {
     TIDELINE_TRY(workers.servers_elsewhere, hire_servers(transport, cluster, job, control.cancel));
     workers.servers = workers.servers_elsewhere->addresses();
+    std::ranges::copy(workers.servers_elsewhere->nodes(), std::back_inserter(workers.nodes));
     places.insert(places.end(), workers.servers_elsewhere->places().begin(), workers.servers_elsewhere->places().end());
   }
   for (const std::string& place : places) tell(control, place);
@@ -287,7 +300,7 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
   std::unique_ptr<WorkerProcesses> here;
   if (request.cluster.empty()) {
     TIDELINE_TRY(std::vector<WorkerPlace> places, places_of(job, request));
-    TIDELINE_TRY(here, WorkerProcesses::start(job, std::move(places), control.serve, control.cancel));
+    TIDELINE_TRY(here, WorkerProcesses::start(job, std::move(places), request.credentials, control.serve, control.cancel));
   }
   if (control.on_copied) control.on_copied();
   TIDELINE_TRY(const std::string for_workers, model_of_workers(job, file, control));
@@ -320,7 +333,7 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
                    fmt::format("model and teacher are {} together; at most {} are sent to workers", format_bytes(sent.size()),
                                format_bytes(limits::kTrainModelBytesMax))};
   }
-  const auto transport = make_tcp_transport({});
+  const auto transport = make_node_transport(request.credentials);
   TIDELINE_TRY(const Workers workers, find_workers(job, request, *transport, std::move(here), control));
 
   TrainOptions options{.transport = workers.paced ? *workers.paced : *transport,
@@ -331,6 +344,7 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
                        .size = model->size(),
                        .cancel = control.cancel};
   options.blocks = std::move(blocks);
+  if (request.credentials) options.nodes = workers.nodes;
   options.find_again = [&](std::uint32_t worker) {
     return workers.here ? workers.here->find_again(worker) : workers.elsewhere->find_again(worker);
   };

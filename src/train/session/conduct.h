@@ -27,6 +27,8 @@ struct RunRequest {
   std::string bandwidth, bandwidth_back, rtt;
   double slowdown = 1;
   bool resume = false;
+  // Null: plain TCP. Workers on this machine use them too.
+  std::shared_ptr<trust::Credentials> credentials = nullptr;
   bool is_emulated() const {
     return !emulate.empty() || !bandwidth.empty() || !bandwidth_back.empty() || !rtt.empty() || slowdown != 1;
   }

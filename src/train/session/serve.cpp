@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
+#include "core/base/name.h"
 #include "core/base/text.h"
 #include "models/data/class_folders.h"
 #include "models/data/data_folder.h"
@@ -17,6 +18,8 @@
 #include "models/engine/engine.h"
 #include "models/evaluate/evaluate.h"
 #include "models/model/model.h"
+#include "net/transport/tls.h"
+#include "net/trust/credentials.h"
 #include "train/hire/paced.h"
 #include "train/job/job.h"
 #include "train/learn/net_learner.h"
@@ -111,8 +114,19 @@ class WorkerData {
 
 }  // namespace
 
+Status check_worker_credentials(trust::Credentials& credentials) {
+  const trust::Identity own = credentials.identity();
+  if (own.role == trust::Role::kNode) return credentials.check();
+  return Error{ErrorCode::kPermissionDenied,
+               fmt::format("workers on this machine need a certificate of role node, and '{}' has role {}; use --cluster to run them on nodes",
+                           own.name, trust::to_string(own.role))};
+}
+
 Status serve_workers(const ServeRequest& request, const ServeControl& control) {
-  const auto transport = make_tcp_transport({.connections_max = 4 * limits::kTrainWorkersMax});
+  if (request.credentials ? !is_node_name(request.coordinator) : !request.coordinator.empty())
+    return Error{ErrorCode::kInvalidArgument, "--trust and --coordinator go together; give the name in the coordinator's certificate"};
+  if (request.credentials) TIDELINE_CHECK_OK(check_worker_credentials(*request.credentials));
+  const auto transport = make_node_transport(request.credentials, {.connections_max = 4 * limits::kTrainWorkersMax});
   std::vector<std::unique_ptr<Listener>> listeners;
   for (std::size_t i = 0; i < request.count; ++i) {
     TIDELINE_TRY(auto listener, transport->listen({request.listen, 0}));
@@ -142,7 +156,8 @@ Status serve_workers(const ServeRequest& request, const ServeControl& control) {
          .listener = *listeners[i],
          .make_learner = make,
          .class_names = [&data, worker = static_cast<std::uint32_t>(request.first + i)] { return data.class_names(worker); },
-         .cancel = control.cancel});
+         .cancel = control.cancel,
+ .coordinator = request.coordinator});
   };
   std::vector<std::thread> threads;
   // A thread that cannot be had ends those there are; none may be left running.

@@ -2,12 +2,17 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "core/base/address.h"
 #include "core/base/cancel.h"
 #include "core/base/result.h"
+
+namespace tideline::trust {
+class Credentials;
+}
 
 namespace tideline::train {
 
@@ -19,6 +24,9 @@ struct ServeRequest {
   std::size_t count = 1;
   std::vector<std::string> places;  // of each (train/hire/paced.h), where a site is emulated
   bool is_silent = false;           // says nothing of pictures that were left out
+  // For TLS: a certificate of role node, and the only name that may coordinate these workers. Both or neither.
+  std::shared_ptr<trust::Credentials> credentials = nullptr;
+  std::string coordinator = {};
 };
 
 struct ServeControl {
@@ -26,6 +34,9 @@ struct ServeControl {
   std::function<void(const std::string&)> note;                          // on any thread
   CancelToken cancel;
 };
+
+// kPermissionDenied unless workers can listen with that certificate.
+Status check_worker_credentials(trust::Credentials& credentials);
 
 // Until their coordinator is done.
 Status serve_workers(const ServeRequest& request, const ServeControl& control);
