@@ -1,4 +1,6 @@
 // tideline trust: a certificate authority for a site.
+#include <cstdio>
+
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -7,6 +9,8 @@
 #include "core/base/units.h"
 #include "core/platform/private_file.h"
 #include "net/authority/authority.h"
+#include "net/authority/issuer.h"
+#include "net/authority/join.h"
 #include "net/trust/certificate.h"
 #include "net/trust/credentials.h"
 #include "trust_show.h"
@@ -25,6 +29,9 @@ struct TrustArguments {
   std::string expires;
   std::string issuer;
   std::string serial;
+  std::string listen = "127.0.0.1:7410";
+  std::string token_file;
+  std::string timeout = "30s";
   std::vector<std::string> hosts;
   bool all = false;
 };
@@ -101,6 +108,30 @@ Status trust_token(const TrustArguments& options, const Context& context) {
   return {};
 }
 
+Status trust_serve(const TrustArguments& options, const Context& context) {
+  if (context.quiet) set_log_level(LogLevel::kError);
+  TIDELINE_TRY(const Address address, parse_address(options.listen));
+  TIDELINE_TRY(Authority opened, Authority::open(options.folder));
+  TIDELINE_TRY(const auto issuer, authority::Issuer::listen(std::move(opened), address));
+  fmt::print("listening on {}\n", to_string(issuer->address()));
+  std::fflush(stdout);
+  issuer->run(context.interrupted);
+  return {};
+}
+
+Status trust_join(const TrustArguments& options, const Context& context) {
+  if (context.quiet) set_log_level(LogLevel::kError);
+  TIDELINE_TRY(const Address issuer, authority::parse_issuer(options.issuer));
+  TIDELINE_TRY(const Millis timeout, parse_duration(options.timeout));
+  const authority::JoinOptions joining{.issuer = issuer,
+                                       .token_file = options.token_file,
+                                       .folder = options.out,
+                                       .patience = std::chrono::duration_cast<Nanos>(timeout)};
+  TIDELINE_TRY(const trust::Identity identity, authority::join(joining, context.interrupted));
+  print_new_folder(context, options.out, identity);
+  return {};
+}
+
 void add_grant_options(CLI::App& command, TrustArguments& options, const std::string& default_lifetime) {
   command.add_option("name", options.name, "The holder's name; for a node, its name in the cluster file")->required();
   command
@@ -160,6 +191,22 @@ void add_trust_command(CLI::App& app, Context& context) {
       ->type_name("DURATION");
   token->add_option("--out", options->out, "Write the token to this file, with mode 0600 (default: print it)")->type_name("FILE");
 
+  auto* serve = add("serve", "Run the issuer, which accepts tokens, renews certificates and distributes revocations",
+                    "Examples:\n  tideline trust serve ca --listen 0.0.0.0:7410", trust_serve);
+  add_authority(*serve);
+  serve->add_option("--listen", options->listen, "Address to listen on")->type_name("HOST:PORT")->capture_default_str();
+
+  auto* join = add("join", "Create a key on this host, and exchange a token for its certificate",
+                   "Examples:\n  tideline trust join 192.0.2.30:7410 --token-file laptop.token --out laptop-trust", trust_join);
+  join->add_option("issuer", options->issuer, "HOST:PORT of `tideline trust serve`")->required();
+  join->add_option("--token-file", options->token_file, "File with a token from `tideline trust token`")
+      ->type_name("FILE")
+      ->required();
+  join->add_option("--out", options->out, "The trust folder to write")->type_name("FOLDER")->required();
+  join->add_option("--timeout", options->timeout, "How long to retry an unreachable issuer")
+      ->type_name("DURATION")
+      ->capture_default_str();
+
   auto* revoke = add("revoke", "Revoke the certificates and tokens of a name, or one certificate",
                      "Examples:\n"
                      "  tideline trust revoke ca gateway\n"
@@ -177,7 +224,7 @@ void add_trust_command(CLI::App& app, Context& context) {
   show->add_option("path", options->folder, "An authority's folder, a trust folder or a PEM file")->required();
   show->add_flag("--all", options->all, "Of an authority, also list renewed certificates and tokens that no longer work");
 
-  for (auto* command : {init, issue, token, revoke, show}) add_output_option(*command, context);
+  for (auto* command : {init, issue, token, join, revoke, show}) add_output_option(*command, context);
 }
 
 }  // namespace tideline::app

@@ -185,7 +185,9 @@ Result<CertificateRecord> Authority::redeem(const Application& application) cons
                  fmt::format("[trust] the join token is for the {} '{}', not for the {} '{}'", to_string(subject.role),
                              subject.name, to_string(application.role.value_or(subject.role)),
                              printable(application.name.empty() ? subject.name : application.name))};
-  TIDELINE_TRY(const trust::Key key, key_of_signing_request(application.signing_request));
+  const auto proven = key_of_signing_request(application.signing_request);
+  if (!proven) return Error{ErrorCode::kUnauthenticated, proven.error().message};
+  const trust::Key& key = *proven;
   const WallTime now = trust::wall_now();
   if (token.serial.empty()) {
     if (now > token.expires) return bad_token("expired at " + trust::format_time(token.expires));

@@ -1,0 +1,120 @@
+#include "net/authority/issuer.h"
+
+#include <fmt/format.h>
+
+#include "core/base/guard.h"
+#include "net/transport/tls.h"
+
+namespace tideline::authority {
+namespace {
+
+constexpr Seconds kRequestTimeout{10};
+constexpr Seconds kSendTimeout{45};
+constexpr Seconds kCloseTimeout{2};
+// Of the issuer's own certificate.
+constexpr Seconds kSelfCheckPeriod{60};
+constexpr std::chrono::milliseconds kAcceptPause{20};
+
+}  // namespace
+
+Result<std::unique_ptr<Issuer>> Issuer::listen(Authority authority, const Address& address) {
+  // A `revoke` may have ended between the ledger and the list.
+  TIDELINE_CHECK_OK(authority.publish_revocations());
+  TIDELINE_TRY(const std::string folder, authority.refresh_issuer_folder());
+  TIDELINE_TRY(auto credentials, trust::Credentials::open(folder));
+  std::unique_ptr<Issuer> issuer(new Issuer(std::move(authority)));
+  issuer->transport_ = make_tls_transport(std::move(credentials), {.anonymous_clients = true});
+  TIDELINE_TRY(issuer->listener_, issuer->transport_->listen(address));
+  return issuer;
+}
+
+void Issuer::run(const CancelToken& stop) {
+  const auto watch = stop.watch([this] { listener_->shutdown(); });
+  SteadyTime next_check = deadline_in(kSelfCheckPeriod);
+  while (!stop.cancelled()) {
+    guarded("accepting a client of the issuer", [&] {
+      if (std::chrono::steady_clock::now() >= next_check) {
+        next_check = deadline_in(kSelfCheckPeriod);
+        if (const auto refreshed = authority_.refresh_issuer_folder(); !refreshed)
+          log(LogLevel::kWarning, "cannot renew the issuer's own certificate: " + refreshed.error().message);
+      }
+      auto accepted = listener_->accept(next_check);
+      if (accepted) return admit(std::move(*accepted));
+      if (accepted.error().code == ErrorCode::kDeadlineExceeded || stop.cancelled()) return;
+      failures_.log(LogLevel::kWarning, accepted.error().message);
+      stop.wait_for(kAcceptPause);
+    });
+  }
+  for (const auto& kind : clients_)
+    for (const auto& client : kind)
+      if (const auto open = client.lock()) open->shutdown();
+  pool_.finish();
+}
+
+void Issuer::admit(std::unique_ptr<Connection> accepted) {
+  const std::shared_ptr<Connection> connection = std::move(accepted);
+  auto& kind = clients_[connection->identity() != nullptr ? 1 : 0];
+  std::erase_if(kind, [](const std::weak_ptr<Connection>& client) { return client.expired(); });
+  if (kind.size() >= kClientsMax) {
+    if (const auto oldest = kind.front().lock()) oldest->shutdown();
+    kind.pop_front();
+  }
+  kind.push_back(connection);
+  if (!pool_.post([this, connection] { serve(*connection); })) failures_.log(LogLevel::kWarning, "cannot start a thread");
+}
+
+void Issuer::serve(Connection& connection) {
+  const auto body = receive_message(connection, kRequestBytesMax, deadline_in(kRequestTimeout));
+  if (!body && body.error().code != ErrorCode::kCorrupt) return;
+  const Result<Request> request = body ? decode_request(*body) : body.error();
+  const Reply reply = request ? respond(*request, connection) : Reply{.error = request.error()};
+  if (reply.error) refusals_.log(LogLevel::kWarning, fmt::format("refused {}: {}", connection.peer(), reply.error->message));
+  if (send_message(connection, encode(reply), deadline_in(kSendTimeout))) connection.finish(deadline_in(kCloseTimeout));
+}
+
+Reply Issuer::respond(const Request& request, const Connection& connection) {
+  // Local causes name local files, which are not for clients. A client retries kOverloaded.
+  const auto for_client = [this](const Error& error) {
+    if (error.code == ErrorCode::kUnauthenticated || error.code == ErrorCode::kPermissionDenied) return error;
+    failures_.log(LogLevel::kError, error.message);
+    return Error{ErrorCode::kOverloaded, "[trust] the issuer cannot use its authority now; see the issuer's log"};
+  };
+  Reply reply;
+  auto revoked = revocations_after(request.join ? 0 : request.revocation_number);
+  if (!revoked) return {.error = for_client(revoked.error())};
+  auto certificate = certificate_for(request, connection);
+  if (certificate)
+    reply.certificate = std::move(*certificate);
+  else
+    reply.error = for_client(certificate.error());
+  if (request.join && reply.error) return reply;
+  reply.revoked = std::move(*revoked);
+  if (request.join) reply.authority = authority_.root_pem();
+  return reply;
+}
+
+// Our clock decides when a renewal is due, because the client may have none.
+Result<std::string> Issuer::certificate_for(const Request& request, const Connection& connection) {
+  const trust::Identity* peer = connection.identity();
+  if (!request.join && (peer == nullptr || trust::wall_now() < renewal_time(*peer))) return std::string();
+  TIDELINE_TRY(const CertificateRecord record, request.join ? authority_.redeem(*request.join) : authority_.renew(peer->serial));
+  const trust::Identity& issued = record.identity;
+  if (!request.join && issued.serial == peer->serial) return std::string();
+  log(LogLevel::kInfo,
+      fmt::format("{} '{}' {} from {}: serial {}, valid until {}", to_string(issued.role), issued.name,
+                  request.join ? "joined" : "renewed", connection.peer(), issued.serial, trust::format_time(issued.not_after)));
+  return record.pem;
+}
+
+Result<std::string> Issuer::revocations_after(std::int64_t number) {
+  const std::lock_guard lock(list_mutex_);
+  TIDELINE_TRY(std::string pem, authority_.revocation_list_pem());
+  if (pem != list_pem_) {
+    TIDELINE_TRY(const auto lists, trust::parse_revocation_lists(pem));
+    list_number_ = number_of(*lists.front());
+    list_pem_ = std::move(pem);
+  }
+  return list_number_ > number ? list_pem_ : std::string();
+}
+
+}  // namespace tideline::authority

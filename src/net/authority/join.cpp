@@ -1,0 +1,126 @@
+#include "net/authority/join.h"
+
+#include <filesystem>
+
+#include <fmt/format.h>
+#include <openssl/x509.h>
+
+#include "core/base/backoff.h"
+#include "core/base/log.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "core/platform/private_file.h"
+#include "net/authority/protocol.h"
+
+namespace tideline::authority {
+namespace {
+
+// Stored before the token is sent, so that the certificate of a lost reply can be fetched again, even after a restart.
+constexpr std::string_view kPendingKeyFile = "joining-key.pem";
+// Identifies the token that the folder joined with, and cannot be used in its place.
+constexpr std::string_view kJoinedFile = "joined.txt";
+
+std::string joined_mark(const Token& token) { return sha256(format_token(token)).hex() + "\n"; }
+
+bool has_joined_with(const std::string& folder, const Token& token) {
+  const std::string mark = joined_mark(token);
+  const auto stored = read_file(file_in(folder, kJoinedFile), mark.size());
+  return stored && *stored == mark;
+}
+
+Result<trust::Identity> valid_identity(const std::string& folder) {
+  TIDELINE_TRY(const auto credentials, trust::Credentials::open(folder));
+  TIDELINE_CHECK_OK(credentials->check());
+  return credentials->identity();
+}
+
+Result<trust::Key> pending_key(const std::string& folder) {
+  TIDELINE_CHECK_OK(make_trust_folder(folder));
+  TIDELINE_TRY(const FolderLock lock, FolderLock::take(folder));
+  const std::string path = file_in(folder, kPendingKeyFile);
+  if (has_file(folder, kPendingKeyFile)) return read_key(path);
+  TIDELINE_TRY(trust::Key key, make_key());
+  TIDELINE_TRY(const std::string pem, private_key_pem(*key));
+  TIDELINE_CHECK_OK(write_private_file(path, pem));
+  return key;
+}
+
+bool is_temporary(ErrorCode code) {
+  // kNotFound: the host name does not resolve yet.
+  return code == ErrorCode::kDisconnected || code == ErrorCode::kDeadlineExceeded || code == ErrorCode::kNotFound ||
+         code == ErrorCode::kOverloaded;
+}
+
+Result<Reply> apply(const JoinOptions& options, const Token& token, EVP_PKEY& key, SteadyTime until, const CancelToken& cancel) {
+  TIDELINE_TRY(const auto credentials, trust::Credentials::pinned(token.authority));
+  TIDELINE_TRY(std::string signing_request, make_signing_request(key));
+  const Request request{.join = Application{token.secret, std::move(signing_request), options.name, options.role}};
+  Backoff backoff(std::chrono::milliseconds(250), Seconds(15));
+  LogLimit retries;
+  for (;;) {
+    auto reply = ask_issuer(credentials, options.issuer, request, cancel);
+    if (reply && !reply->error) return reply;
+    const Error error = with_context(reply ? *reply->error : reply.error(), "cannot join at " + to_string(options.issuer));
+    const SteadyTime now = std::chrono::steady_clock::now();
+    if (!cancel.cancelled()) {
+      if (!is_temporary(error.code) || now >= until) return error;
+      retries.log(LogLevel::kWarning, error.message + "; retrying");
+    }
+    if (cancel.wait_for(std::min<std::chrono::nanoseconds>(backoff.next(), until - now)))
+      return Error{ErrorCode::kCancelled, "interrupted"};
+  }
+}
+
+Result<trust::Identity> obtain(const JoinOptions& options, const Token& token, SteadyTime until, const CancelToken& cancel) {
+  TIDELINE_TRY(const trust::Key key, pending_key(options.folder));
+  TIDELINE_TRY(const Reply reply, apply(options, token, *key, until, cancel));
+  const auto roots = trust::parse_certificates(reply.authority);
+  const auto chain = trust::parse_certificates(reply.certificate);
+  if (!roots || roots->size() != 1 || trust::fingerprint(*roots->front()) != token.authority || !chain ||
+      X509_check_private_key(chain->front().get(), key.get()) != 1 || !trust::parse_revocation_lists(reply.revoked))
+    return Error{ErrorCode::kCorrupt, "[trust] the issuer's reply does not match the token and our key"};
+  TIDELINE_TRY(trust::Identity identity, trust::identity_of(*chain->front()));
+  TIDELINE_TRY(const std::string key_pem, private_key_pem(*key));
+
+  TIDELINE_TRY(const FolderLock lock, FolderLock::take(options.folder));
+  TIDELINE_CHECK_OK(write_folder(options.folder, {reply.authority, reply.certificate, key_pem, reply.revoked, options.issuer}));
+  TIDELINE_CHECK_OK(write_private_file(file_in(options.folder, kJoinedFile), joined_mark(token)));
+  std::error_code ignored;
+  std::filesystem::remove(file_in(options.folder, kPendingKeyFile), ignored);
+  return identity;
+}
+
+Result<trust::Identity> keep(const JoinOptions& options, trust::Identity identity) {
+  if (const auto stored = read_issuer(options.folder); stored && *stored == options.issuer) return identity;
+  TIDELINE_TRY(const FolderLock lock, FolderLock::take(options.folder));
+  TIDELINE_CHECK_OK(write_issuer(options.folder, options.issuer));
+  return identity;
+}
+
+}  // namespace
+
+Result<trust::Identity> join(const JoinOptions& options, const CancelToken& cancel) {
+  const auto token = read_token(options.token_file);
+  const auto held = valid_identity(options.folder);
+  if (token && has_joined_with(options.folder, *token)) {
+    if (held) return keep(options, *held);
+    return Error{ErrorCode::kUnauthenticated,
+                 fmt::format("{}. The token in '{}' was already used: create a new one with `tideline trust token` to join again",
+                             held.error().message, printable(options.token_file, 400))};
+  }
+  const bool may_keep = held && options.keeps_valid_certificate;
+  if (!token && !may_keep) return token.error();
+  if (!token && token.error().code == ErrorCode::kNotFound) return keep(options, *held);
+
+  // A new token is used even with a certificate that looks valid, which may have been revoked while this host was down.
+  auto joined = token ? obtain(options, *token, deadline_in(may_keep ? Seconds(0) : options.patience), cancel) : token.error();
+  if (joined || cancel.cancelled()) return joined;
+  if (may_keep) {
+    log(LogLevel::kWarning, joined.error().message + "; keeping the present certificate");
+    return keep(options, *held);
+  }
+  // Another process may have joined with this folder and token meanwhile.
+  return has_joined_with(options.folder, *token) ? valid_identity(options.folder) : joined;
+}
+
+}  // namespace tideline::authority
