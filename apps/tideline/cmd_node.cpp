@@ -20,6 +20,8 @@
 #include "device_option.h"
 #include "metrics_option.h"
 #include "models/engine/devices.h"
+#include "net/authority/folder.h"
+#include "net/authority/join.h"
 #include "net/transport/shaped/adjustable.h"
 #include "net/transport/transport.h"
 #include "net/trust/credentials.h"
@@ -51,6 +53,8 @@ struct NodeArguments {
   std::string train;
   std::string cameras;
   std::string sinks;
+  std::optional<std::string> join;
+  std::optional<std::string> token_file;
   std::string log_level = "info";
   std::string drain = "5s";
   std::vector<std::string> allow_next;
@@ -205,8 +209,23 @@ Status take_certificate_name(trust::Credentials& credentials, NodeArguments& opt
   return credentials.check();
 }
 
+// Sets context.trust_folder.
+Status join_site(const NodeArguments& options, Context& context) {
+  if (!options.join && !options.token_file) return {};
+  if (!options.join || !options.token_file) return Error{ErrorCode::kInvalidArgument, "--join and --token-file need each other"};
+  if (context.trust_folder.empty()) context.trust_folder = options.store + "/trust";
+  TIDELINE_TRY(const Address issuer, authority::parse_issuer(*options.join));
+  const authority::JoinOptions joining{.issuer = issuer,
+                                       .token_file = *options.token_file,
+                                       .folder = context.trust_folder,
+                                       .name = options.has_name ? options.name : "",
+                                       .role = trust::Role::kNode,
+                                       .keeps_valid_certificate = true};
+  TIDELINE_CHECK_OK(authority::join(joining, context.interrupted));
+  return {};
+}
+
 Status run_node(NodeArguments options, Context& context) {
-  set_log_level(context.quiet ? LogLevel::kError : log_level_of(options.log_level));
   if (context.credentials) {
     TIDELINE_CHECK_OK(take_certificate_name(*context.credentials, options));
     // Handshakes take descriptors beside the connections.
@@ -404,9 +423,20 @@ void add_node_command(CLI::App& app, Context& context) {
       "/etc/tideline/sinks.yaml\n"
       "SIGTERM, SIGHUP or Ctrl-C drains: running requests finish, new ones are refused.");
   add_trust_option(*command, context);
-  on_run(*command, context, [options, command, &context] {
+  command
+      ->add_option("--join", options->join,
+                   "Get a certificate from `tideline trust serve` at this address, unless the node has one. It is kept in the "
+                   "--trust folder (default: trust in the --store folder)")
+      ->type_name("HOST:PORT");
+  command->add_option("--token-file", options->token_file, "For --join: file with a token from `tideline trust token`")
+      ->type_name("FILE");
+  // Not on_run(): joining creates the trust folder that it would open.
+  command->callback([options, command, &context] {
     options->has_name = command->get_option("--name")->count() > 0;
-    return run_node(*options, context);
+    set_log_level(context.quiet ? LogLevel::kError : log_level_of(options->log_level));
+    Status status = join_site(*options, context);
+    if (status) status = with_trust(context, [&] { return run_node(*options, context); });
+    if (!status) context.exit_code = report(context, status.error());
   });
 }
 

@@ -85,10 +85,13 @@ int run(int argc, char** argv) {
   add_manual_command(app, context);
   app.group_subcommands("Shell");
 
-  if (reads_standard_input(argc, argv) > 1) {
-    constexpr std::string_view kOnce = "only one file can be - (standard input)";
-    if (wants_json(argc, argv)) print_error_json("USAGE", kOnce);
-    fmt::print(stderr, "tideline: {}\n", kOnce);
+  std::string_view refusal;
+  if (reads_standard_input(argc, argv) > 1) refusal = "only one file can be - (standard input)";
+  if (has_join_token({argv, argv + argc}))
+    refusal = "other users can read a token on the command line; give --token-file the name of a file that holds it";
+  if (!refusal.empty()) {
+    if (wants_json(argc, argv)) print_error_json("USAGE", refusal);
+    fmt::print(stderr, "tideline: {}\n", refusal);
     return kExitUsage;
   }
   try {

@@ -1,6 +1,6 @@
 #include "trust_option.h"
 
-#include "net/trust/credentials.h"
+#include "net/authority/renewer.h"
 
 namespace tideline::app {
 
@@ -19,7 +19,7 @@ void add_trust_option(CLI::App& command, Context& context) {
 
 Status with_trust(Context& context, const std::function<Status()>& body) {
   if (!context.trust_folder.empty()) {
-    TIDELINE_TRY(context.credentials, trust::Credentials::open(context.trust_folder));
+    TIDELINE_TRY(context.credentials, authority::open_renewing(context.trust_folder));
   }
   Status status = body();
   context.credentials = nullptr;

@@ -1,13 +1,21 @@
-// Usage errors quote the argument that is wrong, which may be an address with a password.
+// Usage errors quote the argument that is wrong, which may be an address with a password, or a join token.
 #pragma once
 
+#include <algorithm>
 #include <span>
 #include <string>
 #include <string_view>
 
 #include "core/base/address_parts.h"
+#include "net/authority/token.h"
 
 namespace tideline::app {
+
+inline bool has_join_token(std::span<char* const> arguments) {
+  return std::ranges::any_of(arguments, [](std::string_view argument) {
+    return argument.find(authority::kTokenPrefix) != std::string_view::npos;
+  });
+}
 
 // `message` with every address among `arguments` as logs show it.
 inline std::string without_secrets(std::string message, std::span<char* const> arguments) {

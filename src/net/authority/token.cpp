@@ -27,10 +27,6 @@ Result<Token> parse_token(std::string_view text) {
 
 Result<Token> read_token(const std::string& path) {
   constexpr std::uint64_t kFileBytesMax = 4096;
-  // The error of a missing file would quote it.
-  if (path.find(kTokenPrefix) != std::string::npos)
-    return Error{ErrorCode::kInvalidArgument,
-                 "[trust] --token-file takes the name of a file, not the token: other users can read a command line"};
   TIDELINE_TRY(const std::string text, read_file(path, kFileBytesMax));
   auto token = parse_token(text);
   if (!token) return with_context(token.error(), fmt::format("[trust] '{}'", printable(path)));
