@@ -48,6 +48,7 @@ target_link_libraries(write_train_seeds PRIVATE tideline_flags tideline_train_se
 tideline_fuzz(control SOURCES control_fuzz.cpp DEPENDS tideline_coordinator)
 tideline_fuzz(frames SOURCES frames_fuzz.cpp DEPENDS tideline_camera)
 tideline_fuzz(kserve SOURCES kserve_fuzz.cpp DEPENDS tideline_kserve nlohmann_json::nlohmann_json)
+tideline_fuzz(issuer SOURCES issuer_fuzz.cpp DEPENDS tideline_authority)
 tideline_fuzz(form SOURCES form_fuzz.cpp DEPENDS tideline_http)
 tideline_fuzz(http SOURCES http_fuzz.cpp DEPENDS tideline_http)
 tideline_fuzz(frigate SOURCES frigate_fuzz.cpp DEPENDS tideline_frigate_protocol)

@@ -2,6 +2,7 @@
 tideline_python_test(chaos_invariants_test invariants_test.py LABEL unit)
 if(TIDELINE_CAMERAS)
   tideline_python_test(chaos chaos.py ARGUMENTS --seed 1)
-  # It mostly waits, so it starts early and others run beside it.
-  set_tests_properties(chaos PROPERTIES COST 100)
+  tideline_python_test(chaos_tls chaos.py ARGUMENTS --seed 1 --tls --only kill --rounds 2)
+  # They mostly wait, so they start early and others run beside them.
+  set_tests_properties(chaos chaos_tls PROPERTIES COST 100)
 endif()

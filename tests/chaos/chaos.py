@@ -92,6 +92,9 @@ class Run:
     def play(self, rounds):
         self.deployment.write_site()
         self.deployment.broker.start()
+        middle = (len(rounds) + 1) // 2
+        if self.deployment.has_tls:
+            self.deployment.start_authority(renewal_s=sum(each.seconds for each in rounds[:middle]))
         for name in ("server", "gateway"):
             self.services[name].start()
         self.start_coordinator(FIRST_FLEET)
@@ -102,6 +105,9 @@ class Run:
             with faults.OUTAGES[each.outage](self):
                 faults.FAULTS[each.fault](self)
             self.recover()
+            if self.deployment.has_tls and number == middle:
+                self.deployment.wait_for_renewal()
+                self.note("all certificates are renewed")
         self.recover()
 
 
@@ -131,6 +137,7 @@ def main():
     parser.add_argument("--longest", type=float, default=3, help="seconds that a fault lasts at most; the least is 2")
     parser.add_argument("--only", default="", help="only the faults whose name contains this")
     parser.add_argument("--no-mounts", action="store_true", help="emulate the full disk as on a host without mount namespaces")
+    parser.add_argument("--tls", action="store_true", help="use mutual TLS, and renew all certificates during the run")
     parser.add_argument("--log", type=pathlib.Path, help="write all process output and all events to this file")
     options = parser.parse_args()
     names = [name for name in faults.FAULTS if options.only in name]
@@ -140,12 +147,13 @@ def main():
     generator = random.Random(options.seed)
     rounds = faults.schedule(generator, options.rounds, options.longest, names)
     repeat = (f"tests/chaos/chaos.py --seed {options.seed} --rounds {options.rounds} --longest {options.longest}"
-              + (f" --only '{options.only}'" if options.only else "") + " --no-mounts" * (not can_mount))
+              + (f" --only '{options.only}'" if options.only else "") + " --no-mounts" * (not can_mount)
+              + " --tls" * options.tls)
     print(f"seed {options.seed}: {repeat}", *(f"  {number}. {each}" for number, each in enumerate(rounds, 1)), sep="\n")
     if not can_mount:
         print("NOT TESTED: ENOSPC. Without a mount namespace, a file size limit (EFBIG) stands in for the full disk.")
     with tempfile.TemporaryDirectory(prefix="tideline-chaos-") as folder, \
-            Deployment(options.binary, pathlib.Path(folder), own_loopback_address(), can_mount) as deployment:
+            Deployment(options.binary, pathlib.Path(folder), own_loopback_address(), can_mount, options.tls) as deployment:
         run, violations, status = Run(deployment, generator), [], None
         try:
             run.play(rounds)

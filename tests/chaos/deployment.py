@@ -5,13 +5,15 @@ import json
 import os
 import subprocess
 
+import certificates
 import frames
 from processes import Disk, Failure, Service, wait_for
 from receivers import Arrivals, Broker, FileReceiver, HttpReceiver
 
 DESTINATIONS = ("file", "mqtt-a", "mqtt-b", "http-a", "http-b")
 # Below the range of ephemeral ports, so nothing takes one while its service is down.
-PORTS = {"gateway": 27411, "server": 27412, "cameras": 27413, "broker": 27414, "http": 27415}
+PORTS = {"gateway": 27411, "server": 27412, "cameras": 27413, "broker": 27414, "http": 27415, "issuer": 27416}
+ROLES = {"gateway": "node", "server": "node", "coordinator": "caller"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -49,7 +51,7 @@ def write_json(path, value):
 class Deployment(contextlib.ExitStack):
     """Leaving it ends every process that it started. Paths in its files are relative to `folder`."""
 
-    def __init__(self, binary, folder, host, can_mount=False):
+    def __init__(self, binary, folder, host, can_mount=False, has_tls=False):
         super().__init__()
         self.binary, self.folder, self.host = binary, folder, host
         self.clock, self.arrivals, self.lines = frames.Clock(), Arrivals(), []
@@ -67,6 +69,12 @@ class Deployment(contextlib.ExitStack):
                          for name, command in commands.items()}
         up = [binary, "fleet", "up", "fleet.yaml", "--state", "coordinator/fleet.state", "--page", "off"]
         self.services["coordinator"] = Service("coordinator", up, "control at", self.log, folder)
+        self.has_tls, self.first_serials = has_tls, {}
+        if has_tls:
+            for name in ROLES:
+                self.services[name].command += ["--trust", f"{name}/trust"]
+            serve = [binary, "trust", "serve", "authority", "--listen", self.address("issuer")]
+            self.services["issuer"] = Service("issuer", serve, "listening on", self.log, folder)
         self.services["broker"] = self.broker.server
         for part in (*self.disks.values(), self.cameras, self.broker, *self.services.values()):
             self.callback(part.close)
@@ -80,8 +88,12 @@ class Deployment(contextlib.ExitStack):
     def log(self, name, line):
         self.lines.append(f"[frame {self.clock.frame()}] {name}: {line}")
 
-    def run(self, *arguments):
-        done = subprocess.run([self.binary, *arguments], cwd=self.folder, capture_output=True, text=True, timeout=300)
+    def address(self, name):
+        return f"{self.host}:{PORTS[name]}"
+
+    def run(self, *arguments, environment=None):
+        done = subprocess.run([self.binary, *arguments], cwd=self.folder, capture_output=True, text=True, timeout=300,
+                              env=environment)
         if done.returncode != 0:
             raise Failure(f"tideline {' '.join(arguments)} exited with {done.returncode}: {done.stderr}")
         return done.stdout
@@ -96,6 +108,27 @@ class Deployment(contextlib.ExitStack):
         write_json(self.folder / "site.yaml", {"version": 2, "nodes": nodes, "links": links, "source": "gateway"})
         write_json(self.folder / "cameras.yaml", {f"camera-{n}": self.cameras.url(n) for n in range(frames.CAMERAS)})
         (self.folder / "sample.jpg").write_bytes(frames.jpeg(0, 7))
+
+    def start_authority(self, renewal_s):
+        """All certificates are due for renewal after so many seconds."""
+        self.run("trust", "init", "authority")
+        for name, role in ROLES.items():
+            self.run("trust", "issue", "authority", name, "--role", role, "--out", f"{name}/trust", "--valid",
+                     certificates.LIFETIME, "--issuer", self.address("issuer"), environment=certificates.due_in(renewal_s))
+            self.first_serials[name] = certificates.stored_serial(self.folder / name / "trust")
+        self.services["issuer"].start()
+
+    def wait_for_renewal(self):
+        """Until the coordinator has a new certificate, and both nodes present one."""
+        caller = self.folder / "coordinator/trust"
+
+        def serial(name):
+            if name == "coordinator":
+                return certificates.stored_serial(caller)
+            return certificates.served_serial(self.address(name), caller)
+
+        for name, first in self.first_serials.items():
+            wait_for(f"the certificate of the {name} is not renewed", lambda name=name, first=first: serial(name) != first)
 
     def write_model(self, swapped):
         """With profiles of fixed times, so that the plan does not depend on this machine's load. The gateway is the slower

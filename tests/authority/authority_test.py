@@ -1,0 +1,464 @@
+"""`tideline trust`, `node --join` and renewal with real processes. The openssl program and Python's TLS are the judges."""
+import concurrent.futures
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import signal
+import socket
+import ssl
+import struct
+import subprocess
+import sys
+import tempfile
+import threading
+import unittest
+
+TESTS = pathlib.Path(__file__).resolve().parent.parent
+sys.path.insert(0, str(TESTS / "chaos"))
+
+from certificates import LIFETIME, connect, due_in, served_serial, shifted_clock, stored_serial
+from deployment import own_loopback_address, write_json
+from processes import Service, wait_for
+
+BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
+HOST = own_loopback_address()
+ISSUER, NODE, MOCK = (f"{HOST}:{port}" for port in (27420, 27421, 27422))
+BAD_INPUT, UNREACHABLE, DENIED = 3, 5, 6
+DAY = 86400
+
+
+def send(connection, body):
+    body = body if isinstance(body, bytes) else json.dumps(body).encode()
+    connection.sendall(b"TLI1" + struct.pack(">I", len(body)) + body)
+
+
+def receive(connection):
+    with connection.makefile("rb") as stream:
+        header = stream.read(8)
+        return json.loads(stream.read(struct.unpack(">I", header[4:])[0])) if header else None
+
+
+class Site(unittest.TestCase):
+    """An authority in the folder `ca`."""
+
+    def setUp(self):
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="tideline-authority-"))
+        self.addCleanup(shutil.rmtree, self.folder)
+        self.output = []
+        self.tideline("trust init ca")
+
+    def run_program(self, command, environment=None):
+        done = subprocess.run(command, cwd=self.folder, capture_output=True, text=True, timeout=120, env=environment, check=False)
+        self.output.append(done.stderr)
+        return done
+
+    def tideline(self, arguments, code=0, environment=None):
+        done = self.run_program([BINARY, *arguments.split()], environment)
+        self.assertEqual(done.returncode, code, f"{arguments}: {done.stdout}{done.stderr}")
+        return done.stderr if code else done.stdout
+
+    def openssl(self, arguments):
+        done = self.run_program(["openssl", *arguments.split()])
+        return done.stdout + done.stderr
+
+    def verify(self, name, options=""):
+        return self.openssl(f"verify -x509_strict -crl_check -CAfile ca/authority.pem -CRLfile ca/revoked.pem {options} "
+                            f"{name}/certificate.pem")
+
+    def show(self, path):
+        return json.loads(self.tideline(f"trust show {path} -o json"))
+
+    def issue(self, name, role="node", options="", environment=None, out=None):
+        self.tideline(f"trust issue ca {name} --role {role} --out {out or name} {options}", environment=environment)
+        return self.folder / (out or name)
+
+    def token(self, name, role="node", options="", environment=None):
+        self.tideline(f"trust token ca {name} --role {role} --out {name}.token {options}", environment=environment)
+        return (self.folder / f"{name}.token").read_text().strip()
+
+    def join(self, name, out=None, code=0, issuer=ISSUER, environment=None):
+        return self.tideline(f"trust join {issuer} --token-file {name}.token --out {out or name}", code, environment)
+
+    def start(self, arguments, ready="listening on", environment=None):
+        variables = [f"{key}={value}" for key, value in (environment or {}).items() if os.environ.get(key) != value]
+        service = Service(arguments, ["env", *variables, BINARY, *arguments.split()], ready,
+                          lambda _, line: self.output.append(line), self.folder)
+        self.addCleanup(service.close)
+        service.start()
+        return service
+
+    def serve(self, environment=None):
+        return self.start(f"trust serve ca --listen {ISSUER}", environment=environment)
+
+    def wait_for_log(self, text):
+        wait_for(lambda: f"no '{text}' in {self.output}", lambda: any(text in line for line in self.output))
+
+    def status(self, folder, code=0, environment=None):
+        write_json(self.folder / "site.yaml", {"version": 2, "source": "gateway", "links": [],
+                                               "nodes": [{"name": "gateway", "tier": "edge", "address": NODE}]})
+        return self.tideline(f"status site.yaml --trust {folder}", code, environment)
+
+    def ask(self, request, folder=None):
+        with connect(ISSUER, self.folder / "ca/authority.pem", folder) as connection:
+            send(connection, request)
+            return receive(connection)
+
+    @contextlib.contextmanager
+    def mock(self, folder, reply):
+        """A server with the certificate of `folder`. Yields the requests that it has received."""
+        chain = self.folder / "mock-chain.pem"
+        chain.write_text((folder / "certificate.pem").read_text() + (folder / "authority.pem").read_text())
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(chain, folder / "key.pem")
+        requests = []
+
+        def serve():
+            while True:
+                try:
+                    plain, _ = listener.accept()
+                except OSError:
+                    return
+                plain.settimeout(60)
+                with contextlib.suppress(OSError), context.wrap_socket(plain, server_side=True) as connection:
+                    if request := receive(connection):
+                        requests.append(request)
+                        if body := reply(request):
+                            send(connection, body)
+
+        with socket.create_server((HOST, int(MOCK.split(":")[1]))) as listener:
+            thread = threading.Thread(target=serve)
+            thread.start()
+            try:
+                yield requests
+            finally:
+                listener.shutdown(socket.SHUT_RDWR)
+                thread.join()
+
+
+class Commands(Site):
+    def test_openssl_accepts_each_role_for_its_purposes(self):
+        for role, serves in (("node", True), ("caller", False), ("observer", False)):
+            folder = self.issue(role, role)
+            self.assertIn(": OK", self.verify(role, f"-purpose sslclient -verify_hostname {role}"))
+            self.assertEqual(": OK" in self.verify(role, "-purpose sslserver"), serves)
+            text = self.openssl(f"x509 -noout -text -nameopt RFC2253 -in {role}/certificate.pem")
+            for part in (f"Subject: CN={role},OU={role}", "P-256", "CA:FALSE"):
+                self.assertIn(part, text)
+            self.assertEqual({path.name: path.stat().st_mode & 0o777 for path in folder.iterdir()},
+                             dict.fromkeys(("authority.pem", "certificate.pem", "key.pem", "revoked.pem"), 0o600))
+        self.assertEqual((self.folder / "ca/authority-key.pem").stat().st_mode & 0o777, 0o600)
+
+    def test_hosts_for_https(self):
+        self.issue("my_site", "caller", "--host site.example --host 192.0.2.7 --host 2001:db8::1")
+        for check in ("-verify_hostname site.example", "-verify_ip 192.0.2.7", "-verify_ip 2001:db8::1"):
+            self.assertIn(": OK", self.verify("my_site", f"-purpose sslserver {check}"))
+        self.assertEqual(self.show("my_site")["hosts"], ["site.example", "192.0.2.7", "2001:db8::1"])
+
+    def test_lifetime_and_backdating(self):
+        for valid, seconds in (("5s", 5), ("100s", 110), ("2d", 2 * DAY + 3600)):
+            self.issue("gateway", options=f"--valid {valid}")
+            dates = self.openssl("x509 -noout -dates -in gateway/certificate.pem").splitlines()
+            start, end = (ssl.cert_time_to_seconds(line.split("=")[1]) for line in dates)
+            self.assertEqual(end - start, seconds)
+
+    def test_bad_input_is_refused(self):
+        before = {path.name: path.read_bytes() for path in (self.folder / "ca").iterdir()}
+        for arguments, code, cause in (
+                ("init ca", BAD_INPUT, "never overwritten"),
+                ("issue ca a --role issuer --out a", 2, "--role"),
+                ("token ca a --role issuer", 2, "--role"),
+                ("issue ca a/b --role node --out a", BAD_INPUT, "a name is"),
+                ("issue ca a --role node --out ca", BAD_INPUT, "holds an authority"),
+                ("issue ca a --role node --out a --valid 10ms", BAD_INPUT, "minimum is 1s"),
+                ("issue ca a --role node --out a --valid 9000d", BAD_INPUT, "outlive the authority"),
+                ("issue ca a --role node --out a --host a,URI:b", BAD_INPUT, "neither a DNS name"),
+                ("issue ca a --role node --out a --issuer 127.0.0.1:0", BAD_INPUT, "port"),
+                ("issue nowhere a --role node --out a", BAD_INPUT, "trust init"),
+                ("revoke ca nobody", BAD_INPUT, "no certificate"),
+                ("revoke ca --serial 12", BAD_INPUT, "no certificate"),
+                ("revoke ca", BAD_INPUT, "NAME or --serial"),
+                ("show ca/revoked.pem", BAD_INPUT, "revoked.pem")):
+            with self.subTest(arguments):
+                self.assertIn(cause, self.tideline(f"trust {arguments}", code))
+        self.assertEqual({path.name: path.read_bytes() for path in (self.folder / "ca").iterdir()}, before)
+        self.assertFalse((self.folder / "a").exists())
+
+    def test_a_lost_ledger_does_not_clear_revocations(self):
+        (self.folder / "ca/ledger.sqlite").unlink()
+        self.assertIn("backup", self.tideline(f"trust serve ca --listen {ISSUER}", BAD_INPUT))
+
+    def test_revoking_a_name_covers_expired_certificates_and_tokens(self):
+        expired = self.issue("gateway", options="--valid 1s", environment=shifted_clock(-600), out="expired")
+        current, other = self.issue("gateway"), self.issue("server")
+        self.token("gateway")
+        self.assertEqual(json.loads(self.tideline("trust revoke ca gateway -o json"))["tokens"], 1)
+        listed = self.openssl("crl -noout -text -CAfile ca/authority.pem -in ca/revoked.pem")
+        self.assertIn("verify OK", listed)
+        self.assertEqual([stored_serial(each) in listed for each in (expired, current, other)], [True, True, False])
+        self.assertIn("certificate revoked", self.verify("gateway"))
+        self.issue("gateway", out="again")
+        self.assertIn(": OK", self.verify("again"))
+        self.assertEqual((self.folder / "again/revoked.pem").read_text(), (self.folder / "ca/revoked.pem").read_text())
+
+    def test_revoking_a_serial_spares_other_keys(self):
+        first, _ = self.issue("gateway", out="first"), self.issue("gateway", out="second")
+        self.tideline(f"trust revoke ca --serial {stored_serial(first).lower()}")
+        self.assertIn("certificate revoked", self.verify("first"))
+        self.assertIn(": OK", self.verify("second"))
+
+    def test_show(self):
+        folder = self.issue("gateway", options=f"--issuer {ISSUER}")
+        self.token("laptop", "caller")
+        expected = {"name": "gateway", "role": "node", "serial": stored_serial(folder), "state": "valid"}
+        authority = self.show("ca")
+        for shown in (self.show("gateway"), self.show("gateway/certificate.pem"), *authority["certificates"]):
+            self.assertLessEqual(expected.items(), shown.items())
+        self.assertEqual(self.show("gateway")["issuer"], ISSUER)
+        self.assertEqual([(token["name"], token["state"]) for token in authority["tokens"]], [("laptop", "unused")])
+        self.assertIn(authority["fingerprint"].upper(),
+                      self.openssl("x509 -noout -fingerprint -sha256 -in ca/authority.pem").replace(":", ""))
+        self.tideline("trust revoke ca gateway")
+        shutil.copy(self.folder / "ca/revoked.pem", folder)
+        self.assertIn("revoked", self.tideline("trust show gateway"))
+        self.assertRegex(self.tideline("trust show ca"), f"gateway +node +{expected['serial']} .* revoked")
+
+    def test_a_stored_ledger_opens(self):
+        shutil.copy(TESTS / "stored/ledger-1.sqlite", self.folder / "ca/ledger.sqlite")
+        shown = self.show("ca --all")
+        states = {each["name"]: (each["role"], each["state"] == "revoked") for each in shown["certificates"]}
+        self.assertEqual(states, {"gateway": ("node", False), "laptop": ("caller", True), "screen": ("observer", False)})
+        self.assertEqual({each["name"]: each["state"] == "used" for each in shown["tokens"]}, {"screen": True, "server": False})
+        self.tideline("trust revoke ca gateway")
+        listed = self.openssl("crl -noout -text -in ca/revoked.pem")
+        self.assertEqual({each["name"] for each in shown["certificates"] if each["serial"] in listed}, {"gateway", "laptop"})
+
+
+class Joining(Site):
+    NODE_COMMAND = f"node --listen {NODE} --store store --join {ISSUER} --token-file gateway.token"
+
+    def test_a_token_works_once_also_after_a_restart(self):
+        issuer = self.serve()
+        secret = self.token("laptop", "caller").split(".")[2]
+        self.join("laptop")
+        self.assertIn(": OK", self.verify("laptop"))
+        self.assertLessEqual({"name": "laptop", "role": "caller", "issuer": ISSUER}.items(), self.show("laptop").items())
+        self.assertIn("already used", self.join("laptop", "second", DENIED))
+        issuer.stop(signal.SIGKILL)
+        self.join("laptop")
+        self.serve()
+        self.assertIn("already used", self.join("laptop", "third", DENIED))
+        self.assertNotIn(secret, "".join(self.output) + self.tideline("trust show ca --all"))
+        for path in (*self.folder.glob("ca/**/*"), *self.folder.glob("laptop/*")):
+            self.assertFalse(path.is_file() and secret.encode() in path.read_bytes(), path)
+
+    def test_one_of_several_racing_hosts_wins(self):
+        self.serve()
+        self.token("gateway")
+        commands = [[BINARY, "trust", "join", ISSUER, "--token-file", "gateway.token", "--out", f"host-{n}"] for n in range(6)]
+        commands += [[BINARY, "trust", "issue", "ca", f"other-{n}", "--role", "node", "--out", f"other-{n}"] for n in range(2)]
+        with concurrent.futures.ThreadPoolExecutor(len(commands)) as pool:
+            codes = [done.returncode for done in pool.map(self.run_program, commands)]
+        self.assertEqual(sorted(codes[:6]) + codes[6:], [0] + [DENIED] * 5 + [0, 0], self.output)
+        self.assertEqual(len(self.show("ca --all")["certificates"]), 3)
+
+    def test_bad_tokens_are_refused(self):
+        self.serve()
+        self.token("late", options="--expires 1min", environment=shifted_clock(-120))
+        self.assertIn("expired", self.join("late", code=DENIED))
+        token = self.token("gone")
+        self.tideline("trust revoke ca gone")
+        self.assertIn("revoked", self.join("gone", code=DENIED))
+        (self.folder / "made-up.token").write_text(token[:-64] + "0" * 64)
+        self.assertIn("unknown", self.join("made-up", code=DENIED))
+        (self.folder / "cut.token").write_text(token[:-1])
+        self.assertIn("incomplete", self.join("cut", code=BAD_INPUT))
+        self.tideline("trust init other")
+        self.tideline("trust token other foreign --role node --out foreign.token")
+        self.assertIn("another authority", self.join("foreign", code=DENIED))
+        self.assertIn("name of a file", self.tideline(f"trust join {ISSUER} --token-file {token} --out x", 2))
+        self.tideline(f"trust join {ISSUER} {token} --token-file gone.token --out x", 2)
+        self.tideline(f"trust join {token} --token-file gone.token --out x", 2)
+        self.assertNotIn(token[-64:-32], "".join(self.output))
+
+    def test_a_node_of_the_same_authority_is_not_sent_the_token(self):
+        self.token("gateway")
+        with self.mock(self.issue("issuer"), lambda _: None) as requests:
+            self.assertIn("not an issuer", self.join("gateway", code=DENIED, issuer=MOCK))
+        self.assertEqual(requests, [])
+
+    def test_a_lost_reply_is_fetched_again(self):
+        self.serve()
+        self.token("gateway")
+        lost = []
+        with self.mock(self.folder / "ca/issuer", lambda request: lost.append(self.ask(request))):
+            self.tideline(f"trust join {MOCK} --token-file gateway.token --out gateway --timeout 0", UNREACHABLE)
+        self.join("gateway")
+        self.assertEqual((self.folder / "gateway/certificate.pem").read_text(), lost[0]["certificate"])
+        self.assertEqual(self.show("gateway")["state"], "valid")
+
+    def test_the_token_decides_the_identity_and_bad_requests_spare_it(self):
+        self.serve()
+        join = {"request": "join", "secret": self.token("screen", "observer").split(".")[2]}
+
+        def request(key):
+            self.openssl(f"req -new -newkey {key} -nodes -keyout key.pem -subj /CN=server/OU=issuer -out request.pem")
+            return (self.folder / "request.pem").read_text()
+
+        good = request("ec -pkeyopt ec_paramgen_curve:P-256")
+        lines = good.splitlines()
+        forged = "\n".join([*lines[:-3], lines[-3][:-8] + "A" * 8, *lines[-2:]])
+        for body, cause in ((b"{", "malformed"), (b"[" * 4000, "malformed"), ({"request": "sign"}, "malformed"),
+                            (join, "malformed"), ({**join, "csr": "x"}, "PKCS#10"), ({**join, "csr": forged}, "request"),
+                            ({**join, "csr": request("ed25519")}, "P-256"), ({**join, "csr": good, "role": "node"}, "observer")):
+            self.assertIn(cause, self.ask(body)["message"])
+        with connect(ISSUER, self.folder / "ca/authority.pem") as connection:
+            connection.sendall(b"TLI1\xff\xff\xff\xff")
+            self.assertIn("4096 bytes", receive(connection)["message"])
+        self.assertEqual(set(self.ask({"request": "refresh"})), {"revoked"})
+        (self.folder / "got.pem").write_text(self.ask({**join, "csr": good})["certificate"])
+        self.assertIn("CN=screen,OU=observer", self.openssl("x509 -noout -subject -nameopt RFC2253 -in got.pem"))
+
+    def test_stalled_clients_do_not_block_a_join(self):
+        issuer = self.serve()
+        self.token("gateway")
+        for _ in range(80):
+            self.addCleanup(connect(ISSUER, self.folder / "ca/authority.pem").close)
+        self.tideline(f"trust join {ISSUER} --token-file gateway.token --out gateway --timeout 0")
+        process = issuer.process
+        issuer.stop(signal.SIGTERM)
+        self.assertEqual(process.returncode, 0)
+
+    def test_a_node_waits_for_the_issuer_and_restarts_without_it(self):
+        self.token("gateway")
+        caller = self.issue("laptop", "caller")
+        node = self.start(self.NODE_COMMAND, ready="retrying")
+        issuer = self.serve()
+        self.wait_for_log("node 'gateway' is ready")
+        self.status("laptop")
+        serial = served_serial(NODE, caller)
+        issuer.stop(signal.SIGTERM)
+        for _ in ("with the used token", "without the file"):
+            node.stop(signal.SIGTERM)
+            node = self.start(self.NODE_COMMAND)
+            self.assertEqual(served_serial(NODE, caller), serial)
+            (self.folder / "gateway.token").unlink(missing_ok=True)
+
+    def test_a_token_for_another_name_or_role_stays_unused(self):
+        self.serve()
+        self.token("gateway", "caller")
+        self.assertIn("for the caller 'gateway'", self.tideline(self.NODE_COMMAND, DENIED))
+        self.token("gateway")
+        self.assertIn("not for the node 'server'", self.tideline(f"{self.NODE_COMMAND} --name server", DENIED))
+        self.assertEqual([token["state"] for token in self.show("ca --all")["tokens"]], ["unused"] * 2)
+        self.assertIn("--token-file", self.tideline(f"node --listen {NODE} --join {ISSUER}", BAD_INPUT))
+
+    def test_a_node_returns_after_expiry_and_after_revocation(self):
+        folder, caller = self.folder / "store/trust", self.issue("laptop", "caller")
+        issuer = self.serve(shifted_clock(-1800))
+        self.token("gateway", options="--valid 10min")
+        self.join("gateway", "store/trust")
+        issuer.stop(signal.SIGTERM)
+        self.serve()
+        self.assertRegex(self.tideline(self.NODE_COMMAND, DENIED), "expired.*already used")
+        keys = {(folder / "key.pem").read_text()}
+        for _ in ("expired", "revoked while it was down"):
+            self.token("gateway")
+            node = self.start(self.NODE_COMMAND)
+            self.assertIn(": OK", self.verify("store/trust"))
+            self.assertEqual(served_serial(NODE, caller), stored_serial(folder))
+            keys.add((folder / "key.pem").read_text())
+            node.stop(signal.SIGTERM)
+            self.tideline("trust revoke ca gateway")
+        self.assertEqual(len(keys), 3)
+
+
+class Renewal(Site):
+    def issue_due(self, name, role="node", seconds=-1, issuer=ISSUER, options=""):
+        return self.issue(name, role, f"--valid {LIFETIME} --issuer {issuer} {options}", due_in(seconds))
+
+    def test_a_running_node_renews_with_its_key(self):
+        folder, caller = self.issue_due("gateway", options="--host site.example"), self.issue("laptop", "caller")
+        old, key = stored_serial(folder), (folder / "key.pem").read_text()
+        self.start(f"node --listen {NODE} --trust gateway")
+        self.start(f"node --listen {HOST}:0 --store second --trust gateway")
+        after_expiry = shifted_clock(1800)
+        self.status("laptop", DENIED, after_expiry)
+        self.serve()
+        wait_for("no renewal", lambda: served_serial(NODE, caller) != old)
+        self.status("laptop", 0, after_expiry)
+        self.assertIn(": OK", self.verify("gateway", "-verify_hostname site.example"))
+        self.assertEqual((folder / "key.pem").read_text(), key)
+        self.assertEqual((folder / "certificate.pem").stat().st_mode & 0o777, 0o600)
+        self.assertEqual([each["name"] for each in self.show("ca --all")["certificates"]].count("gateway"), 2)
+        self.tideline(f"trust revoke ca --serial {old}")
+        self.assertIn("certificate revoked", self.verify("gateway"))
+
+    def test_short_commands_renew(self):
+        self.serve()
+        folder = self.issue_due("laptop", "caller")
+        old = stored_serial(folder)
+        wait_for("no renewal", lambda: self.status("laptop", UNREACHABLE) is None or stored_serial(folder) != old)
+
+    def test_the_issuer_renews_only_what_is_due_and_valid(self):
+        self.serve()
+        refresh = {"request": "refresh"}
+        self.assertNotIn("certificate", self.ask(refresh, self.issue("fresh")))
+        due = self.issue_due("due")
+        self.assertEqual(self.ask(refresh, due)["certificate"], self.ask(refresh, due)["certificate"])
+        revoked = self.issue_due("revoked")
+        self.tideline("trust revoke ca revoked")
+        for folder in (revoked, self.issue("expired", options="--valid 1min", environment=shifted_clock(-600))):
+            with contextlib.suppress(OSError):  # refused in the handshake
+                self.assertNotIn("certificate", self.ask(refresh, folder) or {})
+        self.assertEqual(len(self.show("ca --all")["certificates"]), 5)
+
+    def test_revocations_reach_a_running_node(self):
+        # Its clock is past the time of renewal and the issuer's is not, so it asks often.
+        self.issue_due("gateway", seconds=600)
+        self.issue("laptop", "caller")
+        self.serve()
+        self.start(f"node --listen {NODE} --trust gateway", environment=shifted_clock(601))
+        self.status("laptop")
+        self.tideline("trust revoke ca laptop")
+        wait_for("the caller is still accepted",
+                 lambda: self.run_program([BINARY, "status", "site.yaml", "--trust", "laptop"]).returncode == DENIED)
+        self.tideline("trust revoke ca gateway")
+        self.wait_for_log("'gateway' has been revoked")
+
+    def test_an_older_list_and_foreign_files_are_not_installed(self):
+        self.serve().stop(signal.SIGTERM)
+        older = (self.folder / "ca/revoked.pem").read_text()
+        self.issue("laptop", "caller")
+        self.tideline("trust revoke ca laptop")
+        self.tideline("trust init other")
+        folder = self.issue_due("gateway", issuer=MOCK)
+        replies = [{"revoked": older, "certificate": (self.issue("gateway", out="other-key") / "certificate.pem").read_text()},
+                   {"revoked": (self.folder / "other/revoked.pem").read_text(), "certificate": "x"}]
+        before = {path.name: path.read_text() for path in folder.iterdir()}
+        with self.mock(self.folder / "ca/issuer", lambda _: replies.pop() if replies else None) as requests:
+            self.start(f"node --listen {NODE} --trust gateway")
+            wait_for("no further request", lambda: len(requests) > 2)
+        self.assertEqual({path.name: path.read_text() for path in folder.iterdir()}, before)
+
+    def test_a_board_without_a_clock_joins_serves_and_renews(self):
+        long_ago = shifted_clock(-3650 * DAY)
+        issuer = self.serve(due_in(-1))
+        self.token("gateway", options=f"--valid {LIFETIME}")
+        self.join("gateway", environment=long_ago)
+        issuer.stop(signal.SIGTERM)
+        old, caller = stored_serial(self.folder / "gateway"), self.issue("laptop", "caller")
+        self.start(f"node --listen {NODE} --trust gateway", environment=long_ago)
+        self.status("laptop")
+        self.serve()
+        wait_for("no renewal", lambda: served_serial(NODE, caller) != old)
+
+    def test_a_certificate_that_cannot_renew_is_reported(self):
+        self.issue("gateway", options="--valid 1h", environment=shifted_clock(-3000))
+        self.start(f"node --listen {NODE} --trust gateway")
+        self.wait_for_log("has not been renewed")
+
+
+if __name__ == "__main__":
+    unittest.main()
