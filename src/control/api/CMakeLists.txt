@@ -4,7 +4,7 @@ tideline_library(api ONCE
   DEPENDS tideline_base tideline_choose tideline_client tideline_cluster tideline_cost tideline_deploy tideline_events tideline_executors
           tideline_gating tideline_input tideline_load tideline_model tideline_pipeline tideline_platform tideline_profile
           tideline_tensor tideline_transport tideline_trust tideline_wire
-  PRIVATE tideline_hub fmt::fmt nlohmann_json::nlohmann_json)
+  PRIVATE tideline_authority tideline_hub fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(api_test
   SOURCES advice_test.cpp
   DEPENDS tideline_api nlohmann_json::nlohmann_json)

@@ -16,8 +16,8 @@
 #include "models/load/load.h"
 #include "models/load/multi_view.h"
 #include "models/load/unsplit.h"
+#include "net/authority/renewer.h"
 #include "net/transport/tls.h"
-#include "net/trust/credentials.h"
 #include "planning/choose/choose.h"
 #include "planning/choose/read_inputs.h"
 #include "runtime/deploy/model_executor.h"
@@ -175,7 +175,7 @@ Result<std::unique_ptr<Deployment::State>> Deployment::State::open_on_cluster(co
   TIDELINE_TRY(Cluster cluster, read_cluster(options.cluster));
   std::shared_ptr<trust::Credentials> credentials;
   if (!options.trust.empty()) {
-    TIDELINE_TRY(credentials, trust::Credentials::open(options.trust));
+    TIDELINE_TRY(credentials, authority::open_renewing(options.trust));
   }
   std::unique_ptr<Transport> transport = make_node_transport(std::move(credentials));
   ModelArguments named = model_arguments_of(options);
