@@ -53,6 +53,7 @@ test:
 test-full: test
 	@cmake --build --preset release --target accelerator_test
 	@tests/devices/run
+	@/usr/bin/python3 -B tests/hub/real_hub_test.py
 	@tests/serve/run_kserve
 	@$(MAKE) --no-print-directory package
 	@tests/packages/run

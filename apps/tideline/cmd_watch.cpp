@@ -9,6 +9,7 @@
 #include "commands.h"
 #include "control/local/local_cluster.h"
 #include "control/watch/site.h"
+#include "core/base/address_parts.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -175,6 +176,9 @@ Status run_watch(Context& context, const WatchArguments& arguments) {
   // Wrong flags should not wait for a download and a measurement.
   TIDELINE_CHECK_OK(http::open_security(arguments.page.http));
   TIDELINE_TRY(const hub::ResolvedModel model, hub::resolve_model(arguments.model, DownloadBar(context).control()));
+  // Before the wait for a camera.
+  if (std::error_code ignored; !std::filesystem::is_regular_file(model.file, ignored))
+    return Error{ErrorCode::kNotFound, fmt::format("there is no model file '{}'", shown_value(model.file, 400))};
   site.model = model.pinned.empty() ? absolute_path_of(model.file) : model.pinned;
 
   TIDELINE_TRY(const TempFolder folder, TempFolder::make("tideline-watch"));

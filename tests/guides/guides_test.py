@@ -77,13 +77,13 @@ class Guides(unittest.TestCase):
                 self.reader.wait_for("an event", lambda: log.exists() and "\n" in log.read_text())
 
         self.reader.follow(FIRST_CAMERA, after)
-        events = [json.loads(line) for line in self.command("^tideline run .*rtsp://").lines()]
-        self.assertEqual(len(events), 5)
+        events = [json.loads(line) for line in self.command("^tideline watch .*rtsp://").lines()]
+        self.assert_as_shown(FIRST_CAMERA, events[0])
+        self.assertEqual(events[0]["task"], "camera1")
         (logged,) = map(json.loads, self.command("^tail ").lines())
         for event in [*events, logged]:
             self.assert_person(event["answer"]["boxes"])
         self.assertEqual(logged["task"], "door")
-        self.assert_as_shown(FIRST_CAMERA, logged)
 
     def mqtt(self):
         def after(command):

@@ -1,7 +1,8 @@
 """Follows a page of the manual as a reader would.
 
 A code block whose first line is `# NAME.yaml` is saved as that file. Each command of an `sh` block is run by bash and
-must succeed. After a command that ends with `&`, the reader waits until it is ready. Other blocks are illustrations.
+must succeed. After a command that ends with `&`, the reader waits until it is ready. It ends `tideline watch` with
+Ctrl-C after its first event. Other blocks are illustrations.
 
 Only these things differ from the page:
 - 192.0.2.N becomes a loopback address of this process, with the same port; the camera's becomes that of rtsp_camera.py.
@@ -115,6 +116,12 @@ class Reader(contextlib.ExitStack):
             return None
         if line.endswith(" &"):
             return self.start_and_wait(line.removesuffix(" &"))
+        if line.startswith("tideline watch "):
+            command = self.start(line)
+            self.wait_for("an event", command.lines)
+            self.background.remove(command)
+            command.process.send_signal(signal.SIGINT)
+            return self.finish(command)
         if line.startswith("tideline fleet down "):
             self.background.remove(self.coordinator)
             command = self.run(line)

@@ -42,7 +42,7 @@ Result<Reference> parse_reference(std::string_view text) {
                         fmt::format("expected a model of the hub as hf:OWNER/NAME[/FILE][@REVISION], found '{}'",
                                     text.find("://") == std::string_view::npos ? printable(text, 200) : shown_value(text, 200))};
   if (!is_reference(text)) return malformed;
-  text.remove_prefix(kPrefix.size());
+  text.remove_prefix(kHubPrefix.size());
   Reference reference;
   if (const std::size_t at = text.rfind('@'); at != std::string_view::npos) {
     reference.revision = text.substr(at + 1);
@@ -60,7 +60,7 @@ Result<Reference> parse_reference(std::string_view text) {
 }
 
 std::string to_string(const Reference& reference) {
-  return fmt::format("{}{}{}{}{}{}", kPrefix, reference.repository(), reference.file.empty() ? "" : "/", reference.file,
+  return fmt::format("{}{}{}{}{}{}", kHubPrefix, reference.repository(), reference.file.empty() ? "" : "/", reference.file,
                      reference.revision.empty() ? "" : "@", reference.revision);
 }
 

@@ -5,10 +5,9 @@
 #include <string_view>
 
 #include "core/base/result.h"
+#include "models/model/hub_layout.h"
 
 namespace tideline::hub {
-
-inline constexpr std::string_view kPrefix = "hf:";
 
 struct Reference {
   std::string owner = {};
@@ -21,7 +20,7 @@ struct Reference {
 };
 
 // A local file with such a name is written ./hf:NAME.
-inline bool is_reference(std::string_view model) { return model.starts_with(kPrefix); }
+inline bool is_reference(std::string_view model) { return model.starts_with(kHubPrefix); }
 // kInvalidArgument shows the syntax. Owner, name and file of the result are safe as parts of a path.
 Result<Reference> parse_reference(std::string_view text);
 std::string to_string(const Reference& reference);

@@ -10,6 +10,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "models/model/hub_layout.h"
 
 namespace tideline {
 namespace {
@@ -174,7 +175,7 @@ Result<GateSection> read_motion_filter(YamlMap& map) {
 
 Result<GateSection> read_filter(const YamlNode& key, YamlMap& map) {
   TIDELINE_TRY(const std::string word, key.text());
-  if (word.ends_with(".onnx")) return read_model_filter(key, map);
+  if (word.ends_with(".onnx") || word.starts_with(kHubPrefix)) return read_model_filter(key, map);
   if (word != "motion") return key.error(fmt::format("a filter must be `motion` or an ONNX file, not '{}'", printable(word)));
   return read_motion_filter(map);
 }

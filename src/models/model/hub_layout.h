@@ -1,11 +1,13 @@
-// Where a repository of the model hub keeps a model's configuration. models/autoconfig reads these files, and models/hub
-// downloads them. Pure.
+// How a model of the hub is named, and where its repository keeps its configuration. models/autoconfig reads these files, and
+// models/hub downloads them. Pure.
 #pragma once
 
 #include <filesystem>
+#include <string_view>
 
 namespace tideline {
 
+inline constexpr std::string_view kHubPrefix = "hf:";
 inline constexpr const char* kHubConfigFile = "config.json";
 inline constexpr const char* kHubProcessorFile = "preprocessor_config.json";
 

@@ -1,0 +1,172 @@
+"""`tideline watch` on cameras and videos, and the site that it saves."""
+import contextlib
+import json
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+import urllib.error
+import urllib.request
+
+TESTS = pathlib.Path(__file__).resolve().parent.parent
+sys.path[:0] = [str(TESTS / name) for name in ("chaos", "guides", "hub")]
+
+import reader_files  # noqa: E402
+from mock_hub import MockHub  # noqa: E402
+from processes import wait_for  # noqa: E402
+
+BINARY = os.path.abspath(os.environ["TIDELINE_BINARY"])
+TIMEOUT_S = 120
+PASSWORD = "s3cr@t"
+QUICK = ("--profile-time", "0.2")
+
+
+class Watch(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.temporary = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.log = pathlib.Path(self.enterContext(tempfile.NamedTemporaryFile()).name)
+        self.environment = {name: value for name, value in os.environ.items() if not name.startswith("HF_")}
+        self.environment["TMPDIR"] = str(self.temporary)
+        reader_files.write_detector(self.folder / "yolov8n.onnx")
+        reader_files.write_photo(self.folder / "photo.jpg")
+
+    def start(self, *words, **variables):
+        with self.log.open("a") as log:
+            process = subprocess.Popen(words, cwd=self.folder, env=self.environment | variables, stdin=subprocess.DEVNULL,
+                                       stdout=subprocess.PIPE, stderr=log, text=True)
+        self.enterContext(process)
+        self.addCleanup(process.terminate)
+        return process
+
+    def finish(self, process, exit_code=0):
+        output, _ = process.communicate(timeout=TIMEOUT_S)
+        self.assertEqual(process.returncode, exit_code, self.log.read_text())
+        return output
+
+    def camera(self, *options):
+        return self.start(sys.executable, TESTS / "cameras/http_camera.py", *options, "photo.jpg").stdout.readline().strip()
+
+    def wait_for(self, process, condition):
+        def holds():
+            self.assertIsNone(process.poll(), self.log.read_text())
+            return condition()
+
+        return wait_for(self.log.read_text, holds, TIMEOUT_S)
+
+    def logged(self, process, pattern):
+        return self.wait_for(process, lambda: re.search(pattern, self.log.read_text()))[1]
+
+    def wait_for_person(self, process, tasks):
+        """In events.jsonl, from each of the tasks."""
+        def events():
+            path = self.folder / "events.jsonl"
+            return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []
+
+        self.wait_for(process, lambda: {event["task"] for event in events()} == tasks)
+        self.assert_person(events())
+
+    def assert_person(self, events):
+        self.assertTrue(events, self.log.read_text())
+        for event in events:
+            boxes = [(box["label"], *(round(box[key]) for key in ("x1", "y1", "x2", "y2"))) for box in event["answer"]["boxes"]]
+            self.assertEqual(boxes, [("person", *reader_files.PERSON)])
+
+    @staticmethod
+    def children(process):
+        """Their folders in /proc."""
+        found = []
+        for status in pathlib.Path("/proc").glob("[0-9]*/status"):
+            with contextlib.suppress(OSError):
+                if f"\nPPid:\t{process.pid}\n" in status.read_text():
+                    found.append(status.parent)
+        return found
+
+    def test_cameras_and_the_saved_site(self):
+        hub = self.enterContext(MockHub())
+        commit = hub.publish("acme/people", {"yolov8n.onnx": (self.folder / "yolov8n.onnx").read_bytes()})
+        self.environment |= {"HF_ENDPOINT": hub.url, "XDG_CACHE_HOME": str(self.folder / "cache")}
+        (self.folder / "key").write_text("k" * 32)
+        door = self.camera("--user", "viewer", "--password", PASSWORD).replace("://", f"://viewer:{PASSWORD}@") + "/mjpeg"
+        yard = f"{self.camera()}/snapshot.jpg?pwd=s3cr3t"
+        command = (BINARY, "watch", "hf:acme/people", door, yard, "--answers", "events.jsonl", "--save", "site", *QUICK,
+                   "--dashboard", "127.0.0.1:0", "--api-key-file", "key")
+        watch = self.start(*command)
+        self.wait_for_person(watch, {"camera1", "camera2"})
+        dashboard = self.logged(watch, r"dashboard.* at (http://\S+)")
+        browser = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with self.assertRaisesRegex(urllib.error.HTTPError, "401"):
+            browser.open(dashboard, timeout=TIMEOUT_S)
+        with browser.open(urllib.request.Request(dashboard, headers={"Authorization": "Bearer " + "k" * 32})) as page:
+            self.assertIn(b"<html", page.read())
+        children = self.children(watch)
+        watch.send_signal(signal.SIGINT)
+        self.assertEqual(self.finish(watch), "")
+        self.assertGreaterEqual(len(children), 3)
+        self.assertEqual([child for child in children if child.exists()], [])
+        self.assertEqual(list(self.temporary.iterdir()), [])
+        self.assertEqual({path.name for path in self.folder.iterdir()},
+                         {"yolov8n.onnx", "photo.jpg", "key", "cache", "events.jsonl", "site"})
+
+        saved = {path.name: path.read_bytes() for path in (self.folder / "site").iterdir()}
+        self.assertEqual(set(saved), {"cluster.yaml", "fleet.yaml", "model.yaml", "sample.jpg"})
+        self.assertNotIn(b"s3cr", b"".join(saved.values()) + self.log.read_bytes())
+        self.assertIn(f"hf:acme/people/yolov8n.onnx@{commit}".encode(), saved["fleet.yaml"])
+        self.finish(self.start(*command), 3)
+        self.assertIn("site/fleet.yaml already exists", self.log.read_text())
+        self.assertEqual({path.name: path.read_bytes() for path in (self.folder / "site").iterdir()}, saved)
+
+        # The saved address is the node's default, which another program of this machine may hold.
+        default = re.search(r"--listen \S+ \[(\S+)\]", self.finish(self.start(BINARY, "node", "--help")))[1]
+        self.assertIn(default.encode(), saved["cluster.yaml"])
+        address = self.start(BINARY, "node", "--name", "gateway", "--listen", "127.0.0.1:0").stdout.readline().split()[-1]
+        (self.folder / "site/cluster.yaml").write_text(saved["cluster.yaml"].decode().replace(default, address))
+        (self.folder / "events.jsonl").unlink()
+        fleet = self.start(BINARY, "fleet", "up", "site/fleet.yaml", "--dashboard", "off", *QUICK, HF_HUB_OFFLINE="1",
+                           CAMERA1_PASSWORD=PASSWORD, CAMERA2_URL=yard)
+        self.wait_for_person(fleet, {"camera1", "camera2"})
+
+    def test_it_ends_with_its_video(self):
+        subprocess.run(["ffmpeg", "-v", "error", "-loop", "1", "-r", "5", "-i", "photo.jpg", "-t", "1", "-c:v", "copy", "a clip.avi"],
+                       cwd=self.folder, check=True, timeout=TIMEOUT_S)
+        watch = self.start(BINARY, "watch", "yolov8n.onnx", "a clip.avi", "--events", "-", "--dashboard", "off", *QUICK)
+        events = [json.loads(line) for line in self.finish(watch).splitlines()]
+        self.assert_person(events)
+        self.assertEqual({event["task"] for event in events}, {"a_clip"})
+        self.assertEqual(list(self.temporary.iterdir()), [])
+
+    def test_an_impossible_rate_is_lowered_and_a_dead_node_ends_it(self):
+        camera = self.camera() + "/mjpeg"
+        sources = [camera] * 4 * os.cpu_count()
+        watch = self.start(BINARY, "watch", "yolov8n.onnx", *sources, "--rate", "1000", "--events", "events.jsonl", *QUICK,
+                           "--dashboard", "off")
+        self.assertLess(float(self.logged(watch, r"([\d.]+) frames/s per source.*sustains no more")), 1000)
+        self.wait_for_person(watch, {f"camera{number + 1}" for number in range(len(sources))})
+        (node,) = [child for child in self.children(watch) if b"\0node\0" in (child / "cmdline").read_bytes()]
+        os.kill(int(node.name), signal.SIGKILL)
+        self.finish(watch, 5)
+        self.assertIn("node 'gateway' exited", self.log.read_text())
+        self.assertEqual(list(self.temporary.iterdir()), [])
+
+    def test_wrong_arguments_are_named_without_their_secrets(self):
+        for arguments, message in (
+                (["yolov8n.onnx", "photo.jpg"], "'photo.jpg' is no camera"),
+                (["yolov8n.onnx", "missing.mp4"], "no existing video file"),
+                (["yolov8n.onnx", "rtps://me:s3cret@127.0.0.1/live"], "'rtps://127.0.0.1/live' is no camera"),
+                (["rtsp://me:s3cret@127.0.0.1/live", "yolov8n.onnx"], "the model comes first"),
+                (["yolov8n.onnx", "rtsp://me:${TIDELINE_UNSET}@127.0.0.1/live"], "TIDELINE_UNSET, which is not set"),
+                (["missing.onnx", "/dev/video0"], "missing.onnx"),
+                (["yolov8n.onnx", "/dev/video0", "--save", "photo.jpg"], "photo.jpg already exists")):
+            with self.subTest(message):
+                self.log.write_text("")
+                self.finish(self.start(BINARY, "watch", *arguments), 3)
+                self.assertIn(message, self.log.read_text())
+                self.assertNotIn("s3cret", self.log.read_text())
+
+
+if __name__ == "__main__":
+    unittest.main()

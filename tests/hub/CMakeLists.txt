@@ -1,0 +1,2 @@
+# real_hub_test.py needs the network and belongs to `make test-full`.
+tideline_python_test(hub_test hub_test.py)
