@@ -89,6 +89,9 @@ void write_coded_frames(const std::string& folder) {
   write_message(folder + "/frame/RESULT-cached", result);
   result.absent = {{.gate = 0, .node = "camera", .message = "did not answer in time"}};
   write_message(folder + "/frame/RESULT-absent", result);
+  NodeStatus status{.name = "server", .version = "0.1.0", .engine = "ONNX Runtime"};
+  add_sample_health(status);
+  write_message(folder + "/frame/NODE_STATUS-health", status);
 }
 
 // Each codec reachable in one step, and a tensor for each to be encoded.

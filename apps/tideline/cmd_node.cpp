@@ -235,6 +235,7 @@ Status run_node(NodeArguments options, Context& context) {
     return Error{ErrorCode::kInvalidArgument, fmt::format("--name '{}': a name is {}", printable(options.name), kNodeNameRule)};
   NodeOptions node_options;
   node_options.name = options.name;
+  node_options.credentials = context.credentials;
   node_options.store_folder = options.store;
   node_options.slowdown = options.slowdown;
   set_workers(options, node_options);

@@ -239,9 +239,15 @@ void visit(Codec& codec, Ref<Codec, NodeStatus> message) {
   codec.number(message.requests_failed);
   codec.number(message.requests_running);
   codec.flag(message.draining);
+  codec.require(message.clock_unix_ms > 0 || (message.disk_free_bytes == 0 && message.certificate_expiry_unix_s == 0),
+                "has health fields without a clock");
   // Behind the rest, and only as far as there is something to say.
-  const bool has_more[] = {message.segments_dropped > 0 || message.segments_reloaded > 0, message.load_ppm > 0,
-                           message.memory_max_bytes > 0, message.streams > 0, message.workers != 1};
+  const bool has_more[] = {message.segments_dropped > 0 || message.segments_reloaded > 0,
+                           message.load_ppm > 0,
+                           message.memory_max_bytes > 0,
+                           message.streams > 0,
+                           message.workers != 1,
+                           message.clock_unix_ms > 0};
   const auto ends_before = [&](int part) {
     if constexpr (Codec::kReading) return codec.at_end();
     return std::none_of(has_more + part, std::end(has_more), [](bool more) { return more; });
@@ -266,6 +272,13 @@ void visit(Codec& codec, Ref<Codec, NodeStatus> message) {
   codec.number(message.workers);
   codec.require(message.workers >= 1 && message.workers <= limits::kEngineThreadsMax, "has an invalid worker count");
   if (ends_before(5)) return codec.require(message.workers > 1, "has an invalid worker count");
+  codec.number(message.clock_unix_ms);
+  codec.number(message.disk_free_bytes);
+  codec.number(message.certificate_expiry_unix_s);
+  // The end of the year 9999, where X.509 ends too. Readers can convert and subtract such times without overflow.
+  constexpr std::uint64_t kUnixSecondsMax = 253'402'300'799;
+  codec.require(message.clock_unix_ms > 0 && message.clock_unix_ms / 1000 <= kUnixSecondsMax, "has an invalid clock");
+  codec.require(message.certificate_expiry_unix_s <= kUnixSecondsMax, "has an invalid certificate expiry");
 }
 
 template <class Codec>

@@ -850,6 +850,34 @@ TEST(NodeStatusTail, WorkersFollowTheStreamsAndDefaultToOne) {
   }
 }
 
+TEST(NodeStatusTail, HealthFollowsTheWorkers) {
+  NodeStatus status = Samples(13).make<NodeStatus>();
+  status.workers = 2;
+  const auto without = encoded(status);
+  add_sample_health(status);
+  const auto with = encoded(status);
+  EXPECT_EQ(with.size(), without.size() + 24);
+  for (std::size_t size = without.size() + 1; size < with.size(); ++size)
+    EXPECT_FALSE(decode<NodeStatus>(std::span(with).first(size), 0)) << size;
+  auto zeros = without;
+  zeros.resize(with.size());
+  EXPECT_FALSE(decode<NodeStatus>(zeros, 0)) << "one message has one encoding";
+
+  // A plain node with one worker and a full disk.
+  NodeStatus sparse = Samples(13).make<NodeStatus>();
+  sparse.clock_unix_ms = 1;
+  for (const NodeStatus& each : {status, sparse}) EXPECT_EQ(decode<NodeStatus>(encoded(each), 0).value(), each);
+
+  std::vector<NodeStatus> invalid(3, status);
+  invalid[0].clock_unix_ms = 0;
+  invalid[1].clock_unix_ms = std::uint64_t{1} << 63U;
+  invalid[2].certificate_expiry_unix_s = std::uint64_t{1} << 63U;
+  for (const NodeStatus& each : invalid) {
+    std::vector<std::byte> meta;
+    EXPECT_FALSE(encode(each, meta));
+  }
+}
+
 TEST(NodeStatusTail, TheLoadStandsBehindTheCounts) {
   Samples samples(10);
   NodeStatus status = samples.make<NodeStatus>();

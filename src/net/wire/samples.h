@@ -229,6 +229,12 @@ inline NodeStatus Samples::make() {
   return {name(),     message(100), message(100), number32(), number64(), number64(), number64(),
           number32(), number32(),   number32(),   number64(), number64(), number32(), number(1) == 0};
 }
+// The fields behind kCapHealth.
+inline void add_sample_health(NodeStatus& status) {
+  status.clock_unix_ms = 1'800'000'000'123;
+  status.disk_free_bytes = 20'000'000'000;
+  status.certificate_expiry_unix_s = 1'807'776'000;
+}
 template <>
 inline HireWorkers Samples::make() {
   return {static_cast<std::uint32_t>(number(limits::kTrainWorkersMax - 1)),

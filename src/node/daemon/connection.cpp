@@ -13,6 +13,7 @@
 #include "net/transport/silence.h"
 #include "net/wire/stream_cursor.h"
 #include "node/daemon/coding.h"
+#include "node/daemon/host_health.h"
 
 namespace tideline {
 namespace {
@@ -130,7 +131,7 @@ Status NodeConnection::greet() {
   TIDELINE_TRY(hello_, channel_.await_hello(deadline));
   heard(std::chrono::steady_clock::now());
   wire::Hello ours;
-  ours.capabilities |= wire::kCapDenials | wire::kCapTerms;
+  ours.capabilities |= wire::kCapDenials | wire::kCapTerms | wire::kCapHealth;
   if (core_.options.streams != nullptr)
     ours.capabilities |=
         wire::kCapStreamCursor | wire::kCapStreamSinks | wire::kCapStreamScale | wire::kCapCameraLoads | wire::kCapStreamFallback;
@@ -294,6 +295,7 @@ wire::NodeStatus NodeConnection::status() const {
     if (figures.streams > 0) status.cameras_away = std::move(figures.away);
   }
   if (knows_workers()) status.workers = static_cast<std::uint32_t>(core_.options.workers);
+  if (knows_health()) add_health(core_.options, status);
   return status;
 }
 

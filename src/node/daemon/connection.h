@@ -80,6 +80,7 @@ class NodeConnection {
   bool knows_answers() const { return (hello_.capabilities & wire::kCapAnswers) != 0; }
   bool takes_many_tensors() const { return (hello_.capabilities & wire::kCapManyTensors) != 0; }
   bool knows_workers() const { return (hello_.capabilities & wire::kCapWorkers) != 0; }
+  bool knows_health() const { return (hello_.capabilities & wire::kCapHealth) != 0; }
   bool knows_streams() const { return (hello_.capabilities & wire::kCapStreams) != 0; }
   // Answers on this thread; on a DATA connection in turn with the answers of requests.
   template <class Message>

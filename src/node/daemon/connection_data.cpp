@@ -238,7 +238,7 @@ Status NodeConnection::handle_forward(const Frame& frame) {
     return send(id, *error, {}, transfer_deadline(0));
   }
   if (answer->type == wire::FrameType::kNodeStatus &&
-      !(knows_answers() && takes_many_tensors() && knows_streams() && knows_workers())) {
+      !(knows_answers() && takes_many_tensors() && knows_streams() && knows_workers() && knows_health())) {
     // That node has told us more than this caller can read.
     auto status = wire::decode<wire::NodeStatus>(answer->meta, answer->payload.size());
     if (!status) return refuse(id, status.error());
@@ -252,6 +252,7 @@ Status NodeConnection::handle_forward(const Frame& frame) {
       status->cameras_away.clear();
     }
     if (!knows_workers()) status->workers = 1;
+    if (!knows_health()) status->clock_unix_ms = status->disk_free_bytes = status->certificate_expiry_unix_s = 0;
     return send(id, *status, {}, transfer_deadline(0));
   }
   const std::span<const std::byte> answered[] = {answer->payload.span()};

@@ -18,6 +18,10 @@
 
 namespace tideline {
 
+namespace trust {
+class Credentials;
+}
+
 struct NodeOptions {
   std::string name;
   Address listen;
@@ -29,6 +33,7 @@ struct NodeOptions {
   const std::atomic<double>* load = nullptr;  // an emulated factor on the slowdown, which may change; outlives the server
   // Emulated links: what carries the calls to the next nodes of these names, instead of `onward`. They outlive the server.
   std::map<std::string, Transport*> links;
+  std::shared_ptr<trust::Credentials> credentials = nullptr;  // of the transport, for the expiry in NODE_STATUS; null: plain
   std::size_t connections_max = limits::kNodeConnectionsMax;
   std::size_t connections_per_address_max = limits::kNodeConnectionsPerAddressMax;
   // Where stages may lead: "host" or "host:port", compared as written. Empty: anywhere.
