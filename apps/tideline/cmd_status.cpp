@@ -11,9 +11,9 @@
 #include "control/api/node_settings.h"
 #include "core/base/text.h"
 #include "net/client/link_speed.h"
+#include "net/health/survey.h"
 #include "net/wire/stream_list.h"
 #include "planning/choose/read_inputs.h"
-#include "planning/cluster/routes.h"
 #include "trust_option.h"
 
 namespace tideline::app {
@@ -95,18 +95,14 @@ class SiteStatus {
       : cluster_(cluster), context_(context), client_(*tcp_, cluster), seen_(cluster.nodes.size()) {}
 
   void ask_nodes() {
-    // Nearer ones first: they say by which ways others can be asked.
-    std::vector<std::size_t> order;
-    const auto add = [&](std::size_t node) {
-      if (std::find(order.begin(), order.end(), node) == order.end()) order.push_back(node);
-    };
-    const auto routes = routes_of(cluster_);
-    if (routes) routes_ = *routes;
-    for (const Place& place : routes_.places) add(static_cast<std::size_t>(place.node));
-    for (std::size_t i = 0; i < cluster_.nodes.size(); ++i) add(i);
-    for (const std::size_t i : order) {
-      if (context_.interrupted.cancelled()) return;
-      ask(i);
+    const Survey survey = survey_cluster(*tcp_, cluster_, SurveyScope::kNodes, context_.interrupted);
+    for (std::size_t i = 0; i < seen_.size() && !context_.interrupted.cancelled(); ++i) {
+      const SurveyedNode& node = survey.nodes[i];
+      if (node.reply)
+        seen_[i].status = node.reply->status;
+      else
+        seen_[i].error = survey.error(cluster_, i);
+      if (node.hidden_by) seen_[i].unknown = cluster_.nodes[*node.hidden_by].name;
       list_streams(i);
     }
   }
@@ -200,46 +196,6 @@ class SiteStatus {
     seen_[i].streams = wire::listed_streams(reading->news);
   }
 
-  // By way of the nodes before it, as requests go; otherwise by any other way whose nodes answer, and at last at its own address.
-  void ask(std::size_t i) {
-    Seen& seen = seen_[i];
-    std::string silent;
-    bool is_asked = false;
-    for (std::uint32_t place = 0; place < routes_.places.size() && !seen.status; ++place) {
-      if (static_cast<std::size_t>(routes_.places[place].node) != i) continue;
-      std::vector<std::uint32_t> links;
-      std::string broken;
-      for (std::uint32_t at = place; at != 0; at = routes_.places[at].parent) {
-        links.push_back(routes_.places[at].link);
-        const std::size_t before = static_cast<std::size_t>(routes_.places[routes_.places[at].parent].node);
-        if (!seen_[before].status) broken = cluster_.nodes[before].name;
-      }
-      if (!broken.empty()) {
-        if (silent.empty()) silent = broken;
-        continue;
-      }
-      Cluster way = cluster_;
-      way.links.clear();
-      for (const std::uint32_t link : links) way.links.push_back(cluster_.links[link]);
-      ClusterClient client(*tcp_, way);
-      is_asked = true;
-      take(seen, client.status(i, deadline_in(kNodePatience)));
-    }
-    if (seen.status) return;
-    const SteadyTime deadline = deadline_in(kNodePatience);
-    const auto own = client_.peer(i, deadline);
-    auto status = own ? (*own)->status(deadline) : Result<wire::NodeStatus>(own.error());
-    if (!status && !is_asked && !silent.empty()) seen.unknown = silent;
-    take(seen, std::move(status));
-  }
-
-  static void take(Seen& seen, Result<wire::NodeStatus> status) {
-    if (status)
-      seen.status = std::move(*status);
-    else if (!seen.error)
-      seen.error = status.error();
-  }
-
   void tell(std::size_t i) {
     const std::string& name = cluster_.nodes[i].name;
     const auto& status = seen_[i].status;
@@ -288,7 +244,6 @@ class SiteStatus {
   const Context& context_;
   const std::unique_ptr<Transport> tcp_ = make_node_transport(context_.credentials);
   ClusterClient client_;
-  Routes routes_;
   std::vector<Seen> seen_;  // by node
   nlohmann::json nodes_ = nlohmann::json::array();
   nlohmann::json links_ = nlohmann::json::array();

@@ -1,7 +1,7 @@
 # What a client observes of links and nodes.
 tideline_library(health ONCE
-  SOURCES change_points.cpp link_prober.cpp measured_load.cpp
-  DEPENDS tideline_base tideline_client tideline_cluster tideline_transport
+  SOURCES change_points.cpp link_prober.cpp measured_load.cpp survey.cpp
+  DEPENDS tideline_base tideline_client tideline_cluster tideline_platform tideline_transport tideline_trust tideline_wire
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(health_test
   SOURCES change_points_test.cpp
