@@ -19,6 +19,7 @@ add_executable(tideline
   cmd_node.cpp cmd_devices.cpp
   cmd_serve.cpp
   cmd_status.cpp
+  cmd_doctor.cpp
   cmd_completion.cpp completion.cpp
   cmd_manual.cpp manual.cpp
   cmd_codec.cpp
@@ -42,6 +43,7 @@ target_link_libraries(tideline PRIVATE
   tideline_hub tideline_watch
   tideline_serve
   tideline_frigate
+  tideline_doctor tideline_health
   CLI11::CLI11 nlohmann_json::nlohmann_json)
 target_compile_options(tideline PRIVATE ${TIDELINE_ONCE_OPTIONS})
 tideline_use_precompiled(tideline tideline_pch)

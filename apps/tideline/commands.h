@@ -33,6 +33,7 @@ void add_detector_command(CLI::App& app, Context& context);
 void add_devices_command(CLI::App& app, Context& context);
 void add_trust_command(CLI::App& app, Context& context);
 void add_status_command(CLI::App& app, Context& context);
+void add_doctor_command(CLI::App& app, Context& context);
 void add_completion_command(CLI::App& app, Context& context);
 void add_manual_command(CLI::App& app, Context& context);
 

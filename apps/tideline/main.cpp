@@ -59,6 +59,7 @@ int run(int argc, char** argv) {
   add_serve_command(app, context);
   add_detector_command(app, context);
   add_status_command(app, context);
+  add_doctor_command(app, context);
   add_trust_command(app, context);
   add_devices_command(app, context);
   add_config_command(app, context);

@@ -72,6 +72,21 @@ TEST_F(OldSite, StatusAndRun) {
   }
 }
 
+TEST_F(OldSite, DoctorNamesEarlierReleases) {
+  for (const Release* release : {&k443ff72, &k107fa32, &k9ef209c}) {
+    SCOPED_TRACE(release->commit);
+    const e2e::Outcome doctor = run("doctor '" + site(*release) + "' --no-links -o json");
+    EXPECT_EQ(doctor.exit_code, 0) << doctor.out << doctor.err;
+    const auto json = doctor.json();
+    std::vector<std::string> earlier;
+    for (const auto& finding : json["findings"])
+      if (finding["check"] == "version" && finding["severity"] == "warning") earlier.push_back(finding["subject"]);
+    EXPECT_THAT(earlier, testing::ElementsAre("camera", "gateway", "server"));
+    EXPECT_THAT(old_->record(), IsEmpty());
+    nodes_.clear();
+  }
+}
+
 // Results are fetched and acknowledged with the frames of that release, and the node measures the model.
 TEST_F(OldSite, AFleetPublishesWhatTheCameraOfA9ef209cNodeSees) {
   if (!std::filesystem::exists(std::filesystem::path(binary_).parent_path() / "tideline-camera"))

@@ -1,0 +1,159 @@
+// Nodes and links that do not respond, or refuse the connection.
+#include <fmt/format.h>
+
+#include "control/doctor/checks.h"
+#include "net/transport/tls.h"
+#include "planning/cluster/routes.h"
+
+namespace tideline::doctor {
+namespace {
+
+// By node: the reply over plain TCP of those that gave none over TLS. Only a status request is sent. It tells a node without TLS
+// from a dead one, which the failed handshake cannot.
+std::vector<std::optional<NodeReply>> plain_replies(const Examination& examination) {
+  std::vector<std::optional<NodeReply>> replies(examination.cluster.nodes.size());
+  Cluster silent;
+  std::vector<std::size_t> indices;
+  for (std::size_t i = 0; i < replies.size(); ++i) {
+    if (!examination.options.credentials || examination.report.survey.nodes[i].reply) continue;
+    silent.nodes.push_back(examination.cluster.nodes[i]);
+    indices.push_back(i);
+  }
+  if (indices.empty()) return replies;
+  Survey survey = survey_cluster(*make_node_transport(nullptr), silent, SurveyScope::kPaths, examination.control.cancel);
+  for (std::size_t i = 0; i < indices.size(); ++i) replies[indices[i]] = std::move(survey.nodes[i].reply);
+  return replies;
+}
+
+void add_plain_node(Examination& examination, const Node& node, const NodeReply& reply) {
+  const std::string restart = fmt::format(
+      "issue it a certificate (`tideline trust issue DIR {} --role node --out FOLDER`), and "
+      "restart it with --trust FOLDER",
+      node.name);
+  if (reply.status.clock_unix_ms == 0)
+    examination.add(Severity::kDenied, Check::kVersion, node.name, "runs an earlier release, which has no TLS",
+                    "upgrade it, " + restart);
+  else
+    examination.add(Severity::kDenied, Check::kCertificate, node.name, "runs without TLS: anyone who reaches its port can use it",
+                    restart);
+}
+
+void add_denial(Examination& examination, const Node& node, const Error& error) {
+  if (!examination.is_own_certificate_valid)
+    return examination.add(Severity::kDenied, Check::kCertificate, node.name, cause_of(error),
+                           "correct the certificate of this machine first");
+  if (const std::string cause = cause_of(error); cause.find("expected the certificate of node") != std::string::npos)
+    return examination.add(Severity::kDenied, Check::kCertificate, node.name, cause.substr(0, cause.find("; ")),
+                           fmt::format("correct its address in the cluster file, or give it its own certificate: `tideline trust "
+                                       "issue DIR {} --role node --out FOLDER`",
+                                       node.name));
+  examination.add_advice(
+      Severity::kDenied, Check::kCertificate, node.name, cause_of(error),
+      examination.options.credentials
+          ? fmt::format("compare `tideline trust show FOLDER` here and on '{0}': both need the same authority and "
+                        "a correct clock, and its certificate needs the name '{0}' and the role node",
+                        node.name)
+          : "pass --trust FOLDER");
+}
+
+std::string fix_for_silent(const Node& node, const Error& error) {
+  switch (error.code) {
+    case ErrorCode::kNotFound: return "correct its address in the cluster file, or the --name of the node at that address";
+    case ErrorCode::kOverloaded: return "try again; if it persists, raise --connections on the node or `ulimit -n` here";
+    case ErrorCode::kUnsupported: return "upgrade it";
+    case ErrorCode::kCorrupt: return "another program listens there: correct the port in the cluster file";
+    default:
+      return fmt::format(
+          "start `tideline node --name {0} --listen ADDRESS:{1}` there, and allow TCP port {1} in its firewall. If "
+          "it is behind NAT, run this command and the coordinator on its side",
+          node.name, node.port);
+  }
+}
+
+void check_node(Examination& examination, std::size_t index, const std::optional<NodeReply>& plain) {
+  const Cluster& cluster = examination.cluster;
+  const Node& node = cluster.nodes[index];
+  const SurveyedNode& seen = examination.report.survey.nodes[index];
+  if (!seen.direct_error) return;
+  if (plain) return add_plain_node(examination, node, *plain);
+  if (seen.reply && !is_denial(*seen.direct_error))
+    return examination.add(
+        Severity::kNote, Check::kReachability, node.name,
+        fmt::format("responds only through '{}' ({})", examination.from(cluster.links[seen.route.back()]).name,
+                    cause_of(*seen.direct_error)),
+        "none for a split model. To read cameras, run tiles or train on it, give it an address that this machine reaches");
+  const Error error = examination.report.survey.error(cluster, index);
+  if (is_denial(error)) return add_denial(examination, node, error);
+  if (seen.hidden_by)
+    return examination.add(Severity::kUnreachable, Check::kReachability, node.name,
+                           fmt::format("not checked: '{}' before it does not respond, and {}",
+                                       cluster.nodes[*seen.hidden_by].name, cause_of(*seen.direct_error)),
+                           fmt::format("repair '{}' first", cluster.nodes[*seen.hidden_by].name));
+  // The direct error has the address and the system's reason, which a forwarding node withholds.
+  examination.add(Severity::kUnreachable, Check::kReachability, node.name, cause_of(*seen.direct_error),
+                  fix_for_silent(node, *seen.direct_error));
+}
+
+std::string fix_for_link(const Examination& examination, const Link& link, const Error& error) {
+  const Node &from = examination.from(link), &to = examination.to(link);
+  const Address address = examination.address_over(link);
+  if (error.message.find("--allow-next") != std::string::npos)
+    return fmt::format("restart '{}' with --allow-next {}", from.name, to_string(address));
+  if (error.code == ErrorCode::kOverloaded)
+    return fmt::format("try again; if it persists, raise --connections on '{}'", from.name);
+  const std::string reverse = fmt::format("If '{}' is behind NAT, only it can connect: reverse the link, or remove it", to.name);
+  if (is_loopback(address) && !is_loopback({from.host, from.port}))
+    return fmt::format("on '{}', {} is that machine itself: give the link an `address` at which it reaches '{}'. {}", from.name,
+                       address.host, to.name, reverse);
+  return fmt::format("allow connections from '{}' to {}, or give the link an `address` that works from there. {}", from.name,
+                     to_string(address), reverse);
+}
+
+// By link: whether a plan can use it. A node that no route leads to may be the source of a fleet's task.
+std::vector<bool> planned_links(const Cluster& cluster) {
+  const auto routes = routes_of(cluster);
+  std::vector<bool> is_planned(cluster.links.size(), true);
+  if (!routes || !routes->complete) return is_planned;
+  std::vector<bool> is_routed(cluster.nodes.size(), false);
+  for (const Place& place : routes->places) is_routed[static_cast<std::size_t>(place.node)] = true;
+  for (std::size_t i = 0; i < is_planned.size(); ++i) {
+    const auto from = static_cast<std::size_t>(cluster.links[i].from);
+    is_planned[i] = !is_routed[from] || cluster.nodes[from].tier != Tier::kCloud;
+  }
+  for (const Place& place : routes->places)
+    if (place.depth > 0) is_planned[place.link] = true;
+  return is_planned;
+}
+
+void check_link(Examination& examination, std::size_t index, bool is_planned) {
+  const Link& link = examination.cluster.links[index];
+  const Survey& survey = examination.report.survey;
+  const std::optional<Error>& error = survey.links[index].error;
+  // A dead node has its own finding.
+  if (!error || !survey.nodes[static_cast<std::size_t>(link.to)].reply) return;
+  const std::string name = examination.name_of(link);
+  const std::string &from = examination.from(link).name, &to = examination.to(link).name;
+  if (is_denial(*error))
+    return examination.add_advice(
+        Severity::kDenied, Check::kCertificate, name, cause_of(*error),
+        fmt::format("compare `tideline trust show FOLDER` on '{}' and '{}': both need the same authority and a correct clock",
+                    from, to));
+  const std::string message = fmt::format("'{}' is up, but '{}' cannot connect to it at {} ({})", to, from,
+                                          to_string(examination.address_over(link)), cause_of(*error));
+  if (is_planned)
+    examination.add(Severity::kUnreachable, Check::kReachability, name, message, fix_for_link(examination, link, *error));
+  else
+    examination.add(Severity::kWarning, Check::kReachability, name, message,
+                    fmt::format("remove the link: no route uses it, and results return over the connection that '{}' opens", to));
+}
+
+}  // namespace
+
+void check_reachability(Examination& examination) {
+  const auto plain = plain_replies(examination);
+  for (std::size_t i = 0; i < plain.size(); ++i) check_node(examination, i, plain[i]);
+  const std::vector<bool> is_planned = planned_links(examination.cluster);
+  for (std::size_t i = 0; i < is_planned.size(); ++i) check_link(examination, i, is_planned[i]);
+}
+
+}  // namespace tideline::doctor
