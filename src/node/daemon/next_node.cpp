@@ -27,8 +27,10 @@ NextNode::NextNode(NodeCore& core, PeerOptions options) : core_(core), options_(
 NextNode::~NextNode() = default;
 
 Result<std::shared_ptr<Peer>> NextNode::connected(SteadyTime deadline) {
-  const Error unreachable{ErrorCode::kDisconnected,
-                          fmt::format("[node] the next node '{}' cannot be reached from here", options_.peer_name)};
+  const Error unreachable{
+      ErrorCode::kDisconnected,
+      fmt::format("[node] the next node '{}' cannot be reached from here (is it running, and not behind NAT or a firewall?)",
+                  options_.peer_name)};
   deadline = std::min(deadline, deadline_in(limits::kConnectTimeout));
   std::unique_lock lock(mutex_);
   if (!changed_.wait_until(lock, deadline, [&] { return !connecting_; })) return unreachable;

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
+#include "core/platform/own_address.h"
 #include "train/protocol/guarded.h"
 #include "train/protocol/members.h"
 
@@ -58,6 +59,21 @@ Result<std::vector<NodeShare>> share(const Cluster& cluster, const std::vector<s
     if (end > begin) shares.push_back({node, first + static_cast<std::uint32_t>(begin), static_cast<std::uint32_t>(end - begin)});
   }
   return shares;
+}
+
+// Members call each other at their nodes' addresses, and a loopback address leads each caller to its own machine.
+Status check_callable(const Cluster& cluster, const std::vector<NodeShare>& callers, const std::vector<NodeShare>& called) {
+  const auto local = std::ranges::find_if(called, [&](const NodeShare& each) {
+    return is_loopback({cluster.nodes[each.node].host, cluster.nodes[each.node].port});
+  });
+  const auto remote =
+      std::ranges::find_if(callers, [&](const NodeShare& each) { return !is_own_host(cluster.nodes[each.node].host); });
+  if (local == called.end() || remote == callers.end()) return {};
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("[train] this job connects node '{0}' to node '{1}', whose address {2} works only on its own machine; "
+                           "give '{1}' an address that '{0}' reaches. If it is behind NAT, use `exchange: parameter-server` and "
+                           "run no parameter server on it",
+                           cluster.nodes[remote->node].name, cluster.nodes[local->node].name, cluster.nodes[local->node].host)};
 }
 
 }  // namespace
@@ -205,6 +221,9 @@ Result<std::unique_ptr<Hired>> Hired::hire(Transport& transport, const Cluster& 
 Result<std::unique_ptr<Hired>> hire_workers(Transport& transport, const Cluster& cluster, const Job& job,
                                             const CancelToken& cancel) {
   TIDELINE_TRY(const std::vector<NodeShare> shares, share_workers(cluster, job));
+  TIDELINE_TRY(const std::vector<NodeShare> servers, share_servers(cluster, job));
+  TIDELINE_CHECK_OK(check_callable(cluster, shares, servers));
+  if (job.exchange != Exchange::kParameterServer) TIDELINE_CHECK_OK(check_callable(cluster, shares, shares));
   return Hired::hire(transport, cluster, shares, job, cancel);
 }
 Result<std::unique_ptr<Hired>> hire_servers(Transport& transport, const Cluster& cluster, const Job& job,

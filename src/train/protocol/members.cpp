@@ -53,8 +53,14 @@ Result<std::unique_ptr<Connection>> connect_member(Transport& transport, const M
 Result<std::unique_ptr<Channel>> call_member(Transport& transport, const TrainWork::Member& other, const wire::SessionId& session,
                                              std::uint32_t own, SteadyTime deadline) {
   TIDELINE_TRY(const MemberAddress address, parse_member_address(other.address));
-  TIDELINE_TRY(auto connection, connect_member(transport, address, deadline));
-  auto channel = std::make_unique<Channel>(std::move(connection));
+  auto connection = connect_member(transport, address, deadline);
+  if (!connection) {
+    Error error = std::move(connection).error();
+    if (error.code == ErrorCode::kDeadlineExceeded || error.code == ErrorCode::kDisconnected)
+      error.message += " (this job connects its nodes to each other, which NAT or a firewall can prevent)";
+    return error;
+  }
+  auto channel = std::make_unique<Channel>(std::move(*connection));
   const wire::Hello hello{.session = session, .name = worker_name(own)};
   TIDELINE_CHECK_OK(channel->greet(hello, std::min(deadline, deadline_in(limits::kHandshakeTimeout))));
   return channel;

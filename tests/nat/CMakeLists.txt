@@ -1,0 +1,3 @@
+if(TIDELINE_CAMERAS)
+  tideline_python_test(nat_test nat_test.py)
+endif()
