@@ -11,6 +11,8 @@ import unittest
 
 import numpy
 import onnx
+import onnx.helper
+import onnx.numpy_helper
 
 BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 HOLDERS = {"gw1": "node", "gw2": "node", "alice": "caller", "bob": "caller", "watcher": "observer"}

@@ -138,8 +138,8 @@ TEST_F(Authorisation, AnEarlierReleaseIsSentNoNewErrorCode) {
                      wire::Role::kCaller, capabilities);
     return caller.ask<wire::NodeStatus>(1, forward_of({hop(1)}, wire::GetStatus{}));
   };
-  EXPECT_TRUE(fails_with(error_for(wire::kCapFlow | wire::kCapDenials), ErrorCode::kUnauthenticated, "'gateway'"));
-  EXPECT_TRUE(fails_with(error_for(wire::kCapFlow), ErrorCode::kDisconnected, "'gateway'"));
+  EXPECT_TRUE(fails_with(error_for(wire::kCapFlow | wire::kCapDenials), ErrorCode::kUnauthenticated, "node gateway"));
+  EXPECT_TRUE(fails_with(error_for(wire::kCapFlow), ErrorCode::kDisconnected, "node gateway"));
 }
 
 TEST_F(Authorisation, AStolenSessionIdGivesNothing) {
@@ -272,7 +272,8 @@ TEST_F(OwnedStores, AResultDisplacesOnlyItsOwners) {
   EXPECT_FALSE(results->find(bob_, 30));
   EXPECT_TRUE(results->find(bob_, 31));
   std::vector<std::string> names;
-  for (const auto& entry : std::filesystem::directory_iterator(scratch_.path())) names.push_back(entry.path().filename());
+  for (const auto& entry : std::filesystem::directory_iterator(scratch_.path()))
+ if (entry.is_directory()) names.push_back(entry.path().filename());
   EXPECT_THAT(names, testing::UnorderedElementsAre("00000000000000000001", "00000000000000000031"));
 }
 

@@ -144,8 +144,8 @@ class StreamQuota : public testing::Test {
   }
   static wire::StartStream definition(const std::string& name) {
     wire::StartStream stream{.id = sha256(name), .task = "task", .camera = "door"};
-    stream.parts = {{.way = {}, .program = {.epoch = 1, .stages = {{.id = 0, .inputs = {"x"}, .outputs = {"x"}}}}}};
-    stream.roots = {0};
+    stream.parts = {{.way = {}, .program = {.stages = {{.id = 0, .inputs = {"x"}, .outputs = {"x"}}}}}};
+    stream.outputs = {{"x", DType::kUint8, {1}}};
     return stream;
   }
   // Each counts 1000 bytes.
