@@ -8,6 +8,7 @@ add_executable(tideline-train
   ../tideline/train_options.cpp ../tideline/trust_option.cpp)
 target_link_libraries(tideline-train PRIVATE
   tideline_flags tideline_base tideline_platform tideline_report tideline_train_report tideline_train_session tideline_transport
+  tideline_authority
   CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt)
 target_compile_options(tideline-train PRIVATE ${TIDELINE_ONCE_OPTIONS})
 tideline_use_precompiled(tideline-train tideline_pch)

@@ -45,8 +45,9 @@ constexpr std::chrono::milliseconds kGlance{2};
 class WorkerProcesses {
  public:
   // `places`: one for each worker, or none where nothing is emulated. REQUIRES: this process has no other threads yet.
-  static Result<std::unique_ptr<WorkerProcesses>> start(const Job& job, std::vector<WorkerPlace> places, const std::shared_ptr<trust::Credentials>& credentials,
- const std::function<int(const ServeRequest&)>& serve,
+  static Result<std::unique_ptr<WorkerProcesses>> start(const Job& job, std::vector<WorkerPlace> places,
+                                                        const std::shared_ptr<trust::Credentials>& credentials,
+                                                        const std::function<int(const ServeRequest&)>& serve,
                                                         const CancelToken& cancel) {
     std::unique_ptr<WorkerProcesses> all(new WorkerProcesses(job.train_data, std::move(places), cancel));
     if (credentials) TIDELINE_CHECK_OK(check_worker_credentials(*credentials));
@@ -56,7 +57,13 @@ class WorkerProcesses {
     all->self_ = std::filesystem::canonical("/proc/self/exe", unresolved).string();
     if (unresolved) return Error{ErrorCode::kNotFound, "cannot find this program's executable in /proc"};
     const auto copy_one = [&](std::size_t first, std::size_t count) -> Status {
-      ServeRequest request{.data = all->data_, .first = first, .count = count, .credentials = credentials, .coordinator = all->own_name_};
+      // Credentials may be in use by the thread that renews them, which rules out a copy.
+      if (credentials) {
+        TIDELINE_TRY(Process process, all->start_one(first, count));
+        all->homes_.push_back({std::move(process), first, count, {}});
+        return {};
+      }
+      ServeRequest request{.data = all->data_, .first = first, .count = count};
       // Of data that all workers read one of them speaks.
       request.is_silent = first > 0 && all->data_.find("{worker}") == std::string::npos;
       for (std::size_t worker = first; worker < std::min(first + count, all->places_.size()); ++worker)
@@ -129,7 +136,10 @@ class WorkerProcesses {
 
   // With a program that loads the library again: this process has threads by now.
   Result<Process> start_one(std::size_t first, std::size_t count) const {
-    std::vector<std::string> words{self_, "worker", "--quiet", "--data", data_, "--first", std::to_string(first), "--count", std::to_string(count)};
+    std::vector<std::string> words{
+        self_, "worker", "--quiet", "--data", data_, "--first", std::to_string(first), "--count", std::to_string(count)};
+    for (std::size_t worker = first; worker < std::min(first + count, places_.size()); ++worker)
+      words.push_back("--place=" + to_word(places_[worker]));
     if (credentials_) words.insert(words.end(), {"--trust=" + credentials_->folder(), "--coordinator=" + own_name_});
     return Process::start({.words = std::move(words), .pipe_output = true});
   }
