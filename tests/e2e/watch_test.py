@@ -121,7 +121,7 @@ class Watch(unittest.TestCase):
         self.assertEqual({path.name: path.read_bytes() for path in (self.folder / "site").iterdir()}, saved)
 
         # The saved address is the node's default, which another program of this machine may hold.
-        default = re.search(r"--listen \S+ \[(\S+)\]", self.finish(self.start(BINARY, "node", "--help")))[1]
+        default = re.search(r"--listen .*default: (\S+)\)", self.finish(self.start(BINARY, "node", "--help")))[1]
         self.assertIn(default.encode(), saved["cluster.yaml"])
         address = self.start(BINARY, "node", "--name", "gateway", "--listen", "127.0.0.1:0").stdout.readline().split()[-1]
         (self.folder / "site/cluster.yaml").write_text(saved["cluster.yaml"].decode().replace(default, address))
@@ -137,6 +137,7 @@ class Watch(unittest.TestCase):
         events = [json.loads(line) for line in self.finish(watch).splitlines()]
         self.assert_person(events)
         self.assertEqual({event["task"] for event in events}, {"a_clip"})
+        self.assertIn("its video has ended after 5 frames", self.log.read_text())
         self.assertEqual(list(self.temporary.iterdir()), [])
 
     def test_an_impossible_rate_is_lowered_and_a_dead_node_ends_it(self):

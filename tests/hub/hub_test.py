@@ -51,7 +51,8 @@ class Hub(unittest.TestCase):
         self.hub = self.enterContext(MockHub())
         self.cache = self.folder / "cache"
         self.environment = {name: value for name, value in os.environ.items() if not name.startswith("HF_")}
-        self.environment |= {"HF_ENDPOINT": self.hub.url + "/", "XDG_CACHE_HOME": str(self.cache)}
+        self.environment |= {"HF_ENDPOINT": self.hub.url + "/", "XDG_CACHE_HOME": str(self.cache),
+                             "HF_HUB_ETAG_TIMEOUT": "2000000000", "HF_HUB_DOWNLOAD_TIMEOUT": str(TIMEOUT_S)}
         self.commit = self.hub.publish("acme/colours", {"model.onnx": classifier(), **CONFIGURATION})
         Image.new("RGB", (48, 32), (10, 240, 10)).save(self.folder / "green.jpg")
 
@@ -84,7 +85,7 @@ class Hub(unittest.TestCase):
             "README.md": b"text", "model.safetensors": b"other", "onnx/model_int8.onnx": classifier(2), **CONFIGURATION,
             "onnx/model.onnx": classifier(location="./data/w #1.bin"), "onnx/data/w #1.bin": weights().tobytes()})
         self.assertIn("in green.jpg: green", self.tideline("init hf:acme/export --input green.jpg"))
-        self.assertIn("[0.25, 0.25, 0.25]", (self.folder / "export.yaml").read_text())
+        self.assertIn("mean: 0.25", (self.folder / "export.yaml").read_text())
         self.assertEqual(sorted(path.name for path in self.cache.glob("tideline/hub/acme/export/*/**/*") if path.is_file()),
                          ["config.json", "model.onnx", "preprocessor_config.json", "w #1.bin"])
 

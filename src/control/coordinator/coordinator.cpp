@@ -91,6 +91,8 @@ std::vector<std::string> Coordinator::stop() {
   for (const auto& task : tasks_) {
     // Nodes go on with their cameras without us, unless somebody has taken the fleet down.
     task->rests = task->rests || !ending_;
+    // The last frames of a video do not come again.
+    if (task->feed && task->feed->counts().ended) let_go(std::move(task->runner), true);
     task->place.reset();
     advance(*task);
   }

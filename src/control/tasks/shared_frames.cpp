@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
+#include <filesystem>
 #include <system_error>
 #include <utility>
 
@@ -30,20 +31,30 @@ constexpr std::chrono::milliseconds kCommandPatience{300};
 
 Result<std::shared_ptr<SharedFrames>> SharedFrames::open(const FrameOrigin& origin, double rate_hz,
                                                          const camera::FrameDemand& demand) {
+  const bool is_camera = origin.kind == FrameOrigin::Kind::kAddress;
+  const camera::CameraSettings settings{.address = origin.text,
+                                        .rate_hz = rate_hz,
+                                        .timeout = origin.timeout,
+                                        .logs = false,
+                                        .hwaccel = origin.hwaccel,
+                                        .demand = demand};
+  // Camera::open() reports a file that is missing.
+  std::error_code ignored;
+  const bool is_video = is_camera && camera::address_kind(origin.text) == camera::AddressKind::kFile &&
+                        std::filesystem::is_regular_file(origin.text, ignored);
   std::unique_ptr<camera::Camera> camera;
-  if (origin.kind == FrameOrigin::Kind::kAddress) {
-    TIDELINE_TRY(camera, camera::Camera::open({.address = origin.text,
-                                               .rate_hz = rate_hz,
-                                               .timeout = origin.timeout,
-                                               .logs = false,
-                                               .hwaccel = origin.hwaccel,
-                                               .demand = demand}));
+  if (is_camera && !is_video) {
+    TIDELINE_TRY(camera, camera::Camera::open(settings));
   }
-  const bool is_camera = camera != nullptr;
   std::shared_ptr<SharedFrames> frames(
       new SharedFrames(is_camera ? "" : origin.text, std::move(camera), rate_hz, origin.timeout));
   try {
-    frames->thread_ = std::thread([raw = frames.get(), is_camera] { is_camera ? raw->watch_camera() : raw->watch_command(); });
+    frames->thread_ = std::thread([raw = frames.get(), is_camera, is_video, settings] {
+      if (!is_camera)
+        raw->watch_command();
+      else if (!is_video || raw->start_video(settings))
+        raw->watch_camera();
+    });
   } catch (const std::system_error&) {
     return Error{ErrorCode::kOverloaded, "[frames] cannot start a thread to read frames"};
   }
@@ -66,6 +77,7 @@ class SharedFrames::Reader final : public camera::FrameReader {
 
   std::optional<camera::Frame> wait(SteadyTime deadline, const CancelToken& cancel) override {
     std::unique_lock lock(frames_->mutex_);
+    if (!std::exchange(frames_->is_awaited_, true)) frames_->changed_.notify_all();
     const camera::CameraState& state = frames_->state_;
     frames_->changed_.wait_until(lock, cancel.source().get_token(), deadline,
                                  [&] { return state.frames > seen_ || state.has_ended; });
@@ -95,6 +107,10 @@ void SharedFrames::set_demand(const Reader* reader, const camera::FrameDemand* d
     demands_[reader] = *demand;
   else
     demands_.erase(reader);
+  pass_on_demands();
+}
+
+void SharedFrames::pass_on_demands() {
   if (!camera_ || demands_.empty()) return;
   camera::FrameDemand all{.whole = false};
   for (const auto& [who, one] : demands_) {
@@ -123,6 +139,22 @@ void SharedFrames::set_outage(std::optional<camera::Outage> outage) {
   state_.trouble = std::move(outage->why);
   state_.away_since = outage->since_ms;
   changed_.notify_all();
+}
+
+bool SharedFrames::start_video(const camera::CameraSettings& settings) {
+  std::unique_lock lock(mutex_);
+  if (!changed_.wait(lock, stop_.source().get_token(), [&] { return is_awaited_; })) return false;
+  guarded("opening a video", [&] {
+    auto opened = camera::Camera::open(settings);
+    if (opened)
+      camera_ = std::move(*opened);
+    else
+      state_.trouble = opened.error().message;
+    pass_on_demands();
+  });
+  state_.has_ended = camera_ == nullptr;
+  changed_.notify_all();
+  return camera_ != nullptr;
 }
 
 void SharedFrames::watch_camera() {

@@ -3,7 +3,7 @@
 //
 // A camera that is away is asked again for ever, and a command that ends is started again, with a growing delay. A command
 // that writes no frame for its timeout is away, but keeps running. Thread-safe. It has a thread of its own, and ends within a
-// second.
+// second. A video file starts when a reader first waits, so that its beginning is not lost while a task is deployed.
 //
 //   TIDELINE_TRY(const auto frames, SharedFrames::open(task.frames, task.rate_hz));
 //   if (const auto frame = frames->reader()->wait(deadline, cancel)) use(frame->bytes);
@@ -47,6 +47,8 @@ class SharedFrames : public std::enable_shared_from_this<SharedFrames> {
   class Reader;
   SharedFrames(std::string command, std::unique_ptr<camera::Camera> camera, double rate_hz, std::chrono::milliseconds timeout)
       : command_(std::move(command)), camera_(std::move(camera)), rate_hz_(rate_hz), timeout_(timeout) {}
+  // Waits for a reader, then opens the file. False: that has failed, or this object is being destroyed.
+  bool start_video(const camera::CameraSettings& settings);
   void watch_camera();
   void watch_command();
   // One life of the command; why it has ended.
@@ -55,10 +57,12 @@ class SharedFrames : public std::enable_shared_from_this<SharedFrames> {
   void publish(camera::Frame frame, std::uint64_t skipped = 0);
   // Null: that reader has gone.
   void set_demand(const Reader* reader, const camera::FrameDemand* demand);
+  // REQUIRES: mutex_ is held.
+  void pass_on_demands();
   void set_outage(std::optional<camera::Outage> outage);
 
-  const std::string command_;  // empty: a camera
-  const std::unique_ptr<camera::Camera> camera_;
+  const std::string command_;               // empty: a camera
+  std::unique_ptr<camera::Camera> camera_;  // of a video, set by thread_ with mutex_
   const double rate_hz_;
   const std::chrono::milliseconds timeout_;
   CancelToken stop_;
@@ -66,6 +70,7 @@ class SharedFrames : public std::enable_shared_from_this<SharedFrames> {
   std::condition_variable_any changed_;
   // Guarded by mutex_:
   std::shared_ptr<const camera::Frame> newest_;
+  bool is_awaited_ = false;
   camera::CameraState state_;
   std::map<const Reader*, camera::FrameDemand> demands_;
   std::thread thread_;

@@ -21,6 +21,7 @@ namespace {
 constexpr std::string_view kDefaultEndpoint = "https://huggingface.co";
 constexpr long kApiTimeoutSeconds = 10;
 constexpr long kDownloadTimeoutSeconds = 30;
+// Larger values mean "never", and libcurl would refuse them.
 constexpr long kTimeoutSecondsMax = 86'400;
 constexpr int kRedirectsMax = 10;
 // A page has up to 1,000 entries.
@@ -56,9 +57,9 @@ Result<long> timeout_from(const char* variable, long fallback) {
   if (text.empty()) return fallback;
   long seconds = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), seconds);
-  if (error != std::errc() || end != text.data() + text.size() || seconds < 1 || seconds > kTimeoutSecondsMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("{}: expected 1 to {} seconds", variable, kTimeoutSecondsMax)};
-  return seconds;
+  if (error != std::errc() || end != text.data() + text.size() || seconds < 1)
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{}: expected a whole number of seconds above 0", variable)};
+  return std::min(seconds, kTimeoutSecondsMax);
 }
 
 // One request, without redirects.

@@ -95,8 +95,7 @@ Result<File> choose_model(const Reference& reference, const std::vector<File>& f
   std::vector<std::string> choices;
   for (std::size_t i = 0; i < std::min(models.size(), kChoicesShown); ++i) choices.push_back(printable(models[i].path));
   if (models.size() > kChoicesShown) choices.push_back(fmt::format("and {} more", models.size() - kChoicesShown));
-  Reference example = reference;
-  example.file = models.front().path;
+  const Reference example{.owner = reference.owner, .name = reference.name, .file = models.front().path};
   return Error{reference.file.empty() ? ErrorCode::kInvalidArgument : ErrorCode::kNotFound,
                fmt::format("the repository has {}: name one as in {} (it has {})",
                            reference.file.empty() ? "several ONNX files" : "no ONNX file of this name",
