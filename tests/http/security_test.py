@@ -38,8 +38,8 @@ class ProtectedFleet(unittest.TestCase):
     @classmethod
     def issue(cls, name, issuer, *extensions):
         signer = ["-CA", f"{issuer}.crt", "-CAkey", f"{issuer}.key"] if issuer else []
-        cls.run_in_folder("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
-                          "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.crt", *signer,
+        cls.run_in_folder("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                          "-days", "2", "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.crt", *signer,
                           *(word for extension in extensions for word in ("-addext", extension)))
 
     @classmethod
@@ -83,7 +83,8 @@ class ProtectedFleet(unittest.TestCase):
         cls.start("node", " is ready", "node", "--name", "gateway", "--listen", f"{cls.host}:7411", "--store", "store")
         write_json(cls.folder / "site.yaml", {"version": 2, "source": "gateway",
                                               "nodes": [{"name": "gateway", "tier": "edge", "address": f"{cls.host}:7411"}]})
-        model = {"name": "digits", "file": "lenet5.onnx", "config": "digits.yaml", "input": "page.png", "profiles": "profile.json"}
+        model = {"name": "digits", "file": "lenet5.onnx", "config": "digits.yaml", "input": "page.png",
+                 "profiles": "profile.json"}
         task = {"name": "door", "model": "digits", "source": "gateway", "rate": "5/s", "deadline": "20s"}
         for file, frames in (("fleet.yaml", {"frames": {"listen": f"{cls.host}:5000"}}), ("other.yaml", {})):
             write_json(cls.folder / file, {"version": 1, "cluster": "site.yaml", "models": [model], "tasks": [task | frames]})
@@ -200,7 +201,8 @@ class ProtectedFleet(unittest.TestCase):
     def test_https_alone_accepts_the_names_of_its_certificate(self):
         (self.folder / "both.pem").write_text(self.read("first.key") + self.read("first.crt") + self.read("intermediate.crt"))
         trial = self.start("trial", "dashboard page at https://", "local", "fleet", "other.yaml", "--links", "none", "--duration",
-                           "80s", "--dashboard", f"{self.host}:7301", "--https-certificate", "both.pem", "--https-key", "both.pem")
+                           "80s", "--dashboard", f"{self.host}:7301",
+                           "--https-certificate", "both.pem", "--https-key", "both.pem")
         for host, status in ((NAME, 200), ("other.test", 403)):
             self.assertEqual(self.curl(f"https://{self.host}:7301/", "-H", f"Host: {host}:7301")[0], status, host)
         trial.stop(signal.SIGINT)
