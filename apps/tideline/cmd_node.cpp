@@ -291,8 +291,11 @@ Status run_node(NodeArguments options, Context& context) {
     if (!node_options.links.emplace(named.first, link.get()).second)
       return Error{ErrorCode::kInvalidArgument, fmt::format("--link: node '{}' is named twice", named.first)};
   }
-  streams::StreamsOptions streams_options{
-      .node = options.name, .cameras = {}, .folder = options.store + "/streams", .bytes = node_options.answers_bytes, .quota = node_options.quotas.results_bytes};
+  streams::StreamsOptions streams_options{.node = options.name,
+                                          .cameras = {},
+                                          .folder = options.store + "/streams",
+                                          .bytes = node_options.answers_bytes,
+                                          .quota = node_options.quotas.results_bytes};
   std::optional<streams::CameraPictures> pictures;
   if (!options.cameras.empty()) {
     TIDELINE_TRY(streams_options.cameras, streams::load_cameras(options.cameras));

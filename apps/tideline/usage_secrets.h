@@ -12,9 +12,8 @@
 namespace tideline::app {
 
 inline bool has_join_token(std::span<char* const> arguments) {
-  return std::ranges::any_of(arguments, [](std::string_view argument) {
-    return argument.find(authority::kTokenPrefix) != std::string_view::npos;
-  });
+  return std::ranges::any_of(
+      arguments, [](std::string_view argument) { return argument.find(authority::kTokenPrefix) != std::string_view::npos; });
 }
 
 // `message` with every address among `arguments` as logs show it.
