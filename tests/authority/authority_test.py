@@ -298,6 +298,16 @@ class Joining(Site):
         self.assertEqual((self.folder / "gateway/certificate.pem").read_text(), lost[0]["certificate"])
         self.assertEqual(self.show("gateway")["state"], "valid")
 
+    def test_a_new_token_gets_a_new_key(self):
+        self.token("gateway")
+        self.tideline(f"trust join {ISSUER} --token-file gateway.token --out gateway --timeout 0", UNREACHABLE)
+        abandoned = self.openssl("pkey -pubout -in gateway/joining-key.pem")
+        self.assertIn("PUBLIC KEY", abandoned)
+        self.serve()
+        self.token("gateway")
+        self.join("gateway")
+        self.assertNotEqual(self.openssl("pkey -pubout -in gateway/key.pem"), abandoned)
+
     def test_the_token_decides_the_identity_and_bad_requests_spare_it(self):
         self.serve()
         join = {"request": "join", "secret": self.token("screen", "observer").split(".")[2]}

@@ -34,14 +34,16 @@ Result<trust::Identity> valid_identity(const std::string& folder) {
   return credentials->identity();
 }
 
-Result<trust::Key> pending_key(const std::string& folder) {
+Result<trust::Key> pending_key(const std::string& folder, const Token& token) {
   TIDELINE_CHECK_OK(make_trust_folder(folder));
   TIDELINE_TRY(const FolderLock lock, FolderLock::take(folder));
   const std::string path = file_in(folder, kPendingKeyFile);
-  if (has_file(folder, kPendingKeyFile)) return read_key(path);
+  // The key of an earlier token may have been copied with the folder, which may be why its certificate was revoked.
+  const std::string mark = joined_mark(token);
+  if (const auto stored = read_file(path, trust::kPemBytesMax); stored && stored->starts_with(mark)) return read_key(path);
   TIDELINE_TRY(trust::Key key, make_key());
   TIDELINE_TRY(const std::string pem, private_key_pem(*key));
-  TIDELINE_CHECK_OK(write_private_file(path, pem));
+  TIDELINE_CHECK_OK(write_private_file(path, mark + pem));
   return key;
 }
 
@@ -72,7 +74,7 @@ Result<Reply> apply(const JoinOptions& options, const Token& token, EVP_PKEY& ke
 }
 
 Result<trust::Identity> obtain(const JoinOptions& options, const Token& token, SteadyTime until, const CancelToken& cancel) {
-  TIDELINE_TRY(const trust::Key key, pending_key(options.folder));
+  TIDELINE_TRY(const trust::Key key, pending_key(options.folder, token));
   TIDELINE_TRY(const Reply reply, apply(options, token, *key, until, cancel));
   const auto roots = trust::parse_certificates(reply.authority);
   const auto chain = trust::parse_certificates(reply.certificate);
