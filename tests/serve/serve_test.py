@@ -27,7 +27,7 @@ RANDOM = np.random.default_rng(1)
 TYPES = {"bool": np.bool_, "uint8": np.uint8, "uint16": np.uint16, "uint32": np.uint32, "uint64": np.uint64, "int8": np.int8,
          "int16": np.int16, "int32": np.int32, "int64": np.int64, "float16": np.float16, "float": np.float32,
          "double": np.float64, "bfloat16": ml_dtypes.bfloat16}
-IMAGE_CONFIG = "input: {size: [64, 48]}\noutput: {steps: [softmax, {topk: 2}], labels: [a, b, c, d, e]}\n"
+IMAGE_CONFIG = "input: {size: [64, 48]}\noutput: {steps: [softmax, {topk: {k: 2}}], labels: [a, b, c, d, e]}\n"
 
 
 def save(path, graph, **weights):
