@@ -98,7 +98,7 @@ class Case(unittest.TestCase):
             np.testing.assert_allclose(result.as_numpy(name), expected, rtol=1e-4, atol=1e-5, strict=True)
 
     def check_open_shapes(self, client):
-        for shape in ((1, 3, 48, 64), (3, 3, 9, 31)):
+        for shape in ((1, 3, 24, 16), (3, 3, 9, 31)):
             self.check(client, "net", {"x": floats(*shape)})
         for binary in (True, False):
             for batch, length in ((1, 7), (4, 200)):
@@ -309,9 +309,11 @@ class Split(Case):
             self.tideline("trust", "issue", "ca", name, "--role", role, "--out", f"{name}.trust").check_returncode()
         # An address of its own, so that no other test takes the port of the node that is restarted.
         host = f"127.46.{os.getpid() // 250 % 250}.{os.getpid() % 250 + 1}"
-        camera, cloud = self.start_node("camera", f"{host}:0"), self.start_node("cloud", f"{host}:0")
-        # The camera is declared so slow that no load on this machine changes which plan is best.
-        site = {"nodes": [{"name": "camera", "tier": "device", "address": camera.address, "slowdown": 100},
+        camera, cloud = self.start_node("camera", f"{host}:0", "--slowdown", "50"), self.start_node("cloud", f"{host}:0")
+        # For the sample, the camera is so slow that no load on this machine changes which plan is best.
+        image = floats(1, 3, 64, 96)
+        np.save(self.models / "net.sample.npy", image)
+        site = {"nodes": [{"name": "camera", "tier": "device", "address": camera.address, "slowdown": 50},
                           {"name": "cloud", "tier": "cloud", "address": cloud.address}],
                 "links": [{"from": "camera", "to": "cloud", "bandwidth": "10Gbit/s", "rtt": "0.1ms"}]}
         (self.folder / "site.yaml").write_text(json.dumps(site))
@@ -329,16 +331,16 @@ class Split(Case):
         def crosses_the_link():
             series = 'tideline_link_bytes_total{link="camera -> cloud"}'
             before = server.metric(series)
-            self.check(client, "net", {"x": floats(1, 3, 224, 224)})
+            self.check(client, "net", {"x": image})
             return server.metric(series) > before
 
         def keep_asking():
             with triton.InferenceServerClient(server.address, network_timeout=TIMEOUT_S) as own:
-                for _ in range(10):
-                    self.check(own, "net", {"x": image})
+                for _ in range(20):
+                    self.check(own, "net", {"x": small})
 
         wait_for(lambda: "\n".join(server.lines), crosses_the_link)
-        image = floats(1, 3, 224, 224)
+        small = floats(1, 3, 12, 12)
         with concurrent.futures.ThreadPoolExecutor() as pool:
             done = server.metric("tideline_requests_total")
             clients = [pool.submit(keep_asking) for _ in range(3)]
@@ -353,7 +355,8 @@ class Split(Case):
         camera.stop(signal.SIGKILL)
         wait_for("it stays ready without nodes", lambda: not client.is_model_ready("net"))
         self.start_node("camera", camera.address)
-        self.check(client, "net", {"x": image})
+        self.check(client, "net", {"x": small})
+        self.assertTrue(client.is_model_ready("net"))
 
 
 if __name__ == "__main__":

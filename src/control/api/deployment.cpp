@@ -115,10 +115,12 @@ struct Deployment::State {
   std::vector<TensorSpec> inputs = {};
   std::vector<TensorSpec> outputs = {};
   ModelSignature signature = {};
+  std::size_t source = 0;  // among the cluster's nodes
   // In this order: the model ends before its transport.
   std::unique_ptr<Transport> transport = nullptr;
   std::shared_ptr<ModelExecutor> model = nullptr;
   AdaptiveDeployment adaptive = {};
+  std::unique_ptr<ClusterClient> prober = nullptr;  // of the source node; null without a cluster
 
   static Result<std::unique_ptr<State>> open_here(const DeploymentOptions& options, const Control& control);
   static Result<std::unique_ptr<State>> open_on_cluster(const DeploymentOptions& options, const Control& control);
@@ -213,6 +215,8 @@ Result<std::unique_ptr<Deployment::State>> Deployment::State::open_on_cluster(co
   auto state = std::unique_ptr<State>(
       new State{std::move(model.loaded), bounded_timeout(options.timeout), std::move(chosen), std::move(notes)});
   state->transport = std::move(transport);
+  state->prober = std::make_unique<ClusterClient>(*state->transport, cluster, state->timeout);
+  state->source = static_cast<std::size_t>(cluster.source);
   state->placed = placement_of(state->chosen);
   TIDELINE_TRY(state->model,
                ModelExecutor::make(state->loaded, cluster, *state->transport, executor_options_of(options, state->timeout)));
@@ -269,7 +273,12 @@ std::vector<Deployment::Switch> Deployment::switches() const {
 
 std::uint64_t Deployment::retries() const { return state_->adaptive.executor ? state_->adaptive.executor->report().retries : 0; }
 
-bool Deployment::is_ready() const { return !state_->adaptive.executor || state_->adaptive.executor->active().has_value(); }
+bool Deployment::is_ready() const {
+  constexpr std::chrono::seconds kProbeTimeout{2};
+  if (state_->adaptive.executor && !state_->adaptive.executor->active()) return false;
+  // Adaptation keeps the last plan when the source is down, since no other could replace it.
+  return !state_->prober || state_->prober->status(state_->source, std::chrono::steady_clock::now() + kProbeTimeout).has_value();
+}
 
 const std::vector<std::string>& Deployment::notes() const { return state_->notes; }
 

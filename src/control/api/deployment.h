@@ -121,7 +121,7 @@ class Deployment {
   // With DeploymentOptions::adapt: the latest changes of the plan, and the number of requests that were sent again.
   std::vector<Switch> switches() const;
   std::uint64_t retries() const;
-  // False while `adapt` has no plan whose nodes are up.
+  // False when the source node does not answer within two seconds, or `adapt` has no plan whose nodes are up.
   bool is_ready() const;
   // Settings that this deployment cannot follow and why, and what it has assumed.
   const std::vector<std::string>& notes() const;

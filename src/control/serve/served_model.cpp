@@ -130,7 +130,7 @@ std::optional<std::string> ServedModel::why_not_loaded() const {
 std::optional<std::string> ServedModel::why_not_ready() const {
   if (auto reason = why_not_loaded()) return reason;
   if ((!tensors_ || tensors_->deployment.is_ready()) && (!images_ || images_->deployment.is_ready())) return std::nullopt;
-  return fmt::format("model '{}' version {} has no plan whose nodes are up", name(), version());
+  return fmt::format("model '{}' version {} has no route: its nodes are down", name(), version());
 }
 
 kserve::ModelDescription ServedModel::description() const {
