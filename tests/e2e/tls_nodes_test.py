@@ -186,13 +186,13 @@ class Tls(unittest.TestCase):
         (self.folder / "fleet.yaml").write_text(json.dumps({
             "version": 1, "cluster": "site.yaml", "models": [{"name": "m", "file": "m.onnx"}],
             "tasks": [{"name": "t", "model": "m", "source": "gateway", "rate": "1/s", "deadline": "1s"}]}))
-        for command in ("status site.yaml", "run m.onnx --cluster site.yaml --cut 2", "run m.onnx --cluster site.yaml --adapt",
+        for command in ("status site.yaml", "run m.onnx --cluster site.yaml --cuts 2", "run m.onnx --cluster site.yaml --adapt",
                         "plan m.onnx --cluster site.yaml", "profile m.onnx --cluster site.yaml", "fleet plan fleet.yaml",
                         "fleet up fleet.yaml --page off"):
             for trust, reason in (("", "requires TLS"), ("--trust revoked", "has been revoked")):
                 with self.subTest(command=command, trust=trust):
                     self.assertIn(reason, self.tideline(f"{command} {trust}", exit_code=6))
-        self.assertIn("needs role caller", self.tideline("run m.onnx --cluster site.yaml --cut 2 --trust watcher", exit_code=6))
+        self.assertIn("needs role caller", self.tideline("run m.onnx --cluster site.yaml --cuts 2 --trust watcher", exit_code=6))
 
     def test_a_node_must_prove_its_planned_name_on_every_hop(self):
         for addresses, reason in (({"gateway": self.nodes["server"], "server": self.nodes["gateway"]}, "found that of node"),
@@ -201,7 +201,7 @@ class Tls(unittest.TestCase):
                                   ({"gateway": self.nodes["gateway"], "server": self.plain["server"]}, "'server'")):
             with self.subTest(addresses=addresses):
                 self.write_cluster("wrong.yaml", addresses)
-                self.assertIn(reason, self.tideline("run m.onnx --cluster wrong.yaml --cut 2 --trust alice", exit_code=6))
+                self.assertIn(reason, self.tideline("run m.onnx --cluster wrong.yaml --cuts 2 --trust alice", exit_code=6))
 
     def test_a_node_does_not_start_with_the_wrong_certificate(self):
         for words, exit_code, reason in (("--trust alice", 6, "--role node"), ("--trust server --name other", 6, "is for 'server'"),
@@ -218,7 +218,7 @@ class Tls(unittest.TestCase):
             self.write_cluster("relayed.yaml", {"gateway": nodes["gateway"], "server": relay.address})
             # The gateway forwards the input itself, and then the tensors of a cut.
             for cut in (0, 2):
-                self.tideline(f"run m.onnx --cluster relayed.yaml --cut {cut} --input input.npy --requests 3 --verify {trust}")
+                self.tideline(f"run m.onnx --cluster relayed.yaml --cuts {cut} --input input.npy --requests 3 --verify {trust}")
             seen = [any(secret in stream for stream in relay.streams) for secret in secrets]
             self.assertGreater(sum(map(len, relay.streams)), len(weights))
             self.assertEqual(set(seen), {not trust})

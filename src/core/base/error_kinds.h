@@ -19,7 +19,7 @@ inline bool is_offline(const Error& error) {
 
 // A node that drains refuses with the code of a full queue. Only this text differs, also in released nodes.
 inline constexpr std::string_view kDrainingText = "[node] this node is shutting down";
-inline Error draining_error() { return {ErrorCode::kOverloaded, std::string(kDrainingText) + "; use another or wait"}; }
+inline Error draining_error() { return {ErrorCode::kOverloaded, std::string(kDrainingText)}; }
 inline bool is_draining(const Error& error) {
   return error.code == ErrorCode::kOverloaded && error.message.find(kDrainingText) != std::string::npos;
 }
