@@ -5,6 +5,7 @@ import glob
 import json
 import os
 import pathlib
+import re
 import socket
 import subprocess
 import sys
@@ -45,7 +46,7 @@ class Doctor(unittest.TestCase):
         self.services[name] = service = Service(name, command, " is ready", lambda _, line: lines.append(line), self.folder)
         self.addCleanup(service.close)
         service.start()
-        self.declare(name, next(line for line in lines if " is ready" in line).split()[-1])
+        self.declare(name, re.search(r" is ready.*?([\d.]+:\d+)", "\n".join(lines))[1])
 
     def declare(self, name, address, **keys):
         self.nodes[name] = {"name": name, "tier": "edge", "address": address, **keys}
@@ -150,7 +151,7 @@ class Doctor(unittest.TestCase):
         # Only the gateway has the new revocation list.
         self.node("gateway", *self.issue("gateway", "node"))
         self.link("gateway", "server")
-        self.assert_findings(self.doctor(6, *admin), {("gateway -> server", "certificate"): "error.*revoked"})
+        self.assert_findings(self.doctor(6, *admin), {("gateway -> server", "certificate"): "error.*log of 'gateway'"})
 
     def test_clocks(self):
         self.node("right")
@@ -180,7 +181,7 @@ class Doctor(unittest.TestCase):
 
     def test_plain_nodes_beyond_loopback(self):
         # In a namespace, so that no port opens on this machine's network.
-        script = ('ip link set lo up && ip address add 192.0.2.1/32 dev lo && exec "$@"')
+        script = 'ip link set lo up && ip address add 192.0.2.1/32 dev lo && exec "$@"'
         prefix = ["unshare", "--net", "sh", "-c", script, "sh"]
         if subprocess.run([*prefix, "true"], capture_output=True, check=False).returncode != 0:
             print("NOT TESTED: a plain node beyond loopback in `doctor` needs a network namespace")

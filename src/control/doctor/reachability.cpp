@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "control/doctor/checks.h"
+#include "core/platform/own_address.h"
 #include "net/transport/tls.h"
 #include "planning/cluster/routes.h"
 
@@ -94,6 +95,11 @@ void check_node(Examination& examination, std::size_t index, const std::optional
                   fix_for_silent(node, *seen.direct_error));
 }
 
+// A remote node that is given a loopback address calls its own machine, where it may find itself.
+bool leads_to_own_loopback(const Examination& examination, const Link& link) {
+  return is_loopback(examination.address_over(link)) && !is_own_host(examination.from(link).host);
+}
+
 std::string fix_for_link(const Examination& examination, const Link& link, const Error& error) {
   const Node &from = examination.from(link), &to = examination.to(link);
   const Address address = examination.address_over(link);
@@ -102,7 +108,7 @@ std::string fix_for_link(const Examination& examination, const Link& link, const
   if (error.code == ErrorCode::kOverloaded)
     return fmt::format("try again; if it persists, raise --connections on '{}'", from.name);
   const std::string reverse = fmt::format("If '{}' is behind NAT, only it can connect: reverse the link, or remove it", to.name);
-  if (is_loopback(address) && !is_loopback({from.host, from.port}))
+  if (leads_to_own_loopback(examination, link))
     return fmt::format("on '{}', {} is that machine itself: give the link an `address` at which it reaches '{}'. {}", from.name,
                        address.host, to.name, reverse);
   return fmt::format("allow connections from '{}' to {}, or give the link an `address` that works from there. {}", from.name,
@@ -133,11 +139,12 @@ void check_link(Examination& examination, std::size_t index, bool is_planned) {
   if (!error || !survey.nodes[static_cast<std::size_t>(link.to)].reply) return;
   const std::string name = examination.name_of(link);
   const std::string &from = examination.from(link).name, &to = examination.to(link).name;
-  if (is_denial(*error))
-    return examination.add_advice(
-        Severity::kDenied, Check::kCertificate, name, cause_of(*error),
-        fmt::format("compare `tideline trust show FOLDER` on '{}' and '{}': both need the same authority and a correct clock",
-                    from, to));
+  if (is_denial(*error) && !leads_to_own_loopback(examination, link))
+    return examination.add(Severity::kDenied, Check::kCertificate, name,
+                           fmt::format("'{}' and '{}' fail to authenticate each other", from, to),
+                           fmt::format("read the reason in the log of '{}'. Both need the same authority and revocation list, a "
+                                       "correct clock, and the right address for the link",
+                                       from));
   const std::string message = fmt::format("'{}' is up, but '{}' cannot connect to it at {} ({})", to, from,
                                           to_string(examination.address_over(link)), cause_of(*error));
   if (is_planned)

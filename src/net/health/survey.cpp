@@ -76,6 +76,8 @@ class Surveyor {
     IdentityRecorder recorder(transport_);
     ClusterClient client(recorder, Cluster{.nodes = {cluster_.nodes[first]}, .links = {}});
     TIDELINE_TRY(const auto peer, client.peer(0, {deadline_in(kSurveyTimeout), cancel_}));
+    // The first request opens connections along the route, which would blur the comparison of clocks.
+    if (scope_ == SurveyScope::kPaths) TIDELINE_CHECK_OK(peer->status(deadline_in(kSurveyTimeout), via));
     NodeReply reply{.status = {}, .sent_unix_ms = wall_ms()};
     TIDELINE_TRY(reply.status, peer->status(deadline_in(kSurveyTimeout), via));
     reply.received_unix_ms = wall_ms();
