@@ -148,9 +148,9 @@ def latency(binary: str, model: Model, seconds: float) -> None:
 
 
 def overload(binary: str, model: Model, seconds: float, overload_seconds: float) -> None:
-    def report(phase: str, outcome: load.Outcome) -> load.Outcome:
+    def report(phase: str, outcome: load.Outcome, sending_s: float = seconds) -> load.Outcome:
         memory = int(re.findall(r"VmRSS:\s+(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())[0]) / 1e3
-        print(f"| {phase} | {outcome.statuses.total() / outcome.seconds:.1f} | {outcome.rate:.1f} | "
+        print(f"| {phase} | {outcome.statuses.total() / sending_s:.1f} | {outcome.rate:.1f} | "
               f"{statistics.median(outcome.latencies_ms):.0f} | {dict(outcome.statuses)} | {memory:.0f} |")
         return outcome
 
@@ -160,7 +160,7 @@ def overload(binary: str, model: Model, seconds: float, overload_seconds: float)
         port, pid = start_tideline(stack, binary, model)
         model.measure(port, model.as_binary, seconds / ROUNDS, CORES)
         before = report("before", model.measure(port, model.as_binary, seconds, CORES))
-        report("overload", load.run(port, model.as_binary, overload_seconds, rate=10 * before.rate))
+        report("overload", load.run(port, model.as_binary, overload_seconds, rate=10 * before.rate), overload_seconds)
         after = report("after", model.measure(port, model.as_binary, seconds, CORES))
     print(f"\nAfterwards {after.rate / before.rate:.2f} times the results/s of before (goal: as before).")
 
