@@ -62,12 +62,16 @@ void add_worker_command(CLI::App& app, Context& context) {
           "For each worker SLOWDOWN:UP:DOWN:NANOSECONDS of an emulated site (bytes/s from and to the coordinator, round trip)")
       ->type_name("PLACE");
   add_trust_option(command, context);
-  command.add_option("--coordinator", arguments->coordinator, "With --trust: the only certificate name that may coordinate these workers")->type_name("NAME");
+  command
+      .add_option("--coordinator", arguments->coordinator,
+                  "With --trust: the only certificate name that may coordinate these workers")
+      ->type_name("NAME");
   command.footer("Example:\n  tideline-train worker --data npy:gateway-data --first 3");
   on_run(command, context, [&context, arguments] {
- train::ServeRequest request = *arguments;
- request.credentials = context.credentials;
- return run_workers(context, request); });
+    train::ServeRequest request = *arguments;
+    request.credentials = context.credentials;
+    return run_workers(context, request);
+  });
 }
 
 }  // namespace tideline::app

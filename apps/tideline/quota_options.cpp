@@ -12,7 +12,8 @@ Error quota_needs_trust(std::string_view flag) {
   return {ErrorCode::kInvalidArgument, fmt::format("{} needs --trust: without it, callers have no identity", flag)};
 }
 
-Result<Bytes> byte_quota(const std::optional<std::string>& text, std::string_view flag, Bytes limit, std::string_view limit_flag) {
+Result<Bytes> byte_quota(const std::optional<std::string>& text, std::string_view flag, Bytes limit,
+                         std::string_view limit_flag) {
   if (!text) return default_quota(limit);
   const auto bytes = parse_bytes(*text);
   if (!bytes) return with_context(bytes.error(), flag);
@@ -41,10 +42,12 @@ Result<Quotas> quotas_of(const QuotaArguments& arguments, const NodeOptions& nod
   }
   quotas.connections = arguments.connections.value_or(default_quota(node.connections_max));
   if (*quotas.connections < kQuotaConnectionsMin || *quotas.connections > node.connections_max)
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("--identity-connections must be from {} to {} (--connections)", kQuotaConnectionsMin, node.connections_max)};
-  TIDELINE_TRY(quotas.store_bytes, byte_quota(arguments.store_bytes, "--identity-store-bytes", node.store_bytes, "--store-bytes"));
-  TIDELINE_TRY(quotas.results_bytes, byte_quota(arguments.results_bytes, "--identity-results-bytes", node.answers_bytes, "--results-bytes"));
+    return Error{ErrorCode::kInvalidArgument, fmt::format("--identity-connections must be from {} to {} (--connections)",
+                                                          kQuotaConnectionsMin, node.connections_max)};
+  TIDELINE_TRY(quotas.store_bytes,
+               byte_quota(arguments.store_bytes, "--identity-store-bytes", node.store_bytes, "--store-bytes"));
+  TIDELINE_TRY(quotas.results_bytes,
+               byte_quota(arguments.results_bytes, "--identity-results-bytes", node.answers_bytes, "--results-bytes"));
   return quotas;
 }
 

@@ -24,7 +24,8 @@ class IdentityQuotas(unittest.TestCase):
         return done.stdout + done.stderr
 
     def test_quotas_that_cannot_work_are_refused(self):
-        for flag, value in (("--identity-connections", "300"), ("--identity-store-bytes", "21GB"), ("--identity-results-bytes", "2GB")):
+        too_large = {"--identity-connections": "300", "--identity-store-bytes": "21GB", "--identity-results-bytes": "2GB"}
+        for flag, value in too_large.items():
             with self.subTest(flag=flag):
                 node = f"node --listen 127.0.0.1:0 {flag} {value}"
                 self.assertIn(f"{flag} needs --trust", self.tideline(node, exit_code=3))

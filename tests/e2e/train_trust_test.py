@@ -99,14 +99,15 @@ class TrainOverTls(unittest.TestCase):
         status, reason = struct.unpack("<14xH88x148p4x", stream.read(256))
         return stream, status, reason.decode()
 
-    def test_the_weights_are_those_of_plain_training(self):
-        for keys in ({"exchange": {"name": "parameter-server", "servers": 2}},
-                     {"strategy": {"name": "model-parallel", "batch": 24, "local_steps": 2, "cuts": [2]}}):
-            with self.subTest(keys=keys):
-                self.assertEqual(self.train("--cluster", "site.yaml", "--trust", "alice", **keys), self.train(**keys))
+    def test_parameter_servers_give_the_plain_weights(self):
+        job = {"exchange": {"name": "parameter-server", "servers": 2}}
+        self.assertEqual(self.train("--cluster", "site.yaml", "--trust", "alice", **job), self.train(**job))
 
-    def test_emulated_links_keep_the_identity(self):
-        self.assertEqual(self.train("--rtt", "1ms", "--trust", "gw1", local=["local"], exchange="ring"), self.train(exchange="ring"))
+    def test_stages_give_the_plain_weights_also_over_emulated_links(self):
+        job = {"strategy": {"name": "model-parallel", "batch": 24, "local_steps": 2, "cuts": [2]}}
+        plain = self.train(**job)
+        self.assertEqual(self.train("--cluster", "site.yaml", "--trust", "alice", **job), plain)
+        self.assertEqual(self.train("--rtt", "1ms", "--trust", "gw1", local=["local"], processes=1, **job), plain)
 
     def test_a_wrong_role_or_name_ends_the_run(self):
         self.assertIn("needs role caller", self.train("--cluster", "site.yaml", "--trust", "watcher", exit_code=6))

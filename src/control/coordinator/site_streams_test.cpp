@@ -75,7 +75,10 @@ class SiteStreamsTest : public NodesTest {
     streams_->serve({"127.0.0.1", 1});
   }
   wire::StreamNews::Stream on_node(const Sha256& id) {
-    return streams_->read({.patience_ms = 0, .streams = {{id}}}, [] { return true; }, "").news.streams.at(0);
+    return streams_
+        ->read(
+            {.patience_ms = 0, .streams = {{id}}}, [] { return true; }, "")
+        .news.streams.at(0);
   }
   std::vector<std::string> taken() {
     const std::lock_guard lock(mutex_);

@@ -119,7 +119,8 @@ Error Peer::explain(Error error) const {
     // What another node has reported begins with its name and has no address.
     if (error.code == ErrorCode::kUnauthenticated && !error.message.starts_with("node ")) {
       log(LogLevel::kWarning, fmt::format("next node '{}': {}", name_, error.message));
-      return Error{error.code, fmt::format("[peer] node '{}' and '{}' failed to authenticate each other; see the log of '{}'", name_, options_.own_name, options_.own_name)};
+      return Error{error.code, fmt::format("[peer] node '{}' and '{}' failed to authenticate each other; see the log of '{}'",
+                                           name_, options_.own_name, options_.own_name)};
     }
     return error;
   }

@@ -44,7 +44,8 @@ KeptAnswers::KeptAnswers(std::string folder, Bytes folder_bytes, std::string nod
 
 std::string KeptAnswers::path_of(std::uint64_t number) const { return fmt::format("{}/{:020}", folder_, number); }
 
-Result<std::unique_ptr<KeptAnswers>> KeptAnswers::open(const std::string& folder, Bytes folder_bytes, const std::string& node, std::optional<Bytes> quota) {
+Result<std::unique_ptr<KeptAnswers>> KeptAnswers::open(const std::string& folder, Bytes folder_bytes, const std::string& node,
+                                                       std::optional<Bytes> quota) {
   std::unique_ptr<KeptAnswers> answers(new KeptAnswers(folder, folder_bytes, node, quota.value_or(default_quota(folder_bytes))));
   if (folder.empty()) return answers;
   TIDELINE_CHECK_OK(make_folders(folder));
@@ -129,10 +130,12 @@ Status KeptAnswers::write(std::uint64_t number, const TensorSet& answer, const s
   return {};
 }
 
-Result<wire::Receipt> KeptAnswers::keep(const wire::SessionId& session, TensorSet answer, bool is_whole, const std::string& owner) {
+Result<wire::Receipt> KeptAnswers::keep(const wire::SessionId& session, TensorSet answer, bool is_whole,
+                                        const std::string& owner) {
   if (!owner.empty() && answer.total_bytes() > quota_)
-    return Error{ErrorCode::kOverloaded, fmt::format("[node] a result of {} exceeds the quota of '{}', {} (--identity-results-bytes)",
-                                                     format_bytes(answer.total_bytes()), owner, format_bytes(quota_))};
+    return Error{ErrorCode::kOverloaded,
+                 fmt::format("[node] a result of {} exceeds the quota of '{}', {} (--identity-results-bytes)",
+                             format_bytes(answer.total_bytes()), owner, format_bytes(quota_))};
   // In memory of its own size: what it came in may be a larger buffer on loan, or part of the engine's.
   for (std::size_t i = 0; i < answer.size(); ++i) {
     const auto own = std::make_shared<Buffer>(Buffer::copy_of(answer.bytes[i]));

@@ -30,11 +30,13 @@ class KeptAnswers {
   // Makes the folder, unless its name is empty; numbers go on behind those that are there. What is in it goes, the oldest first,
   // to keep it within `folder_bytes`, and nothing else in it is touched.
   // `node`: its name, for the events. `quota`: as Quotas::results_bytes.
-  static Result<std::unique_ptr<KeptAnswers>> open(const std::string& folder, Bytes folder_bytes, const std::string& node = "", std::optional<Bytes> quota = {});
+  static Result<std::unique_ptr<KeptAnswers>> open(const std::string& folder, Bytes folder_bytes, const std::string& node = "",
+                                                   std::optional<Bytes> quota = {});
 
   // `is_whole`: a part of an answer is only to be fetched, and goes into no folder. The error of the disk when it cannot be
   // written; kOverloaded for one that alone exceeds the quota.
-  Result<wire::Receipt> keep(const wire::SessionId& session, TensorSet answer, bool is_whole = true, const std::string& owner = {});
+  Result<wire::Receipt> keep(const wire::SessionId& session, TensorSet answer, bool is_whole = true,
+                             const std::string& owner = {});
   // Of that session only; null when it is gone.
   std::shared_ptr<const TensorSet> find(const wire::SessionId& session, std::uint64_t number) const;
   // Nobody asks for it any more.

@@ -1,4 +1,5 @@
-// Who a connection acts for, and which messages that identity may send (docs/internals/authorisation.md). Functions without state.
+// Who a connection acts for, and which messages that identity may send (docs/internals/authorisation.md). Functions without
+// state.
 //
 //   TIDELINE_TRY(const Principal principal, principal_of(connection.identity(), hello));
 //   TIDELINE_CHECK_OK(authorise(principal, frame));
@@ -13,8 +14,8 @@
 
 namespace tideline {
 
-// The originator of a connection's requests: the peer itself, or the identity for which a node forwards. It owns sessions, streams
-// and stored bytes. On plain TCP it has no name and may do everything.
+// The originator of a connection's requests: the peer itself, or the identity for which a node forwards. It owns sessions,
+// streams and stored bytes. On plain TCP it has no name and may do everything.
 struct Principal {
   std::string name = {};
   trust::Role role = trust::Role::kCaller;
@@ -35,8 +36,8 @@ struct SessionOrigin {
 
 // kPermissionDenied for a role that may not connect to a node at all.
 Status may_connect(const trust::Identity& peer);
-// `peer` is null on plain TCP. kPermissionDenied if the HELLO claims a role, a name or an originator that the certificate does not
-// support.
+// `peer` is null on plain TCP. kPermissionDenied if the HELLO claims a role, a name or an originator that the certificate does
+// not support.
 Result<Principal> principal_of(const trust::Identity* peer, const wire::Hello& hello);
 // kPermissionDenied, naming the role needed. kCorrupt if the decision depends on a meta that cannot be decoded.
 Status authorise(const Principal& principal, const Frame& frame);

@@ -1,5 +1,5 @@
-// Goal: an identity can do what its role allows and nothing more, over any number of hops; it reaches nothing of another identity,
-// and stays within its quotas. Method: three real nodes over TLS on loopback, and the stores on real folders.
+// Goal: an identity can do what its role allows and nothing more, over any number of hops; it reaches nothing of another
+// identity, and stays within its quotas. Method: three real nodes over TLS on loopback, and the stores on real folders.
 #include "node/daemon/authorisation.h"
 
 #include <filesystem>
@@ -7,8 +7,8 @@
 #include "net/wire/denials.h"
 #include "node/daemon/answers.h"
 #include "node/daemon/fleet_terms.h"
-#include "node/daemon/tls_nodes_fixture.h"
 #include "node/daemon/segment_store.h"
+#include "node/daemon/tls_nodes_fixture.h"
 
 namespace tideline {
 namespace {
@@ -230,7 +230,9 @@ TEST_F(Authorisation, SegmentsCountForTheirOwnerAlsoAfterARestart) {
   EXPECT_TRUE(fails_with(upload(alice, third), ErrorCode::kOverloaded, "--identity-store-bytes"));
 
   // Both are unused now, and the other identity's is the older one.
-  const auto path = [&](const std::string& segment) { return options_[0].store_folder + "/" + sha256(segment).hex() + ".segment"; };
+  const auto path = [&](const std::string& segment) {
+    return options_[0].store_folder + "/" + sha256(segment).hex() + ".segment";
+  };
   const auto now = std::filesystem::file_time_type::clock::now();
   std::filesystem::last_write_time(path(first), now - std::chrono::hours(1));
   std::filesystem::last_write_time(path(second), now - std::chrono::hours(2));
@@ -265,7 +267,8 @@ TEST_F(OwnedStores, AResultDisplacesOnlyItsOwners) {
     return result;
   };
   const auto results = KeptAnswers::open(scratch_.path(), 100'000, "node", 10'000).value();
-  EXPECT_TRUE(fails_with(results->keep(bob_, result_of(20'000), true, "bob"), ErrorCode::kOverloaded, "--identity-results-bytes"));
+  EXPECT_TRUE(
+      fails_with(results->keep(bob_, result_of(20'000), true, "bob"), ErrorCode::kOverloaded, "--identity-results-bytes"));
   ASSERT_TRUE(results->keep(alice_, result_of(6000), true, "alice"));
   for (int i = 0; i < 30; ++i) ASSERT_TRUE(results->keep(bob_, result_of(6000), true, "bob"));
   EXPECT_TRUE(results->find(alice_, 1));
@@ -273,7 +276,7 @@ TEST_F(OwnedStores, AResultDisplacesOnlyItsOwners) {
   EXPECT_TRUE(results->find(bob_, 31));
   std::vector<std::string> names;
   for (const auto& entry : std::filesystem::directory_iterator(scratch_.path()))
- if (entry.is_directory()) names.push_back(entry.path().filename());
+    if (entry.is_directory()) names.push_back(entry.path().filename());
   EXPECT_THAT(names, testing::UnorderedElementsAre("00000000000000000001", "00000000000000000031"));
 }
 

@@ -103,8 +103,8 @@ class Caller {
 // The callers of one node. Thread-safe.
 class Callers {
  public:
-  // The Caller of that principal's session, role and name. kInvalidArgument for one that would close a ring: a node that this session leads
-  // to already.
+  // The Caller of that principal's session, role and name. kInvalidArgument for one that would close a ring: a node that this
+  // session leads to already.
   Result<std::shared_ptr<Caller>> join(const wire::Hello& hello, const Principal& principal);
   // A stage for a request of `caller`: its own, or another's of the same session (who installs is not always who sends).
   std::shared_ptr<Stage> find_stage(const Caller& caller, const Caller::StageKey& key);

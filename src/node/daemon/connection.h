@@ -42,7 +42,7 @@ class NodeConnection {
 
   bool is_refusal() const { return refusal_.has_value(); }
   const std::string& peer_name() const { return peer_name_; }  // in its certificate; empty on plain TCP
-  const std::string& address() const { return address_; }  // of the peer, without its port
+  const std::string& address() const { return address_; }      // of the peer, without its port
   // Since when nothing has come from a peer that has no request here and whose caller does not beat; never: kNoDeadline.
   SteadyTime silent_since() const;
   // Cancels the requests of a peer that has closed the connection while they run: nobody reads it then.

@@ -310,7 +310,7 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
     } else {
       const auto load = [&](const Sha256& hash) { return core_.segments.load(hash); };
       const auto reach = [&core = core_, origin = caller_->origin(), ways = caller_->ways()](const std::string& name,
-                                                                                               const std::string& address) {
+                                                                                             const std::string& address) {
         return reach_next_node(core, origin, *ways, name, address);
       };
       const AskedNodes::Place place{

@@ -11,7 +11,8 @@ namespace tideline {
 namespace {
 
 // Requests without a claim, as earlier releases send them, are always accepted.
-std::optional<wire::HeldTerm> refusal_of_claim(NodeCore& core, const std::optional<wire::FleetClaim>& claim, const std::string& owner) {
+std::optional<wire::HeldTerm> refusal_of_claim(NodeCore& core, const std::optional<wire::FleetClaim>& claim,
+                                               const std::string& owner) {
   return claim ? core.terms.claim(*claim, std::chrono::steady_clock::now(), owner) : std::nullopt;
 }
 
@@ -57,8 +58,8 @@ Status NodeConnection::handle_read_streams(const Frame& frame) {
   if (const auto held = refusal_of_claim(core_, request->claim, owner())) {
     reading.news.refused = held;
   } else if (core_.options.streams != nullptr) {
-    reading = core_.options.streams->read(*request,
-                                          [this] { return core_.stopping || core_.draining || channel_.connection().ended(); }, owner());
+    reading = core_.options.streams->read(
+        *request, [this] { return core_.stopping || core_.draining || channel_.connection().ended(); }, owner());
   } else {
     for (std::size_t i = 0; i < request->streams.size(); ++i)
       reading.news.streams.push_back({.index = static_cast<std::uint16_t>(i), .exists = false});

@@ -46,7 +46,8 @@ Result<TensorSet> keep_answer(const Request& request, const Stage& stage, NodeCo
   // Who acts on whole answers has nothing to do with a part.
   const bool is_whole = leaving.size() == 0;
   const Caller& caller = request.from()->caller();
-  TIDELINE_TRY(const wire::Receipt receipt, core.answers->keep(caller.session(), std::move(answer), is_whole, caller.principal().name));
+  TIDELINE_TRY(const wire::Receipt receipt,
+               core.answers->keep(caller.session(), std::move(answer), is_whole, caller.principal().name));
   add_receipt(receipt, core.buffers, leaving);
   return leaving;
 }

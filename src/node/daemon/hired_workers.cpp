@@ -35,16 +35,27 @@ Status check_data_name(const std::string& data) {
 
 }  // namespace
 
-Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& options, const wire::HireWorkers& request, const std::string& coordinator,
-                                                          std::atomic<std::uint32_t>& running,
+Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& options, const wire::HireWorkers& request,
+                                                          const std::string& coordinator, std::atomic<std::uint32_t>& running,
                                                           const std::function<bool()>& is_over) {
   if (options.train_folder.empty())
     return Error{
         ErrorCode::kUnsupported,
         fmt::format("[node] training is disabled on node '{}': start it with --train DIR, its data folder", options.name)};
   TIDELINE_CHECK_OK(check_data_name(request.data));
-  std::vector<std::string> words{options.train_program, "worker", "--quiet", "--root", options.train_folder, "--data", request.data, "--listen",
-                 options.listen.host, "--first", std::to_string(request.first), "--count", std::to_string(request.count)};
+  std::vector<std::string> words{options.train_program,
+                                 "worker",
+                                 "--quiet",
+                                 "--root",
+                                 options.train_folder,
+                                 "--data",
+                                 request.data,
+                                 "--listen",
+                                 options.listen.host,
+                                 "--first",
+                                 std::to_string(request.first),
+                                 "--count",
+                                 std::to_string(request.count)};
   if (!coordinator.empty()) {
     if (options.trust_folder.empty())
       return Error{ErrorCode::kUnsupported, "[node] this node has no trust folder for its training workers"};

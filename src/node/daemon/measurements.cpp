@@ -185,7 +185,8 @@ Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& questio
     return Error{ErrorCode::kUnsupported, fmt::format("[node] node '{}' does not measure models", options_.name)};
   if (question.files.empty()) return part_of(nullptr, 0);
   TIDELINE_CHECK_OK(check_names(question));
-  const auto job = std::make_shared<Job>(Job{.number = random_number(), .question = question, .owner = owner, .asked_at = Clock::now()});
+  const auto job =
+      std::make_shared<Job>(Job{.number = random_number(), .question = question, .owner = owner, .asked_at = Clock::now()});
   for (const wire::MeasureModel::File& file : question.files) {
     job->kept.push_back(store_.keep(file.hash));
     if (!store_.has(file.hash))
@@ -225,7 +226,8 @@ Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& questio
 
 Result<Measurements::Part> Measurements::part(std::uint64_t number, std::uint64_t offset, const std::string& owner) {
   const std::lock_guard lock(mutex_);
-  const auto job = std::find_if(jobs_.begin(), jobs_.end(), [&](const auto& known) { return known->number == number && known->owner == owner; });
+  const auto job = std::find_if(jobs_.begin(), jobs_.end(),
+                                [&](const auto& known) { return known->number == number && known->owner == owner; });
   if (job == jobs_.end()) return Error{ErrorCode::kNotFound, "[node] this measurement has expired: request it again"};
   (*job)->asked_at = Clock::now();
   if ((*job)->failed) return *(*job)->failed;

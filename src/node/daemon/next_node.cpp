@@ -235,7 +235,7 @@ Result<std::shared_ptr<NextNode>> reach_next_node(NodeCore& core, const SessionO
                                             .peer_name = name,
                                             .role = wire::Role::kNode,
                                             .hide_address = true,
- .on_behalf_of = session.principal.on_behalf_of()});
+                                            .on_behalf_of = session.principal.on_behalf_of()});
     TIDELINE_TRY([[maybe_unused]] const auto peer, next->connected(deadline_in(limits::kConnectTimeout)));
     return next;
   });

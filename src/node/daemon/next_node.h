@@ -32,7 +32,8 @@ class NextNode {
   NextNode& operator=(const NextNode&) = delete;
 
   const std::string& name() const { return options_.peer_name; }
-  // kUnauthenticated, kPermissionDenied, kOverloaded for a quota; otherwise kDisconnected, whatever the reason is (the log has it).
+  // kUnauthenticated, kPermissionDenied, kOverloaded for a quota; otherwise kDisconnected, whatever the reason is (the log has
+  // it).
   Result<std::shared_ptr<Peer>> connected(SteadyTime deadline);
   // Opens the connection of the calls, so that the first of them does not pay for it.
   Status prepare(SteadyTime deadline);

@@ -34,8 +34,10 @@ void NodeServer::add_metrics(metrics::Exposition& out) const { add_node_metrics(
 
 Result<std::unique_ptr<NodeServer>> NodeServer::start(const NodeOptions& options, Transport& transport, Transport& onward,
                                                       Engine& engine) {
-  TIDELINE_TRY(auto store, SegmentStore::open(options.store_folder, options.store_bytes, real_clock(), options.quotas.store_bytes));
-  TIDELINE_TRY(auto answers, KeptAnswers::open(options.answers_folder, options.answers_bytes, options.name, options.quotas.results_bytes));
+  TIDELINE_TRY(auto store,
+               SegmentStore::open(options.store_folder, options.store_bytes, real_clock(), options.quotas.store_bytes));
+  TIDELINE_TRY(auto answers,
+               KeptAnswers::open(options.answers_folder, options.answers_bytes, options.name, options.quotas.results_bytes));
   std::unique_ptr<NodeServer> node(
       new NodeServer(std::make_unique<NodeCore>(options, onward, engine, std::move(store), std::move(answers))));
   TIDELINE_TRY(node->listener_, transport.listen(options.listen));

@@ -1,5 +1,5 @@
-// SegmentOwners: the identity to whose quota each stored segment counts. An empty file owners/HASH.NAME in the store's folder keeps
-// that across restarts. Segments that were stored over plain TCP have no owner. Not thread-safe.
+// SegmentOwners: the identity to whose quota each stored segment counts. An empty file owners/HASH.NAME in the store's folder
+// keeps that across restarts. Segments that were stored over plain TCP have no owner. Not thread-safe.
 #pragma once
 
 #include <map>

@@ -128,7 +128,7 @@ struct SegmentStore::Partial {
   // Guarded by the store's mutex_:
   std::optional<wire::SessionId> session;  // absent: an orphan
   std::uint64_t total = 0;                 // of an orphan: its size
-  std::string owner;  // also of an orphan, unless it was found at the start
+  std::string owner;                       // also of an orphan, unless it was found at the start
   SteadyTime touched{};
 
   std::mutex mutex;
@@ -152,8 +152,8 @@ SegmentStore::SegmentStore(std::string folder, Bytes bytes_max, Bytes quota, con
 
 SegmentStore::~SegmentStore() = default;
 
-Result<std::unique_ptr<SegmentStore>> SegmentStore::open(const std::string& folder, Bytes bytes_max,
-                                                         const MonotonicClock& clock, std::optional<Bytes> quota) {
+Result<std::unique_ptr<SegmentStore>> SegmentStore::open(const std::string& folder, Bytes bytes_max, const MonotonicClock& clock,
+                                                         std::optional<Bytes> quota) {
   TIDELINE_CHECK_OK(make_folders(folder));
   std::unique_ptr<SegmentStore> store(new SegmentStore(folder, bytes_max, quota.value_or(default_quota(bytes_max)), clock));
   store->find_orphans();
@@ -328,7 +328,8 @@ void SegmentStore::drop_expired() {
   }
 }
 
-std::shared_ptr<SegmentStore::Partial> SegmentStore::find(const wire::SessionId& session, const std::string& owner, const Sha256& hash) {
+std::shared_ptr<SegmentStore::Partial> SegmentStore::find(const wire::SessionId& session, const std::string& owner,
+                                                          const Sha256& hash) {
   std::shared_ptr<Partial> orphan;
   for (const auto& partial : partials_) {
     if (partial->hash != hash) continue;
@@ -472,8 +473,8 @@ Status SegmentStore::make_room(const wire::SessionId& session, const std::string
   }
 }
 
-Result<std::shared_ptr<SegmentStore::Partial>> SegmentStore::begin(const wire::SessionId& session, const std::string& owner, const Sha256& hash,
-                                                                   std::uint64_t total) {
+Result<std::shared_ptr<SegmentStore::Partial>> SegmentStore::begin(const wire::SessionId& session, const std::string& owner,
+                                                                   const Sha256& hash, std::uint64_t total) {
   TIDELINE_CHECK_OK(make_room(session, owner, total));
   auto partial = std::make_shared<Partial>();
   partial->path = fmt::format("{}/{}.{}-{}{}", folder_, hash.hex(), ::getpid(), next_partial_++, kPartialEnd);

@@ -91,7 +91,8 @@ class SegmentStore {
   Use use_by(const std::string& owner);
   Status make_room_in_quota(const std::string& owner, Bytes total);
   Status make_room(const wire::SessionId& session, const std::string& owner, Bytes total);
-  Result<std::shared_ptr<Partial>> begin(const wire::SessionId& session, const std::string& owner, const Sha256& hash, std::uint64_t total);
+  Result<std::shared_ptr<Partial>> begin(const wire::SessionId& session, const std::string& owner, const Sha256& hash,
+                                         std::uint64_t total);
   // Drops an upload that has no session or has been idle, unless it is being written.
   bool drop_if_abandoned(const std::shared_ptr<Partial>& partial);
   void drop(const std::shared_ptr<Partial>& partial);

@@ -365,7 +365,8 @@ Result<std::unique_ptr<StreamFile>> StreamFile::salvage(const std::string& path,
       if (auto record = record_in(row)) streams.push_back({.record = std::move(*record)});
     });
     for (Salvaged& stream : streams) {
-      (void)from.rows(select_owner(stream.record.id), [&](const SQLite::Statement& row) { stream.record.owner = row.getColumn(0).getString(); });
+      (void)from.rows(select_owner(stream.record.id),
+                      [&](const SQLite::Statement& row) { stream.record.owner = row.getColumn(0).getString(); });
       auto& count = expected.emplace_back();
       (void)from.rows(fmt::format("SELECT results FROM backlog WHERE place = {}", stream.record.place),
                       [&](const SQLite::Statement& row) { count = count_in(row.getColumn(0)); });

@@ -42,7 +42,7 @@ struct StreamRecord {
   Sha256 id;
   std::string request;  // an encoded wire::StartStream
   std::string inputs;
-  std::string owner;  // the authenticated name that started it; empty: none has used it
+  std::string owner;            // the authenticated name that started it; empty: none has used it
   std::uint64_t first_run = 0;  // of the results that name no run: those of earlier releases
   bool is_paused = false;
   std::uint64_t reserved = 1;  // smaller numbers may have been used

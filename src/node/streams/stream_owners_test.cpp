@@ -57,8 +57,10 @@ class StreamOwners : public TlsNodesTest {
     const auto open = [this](const camera::CameraSettings&) -> Result<std::unique_ptr<camera::FrameReader>> {
       return std::unique_ptr<camera::FrameReader>(std::make_unique<StillCamera>(picture_));
     };
-    streams_ = Streams::open({.node = "camera", .cameras = {{"door", {.address = "still"}}}, .folder = folder_ + "/streams", .open = open},
-                             transport_of(0)).value();
+    streams_ = Streams::open(
+                   {.node = "camera", .cameras = {{"door", {.address = "still"}}}, .folder = folder_ + "/streams", .open = open},
+                   transport_of(0))
+                   .value();
     options_[0].streams = streams_.get();
     start(0);
     streams_->serve(options_[0].listen);
@@ -131,7 +133,8 @@ TEST_F(StreamOwners, AStreamRunsOnBehalfOfItsOwner) {
   restart(2);
   std::vector<std::unique_ptr<RawCaller>> held;
   while (held.size() < kConnections)
-    held.push_back(std::make_unique<RawCaller>(as("alice"), options_[2].listen, wire::ConnectionKind::kData, wire::random_session_id(), "caller"));
+    held.push_back(std::make_unique<RawCaller>(as("alice"), options_[2].listen, wire::ConnectionKind::kData,
+                                               wire::random_session_id(), "caller"));
   EXPECT_TRUE(fails_with(ask("alice", request()), ErrorCode::kOverloaded, "'alice' has all its 6 connections"));
   EXPECT_TRUE(ask("bob", request()));
 }
@@ -177,7 +180,8 @@ TEST_F(StreamQuota, DefinitionsCount) {
   ASSERT_TRUE(store_->keep(definition("first"), inputs, "alice"));
   EXPECT_TRUE(store_->check_quota({definition("first"), inputs, "alice"}));
   EXPECT_TRUE(store_->check_quota({definition("second"), inputs, "bob"}));
-  EXPECT_TRUE(fails_with(store_->check_quota({definition("second"), inputs, "alice"}), ErrorCode::kOverloaded, "--identity-results-bytes"));
+  EXPECT_TRUE(fails_with(store_->check_quota({definition("second"), inputs, "alice"}), ErrorCode::kOverloaded,
+                         "--identity-results-bytes"));
 }
 
 }  // namespace

@@ -35,7 +35,11 @@ Result<Cluster> cluster_of(const std::string& node, const Address& address, cons
 }
 
 StreamPlan::StreamPlan(Transport& transport, Cluster cluster, PlanParts parts, const std::string& owner)
-    : cluster_(std::move(cluster)), owner_(owner), client_(std::make_shared<ClusterClient>(transport, cluster_, limits::kRequestDeadlineDefault, Principal{owner, trust::Role::kCaller}.on_behalf_of())), parts_(std::move(parts)) {}
+    : cluster_(std::move(cluster)),
+      owner_(owner),
+      client_(std::make_shared<ClusterClient>(transport, cluster_, limits::kRequestDeadlineDefault,
+                                              Principal{owner, trust::Role::kCaller}.on_behalf_of())),
+      parts_(std::move(parts)) {}
 
 Status StreamPlan::install(const CancelToken& cancel) {
   const std::lock_guard installing(installing_);

@@ -57,7 +57,7 @@ struct StreamStore::Shelf {
   std::uint64_t next = 1;
   std::uint64_t released = 0;
   bool has_released_rows = false;  // that are still in the file
-  bool has_grown = false;  // in the file, since the limits were last enforced
+  bool has_grown = false;          // in the file, since the limits were last enforced
   // Results that are not in the file yet:
   struct Fresh {
     std::shared_ptr<const KeptAnswer> kept;
@@ -100,7 +100,8 @@ struct StreamStore::Shelf {
 StreamStore::StreamStore(std::string path, Bytes bytes_max, std::optional<Bytes> quota, const MonotonicClock& clock)
     : path_(std::move(path)), bytes_max_(bytes_max), quota_(quota), clock_(clock), ticked_(clock.now()) {}
 
-Result<std::unique_ptr<StreamStore>> StreamStore::open(const std::string& path, Bytes bytes_max, const MonotonicClock& clock, std::optional<Bytes> quota) {
+Result<std::unique_ptr<StreamStore>> StreamStore::open(const std::string& path, Bytes bytes_max, const MonotonicClock& clock,
+                                                       std::optional<Bytes> quota) {
   std::error_code is_missing;
   const std::filesystem::path target = std::filesystem::canonical(path, is_missing);
   std::unique_ptr<StreamStore> store(new StreamStore(is_missing ? path : target.string(), bytes_max, quota, clock));
@@ -546,10 +547,12 @@ void StreamStore::enforce_quota(Bytes quota) {
       if (shelf->record.owner.empty()) continue;
       Usage& usage = owners[shelf->record.owner];
       usage.bytes += shelf->definition_bytes() + shelf->record.stored.bytes;
-      if (usage.largest == nullptr || shelf->record.stored.bytes > usage.largest->record.stored.bytes) usage.largest = shelf.get();
+      if (usage.largest == nullptr || shelf->record.stored.bytes > usage.largest->record.stored.bytes)
+        usage.largest = shelf.get();
     }
     has_dropped = std::ranges::any_of(owners, [&](const auto& owner) {
-      return owner.second.bytes > quota && drop_oldest(*owner.second.largest, "its owner's results exceed --identity-results-bytes");
+      return owner.second.bytes > quota &&
+             drop_oldest(*owner.second.largest, "its owner's results exceed --identity-results-bytes");
     });
   }
 }

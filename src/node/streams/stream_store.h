@@ -39,7 +39,7 @@ class StreamStore {
  public:
   struct Stream {
     wire::StartStream request;
-    std::string inputs;  // the request's payload
+    std::string inputs;      // the request's payload
     std::string owner = {};  // an authenticated name; empty: it has none
   };
   using Position = wire::ReadStreams::Wanted;
@@ -60,7 +60,8 @@ class StreamStore {
   // kOverloaded if the owner's definitions would exceed its quota with this one.
   Status check_quota(const Stream& stream) const;
   enum class Access : std::uint8_t { kNoStream, kGranted, kDenied };
-  // Whether `caller` may use the stream; an empty name may use all. The first name that asks for a stream without an owner adopts it.
+  // Whether `caller` may use the stream; an empty name may use all. The first name that asks for a stream without an owner adopts
+  // it.
   Access access(const Sha256& id, const std::string& caller);
   // It is not resumed after a restart; its results stay.
   void pause(const Sha256& id);

@@ -51,7 +51,8 @@ std::size_t meta_bytes_of(const wire::StreamAnswer& answer) {
 
 Error owned_by_another(const std::string& caller) {
   return {ErrorCode::kPermissionDenied,
-          fmt::format("[streams] the stream belongs to another identity than '{}'; use the certificate name that started it", caller)};
+          fmt::format("[streams] the stream belongs to another identity than '{}'; use the certificate name that started it",
+                      caller)};
 }
 
 }  // namespace
@@ -240,7 +241,8 @@ Streams::Reading Streams::list(const wire::ReadStreams& wanted, const std::strin
   Reading reading;
   auto stored = store_->streams(wanted.wants_list);
   if (!stored) return reading;
-  if (!caller.empty()) std::erase_if(*stored, [&](const auto& stream) { return !stream.owner.empty() && stream.owner != caller; });
+  if (!caller.empty())
+    std::erase_if(*stored, [&](const auto& stream) { return !stream.owner.empty() && stream.owner != caller; });
   const std::lock_guard lock(mutex_);
   std::partition(stored->begin(), stored->end(), [&](const auto& stream) { return streams_.contains(stream.request.id); });
   if (stored->size() > limits::kNodeConnectionsMax) stored->resize(limits::kNodeConnectionsMax);

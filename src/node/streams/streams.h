@@ -35,7 +35,7 @@ struct StreamsOptions {
   Bytes bytes = Bytes{1} << 30;
   OpenCamera open = open_camera;
   NamedSinks sinks = {};
-  std::string sinks_folder = {};  // the working directory of their commands
+  std::string sinks_folder = {};    // the working directory of their commands
   std::optional<Bytes> quota = {};  // of one owner's streams and results; absent: no limit
 };
 

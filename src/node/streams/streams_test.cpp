@@ -321,7 +321,11 @@ TEST_F(StreamsTest, AStreamFallsBackAndReturnsWithoutAFailedRequest) {
   ASSERT_TRUE(results_come_from("server"));
   nodes_[2].reset();
   ASSERT_TRUE(results_come_from("gateway"));
-  EXPECT_TRUE(streams_->read(wire::list_request(true), [] { return true; }, "").news.listed.at(0).is_on_fallback);
+  EXPECT_TRUE(streams_
+                  ->read(
+                      wire::list_request(true), [] { return true; }, "")
+                  .news.listed.at(0)
+                  .is_on_fallback);
   start(2);
   ASSERT_TRUE(results_come_from("server"));
   // A change of the plan while both are installed.

@@ -43,7 +43,8 @@ Result<MemberAddress> parse_member_address(std::string_view text) {
 
 Result<std::unique_ptr<Connection>> connect_member(Transport& transport, const MemberAddress& member, SteadyTime deadline,
                                                    const CancelToken* cancel) {
-  TIDELINE_TRY(auto connection, transport.connect(member.address, std::min(deadline, deadline_in(limits::kConnectTimeout)), cancel));
+  TIDELINE_TRY(auto connection,
+               transport.connect(member.address, std::min(deadline, deadline_in(limits::kConnectTimeout)), cancel));
   const trust::Identity* const proven = connection->identity();
   if (proven == nullptr || (proven->role == trust::Role::kNode && proven->name == member.node)) return connection;
   return Error{ErrorCode::kUnauthenticated, fmt::format("expected the certificate of node '{}', found that of {} '{}'",

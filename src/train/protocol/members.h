@@ -24,8 +24,8 @@ struct MemberAddress {
 std::string format_member_address(const MemberAddress& member);
 Result<MemberAddress> parse_member_address(std::string_view text);
 
-// A connection to a node or to a worker on it, before HELLO. Errors as Transport::connect(); on TLS also kUnauthenticated unless the
-// peer has role node and the expected name.
+// A connection to a node or to a worker on it, before HELLO. Errors as Transport::connect(); on TLS also kUnauthenticated unless
+// the peer has role node and the expected name.
 Result<std::unique_ptr<Connection>> connect_member(Transport& transport, const MemberAddress& member, SteadyTime deadline,
                                                    const CancelToken* cancel = nullptr);
 

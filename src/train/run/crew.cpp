@@ -87,7 +87,8 @@ Status Crew::call(std::uint32_t worker, std::span<const std::byte> state) {
 
 Status Crew::find_classes() {
   watch_.emplace(options_.cancel.source(), [this] { answers_.wake(); });
-  for (std::uint32_t worker = 0; worker < job_.workers; ++worker) places_[worker].address = {options_.workers[worker], options_.node_of(worker)};
+  for (std::uint32_t worker = 0; worker < job_.workers; ++worker)
+    places_[worker].address = {options_.workers[worker], options_.node_of(worker)};
   if (!job_.input) return {};
   classes_ = job_.classes;
   if (classes_.empty()) {

@@ -51,7 +51,8 @@ class ServersHome final : public ModelHome {
     const SteadyTime deadline = deadline_in(limits::kTrainWorkerStart);
     for (std::size_t s = 0; s < servers_.size(); ++s) {
       Server& server = servers_[s];
-      server.member = {static_cast<std::uint32_t>(job_.workers + s), format_member_address({options_.servers[s], options_.node_of(job_.workers + s)})};
+      server.member = {static_cast<std::uint32_t>(job_.workers + s),
+                       format_member_address({options_.servers[s], options_.node_of(job_.workers + s)})};
       if (const Status called = call(server, deadline); !called)
         return Error{called.error().code, fmt::format("[train] server {}: {}", s, called.error().message)};
     }

@@ -34,9 +34,10 @@ Status authorise_peer(const trust::Identity* peer, bool is_member, const std::st
   if (peer == nullptr) return {};
   const bool has_role = peer->role == trust::Role::kNode || (!is_member && peer->role == trust::Role::kCaller);
   if (!has_role)
-    return Error{ErrorCode::kPermissionDenied, fmt::format("{}; the certificate has role {}",
-                                                           is_member ? "a member of a run needs role node" : "a coordinator needs role caller or node",
-                                                           trust::to_string(peer->role))};
+    return Error{ErrorCode::kPermissionDenied,
+                 fmt::format("{}; the certificate has role {}",
+                             is_member ? "a member of a run needs role node" : "a coordinator needs role caller or node",
+                             trust::to_string(peer->role))};
   if (is_member || peer->name == coordinator) return {};
   return Error{ErrorCode::kPermissionDenied, fmt::format("this worker was hired by another identity than '{}'", peer->name)};
 }
@@ -45,7 +46,10 @@ Status authorise_peer(const trust::Identity* peer, bool is_member, const std::st
 class Doorway {
  public:
   Doorway(Listener& listener, std::string coordinator, const CancelToken& cancel)
-      : listener_(listener), coordinator_name_(std::move(coordinator)), watch_(cancel.watch([this] { close(); })), acceptor_([this] { accept(); }) {}
+      : listener_(listener),
+        coordinator_name_(std::move(coordinator)),
+        watch_(cancel.watch([this] { close(); })),
+        acceptor_([this] { accept(); }) {}
   ~Doorway() {
     close();
     acceptor_.join();
@@ -136,7 +140,8 @@ class Doorway {
   void take(std::unique_ptr<Channel> channel, const wire::Hello& hello, std::unique_lock<std::mutex>& lock) {
     const auto worker = worker_of_name(hello.name);
     std::optional<Error> refusal;
-    if (const Status allowed = authorise_peer(channel->connection().identity(), worker.has_value(), coordinator_name_); !allowed) {
+    if (const Status allowed = authorise_peer(channel->connection().identity(), worker.has_value(), coordinator_name_);
+        !allowed) {
       refusal = allowed.error();
     } else if (worker && !session_) {
       refusal = Error{ErrorCode::kInvalidArgument, "this worker has no coordinator yet"};

@@ -117,14 +117,17 @@ class WorkerData {
 Status check_worker_credentials(trust::Credentials& credentials) {
   const trust::Identity own = credentials.identity();
   if (own.role == trust::Role::kNode) return credentials.check();
-  return Error{ErrorCode::kPermissionDenied,
-               fmt::format("workers on this machine need a certificate of role node, and '{}' has role {}; use --cluster to run them on nodes",
-                           own.name, trust::to_string(own.role))};
+  return Error{
+      ErrorCode::kPermissionDenied,
+      fmt::format(
+          "workers on this machine need a certificate of role node, and '{}' has role {}; use --cluster to run them on nodes",
+          own.name, trust::to_string(own.role))};
 }
 
 Status serve_workers(const ServeRequest& request, const ServeControl& control) {
   if (request.credentials ? !is_node_name(request.coordinator) : !request.coordinator.empty())
-    return Error{ErrorCode::kInvalidArgument, "--trust and --coordinator go together; give the name in the coordinator's certificate"};
+    return Error{ErrorCode::kInvalidArgument,
+                 "--trust and --coordinator go together; give the name in the coordinator's certificate"};
   if (request.credentials) TIDELINE_CHECK_OK(check_worker_credentials(*request.credentials));
   const auto transport = make_node_transport(request.credentials, {.connections_max = 4 * limits::kTrainWorkersMax});
   std::vector<std::unique_ptr<Listener>> listeners;
@@ -157,7 +160,7 @@ Status serve_workers(const ServeRequest& request, const ServeControl& control) {
          .make_learner = make,
          .class_names = [&data, worker = static_cast<std::uint32_t>(request.first + i)] { return data.class_names(worker); },
          .cancel = control.cancel,
- .coordinator = request.coordinator});
+         .coordinator = request.coordinator});
   };
   std::vector<std::thread> threads;
   // A thread that cannot be had ends those there are; none may be left running.
