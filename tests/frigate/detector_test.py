@@ -179,7 +179,7 @@ class Detector(unittest.TestCase):
                                       ("new.yaml", YOLO, "only ONNX"), ("new.onnx", YOLO + b"\0", "never replace"),
                                       ("large.onnx", bytes(100_001), "--upload-bytes"), ("full.onnx", bytes(59_000), "--models-bytes"),
                                       ("cut.onnx", YOLO[:500], "cut.onnx"), ("empty.onnx", b"", "empty.onnx"),
-                                      ("parts.onnx", external.SerializeToString(), "external"),
+                                      ("parts.onnx", external.SerializeToString(), "weights are in other files"),
                                       ("v7.onnx", model(THREE_HEADS), "three-head")):
             with self.subTest(name):
                 reply = first.upload(name, content)

@@ -113,8 +113,11 @@ class FleetMetrics(unittest.TestCase):
         self.assertEqual(now['request_duration_seconds_count{task="door"}'], 5)
         self.assertEqual(now['deadlines_missed_total{task="door"}'], 0)
         self.assertEqual(now["plan_switches_total"], 0)
+        # A node counts a request after it has sent the result.
+        timed = "node_request_duration_seconds_count"
+        wait_for(lambda: self.scrape(9412), lambda: samples(self.scrape(9412))[timed] >= before[timed] + 5)
         node = samples(self.scrape(9412))
-        for series, increase in (('node_requests_total{outcome="ok"}', 5), ("node_request_duration_seconds_count", 5),
+        for series, increase in (('node_requests_total{outcome="ok"}', 5), (timed, 5),
                                  ('node_tensor_bytes_total{direction="received"}', now[link])):
             self.assertEqual(node[series] - before[series], increase, series)
         for port in (7300, 9412):

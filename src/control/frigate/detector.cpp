@@ -15,12 +15,11 @@
 namespace tideline::frigate {
 namespace {
 
-// Leaves room for a local run that is slower than measured. On a host that is too slow for that, the cluster still gets half of
-// the timeout, and the request that discovers an outage is late.
+// Half of the timeout is left for a local run, which is much slower than measured when the host is busy. If it cannot fit there,
+// the request that discovers an outage is late anyway, and the cluster gets nearly all of the time.
 Millis cluster_timeout(Millis timeout, Millis local_run) {
-  constexpr double kLocalMargin = 1.5;
-  constexpr double kOverheadShare = 0.1;
-  return std::max(timeout * (1 - kOverheadShare) - kLocalMargin * local_run, timeout / 2);
+  constexpr double kUsableShare = 0.9;
+  return local_run < kUsableShare * timeout / 2 ? timeout / 2 : kUsableShare * timeout;
 }
 
 Tensor size_tensor(FrameSize size) {
