@@ -116,7 +116,7 @@ Status save_site(const Context& context, const std::string& folder, const watch:
   return {};
 }
 
-// Ends the fleet with its node or its videos, and lowers the rate if later measurements get a task refused.
+// Ends the fleet with its node or its videos, and lowers the rate when a task has had no capacity for a while.
 class WatchOwner {
  public:
   WatchOwner(const Context& context, watch::Site site, std::string file, LocalCluster& node)
@@ -132,27 +132,43 @@ class WatchOwner {
     // The last results are due one deadline after the last frame.
     if (count(fleet::TaskState::kEnded) < view.tasks.size()) last_active_ = now;
     if (now - last_active_ > site_.pace.deadline) return FleetStep::kStop;
-    if (count(fleet::TaskState::kRefused) == 0 || now < next_review_) return FleetStep::kContinue;
-    next_review_ = now + kPaceReviewPeriod;
-    return review_pace(view);
+    if (view.running() == view.tasks.size()) last_complete_ = now;
+    if (now - last_complete_ < kPaceReviewPeriod) return FleetStep::kContinue;
+    last_complete_ = now;
+    const watch::Pace pace = count(fleet::TaskState::kRefused) > 0 ? measured_pace(view) : slowed_pace(view);
+    if (pace == site_.pace) return FleetStep::kContinue;
+    site_.pace = pace;
+    print_note(context_, "not all sources fit any more: changing to " + pace_text(site_.pace));
+    TIDELINE_CHECK_OK(write_file_atomic(file_, watch::fleet_yaml(site_)));
+    return FleetStep::kReload;
   }
 
  private:
-  Result<FleetStep> review_pace(const fleet::FleetView& view) {
-    if (!view.site || !view.profiles) return FleetStep::kContinue;
+  // By the profile and the cost of decoding as they are known now. If nothing fits, the coordinator has logged why.
+  watch::Pace measured_pace(const fleet::FleetView& view) const {
+    if (!view.site || !view.profiles) return site_.pace;
     fleet::Fleet measured = *view.site;
     measured.tasks.clear();
     for (const fleet::TaskView& task : view.tasks)
       if (!task.submitted) measured.tasks.push_back(task.task);
-    if (measured.tasks.empty()) return FleetStep::kContinue;
-    // If nothing fits, the coordinator has logged why.
-    auto pace = watch::choose_pace(std::move(measured), *view.profiles, site_.pace.rate_hz);
-    if (pace) pace->deadline = std::max(pace->deadline, site_.pace.deadline);
-    if (!pace || *pace == site_.pace) return FleetStep::kContinue;
-    site_.pace = *pace;
-    print_note(context_, "the load is higher than first measured: changing to " + pace_text(site_.pace));
-    TIDELINE_CHECK_OK(write_file_atomic(file_, watch::fleet_yaml(site_)));
-    return FleetStep::kReload;
+    if (measured.tasks.empty()) return site_.pace;
+    const auto pace = watch::choose_pace(std::move(measured), *view.profiles, site_.pace.rate_hz);
+    return pace ? watch::Pace{.rate_hz = pace->rate_hz, .deadline = std::max(pace->deadline, site_.pace.deadline)} : site_.pace;
+  }
+
+  // On a slow node the controller keeps the first tasks at their rates and stops the last. Once for each of its plans, so that a
+  // task that is down for another reason does not lower the rate again and again.
+  watch::Pace slowed_pace(const fleet::FleetView& view) {
+    if (view.switches.empty() || view.switches.back().at <= handled_switch_) return site_.pace;
+    double total_hz = 0;
+    for (const fleet::TaskView& task : view.tasks) {
+      if (task.is_starting) return site_.pace;
+      if (task.runs()) total_hz += task.rate_share * task.task.rate_hz;
+    }
+    if (total_hz <= 0) return site_.pace;
+    handled_switch_ = view.switches.back().at;
+    return {.rate_hz = std::min(site_.pace.rate_hz, watch::equal_rate_hz(total_hz, view.tasks.size())),
+            .deadline = site_.pace.deadline};
   }
 
   const Context& context_;
@@ -160,7 +176,8 @@ class WatchOwner {
   const std::string file_;
   LocalCluster& node_;
   SteadyTime last_active_ = std::chrono::steady_clock::now();
-  SteadyTime next_review_{};
+  SteadyTime last_complete_ = last_active_;
+  Millis handled_switch_{0};
 };
 
 Status run_watch(Context& context, const WatchArguments& arguments) {

@@ -30,6 +30,10 @@ double floor_to_two_digits(double value) {
 
 }  // namespace
 
+double equal_rate_hz(double total_hz, std::size_t tasks) {
+  return std::max(Pace{}.rate_hz, floor_to_two_digits(total_hz / kRateReserve / static_cast<double>(tasks)));
+}
+
 Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles, double max_rate_hz) {
   const Pace slowest{.rate_hz = std::min(Pace{}.rate_hz, max_rate_hz)};
   set_pace(site, slowest);

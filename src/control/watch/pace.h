@@ -19,4 +19,7 @@ struct Pace {
 // REQUIRES: the fleet has at least one task, and one node.
 Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles, double max_rate_hz);
 
+// The rate at which `tasks` share `total_hz` equally, with the same reserve. REQUIRES: both are above 0.
+double equal_rate_hz(double total_hz, std::size_t tasks);
+
 }  // namespace tideline::watch

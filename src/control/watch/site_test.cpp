@@ -81,6 +81,12 @@ TEST(WatchSite, TheFleetFileHasEverySettingOfTheSinks) {
   EXPECT_EQ(loaded->tasks[2].deadline, Millis(2000));
 }
 
+TEST(WatchPace, EqualRatesKeepAReserveAndHaveTwoDigits) {
+  EXPECT_EQ(equal_rate_hz(41.2, 2), 13);
+  EXPECT_EQ(equal_rate_hz(1, 3), 0.22);
+  EXPECT_EQ(equal_rate_hz(0.001, 100), 0.001);
+}
+
 TEST(WatchSite, SavingReplacesNothingAndLeavesNoPart) {
   const auto folder = TempFolder::make("tideline-test");
   ASSERT_TRUE(folder);
