@@ -43,10 +43,10 @@ class Doctor(unittest.TestCase):
     def node(self, name, *options, prefix=(), host="127.0.0.1"):
         lines = []
         command = [*prefix, BINARY, "node", "--name", name, "--listen", f"{host}:0", "--store", f"{name}.store", *options]
-        self.services[name] = service = Service(name, command, " is ready", lambda _, line: lines.append(line), self.folder)
+        self.services[name] = service = Service(name, command, "listening on ", lambda _, line: lines.append(line), self.folder)
         self.addCleanup(service.close)
         service.start()
-        self.declare(name, re.search(r" is ready.*?([\d.]+:\d+)", "\n".join(lines))[1])
+        self.declare(name, re.search(r"listening on ([\d.]+:\d+)", "\n".join(lines))[1])
 
     def declare(self, name, address, **keys):
         self.nodes[name] = {"name": name, "tier": "edge", "address": address, **keys}
