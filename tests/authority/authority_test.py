@@ -15,13 +15,13 @@ import tempfile
 import threading
 import unittest
 
-TESTS = pathlib.Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(TESTS / "chaos"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 from certificates import LIFETIME, connect, due_in, served_serial, shifted_clock, stored_serial
 from deployment import own_loopback_address, write_json
 from processes import Service, wait_for
 
+TESTS = pathlib.Path(__file__).resolve().parent.parent
 BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 HOST = own_loopback_address()
 ISSUER, NODE, MOCK = (f"{HOST}:{port}" for port in (27420, 27421, 27422))
