@@ -55,6 +55,7 @@ test-full: test
 	@tests/devices/run
 	@/usr/bin/python3 -B tests/hub/real_hub_test.py
 	@tests/serve/run_kserve
+	@TIDELINE_THOROUGH=1 ctest --preset release -R "^nat_test$$"
 	@$(MAKE) --no-print-directory package
 	@tests/packages/run
 

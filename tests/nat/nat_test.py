@@ -2,6 +2,7 @@
 """Two sites behind different NATs share a server over TLS. Only the server accepts connections from outside.
 
 Each site runs its gateway, a camera and its coordinator. One gateway has the cluster address 127.0.0.1, the other a private one.
+The cases that wait for timeouts run with TIDELINE_THOROUGH=1, as in `make test-full`.
 """
 import contextlib
 import json
@@ -25,6 +26,7 @@ from processes import Service, wait_for
 BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 PORT = 7411
 LOG = []
+thorough = unittest.skipUnless("TIDELINE_THOROUGH" in os.environ, "needs TIDELINE_THOROUGH=1")
 
 
 def log(name, line):
@@ -181,10 +183,13 @@ class Nat(unittest.TestCase):
         self.assert_events_are_right()
         for site in self.sites:
             self.assertNotIn(site.task()["cut"], ("the input", "the output"))
-            # A link's speed depends on this machine's load, and does not matter here.
-            report = site.report("doctor", "site.yaml", exit_code=None)
+            report = site.report("doctor", "site.yaml", "--no-links")
             self.assertEqual([found for found in report["findings"] if found["check"] not in ("link", "disk")], [])
-            self.assertIsNotNone(report["links"][0]["rtt_ms"])
+
+    @thorough
+    def test_links_are_measured(self):
+        # The speed, and with it the exit code, depends on this machine's load.
+        self.assertIsNotNone(self.depot.report("doctor", "site.yaml", exit_code=None)["links"][0]["rtt_ms"])
 
     def test_the_server_dies_and_returns(self):
         self.server.node.stop(signal.SIGKILL)
@@ -221,6 +226,7 @@ class Nat(unittest.TestCase):
         findings = self.shop.report("doctor", "both.yaml", "--no-links")["findings"]
         self.assertIn("remove the link", next(found["fix"] for found in findings if found["subject"] == "server -> shop"))
 
+    @thorough
     def test_a_node_behind_another_nat_is_refused_with_the_reason(self):
         depot = self.depot.cluster["nodes"][0] | {"address": f"{self.depot.router.address}:{PORT}"}
         onward = {"from": "server", "to": "depot", "bandwidth": "10Mbit/s", "rtt": "1ms"}
@@ -231,6 +237,7 @@ class Nat(unittest.TestCase):
                              "--trust", "caller", exit_code=5)
         self.assertIn("NAT", done.stderr)
 
+    @thorough
     @unittest.skipUnless((BINARY.parent / "tideline-train").exists(), "training is not built")
     def test_training_works_unless_a_worker_must_call_the_gateway(self):
         weights = onnx.numpy_helper.from_array(numpy.zeros((2, 2), numpy.float32), "weights")
@@ -252,6 +259,7 @@ class Nat(unittest.TestCase):
 
         train(self.shop, "parameter-server", 0)
         self.assertIn("NAT", train(self.shop, "ring", 3))
+        self.assertIn("NAT", train(self.depot, "ring", 5))
 
 
 if __name__ == "__main__":

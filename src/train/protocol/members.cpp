@@ -51,6 +51,12 @@ Result<std::unique_ptr<Connection>> connect_member(Transport& transport, const M
                                                         printable(member.node), trust::to_string(proven->role), proven->name)};
 }
 
+std::string with_nat_hint(std::string message) {
+  constexpr std::string_view kHint = " (this job connects its nodes to each other, which NAT or a firewall can prevent)";
+  if (message.find(kHint) == std::string::npos) message += kHint;
+  return message;
+}
+
 Result<std::unique_ptr<Channel>> call_member(Transport& transport, const TrainWork::Member& other, const wire::SessionId& session,
                                              std::uint32_t own, SteadyTime deadline) {
   TIDELINE_TRY(const MemberAddress address, parse_member_address(other.address));
@@ -58,7 +64,7 @@ Result<std::unique_ptr<Channel>> call_member(Transport& transport, const TrainWo
   if (!connection) {
     Error error = std::move(connection).error();
     if (error.code == ErrorCode::kDeadlineExceeded || error.code == ErrorCode::kDisconnected)
-      error.message += " (this job connects its nodes to each other, which NAT or a firewall can prevent)";
+      error.message = with_nat_hint(std::move(error.message));
     return error;
   }
   auto channel = std::make_unique<Channel>(std::move(*connection));

@@ -29,6 +29,9 @@ Result<MemberAddress> parse_member_address(std::string_view text);
 Result<std::unique_ptr<Connection>> connect_member(Transport& transport, const MemberAddress& member, SteadyTime deadline,
                                                    const CancelToken* cancel = nullptr);
 
+// The message with a note on NAT and firewalls, unless it has one. For failures of connections between members.
+std::string with_nat_hint(std::string message);
+
 // A connection to another member, after the HELLO; of a run with that session. Errors as connect_member() and
 // Channel::greet().
 Result<std::unique_ptr<Channel>> call_member(Transport& transport, const TrainWork::Member& other, const wire::SessionId& session,

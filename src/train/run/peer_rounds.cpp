@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "train/protocol/members.h"
 #include "train/run/rounds.h"
 
 namespace tideline::train {
@@ -107,8 +108,8 @@ class PeerRun final : public TrainingRun {
       }
       if (crew_.able().size() < members.size()) continue;
       if (++in_vain == kAttemptsInVain)
-        return Error{ErrorCode::kDisconnected,
-                     fmt::format("[train] round {} failed {} times: {}", round_ + 1, in_vain, last_failure_)};
+        return Error{ErrorCode::kDisconnected, fmt::format("[train] round {} failed {} times: {}", round_ + 1, in_vain,
+                                                           round_ == 0 ? with_nat_hint(last_failure_) : last_failure_)};
     }
   }
 

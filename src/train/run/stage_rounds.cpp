@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "train/protocol/members.h"
 #include "train/run/rounds.h"
 #include "train/run/stage_plan.h"
 #include "train/strategy/optimiser.h"
@@ -183,8 +184,8 @@ class StagedRun final : public TrainingRun {
       if (++in_vain < kStageAttemptsInVain) continue;
       // Whoever fails by itself again and again does so without blocks. Without samples there is nothing to go on with.
       if (last_failed_ < first_workers_)
-        return Error{ErrorCode::kDisconnected,
-                     fmt::format("[train] round {} failed {} times: {}", round_ + 1, in_vain, last_failure_)};
+        return Error{ErrorCode::kDisconnected, fmt::format("[train] round {} failed {} times: {}", round_ + 1, in_vain,
+                                                           round_ == 0 ? with_nat_hint(last_failure_) : last_failure_)};
       crew_.quarantine(last_failed_, last_failure_);
       in_vain = 0;
     }
