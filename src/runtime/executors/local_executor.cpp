@@ -69,7 +69,8 @@ class LocalExecutor final : public BlockingExecutor {
     for (const Output& result : results_) {
       const TensorView value =
           result.is_made ? TensorView{&made[result.position].spec, made[result.position].bytes} : view(given[result.position]);
-      response.outputs.push_back({{result.name, value.spec->dtype, value.spec->shape}, Buffer::copy_of(value.bytes)});
+      response.outputs.push_back({*value.spec, Buffer::copy_of(value.bytes)});
+      response.outputs.back().spec.name = result.name;
     }
     response.latency = std::chrono::steady_clock::now() - began;
     return response;
