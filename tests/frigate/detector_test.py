@@ -77,7 +77,8 @@ class Detector(unittest.TestCase):
         return self.start("detector", *arguments, "--listen", self.endpoint, "--threads", "1", "--metrics", f"{self.host}:9555")
 
     def refusal(self, *arguments):
-        done = subprocess.run([BINARY, "detector", *arguments], cwd=self.folder, capture_output=True, text=True, timeout=TIMEOUT_S)
+        done = subprocess.run([BINARY, "detector", *arguments], cwd=self.folder, capture_output=True, text=True,
+                              timeout=TIMEOUT_S)
         self.assertNotEqual(done.returncode, 0)
         return done.stderr
 
@@ -174,10 +175,12 @@ class Detector(unittest.TestCase):
         weight = external.graph.initializer[-1]
         onnx.external_data_helper.set_external_data(weight, "new.onnx", 0, len(weight.raw_data))
         weight.ClearField("raw_data")
-        for name, content, reason in (("../escape.onnx", YOLO, "a name is"), (str(self.folder / "escape.onnx"), YOLO, "a name is"),
+        for name, content, reason in (("../escape.onnx", YOLO, "a name is"),
+                                      (str(self.folder / "escape.onnx"), YOLO, "a name is"),
                                       (".hidden.onnx", YOLO, "a name is"), ("nul\0.onnx", YOLO, "a name is"),
                                       ("new.yaml", YOLO, "only ONNX"), ("new.onnx", YOLO + b"\0", "never replace"),
-                                      ("large.onnx", bytes(100_001), "--upload-bytes"), ("full.onnx", bytes(59_000), "--models-bytes"),
+                                      ("large.onnx", bytes(100_001), "--upload-bytes"),
+                                      ("full.onnx", bytes(59_000), "--models-bytes"),
                                       ("cut.onnx", YOLO[:500], "cut.onnx"), ("empty.onnx", b"", "empty.onnx"),
                                       ("parts.onnx", external.SerializeToString(), "weights are in other files"),
                                       ("v7.onnx", model(THREE_HEADS), "three-head")):

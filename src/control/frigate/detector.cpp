@@ -24,7 +24,9 @@ Millis cluster_timeout(Millis timeout, Millis local_run) {
 
 Tensor size_tensor(FrameSize size) {
   const std::array<std::int64_t, 2> values{size.width, size.height};
-  return {{"", DType::kInt64, {1, 2}}, Buffer::copy_of(std::as_bytes(std::span(values)))};
+  TensorSpec spec{"", DType::kInt64, {1, 2}};
+  Buffer data = Buffer::copy_of(std::as_bytes(std::span(values)));
+  return {std::move(spec), std::move(data)};
 }
 
 }  // namespace

@@ -86,7 +86,9 @@ Result<Tensor> to_tensor(const Frame& frame, const Layout& layout, DType dtype) 
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[frigate] the model takes {}, but the request has {}: set Frigate's input_dtype to {}",
                              to_string(dtype), to_string(frame.dtype), dtype == DType::kUint8 ? "int" : "float or float_denorm")};
-  Tensor tensor{{"", frame.dtype, layout.shape(frame.size)}, in_layout(frame, layout.is_planar())};
+  TensorSpec spec{"", frame.dtype, layout.shape(frame.size)};
+  Buffer data = in_layout(frame, layout.is_planar());
+  Tensor tensor{std::move(spec), std::move(data)};
   if (dtype == frame.dtype) return tensor;
   return convert_tensor(std::move(tensor), dtype);
 }
