@@ -132,7 +132,7 @@ class WatchOwner {
     // The last results are due one deadline after the last frame.
     if (count(fleet::TaskState::kEnded) < view.tasks.size()) last_active_ = now;
     if (now - last_active_ > site_.pace.deadline) return FleetStep::kStop;
-    if (view.running() == view.tasks.size()) last_complete_ = now;
+    if (std::ranges::all_of(view.tasks, &fleet::TaskView::runs)) last_complete_ = now;
     if (now - last_complete_ < kPaceReviewPeriod) return FleetStep::kContinue;
     last_complete_ = now;
     const watch::Pace pace = count(fleet::TaskState::kRefused) > 0 ? measured_pace(view) : slowed_pace(view);

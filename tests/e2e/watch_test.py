@@ -131,8 +131,8 @@ class Watch(unittest.TestCase):
         self.wait_for_person(fleet, {"camera1", "camera2"})
 
     def test_it_ends_with_its_video(self):
-        subprocess.run(["ffmpeg", "-v", "error", "-loop", "1", "-framerate", "5", "-i", "photo.jpg", "-frames:v", "5", "-q:v", "2",
-                        "-c:v", "mjpeg", "a clip.avi"], cwd=self.folder, check=True, timeout=TIMEOUT_S)
+        subprocess.run(["ffmpeg", "-v", "error", "-loop", "1", "-framerate", "5", "-i", "photo.jpg", "-frames:v", "5",
+                        "-q:v", "2", "-c:v", "mjpeg", "a clip.avi"], cwd=self.folder, check=True, timeout=TIMEOUT_S)
         watch = self.start(BINARY, "watch", "yolov8n.onnx", "a clip.avi", "--events", "-", "--dashboard", "off", *QUICK)
         events = [json.loads(line) for line in self.finish(watch).splitlines()]
         self.assert_person(events)
