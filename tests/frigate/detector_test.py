@@ -13,7 +13,8 @@ import numpy
 import onnx
 import zmq
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent.parent / folder) for folder in ("chaos", "metrics")]
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "metrics"))
 
 from deployment import own_loopback_address, write_json
 from detector_models import HEIGHT, KINDS, ROW, THREE_HEADS, WIDTH, image, model
