@@ -253,7 +253,7 @@ TEST_F(StreamsTest, GatesAnswerPicturesThatLookLikeEarlierOnes) {
   gates_ = {{.least = std::nullopt, .cells = 3, .threshold = 6, .max_age_ms = kMaxAgeLimitMs}};
   ASSERT_TRUE(begin(plan()));
   expect_answers(20);
-  EXPECT_EQ((said_[{0, What::kAnswered}]), 19U);
+  EXPECT_EQ((said_[{0, What::kAnswered}]), done_ - 1);
   EXPECT_EQ(status(2).requests_done, 1U) << "the nodes behind saw one request";
   // A cache that computes every hit all the same finds itself right.
   gates_ = {{.least = 0, .cache = wire::StageCache{.size = 10, .answer_bytes = 1000, .check = 1}}};
