@@ -169,6 +169,24 @@ TEST_F(Tls, ARevocationClosesOnlyThatPeersConnections) {
   EXPECT_THAT(delivered.error().message, HasSubstr("has been revoked"));
   EXPECT_FALSE(exchange_byte(*revoked.server, *revoked.client));
   EXPECT_TRUE(exchange_byte(*other.client, *other.server));
+
+  std::filesystem::remove(node_->folder() + "/revoked.pem");
+  EXPECT_THAT(node_->reload().error().message, HasSubstr("it has been deleted"));
+  expect_refused(caller_, "has been revoked");
+}
+
+TEST_F(Tls, AnExpiryClosesConnectionsUnlessTheCertificateWasRenewed) {
+  listen(node_);
+  const trust::TestValidity brief{.until = std::chrono::seconds(4)};
+  const CredentialsPtr renewed = authority_.credentials("renewed", Role::kCaller, brief);
+  const Pair kept = connect(renewed);
+  authority_.issue_into(renewed->folder(), "renewed", Role::kCaller);
+  ASSERT_TRUE(renewed->reload());
+  const CredentialsPtr lapsing = authority_.credentials("lapsing", Role::kCaller, brief);
+  const Pair closed = connect(lapsing);
+  while (trust::wall_now() <= lapsing->identity().not_after) std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  EXPECT_THAT(exchange_byte(*closed.client, *closed.server).error().message, HasSubstr("our certificate expired"));
+  EXPECT_TRUE(exchange_byte(*kept.client, *kept.server));
 }
 
 TEST_F(Tls, FilesThatDoNotLoadLeaveThePreviousOnesInForce) {
@@ -179,6 +197,8 @@ TEST_F(Tls, FilesThatDoNotLoadLeaveThePreviousOnesInForce) {
   EXPECT_THAT(node_->reload().error().message, HasSubstr("does not belong to the key"));
   authority_.issue_into(node_->folder(), "cloud", Role::kNode);
   EXPECT_THAT(node_->reload().error().message, HasSubstr("needs a restart"));
+  authority_.issue_into(node_->folder(), "edge", Role::kNode, kExpired);
+  EXPECT_THAT(node_->reload().error().message, HasSubstr("expired on"));
   ASSERT_TRUE(write_file_atomic(node_->folder() + "/certificate.pem", ""));
   EXPECT_THAT(node_->reload().error().message, HasSubstr("certificate.pem: found no certificate"));
   EXPECT_EQ(connect(caller_).client->identity()->serial, serial);

@@ -70,6 +70,25 @@ Result<std::shared_ptr<const Policy>> load_policy(const Paths& paths) {
   return policy;
 }
 
+// Refuses a change of the files that is most likely a mistake.
+Status check_successor(const Policy& before, const Policy& after, const Paths& paths) {
+  const auto refuse = [](const std::string& path, std::string_view why) {
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{}: {}", printable(path, 400), why)};
+  };
+  const Identity& was = *before.identity();
+  const Identity& is = *after.identity();
+  // Sessions, quotas and streams are bound to the identity that the process started with.
+  if (was.name != is.name || was.role != is.role)
+    return refuse(paths.certificate, fmt::format("it is now for {} '{}' instead of {} '{}', which needs a restart",
+                                                 to_string(is.role), is.name, to_string(was.role), was.name));
+  const Side side = is.role == Role::kIssuer ? Side::kServer : Side::kClient;
+  if (was.serial != is.serial && before.verify_own(side).identity)
+    if (const Verdict verdict = after.verify_own(side); !verdict.identity) return refuse(paths.certificate, verdict.reason);
+  if (before.revoked_count() > 0 && is_absent(paths.revoked))
+    return refuse(paths.revoked, "it has been deleted; accepting revoked certificates again needs a restart");
+  return {};
+}
+
 }  // namespace
 
 Result<std::shared_ptr<Credentials>> Credentials::open(const std::string& folder) {
@@ -111,15 +130,10 @@ Status Credentials::reload() {
   stamp_ = std::move(stamp);
   const std::lock_guard swapping(policy_mutex_);
   if (loaded && policy_) {
-    // Sessions, quotas and streams are bound to the identity that the process started with.
-    const Identity &before = *policy_->identity(), &after = *(*loaded)->identity();
-    if (before.name != after.name || before.role != after.role) {
-      loaded = Error{ErrorCode::kInvalidArgument, fmt::format("{} is now for {} '{}' instead of {} '{}', which needs a restart",
-                                                              printable(paths.certificate, 400), to_string(after.role),
-                                                              after.name, to_string(before.role), before.name)};
-    } else if (before.serial != after.serial) {
-      log(LogLevel::kInfo, fmt::format("loaded a new certificate, valid until {}", format_time(after.not_after)));
-    }
+    if (const Status fits = check_successor(*policy_, **loaded, paths); !fits)
+      loaded = fits.error();
+    else if (const Identity& now = *(*loaded)->identity(); now.serial != policy_->identity()->serial)
+      log(LogLevel::kInfo, fmt::format("loaded a new certificate, valid until {}", format_time(now.not_after)));
   }
   if (!loaded) {
     if (policy_ && has_changed) log(LogLevel::kWarning, "keeping the previous certificates: " + loaded.error().message);

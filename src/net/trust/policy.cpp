@@ -1,5 +1,6 @@
 #include "net/trust/policy.h"
 
+#include <algorithm>
 #include <array>
 
 #include <fmt/format.h>
@@ -205,6 +206,13 @@ Verdict Policy::judge(const std::vector<Certificate>& chain, Side side, bool che
       return {.error = X509_V_ERR_CERT_REVOKED, .reason = subject + " has been revoked; issue a new one"};
   if (!identity) return {.error = X509_V_ERR_CERT_REJECTED, .reason = identity.error().message};
   return {.identity = std::move(*identity)};
+}
+
+std::size_t Policy::revoked_count() const {
+  std::size_t count = 0;
+  for (const RevocationList& list : files_.revoked)
+    count += static_cast<std::size_t>(std::max(0, sk_X509_REVOKED_num(X509_CRL_get_REVOKED(list.get()))));
+  return count;
 }
 
 // A list is as trusted as the folder that holds it, and stays in force past its nextUpdate: a site must keep running while its

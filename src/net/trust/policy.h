@@ -45,6 +45,8 @@ class Policy {
   // REQUIRES: not pinned.
   Verdict verify_own(Side side) const { return verify(files_.chain, side); }
 
+  std::size_t revoked_count() const;
+
   // What a handshake has found out about the peer.
   struct Peer {
     std::vector<Certificate> chain = {};

@@ -66,7 +66,7 @@ Status TlsConnection::review_peer() {
   const std::lock_guard lock(mutex_);
   Status accepted = session_.review(policy);
   if (!accepted) {
-    log(LogLevel::kWarning, accepted.error().message);
+    if (!inner_->ended()) log(LogLevel::kWarning, accepted.error().message);
     inner_->shutdown();
   }
   return accepted;

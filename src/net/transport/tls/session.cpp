@@ -147,6 +147,12 @@ void Session::close() {
 }
 
 Status Session::review(const std::shared_ptr<const trust::Policy>& policy) {
+  // The peer cannot tell an expiry from a renewal, because it sees our certificate only in the handshake.
+  if (const auto& own = policy->identity(); own && began_ <= own->not_after && trust::wall_now() > own->not_after) {
+    failure_ = Error{ErrorCode::kDisconnected, fmt::format("[tls] closed the connection to {}: our certificate expired on {}",
+                                                           address_, trust::format_time(own->not_after))};
+    return *failure_;
+  }
   if (peer_.chain.empty() || reviewed_.lock() == policy) return {};
   const trust::Verdict verdict =
       policy->review(peer_.chain, side_ == trust::Side::kServer ? trust::Side::kClient : trust::Side::kServer);

@@ -49,7 +49,8 @@ class Session {
 
   // After the handshake. Null for an anonymous client.
   const trust::Identity* identity() const { return peer_.verdict.identity ? &*peer_.verdict.identity : nullptr; }
-  // Checks the peer again if `policy` is a newer one, and fails the session if it is no longer accepted.
+  // Checks the peer again if `policy` is a newer one, and fails the session if it is no longer accepted or if our own certificate
+  // has expired meanwhile.
   Status review(const std::shared_ptr<const trust::Policy>& policy);
 
  private:
@@ -64,6 +65,8 @@ class Session {
   std::weak_ptr<const trust::Policy> reviewed_;
   const trust::Side side_;
   const std::string address_;
+  // A session that begins with an expired certificate is left to the peer, whose alert gives the reason.
+  const trust::WallTime began_ = trust::wall_now();
   trust::Policy::Peer peer_;
   Buffer input_{kBatchBytes};
   std::size_t input_begin_ = 0;
