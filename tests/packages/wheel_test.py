@@ -35,6 +35,7 @@ def feed(rows, seed=0):
 class WheelCase(Case):
     def model(self, graph, name="model"):
         model = onnx.parser.parse_model(f'<ir_version: 8, opset_import: ["": 17], producer_name: "test"> {name} {graph}')
+        model.model_version = 3
         onnx.helper.set_model_props(model, {"names": "{0: 'person'}"})
         onnx.save(model, self.folder / f"{name}.onnx")
         return self.folder / f"{name}.onnx"
@@ -247,7 +248,8 @@ class Waiting(WheelCase):
 class Clusters(WheelCase):
     def test_a_lost_node(self):
         path, cluster = self.model(TWO_OUTPUTS), self.cluster("gateway", "server")
-        options = {"cluster": cluster, "cuts": [1], "profile_time": 0.1}
+        run(COMMAND, "profile", path, "--shape", "x=1,4", "--shape", "k=1", "--time", "100ms", "--out", self.folder / "p.json")
+        options = {"cluster": cluster, "cuts": [1], "profiles": self.folder / "p.json"}
         fixed, adaptive = tideline.InferenceSession(path, **options), tideline.InferenceSession(path, adapt=True, **options)
         expected = fixed.run(None, feed(2))
         self.nodes["server"].close()
@@ -288,4 +290,4 @@ class Clusters(WheelCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    unittest.main(warnings="ignore")
