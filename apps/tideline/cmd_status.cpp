@@ -12,6 +12,7 @@
 #include "core/base/text.h"
 #include "net/client/link_speed.h"
 #include "net/health/survey.h"
+#include "net/trust/credentials.h"
 #include "net/wire/stream_list.h"
 #include "planning/choose/read_inputs.h"
 #include "trust_option.h"
@@ -37,12 +38,14 @@ const char* stream_state(const wire::ListedStream& stream) {
   return stream.is_on_fallback ? "fallback" : "running";
 }
 
-std::string stream_note(const wire::ListedStream& stream, const std::string& node) {
+std::string stream_note(const wire::ListedStream& stream, const std::string& node, bool is_operator) {
   const std::string task = printable(stream.task);
-  if (stream.is_paused) return fmt::format("  task '{}' is paused on {}; {} results wait", task, node, stream.waiting);
+  const std::string hint =
+      is_operator ? fmt::format(" (--stop-stream {} {} it)", short_id(stream), stream.is_paused ? "deletes" : "stops") : "";
+  if (stream.is_paused) return fmt::format("  task '{}' is paused on {}; {} results wait{}", task, node, stream.waiting, hint);
   const std::string runs =
       fmt::format("  task '{}' runs on {}{}", task, node, stream.is_on_fallback ? " under its fall-back plan" : "");
-  if (!is_unread(stream)) return fmt::format("{}; {} results wait", runs, stream.waiting);
+  if (!is_unread(stream)) return fmt::format("{}; {} results wait{}", runs, stream.waiting, hint);
   return fmt::format("{}, but no coordinator has read it for {} s (--stop-stream {} stops it)", runs, stream.unread.count(),
                      short_id(stream));
 }
@@ -110,12 +113,19 @@ class SiteStatus {
   Status stop_stream(const std::string& id) {
     for (std::size_t i = 0; i < seen_.size(); ++i) {
       auto& streams = seen_[i].streams;
-      const auto found = std::find_if(streams.begin(), streams.end(),
-                                      [&](const auto& stream) { return is_unread(stream) && short_id(stream) == id; });
+      const auto found = std::find_if(streams.begin(), streams.end(), [&](const auto& stream) {
+        return (is_unread(stream) || is_operator(i)) && short_id(stream) == id;
+      });
       if (found == streams.end()) continue;
       const SteadyTime deadline = deadline_in(kNodePatience);
       TIDELINE_TRY(const auto peer, client_.peer(i, deadline));
-      TIDELINE_CHECK_OK(peer->end_stream({.id = found->id, .keeps_answers = true}, deadline));
+      TIDELINE_CHECK_OK(peer->end_stream({.id = found->id, .keeps_answers = !found->is_paused}, deadline));
+      if (found->is_paused) {
+        fmt::print(stderr, "deleted task '{}' and its {} results on {}\n", printable(found->task), found->waiting,
+                   cluster_.nodes[i].name);
+        streams.erase(found);
+        return {};
+      }
       fmt::print(stderr, "stopped task '{}' on {}; the node keeps its {} results for up to a week\n", printable(found->task),
                  cluster_.nodes[i].name, found->waiting);
       found->is_paused = true;
@@ -124,7 +134,8 @@ class SiteStatus {
     }
     return Error{
         ErrorCode::kNotFound,
-        fmt::format("--stop-stream: no reachable node has an unread stream '{}'; `tideline status` lists them", printable(id))};
+        fmt::format("--stop-stream: no reachable node has an unread stream '{}'; `tideline status` lists them{}", printable(id),
+                    context_.credentials ? ", and those of other callers with --trust of the node's own folder" : "")};
   }
 
   void report_nodes() {
@@ -185,9 +196,16 @@ class SiteStatus {
     std::vector<wire::ListedStream> streams;
   };
 
+  // With a node's own certificate, all its streams can be listed and ended.
+  bool is_operator(std::size_t i) const {
+    if (!context_.credentials) return false;
+    const trust::Identity own = context_.credentials->identity();
+    return own.role == trust::Role::kNode && own.name == cluster_.nodes[i].name;
+  }
+
   // Like a coordinator, this needs a direct connection to the node.
   void list_streams(std::size_t i) {
-    if (!seen_[i].status || seen_[i].status->streams == 0) return;
+    if (!seen_[i].status || (seen_[i].status->streams == 0 && !is_operator(i))) return;
     const SteadyTime deadline = deadline_in(kNodePatience);
     const auto peer = client_.peer(i, deadline);
     if (!peer) return;
@@ -237,7 +255,7 @@ class SiteStatus {
     for (const std::string& note : setting_mismatches(cluster_.nodes[i], *status)) node_table_.add_note("  " + note);
     for (const auto& away : status->cameras_away)
       node_table_.add_note(fmt::format("  camera '{}' of {}: {}", away.camera, name, printable(away.trouble, kMessageBytesMax)));
-    for (const wire::ListedStream& stream : seen_[i].streams) node_table_.add_note(stream_note(stream, name));
+    for (const wire::ListedStream& stream : seen_[i].streams) node_table_.add_note(stream_note(stream, name, is_operator(i)));
   }
 
   const Cluster& cluster_;
@@ -297,6 +315,7 @@ void add_status_command(CLI::App& app, Context& context) {
   add_output_option(*command, context, true);
   command->footer(
       "The exit code is 5 when a node cannot be reached.\n"
+      "With a node's own --trust folder, --stop-stream stops any stream on that node, and deletes one that is paused.\n"
       "Examples:\n"
       "  tideline status cluster.yaml\n"
       "  tideline status cluster.yaml --links -o json");

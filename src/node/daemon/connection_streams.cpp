@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
+#include "core/base/log.h"
+#include "net/wire/stream_list.h"
 #include "node/daemon/connection.h"
 
 namespace tideline {
@@ -18,6 +20,13 @@ std::optional<wire::HeldTerm> refusal_of_claim(NodeCore& core, const std::option
 
 Error stale_term(const wire::HeldTerm& held) {
   return {ErrorCode::kOverloaded, fmt::format("[node] another coordinator leads this fleet, with term {}", held.term)};
+}
+
+// The node's operator connects directly, as a client, with the node's own certificate. When the node forwards to itself or runs
+// a caller's stream, it presents that certificate too, but names an originator.
+bool is_operator(const NodeCore& core, const trust::Identity* peer, const wire::Hello& hello) {
+  return peer != nullptr && peer->role == trust::Role::kNode && peer->name == core.options.name &&
+         hello.role != wire::Role::kNode && hello.message.empty();
 }
 
 }  // namespace
@@ -46,8 +55,13 @@ Status NodeConnection::handle_end_stream(const Frame& frame) {
   const auto request = decode<wire::EndStream>(frame);
   if (!request) return refuse(frame, request.error());
   if (const auto held = refusal_of_claim(core_, request->claim, owner())) return refuse(frame, stale_term(*held));
-  if (core_.options.streams != nullptr)
-    if (const Status ended = core_.options.streams->end(*request, owner()); !ended) return refuse(frame, ended.error());
+  if (core_.options.streams != nullptr) {
+    // A coordinator, which sends a claim, ends only its own streams with any certificate.
+    const bool ends_any = !request->claim && is_operator(core_, channel_.connection().identity(), hello_);
+    if (const Status ended = core_.options.streams->end(*request, ends_any ? std::string() : owner()); !ended)
+      return refuse(frame, ended.error());
+    if (ends_any) log(LogLevel::kInfo, fmt::format("the node's operator ended stream {}", request->id.hex()));
+  }
   return send(frame.header.request_id, wire::StreamNews{}, {}, transfer_deadline(0));
 }
 
@@ -58,8 +72,12 @@ Status NodeConnection::handle_read_streams(const Frame& frame) {
   if (const auto held = refusal_of_claim(core_, request->claim, owner())) {
     reading.news.refused = held;
   } else if (core_.options.streams != nullptr) {
+    // The operator lists all streams, but reads neither the results nor the descriptions of others.
+    const bool lists_all = is_operator(core_, channel_.connection().identity(), hello_) &&
+                           (*request == wire::list_request(true) || *request == wire::list_request(false));
     reading = core_.options.streams->read(
-        *request, [this] { return core_.stopping || core_.draining || channel_.connection().ended(); }, owner());
+        *request, [this] { return core_.stopping || core_.draining || channel_.connection().ended(); },
+        lists_all ? std::string() : owner());
   } else {
     for (std::size_t i = 0; i < request->streams.size(); ++i)
       reading.news.streams.push_back({.index = static_cast<std::uint16_t>(i), .exists = false});

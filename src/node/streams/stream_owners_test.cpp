@@ -116,6 +116,41 @@ TEST_F(StreamOwners, AnotherCallerCannotUseAStreamAlsoAfterARestart) {
   EXPECT_TRUE(ask("bob", request()));
 }
 
+TEST_F(StreamOwners, OnlyTheNodesOwnCertificateListsAndEndsEveryStream) {
+  ASSERT_TRUE(ask("alice", request()));
+  ASSERT_TRUE(has_results("alice"));
+  Transport& own = as("camera", trust::Role::kNode);
+  const auto expect_no_access = [&](Transport& transport, wire::Role role, const std::string& name,
+                                    const std::string& originator) {
+    const auto peer = Peer::connect({.transport = &transport,
+                                     .address = options_[0].listen,
+                                     .session = wire::random_session_id(),
+                                     .own_name = name,
+                                     .peer_name = "camera",
+                                     .role = role,
+                                     .on_behalf_of = originator},
+                                    later());
+    ASSERT_TRUE(peer) << peer.error().message;
+    EXPECT_TRUE((*peer)->read_streams(wire::list_request(true), later())->news.listed.empty()) << name << originator;
+    EXPECT_TRUE(fails_with((*peer)->end_stream({.id = id_}, later()), ErrorCode::kPermissionDenied, "another identity"));
+  };
+  expect_no_access(as("camera"), wire::Role::kCaller, "caller", "");
+  expect_no_access(as("other", trust::Role::kNode), wire::Role::kCaller, "caller", "");
+  expect_no_access(as("other", trust::Role::kNode), wire::Role::kNode, "other", "node camera");
+  expect_no_access(own, wire::Role::kNode, "camera", "");
+  expect_no_access(own, wire::Role::kNode, "camera", "node camera");
+  expect_no_access(own, wire::Role::kCaller, "caller", "caller bob");
+
+  const auto ask_as_operator = [&](const auto& message) { return connect(own, 0).template ask<wire::StreamNews>(1, message); };
+  EXPECT_FALSE(ask_as_operator(wire::ReadStreams{.patience_ms = 0, .streams = {{id_, 0, 0}}})->streams.at(0).exists);
+  EXPECT_FALSE(ask_as_operator(wire::list_request(true))->listed.at(0).is_paused);
+  ASSERT_TRUE(ask_as_operator(wire::EndStream{.id = id_, .keeps_answers = true}));
+  EXPECT_TRUE(ask_as_operator(wire::list_request(true))->listed.at(0).is_paused);
+  EXPECT_FALSE(read("bob").exists);
+  ASSERT_TRUE(ask_as_operator(wire::EndStream{.id = id_}));
+  EXPECT_TRUE(ask("bob", request()));
+}
+
 TEST_F(StreamOwners, TheFirstCallerThatNamesAnOwnerlessStreamAdoptsIt) {
   ASSERT_TRUE(streams_->start(request(), {}, ""));
   restart_camera();
