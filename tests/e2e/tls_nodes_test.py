@@ -191,7 +191,9 @@ class Tls(unittest.TestCase):
                         "fleet up fleet.yaml --page off"):
             for trust, reason in (("", "requires TLS"), ("--trust revoked", "has been revoked")):
                 with self.subTest(command=command, trust=trust):
-                    self.assertIn(reason, self.tideline(f"{command} {trust}", exit_code=6))
+                    printed = self.tideline(f"{command} {trust}", exit_code=6)
+                    self.assertIn(reason, printed)
+                    self.assertNotIn("unreachable: start it", printed)
         self.assertIn("needs role caller", self.tideline("run m.onnx --cluster site.yaml --cuts 2 --trust watcher", exit_code=6))
 
     def test_a_node_must_prove_its_planned_name_on_every_hop(self):

@@ -15,6 +15,7 @@
 #include "control/api/model_files.h"
 #include "control/api/node_settings.h"
 #include "control/api/profile_cache.h"
+#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
@@ -290,15 +291,17 @@ class Asking {
   Result<SiteProfile> last_known(std::size_t i, const ProfileCache& cache, const Error& why) {
     if (why.code == ErrorCode::kCancelled) return why;
     const bool is_old = why.code == ErrorCode::kUnsupported || why.code == ErrorCode::kCorrupt;
+    const bool is_denied = is_denial(why.code);
     std::optional<ProfileCache::Entry> cached = options_.anew ? std::nullopt : cache.find("");
     if (!cached && !options_.anew) cached = cache.derive("");
     if (cached) {
       SiteProfile found = site_profile(std::move(*cached), false);
-      found.note =
-          fmt::format("node '{}' {}: using its last profile{}", node(i).name,
-                      is_old ? "does not report its hardware" : "is unreachable", found.is_short ? ", which is a short one" : "");
+      const char* const failure = is_denied ? "denies access" : "is unreachable";
+      found.note = fmt::format("node '{}' {}: using its last profile{}", node(i).name,
+                               is_old ? "does not report its hardware" : failure, found.is_short ? ", which is a short one" : "");
       return found;
     }
+    if (is_denied) return with_context(why, fmt::format("no access to node '{}'", node(i).name));
     const std::string by_hand = fmt::format(
         "run `tideline profile {} --out FILE` on it and pass the file with --profile {}=FILE, or in a fleet with profiles: {{{}: "
         "FILE}}",
