@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/keyed_log_limit.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/units.h"
@@ -118,7 +119,8 @@ Error Peer::explain(Error error) const {
       return Error{error.code, fmt::format("[peer] node '{}' did not respond before the deadline", name_)};
     // What another node has reported begins with its name and has no address.
     if (error.code == ErrorCode::kUnauthenticated && !error.message.starts_with("node ")) {
-      log(LogLevel::kWarning, fmt::format("next node '{}': {}", name_, error.message));
+      static KeyedLogLimit failures;
+      failures.log(name_, LogLevel::kWarning, fmt::format("next node '{}': {}", name_, error.message));
       return Error{error.code, fmt::format("[peer] node '{}' and '{}' failed to authenticate each other; see the log of '{}'",
                                            name_, options_.own_name, options_.own_name)};
     }

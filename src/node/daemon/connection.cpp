@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/error_kinds.h"
+#include "core/base/keyed_log_limit.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -81,7 +82,9 @@ void NodeConnection::say_goodbye() {
 void NodeConnection::serve() {
   try {
     if (const Status greeted = greet(); !greeted) {
-      log(LogLevel::kInfo, fmt::format("refused {}: {}", channel_.connection().peer(), greeted.error().message));
+      static KeyedLogLimit refusals;
+      refusals.log(greeted.error().message, LogLevel::kInfo,
+                   fmt::format("refused {}: {}", channel_.connection().peer(), greeted.error().message));
     } else {
       struct Leaving {
         NodeConnection& self;

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/keyed_log_limit.h"
 #include "core/base/limits.h"
-#include "core/base/log.h"
 #include "net/wire/denials.h"
 #include "node/daemon/call_line.h"
 #include "node/daemon/core.h"
@@ -51,8 +51,10 @@ Result<std::shared_ptr<Peer>> NextNode::connected(SteadyTime deadline) {
   } connecting{*this, nullptr};
   auto made = Peer::connect(options_, deadline);
   if (!made) {
-    log(LogLevel::kInfo, fmt::format("cannot reach next node '{}' at {}: {}", options_.peer_name, to_string(options_.address),
-                                     made.error().message));
+    static KeyedLogLimit failures;
+    failures.log(options_.peer_name, LogLevel::kInfo,
+                 fmt::format("cannot reach next node '{}' at {}: {}", options_.peer_name, to_string(options_.address),
+                             made.error().message));
     // The peer has removed addresses from these.
     return wire::is_denial(made.error().code) || is_connection_quota(made.error()) ? made.error() : unreachable;
   }
