@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
@@ -184,6 +185,50 @@ class Commands(Site):
                 self.assertIn(cause, self.tideline(f"trust {arguments}", code))
         self.assertEqual({path.name: path.read_bytes() for path in (self.folder / "ca").iterdir()}, before)
         self.assertFalse((self.folder / "a").exists())
+
+    def test_the_key_of_another_identity_is_not_overwritten(self):
+        key = (self.issue("gateway") / "key.pem").read_text()
+        self.serve()
+        for name, role in (("typo", "node"), ("gateway", "caller")):
+            self.assertIn("node 'gateway'", self.tideline(f"trust issue ca {name} --role {role} --out gateway", BAD_INPUT))
+            self.token(name, role)
+            self.assertIn("node 'gateway'", self.join(name, "gateway", DENIED))
+            self.join(name, f"{name}-{role}")
+        self.assertEqual((self.folder / "gateway/key.pem").read_text(), key)
+        self.assertNotEqual((self.issue("gateway") / "key.pem").read_text(), key)
+
+    def test_a_folder_between_two_authorities_keeps_both(self):
+        folders = [self.issue("gateway"), self.issue("laptop", "caller"), self.issue("thief", "caller")]
+        self.tideline("trust revoke ca thief")
+        shutil.copy(self.folder / "ca/revoked.pem", folders[0])
+        self.tideline("trust init next")
+        root = (self.folder / "next/authority.pem").read_text()
+        for folder in folders:
+            (folder / "authority.pem").write_text((folder / "authority.pem").read_text() + root)
+        self.tideline("trust issue next gateway --role node --out gateway")
+        self.start(f"node --listen {NODE} --trust gateway --store store")
+        self.status("laptop")
+        self.status("thief", DENIED)
+        # A folder that was not prepared trusts the new authority alone.
+        self.issue("moved")
+        self.tideline("trust issue next moved --role node --out moved")
+        self.assertEqual((self.folder / "moved/authority.pem").read_text(), root)
+
+    def test_a_rejected_next_node_does_not_flood_the_log(self):
+        for name, address in (("gateway", NODE), ("impostor", MOCK)):
+            self.issue(name)
+            self.start(f"node --listen {address} --trust {name} --store {name}.store")
+        self.issue("laptop", "caller")
+        write_json(self.folder / "site.yaml", {
+            "version": 2, "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"}],
+            "nodes": [{"name": "gateway", "tier": "edge", "address": NODE},
+                      {"name": "server", "tier": "cloud", "address": MOCK}]})
+        began = time.monotonic()
+        for _ in range(5):
+            self.tideline("status site.yaml --links --trust laptop", DENIED)
+        self.wait_for_log("cannot reach next node")
+        lines = [line for line in self.output if "next node 'server'" in line]
+        self.assertLessEqual(len(lines), 2 * (1 + (time.monotonic() - began) // 10), lines)
 
     def test_a_lost_ledger_does_not_clear_revocations(self):
         (self.folder / "ca/ledger.sqlite").unlink()

@@ -10,6 +10,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
+#include "net/authority/folder_holder.h"
 #include "net/trust/certificate.h"
 #include "net/trust/credentials.h"
 
@@ -116,6 +117,7 @@ Result<trust::Identity> Authority::issue(const Grant& grant, const std::string& 
   if (!has_file(folder_, trust::kRevokedFile)) TIDELINE_CHECK_OK(publish(ledger));
   TIDELINE_TRY(const std::string revoked, revocation_list_pem());
   TIDELINE_TRY(const FolderLock lock, FolderLock::take(out));
+  TIDELINE_CHECK_OK(check_holder(out, grant.subject.name, grant.subject.role));
   TIDELINE_TRY(const CertificateRecord record, sign(ledger, grant, *key));
   TIDELINE_CHECK_OK(write_folder(out, {root_pem_, record.pem, key_pem, revoked, issuer}));
   return record.identity;

@@ -1,5 +1,6 @@
 #include "net/authority/folder.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <filesystem>
 #include <thread>
@@ -15,6 +16,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
+#include "net/authority/folder_holder.h"
 #include "net/authority/signing.h"
 #include "net/trust/certificate.h"
 #include "net/trust/credentials.h"
@@ -50,6 +52,24 @@ std::vector<trust::RevocationList> stored_lists(const std::string& folder) {
   auto lists = trust::parse_revocation_lists(*text);
   if (!lists) return {};
   return std::move(*lists);
+}
+
+// A folder that already trusts the new root keeps its other roots and their revocation lists: it may be between two authorities.
+Status write_roots(const std::string& folder, const FolderFiles& files) {
+  TIDELINE_TRY(const auto offered, trust::parse_certificates(files.authority));
+  const X509& root = *offered.front();
+  const auto roots = read_certificates(file_in(folder, trust::kAuthorityFile));
+  std::string revoked = files.revoked;
+  if (roots && std::ranges::any_of(*roots, [&](const auto& stored) { return X509_cmp(stored.get(), &root) == 0; })) {
+    for (const trust::RevocationList& list : stored_lists(folder)) {
+      if (is_signed_by(*list, root)) continue;
+      TIDELINE_TRY(const std::string other, to_pem(*list));
+      revoked += other;
+    }
+  } else {
+    TIDELINE_CHECK_OK(write_private_file(file_in(folder, trust::kAuthorityFile), files.authority));
+  }
+  return write_private_file(file_in(folder, trust::kRevokedFile), revoked);
 }
 
 }  // namespace
@@ -128,9 +148,25 @@ Status write_issuer(const std::string& folder, const std::optional<Address>& iss
   return {};
 }
 
+std::optional<trust::Identity> folder_holder(const std::string& folder) {
+  const auto chain = read_certificates(file_in(folder, trust::kCertificateFile));
+  if (!chain) return std::nullopt;
+  auto identity = trust::identity_of(*chain->front());
+  if (!identity) return std::nullopt;
+  return std::move(*identity);
+}
+
+Status check_holder(const std::string& folder, const std::string& name, trust::Role role) {
+  const auto holder = folder_holder(folder);
+  if (!holder || (holder->name == name && holder->role == role)) return {};
+  return Error{
+      ErrorCode::kInvalidArgument,
+      fmt::format("[trust] '{}' holds the key of the {} '{}', not of the {} '{}'; choose another folder, or delete it",
+                  printable(folder, 400), trust::to_string(holder->role), holder->name, trust::to_string(role), printable(name))};
+}
+
 Status write_folder(const std::string& folder, const FolderFiles& files) {
-  TIDELINE_CHECK_OK(write_private_file(file_in(folder, trust::kAuthorityFile), files.authority));
-  TIDELINE_CHECK_OK(write_private_file(file_in(folder, trust::kRevokedFile), files.revoked));
+  TIDELINE_CHECK_OK(write_roots(folder, files));
   TIDELINE_CHECK_OK(write_issuer(folder, files.issuer));
   TIDELINE_CHECK_OK(write_private_file(file_in(folder, trust::kKeyFile), files.key));
   return write_private_file(file_in(folder, trust::kCertificateFile), files.certificate);

@@ -10,6 +10,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
+#include "net/authority/folder_holder.h"
 #include "net/authority/protocol.h"
 
 namespace tideline::authority {
@@ -74,8 +75,16 @@ Result<Reply> apply(const JoinOptions& options, const Token& token, EVP_PKEY& ke
 }
 
 Result<trust::Identity> obtain(const JoinOptions& options, const Token& token, SteadyTime until, const CancelToken& cancel) {
+  // Only the issuer knows whom the token is for. It refuses an application for another identity, and the token stays unused.
+  JoinOptions expected = options;
+  if (const auto holder = folder_holder(options.folder)) {
+    TIDELINE_CHECK_OK(
+        check_holder(options.folder, options.name.empty() ? holder->name : options.name, options.role.value_or(holder->role)));
+    expected.name = holder->name;
+    expected.role = holder->role;
+  }
   TIDELINE_TRY(const trust::Key key, pending_key(options.folder, token));
-  TIDELINE_TRY(const Reply reply, apply(options, token, *key, until, cancel));
+  TIDELINE_TRY(const Reply reply, apply(expected, token, *key, until, cancel));
   const auto roots = trust::parse_certificates(reply.authority);
   const auto chain = trust::parse_certificates(reply.certificate);
   if (!roots || roots->size() != 1 || trust::fingerprint(*roots->front()) != token.authority || !chain ||
