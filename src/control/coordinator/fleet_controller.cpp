@@ -33,19 +33,37 @@ double next_factor(double planned, double measured, bool is_late, double penalty
   return rounded * kSlownessStep * kSlownessMin < planned ? rounded * kSlownessStep : planned;
 }
 
+// The nodes that are down, and those that can be probed only through them.
+std::set<std::size_t> unobserved_nodes(const Cluster& cluster, const Outage& outage) {
+  std::set<std::size_t> hidden = outage.nodes;
+  hidden.insert(outage.sources.begin(), outage.sources.end());
+  for (bool has_grown = true; has_grown;) {
+    std::set<std::size_t> behind_hidden, behind_visible;
+    for (const Link& link : cluster.links)
+      (hidden.contains(ends_of(link).from) ? behind_hidden : behind_visible).insert(ends_of(link).to);
+    has_grown = false;
+    for (const std::size_t node : behind_hidden)
+      if (!behind_visible.contains(node) && static_cast<NodeId>(node) != cluster.source)
+        has_grown = hidden.insert(node).second || has_grown;
+  }
+  return hidden;
+}
+
 std::string changes_text(const Cluster& cluster, const Outage& before, const Outage& after) {
   std::vector<std::string> parts;
   const auto link = [&](const SiteResource& ends) {
     return fmt::format("the link {} -> {}", cluster.nodes[ends.from].name, cluster.nodes[ends.to].name);
   };
   const auto node = [&](std::size_t index) { return fmt::format("node '{}'", cluster.nodes[index].name); };
-  const auto compare = [&](const auto& was, const auto& is, const auto& name) {
+  const auto compare = [&](const auto& was, const auto& is, const auto& name, const auto& is_observed) {
     for (const auto& one : is)
       if (!was.contains(one)) parts.push_back(name(one) + " is down");
     for (const auto& one : was)
-      if (!is.contains(one)) parts.push_back(name(one) + " is up");
+      if (!is.contains(one))
+        parts.push_back(is_observed(one) ? name(one) + " is up" : "the state of " + name(one) + " is unknown");
   };
-  compare(before.nodes, after.nodes, node);
+  const std::set<std::size_t> hidden = unobserved_nodes(cluster, after);
+  compare(before.nodes, after.nodes, node, [&](std::size_t index) { return !hidden.contains(index); });
   // A dead node explains its links.
   const auto own_links = [](const Outage& outage) {
     std::set<SiteResource> links = outage.links;
@@ -53,7 +71,8 @@ std::string changes_text(const Cluster& cluster, const Outage& before, const Out
                   [&](const SiteResource& ends) { return outage.nodes.contains(ends.from) || outage.nodes.contains(ends.to); });
     return links;
   };
-  compare(own_links(before), own_links(after), link);
+  compare(own_links(before), own_links(after), link,
+          [&](const SiteResource& ends) { return !hidden.contains(ends.from) && !hidden.contains(ends.to); });
   for (const auto& [resource, slowness] : after.slow)
     if (const auto was = before.slow.find(resource); was == before.slow.end() || was->second != slowness)
       parts.push_back(slowness_text(cluster, resource, slowness));

@@ -65,6 +65,15 @@ TEST_F(FleetControl, AnIdleSlowNodeIsTriedUntilItHasRecovered) {
   EXPECT_EQ(controller_.basis(), Outage());
 }
 
+TEST_F(FleetControl, ANodeBehindADeadOneIsNotReportedAsUp) {
+  seen_.seen = {.nodes = {1}, .links = {kUplink}};
+  ASSERT_FALSE(run_for(Millis(10'000)).empty());
+  seen_.seen = {.nodes = {0}, .sources = {0}, .links = {kUplink}};
+  const auto decisions = run_for(Millis(60'000));
+  ASSERT_FALSE(decisions.empty());
+  for (const FleetDecision& decision : decisions) EXPECT_THAT(decision.why, testing::Not(testing::HasSubstr("is up")));
+}
+
 TEST_F(FleetControl, ASlowLinkEntersTheBasis) {
   measure(adapt::Sample::Kind::kBandwidth, 0.1);
   seen_.late = {kGateway, kUplink};
