@@ -54,6 +54,14 @@ class Guides(unittest.TestCase):
         self.assert_photo(self.folder / "photo.found.jpg")
         self.assertIn("person", (self.folder / "run.html").read_text())
 
+    def test_remote_server_files_parse(self):
+        """The model is read after both files, so its absence is the first error. tests/nat runs such a site."""
+        self.reader.install()
+        for language, body in code_blocks("docs/guides/remote-server.md"):
+            if language == "yaml":
+                (self.folder / body.split()[1]).write_text(body.replace("server.example.org", "127.0.0.2"))
+        self.reader.run("tideline fleet plan fleet.yaml 2>&1 | grep 'detector.*No such file'")
+
     def test_tutorials(self):
         """Each page continues with the files and nodes of those before it."""
         self.reader.install()
