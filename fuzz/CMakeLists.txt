@@ -20,7 +20,7 @@ tideline_fuzz(idx SOURCES idx_fuzz.cpp DEPENDS tideline_data)
 tideline_fuzz(yaml SOURCES yaml_fuzz.cpp DEPENDS tideline_model tideline_cluster tideline_streams)
 tideline_fuzz(frame SOURCES frame_fuzz.cpp DEPENDS tideline_transport)
 tideline_fuzz(codec SOURCES codec_fuzz.cpp DEPENDS tideline_codec)
-tideline_fuzz(handshake SOURCES handshake_fuzz.cpp DEPENDS tideline_transport)
+tideline_fuzz(handshake SOURCES handshake_fuzz.cpp DEPENDS tideline_node)
 
 tideline_fuzz(compress SOURCES compress_fuzz.cpp DEPENDS tideline_train_compress)
 # Writes seeds/compress anew.

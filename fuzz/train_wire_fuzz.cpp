@@ -9,6 +9,7 @@
 #include "net/wire/codec.h"
 #include "train/exchange/update_codec.h"
 #include "train/exchange/weighted.h"
+#include "train/protocol/members.h"
 #include "train/protocol/server_messages.h"
 #include "train/protocol/stage_messages.h"
 #include "train/run/checkpoint.h"
@@ -108,12 +109,21 @@ void as_names(std::span<const std::byte> bytes) {
   if (!std::equal(again.begin(), again.end(), bytes.begin(), bytes.end())) std::abort();
 }
 
+void as_member_address(std::span<const std::byte> bytes) {
+  const auto member = parse_member_address({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
+  if (!member) return;
+  if (member->node.find('@') != std::string::npos) std::abort();
+  if (member->node.empty()) return;
+  const auto again = parse_member_address(format_member_address(*member));
+  if (!again || again->node != member->node || again->address.port != member->address.port) std::abort();
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
   const std::span<const std::byte> bytes(reinterpret_cast<const std::byte*>(data) + 1, size - 1);
-  switch (data[0] % 24) {
+  switch (data[0] % 25) {
     case 0: as_message<TrainSetup>(bytes); break;
     case 1: as_message<TrainReady>(bytes); break;
     case 2: as_message<TrainWork>(bytes); break;
@@ -137,6 +147,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     case 20: as_message<TrainMeasure>(bytes); break;
     case 21: as_message<TrainMeasured>(bytes); break;
     case 22: as_stage_state(bytes); break;
+    case 24: as_member_address(bytes); break;
     default: as_names(bytes); break;
   }
   return 0;
