@@ -11,6 +11,7 @@
 #include "core/platform/files.h"
 #include "hub_models.h"
 #include "metrics_option.h"
+#include "models/load/config_beside.h"
 #include "planning/choose/read_inputs.h"
 #include "trust_option.h"
 
@@ -72,6 +73,7 @@ Result<frigate::ServiceOptions> detector_options(const DetectorArguments& argume
   if (arguments.model.empty()) return options;
   options.model = frigate::ModelPaths{arguments.model, arguments.config};
   TIDELINE_CHECK_OK(fetch_model(context, options.model->model));
+  if (arguments.config.empty()) options.model->config = config_beside(options.model->model);
   return options;
 }
 
@@ -98,7 +100,8 @@ void add_detector_command(CLI::App& app, Context& context) {
   auto* command = app.add_subcommand("detector", "Run a detector for Frigate (type: zmq), locally or on a cluster");
   const auto arguments = std::make_shared<DetectorArguments>();
   command->add_option("model", arguments->model, kModelHelp)->type_name("FILE");
-  command->add_option("--config", arguments->config, "Its model.yaml (default: decode the outputs by Frigate's model_type)")
+  command
+      ->add_option("--config", arguments->config, "Its model.yaml (default: NAME.yaml beside it, or else Frigate's model_type)")
       ->type_name("FILE");
   command
       ->add_option("--models", arguments->models,

@@ -189,6 +189,7 @@ class Detector(unittest.TestCase):
                 reply = first.upload(name, content)
                 self.assertFalse(reply["model_saved"] or reply["model_loaded"])
                 self.assertIn(reason, reply["error"])
+                wait_for("the reason is not logged", lambda reason=reason: any(reason in line for line in self.log))
         self.assertEqual(sorted(path.name for path in self.models.iterdir()), ["0a1b2c", "new.onnx"])
         self.assertFalse((self.folder / "escape.onnx").exists())
 
@@ -221,6 +222,10 @@ class Detector(unittest.TestCase):
                                   (["yolo.onnx", "--cluster", "missing.yaml"], "missing.yaml")):
             self.assertIn(reason, self.refusal(*arguments))
         self.assertEqual((self.folder / "yolo.onnx").read_bytes(), YOLO)
+
+    def test_the_configuration_beside_one_model_is_read(self):
+        (self.folder / "yolo.yaml").write_text("misspelt: 1\n")
+        self.assertRegex(self.refusal("yolo.onnx", "--listen", self.endpoint), r"yolo\.yaml.*misspelt")
 
     def test_every_request_is_answered_while_the_server_is_absent_frozen_or_dead(self):
         write_json(self.folder / "site.yaml",

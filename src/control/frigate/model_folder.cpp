@@ -7,6 +7,7 @@
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "models/load/config_beside.h"
 
 namespace tideline::frigate {
 namespace {
@@ -20,9 +21,7 @@ Result<ModelPaths> paths_in(const std::string& folder, const std::string& name) 
   const fs::path model = fs::path(folder) / name;
   if (model.has_extension() && model.extension() != ".onnx")
     return Error{ErrorCode::kInvalidArgument, fmt::format("[frigate] model name '{}': only ONNX models are supported", name)};
-  const fs::path config = fs::path(model).replace_extension(".yaml");
-  std::error_code ignored;
-  return ModelPaths{model.string(), fs::exists(config, ignored) ? config.string() : ""};
+  return ModelPaths{model.string(), config_beside(model.string())};
 }
 
 Result<Bytes> bytes_in(const std::string& folder) {

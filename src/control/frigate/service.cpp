@@ -32,7 +32,8 @@ std::optional<std::string> Service::handle(const ReplyServer::Message& message) 
   if (const auto* detection = std::get_if<DetectRequest>(&*request)) return detect(message, *detection);
   if (const auto* question = std::get_if<ModelRequest>(&*request)) return handshake(message.peer, question->name);
   const Status uploaded = upload(message.peer, std::get<ModelUpload>(*request));
-  if (!uploaded) handshake_log_.log(LogLevel::kError, fmt::format("refused an upload: {}", uploaded.error().message));
+  if (!uploaded)
+    handshake_log_.log(LogLevel::kError, fmt::format("refused an upload: {}", terminal_safe(uploaded.error().message)));
   return upload_reply(uploaded);
 }
 

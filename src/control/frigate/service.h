@@ -13,8 +13,8 @@
 
 #include "control/frigate/detector_cache.h"
 #include "control/frigate/model_folder.h"
+#include "control/frigate/refusal_log.h"
 #include "control/frigate/reply_server.h"
-#include "core/base/log.h"
 #include "net/metrics/exposition.h"
 
 namespace tideline::frigate {
@@ -52,8 +52,8 @@ class Service {
   std::mutex folder_mutex_;  // held from a look into the folder until the model is loaded
   std::mutex peers_mutex_;
   std::list<std::pair<std::string, ModelPaths>> peers_;  // guarded by peers_mutex_; the most recently active first
-  LogLimit request_log_;
-  LogLimit handshake_log_;
+  RefusalLog request_log_;
+  RefusalLog handshake_log_;
 
   metrics::Histogram latency_;
   std::atomic<std::uint64_t> invalid_{0};

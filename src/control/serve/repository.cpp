@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
+#include "models/load/config_beside.h"
 
 namespace tideline::serve {
 namespace {
@@ -49,7 +50,7 @@ std::string path_named(const Paths& paths, const std::string& name) {
 void use_model(RepositoryEntry& entry, const fs::path& model, const Paths& siblings, bool is_only_model) {
   const std::string stem = model.stem().string();
   entry.model = (is_directory_path(model) ? model / "model.onnx" : model).string();
-  std::string config = path_named(siblings, stem + ".yaml");
+  std::string config = config_beside(model.string());
   if (config.empty() && is_only_model) config = path_named(siblings, "model.yaml");
   if (!config.empty()) entry.config = std::move(config);
   const std::string sample = stem + ".sample";
