@@ -5,6 +5,7 @@ import gzip
 import json
 import os
 import pathlib
+import select
 import shutil
 import signal
 import ssl
@@ -261,11 +262,12 @@ class Local(Case):
         connections = [server.send(*loop(2**62, timeout=700_000)) for _ in range(16)]
         server.signal(signal.SIGCONT)
         replies = [receive(connection) for connection in connections]
-        self.assertEqual({reply.status for reply in replies}, {429, 504})
+        self.assertEqual({reply.status for reply in replies} - {503}, {429, 504})
         refused = [reply for reply in replies if reply.status == 429]
         self.assertEqual({reply.headers["Retry-After"] for reply in refused}, {"1"})
         self.assertEqual(server.ask(*loop(3)).json()["outputs"][0]["data"], [-1])
-        for series, expected in (('requests_total{model="loop",outcome="dropped"}', len(refused)), ("requests_queued", 0),
+        dropped = sum(reply.status != 504 for reply in replies)
+        for series, expected in (('requests_total{model="loop",outcome="dropped"}', dropped), ("requests_queued", 0),
                                  ("deadlines_missed_total", 16 - len(refused)), ("request_duration_seconds_count", 1)):
             self.assertEqual(server.metric(f"tideline_{series}"), expected, series)
         running = server.send(*loop(200_000))
@@ -274,6 +276,25 @@ class Local(Case):
         server.signal(signal.SIGTERM)
         self.assertEqual(receive(running).json()["outputs"][0]["data"], [1])
         self.assertEqual(server.process.wait(TIMEOUT_S), 0)
+
+    def test_a_request_that_cannot_finish_gives_way(self):
+        server = self.started(Server(self.folder, "--models", "slow", "--workers", "1", "--timeout", "80s"))
+
+        def send(count, timeout):
+            return server.send("/v2/models/loop/infer",
+                               {"inputs": [tensor("n", "INT64", [], data=[count])], "parameters": {"timeout": timeout}})
+
+        # On a busy machine the first may end before the others are queued.
+        def is_shed():
+            first = send(2**62, 500_000)
+            wait_for("the request does not start", lambda: server.metric("tideline_requests_in_flight")
+                     or select.select([first.sock], [], [], 0)[0])
+            replies = [receive(each) for each in [first, *(send(2**62, 600_000) for _ in range(3))]]
+            return any(reply.status == 503 and reply.headers["Retry-After"] and b"would not finish" in reply.body
+                       for reply in replies)
+
+        wait_for("no request is refused", is_shed)
+        self.assertEqual(receive(send(3, 0)).status, 200)
 
     def test_api_key_and_https(self):
         key = "k" * 32
@@ -354,6 +375,11 @@ class Split(Case):
         self.assertEqual(server.metric('tideline_requests_total{model="net",outcome="failed"}'), 0)
         camera.stop(signal.SIGKILL)
         wait_for("it stays ready without nodes", lambda: not client.is_model_ready("net"))
+        self.assertTrue([line for line in server.lines if "model 'net.onnx': failing over to" in line], server.lines)
+        missed = server.metric("tideline_deadlines_missed_total")
+        with self.assertRaises(InferenceServerException):
+            client.infer("net", inputs_of({"x": small}), timeout=200_000)
+        self.assertEqual(server.metric("tideline_deadlines_missed_total"), missed + 1)
         self.start_node("camera", camera.address)
         self.check(client, "net", {"x": small})
         self.assertTrue(client.is_model_ready("net"))

@@ -161,6 +161,12 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
     if (is_late) ++deadlines_missed_;
     return refuse(dropped_, is_late ? 503 : 429, slot.error().message);
   }
+  const SteadyTime started = std::chrono::steady_clock::now();
+  const auto shed = [&] {
+    ++deadlines_missed_;
+    return refuse(dropped_, 503, "the model is overloaded: the request would not finish before its timeout");
+  };
+  if (is_too_late(options_.deployment.timeout - (started - arrived))) return shed();
   std::string_view body = request.body;
   Result<std::string> plain = std::string();
   if (const std::string_view encoding = request.header("content-encoding");
@@ -178,7 +184,10 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
   }
   Result<kserve::InferRequest> decoded = decode(request, body);
   if (!decoded) return refuse(invalid_, 400, decoded.error().message);
+  if (decoded->timeout && is_too_late(*decoded->timeout - (started - arrived))) return shed();
   Result<http::Response> response = run(std::move(*decoded), arrived);
+  if (response || response.error().code == ErrorCode::kDeadlineExceeded)
+    note_run_time(std::chrono::steady_clock::now() - started, !response);
   if (response) return std::move(*response);
   const Error& error = response.error();
   const int status = status_of(error.code);
@@ -187,6 +196,20 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
   failure_log_.log(LogLevel::kWarning,
                    fmt::format("a request for '{}' failed: {}", printable(name()), printable(error.message, 800)));
   return refuse(failed_, status, error.message);
+}
+
+// Under overload every request reaches the head of the queue just before its timeout, and none would finish. The last in the
+// queue always runs, which keeps the workers busy and the estimate fresh.
+bool ServedModel::is_too_late(Millis left) const {
+  constexpr double kRunTimeReserve = 2;
+  return left.count() < kRunTimeReserve * run_time_ms_ && queue_.load().waiting > 0;
+}
+
+void ServedModel::note_run_time(Millis time, bool has_timed_out) {
+  constexpr double kWeight = 0.25;
+  const double before = run_time_ms_;
+  // A run that was cancelled gives only a lower bound.
+  run_time_ms_ = has_timed_out || before <= 0 ? std::max(before, time.count()) : before + kWeight * (time.count() - before);
 }
 
 Result<kserve::InferRequest> ServedModel::decode(const http::Request& request, std::string_view body) const {
@@ -228,6 +251,9 @@ Result<http::Response> ServedModel::run(kserve::InferRequest request, SteadyTime
   Result<Deployment::Answer> answer = deployment.run(inputs, left, CancelToken::none());
   // Image decoders report a damaged file so.
   if (!answer && image && answer.error().code == ErrorCode::kCorrupt) return bad_request(answer.error().message);
+  // It has waited for a route until its timeout. The status stays 503, because the cause is that nodes are down.
+  if (!answer && answer.error().code == ErrorCode::kDisconnected && std::chrono::steady_clock::now() - arrived >= timeout)
+    ++deadlines_missed_;
   if (!answer) return answer.error();
   if (!answer->transfers.empty()) {
     const MutexLock lock(mutex_);

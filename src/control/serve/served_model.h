@@ -61,6 +61,9 @@ class ServedModel {
   Result<Entrance> open_entrance(const std::string& config, const std::string& sample, const Control& control) const;
   const Entrance& default_entrance() const { return tensors_ ? *tensors_ : *images_; }
   http::Response respond(const http::Request& request, SteadyTime arrived);
+  // Whether a request with this much time left should give its slot to the next one.
+  bool is_too_late(Millis left) const;
+  void note_run_time(Millis time, bool has_timed_out);
   Result<kserve::InferRequest> decode(const http::Request& request, std::string_view body) const;
   Result<http::Response> run(kserve::InferRequest request, SteadyTime arrived);
 
@@ -74,6 +77,7 @@ class ServedModel {
   std::atomic<State> state_ = State::kLoading;
 
   std::atomic<std::uint64_t> succeeded_ = 0, invalid_ = 0, dropped_ = 0, failed_ = 0, deadlines_missed_ = 0;
+  std::atomic<double> run_time_ms_ = 0;  // recent; concurrent updates may overwrite each other
   metrics::Histogram latencies_;
   LogLimit failure_log_;
   Mutex mutex_;

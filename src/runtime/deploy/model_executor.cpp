@@ -215,7 +215,8 @@ Result<AdaptiveDeployment> ModelExecutor::deploy_adaptive(const PlanAnswer& chos
                                  .control = {.switch_interval = adaptation.switch_interval},
                                  .planner = plans,
                                  .first = first,
-                                 .sample = borrow_inputs(loaded_.sample)};
+                                 .sample = borrow_inputs(loaded_.sample),
+                                 .name = fmt::format("model '{}'", loaded_.model.name())};
   options.install = [this, plans, installations, active](adapt::PlanId id,
                                                          const CancelToken& cancel) -> Result<std::shared_ptr<Executor>> {
     const adapt::KnownPlan& known = plans->known(id);
