@@ -5,6 +5,8 @@
 #include <optional>
 
 #include <fmt/format.h>
+#include <poll.h>
+#include <unistd.h>
 
 #include "commands.h"
 #include "control/local/local_cluster.h"
@@ -22,6 +24,7 @@
 #include "models/autoconfig/reading.h"
 #include "models/hub/reference.h"
 #include "models/hub/resolve.h"
+#include "models/load/config_beside.h"
 #include "net/http/security.h"
 #include "run_answers.h"
 #include "runtime/camera/first_frame.h"
@@ -109,22 +112,31 @@ Status save_site(const Context& context, const std::string& folder, const watch:
   std::string steps;
   for (const watch::Secret& secret : site.secrets)
     steps += fmt::format("\n  export {}=...   # {}", secret.variable, secret.meaning);
-  print_note(context,
-             fmt::format("saved the site in {0}; to run it:{1}\n  tideline node --name {2}{3} &\n  tideline fleet up {0}/{4}",
-                         printable(folder, 400), steps, watch::kNodeName, site.device.empty() ? "" : " --device " + site.device,
-                         watch::kFleetFile));
+  print_note(context, fmt::format("saved the site in {0}, readable only by you; to run it:{1}\n  tideline node --name {2}{3} &\n "
+                                  " tideline fleet up {0}/{4}",
+                                  printable(folder, 400), steps, watch::kNodeName,
+                                  site.device.empty() ? "" : " --device " + site.device, watch::kFleetFile));
   return {};
 }
 
-// Ends the fleet with its node or its videos, and lowers the rate when a task has had no capacity for a while.
+// As after `| head -1`.
+bool has_lost_its_only_reader(const watch::Site& site) {
+  if (site.sinks.size() != 1 || site.sinks[0].kind != answers::AnswerSink::Kind::kFile || site.sinks[0].target != "-")
+    return false;
+  pollfd output{.fd = STDOUT_FILENO, .events = 0, .revents = 0};
+  return ::poll(&output, 1, 0) > 0;
+}
+
+// Ends the fleet with its node, its videos or its only reader, and lowers the rate when a task has had no capacity for a while.
 class WatchOwner {
  public:
-  WatchOwner(const Context& context, watch::Site site, std::string file, LocalCluster& node)
-      : context_(context), site_(std::move(site)), file_(std::move(file)), node_(node) {}
+  WatchOwner(const Context& context, watch::Site site, std::string file, LocalCluster& node, bool has_dashboard)
+      : context_(context), site_(std::move(site)), file_(std::move(file)), node_(node), has_dashboard_(has_dashboard) {}
 
   Result<FleetStep> operator()(const fleet::FleetView& view) {
     if (const std::vector<std::string> ended = node_.news(); !ended.empty())
       return Error{ErrorCode::kDisconnected, ended.front()};
+    if (!has_dashboard_ && has_lost_its_only_reader(site_)) return FleetStep::kStop;
     const SteadyTime now = std::chrono::steady_clock::now();
     const auto count = [&](fleet::TaskState state) {
       return static_cast<std::size_t>(std::ranges::count(view.tasks, state, &fleet::TaskView::state));
@@ -175,6 +187,7 @@ class WatchOwner {
   watch::Site site_;
   const std::string file_;
   LocalCluster& node_;
+  const bool has_dashboard_;
   SteadyTime last_active_ = std::chrono::steady_clock::now();
   SteadyTime last_complete_ = last_active_;
   Millis handled_switch_{0};
@@ -188,6 +201,10 @@ Status run_watch(Context& context, const WatchArguments& arguments) {
   TIDELINE_TRY(watch::Site site, watch::site_of(arguments.sources, arguments.answers));
   TIDELINE_CHECK_OK(watch::export_secrets(site.secrets));
   site.config = absolute_path_of(arguments.config);
+  if (site.config.empty() && !hub::is_reference(arguments.model)) {
+    site.config = absolute_path_of(config_beside(arguments.model));
+    if (!site.config.empty()) print_note(context, fmt::format("using {}; --config selects another", printable(site.config, 400)));
+  }
   if (arguments.device != "cpu") site.device = arguments.device;
   if (!arguments.save.empty()) TIDELINE_CHECK_OK(watch::check_unused(arguments.save, site));
   // Wrong flags should not wait for a download and a measurement.
@@ -219,7 +236,8 @@ Status run_watch(Context& context, const WatchArguments& arguments) {
              pace_text(site.pace) + (site.pace.rate_hz < arguments.max_rate_hz ? ": this machine sustains no more" : ""));
   if (!arguments.save.empty()) TIDELINE_CHECK_OK(save_site(context, arguments.save, site, std::move(files)));
   print_note(context, "Ctrl-C stops; for counters run: tideline fleet status " + printable(file, 400));
-  return run_owned_fleet(context, file, arguments.page, arguments.plan, WatchOwner(context, std::move(site), file, *node));
+  return run_owned_fleet(context, file, arguments.page, arguments.plan,
+                         WatchOwner(context, std::move(site), file, *node, arguments.page.address != "off"));
 }
 
 }  // namespace
@@ -231,7 +249,7 @@ void add_watch_command(CLI::App& app, Context& context) {
   command.add_option("sources", arguments->sources, "Cameras (rtsp://.., http://.., /dev/video0) or video files")
       ->required()
       ->type_name("SOURCE");
-  command.add_option("--config", arguments->config, "model.yaml (default: inferred from the model, as by `tideline init`)")
+  command.add_option("--config", arguments->config, "model.yaml (default: NAME.yaml beside NAME.onnx, or else inferred)")
       ->type_name("FILE");
   add_answers_option(command, arguments->answers);
   command

@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <map>
 #include <tuple>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -29,6 +30,7 @@
 #include "fleet_reload.h"
 #include "models/model/weight_file.h"
 #include "net/trust/credentials.h"
+#include "runtime/sinks/sink_summary.h"
 #include "signals.h"
 #include "task_notes.h"
 #include "trust_option.h"
@@ -108,6 +110,26 @@ Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArgum
                                  .files = std::move(files)};
 }
 
+// Of a fleet whose spools end with the command, so that queued events are lost. Returns the number of lost events.
+std::uint64_t print_final_counters(const Context& context, const fleet::FleetView& view) {
+  const auto print = [&](const std::string& line) {
+    if (!context.quiet) fmt::print(stderr, "{}\n", printable(line, kMessageBytesMax));
+  };
+  for (const fleet::TaskView& task : view.tasks) {
+    if (!task.totals) continue;
+    const fleet::TaskTotals& totals = *task.totals;
+    print(fmt::format("frames of {}: {} processed ({} late), {} dropped, {} failed", task.task.name, totals.latency.count(),
+                      totals.late - std::min(totals.late, totals.failed), totals.dropped, totals.failed));
+  }
+  std::uint64_t lost = 0;
+  for (answers::SinkStatus sink : view.sinks) {
+    sink.lost += std::exchange(sink.queued, 0);
+    lost += sink.lost;
+    print("events to " + answers::summary_line(sink));
+  }
+  return lost;
+}
+
 Status up(Context& context, const UpArguments& arguments, const FleetOwner& owner = {}) {
   if (context.credentials && context.credentials->identity().role == trust::Role::kObserver)
     return Error{ErrorCode::kPermissionDenied, "an observer's certificate reads status only; issue one with --role caller"};
@@ -138,7 +160,7 @@ Status up(Context& context, const UpArguments& arguments, const FleetOwner& owne
     return request && request->command == fleet::ControlCommand::kReload ? reloader->reload(request->file)
                                                                          : coordinator->answer(line);
   };
-  bool was_short = false, is_said = false;
+  bool was_short = false, is_said = false, is_complete = false;
   SteadyTime next_trim{};
   while (!coordinator->is_ending() && !context.interrupted.cancelled()) {
     if (const SteadyTime now = std::chrono::steady_clock::now(); now > next_trim) {
@@ -165,13 +187,17 @@ Status up(Context& context, const UpArguments& arguments, const FleetOwner& owne
     was_short = listener->is_short();
     if (!owner || !is_said) continue;
     TIDELINE_TRY(const FleetStep step, owner(*coordinator->view()));
-    if (step == FleetStep::kStop) break;
+    is_complete = step == FleetStep::kStop;
+    if (is_complete) break;
     if (step == FleetStep::kReload) (void)reloader->reload(arguments.file);
   }
   if (is_ended_by_hand()) coordinator->take_down();
-  if (!owner || context.quiet) return {};
+  if (!owner) return {};
   reloader.reset();
-  for (const std::string& line : coordinator->stop()) fmt::print(stderr, "events to {}\n", printable(line, kMessageBytesMax));
+  (void)coordinator->stop();
+  report_news(coordinator->take_news(), page.get());
+  const std::uint64_t lost = print_final_counters(context, *coordinator->view());
+  if (is_complete && lost > 0) return Error{ErrorCode::kDisconnected, fmt::format("{} of the events were not delivered", lost)};
   return {};
 }
 

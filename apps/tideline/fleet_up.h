@@ -16,8 +16,9 @@ enum class FleetStep : std::uint8_t { kContinue, kReload, kStop };
 // Called about ten times a second once the fleet has started. An error ends the fleet.
 using FleetOwner = std::function<Result<FleetStep>(const fleet::FleetView& view)>;
 
-// Runs until `owner` stops it, `fleet down` or a signal, and then prints the sinks' counters. Unlike `fleet up` it prints nothing
-// on standard output, and SIGHUP always ends it.
+// Runs until `owner` stops it, `fleet down` or a signal, and then prints the counters of tasks and sinks. Queued events
+// count as lost, which is kDisconnected if `owner` stopped it. Unlike `fleet up` it prints nothing on standard output, and SIGHUP
+// always ends it.
 Status run_owned_fleet(Context& context, const std::string& file, const PageArguments& page, const FleetPlanArguments& plan,
                        const FleetOwner& owner);
 

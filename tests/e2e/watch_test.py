@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -114,6 +115,7 @@ class Watch(unittest.TestCase):
 
         saved = {path.name: path.read_bytes() for path in (self.folder / "site").iterdir()}
         self.assertEqual(set(saved), {"cluster.yaml", "fleet.yaml", "model.yaml", "sample.jpg"})
+        self.assertEqual({path.stat().st_mode & 0o777 for path in (self.folder / "site").iterdir()}, {0o600})
         self.assertNotIn(b"s3cr", b"".join(saved.values()) + self.log.read_bytes())
         self.assertIn(f"hf:acme/people/yolov8n.onnx@{commit}".encode(), saved["fleet.yaml"])
         self.finish(self.start(*command), 3)
@@ -130,15 +132,44 @@ class Watch(unittest.TestCase):
                            CAMERA1_PASSWORD=PASSWORD, CAMERA2_URL=yard)
         self.wait_for_person(fleet, {"camera1", "camera2"})
 
-    def test_it_ends_with_its_video(self):
+    def write_video(self, name):
         subprocess.run(["ffmpeg", "-v", "error", "-loop", "1", "-framerate", "5", "-i", "photo.jpg", "-frames:v", "5",
-                        "-q:v", "2", "-c:v", "mjpeg", "a clip.avi"], cwd=self.folder, check=True, timeout=TIMEOUT_S)
+                        "-q:v", "2", "-c:v", "mjpeg", name], cwd=self.folder, check=True, timeout=TIMEOUT_S)
+
+    def test_it_ends_with_its_video(self):
+        self.write_video("a clip.avi")
         watch = self.start(BINARY, "watch", "yolov8n.onnx", "a clip.avi", "--events", "-", "--dashboard", "off", *QUICK)
         events = [json.loads(line) for line in self.finish(watch).splitlines()]
         self.assert_person(events)
         self.assertEqual({event["task"] for event in events}, {"a_clip"})
         self.assertIn("its video has ended after 5 frames", self.log.read_text())
         self.assertEqual(list(self.temporary.iterdir()), [])
+
+    def test_the_summary_counts_frames_and_lost_events(self):
+        video = "vid\u00e9o ${x}.avi"
+        self.write_video(video)
+        closed = self.enterContext(socket.socket())
+        closed.bind(("127.0.0.1", 0))
+        self.finish(self.start(BINARY, "watch", "yolov8n.onnx", video, "--events", f"http://127.0.0.1:{closed.getsockname()[1]}/",
+                               "--events", "{command: cat > seen.jsonl}", "--dashboard", "off", *QUICK), 5)
+        log = self.log.read_text()
+        count = len((self.folder / "seen.jsonl").read_text().splitlines())
+        self.assertRegex(log, rf"frames of vid_o___x_: {count} processed \(\d+ late\), \d+ dropped, \d+ failed")
+        self.assertIn(f"events to cat: {count} delivered", log)
+        self.assertIn(f": 0 delivered, {count} lost", log)
+
+    def test_it_ends_when_its_only_reader_does(self):
+        watch = self.start(BINARY, "watch", "yolov8n.onnx", self.camera() + "/mjpeg", "--events", "-", "--dashboard", "off",
+                           *QUICK)
+        self.assert_person([json.loads(watch.stdout.readline())])
+        watch.stdout.close()
+        self.assertIn(watch.wait(TIMEOUT_S), (0, 5))
+
+    def test_the_configuration_beside_the_model_is_read(self):
+        self.write_video("clip.avi")
+        (self.folder / "yolov8n.yaml").write_text("misspelt: 1\n")
+        self.finish(self.start(BINARY, "watch", "yolov8n.onnx", "clip.avi", "--dashboard", "off", *QUICK), 3)
+        self.assertRegex(self.log.read_text(), r"yolov8n\.yaml.*misspelt")
 
     def test_an_impossible_rate_is_lowered_and_a_dead_node_ends_it(self):
         camera = self.camera() + "/mjpeg"

@@ -109,7 +109,15 @@ std::vector<std::string> Coordinator::stop() {
   std::vector<std::string> summary;
   if (publisher_) summary = publisher_->finish();
   // What was not read in whole must not be written back, nor what has never run.
-  if (has_plan_) (void)save();
+  if (!has_plan_) return summary;
+  (void)save();
+  // view() keeps the last states, with the final counters.
+  const auto last = std::make_shared<FleetView>(*view());
+  last->sinks = sinks_;
+  for (TaskView& shown : last->tasks)
+    if (shown.totals && shown.stored < tasks_.size()) shown.totals = tasks_[shown.stored]->tally->totals();
+  const std::lock_guard lock(mutex_);
+  view_ = last;
   return summary;
 }
 

@@ -6,8 +6,10 @@
 #include <cstring>
 #include <filesystem>
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <unistd.h>
 #include <nlohmann/json.hpp>
 
 #include "core/base/address_parts.h"
@@ -39,7 +41,10 @@ std::string shell_word(const std::string& text) {
 }
 
 std::string video_task_name(const std::string& path) {
-  std::string name = fs::path(path).stem().string().substr(0, kTaskNameBytesMax);
+  std::string name = fs::path(path).stem().string();
+  // One underscore for a character of several bytes.
+  std::erase_if(name, [](char each) { return (static_cast<unsigned char>(each) & 0xC0U) == 0x80U; });
+  name.resize(std::min(name.size(), kTaskNameBytesMax));
   for (char& each : name)
     if (!is_name(std::string("a") + each)) each = '_';
   return is_name(name) ? name : "video";
@@ -48,9 +53,9 @@ std::string video_task_name(const std::string& path) {
 Status add_source(const std::string& given, const fs::path& here, Site& site) {
   const std::size_t number = site.sources.size() + 1;
   Source source{.task = fmt::format("camera{}", number), .address = given, .shown = camera::without_credentials(given)};
-  TIDELINE_TRY(const std::string expanded, with_environment(given));
-  const camera::AddressKind kind = camera::address_kind(expanded);
   std::error_code ignored;
+  TIDELINE_TRY(const std::string expanded, fs::exists(given, ignored) ? Result<std::string>(given) : with_environment(given));
+  const camera::AddressKind kind = camera::address_kind(expanded);
   if (kind == camera::AddressKind::kNone || (kind == camera::AddressKind::kFile && !fs::exists(expanded, ignored)))
     return Error{kind == camera::AddressKind::kNone ? ErrorCode::kInvalidArgument : ErrorCode::kNotFound,
                  fmt::format("'{}' is no camera (rtsp://.., http://.., /dev/video0) and no existing video file; for images use "
@@ -59,6 +64,11 @@ Status add_source(const std::string& given, const fs::path& here, Site& site) {
   if (kind == camera::AddressKind::kFile) {
     source.task = video_task_name(expanded);
     source.address = (here / expanded).string();
+    // A fleet file cannot escape "${", but the value of a variable is not expanded again.
+    if (has_variables(source.address)) {
+      site.secrets.push_back({fmt::format("VIDEO{}_FILE", number), source.address, "the absolute path of " + source.shown});
+      source.address = "${" + site.secrets.back().variable + "}";
+    }
   } else if (kind != camera::AddressKind::kDevice) {
     TIDELINE_TRY(source.address, conceal(given, fmt::format("CAMERA{}", number), site.secrets));
   }
@@ -122,11 +132,18 @@ Status write_new_file(const fs::path& path, const std::string& content, std::vec
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("cannot write {}: {}", printable(path.string(), 400), std::strerror(errno))};
   };
-  std::FILE* const file = std::fopen(path.c_str(), "wxe");
-  if (file == nullptr) return errno == EEXIST ? already_exists(path) : failure();
+  // Private: the path of a webhook or a camera may be a token, and the sample shows what the camera sees.
+  const int descriptor = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+  if (descriptor < 0) return errno == EEXIST ? already_exists(path) : failure();
+  created.push_back(path);
+  std::FILE* const file = ::fdopen(descriptor, "w");
+  if (file == nullptr) {
+    Error error = failure();
+    ::close(descriptor);
+    return error;
+  }
   const bool is_written = std::fwrite(content.data(), 1, content.size(), file) == content.size();
   const bool is_closed = std::fclose(file) == 0;
-  created.push_back(path);
   return is_written && is_closed ? Status() : Status(failure());
 }
 

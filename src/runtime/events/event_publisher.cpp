@@ -9,6 +9,7 @@
 #include "core/platform/wall_time.h"
 #include "runtime/pipeline/pipeline.h"
 #include "runtime/sinks/destination.h"
+#include "runtime/sinks/sink_summary.h"
 
 namespace tideline {
 
@@ -134,12 +135,7 @@ std::vector<std::string> EventPublisher::finish() const {
   std::vector<std::string> lines;
   for (const answers::SinkStatus& sink : sink_statuses()) {
     if (sink.kind == "orphan") continue;  // the news name them
-    std::string line = fmt::format("{}: {} delivered", sink.name, sink.delivered);
-    if (sink.queued > 0) line += fmt::format(", {} queued", sink.queued);
-    if (sink.lost > 0) line += fmt::format(", {} lost", sink.lost);
-    if (const std::string& error = sink.error.empty() && sink.lost > 0 ? sink.last_error : sink.error; !error.empty())
-      line += " (" + error + ")";
-    lines.push_back(std::move(line));
+    lines.push_back(answers::summary_line(sink));
   }
   return lines;
 }

@@ -104,8 +104,11 @@ std::string spool_path(const std::string& store, const Destination& destination)
 
 std::string sink_name(const AnswerSink& sink) {
   if (sink.kind != AnswerSink::Kind::kCommand) return shown(sink);
+  // `tideline watch` puts "cd 'FOLDER' || exit; " before the user's command.
+  constexpr std::string_view kAfterFolder = "' || exit; ";
+  const std::size_t folder_end = sink.target.starts_with("cd '") ? sink.target.find(kAfterFolder) : std::string::npos;
   std::string program;
-  std::istringstream(sink.target) >> program;
+  std::istringstream(sink.target.substr(folder_end == std::string::npos ? 0 : folder_end + kAfterFolder.size())) >> program;
   // "TOKEN=value program" begins with the secret.
   return program.find('=') == std::string::npos ? printable(program, 200) : "command";
 }
