@@ -60,7 +60,7 @@ class Guides(unittest.TestCase):
         for language, body in code_blocks("docs/guides/remote-server.md"):
             if language == "yaml":
                 (self.folder / body.split()[1]).write_text(body.replace("server.example.org", "127.0.0.2"))
-        self.reader.run("tideline fleet plan fleet.yaml 2>&1 | grep 'detector.*No such file'")
+        self.reader.run("(tideline fleet plan fleet.yaml 2>&1 || true) | grep 'detector.*No such file'")
 
     def test_tutorials(self):
         """Each page continues with the files and nodes of those before it."""
