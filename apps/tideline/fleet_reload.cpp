@@ -74,6 +74,7 @@ Reloader::Reloader(const Context& context, std::string file, fleet::Coordinator&
                    std::function<void(const std::string& line)> report)
     : file_(std::move(file)), coordinator_(coordinator), load_(std::move(load)), report_(std::move(report)) {
   context_.quiet = context.quiet;
+  context_.credentials = context.credentials;
 }
 
 std::future<std::string> Reloader::reload(const std::string& file) {
