@@ -45,7 +45,8 @@ class Checks(Case):
         files = run("dpkg-deb", "--contents", package)
         self.assertEqual(re.findall(r"\S+\.so\S*", files), ["./usr/lib/tideline/libonnxruntime.so.1"])
         for name in ("third-party/onnxruntime/ThirdPartyNotices.txt", "third-party/fonts-dejavu-core/copyright", "tideline.1.gz",
-                     "completions/tideline", "_tideline", "tideline.fish", "bin/tideline-camera"):
+                     "completions/tideline", "_tideline", "tideline.fish", "bin/tideline-camera", "doc/tideline/SECURITY.md",
+                     "doc/tideline/LICENSE"):
             self.assertIn(name, files)
         self.assertNotIn("torch", run("dpkg-deb", "--field", package, "Depends"))
         self.assertIn("libavdevice", run("dpkg-deb", "--field", package, "Recommends"))
