@@ -1,4 +1,4 @@
-// tideline._native: Deployment and ask_plan for the package's Python code. _native.pyi describes the interface.
+// tideline._native: Deployment and planning for the package's Python code. _native.pyi describes the interface.
 #include <chrono>
 #include <csignal>
 #include <future>
@@ -20,9 +20,10 @@
 
 #include "control/api/deployment.h"
 #include "core/base/limits.h"
+#include "models/hub/resolve.h"
 #include "models/load/load.h"
 #include "models/model/declarations.h"
-#include "planning/choose/ask_plan.h"
+#include "plan_request.h"
 #include "request_stream.h"
 
 namespace nb = nanobind;
@@ -222,11 +223,34 @@ void bind_options(nb::module_& module) {
       .def_rw("threads", &Options::threads);
 }
 
-Session open_session(DeploymentOptions options, double timeout_ms) {
+Result<ModelDeclarations> read_declarations(const std::string& path) {
+  TIDELINE_TRY(const Model model, read_model(path, {}));
+  return declarations_of(model);
+}
+
+nb::tuple metadata_of(const ModelDeclarations& declared) {
+  nb::dict custom;
+  for (const auto& [key, value] : declared.metadata) custom[text_of(key)] = text_of(value);
+  return nb::make_tuple(text_of(declared.producer), text_of(declared.graph_name), text_of(declared.domain),
+                        text_of(declared.description), text_of(declared.graph_description), declared.version, custom);
+}
+
+// The session, its model's metadata and the names of dimensions. The file may be replaced or deleted afterwards.
+nb::tuple open_session(DeploymentOptions options, double timeout_ms) {
   options.timeout = Millis(timeout_ms);
   options.dynamic_shapes = true;
-  Deployment opened = interruptible([&](const CancelToken& cancel) { return Deployment::open(options, {.cancel = cancel}); });
-  return Session(std::make_shared<const Deployment>(std::move(opened)));
+  ModelDeclarations declared;
+  Deployment opened = interruptible([&](const CancelToken& cancel) -> Result<Deployment> {
+    TIDELINE_CHECK_OK(hub::resolve_in_place(options.model, {.cancel = cancel}));
+    // First, so that two copies of the weights are never in memory at once. The deployment's errors are the more precise.
+    Result<ModelDeclarations> read = read_declarations(options.model);
+    TIDELINE_TRY(Deployment deployment, Deployment::open(options, {.cancel = cancel}));
+    TIDELINE_TRY(declared, std::move(read));
+    return deployment;
+  });
+  nb::dict dimensions;
+  for (const auto& [name, names] : declared.dimensions) dimensions[text_of(name)] = texts_of(names);
+  return nb::make_tuple(Session(std::make_shared<const Deployment>(std::move(opened))), metadata_of(declared), dimensions);
 }
 
 nb::list run_request(const Session& session, const std::vector<Input>& inputs, double timeout_ms) {
@@ -281,20 +305,6 @@ void bind_session(nb::module_& module) {
       .def("stream", &open_stream);
 }
 
-nb::tuple read_declarations(const std::string& path) {
-  const ModelDeclarations declared = interruptible([&](const CancelToken&) -> Result<ModelDeclarations> {
-    TIDELINE_TRY(const Model model, read_model(path, {}));
-    return declarations_of(model);
-  });
-  nb::dict metadata, dimensions;
-  for (const auto& [key, value] : declared.metadata) metadata[text_of(key)] = text_of(value);
-  for (const auto& [name, names] : declared.dimensions) dimensions[text_of(name)] = texts_of(names);
-  return nb::make_tuple(
-      nb::make_tuple(text_of(declared.producer), text_of(declared.graph_name), text_of(declared.domain),
-                     text_of(declared.description), text_of(declared.graph_description), declared.version, metadata),
-      dimensions);
-}
-
 nb::tuple candidate_of(const PlannedWay& way) {
   const Values& values = way.values;
   return nb::make_tuple(
@@ -304,18 +314,19 @@ nb::tuple candidate_of(const PlannedWay& way) {
 }
 
 nb::tuple make_plan(const std::string& model, const std::string& cluster, const std::string& table, const std::string& config,
-                    const std::vector<std::string>& profiles, const std::string& objective,
-                    const std::vector<std::string>& limits, const std::string& planner) {
-  const PlanReply reply = interruptible([&](const CancelToken& cancel) -> Result<PlanReply> {
+                    const std::vector<std::string>& shapes, const std::string& sample, const std::vector<std::string>& profiles,
+                    const std::string& objective, const std::vector<std::string>& limits, const std::string& planner) {
+  const auto [reply, note] = interruptible([&](const CancelToken& cancel) -> Result<PlanResult> {
     PlanQuery query{
         .table = table, .cluster = cluster, .model = model, .config = config, .profiles = profiles, .planner = planner};
     TIDELINE_TRY(query.question.objective, parse_objective(objective));
     for (const std::string& limit : limits) TIDELINE_CHECK_OK(add_limit(limit, query.question.limits));
-    return ask_plan(query, {.cancel = cancel});
+    return plan_request({std::move(query), shapes, sample}, {.cancel = cancel});
   });
   nb::list others;
   for (const PlannedWay& other : reply.others) others.append(candidate_of(other));
-  return nb::make_tuple(candidate_of(reply.best), others, text_of(reply.verdict), texts_of(reply.changes), text_of(reply.json));
+  return nb::make_tuple(candidate_of(reply.best), others, text_of(reply.verdict), texts_of(reply.changes), text_of(reply.json),
+                        text_of(note));
 }
 
 nb::list error_codes() {
@@ -334,7 +345,6 @@ NB_MODULE(_native, module) {
   nb::set_leak_warnings(false);
   tideline::python::bind_options(module);
   tideline::python::bind_session(module);
-  module.def("declarations", &tideline::python::read_declarations);
   module.def("plan", &tideline::python::make_plan);
   module.attr("__version__") = TIDELINE_VERSION;
   module.attr("ERROR_CODES") = tideline::python::error_codes();

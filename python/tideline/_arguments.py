@@ -1,11 +1,12 @@
 """Checks of arguments that sessions and plan() share."""
 import math
 import os
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 
 from .errors import InvalidArgumentError
 
 Path = str | os.PathLike[str]
+Shapes = Mapping[str, Sequence[int | None]]  # None: the dimension stays open
 
 
 def path_of(name: str, value: Path | None) -> str:
@@ -20,6 +21,10 @@ def path_of(name: str, value: Path | None) -> str:
 
 def texts_of(name: str, values: Path | Iterable[Path]) -> list[str]:
     return [path_of(name, value) for value in ([values] if isinstance(values, (str, os.PathLike)) else values)]
+
+
+def shapes_of(shapes: Shapes | None) -> list[str]:
+    return [f"{name}={','.join('?' if size is None else str(size) for size in shape)}" for name, shape in (shapes or {}).items()]
 
 
 def seconds_of(name: str, value: float) -> float:

@@ -14,6 +14,7 @@ class Spec(NamedTuple):
     name: str
     dtype: str
     shape: list[int] | None  # -1: an open dimension; None: an open rank
+    is_rank_assumed: bool = False  # the library takes an input without a declared rank for a vector
 
 
 def numpy_type(name: str, dtype: str) -> np.dtype[Any]:
@@ -42,6 +43,10 @@ def tensor_of(spec: Spec, value: object) -> Tensor:
     array = array_of(spec, value)
     if array.dtype.name != spec.dtype:
         raise InvalidArgumentError(f"input '{spec.name}': expected {spec.dtype}, got {array.dtype.name}")
+    if spec.is_rank_assumed and array.ndim != 1:
+        remedy = f"shapes={ {spec.name: [None] * array.ndim} }" if array.ndim else "a model that declares it as a scalar"
+        raise InvalidArgumentError(f"input '{spec.name}': the model declares no rank; for the shape {list(array.shape)}, "
+                                   f"create the session with {remedy}")
     if spec.shape is not None and (array.ndim != len(spec.shape)
                                    or any(0 <= wanted != given for wanted, given in zip(spec.shape, array.shape))):
         wanted_shape = ", ".join("?" if size < 0 else str(size) for size in spec.shape)

@@ -1,11 +1,12 @@
 """Plans without running: `tideline plan` as a function."""
 import json
+import warnings
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
 from . import _native
-from ._arguments import Path, path_of, texts_of
+from ._arguments import Path, Shapes, path_of, shapes_of, texts_of
 from .errors import InvalidArgumentError
 
 
@@ -47,18 +48,23 @@ def _candidate(fields: "_native._Candidate") -> Candidate:
 
 
 def plan(model: Path | None = None, *, cluster: Path | None = None, table: Path | None = None, config: Path | None = None,
-         profiles: Path | Iterable[Path] = (),
+         shapes: Shapes | None = None, sample: Path | None = None, profiles: Path | Iterable[Path] = (),
          objective: Literal["latency", "energy", "period", "upload", "accuracy"] = "latency",
          limits: str | Iterable[str] = (), planner: str = "auto") -> Plan:
     """Places a model on a cluster, or plans from a table of measured times. Contacts no node.
 
     `profiles` are FILE or NODE=FILE; without any the model is measured on this machine. `limits` are as `--limit` takes them,
-    such as "latency=200ms". Raises InfeasibleError if no plan meets them.
+    such as "latency=200ms". Raises InfeasibleError if no plan meets them. `shapes` and `sample` are as in InferenceSession;
+    a RuntimeWarning names the sizes that were assumed for open dimensions.
     """
     profile_files = texts_of("profiles", profiles)
     if table is not None and (model is not None or config is not None or profile_files):
         raise InvalidArgumentError("a table has its own times: leave out model, config and profiles")
-    best, others, verdict, changes, details = _native.plan(
+    if model is None and (shapes or sample is not None):
+        raise InvalidArgumentError("shapes and sample need a model")
+    best, others, verdict, changes, details, note = _native.plan(
         path_of("model", model), path_of("cluster", cluster), path_of("table", table), path_of("config", config),
-        profile_files, objective, texts_of("limits", limits), planner)
+        shapes_of(shapes), path_of("sample", sample), profile_files, objective, texts_of("limits", limits), planner)
+    if note:
+        warnings.warn(note, RuntimeWarning, stacklevel=2)
     return Plan(_candidate(best), [_candidate(other) for other in others], verdict, changes, json.loads(details))

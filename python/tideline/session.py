@@ -1,5 +1,4 @@
 """InferenceSession: onnxruntime's interface over a model that runs in this process or on a cluster."""
-import functools
 import os
 import tempfile
 import warnings
@@ -10,7 +9,7 @@ from typing import Any, NamedTuple, Self
 from numpy.typing import NDArray
 
 from . import _native
-from ._arguments import Path, path_of, seconds_of, texts_of
+from ._arguments import Path, Shapes, path_of, seconds_of, shapes_of, texts_of
 from ._arrays import Spec, arrays_of, tensors_of
 from .errors import InvalidArgumentError, UnsupportedError
 from .planning import Stage
@@ -100,7 +99,7 @@ class InferenceSession:
     def __init__(self, path_or_bytes: Path | bytes, sess_options: SessionOptions | None = None,
                  providers: Providers | None = None, provider_options: Sequence[Mapping[str, Any]] | None = None, *,
                  cluster: Path | None = None, trust: Path | None = None, config: Path | None = None,
-                 sample: Path | None = None, shapes: Mapping[str, Sequence[int]] | None = None, plan: Path | None = None,
+                 sample: Path | None = None, shapes: Shapes | None = None, plan: Path | None = None,
                  cuts: Iterable[int] = (), codecs: str | Iterable[str] = (), profiles: Path | Iterable[Path] = (),
                  profile_time: float | None = None, tiles: str = "auto", keep_on_source: int | str | None = None,
                  adapt: bool = False, timeout: float = 30) -> None:
@@ -113,7 +112,7 @@ class InferenceSession:
         options.config = path_of("config", config)
         options.sample = path_of("sample", sample)
         options.plan = path_of("plan", plan)
-        options.shapes = [f"{name}={','.join(map(str, shape))}" for name, shape in (shapes or {}).items()]
+        options.shapes = shapes_of(shapes)
         blocks = list(cuts)
         if not all(0 <= block < 2**32 for block in blocks):
             raise InvalidArgumentError(f"cuts must be block numbers, not {blocks}")
@@ -135,16 +134,16 @@ class InferenceSession:
                 with open(options.model, "wb") as file:
                     file.write(path_or_bytes)
                 self._open(options)
-                self._declarations = _native.declarations(options.model)
         else:
-            options.model = path_of("the model", path_or_bytes)
+            path = path_of("the model", path_or_bytes)
+            options.model = "./-" if path == "-" else path  # a file, as in onnxruntime, not standard input
             self._open(options)
 
     def _open(self, options: _native.Options) -> None:
-        session = _native.Session.open(options, self._timeout * 1000)
+        session, self._metadata, self._dimensions = _native.Session.open(options, self._timeout * 1000)
         self._opened: _native.Session | None = session
-        self._model = os.path.abspath(options.model) if os.path.exists(options.model) else options.model
-        self._inputs = [Spec(*spec) for spec in session.inputs()]
+        self._inputs = [Spec(name, dtype, shape, shape == [-1] and not options.config and not self._dimensions.get(name))
+                        for name, dtype, shape in session.inputs()]
         self._outputs = [Spec(*spec) for spec in session.outputs()]
         for note in session.notes():
             warnings.warn(note, RuntimeWarning, stacklevel=3)
@@ -155,14 +154,9 @@ class InferenceSession:
             raise InvalidArgumentError("the session is closed")
         return session
 
-    @functools.cached_property
-    def _declarations(self) -> "tuple[_native._Metadata, dict[str, list[str]]]":
-        """Reads the file again, which most scripts never need."""
-        return _native.declarations(self._model)
-
     def _describe(self, spec: Spec) -> NodeArg:
         sizes = spec.shape or []
-        names = self._declarations[1].get(spec.name, []) if -1 in sizes else []
+        names = self._dimensions.get(spec.name, [])
         if len(names) != len(sizes):
             names = [""] * len(sizes)
         shape: list[int | str | None] = [size if size >= 0 else name or None for size, name in zip(sizes, names)]
@@ -183,7 +177,7 @@ class InferenceSession:
         return [self._describe(spec) for spec in self._outputs]
 
     def get_modelmeta(self) -> ModelMetadata:
-        return ModelMetadata(*self._declarations[0])
+        return ModelMetadata(*self._metadata)
 
     def get_providers(self) -> list[str]:
         """Of this process. On a cluster, `tideline status` shows the nodes' devices."""

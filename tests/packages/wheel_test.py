@@ -1,8 +1,11 @@
 """The installed wheel behaves like onnxruntime, which is the judge. Run by `run`, in an environment outside the checkout."""
 import concurrent.futures
 import itertools
+import json
 import os
 import pathlib
+import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -64,6 +67,12 @@ class Installation(WheelCase):
         for name in ("onnxruntime/LICENSE", "nanobind/LICENSE"):
             self.assertTrue((package / "share/doc/tideline/third-party" / name).exists(), name)
 
+    def test_the_manual_has_the_pages_that_the_readme_links_to(self):
+        manual = pathlib.Path(tideline.__file__).parent / "share/doc/tideline"
+        pages = re.findall(r"\]\(([A-Z]+(?:\.md)?)[)#]", (manual / "README.md").read_text())
+        self.assertIn("SECURITY.md", pages)
+        self.assertEqual([page for page in pages if not (manual / page).exists()], [])
+
     def test_both_import_orders(self):
         for order in ("tideline, onnx, onnxruntime", "onnxruntime, onnx, tideline"):
             said = self.script(f"import sys, {order}\nfor one in {order.replace(' onnx,', '')}:\n"
@@ -109,6 +118,43 @@ class LikeOnnxRuntime(WheelCase):
             self.assertTrue(found[0].flags.writeable)
         with self.assertRaisesRegex(tideline.InvalidArgumentError, "closed"):
             session.run(None, {"x": np.array(1, dtype)})
+
+    def test_descriptions_are_of_the_loaded_model(self):
+        path = self.model(TWO_OUTPUTS)
+        replaced, deleted = tideline.InferenceSession(path), tideline.InferenceSession(path)
+        other = onnx.load(self.model(LOOKUP, "other"))
+        onnx.helper.set_model_props(other, {"names": "new"})
+        for session, change in ((replaced, lambda: onnx.save(other, path)), (deleted, path.unlink)):
+            change()
+            self.assertEqual(session.get_modelmeta().custom_metadata_map, {"names": "{0: 'person'}"})
+            self.assertEqual([one.shape for one in session.get_inputs()], [["batch", 4], ["batch"]])
+
+    def test_an_undeclared_rank_is_given_with_shapes(self):
+        path, x = self.model("(float[] x) => (float[] y) { y = Neg(x) }"), feed(2)["x"]
+        session = tideline.InferenceSession(path)
+        self.assert_same(session.run(None, {"x": x[0]}), [-x[0]])
+        with self.assertRaisesRegex(tideline.InvalidArgumentError, r"no rank.*shapes=\{'x': \[None, None\]\}"):
+            session.run(None, {"x": x})
+        for options in ({}, {"cluster": self.cluster("gateway"), "profile_time": 0.1}):
+            session = tideline.InferenceSession(path, shapes={"x": [None, None]}, **options)
+            for one in (x, x.T):
+                self.assert_same(session.run(None, {"x": one}), [-one])
+
+    def test_documented_differences(self):
+        session = tideline.InferenceSession(self.model("(float[n, 3] x) => (float[] y) { y = Neg(x) }"))
+        self.assertEqual(session.get_outputs()[0].shape, [])
+        with self.assertRaisesRegex(tideline.InvalidArgumentError, r"shape \[\], got \[1\]"):
+            tideline.InferenceSession(self.model("(float x) => (float y) { y = Neg(x) }")).run(None, {"x": [1]})
+
+    def test_boxes_are_in_the_pixels_of_the_model(self):
+        path = self.model("""(float[1, 3, 32, 32] x) => (float[1, 1, 6] y) <float[1, 1, 6] box = {0.25, 0.25, 0.5, 1, 0.75, 2}> {
+            mean = ReduceMean<keepdims = 0>(x)  zero = Sub(mean, mean)  y = Add(box, zero) }""")
+        (self.folder / "boxes.yaml").write_text(json.dumps({
+            "version": 1, "input": {"size": [32, 32], "resize": "stretch"},
+            "output": {"steps": [{"boxes": {"format": "detections", "score": 0.5, "relative": True}}]}}))
+        session = tideline.InferenceSession(path, config=self.folder / "boxes.yaml")
+        self.assertEqual([one.name for one in session.get_outputs()], ["candidates"])
+        self.assertEqual(session.run(None, {"x": PHOTO.read_bytes()})[0].tolist(), [[8, 8, 16, 32, 0.75, 2]])
 
     def test_a_trained_model_in_a_split(self):
         cluster = self.cluster("gateway", "server")
@@ -274,6 +320,44 @@ class Clusters(WheelCase):
                              (self.folder / "observer", tideline.PermissionDeniedError)):
             with self.subTest(trust), self.assertRaises(error):
                 request(trust)
+
+    def test_the_options_of_the_service_guide_start_a_fleet(self):
+        page = (ROOT / "docs/operate/service.md").read_text()
+        options = dict(re.findall(r'^# /etc/default/tideline-(\w+)\nOPTIONS="(.*)"$', page, re.M))
+        run(COMMAND, "trust", "init", "ca", cwd=self.folder)
+        for name, role, folder in (("gateway", "node", "gateway"), ("site", "caller", "trust")):
+            run(COMMAND, "trust", "issue", "ca", name, "--role", role, "--out", folder, cwd=self.folder)
+        self.assertIn("--trust", options["node"])
+        shutil.copy(self.cluster("gateway", trust=True), self.folder / "cluster.yaml")
+        (self.folder / "fleet.yaml").write_text(json.dumps({
+            "version": 1, "cluster": "cluster.yaml",
+            "models": [{"name": "m", "file": self.model("(float[4] x) => (float[4] y) { y = Neg(x) }").name}],
+            "tasks": [{"name": "t", "model": "m", "source": "gateway", "rate": "1/s", "deadline": "20s"}]}))
+        self.start("fleet", [COMMAND, "fleet", "up", "fleet.yaml", *options["fleet"].split(), "--dashboard", "off",
+                             "--profile-time", "1"], "1 of 1 tasks run")
+        status = re.search(r"tideline (status .*)", page)[1].replace("/var/lib/tideline-fleet", str(self.folder))
+        self.assertIn("gateway", run(COMMAND, *status.split()))
+
+    def test_plan_takes_open_dimensions_and_images(self):
+        path = self.model("(float[batch, 4] x) => (float[batch, 4] y) { a = Relu(x)  y = Neg(a) }")
+        cluster = write_cluster(self.folder / "site.yaml", gateway="127.0.0.1:1", server="127.0.0.1:2")
+        np.save(self.folder / "x.npy", feed(1000)["x"])
+
+        def upload(model, **options):
+            plan = tideline.plan(model, cluster=cluster, **options)
+            return max(one.upload_bytes for one in (plan.best, *plan.others))
+
+        with self.assertWarnsRegex(RuntimeWarning, r"planned for x = float32\[1, ?4\]"):
+            self.assertLess(upload(path), 16_000)
+        run(COMMAND, "profile", path, "--shape", "x=1000,4", "--time", "100ms", "--out", self.folder / "p.json")
+        for options in ({"shapes": {"x": [1000, 4]}}, {"sample": self.folder / "x.npy"}, {"profiles": self.folder / "p.json"}):
+            self.assertGreaterEqual(upload(path, **options), 16_000, options)
+        for options in ({}, {"sample": PHOTO}):
+            self.assertGreater(upload(DETECTOR, config=DETECTOR_CONFIG, **options), 0)
+        with self.assertRaises(tideline.InfeasibleError):
+            upload(path, limits="latency=0.001us")
+        with self.assertRaisesRegex(tideline.InvalidArgumentError, "need a model"):
+            upload(None, sample=PHOTO)
 
     def test_plan_agrees_with_the_command(self):
         table = ROOT / "examples/tables/site.json"
