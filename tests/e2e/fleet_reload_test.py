@@ -23,13 +23,14 @@ from processes import wait_for
 BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 HALL, YARD = Task("hall", 1, "coordinator"), Task("yard", 2, "gateway")
 DOOR, GATE = Task("door", 3, "coordinator"), Task("gate", 4, "gateway")
-DASHBOARD_PORT, SPARE_PORT = 27416, 27417
+DASHBOARD_PORT, SPARE_PORT = 27418, 27417
 
 
 class FleetReload(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.site = site = self.enterContext(Deployment(BINARY, self.folder, own_loopback_address()))
+        has_tls = self.id().endswith("over_tls")
+        self.site = site = self.enterContext(Deployment(BINARY, self.folder, own_loopback_address(), has_tls=has_tls))
         self.connections = connections = collections.Counter()
 
         class CountingHandler(frames.Cameras.Handler):
@@ -39,9 +40,11 @@ class FleetReload(unittest.TestCase):
 
         site.cameras.RequestHandlerClass = CountingHandler
         site.write_site()
+        if has_tls:
+            site.start_authority(renewal_s=600)
         site.write_model(swapped=False)
         self.coordinator = site.services["coordinator"]
-        self.coordinator.command[-1] = f"{site.host}:{DASHBOARD_PORT}"
+        self.coordinator.command[self.coordinator.command.index("--page") + 1] = f"{site.host}:{DASHBOARD_PORT}"
 
     def start(self, *tasks):
         self.fleet = Fleet(tasks=tasks, sinks=("file",))
@@ -127,7 +130,7 @@ class FleetReload(unittest.TestCase):
         for task in before["tasks"]:
             self.assertGreaterEqual(self.tasks()[task["name"]]["requests"], task["requests"])
 
-    def test_a_replaced_model_takes_over(self):
+    def test_a_replaced_model_takes_over_also_over_tls(self):
         self.start(HALL, YARD)
         self.site.write_model(swapped=True)
         self.assertIn("detector.onnx", self.site.status()["edited_files"])
@@ -145,6 +148,7 @@ class FleetReload(unittest.TestCase):
         numbers = [arrival.frame for arrival in self.events(HALL)]
         self.assertEqual(numbers, sorted(set(numbers)))
         self.assertEqual((self.site.status()["lost"], self.connections[HALL.camera]), (0, 1))
+        self.assertNotIn("without --trust", "\n".join(self.site.lines))
 
     def test_nodes_and_links_change(self):
         self.start(HALL, YARD)

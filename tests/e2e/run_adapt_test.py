@@ -78,7 +78,7 @@ class Adapt(unittest.TestCase):
         """The latest switch names the node, and results keep arriving."""
         def is_there():
             switches = [line for line in self.log().splitlines() if "ing to '" in line or "over to '" in line]
-            return ("server" in switches[-1].split("'")[1] if switches else True) == (node == "server")
+            return ("server" in switches[-1].split(" to '")[1].split("'")[0] if switches else True) == (node == "server")
 
         def results():
             path = self.folder / "events.jsonl"

@@ -53,11 +53,11 @@ void check_authority(Examination& examination, const std::string& folder) {
 std::optional<Address> exposed_address(const Examination& examination, std::size_t index) {
   const Node& node = examination.cluster.nodes[index];
   const Survey& survey = examination.report.survey;
-  if (const Address own{node.host, node.port}; !survey.nodes[index].direct_error && !is_loopback(own)) return own;
+  if (Address own{node.host, node.port}; !survey.nodes[index].direct_error && !is_loopback(own)) return own;
   for (std::size_t i = 0; i < survey.links.size(); ++i) {
     const Link& link = examination.cluster.links[i];
     if (static_cast<std::size_t>(link.to) != index || !survey.links[i].is_tried || survey.links[i].error) continue;
-    if (const Address over = examination.address_over(link); !is_loopback(over)) return over;
+    if (Address over = examination.address_over(link); !is_loopback(over)) return over;
   }
   return std::nullopt;
 }

@@ -60,8 +60,8 @@ TEST(WatchSite, TheFleetFileHasEverySettingOfTheSinks) {
   auto site = site_of({video, "/dev/video0", video},
                       {"-", "-", "events.jsonl", "{command: 'tee \"a b\"'}",
                        "{pictures: seen, bytes: 5MB, classes: [person, 7], score: 0.25, changes: true}",
-                       "{mqtt: '192.0.2.40:8883', topic: 'a/{task}', user: me, password_file: pw, ca: ca.pem, picture: true, "
-                       "home_assistant: true, version: 5}",
+                       ("{mqtt: '192.0.2.40:8883', topic: 'a/{task}', user: me, password_file: pw, ca: ca.pem, picture: true, "
+                        "home_assistant: true, version: 5}"),
                        "{post: 'https://192.0.2.41/{task}', token_file: token}"});
   ASSERT_TRUE(site) << site.error().message;
   site->model = "hf:owner/name";

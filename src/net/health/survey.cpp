@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "core/base/error_kinds.h"
 #include "core/platform/thread_pool.h"
 #include "core/platform/wall_time.h"
 #include "net/client/client.h"
@@ -176,9 +177,9 @@ class Surveyor {
 }  // namespace
 
 Error Survey::error(const Cluster& cluster, std::size_t node) const {
-  const Error direct = nodes[node].direct_error.value_or(Error{ErrorCode::kDisconnected, "not queried"});
+  Error direct = nodes[node].direct_error.value_or(Error{ErrorCode::kDisconnected, "not queried"});
   // A forwarding node may report a rejected certificate as a failed connection.
-  if (direct.code == ErrorCode::kUnauthenticated || direct.code == ErrorCode::kPermissionDenied) return direct;
+  if (is_denial(direct.code)) return direct;
   if (node == static_cast<std::size_t>(cluster.source)) return direct;
   for (std::size_t link = 0; link < links.size(); ++link)
     if (static_cast<std::size_t>(cluster.links[link].to) == node && links[link].error) return *links[link].error;

@@ -17,8 +17,8 @@ using trust::Role;
 constexpr ErrorCode kDenied = ErrorCode::kPermissionDenied;
 
 template <class Message>
-wire::Forward forward_of(std::vector<wire::Forward::Hop> path, const Message& message) {
-  wire::Forward forward{.path = std::move(path), .inner = Message::kType, .meta = {}};
+wire::Forward forward_of(const std::vector<wire::Forward::Hop>& path, const Message& message) {
+  wire::Forward forward{.path = path, .inner = Message::kType, .meta = {}};
   EXPECT_TRUE(wire::encode(message, forward.meta));
   return forward;
 }

@@ -79,7 +79,7 @@ Status TlsConnection::send(ConstPieces pieces, SteadyTime deadline) {
       const auto part = piece.first(std::min(piece.size(), kBatchBytes));
       piece = piece.subspan(part.size());
       std::unique_lock lock(mutex_);
-      const Status encrypted = session_.encrypt(part);
+      Status encrypted = session_.encrypt(part);
       const bool is_full = session_.output_bytes() >= kBatchBytes;
       lock.unlock();
       if (!encrypted) {
