@@ -22,7 +22,7 @@ constexpr std::string_view kZip = "PK\x03\x04";
 constexpr std::string_view kUnpack = "a compressed file: unpack it first";
 constexpr std::string_view kPicture = "an image";
 
-constexpr std::array<Content, 24> kContents{
+constexpr std::array<Content, 25> kContents{
     {{0, "version https://git-lfs.github.com/spec/", "a Git LFS pointer: run `git lfs pull`"},
      {0, "\x1f\x8b"sv, "a gzip file: unpack it with gunzip"},
      {0, "\x28\xb5\x2f\xfd"sv, kUnpack},
@@ -30,7 +30,8 @@ constexpr std::array<Content, 24> kContents{
      {0, "7z\xbc\xaf\x27\x1c"sv, kUnpack},
      {0, "Rar!\x1a"sv, kUnpack},
      {0, "BZh9"sv, kUnpack},
-     {257, "ustar"sv, "a tar archive: unpack it first"},
+     {257, "ustar\0"sv, "a tar archive: unpack it first"},
+     {257, "ustar  \0"sv, "a tar archive: unpack it first"},
      {0, "\x89PNG\r\n\x1a\n"sv, kPicture},
      {0, "\xff\xd8\xff"sv, kPicture},
      {0, "GIF8"sv, "a GIF image: save it as JPEG or PNG"},

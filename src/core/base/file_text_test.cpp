@@ -76,6 +76,13 @@ TEST(FileText, ConvertsEveryCharacterOfUtf16) {
   EXPECT_EQ(text_in(std::string_view("\xff\xfe\x3d\xd8", 4)), "\ufffd") << "half of a pair";
 }
 
+TEST(FileText, AWordAtTheOffsetOfTarsMagicIsText) {
+  const std::string before(256, 'x');
+  EXPECT_EQ(known_content(before + "bustard\n"), "");
+  EXPECT_NE(known_content(before + "xustar" + '\0' + "00"), "");
+  EXPECT_NE(known_content(before + "xustar  " + '\0'), "");
+}
+
 TEST(FileText, NamesWhatIsNoText) {
   const auto expect = [](std::string_view bytes, std::string_view what) {
     EXPECT_NE(text_in(bytes).find(what), std::string::npos) << text_in(bytes);
