@@ -3,6 +3,7 @@
 Method: the package and only its declared dependencies are unpacked, and run under qemu-user.
 """
 import json
+import math
 import shutil
 import unittest
 
@@ -40,8 +41,8 @@ class Arm64(Case):
             self.assertEqual(len(found), len(expected))
             for box, wanted in zip(found, expected):
                 self.assertAlmostEqual(box["score"], wanted["score"], delta=1e-3)
-                for corner in ("x1", "y1", "x2", "y2"):
-                    self.assertAlmostEqual(box[corner], wanted[corner], delta=1)
+                for corner, wanted_corner in zip(box["corners"], wanted["corners"], strict=True):
+                    self.assertLessEqual(math.dist(corner, wanted_corner), 1)
 
 
 if __name__ == "__main__":
