@@ -344,6 +344,8 @@ void print_status(const UpJson& status) {
   fmt::print("refused     {}\ndown        {}\nup          {:.0f} s (total of all runs with this state file)\n", count("refused"),
              count("down"), status["up_s"].get<double>());
   if (const std::string silent = silent_nodes(status); !silent.empty()) fmt::print("unreachable {}\n", silent);
+  for (const UpJson& node : status.value("silent", UpJson::array()))
+    if (node.contains("denial")) fmt::print("  {}\n", printable(node["denial"].get<std::string>(), kMessageBytesMax));
   if (status.contains("state_error") && status["state_error"].is_string())
     fmt::print("state error {}\n", printable(status["state_error"].get_ref<const std::string&>(), 400));
   if (const std::size_t profiles = status.value("short_profiles", UpJson::array()).size(); profiles > 0)

@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import pathlib
+import shutil
 import signal
 import socket
 import subprocess
@@ -149,6 +150,13 @@ class FleetReload(unittest.TestCase):
         self.assertEqual(numbers, sorted(set(numbers)))
         self.assertEqual((self.site.status()["lost"], self.connections[HALL.camera]), (0, 1))
         self.assertNotIn("without --trust", "\n".join(self.site.lines))
+
+    def test_the_status_names_a_revoked_node_over_tls(self):
+        self.start(HALL)
+        self.site.run("trust", "revoke", "authority", "gateway")
+        shutil.copy(self.folder / "authority/revoked.pem", self.folder / "coordinator/trust")
+        wait_for("the status does not name the cause", lambda: "has been revoked" in self.site.run("fleet", "status", "fleet.yaml"))
+        self.assertIn("has been revoked", self.site.status()["silent"][0]["denial"])
 
     def test_nodes_and_links_change(self):
         self.start(HALL, YARD)

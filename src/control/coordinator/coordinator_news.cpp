@@ -166,7 +166,7 @@ void Coordinator::make_known() {
     if (spec.is_object() && spec.contains("model") && spec["model"].is_string()) view.model = spec["model"];
     next->tasks.push_back(std::move(view));
   }
-  for (const auto& [node, silent] : silent_) next->silent.push_back(silent);
+  for (const auto& [node, silent] : silent_) next->silent.emplace_back(silent).denial = watch_->denial(node);
   for (std::size_t m = 0; m < setup_.fleet.models.size(); ++m)
     for (std::size_t node = 0; node < setup_.fleet.cluster.nodes.size(); ++node)
       if (const Profile* profile = setup_.profiles.of[m][node]; profile != nullptr && profile->is_short)

@@ -151,6 +151,7 @@ std::string status_json(const FleetView& view, const std::vector<std::string>& e
     silent_nodes.push_back(node.name);
     silent.push_back(
         {{"node", node.name}, {"for_s", std::chrono::duration<double>(now - node.since).count()}, {"tasks", node.tasks}});
+    if (!node.denial.empty()) silent.back()["denial"] = node.denial;
   }
   Json switches = Json::array();
   for (const FleetSwitch& one : view.switches) {

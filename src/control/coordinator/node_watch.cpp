@@ -168,6 +168,13 @@ std::optional<wire::NodeStatus> NodeWatch::status(std::size_t node) const {
   return latest;
 }
 
+std::string NodeWatch::denial(std::size_t node) const {
+  const std::lock_guard lock(mutex_);
+  for (const auto& [way, watched] : watched_)
+    if (way.node == node && watched->denial) return watched->denial->message;
+  return {};
+}
+
 std::set<std::size_t> NodeWatch::take_restarted() {
   std::set<std::size_t> restarted;
   const std::lock_guard lock(mutex_);

@@ -81,6 +81,8 @@ class NodeWatch {
   NodesSeen seen() const;
   // What a node said of itself when it answered last.
   std::optional<wire::NodeStatus> status(std::size_t node) const;
+  // The message of its last probe, if that ended with a rejected certificate; otherwise empty.
+  std::string denial(std::size_t node) const;
   // Nodes that have started anew since this was asked last, and have lost what was installed.
   std::set<std::size_t> take_restarted();
 
