@@ -3,6 +3,7 @@
 #include <cstdio>
 
 #include <fmt/format.h>
+#include <malloc.h>
 
 #include "commands.h"
 #include "control/serve/inference_service.h"
@@ -101,7 +102,8 @@ Status run_serve(const ServeArguments& arguments, Context& context) {
   if (Status loaded = service.load({.cancel = context.interrupted}); !loaded && !context.interrupted.cancelled()) return loaded;
   if (!context.interrupted.cancelled()) fmt::print("serving at {}\n", security.url(server->address()));
   std::fflush(stdout);
-  while (!context.interrupted.wait_for(std::chrono::hours(1))) continue;
+  // Open connections pin the heap between the engine's freed buffers, and glibc keeps those: gigabytes after an overload.
+  while (!context.interrupted.wait_for(std::chrono::seconds(1))) ::malloc_trim(0);
   log(LogLevel::kInfo, "draining");
   return {};
 }
