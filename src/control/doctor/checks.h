@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "control/doctor/doctor.h"
+#include "core/base/error_kinds.h"
 
 namespace tideline::doctor {
 
@@ -29,9 +30,7 @@ struct Examination {
   }
 };
 
-inline bool is_denial(const Error& error) {
-  return error.code == ErrorCode::kUnauthenticated || error.code == ErrorCode::kPermissionDenied;
-}
+inline bool is_denial(const Error& error) { return tideline::is_denial(error.code); }
 // The message without the tags of layers and without the client's hint, which a finding's fix replaces.
 std::string cause_of(const Error& error);
 // "45 s", "12 min", "3 h", "20 days"

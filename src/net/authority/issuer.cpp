@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "net/transport/tls.h"
 
@@ -75,7 +76,7 @@ void Issuer::serve(Connection& connection) {
 Reply Issuer::respond(const Request& request, const Connection& connection) {
   // Local causes name local files, which are not for clients. A client retries kOverloaded.
   const auto for_client = [this](const Error& error) {
-    if (error.code == ErrorCode::kUnauthenticated || error.code == ErrorCode::kPermissionDenied) return error;
+    if (is_denial(error.code)) return error;
     failures_.log(LogLevel::kError, error.message);
     return Error{ErrorCode::kOverloaded, "[trust] the issuer cannot use its authority now; see the issuer's log"};
   };

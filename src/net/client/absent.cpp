@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/text.h"
 #include "net/wire/denials.h"
 
@@ -33,7 +34,7 @@ Error nobody_answers(const std::vector<wire::Absent>& absent) {
   }
   // A dead node says nothing; a camera that is away may come back.
   const auto last = std::find_if(absent.begin(), absent.end(), [](const wire::Absent& one) {
-    return one.code == ErrorCode::kInvalidArgument || one.code == ErrorCode::kUnsupported || wire::is_denial(one.code);
+    return one.code == ErrorCode::kInvalidArgument || one.code == ErrorCode::kUnsupported || is_denial(one.code);
   });
   const bool is_for_ever = last != absent.end() && std::none_of(absent.begin(), absent.end(), [](const wire::Absent& one) {
                              return one.code == ErrorCode::kOverloaded;

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "planning/cluster/routes.h"
@@ -136,7 +137,7 @@ Result<std::shared_ptr<Peer>> ClusterClient::peer(std::size_t node, const Patien
          {fmt::format("[peer] node '{}' at {}: ", entry.name, address), fmt::format("[transport] connecting to {}: ", address)})
       if (cause.starts_with(prefix)) cause.erase(0, prefix.size());
     Error error = std::move(connected).error();
-    if (error.code == ErrorCode::kUnauthenticated || error.code == ErrorCode::kPermissionDenied)
+    if (is_denial(error.code))
       return with_context(std::move(error), fmt::format("cannot use node '{}' at {}", entry.name, address));
     error.message = fmt::format("cannot reach node '{0}' at {1}: {2} (is `tideline node --name {0}` running there?)", entry.name,
                                 address, cause);

@@ -159,9 +159,7 @@ class Surveyor {
       SurveyedNode& node = survey_.nodes[index];
       if (node.reply || node.hidden_by || has_tried_link[index] || survey_.nodes[parent].reply) continue;
       // Whatever rejects us at its address is not hidden.
-      if (const ErrorCode code = node.direct_error->code;
-          code == ErrorCode::kUnauthenticated || code == ErrorCode::kPermissionDenied)
-        continue;
+      if (const ErrorCode code = node.direct_error->code; is_denial(code)) continue;
       node.hidden_by = survey_.nodes[parent].hidden_by.value_or(parent);
     }
   }

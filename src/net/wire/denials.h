@@ -4,14 +4,13 @@
 #include <cstdint>
 #include <vector>
 
+#include "core/base/error_kinds.h"
 #include "net/wire/stream_messages.h"
 
 namespace tideline::wire {
 
 // A capability like those of net/wire/messages.h. TLS implies it.
 inline constexpr std::uint64_t kCapDenials = 1U << 17U;
-
-inline bool is_denial(ErrorCode code) { return code == ErrorCode::kUnauthenticated || code == ErrorCode::kPermissionDenied; }
 
 // For a peer without kCapDenials, a denial becomes kDisconnected. Its text stays.
 inline void downgrade_denials(ErrorMessage& error) {

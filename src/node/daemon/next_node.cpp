@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/keyed_log_limit.h"
 #include "core/base/limits.h"
 #include "net/wire/denials.h"
@@ -56,7 +57,7 @@ Result<std::shared_ptr<Peer>> NextNode::connected(SteadyTime deadline) {
                  fmt::format("cannot reach next node '{}' at {}: {}", options_.peer_name, to_string(options_.address),
                              made.error().message));
     // The peer has removed addresses from these.
-    return wire::is_denial(made.error().code) || is_connection_quota(made.error()) ? made.error() : unreachable;
+    return is_denial(made.error().code) || is_connection_quota(made.error()) ? made.error() : unreachable;
   }
   connecting.result = std::move(*made);
   return connecting.result;
