@@ -131,7 +131,7 @@ class FleetReload(unittest.TestCase):
         for task in before["tasks"]:
             self.assertGreaterEqual(self.tasks()[task["name"]]["requests"], task["requests"])
 
-    def test_a_replaced_model_takes_over_also_over_tls(self):
+    def test_a_replaced_model_takes_over(self):
         self.start(HALL, YARD)
         self.site.write_model(swapped=True)
         self.assertIn("detector.onnx", self.site.status()["edited_files"])
@@ -149,7 +149,14 @@ class FleetReload(unittest.TestCase):
         numbers = [arrival.frame for arrival in self.events(HALL)]
         self.assertEqual(numbers, sorted(set(numbers)))
         self.assertEqual((self.site.status()["lost"], self.connections[HALL.camera]), (0, 1))
+
+    def test_a_missing_profile_is_measured_over_tls(self):
+        self.start(HALL)
+        with self.edited("fleet.yaml") as fleet:
+            del fleet["models"][0]["profiles"]["server"]
+        self.reload()
         self.assertNotIn("without --trust", "\n".join(self.site.lines))
+        self.assertTrue(list((self.folder / "site.yaml.profiles").glob("**/*.json")))
 
     def test_the_status_names_a_revoked_node_over_tls(self):
         self.start(HALL)
