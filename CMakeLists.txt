@@ -13,6 +13,11 @@ option(TIDELINE_BENCHMARKS "Build the benchmarks" OFF)
 option(TIDELINE_PCH "Precompile the headers that most files include" ON)
 option(TIDELINE_UNITY "Compile several sources of a folder as one" ON)
 option(TIDELINE_FUZZ "Build the fuzz targets (clang)" OFF)
+set(TIDELINE_OPTIMISE all CACHE STRING
+    "What a release build optimises: all; requests (not code that runs once per command); loops (numeric loops only)")
+if(NOT TIDELINE_OPTIMISE MATCHES "^(all|requests|loops)$")
+  message(FATAL_ERROR "TIDELINE_OPTIMISE is '${TIDELINE_OPTIMISE}'; expected all, requests or loops")
+endif()
 set(TIDELINE_THIRD_PARTY "${PROJECT_SOURCE_DIR}/build/third_party" CACHE PATH "Where tools/setup put the npm packages")
 set(ONNXRUNTIME_ROOT "" CACHE PATH "A user's own ONNX Runtime (include/ and lib/); empty: the pinned one")
 

@@ -8,6 +8,8 @@ target_include_directories(tideline_flags INTERFACE "${PROJECT_SOURCE_DIR}/src")
 target_compile_options(tideline_flags INTERFACE -fPIC $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
 # GCC collects its garbage from 30 MB on, which takes some percent of its time; from half a gigabyte on is soon enough.
 target_compile_options(tideline_flags INTERFACE $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=524288>)
+# Without a time stamp, clang's precompiled header is the same in every build, so ccache can reuse what was compiled with it.
+target_compile_options(tideline_flags INTERFACE "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")
 if(TIDELINE_WERROR)
   target_compile_options(tideline_flags INTERFACE -Werror)
 endif()

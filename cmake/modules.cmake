@@ -8,17 +8,16 @@ function(tideline_precompiled name)
   target_compile_options(${name} PRIVATE ${ARG_OPTIONS})
   target_precompile_headers(${name} PRIVATE ${ARG_HEADERS})
 endfunction()
-# A test's own source is compiled more often than it runs; what it tests is optimised as users get it. The same holds for code that
-# runs once per command and has no loops over numbers that anybody waits for. With -Og, GCC warns of variables in the standard library that it
-# would see to be set had it inlined more.
-set(once -Og -Wno-maybe-uninitialized)
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13 AND CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
-  # These two come with -O2 alone, and must be those of the precompiled header for it to be used.
-  list(APPEND once -munroll-only-small-loops -mvzeroupper)
+# Code that runs once per command, and a test's own source, is compiled more often than it runs. clang compiles it twice as fast at
+# -O0; GCC gains nothing below -Og, where it warns of variables in the standard library that it would see to be set had it inlined more.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  set(once -Og -Wno-maybe-uninitialized)
+else()
+  set(once -O0)
 endif()
 set(TIDELINE_ONCE_OPTIONS "$<$<CONFIG:Release>:${once}>")
 # And for loops over long arrays of numbers, which GCC vectorises from here on only.
-set(TIDELINE_LOOPS_OPTIONS "$<$<CONFIG:Release,RelWithDebInfo>:-O3;-Wno-stringop-overflow>")
+set(TIDELINE_LOOPS_OPTIONS "$<$<CONFIG:Release,RelWithDebInfo>:-O3;$<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>>")
 if(TIDELINE_PCH)
   # The JSON library defines its literals in its header, and with "..."_json every file that includes it compiles a parser, used or
   # not: a third of a second each. The precompiled copy only declares that one, which nobody uses here.
@@ -36,6 +35,7 @@ if(TIDELINE_PCH)
               <memory> <mutex> <numeric> <optional> <random> <set> <span> <string> <string_view> <thread> <unordered_map> <utility>
               <variant> <vector> <fmt/format.h> ${json_header})
   tideline_precompiled(tideline_pch HEADERS ${headers} DEPENDS nlohmann_json::nlohmann_json)
+  tideline_precompiled(tideline_once_pch HEADERS ${headers} DEPENDS nlohmann_json::nlohmann_json OPTIONS ${TIDELINE_ONCE_OPTIONS})
   if(TIDELINE_TESTS)
     tideline_precompiled(tideline_test_pch HEADERS ${headers} <gtest/gtest.h> <gmock/gmock.h>
                          DEPENDS nlohmann_json::nlohmann_json GTest::gtest GTest::gmock OPTIONS ${TIDELINE_ONCE_OPTIONS})
@@ -45,6 +45,16 @@ endif()
 function(tideline_use_precompiled target from)
   if(TIDELINE_PCH)
     target_precompile_headers(${target} REUSE_FROM ${from})
+  endif()
+endfunction()
+
+# For code that runs once per command.
+function(tideline_runs_once target)
+  if(TIDELINE_OPTIMISE STREQUAL "all")
+    tideline_use_precompiled(${target} tideline_pch)
+  else()
+    target_compile_options(${target} PRIVATE ${TIDELINE_ONCE_OPTIONS})
+    tideline_use_precompiled(${target} tideline_once_pch)
   endif()
 endfunction()
 
@@ -61,13 +71,14 @@ function(tideline_library name)
   add_library(tideline_${name} STATIC ${ARG_SOURCES})
   set_property(GLOBAL APPEND PROPERTY tideline_libraries tideline_${name})
   target_link_libraries(tideline_${name} PUBLIC tideline_flags ${ARG_DEPENDS} PRIVATE ${ARG_PRIVATE})
-  if(ARG_ONCE)
-    target_compile_options(tideline_${name} PRIVATE ${TIDELINE_ONCE_OPTIONS})
-  endif()
   if(ARG_LOOPS)
     target_compile_options(tideline_${name} PRIVATE ${TIDELINE_LOOPS_OPTIONS})
+    tideline_use_precompiled(tideline_${name} tideline_pch)
+  elseif(ARG_ONCE OR TIDELINE_OPTIMISE STREQUAL "loops")
+    tideline_runs_once(tideline_${name})
+  else()
+    tideline_use_precompiled(tideline_${name} tideline_pch)
   endif()
-  tideline_use_precompiled(tideline_${name} tideline_pch)
   tideline_use_unity(tideline_${name})
 endfunction()
 

@@ -12,6 +12,5 @@ target_link_libraries(tideline-train PRIVATE
   tideline_flags tideline_base tideline_platform tideline_report tideline_train_report tideline_train_session tideline_transport
   tideline_authority tideline_compress_run tideline_train_tune tideline_train_leakage tideline_choose
   CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt)
-target_compile_options(tideline-train PRIVATE ${TIDELINE_ONCE_OPTIONS})
-tideline_use_precompiled(tideline-train tideline_pch)
+tideline_runs_once(tideline-train)
 tideline_use_unity(tideline-train)

@@ -54,8 +54,7 @@ target_link_libraries(tideline PRIVATE
   tideline_placement
   tideline_doctor tideline_health
   CLI11::CLI11 nlohmann_json::nlohmann_json)
-target_compile_options(tideline PRIVATE ${TIDELINE_ONCE_OPTIONS})
-tideline_use_precompiled(tideline tideline_pch)
+tideline_runs_once(tideline)
 tideline_use_unity(tideline)
 # Large sources that change often: fewer of them at once, so that a change compiles less.
 set_target_properties(tideline PROPERTIES UNITY_BUILD_BATCH_SIZE 8)
