@@ -68,7 +68,7 @@ Coordinator::Coordinator(CoordinatorSetup setup, Transport& transport, const Con
     : setup_(std::move(setup)),
       transport_(transport),
       control_(control),
-      feeds_(setup_.fleet.tasks, setup_.http_security),
+      feeds_(setup_.fleet.tasks, setup_.http_security, setup_.fleet.folder),
       started_(setup_.clock->now()),
       tile_pool_(std::make_shared<TilePool>()),
       deploying_(std::make_unique<ThreadPool>(kDeploymentsAtOnce)),

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "control/tasks/array_feed.h"
+#include "core/platform/command_folder.h"
 #include "planning/fleet/second_task.h"
 #include "runtime/pipeline/camera_feed.h"
 #include "runtime/pipeline/live_input.h"
@@ -67,8 +68,10 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
   const DropRule drop = rule ? *rule : DropRule::kNone;
   if (task.frames.kind == FrameOrigin::Kind::kReadings) {
     const ReadingFeedOptions options{.rate_hz = task.rate_hz, .drop = drop};
+    series::ReadingSource source = task.frames.readings;
+    if (source.kind == series::ReadingSource::Kind::kCommand) source.target = command_in_folder(source.target, folder_);
     auto feed = task.frames.listens() ? posted_.readings_of(task, *inputs.loaded, options)
-                                      : readings_.open(task.frames.readings, *inputs.loaded, options);
+                                      : readings_.open(source, *inputs.loaded, options);
     return feed ? std::move(feed) : with_context(std::move(feed).error(), context());
   }
   if (!is_shared(task.frames)) return Error{ErrorCode::kUnsupported, fmt::format("{}: its camera is read by a node", context())};
@@ -98,6 +101,7 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
   // Those that look at it already keep the one that they have.
   if (!frames || frames->rate_hz() < demand.rate_hz || frames->timeout() < demand.timeout) {
     FrameOrigin origin = task.frames;
+    if (origin.kind == FrameOrigin::Kind::kCommand) origin.text = command_in_folder(origin.text, folder_);
     origin.timeout = demand.timeout;
     origin.hwaccel = demand.hwaccel;
     auto opened = SharedFrames::open(origin, demand.rate_hz, wanted(), !takes_images);

@@ -28,7 +28,9 @@ class TaskFeeds {
  public:
   // `tasks`: those that are known already, so that a camera is opened once for the one that wants most frames.
   // `security`: of the tasks that listen for images.
-  explicit TaskFeeds(const std::vector<FleetTask>& tasks, http::Security security = {}) : posted_(std::move(security)) {
+  // `folder`: of the fleet file, for commands.
+  explicit TaskFeeds(const std::vector<FleetTask>& tasks, http::Security security = {}, std::string folder = {})
+      : folder_(std::move(folder)), posted_(std::move(security)) {
     set_tasks(tasks);
   }
   // The tasks after an edit. Feeds that exist keep their connections.
@@ -54,6 +56,7 @@ class TaskFeeds {
   const Demand& add_demand(const FleetTask& task);
   std::shared_ptr<CropFeed> crop_feed(const std::string& second_task);
 
+  const std::string folder_;
   std::map<Key, Demand> demands_;
   std::map<Key, std::weak_ptr<SharedFrames>> open_;
   std::map<std::string, std::weak_ptr<CropFeed>> crops_;  // by the name of the second task

@@ -18,6 +18,7 @@
 #include "core/base/text.h"
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/reading_source.h"
+#include "core/platform/command_folder.h"
 #include "core/platform/environment.h"
 #include "core/platform/files.h"
 
@@ -33,12 +34,6 @@ constexpr std::size_t kTaskNameBytesMax = 56;
 // A JSON string is one in YAML too.
 std::string yaml_text(const std::string& text) {
   return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-}
-
-std::string shell_word(const std::string& text) {
-  std::string word = "'";
-  for (const char each : text) word += each == '\'' ? std::string("'\\''") : std::string(1, each);
-  return word + "'";
 }
 
 std::string video_task_name(const std::string& path) {
@@ -84,7 +79,8 @@ Status add_source(const std::string& given, const fs::path& here, Site& site) {
 
 Status add_sink(AnswerSink sink, const fs::path& here, Site& site) {
   answers::resolve_paths(sink, here.string());
-  if (sink.kind == AnswerSink::Kind::kCommand) sink.target = fmt::format("cd {} || exit; {}", shell_word(here), sink.target);
+  if (sink.kind == AnswerSink::Kind::kCommand)
+    sink.target = fmt::format("cd {} || exit; {}", shell_word(here.string()), sink.target);
   if (sink.kind == AnswerSink::Kind::kPost) {
     TIDELINE_TRY(sink.target, conceal(sink.target, fmt::format("SINK{}", site.sinks.size() + 1), site.secrets, "{}"));
   }

@@ -10,6 +10,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "core/platform/command_folder.h"
 #include "core/platform/process.h"
 #include "runtime/sinks/sink.h"
 
@@ -26,7 +27,7 @@ constexpr const char* kWrapper = R"(cd -- "$1" && /bin/sh -c "$2"; exit $?)";
 class CommandSink : public Sink {
  public:
   CommandSink(std::string command, const std::string& folder, SinkHealth& health)
-      : command_(std::move(command)), folder_(folder.starts_with('/') ? folder : "./" + folder), health_(health) {}
+      : command_(std::move(command)), folder_(command_folder(command_, folder)), health_(health) {}
 
   std::vector<Reply> send(EventBatch events, const CancelToken& cancel) override {
     const std::string line = events.front()->line + '\n';

@@ -1,0 +1,115 @@
+#include "core/platform/command_folder.h"
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+#include <system_error>
+#include <vector>
+
+#include <fmt/format.h>
+#include <glob.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "core/base/log.h"
+#include "core/base/text.h"
+
+namespace tideline {
+namespace {
+
+// Words that may name a file relative to the command's folder, in order. Targets of `>` are created, and a program without a
+// slash is found in PATH, so neither says where the command belongs. Quoted text counts whole and word by word: it may be a name
+// with spaces, or a script.
+std::vector<std::string> relative_words(std::string_view command) {
+  std::vector<std::string> words;
+  bool is_program = true;
+  bool is_output = false;
+  bool follows_cd = false;
+  for (std::size_t at = 0; at < command.size();) {
+    const char first = command[at];
+    const bool is_quoted = first == '\'' || first == '"';
+    const std::size_t begin = at + (is_quoted ? 1 : 0);
+    const std::size_t end =
+        std::min(is_quoted ? command.find(first, begin) : command.find_first_of(" \t\n;|&()<>='\"", begin), command.size());
+    const std::string_view word = command.substr(begin, end - begin);
+    at = is_quoted || word.empty() ? end + 1 : end;
+    if (word.empty()) {
+      is_output = is_output || first == '>';
+      is_program = is_program || std::string_view("\n;|&(").find(first) != std::string_view::npos;
+      continue;
+    }
+    if (!is_output && !word.starts_with('/') && (!is_program || word.find('/') != std::string_view::npos)) {
+      words.emplace_back(word);
+      if (is_quoted)
+        for (std::string& inner : relative_words(word)) words.push_back(std::move(inner));
+    }
+    if (follows_cd) break;  // later words are relative to that folder
+    follows_cd = is_program && word == "cd";
+    is_program = is_output = false;
+  }
+  return words;
+}
+
+// The files that the word, which may be a pattern, names in the folder.
+std::vector<std::string> files_named(const std::string& word, const std::string& folder) {
+  std::string pattern;
+  for (const char letter : folder) {
+    if (std::string_view("*?[\\").find(letter) != std::string_view::npos) pattern += '\\';
+    pattern += letter;
+  }
+  glob_t found{};
+  std::vector<std::string> files;
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): only GLOB_TILDE is not
+  if (::glob(fmt::format("{}/{}", pattern, word).c_str(), GLOB_NOSORT, nullptr, &found) == 0)
+    files.assign(found.gl_pathv, found.gl_pathv + found.gl_pathc);
+  ::globfree(&found);
+  return files;
+}
+
+// A link counts together with its target.
+bool belongs_to_user_or_root(const std::string& file) {
+  return std::ranges::all_of(std::array{::lstat, ::stat}, [&](const auto read) {
+    struct stat facts {};
+    return read(file.c_str(), &facts) == 0 && (facts.st_uid == 0 || facts.st_uid == ::geteuid());
+  });
+}
+
+}  // namespace
+
+std::string command_folder(std::string_view command, const std::string& beside) {
+  std::error_code ignored;
+  if (beside.empty() || std::filesystem::equivalent(beside, ".", ignored)) return ".";
+  std::string folder = beside.starts_with('/') ? beside : "./" + beside;
+  std::string missing;
+  for (const std::string& word : relative_words(command)) {
+    if (missing.empty() && !files_named(word, folder).empty()) return folder;
+    const std::vector<std::string> files = files_named(word, ".");
+    if (!std::ranges::all_of(files, belongs_to_user_or_root)) {
+      log(LogLevel::kWarning,
+          fmt::format("a command names '{}', which is not taken from the working directory because it belongs "
+                      "to another user: move it to {}",
+                      printable(word), printable(beside)));
+      return folder;
+    }
+    if (missing.empty() && !files.empty()) missing = word;
+  }
+  if (missing.empty()) return folder;
+  log(LogLevel::kWarning,
+      fmt::format("a command names '{}', which is not in {}, so it runs in the working directory: move the file "
+                  "there, or give its full path",
+                  printable(missing), printable(beside)));
+  return ".";
+}
+
+std::string command_in_folder(const std::string& command, const std::string& beside) {
+  const std::string folder = command_folder(command, beside);
+  return folder == "." ? command : fmt::format("cd {} || exit; {}", shell_word(folder), command);
+}
+
+std::string shell_word(std::string_view text) {
+  std::string word = "'";
+  for (const char letter : text) word += letter == '\'' ? std::string("'\\''") : std::string(1, letter);
+  return word + "'";
+}
+
+}  // namespace tideline
