@@ -55,14 +55,18 @@ class MqttSink : public Sink {
   MqttSink(MqttSinkSettings settings, SinkHealth& health)
       : entries_(std::move(settings.entries)),
         topic_(entries_.front().topic),
-        status_topic_(settings.publishes_status ? status_topic_of(topic_) + (settings.node.empty() ? "" : "/" + settings.node)
-                                                : ""),
-        settings_{.config = entries_.front(), .client_id = random_client_id(), .will_topic = status_topic_},
-        health_(health) {
-    if (!status_topic_.empty()) retain(status_topic_, "online");
+        is_site_(settings.is_site),
+        status_topic_(status_topic_of(topic_) + (settings.node.empty() ? "" : "/" + settings.node)),
+        health_(health),
+        settings_{.config = entries_.front(), .client_id = random_client_id(), .will_topic = status_topic_} {
+    retain(status_topic_, "online");
+    if (!is_site_)
+      settings_.on_message = [this](const MqttMessage& message) {
+        if (message.retain && !has_announced_) was_online_ = message.payload == "online";
+      };
     for (const AnswerSink& entry : entries_) {
       states_.emplace_back();
-      if (entry.home_assistant) states_.back().emplace(entry, status_topic_, settings.discovery_ids);
+      if (entry.home_assistant) states_.back().emplace(entry, is_site_ ? status_topic_ : "", settings.discovery_ids);
     }
     for (const Route& route : settings.routes)
       if (auto& states = states_[route.sink]) states->expect(route.task, route.source, route.period_ms, route.is_numeric);
@@ -100,10 +104,15 @@ class MqttSink : public Sink {
         if (states) states->look(std::chrono::steady_clock::now());
       collect_states();
     }
-    publish_retained(cancel, SteadyTime::max());
+    // The broker sends the retained status ahead of its reply to the first message that follows the subscription.
+    if (!is_site_) watch_status(cancel);
+    if (connection_->is_open()) publish_retained(cancel, SteadyTime::max());
+    has_announced_ = has_announced_ || connection_->is_open();
     if (connection_->is_open()) watch_status(cancel);
-    if (!connection_->is_open()) return Error{ErrorCode::kDisconnected, connection_->failure()};
-    return {};
+    if (connection_->is_open()) return {};
+    // Under MQTT 3.1.1 that is how a broker refuses the topic.
+    if (!is_site_ && !has_announced_ && connection_->was_closed_by_broker()) give_up_status();
+    return Error{ErrorCode::kDisconnected, connection_->failure()};
   }
 
   std::vector<Reply> send(EventBatch events, const CancelToken& cancel) override {
@@ -112,7 +121,7 @@ class MqttSink : public Sink {
     std::vector<MqttMessage> messages;
     for (const Event* event : events.first(send_singly_ > 0 ? 1 : events.size())) {
       MqttMessage message{.topic = with_names(topic_, event->task, event->source), .payload = event->line};
-      const bool is_clash = message.topic == status_topic_;
+      const bool is_clash = is_site_ && message.topic == status_topic_;
       if (is_clash || message.payload.size() > topics_[message.topic].limit.bytes_max()) {
         if (!messages.empty()) break;
         return {is_clash ? Reply::rejected(status_topic_clash(event->task, message.topic).message) : too_large()};
@@ -144,7 +153,7 @@ class MqttSink : public Sink {
         if (states) states->end();
       collect_states();
       // The broker publishes the will only for a connection that breaks.
-      if (!status_topic_.empty()) retain(status_topic_, "offline");
+      if (!settings_.will_topic.empty() && !was_online_) retain(status_topic_, "offline");
     }
     const SteadyTime deadline = std::chrono::steady_clock::now() + kFarewellTime;
     while (has_pending_work() && connection_->is_open() && std::chrono::steady_clock::now() < deadline)
@@ -171,7 +180,9 @@ class MqttSink : public Sink {
 
   Status connect(const CancelToken& cancel) {
     connection_.reset();
-    TIDELINE_TRY(connection_, MqttConnection::open(settings_, cancel));
+    auto opened = MqttConnection::open(settings_, cancel);
+    if (!opened && !is_site_ && !settings_.will_topic.empty()) opened = connect_without_status(cancel);
+    TIDELINE_TRY(connection_, std::move(opened));
     is_watching_status_ = false;
     if (!connection_->features().retain)
       health_.warn(
@@ -183,9 +194,24 @@ class MqttSink : public Sink {
     return {};
   }
 
+  // A broker may refuse a will that its ACL does not allow. A single run then does without the status.
+  Result<std::unique_ptr<MqttConnection>> connect_without_status(const CancelToken& cancel) {
+    MqttConnection::Settings plain = settings_;
+    plain.will_topic.clear();
+    TIDELINE_TRY(auto connection, MqttConnection::open(plain, cancel));
+    give_up_status();
+    return connection;
+  }
+  void give_up_status() {
+    settings_.will_topic.clear();
+    const std::lock_guard lock(mutex_);
+    retained_.erase(status_topic_);
+    std::erase(pending_, status_topic_);
+  }
+
   // Some brokers close the connection over a subscription that they do not allow; delivery matters more.
   void watch_status(const CancelToken& cancel) {
-    if (status_topic_.empty() || is_watching_status_ || subscribe_closes_ >= kClosesToBlame) return;
+    if (settings_.will_topic.empty() || is_watching_status_ || subscribe_closes_ >= kClosesToBlame) return;
     (void)connection_->subscribe(status_topic_, cancel);
     is_watching_status_ = true;
     subscribe_closes_ = connection_->was_closed_by_broker() ? subscribe_closes_ + 1 : 0;
@@ -291,11 +317,15 @@ class MqttSink : public Sink {
 
   const std::vector<AnswerSink> entries_;
   const std::string topic_;
-  const std::string status_topic_;  // empty: none
-  const MqttConnection::Settings settings_;
+  const bool is_site_;
+  const std::string status_topic_;
   SinkHealth& health_;
 
   // Of the delivery thread alone:
+  MqttConnection::Settings settings_;
+  // Of a single run. If the status was "online" before it, a site shares the prefix, and the run must not end that status.
+  bool has_announced_ = false;
+  bool was_online_ = false;
   std::unique_ptr<MqttConnection> connection_;
   std::size_t send_singly_ = 0;  // events still to be sent one at a time
   std::map<std::string, TopicHistory> topics_;
@@ -321,7 +351,7 @@ std::string status_topic_of(const std::string& topic) {
 Result<std::unique_ptr<Sink>> open_mqtt_sink(MqttSinkSettings settings, SinkHealth& health) {
   const std::string topic = settings.entries.front().topic;
   for (const Route& route : settings.routes)
-    if (settings.publishes_status && with_names(topic, route.task, route.source) == status_topic_of(topic))
+    if (settings.is_site && with_names(topic, route.task, route.source) == status_topic_of(topic))
       return status_topic_clash(route.task, status_topic_of(topic));
   auto sink = std::make_unique<MqttSink>(std::move(settings), health);
   TIDELINE_CHECK_OK(sink->check());

@@ -15,7 +15,7 @@ struct MqttSinkSettings {
   // They share broker, credentials and topic; filters, `picture` and `home_assistant` may differ. Not empty.
   std::vector<AnswerSink> entries;
   std::vector<Route> routes;  // `sink` is an index into `entries`
-  bool publishes_status = false;
+  bool is_site = false;       // as in OutletOptions
   std::shared_ptr<DiscoveryIds> discovery_ids;
   std::string node = {};  // as in OutletOptions
 };

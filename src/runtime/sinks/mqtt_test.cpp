@@ -221,10 +221,17 @@ TEST_P(MqttTest, OtherProgramsDoNotLeaveASiteOffline) {
     const auto run = open({plain_sink()});
     publish(*run, 0, 1);
     ASSERT_TRUE(delivers(*run, 1));
+    EXPECT_TRUE(stands("home/status", "online"));
   }
-  EXPECT_EQ(retained("home/status"), "");
+  EXPECT_EQ(retained("home/status"), "offline");
   const auto site = open({plain_sink()}, site_);
   ASSERT_TRUE(stands("home/status", "online"));
+  {
+    const auto run = Outlet::open({plain_sink()}, path("run"));
+    publish(**run, 0, 1);
+    ASSERT_TRUE(delivers(**run, 1));
+  }
+  EXPECT_EQ(retained("home/status"), "online");
   {
     const auto other = Outlet::open({plain_sink()}, path("other"), site_);
     publish(**other, 0, 1);

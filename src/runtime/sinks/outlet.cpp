@@ -215,7 +215,7 @@ class DeliveryOutlet final : public Outlet {
       case AnswerSink::Kind::kPost: return open_post_sink(config);
       case AnswerSink::Kind::kMqtt: break;
     }
-    MqttSinkSettings settings{.publishes_status = options.is_site, .discovery_ids = ids, .node = options.node};
+    MqttSinkSettings settings{.is_site = options.is_site, .discovery_ids = ids, .node = options.node};
     for (std::size_t i = 0; i < entries_.size(); ++i) {
       if (entries_[i]->lane != &lane) continue;
       for (Route route : options.routes) {
