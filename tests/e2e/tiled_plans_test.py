@@ -96,7 +96,10 @@ class TiledPlans(unittest.TestCase):
         self.assertEqual(plan["latency_ms"], plan["tiles"]["latency_ms"])
         self.assertEqual(plan["period_ms"], plan["latency_ms"])
         self.assertTrue(100 < plan["latency_ms"] < 200)
-        self.assertFalse(plan["do_not_split"] or any(one["chosen"] for one in plan["candidates"]))
+        self.assertFalse(plan["do_not_split"])
+        self.assertEqual([(one["kind"], one["latency_ms"]) for one in plan["candidates"] if one["chosen"]],
+                         [("tiles", plan["latency_ms"])])
+        self.assertEqual([row[0] for row in self.tideline(f"{PLAN} -o csv").stdout.splitlines()].count("*"), 1)
         self.assertEqual(self.read("tiled.json")["version"], 3)
         self.assertIn("Divide the image", self.tideline(f"{PLAN} --report plan.html --out figures").stdout)
         self.tideline("config validate tiled.json")

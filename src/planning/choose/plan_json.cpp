@@ -158,7 +158,7 @@ Json would_win_json(const PlanAnswer& answer, std::size_t candidate) {
 }
 
 Json candidate_json(const PlanAnswer& answer, const Candidate& one) {
-  Json json{{"kind", kKinds[static_cast<std::size_t>(one.kind)]}};
+  Json json{{"kind", one.plan.tiling ? "tiles" : kKinds[static_cast<std::size_t>(one.kind)]}};
   if (answer.is_placement) {
     if (one.kind == Candidate::Kind::kNative) json["name"] = one.plan.segments[0].node;
     json.update(placement_json(answer, one));

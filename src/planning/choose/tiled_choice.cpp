@@ -167,6 +167,17 @@ class TiledChoice {
     answer_.none_keeps_limits = false;
     for (auto* list : {&answer_.candidates, &answer_.pairs})
       for (Candidate& candidate : *list) candidate.is_chosen = candidate.is_tie = false;
+    if (choice_.with_candidates) list_as_chosen(answer_.candidates);
+    if (!answer_.pairs.empty()) list_as_chosen(answer_.pairs);
+  }
+
+  void list_as_chosen(std::vector<Candidate>& list) const {
+    Candidate chosen = static_cast<const Candidate&>(answer_);
+    chosen.kind = Candidate::Kind::kGiven;
+    chosen.ruled_out.clear();
+    chosen.is_chosen = true;
+    chosen.is_tie = false;
+    list.insert(std::ranges::find(list, Candidate::Kind::kRoute, &Candidate::kind), std::move(chosen));
   }
 
   const PlanChoice& choice_;
