@@ -364,6 +364,7 @@ void add_inspect_command(CLI::App& app, Context& context) {
   add_model_options(*command, arguments->model);
   // Scripts know its blocks by their numbers.
   arguments->model.cut_width = 1;
+  add_ungrouped_option(*command, arguments->model);
   command->add_option("--extract", arguments->extract, "Write blocks FIRST to LAST as a separate ONNX model")
       ->type_name("FIRST:LAST");
   command->add_option("--out", arguments->out, "Output file for --extract")->type_name("FILE");

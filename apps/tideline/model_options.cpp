@@ -152,6 +152,11 @@ CLI::Check is_codec(std::vector<std::string> before) {
   });
 }
 
+void add_ungrouped_option(CLI::App& command, ModelArguments& arguments) {
+  command.add_flag("--ungrouped", arguments.is_ungrouped,
+                   "Number the blocks of a quantised model as releases before 0.5.0 did, with cuts at float tensors too");
+}
+
 void add_result_option(CLI::App& command, std::string& result_to) {
   command
       .add_option("--result-to", result_to,
@@ -211,6 +216,7 @@ void add_run_options(CLI::App& command, RunArguments& arguments) {
       ->delimiter(',')
       ->type_name("K,K,...")
       ->excludes("--plan");
+  add_ungrouped_option(command, arguments.inputs.model);
   command
       .add_option("--exit", arguments.choice.exit,
                   "Stop at this early exit of model.yaml (an output name); works with automatic planning and with --cuts")

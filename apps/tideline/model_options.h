@@ -41,6 +41,7 @@ CLI::Check is_codec(std::vector<std::string> before = {});
 
 // --result-to.
 void add_result_option(CLI::App& command, std::string& result_to);
+void add_ungrouped_option(CLI::App& command, ModelArguments& arguments);
 
 // --tiles.
 void add_tiles_option(CLI::App& command, std::string& tiles);

@@ -42,6 +42,19 @@ TEST(BusySites, EqualTasksAreAdmittedUpToTheLimitWhateverTheirName) {
   }
 }
 
+TEST(BusySites, AFleetChoosesItsMargin) {
+  SiteNumbers site = one_server(10);
+  add_tasks(site, "door", 50, 2, 40);
+  AskedFleet asked = as_fleet(site);
+  std::vector<std::size_t> admitted;
+  for (const double margin : {1.0, kProfileMargin, 1.5}) {
+    asked.fleet.profile_margin = margin;
+    admitted.push_back(plan_fleet(asked.fleet, asked.profiles, {.threads = 1}).value().admitted());
+  }
+  EXPECT_GT(admitted[0], admitted[1]);
+  EXPECT_GT(admitted[1], admitted[2]);
+}
+
 TEST(BusySites, OneUrgentTaskDoesNotCapTheServer) {
   SiteNumbers site = one_server(20);
   add_tasks(site, "slow", 90, 0.5, 5000);

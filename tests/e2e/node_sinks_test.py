@@ -205,6 +205,8 @@ class NodeSinks(unittest.TestCase):
         self.assertIn("topic", refusal_of(answers=[{**ALARM, "topic": "elsewhere"}]))
         write_json(self.folder / "site.yaml", {**json.loads((self.folder / "site.yaml").read_text()), "result_to": "server"})
         self.assertIn("result_to: server", refusal_of())
+        write_json(self.folder / "site.yaml", {**json.loads((self.folder / "site.yaml").read_text()), "result_to": "gateway"})
+        self.site.run("config", "validate", "fleet.yaml")
 
     def test_video_is_planned_only_where_it_can_travel(self):
         def codec_for(model):

@@ -107,7 +107,8 @@ Result<nlohmann::json> Coordinator::apply_edit(Edit& edit) {
   }
   nlohmann::json changes = changes_of(edit, *edited).json();
   const bool has_new_cluster = edit.setup.fleet.cluster != setup_.fleet.cluster;
-  const bool has_new_policy = edit.setup.plan.policy != setup_.plan.policy;
+  const bool has_new_policy =
+      edit.setup.plan.policy != setup_.plan.policy || edit.setup.fleet.profile_margin != setup_.fleet.profile_margin;
   replace_tasks(std::move(*edited), edit.models);
   replace_site(edit);
   settle_feeds();

@@ -159,6 +159,8 @@ NodeCameras::NodeCameras(Setup setup) : setup_(std::move(setup)), picture_(*pict
   format.with_pictures = std::any_of(setup_.task.answers.begin(), setup_.task.answers.end(),
                                      [](const answers::AnswerSink& sink) { return sink.wants_pictures(); });
   notes_ = unused_settings(setup_.task, setup_.loaded, format.with_pictures);
+  if (setup_.cluster.result_to != ResultTo::kSource.place)
+    notes_.emplace_back("`result_to` has no effect: the node that reads the camera stores its results until they are fetched");
   format_ = std::make_shared<const ResultFormat>(std::move(format));
 }
 

@@ -381,6 +381,10 @@ Result<Chain> cut_by_work(const Model& model, ChainOptions& options, std::string
 }
 
 Result<Chain> cut(const Model& model, ChainOptions& options, const ModelArguments& arguments, std::string& note) {
+  if (arguments.is_ungrouped) {
+    options.cut_width = arguments.cut_width.value_or(1);
+    return make_ungrouped_chain(model.graph(), model.sha256(), options);
+  }
   if (!arguments.known_chains.empty()) return cut_as_known(model, options, arguments);
   if (!arguments.cut_width) return cut_by_work(model, options, note);
   options.cut_width = *arguments.cut_width;

@@ -41,6 +41,8 @@ struct ModelArguments {
   bool needs_labels = true;
   // Set by variant_arguments() (variants.h): `model` is the file of this variant of `config`.
   std::string variant = {};
+  // Also cut inside the groups of a quantised model, as releases before 0.5.0 did (models/model/quantised_groups.h).
+  bool is_ungrouped = false;
 };
 
 // An early output that model.yaml names, and the blocks up to it.

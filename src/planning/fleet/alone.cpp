@@ -67,7 +67,12 @@ std::string describe_route(const Fleet& fleet, const FleetProfiles& profiles, co
 // The highest rate below `too_high_hz` at which a task with one source is admitted alone, to about 1 %; 0: none was found.
 double admitted_rate_hz(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, double too_high_hz) {
   constexpr int kBisections = 7;
-  Fleet alone{.cluster = fleet.cluster, .models = fleet.models, .tasks = {task}, .periodic = fleet.periodic, .down = fleet.down};
+  Fleet alone{.cluster = fleet.cluster,
+              .models = fleet.models,
+              .tasks = {task},
+              .periodic = fleet.periodic,
+              .down = fleet.down,
+              .profile_margin = fleet.profile_margin};
   alone.tasks.front().allows_tiles = false;
   FleetPlanOptions options;
   options.explains_refusals = false;

@@ -154,6 +154,9 @@ struct FleetTask {
 enum class FleetModelKind : std::uint8_t { kPaper, kExtended, kQueueing };
 std::string_view to_string(FleetModelKind kind);
 
+// By default, admission takes engines to be so many times as slow as their profiles.
+inline constexpr double kProfileMargin = 1.05;
+
 struct Fleet {
   std::string folder;  // of the fleet file; empty: the current one
   std::string cluster_file;
@@ -166,6 +169,7 @@ struct Fleet {
   FleetModelKind model = FleetModelKind::kQueueing;
   bool periodic = true;                 // requests come evenly spaced, else at random
   std::vector<SiteResource> down = {};  // links that `cluster` lacks because they failed, and unreachable sources (outage.h)
+  double profile_margin = kProfileMargin;
   bool operator==(const Fleet&) const = default;
 };
 

@@ -181,7 +181,8 @@ Status read_answers(const YamlNode& yaml, Owner& owner) {
 // Settings that depend on whether a node reads the task's camera.
 Status check_node_camera(const YamlNode& entry, const Cluster& cluster, const FleetTask& task) {
   const bool is_read_by_node = task.frames.kind == FrameOrigin::Kind::kCamera;
-  if (is_read_by_node && cluster.result_to != "source")
+  const auto is_destination = [&](const FleetSource& source) { return cluster.nodes[source.node].name == cluster.result_to; };
+  if (is_read_by_node && cluster.result_to != "source" && !std::ranges::all_of(task.sources, is_destination))
     return entry.error(
         fmt::format("the results of a node's camera return to that node, but the cluster file has `result_to: {}`: remove "
                     "`result_to`, and list sinks under `events`",
@@ -582,6 +583,7 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   const YamlNode policy = map.optional("policy");
   const YamlNode kind = map.optional("model");
   const YamlNode arrivals = map.optional("arrivals");
+  const YamlNode margin = map.optional("profile_margin");
   TIDELINE_TRY(const YamlNode answers, sinks_node(map));
   TIDELINE_CHECK_OK(map.finish());
   Fleet fleet;
@@ -600,6 +602,10 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
     TIDELINE_TRY(const std::size_t index, one_of(arrivals, kArrivals));
     fleet.periodic = index == 0;
   }
+  TIDELINE_TRY(fleet.profile_margin, margin.number_or(kProfileMargin));
+  if (!(fleet.profile_margin >= 1 && fleet.profile_margin <= 10))
+    return margin.error("expected a factor from 1 (no margin) to 10, such as 1.05 for runs that are 5 % slower than profiled");
+  if (margin.present() && fleet.model == FleetModelKind::kPaper) return margin.error("`model: paper` has no margin: remove it");
   TIDELINE_TRY(const std::vector<YamlNode> model_list, models.list());
   if ((model_list.empty() && !may_be_empty) || model_list.size() > limits::kFleetModelsMax)
     return models.error(fmt::format("expected 1 to {} models, found {}", limits::kFleetModelsMax, model_list.size()));

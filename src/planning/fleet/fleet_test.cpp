@@ -18,7 +18,7 @@ TEST(FleetFile, MeansWhatItSays) {
   const auto fleet = fleet_with(
       "  - {name: door, model: net, source: cam1, rate: 5/s, deadline: 200ms, priority: 3, drop: oldest}\n"
       "  - {name: yard, model: net, source: {gw2: 0.4, gw1: 0.6}, rate: 30/min, deadline: 1s, count: 3, keep_on_source: 1}",
-      "policy: li2018\nmodel: extended\narrivals: poisson");
+      "policy: li2018\nmodel: extended\narrivals: poisson\nprofile_margin: 1");
   ASSERT_TRUE(fleet) << fleet.error().message;
   ASSERT_EQ(fleet->tasks.size(), 4u);
   EXPECT_EQ(fleet->tasks[0].name, "door");
@@ -30,6 +30,7 @@ TEST(FleetFile, MeansWhatItSays) {
   EXPECT_EQ(fleet->tasks[3].sources, (std::vector<FleetSource>{{3, 0.6}, {4, 0.4}}));
   EXPECT_EQ(fleet->model, FleetModelKind::kExtended);
   EXPECT_FALSE(fleet->periodic);
+  EXPECT_EQ(fleet->profile_margin, 1);
   EXPECT_EQ(fleet->models[0].profile, "p.json");
 }
 

@@ -65,7 +65,7 @@ Schedulability::Schedulability(const Fleet& fleet, const Demands& demands)
     resources_[place].queue = {.is_link = !demands.is_engine(place),
                                .periodic = fleet.periodic,
                                .workers = demands.capacity(place),
-                               .scale = demands.is_engine(place) ? kProfileMargin : 1};
+                               .scale = demands.is_engine(place) ? fleet.profile_margin : 1};
 }
 
 std::uint32_t Schedulability::group_for(std::size_t task, std::uint32_t cut) {
@@ -198,7 +198,7 @@ bool Schedulability::would_fit(std::size_t task, std::uint32_t cut, const Varian
 }
 
 void Schedulability::set_speed(std::uint32_t place, double times) {
-  resources_[place].queue.set_scale((demands_.is_engine(place) ? kProfileMargin : 1) / times);
+  resources_[place].queue.set_scale((demands_.is_engine(place) ? fleet_.profile_margin : 1) / times);
   mark_changed(place);
 }
 

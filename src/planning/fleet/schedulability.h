@@ -20,8 +20,6 @@
 
 namespace tideline::fleet {
 
-// Engines are taken to be so many times as slow as their profiles.
-inline constexpr double kProfileMargin = 1.05;
 // The part of a task's requests that may be late.
 inline constexpr double kLateLimit = 0.01;
 

@@ -318,6 +318,7 @@ TEST(QuantisedCuts, AStoredProfileKeepsItsOldCuts) {
     EXPECT_EQ(loaded.chain.sha256, released);
     EXPECT_EQ(loaded.chain.block_count(), 4U);
   }
+  EXPECT_EQ(load_model_bytes(bytes, "test", {.is_ungrouped = true}, {}).value().chain.sha256, released);
 }
 
 }  // namespace
