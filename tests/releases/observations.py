@@ -1,0 +1,244 @@
+"""Runs every command of a tideline program on small inputs, and lists what another program may rely on as facts.
+
+A fact is a line such as "exit 0", "key tasks[].name", "column 2 engine" or "option --rate". Values are no facts. Profiles have
+fixed times, so that plans, and with them the keys, do not depend on this machine's load.
+"""
+import csv
+import json
+import pathlib
+import random
+import re
+import shlex
+import signal
+import struct
+import subprocess
+import sys
+import urllib.error
+import urllib.request
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+sys.path.insert(0, str(ROOT / "tests/chaos"))
+
+from deployment import Deployment, Fleet, Task, own_loopback_address, write_json  # noqa: E402
+from processes import Service, wait_for  # noqa: E402
+
+DETECTOR = "detector.onnx --config model.yaml --input sample.jpg"
+PROFILES = "--profile gateway=gateway.profile.json --profile server=server.profile.json"
+JSON, BOTH = ("json",), ("json", "csv")
+PORTS = {"dashboard": 27420, "serve": 27421, "metrics": 27422, "detection": 27423}
+
+WITHOUT_NODES = [
+    ("zoo lenet5 -o lenet5.onnx", ()),
+    ("zoo ddnn -o ddnn.onnx", ()),
+    ("inspect lenet5.onnx", BOTH),
+    (f"inspect {DETECTOR}", BOTH),
+    ("inspect missing.onnx", JSON),
+    ("init lenet5.onnx --out guessed.yaml", JSON),
+    ("devices", JSON),
+    ("profile lenet5.onnx --time 0.05s --codecs fp16", BOTH),
+    ("calibrate --time 1s", BOTH),
+    (f"plan --cluster site.yaml {PROFILES}", BOTH),
+    (f"plan --cluster site.yaml {PROFILES} --pareto latency,upload", BOTH),
+    (f"plan --cluster site.yaml {PROFILES} --limit latency=0.001ms", JSON),
+    ("plan --table examples/tables/alexnet.json", BOTH),
+    ("plan --table examples/tables/site.json --objective energy", BOTH),
+    ("plan --no-such-option", ()),
+    ("sweep --table examples/tables/alexnet.json --points 3", BOTH),
+    (f"sweep --cluster site.yaml {PROFILES} --vary load:server=0..0.9 --points 3", BOTH),
+    *((f"config validate {name}", JSON) for name in ("site.yaml", "model.yaml", "fleet.yaml", "cameras.yaml", "job.yaml",
+                                                     "server.profile.json", "sample.jpg")),
+    ("fleet plan fleet.yaml", JSON),
+    ("fleet instance fleet.yaml", JSON),
+    ("evaluate lenet5.onnx --data idx:digits", BOTH),
+    ("compress lenet5.onnx --method int8 --data idx:digits --out small.onnx", BOTH),
+    ("tiles lenet5.onnx --grid 2x2", BOTH),
+    ("multiview ddnn.onnx --config examples/models/ddnn.yaml --data npy:views", BOTH),
+    ("place examples/placement/app.yaml examples/placement/city.yaml", BOTH),
+    ("place-path examples/placement/city.yaml cam1 cloud --objective price --limit delay=25ms", JSON),
+    ("place-fog examples/placement/city.yaml --delay 5ms", BOTH),
+    ("codec --list", BOTH),
+    ("codec jpeg:75 sample.jpg", BOTH),
+    ("schedule --generate c2 --servers 3 --tasks 8 --seed 1 --out city.json", ()),
+    ("schedule city.json --policy li2018 --bound --out result.json", BOTH),
+    ("schedule city.json --policy li2018 --model queueing", BOTH),
+    ("schedule --certify result.json --instance city.json", JSON),
+    ("simulate city.json --schedule result.json", BOTH),
+    ("simulate-cluster --seeds 0:1", JSON),
+    ("reproduce neurosurgeon --models senna-pos --out figures", JSON),
+    ("trust init ca", JSON),
+    ("trust issue ca gateway --role node --out gateway-trust", JSON),
+    ("trust token ca laptop --role caller --out laptop.token", JSON),
+    ("trust show gateway-trust", JSON),
+    ("trust revoke ca gateway", JSON),
+    ("trust show ca", JSON),
+    (f"local run site.yaml {DETECTOR} {PROFILES} --links none -n 2 --verify", BOTH),
+    ("status site.yaml", JSON),
+    ("completion bash", ()),
+]
+WITH_TRAINING = [
+    ("train job.yaml --out trained", BOTH),
+    ("local train job.yaml --out trained-here", BOTH),
+    ("privacy lenet5.onnx --data idx:digits --cuts 2 --samples 40 --steps 0", BOTH),
+]
+WITH_NODES = [
+    ("status site.yaml", BOTH),
+    ("status site.yaml --links", BOTH),
+    ("doctor site.yaml --no-links", JSON),
+    (f"run {DETECTOR} --cluster site.yaml {PROFILES} --cuts 2 -n 2 --verify --events run.jsonl", BOTH),
+    ("tiles lenet5.onnx --cluster site.yaml --grid 2x1 -n 2 --verify", BOTH),
+]
+WITH_FLEET = [
+    ("fleet status fleet.yaml", JSON),
+    ("fleet report fleet.yaml", BOTH),
+    ("fleet submit fleet.yaml gate --model detector --source gateway --rate 1/s --deadline 10s", JSON),
+    ("fleet remove fleet.yaml gate", JSON),
+    ("fleet reload fleet.yaml", JSON),
+]
+
+
+def keys_of(value, path=""):
+    if isinstance(value, list):
+        return {key for item in value for key in keys_of(item, path + "[]")}
+    if not isinstance(value, dict):
+        return set()
+    if path.endswith("classes"):  # its keys are whatever the last frame showed
+        return set()
+    paths = {f"{path}.{name}".lstrip("."): item for name, item in value.items()}
+    return {f"key {each}" for each in paths}.union(*(keys_of(item, each) for each, item in paths.items()))
+
+
+def facts_of(text, kind):
+    if kind == "csv":
+        return {f"column {place} {name}" for place, name in enumerate(next(csv.reader(text.splitlines()), []))}
+    if kind == "metrics":
+        samples = re.findall(r"^(\w+)(?:\{(.*)\})? ", text, re.M)
+        return {f"metric {name} {label}".strip() for name, labels in samples for label in ["", *re.findall(r'(\w+)="', labels)]}
+    try:
+        return keys_of(json.loads(text))
+    except ValueError:
+        return set()
+
+
+class Observer:
+    def __init__(self, binary, folder):
+        self.binary, self.folder, self.seen = binary, folder, {}
+        self.host = own_loopback_address()
+
+    def address(self, name):
+        return f"{self.host}:{PORTS[name]}"
+
+    def call(self, command):
+        return subprocess.run([self.binary, *shlex.split(command)], cwd=self.folder, capture_output=True, text=True, timeout=300)
+
+    def commands(self, table):
+        for command, formats in table:
+            for kind in formats or [""]:
+                line = f"{command} -o {kind}" if kind else command
+                done = self.call(line)
+                name = line.replace(self.host, "HOST")
+                self.seen[name + " (nodes up)" * (name in self.seen)] = {f"exit {done.returncode}"} | facts_of(done.stdout, kind)
+
+    def route(self, server, path, body=None, content_type="application/json"):
+        request = urllib.request.Request(f"http://{self.address(server)}{path}", body, {"Content-Type": content_type})
+        try:
+            reply = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=90)
+        except urllib.error.HTTPError as error:
+            reply = error
+        with reply:
+            text = reply.read().decode(errors="replace").replace(self.host, "HOST")
+        facts = facts_of(text, "metrics" if path == "/metrics" else "json")
+        self.seen[f"{server}: {request.get_method()} {path}"] = facts | {f"status {reply.status}"}
+        return reply.status
+
+    def options(self):
+        for section in re.split(r"^#+ (?=tideline )", self.call("manual --markdown").stdout, flags=re.M)[1:]:
+            cells = " ".join(re.findall(r"^\| `(-[^`]*)`", section, re.M))
+            self.seen[section.partition("\n")[0]] = {f"option {name}" for name in re.findall(r"(?<![\w-])--?[a-z][\w-]*", cells)}
+
+    def write_inputs(self, site):
+        site.write_site()
+        site.write_model(swapped=False)
+        site.write_fleet(Fleet(sinks=("file",), tasks=(Task("door", 0, "gateway"), Task("hall", 2, "coordinator"))))
+        fleet = json.loads((self.folder / "fleet.yaml").read_text())
+        fleet["answers"] += [site.sink("mqtt-a") | {"home_assistant": True}, site.sink("http-a")]
+        fleet["tasks"].append(fleet["tasks"][1] | {"name": "posted", "frames": {"listen": self.address("detection")}})
+        write_json(self.folder / "fleet.yaml", fleet)
+        (self.folder / "examples").symlink_to(ROOT / "examples")
+        count = 40
+        pixels = random.Random(1).randbytes(count * 32 * 32)
+        (self.folder / "digits-images-idx3-ubyte").write_bytes(struct.pack(">4I", 0x803, count, 32, 32) + pixels)
+        (self.folder / "digits-labels-idx1-ubyte").write_bytes(struct.pack(">2I", 0x801, count) + bytes(range(10)) * 4)
+        (self.folder / "views").mkdir()
+        for name, shape, data in (("x", (4, 6, 16, 16), pixels[:4 * 6 * 16 * 16]), ("y", (4,), bytes(range(4)))):
+            header = f"{{'descr': '|u1', 'fortran_order': False, 'shape': {shape}, }}".ljust(117).encode() + b"\n"
+            (self.folder / f"views/{name}.npy").write_bytes(b"\x93NUMPY\x01\x00" + struct.pack("<H", 118) + header + data)
+        write_json(self.folder / "job.yaml", {"version": 1, "model": "lenet5.onnx", "workers": 2, "rounds": 2,
+                                              "data": {"train": "idx:digits", "test": "idx:digits"},
+                                              "strategy": {"name": "sync-sgd", "batch": 4},
+                                              "optimiser": {"name": "sgd", "rate": 0.01}})
+
+    def serve(self, site):
+        (self.folder / "models/detector/1").mkdir(parents=True)
+        (self.folder / "models/detector/1/model.onnx").symlink_to(self.folder / "detector.onnx")
+        (self.folder / "models/detector/model.yaml").symlink_to(self.folder / "model.yaml")
+        server = Service("serve", [self.binary, "serve", "--models", "models", "--listen", self.address("serve")], "http://",
+                         site.log, self.folder)
+        site.callback(server.close)
+        server.start()
+        wait_for("serve is not ready", lambda: self.route("serve", "/v2/health/ready") == 200)
+        self.route("serve", "/v2/models/detector/infer", (self.folder / "sample.jpg").read_bytes(), "image/jpeg")
+        self.route("serve", "/v2/models/detector/versions/1/infer", b"{")
+        self.route("serve", "/v2/repository/index", b"{}")
+        for path in ("/v2", "/v2/health/live", "/v2/models/detector", "/v2/models/detector/config", "/v2/models/detector/ready",
+                     "/v2/models/missing", "/metrics"):
+            self.route("serve", path)
+        server.stop(signal.SIGTERM)
+
+    def fleet(self, site):
+        coordinator = site.services["coordinator"]
+        coordinator.command[-1] = self.address("dashboard")
+        coordinator.start()
+        site.wait_for_frame(Fleet(sinks=("file", "mqtt-a", "http-a"), tasks=(Task("door", 0, ""), Task("hall", 2, ""))),
+                            site.clock.frame() + 10)
+        form = (b'--x\r\nContent-Disposition: form-data; name="image"; filename="a.jpg"\r\n\r\n'
+                + (self.folder / "sample.jpg").read_bytes() + b"\r\n--x--\r\n")
+        kind = "multipart/form-data; boundary=x"
+        wait_for("no detection", lambda: self.route("detection", "/v1/vision/detection", form, kind) == 200)
+        for path in ("/v1/vision/custom/list", "/v1/vision/custom/posted", "/v1/vision/custom/missing"):
+            self.route("detection", path, form, kind)
+        wait_for("no state topics", lambda: all(f"mqtt-a/{task}/state" in site.broker.other_topics
+                                                for task in ("door", "hall", "posted")))
+        for path in ("/state", "/visits", "/metrics"):
+            self.route("dashboard", path)
+        self.route("dashboard", "/what-if", b'{"nodes": {"server": 2}}')
+        self.route("metrics", "/metrics")
+        self.commands([*WITH_FLEET, ("fleet down fleet.yaml", JSON)])
+        for arrival in list(site.arrivals.all):
+            self.seen.setdefault(f"events to {arrival.destination}", set()).update(keys_of(arrival.event))
+        # Which task and class have had their turn depends on timing.
+        for topic, payload in dict(site.broker.other_topics).items():
+            name = re.sub(r"(?<=frame_)(cat|dog|car|person)", "CLASS", re.sub("door|hall|posted|gate", "TASK", topic))
+            self.seen.setdefault(f"topic {name}", {"published"}).update(facts_of(payload, "json"))
+
+
+def observe(binary, folder):
+    """The facts of each command, route and topic."""
+    observer = Observer(binary, folder)
+    with Deployment(binary, folder, observer.host) as site:
+        observer.write_inputs(site)
+        observer.options()
+        observer.commands(WITHOUT_NODES + WITH_TRAINING)
+        issuer = Service("issuer", [binary, "trust", "serve", "ca", "--listen", site.address("issuer")], "listening on",
+                         site.log, folder)
+        site.callback(issuer.close)
+        issuer.start()
+        observer.commands([(f"trust join {site.address('issuer')} --token-file laptop.token --out laptop-trust", JSON)])
+        site.broker.start()
+        site.services["gateway"].start("--metrics", observer.address("metrics"))
+        site.services["server"].start()
+        observer.commands(WITH_NODES)
+        observer.seen["events of run"] = facts_of((folder / "run.jsonl").read_text().splitlines()[0], "json")
+        observer.serve(site)
+        observer.fleet(site)
+        observer.commands([("local fleet fleet.yaml --duration 2s --links none --dashboard off --cameras cameras.yaml", JSON)])
+    return observer.seen
