@@ -7,7 +7,7 @@
 #   make bench   runs the benchmarks and prints a report; docs/performance.md summarises it
 #   make fuzz    every fuzz target for FUZZ_SECONDS (60) each
 #   make dev     debug build with sanitizers, and its unit tests
-#   make lint    clang-tidy, ruff, mypy and tsc over all new files; make test lints those changed since the last release
+#   make lint    clang-tidy, ruff, mypy and tsc over all new files; LINT_ARGS=--changed: those changed since the last release
 #   make fmt     formats the sources;  make tidy  checks the rules of CONTRIBUTING.md
 # Without training (and its libtorch): make test CMAKE_ARGS=-DTIDELINE_TRAIN=OFF
 # A user's own ONNX Runtime: make build CMAKE_ARGS=-DONNXRUNTIME_ROOT=/opt/onnxruntime
@@ -23,30 +23,34 @@ TEST_JOBS ?= $(shell expr $(JOBS) + 1)
 NATIVE = $(shell dpkg --print-architecture)
 ARCHITECTURES ?= $(sort $(NATIVE) arm64)
 WITHOUT_TRAINING = $(findstring TIDELINE_TRAIN=OFF,$(CMAKE_ARGS))
-PACKAGE_OPTIONS = -Wno-dev -DTIDELINE_TESTS=OFF -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON $(CMAKE_ARGS)
+PACKAGE_OPTIONS = -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON
+ifneq ($(findstring -DONNXRUNTIME_ROOT=,$(CMAKE_ARGS)),)
+export TIDELINE_ENGINE = own
+endif
+
+# $(call compile,PRESET,CMAKE OPTIONS[,TARGET]). The compiler is chosen when a build folder is first configured.
+define compile
+@mkdir -p build && CXX="$$(tools/compiler)" cmake --preset $1 -Wno-dev $2 $(CMAKE_ARGS) >build/configure.log || { cat build/configure.log; exit 1; }
+@cmake --build --preset $1 -j $(JOBS) $(if $3,--target $3)
+endef
 
 setup:
 	@tools/setup
 
 # The programs alone: the tests are half of all that can be compiled, and `make test` turns them on.
 build: setup
-	@cmake --preset release -Wno-dev -DTIDELINE_TESTS=OFF -DTIDELINE_CAMERAS=ON $(CMAKE_ARGS) >build/configure.log || { cat build/configure.log; exit 1; }
-	@cmake --build --preset release -j $(JOBS)
+	$(call compile,release,-DTIDELINE_TESTS=OFF -DTIDELINE_CAMERAS=ON)
 
 demo:
 	@tools/setup demo
-	@cmake --preset release -Wno-dev -DTIDELINE_TESTS=OFF $(CMAKE_ARGS) >build/configure.log || { cat build/configure.log; exit 1; }
-	@cmake --build --preset release -j $(JOBS) --target tideline
+	$(call compile,release,-DTIDELINE_TESTS=OFF,tideline)
 	@tools/demo
 
 # Training needs libtorch, which nothing else does: the tests want it unless CMAKE_ARGS leaves training out.
 test:
 	@echo "make test: builds everything and runs every test. On two cores the first run takes about 50 minutes, a later one about 20."
 	@tools/setup $(if $(WITHOUT_TRAINING),test-without-training,test)
-	@tools/lint_scripts --changed
-	@tools/lint --changed
-	@cmake --preset release -Wno-dev -DTIDELINE_TESTS=ON -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON $(CMAKE_ARGS) >build/configure.log || { cat build/configure.log; exit 1; }
-	@cmake --build --preset release -j $(JOBS)
+	$(call compile,release,-DTIDELINE_TESTS=ON -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON)
 	@ctest --preset release -j $(TEST_JOBS) --output-on-failure --no-tests=error
 	@tools/skips build/release
 
@@ -68,14 +72,12 @@ package:
 	@for one in $(ARCHITECTURES); do packaging/image/build build/packages/tideline_*_$$one.deb build/image-$$one || exit 1; done
 
 package-native:
-	@cmake --preset release $(PACKAGE_OPTIONS) >build/configure.log || { cat build/configure.log; exit 1; }
-	@cmake --build --preset release -j $(JOBS)
-	@packaging/deb.py build/release build/packages
+	$(call compile,package,$(PACKAGE_OPTIONS))
+	@packaging/deb.py build/package build/packages
 
 package-cross:
 	@packaging/arm64/sysroot build/arm64-sysroot $(if $(WITHOUT_TRAINING),,libtorch-dev)
-	@cmake --preset arm64 $(PACKAGE_OPTIONS) >build/configure.log || { cat build/configure.log; exit 1; }
-	@cmake --build --preset arm64 -j $(JOBS)
+	$(call compile,arm64,$(PACKAGE_OPTIONS))
 	@packaging/deb.py build/arm64 build/packages
 
 soak: build
@@ -84,20 +86,18 @@ soak: build
 
 bench:
 	@tools/setup bench
-	@cmake --preset bench -Wno-dev $(CMAKE_ARGS) >build/configure.log || { cat build/configure.log; exit 1; }
-	@cmake --build --preset bench -j $(JOBS)
+	$(call compile,bench,)
 	@bench/run
 
 fuzz:
 	@tools/setup fuzz
-	@cmake --preset fuzz -Wno-dev $(CMAKE_ARGS) >build/configure.log || { cat build/configure.log; exit 1; }
-	@cmake --build --preset fuzz -j $(JOBS)
+	$(call compile,fuzz,)
 	@fuzz/run $(FUZZ_SECONDS)
 
 dev tsan:
 	@tools/setup test-without-training
-	@cmake --preset $@ -Wno-dev $(CMAKE_ARGS) >build/configure.log || { cat build/configure.log; exit 1; }
-	@cmake --build --preset $@ -j $(JOBS)
+	@tools/setup fuzz
+	$(call compile,$@,)
 	@ctest --preset $@ -j $(JOBS)
 
 fmt:
@@ -105,9 +105,10 @@ fmt:
 	@tools/tidy --unformatted | xargs -r build/format/bin/clang-format -i
 
 lint:
-	@tools/setup test-without-training
-	@tools/lint_scripts
-	@tools/lint
+	@tools/setup $(if $(WITHOUT_TRAINING),test-without-training,test)
+	@tools/setup lint
+	@tools/lint_scripts $(LINT_ARGS)
+	@tools/lint $(LINT_ARGS)
 
 tidy:
 	@tools/setup format
@@ -115,4 +116,4 @@ tidy:
 	@tools/locks
 
 clean:
-	rm -rf build/release build/dev build/tsan build/bench build/fuzz build/arm64 build/wheel build/packages
+	rm -rf build/release build/package build/dev build/tsan build/bench build/fuzz build/arm64 build/wheel build/packages

@@ -5,7 +5,8 @@
 if(ONNXRUNTIME_ROOT)
   find_path(ORT_INCLUDE onnxruntime_c_api.h REQUIRED NO_DEFAULT_PATH NO_CACHE
             PATHS "${ONNXRUNTIME_ROOT}/include" "${ONNXRUNTIME_ROOT}/include/onnxruntime" "${ONNXRUNTIME_ROOT}/include/onnxruntime/core/session")
-  find_library(ORT_LIBRARY NAMES onnxruntime libonnxruntime.so.1 REQUIRED NO_DEFAULT_PATH NO_CACHE PATHS "${ONNXRUNTIME_ROOT}/lib" "${ONNXRUNTIME_ROOT}")
+  find_library(ORT_LIBRARY NAMES onnxruntime libonnxruntime.so.1 REQUIRED NO_DEFAULT_PATH NO_CACHE
+               PATHS "${ONNXRUNTIME_ROOT}" PATH_SUFFIXES lib lib64 "lib/${CMAKE_LIBRARY_ARCHITECTURE}")
   set(ort_licences "${ONNXRUNTIME_ROOT}")
 else()
   set(ort_arch x64)

@@ -10,11 +10,18 @@ target_compile_options(tideline_flags INTERFACE -fPIC $<$<CXX_COMPILER_ID:GNU>:-
 target_compile_options(tideline_flags INTERFACE $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=524288>)
 # Without a time stamp, clang's precompiled header is the same in every build, so ccache can reuse what was compiled with it.
 target_compile_options(tideline_flags INTERFACE "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")
+# mold links the many test programs in a fraction of the time. Packages and embedders keep the system's linker.
+if(NOT TIDELINE_OPTIMISE STREQUAL "all")
+  include(CheckLinkerFlag)
+  check_linker_flag(CXX -fuse-ld=mold TIDELINE_HAS_MOLD)
+  target_link_options(tideline_flags INTERFACE $<$<BOOL:${TIDELINE_HAS_MOLD}>:-fuse-ld=mold>)
+endif()
 if(TIDELINE_WERROR)
   target_compile_options(tideline_flags INTERFACE -Werror)
 endif()
 if(TIDELINE_SANITIZE)
-  target_compile_options(tideline_flags INTERFACE -fsanitize=${TIDELINE_SANITIZE} -fno-omit-frame-pointer)
+  target_compile_options(tideline_flags INTERFACE -fsanitize=${TIDELINE_SANITIZE} -fno-omit-frame-pointer
+                         -fno-sanitize-recover=undefined $<$<CXX_COMPILER_ID:GNU>:-fno-var-tracking>)
   target_link_options(tideline_flags INTERFACE -fsanitize=${TIDELINE_SANITIZE})
 endif()
 if(TIDELINE_FUZZ)

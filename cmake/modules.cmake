@@ -59,6 +59,13 @@ function(tideline_runs_once target)
   endif()
 endfunction()
 
+# For a target that includes libtorch's headers. clang cannot compile those of version 1 as C++20, so GCC does.
+function(tideline_includes_torch target)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+    set_target_properties(${target} PROPERTIES CXX_COMPILER_LAUNCHER "${PROJECT_SOURCE_DIR}/cmake/with_gcc" DISABLE_PRECOMPILE_HEADERS ON)
+  endif()
+endfunction()
+
 # The sources of a folder are compiled as one, which takes less than half of the time of a build from nothing. Names in anonymous
 # namespaces must then differ within a folder. For work on one file: -DTIDELINE_UNITY=OFF, as the preset `dev` has it.
 function(tideline_use_unity target)

@@ -1,11 +1,22 @@
 # tideline_fuzz(NAME SOURCES... DEPENDS...): one libFuzzer target. It starts from seeds/NAME/ and is run by `make fuzz` as
 #   build/fuzz/bin/NAME_fuzz -max_total_time=60 build/fuzz/corpus/NAME fuzz/seeds/NAME
-# (the first folder takes what it finds, the second is only read).
+# (the first folder takes what it finds, the second is only read). In a build with the tests, the target is a test that replays its seeds.
+if(NOT TIDELINE_FUZZ)
+  add_library(tideline_fuzz_replay OBJECT replay.cpp)
+  target_link_libraries(tideline_fuzz_replay PRIVATE tideline_flags)
+endif()
 function(tideline_fuzz name)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPENDS" ${ARGN})
   add_executable(${name}_fuzz ${ARG_SOURCES})
   target_link_libraries(${name}_fuzz PRIVATE tideline_flags ${ARG_DEPENDS})
-  target_link_options(${name}_fuzz PRIVATE -fsanitize=fuzzer)
+  if(TIDELINE_FUZZ)
+    target_link_options(${name}_fuzz PRIVATE -fsanitize=fuzzer)
+    return()
+  endif()
+  target_link_libraries(${name}_fuzz PRIVATE tideline_fuzz_replay fmt::fmt)
+  tideline_runs_once(${name}_fuzz)
+  add_test(NAME ${name}_fuzz_seeds COMMAND ${name}_fuzz "${CMAKE_CURRENT_SOURCE_DIR}/seeds/${name}")
+  set_tests_properties(${name}_fuzz_seeds PROPERTIES LABELS unit TIMEOUT 120)
 endfunction()
 
 # Everything that reads bytes from outside, one line each.

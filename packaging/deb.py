@@ -49,7 +49,7 @@ class Build:
         self.architecture = "arm64" if self.sysroot else output("dpkg", "--print-architecture").strip()
         self.version = self.cache["CMAKE_PROJECT_VERSION"]
         self.time = int(time.time())
-        # Releases share the project's version, so the commit's time orders them for apt.
+        # The commit's time orders the builds of one version for apt.
         if (ROOT / ".git").exists():
             seconds, commit = output("git", "log", "-1", "--abbrev=8", "--format=%ct %h", cwd=ROOT).split()
             self.time = int(seconds)

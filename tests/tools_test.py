@@ -25,6 +25,7 @@ class InFolder(unittest.TestCase):
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
 
+@unittest.skipUnless((ROOT / "build/checkers/ok").exists(), "needs the linters: tools/setup lint")
 class Lint(InFolder):
     def setUp(self):
         super().setUp()
@@ -97,6 +98,15 @@ class Skips(InFolder):
         self.assertEqual(self.skips("Cameras.NotListed", ci=""), 0)
         self.assertEqual(self.skips("Tcp.NamesAndIpv6Work", ci="true"), 0)
         self.assertEqual(self.skips("OldKernels/RefusedCalls.Any/0", ci="true"), 0)
+
+    def test_python_skips_count_too(self):
+        def exit_code(name, ran, skipped):
+            self.write("Testing/Temporary/LastTest.log", f"1/2 Test: other\nRan 2 tests in 1s\n\nOK\n2/2 Test: {name}\n"
+                       f"Ran {ran} tests in 1.0s\n\nOK (skipped={skipped})\n")
+            return self.call(ROOT / "tools/skips", ".", CI="true").returncode
+
+        self.assertEqual([exit_code("nat_test", 9, 3), exit_code("nat_test", 0, 1), exit_code("nat_test", 9, 9),
+                          exit_code("not_listed", 9, 1)], [0, 1, 1, 1])
 
 
 if __name__ == "__main__":

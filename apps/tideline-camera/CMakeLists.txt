@@ -9,3 +9,4 @@ target_link_libraries(tideline-camera PRIVATE
   tideline_flags tideline_base tideline_camera tideline_image tideline_input curl ffmpeg fmt::fmt)
 tideline_use_precompiled(tideline-camera tideline_pch)
 tideline_use_unity(tideline-camera)
+target_link_libraries(tideline-camera PRIVATE tideline_version)

@@ -15,6 +15,7 @@
 #include "core/base/backoff.h"
 #include "core/endpoints/camera_limits.h"
 #include "core/endpoints/timeouts.h"
+#include "core/version/version.h"
 #include "decode.h"
 #include "http_camera.h"
 #include "microphone.h"
@@ -101,12 +102,12 @@ int main(int argc, char** argv) {
   }
   const std::size_t sampled = argc == 3 && std::string_view(argv[1]) == "--sample" ? std::strtoull(argv[2], nullptr, 10) : 0;
   if ((argc > 1 && sampled == 0) || ::isatty(STDIN_FILENO)) {
-    const bool wants_version = argc == 2 && std::string_view(argv[1]) == "--version";
-    std::fputs(wants_version
-                   ? "tideline-camera 0.1.0\n"
-                   : "tideline-camera is started by `tideline`, for each camera that it reads or whose video it decodes\n",
-               wants_version ? stdout : stderr);
-    return wants_version ? EXIT_SUCCESS : 2;
+    if (argc == 2 && std::string_view(argv[1]) == "--version") {
+      std::printf("tideline-camera %s\n", tideline::version());
+      return EXIT_SUCCESS;
+    }
+    std::fputs("tideline-camera is started by `tideline`, for each camera that it reads or whose video it decodes\n", stderr);
+    return 2;
   }
   guard();
   Orders orders;

@@ -14,3 +14,4 @@ target_link_libraries(tideline-train PRIVATE
   CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt)
 tideline_runs_once(tideline-train)
 tideline_use_unity(tideline-train)
+target_link_libraries(tideline-train PRIVATE tideline_version)

@@ -10,6 +10,7 @@
 
 #include "../tideline/output.h"
 #include "../tideline/signals.h"
+#include "core/version/version.h"
 #include "train_commands.h"
 
 namespace tideline::app {
@@ -20,7 +21,7 @@ int run(int argc, char** argv) {
   block_signals();
   guard_output([] { return context.output == Output::kJson; });
   CLI::App app("Coordinator and workers of training; started by `tideline train`.", "tideline-train");
-  app.set_version_flag("--version", "tideline-train 0.1.0");
+  app.set_version_flag("--version", std::string("tideline-train ") + tideline::version());
   app.add_flag("-q,--quiet", context.quiet, "Print no progress or notes to standard error");
   app.require_subcommand(1);
   app.fallthrough();

@@ -55,7 +55,14 @@ target_link_libraries(tideline PRIVATE
   tideline_doctor tideline_health
   CLI11::CLI11 nlohmann_json::nlohmann_json)
 tideline_runs_once(tideline)
+# The linker keeps the first copy of each template and inline function, so the request path comes before the unoptimised code.
+if(TIDELINE_OPTIMISE STREQUAL "requests")
+  foreach(name IN ITEMS transport wire client node pipeline executors events results sinks streams camera tasks http kserve serve)
+    target_link_options(tideline PRIVATE "LINKER:--whole-archive,$<TARGET_FILE:tideline_${name}>,--no-whole-archive")
+  endforeach()
+endif()
 tideline_use_unity(tideline)
+target_link_libraries(tideline PRIVATE tideline_version)
 # Large sources that change often: fewer of them at once, so that a change compiles less.
 set_target_properties(tideline PROPERTIES UNITY_BUILD_BATCH_SIZE 8)
 tideline_test(inspect_command_test SOURCES cmd_inspect_test.cpp DEPENDS tideline_model onnx_proto nlohmann_json::nlohmann_json LABEL e2e)

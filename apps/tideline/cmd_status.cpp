@@ -246,13 +246,14 @@ class SiteStatus {
     node_table_.add({name,
                      status->draining ? "drains" : "yes",
                      status->engine,
-                     status->workers,
                      status->threads,
                      {memory_text(*status), static_cast<double>(status->memory_bytes)},
                      status->segments_loaded,
                      status->requests_running,
                      status->requests_done,
-                     status->requests_failed});
+                     status->requests_failed,
+                     status->workers,
+                     printable(status->version)});
     for (const std::string& note : setting_mismatches(cluster_.nodes[i], *status)) node_table_.add_note("  " + note);
     for (const auto& away : status->cameras_away)
       node_table_.add_note(fmt::format("  camera '{}' of {}: {}", away.camera, name, printable(away.trouble, kMessageBytesMax)));
@@ -269,13 +270,14 @@ class SiteStatus {
   Table node_table_{{{"node", "node", Table::kLeft},
                      {"up", "up", Table::kLeft},
                      {"engine", "engine", Table::kLeft},
-                     {"workers", "workers"},
                      {"threads", "threads"},
                      {"memory", "memory_bytes"},
                      {"segments", "segments_loaded"},
                      {"running", "requests_running"},
                      {"done", "requests_done"},
-                     {"failed", "requests_failed"}}};
+                     {"failed", "requests_failed"},
+                     {"workers", "workers"},
+                     {"version", "version", Table::kLeft}}};
   Table link_table_{{{"from", "from", Table::kLeft},
                      {"to", "to", Table::kLeft},
                      {"rtt", "rtt_ms"},

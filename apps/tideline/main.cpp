@@ -7,6 +7,7 @@
 
 #include "commands.h"
 #include "completion.h"
+#include "core/version/version.h"
 #include "output.h"
 #include "signals.h"
 #include "usage_secrets.h"
@@ -41,7 +42,7 @@ int run(int argc, char** argv) {
   guard_output([] { return context.output == Output::kJson; });
 
   CLI::App app("Finds where each layer of a neural network should run (device, edge or cloud), and runs it there.", "tideline");
-  app.set_version_flag("--version", "tideline 0.1.0");
+  app.set_version_flag("--version", std::string("tideline ") + tideline::version());
   app.add_flag("-q,--quiet", context.quiet, "Print no progress or notes to standard error");
   app.require_subcommand(1);
   app.set_help_all_flag("--help-all", "Help for every subcommand");

@@ -1,6 +1,7 @@
 add_executable(train_bench train_bench.cpp)
 target_link_libraries(train_bench PRIVATE tideline_flags tideline_train_engine tideline_data tideline_zoo tideline_base fmt::fmt)
 add_executable(library_bench library_bench.cpp)
+tideline_includes_torch(library_bench)
 target_include_directories(library_bench SYSTEM PRIVATE "${TORCH_INCLUDE}/torch/csrc/api/include")
 target_link_libraries(library_bench PRIVATE tideline_flags tideline_train_engine tideline_data tideline_zoo fmt::fmt torch)
 add_executable(step_bench step_bench.cpp)

@@ -20,6 +20,7 @@
 
 #include "control/api/deployment.h"
 #include "core/base/limits.h"
+#include "core/version/version.h"
 #include "models/hub/resolve.h"
 #include "models/load/load.h"
 #include "models/model/declarations.h"
@@ -347,7 +348,7 @@ NB_MODULE(_native, module) {
   tideline::python::bind_options(module);
   tideline::python::bind_session(module);
   module.def("plan", &tideline::python::make_plan);
-  module.attr("__version__") = TIDELINE_VERSION;
+  module.attr("__version__") = tideline::version();
   module.attr("ERROR_CODES") = tideline::python::error_codes();
   module.attr("IN_FLIGHT_MAX") = tideline::limits::kStreamInFlightMax;
 }

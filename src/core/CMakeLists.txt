@@ -1,4 +1,5 @@
 add_subdirectory(base)
+add_subdirectory(version)
 add_subdirectory(platform)
 add_subdirectory(sqlite)
 add_subdirectory(tensor)

@@ -65,8 +65,8 @@ class Resources(unittest.TestCase):
             self.assertEqual(values[part].keys(), schema["properties"][part]["properties"].keys())
 
     def test_the_chart_has_the_version_of_the_program(self):
-        version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
-        self.assertIn(f"project(tideline VERSION {version} ", (ROOT / "CMakeLists.txt").read_text())
+        chart, version = yaml.safe_load((CHART / "Chart.yaml").read_text()), (ROOT / "VERSION").read_text().strip()
+        self.assertEqual((chart["version"], chart["appVersion"]), (version, version))
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 """The installed wheel behaves like onnxruntime, which is the judge. Run by `run`, in an environment outside the checkout."""
 import concurrent.futures
+import importlib.metadata
 import itertools
 import json
 import os
@@ -10,7 +11,6 @@ import signal
 import subprocess
 import sys
 import threading
-import tomllib
 import unittest
 
 import numpy as np
@@ -62,8 +62,9 @@ class Installation(WheelCase):
         self.assertFalse(package.is_relative_to(ROOT))
         for binary in (package / "bin/tideline", tideline._native.__file__):
             self.assertRegex(run("ldd", binary), rf"libonnxruntime.so.1 => {package}/")
-        version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
-        self.assertEqual((run(COMMAND, "--version"), tideline.__version__), (f"tideline {version}\n", version))
+        version = (ROOT / "VERSION").read_text().strip()
+        self.assertEqual((importlib.metadata.version("tideline"), tideline.__version__.partition("+")[0]), (version, version))
+        self.assertEqual(run(COMMAND, "--version"), f"tideline {tideline.__version__}\n")
         for name in ("onnxruntime/LICENSE", "nanobind/LICENSE"):
             self.assertTrue((package / "share/doc/tideline/third-party" / name).exists(), name)
 

@@ -1,5 +1,5 @@
 # What programs call: deploy a model, run it, profile a site.
-tideline_library(api ONCE
+tideline_library(api
   SOURCES advice.cpp deployment.cpp model_files.cpp node_settings.cpp profile_cache.cpp regrouped_profile.cpp request_model.cpp run.cpp site_profiles.cpp
   DEPENDS tideline_base tideline_cascade tideline_choose tideline_client tideline_cluster tideline_cost tideline_deploy tideline_events tideline_executors
           tideline_gating tideline_input tideline_load tideline_model tideline_pipeline tideline_platform tideline_profile

@@ -1,5 +1,5 @@
 # A fleet that is kept up: the coordinator, its state, its control.
-tideline_library(coordinator ONCE
+tideline_library(coordinator
   SOURCES camera_gates.cpp control.cpp coordinator.cpp coordinator_adapt.cpp coordinator_control.cpp coordinator_costs.cpp coordinator_news.cpp coordinator_plan.cpp coordinator_tiles.cpp
           coordinator_trial.cpp fallback_plan.cpp fleet_controller.cpp fleet_groups.cpp fleet_term.cpp fleet_view.cpp
           group_cameras.cpp group_news.cpp result_format.cpp retired_results.cpp

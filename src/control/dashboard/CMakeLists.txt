@@ -7,7 +7,7 @@ add_custom_command(OUTPUT "${page_source}" VERBATIM
                    COMMAND "${CMAKE_COMMAND}" "-DOUT=${page_source}" "-DFOLDER=${CMAKE_CURRENT_SOURCE_DIR}/files"
                            "-DFILES=${page_names}" -P "${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake"
                    DEPENDS ${page_paths} embed.cmake)
-tideline_library(dashboard ONCE
+tideline_library(dashboard
   SOURCES fleet_metrics.cpp guard.cpp newest_answers.cpp past.cpp patch.cpp site_json.cpp site_page.cpp
           visit_history.cpp visit_routes.cpp visit_store.cpp what_if.cpp "${page_source}"
   DEPENDS tideline_coordinator tideline_tasks tideline_fleet tideline_http tideline_sinks tideline_cluster tideline_platform

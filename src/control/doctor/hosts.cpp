@@ -8,6 +8,11 @@
 
 #include "control/api/node_settings.h"
 #include "control/doctor/checks.h"
+#include "core/base/text.h"
+#include "core/version/version.h"
+#include "net/wire/private_messages.h"
+#include "net/wire/stream_cursor.h"
+#include "net/wire/stream_messages.h"
 
 namespace tideline::doctor {
 namespace {
@@ -21,15 +26,51 @@ constexpr Bytes kDiskBytesLow = 1'000'000'000;
 struct Feature {
   std::uint64_t capability;
   std::string_view name;
+  bool is_of_cameras = false;  // only a node that keeps streams announces it
 };
-constexpr std::array<Feature, 6> kFeatures{{{wire::kCapHealth, "TLS"},
-                                            {wire::kCapTerms, "fencing of coordinators"},
-                                            {wire::kCapWorkers, "concurrent runs"},
-                                            {wire::kCapMeasures, "remote profiling"},
-                                            {wire::kCapStreams, "cameras"},
-                                            {wire::kCapFlow, "forwarding"}}};
+// One capability stands for all that came with it. The newest first.
+constexpr auto kFeatures = std::to_array<Feature>({{wire::kCapPrivate, "noise and private inference"},
+                                                   {wire::kCapSharedCaches, "shared caches"},
+                                                   {wire::kCapStreamVisits, "zones, series and sound", true},
+                                                   {wire::kCapStreamVariants, "variants on its cameras"},
+                                                   {wire::kCapHealth, "TLS"},
+                                                   {wire::kCapTerms, "fencing of coordinators"},
+                                                   {wire::kCapStreamFallback, "fail-over of its cameras", true},
+                                                   {wire::kCapStreamScale, "scaled camera frames", true},
+                                                   {wire::kCapWorkers, "concurrent runs"},
+                                                   {wire::kCapStreamSinks, "sinks", true},
+                                                   {wire::kCapExpiry, "motion filters and expiring caches"},
+                                                   {wire::kCapAsks, "multi-view groups"},
+                                                   {wire::kCapRecalls, "strips"},
+                                                   {wire::kCapCaches, "feature caches"},
+                                                   {wire::kCapGates, "early exits"},
+                                                   {wire::kCapMeasures, "remote profiling"},
+                                                   {wire::kCapStreams, "cameras"},
+                                                   {wire::kCapCodecs, "codecs"},
+                                                   {wire::kCapFlow, "forwarding"}});
 
-// All releases so far call themselves 0.1.0, so their capabilities tell them apart.
+std::string missing_features(std::uint64_t capabilities) {
+  // Every release with terms has cursors too, so this node was started without streams.
+  const bool has_no_streams = (capabilities & wire::kCapTerms) != 0 && (capabilities & wire::kCapStreamCursor) == 0;
+  std::vector<std::string_view> missing;
+  for (const Feature& feature : kFeatures)
+    if ((capabilities & feature.capability) == 0 && !(feature.is_of_cameras && has_no_streams)) missing.push_back(feature.name);
+  return fmt::format("{}", fmt::join(missing, "; "));
+}
+
+// All releases before 0.8.0 call themselves 0.1.0, so their capabilities tell them apart.
+void check_version(Examination& examination, const Node& node, const NodeReply& reply) {
+  const std::string versions = fmt::format("runs version {}, and this program is {}", printable(reply.status.version), version());
+  if (const std::string missing = missing_features(reply.capabilities.value_or(~std::uint64_t{0})); !missing.empty())
+    examination.add(Severity::kWarning, Check::kVersion, node.name, fmt::format("{}. It lacks {}", versions, missing),
+                    "upgrade it (docs/operate/upgrade.md)");
+  else if (reply.status.version != version())
+    examination.add(Severity::kNote, Check::kVersion, node.name, versions,
+                    reply.capabilities ? "upgrade the older one (docs/operate/upgrade.md)"
+                                       : "run `tideline doctor` on a machine that reaches it directly, to see what it lacks");
+}
+
+// Of a node whose status has no clock.
 void add_earlier_release(Examination& examination, std::size_t index) {
   const Survey& survey = examination.report.survey;
   const std::string& name = examination.cluster.nodes[index].name;
@@ -42,12 +83,9 @@ void add_earlier_release(Examination& examination, std::size_t index) {
                            fmt::format("upgrade '{}'", forwarder));
   }
   const std::uint64_t capabilities = survey.nodes[index].reply->capabilities.value_or(~std::uint64_t{wire::kCapHealth});
-  std::vector<std::string_view> missing;
-  for (const Feature& feature : kFeatures)
-    if ((capabilities & feature.capability) == 0) missing.push_back(feature.name);
   examination.add(
       Severity::kWarning, Check::kVersion, name,
-      fmt::format("runs an earlier release, without {}. Its clock and disk are not checked", fmt::join(missing, ", ")),
+      fmt::format("runs an earlier release, without {}. Its clock and disk are not checked", missing_features(capabilities)),
       "upgrade it (docs/operate/upgrade.md)");
 }
 
@@ -113,6 +151,7 @@ void check_hosts(Examination& examination) {
       add_earlier_release(examination, i);
       continue;
     }
+    check_version(examination, node, *reply);
     const auto clock = static_cast<std::int64_t>(reply->status.clock_unix_ms);
     offsets.push_back(
         {i, std::chrono::milliseconds(clock - reply->received_unix_ms), std::chrono::milliseconds(clock - reply->sent_unix_ms)});

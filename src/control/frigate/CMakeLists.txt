@@ -3,7 +3,7 @@ tideline_library(frigate_protocol
   SOURCES frame.cpp protocol.cpp
   DEPENDS tideline_base tideline_image tideline_results tideline_tensor
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
-tideline_library(frigate ONCE
+tideline_library(frigate
   SOURCES detector.cpp detector_cache.cpp model_folder.cpp model_setup.cpp model_types.cpp offload.cpp reply_server.cpp service.cpp
   DEPENDS tideline_frigate_protocol tideline_api tideline_autoconfig tideline_events tideline_metrics tideline_model tideline_platform
           tideline_choose tideline_client tideline_transport

@@ -3,7 +3,7 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS openapi.json)
 file(READ openapi.json openapi)
 set(embedded_source "${CMAKE_CURRENT_BINARY_DIR}/embedded.cpp")
 configure_file(embedded.cpp.in "${embedded_source}" @ONLY)
-tideline_library(serve ONCE
+tideline_library(serve
   SOURCES inference_service.cpp repository.cpp request_queue.cpp served_model.cpp "${embedded_source}"
   DEPENDS tideline_api tideline_base tideline_events tideline_http tideline_image tideline_kserve tideline_metrics tideline_platform
           tideline_results

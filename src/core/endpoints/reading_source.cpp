@@ -9,6 +9,7 @@
 
 #include "core/base/address.h"
 #include "core/base/address_parts.h"
+#include "core/base/characters.h"
 #include "core/base/text.h"
 #include "core/endpoints/timeouts.h"
 #include "core/platform/environment.h"

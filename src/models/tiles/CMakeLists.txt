@@ -1,5 +1,5 @@
 # Parts of a network that run piece by piece.
-tideline_library(tiles ONCE
+tideline_library(tiles
   SOURCES op_reach.cpp overlaps.cpp picture_part.cpp strip_picture.cpp strips.cpp tile_crew.cpp tiles.cpp tiling.cpp
           receipt.cpp tile_load.cpp tile_scheduler.cpp zero_pad.cpp
   DEPENDS tideline_base tideline_tensor tideline_model

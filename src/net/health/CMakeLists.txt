@@ -1,5 +1,5 @@
 # What a client observes of links and nodes.
-tideline_library(health ONCE
+tideline_library(health
   SOURCES change_points.cpp link_prober.cpp measured_load.cpp survey.cpp
   DEPENDS tideline_base tideline_client tideline_cluster tideline_platform tideline_transport tideline_trust tideline_wire
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json)

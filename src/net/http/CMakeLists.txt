@@ -1,5 +1,5 @@
 # HTTP for recorders, pages and scripts: the server, its authentication and HTTPS, forms, and DeepStack's interface.
-tideline_library(http ONCE
+tideline_library(http
   SOURCES admission.cpp authenticator.cpp beast_server.cpp credential.cpp deepstack.cpp feed.cpp form.cpp password_checker.cpp
           security.cpp server_certificate.cpp stream.cpp watched_files.cpp
   DEPENDS tideline_base tideline_platform tideline_results

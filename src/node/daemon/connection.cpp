@@ -11,6 +11,7 @@
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/platform/host.h"
+#include "core/version/version.h"
 #include "net/transport/silence.h"
 #include "net/trust/names.h"
 #include "net/wire/stream_cursor.h"
@@ -276,7 +277,7 @@ Status NodeConnection::handle_control(const Frame& frame) {
 wire::NodeStatus NodeConnection::status() const {
   wire::NodeStatus status;
   status.name = core_.options.name;
-  status.version = "0.1.0";
+  status.version = version();
   status.engine = core_.engine.version();
   status.threads = static_cast<std::uint32_t>(core_.engine.threads());
   status.uptime_ms = nanoseconds(Clock::now() - core_.started_at) / 1'000'000;

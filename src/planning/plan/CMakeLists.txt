@@ -1,4 +1,4 @@
-tideline_library(plan ONCE
+tideline_library(plan
   SOURCES deliver.cpp image_cuts.cpp lower.cpp plan.cpp tiling.cpp verify.cpp
   DEPENDS tideline_base tideline_cluster tideline_codec tideline_model
   PRIVATE nlohmann_json::nlohmann_json)

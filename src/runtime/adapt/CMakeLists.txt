@@ -1,5 +1,5 @@
 # Re-planning and fail-over: the controller, and the executor that follows it.
-tideline_library(adapt ONCE
+tideline_library(adapt
   SOURCES adaptive_executor.cpp conditions.cpp controller.cpp deadline_executor.cpp model_replanner.cpp scenario.cpp
           simulator.cpp switching_executor.cpp
   DEPENDS tideline_base tideline_choose tideline_client tideline_cluster tideline_executors tideline_health tideline_planner

@@ -1,5 +1,5 @@
 # Pictures of cameras; what links FFmpeg's libraries is a program of its own (apps/tideline-camera).
-tideline_library(camera ONCE
+tideline_library(camera
   SOURCES camera.cpp camera_link.cpp camera_moment.cpp first_frame.cpp frame_cutter.cpp frame_format.cpp frame_rules.cpp frame_scale.cpp
           picture_head.cpp program.cpp sound_block.cpp video_decoder.cpp video_group.cpp video_piece.cpp video_sample.cpp
   DEPENDS tideline_base tideline_endpoints tideline_input tideline_platform

@@ -1,5 +1,5 @@
 # A second model on the crops of a detector.
-tideline_library(cascade ONCE
+tideline_library(cascade
   SOURCES cascade.cpp cascade_executor.cpp crop.cpp
   DEPENDS tideline_base tideline_endpoints tideline_events tideline_executors tideline_image tideline_load tideline_platform
           tideline_results

@@ -1,5 +1,5 @@
 # The ways to run one request.
-tideline_library(executors ONCE
+tideline_library(executors
   SOURCES cut_executor.cpp divided_executor.cpp divided_layer.cpp executor.cpp local_executor.cpp
           neuron_executor.cpp private_executor.cpp replica_executor.cpp stateful_executor.cpp
           strip_executor.cpp tile_executor.cpp tiling_executor.cpp tiling_node.cpp

@@ -1,5 +1,5 @@
 # Gates at the source: motion filter, frame cache, filter model.
-tideline_library(gating ONCE
+tideline_library(gating
   SOURCES cache_placement.cpp filter_model.cpp gate_counts.cpp gate_tally.cpp gated_reference.cpp reference_state.cpp result_origin.cpp
           silence_filter.cpp source_gates.cpp source_rules.cpp
   DEPENDS tideline_base tideline_choose tideline_client tideline_cluster tideline_executors tideline_gates tideline_load tideline_model

@@ -1,5 +1,5 @@
 # Sources of frames, and the request loop.
-tideline_library(pipeline ONCE
+tideline_library(pipeline
   SOURCES camera_feed.cpp command_output.cpp live_input.cpp live_source.cpp pipeline.cpp queue_feed.cpp scaled_input.cpp source.cpp stream.cpp
   DEPENDS tideline_base tideline_camera tideline_executors tideline_gates tideline_image tideline_load tideline_platform
           tideline_series

@@ -1,5 +1,5 @@
 # Event delivery: filters, queues and spools, and the sinks for files, commands, pictures, MQTT brokers and HTTP servers.
-tideline_library(sinks ONCE
+tideline_library(sinks
   SOURCES command_sink.cpp delivery.cpp destination.cpp event.cpp event_filter.cpp event_queue.cpp file_sink.cpp filter_state.cpp
           marked_picture.cpp mqtt_connection.cpp mqtt_sink.cpp outlet.cpp picture_sink.cpp post_sink.cpp
           sink_health.cpp spool.cpp spool_migration.cpp task_states.cpp value_states.cpp zone_states.cpp

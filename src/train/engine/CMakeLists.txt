@@ -11,9 +11,11 @@ tideline_library(train_engine
   SOURCES algebra.cpp layout_operators.cpp net.cpp operators.cpp step_operators.cpp
   DEPENDS tideline_base tideline_tensor tideline_train_graph
   PRIVATE fmt::fmt torch)
+tideline_includes_torch(tideline_train_engine)
 # As one test: each start loads libtorch for half a second.
 tideline_test(train_engine_test WHOLE SOURCES gradients_test.cpp net_test.cpp
               DEPENDS tideline_train_engine tideline_data tideline_engine tideline_model tideline_zoo onnx_proto torch)
 if(TIDELINE_TESTS)
+  tideline_includes_torch(train_engine_test)
   set_source_files_properties(gradients_test.cpp net_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
