@@ -19,7 +19,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto again = parse_input_section_json(write_input_section(*config->input));
     if (!again || *again != *config->input) std::abort();
   }
-  if (const auto config = parse_model_config(text, "model.yaml"); config && config->output) {
+  if (const auto config = parse_model_config(text, "model.yaml"); config && config->output && !config->output->steps.empty()) {
     const auto again = parse_output_steps(write_output_steps(config->output->steps));
     if (!again || *again != config->output->steps) std::abort();
   }

@@ -25,6 +25,7 @@
 #include "models/load/configured.h"
 #include "models/load/load.h"
 #include "models/model/noise_op.h"
+#include "models/model/own_label.h"
 #include "page_file.h"
 
 namespace tideline::app {
@@ -82,6 +83,19 @@ Result<ModelOptions> model_options(const EvaluateArguments& arguments, const Con
                                                          printable(fmt::format("{}", fmt::join(exits, ", ")), 400)))};
   options.outputs = {arguments.exit};
   return options;
+}
+
+// A label counts by its position among the classes, as in results. Scores stay as they are, since the loss needs all of them.
+Status settle_own_label(const Context& context, Model& model, const Configured& configured) {
+  const std::optional<OwnLabel>& label = own_label(model);
+  if (!label || !configured.output) return {};
+  const std::string& judged = model.graph().tensor(model.graph().outputs.front()).spec.name;
+  if (judged == label->output) return rank_by_own_label(model, configured.output->steps);
+  if (judged == label->scores && !label->is_top_score)
+    print_note(context, fmt::format("the top score in '{}' is evaluated, which need not be the model's label; to evaluate the "
+                                    "label, set `tensors: [{}]` and `steps: [argmax]` in the output section",
+                                    printable(label->scores), printable(label->output)));
+  return {};
 }
 
 void note_output(const Context& context, const Model& model, const Configured& configured) {
@@ -167,7 +181,8 @@ Status run_evaluate(const Context& context, const EvaluateArguments& arguments) 
   TIDELINE_TRY(Configured configured, configure(given));
   const std::vector<std::string> labels = configured.output ? configured.output->labels : std::vector<std::string>();
   TIDELINE_TRY(const ModelOptions wanted, model_options(arguments, configured));
-  TIDELINE_TRY(const Model model, read_model(arguments.model, wanted));
+  TIDELINE_TRY(Model model, read_model(arguments.model, wanted));
+  TIDELINE_CHECK_OK(settle_own_label(context, model, configured));
   TIDELINE_CHECK_OK(check_noise_op(model.graph(), {}, ShapeOps::kIgnore));
   if (model.graph().noise) print_note(context, "each sample gets " + describe(*model.graph().noise));
   if (arguments.exit.empty()) note_output(context, model, configured);

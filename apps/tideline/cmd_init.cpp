@@ -178,7 +178,9 @@ Status run_init(const Context& context, InitArguments arguments) {
                               {"accuracy", trial.accuracy()},
                               {"loss", trial.loss ? nlohmann::ordered_json(*trial.loss) : nlohmann::ordered_json()}});
   if (is_prose(context)) fmt::print("wrote {}\n", printable(arguments.out, 400));
-  if (kind == SampleKind::kArray || kind == SampleKind::kSound) {
+  const bool has_steps = reading.config.output && !reading.config.output->steps.empty();
+  if (has_photo && !has_steps) print_note(context, "raw outputs cannot be drawn, so no picture is written");
+  if (kind == SampleKind::kArray || kind == SampleKind::kSound || (has_photo && !has_steps)) {
     TIDELINE_TRY(const PhotoAnswer answer,
                  answer_sample(arguments.model, arguments.out, arguments.input, arguments.threads, StepBar(context).control()));
     for (const std::string& note : answer.notes) print_note(context, printable(note, 400));
@@ -187,7 +189,7 @@ Status run_init(const Context& context, InitArguments arguments) {
       fmt::print("for {}{}: {}\n", kind == SampleKind::kSound ? "the first window of " : "", printable(arguments.input, 400),
                  printable(answer.found.empty() ? json["answer"].dump() : fmt::format("{}", fmt::join(answer.found, ", ")), 400));
   }
-  if (has_photo) {
+  if (has_photo && has_steps) {
     TIDELINE_TRY(const PhotoAnswer answer,
                  answer_photo(arguments.model, arguments.out, arguments.input, arguments.threads, StepBar(context).control()));
     for (const std::string& note : answer.notes) print_note(context, printable(note, 400));

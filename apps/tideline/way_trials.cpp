@@ -194,9 +194,13 @@ double WayTrial::accuracy() const {
 
 Result<std::vector<WayTrial>> try_ways(const Context& context, const std::string& model, const Reading& reading,
                                        const std::string& folder, int threads) {
-  if (!reading.config.input || !reading.config.output)
+  if (!reading.config.input)
     return Error{ErrorCode::kUnsupported,
                  fmt::format("{} does not take images: use `tideline evaluate` with arrays", printable(reading.model))};
+  if (!reading.config.output || reading.config.output->steps.empty())
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("labelled images can only evaluate classes and boxes, but {} is {}: run without --data",
+                             printable(reading.model), printable(reading.what))};
   const OutputKind last = reading.config.output->steps.back().kind;
   const bool has_boxes = last == OutputKind::kBoxes || last == OutputKind::kNms;
   if (!has_boxes && last != OutputKind::kTopk)

@@ -1,6 +1,6 @@
 # What a model.yaml would say, found in the model itself: its file, the files beside it, and what it answers when it runs once.
 tideline_library(autoconfig ONCE
-  SOURCES aspect_ratio.cpp box_fit.cpp box_guess.cpp clues.cpp first_run.cpp hub_files.cpp hub_preparation.cpp known_labels.cpp model_yaml.cpp
+  SOURCES aspect_ratio.cpp box_fit.cpp box_guess.cpp clues.cpp first_run.cpp hub_files.cpp hub_preparation.cpp known_labels.cpp label_guess.cpp model_yaml.cpp
           output_guess.cpp preparation.cpp python_text.cpp reading.cpp signal_guess.cpp
   DEPENDS tideline_base tideline_tensor tideline_platform tideline_input tideline_output tideline_model tideline_engine
   PRIVATE tideline_image tideline_series fmt::fmt nlohmann_json::nlohmann_json)

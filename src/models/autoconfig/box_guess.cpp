@@ -134,7 +134,37 @@ class Guessing {
   bool is_row_per_cell(std::int64_t rows) const { return rows == cells(1) || rows == cells(3); }
   BoxGuess::Basis basis_of_yolo() const { return clues_.is_ultralytics() ? kDeclared : kNumbers; }
 
-  // [n, 4] with [n] scores and [n] classes.
+  // [n], [1, n] or [1, n, 1].
+  static bool has_one_per_box(const Numbers& output, std::int64_t boxes) {
+    if (output.rank() == 0) return false;
+    return output.dim(0) == boxes ? has_pictures(output, 1) : output.rank() > 1 && output.dim(0) == 1 && output.dim(1) == boxes;
+  }
+
+  // Of an output with one number for each box.
+  bool is_class(const Numbers& output) const {
+    if (is_whole(output.spec.dtype)) return true;
+    if (is_named(output, {"score", "conf"})) return false;
+    if (is_named(output, {"class", "label"})) return true;
+    if (output.values.empty() || !are_whole(output)) return false;
+    // Classes 0 and 1 could be scores, unless another output has those.
+    return largest(output) > 1 || std::ranges::any_of(outputs_, [&](const Numbers& other) {
+             return other.spec.shape == output.spec.shape && !are_whole(other);
+           });
+  }
+
+  // Then a reading with one score for each box and no class would report everything as class 0.
+  bool has_class_output(std::int64_t boxes) const {
+    return std::ranges::any_of(
+        outputs_, [&](const Numbers& output) { return has_one_per_box(output, boxes) && is_class(output) && are_whole(output); });
+  }
+
+  // Whether the model leaves non-maximum suppression to its caller.
+  bool has_all_candidates(const Numbers& output, std::int64_t rows) const {
+    return !clues_.suppresses && !clues_.has_open_rows(output.spec.name) &&
+           (rows > kFinishedMax || (is_row_per_cell(rows) && rows % 100 != 0));
+  }
+
+  // [n, 4] with [n] or [n, 1] scores and classes.
   void finished_beside(std::size_t at) {
     using enum BoxColumn;
     const Numbers& places = outputs_[at];
@@ -143,27 +173,30 @@ class Guessing {
     std::vector<std::string> notes;
     for (std::size_t i = 0; i < outputs_.size(); ++i) {
       if (i == at || outputs_[i].rank() == 0) continue;
-      if (outputs_[i].rank() + 1 == places.rank() && outputs_[i].dim(0) == places.dim(1))
+      const Numbers& output = outputs_[i];
+      if ((output.rank() + 1 == places.rank() && output.dim(0) == places.dim(1)) ||
+          (output.rank() == places.rank() && output.dim(0) == 1 && output.dim(1) == places.dim(1) && places.dim(1) != 1))
         beside.push_back(i);
       else if (outputs_[i].rank() >= 3)
         notes.push_back(fmt::format("the masks or key points in '{}' are not read: only boxes are", outputs_[i].spec.name));
     }
-    OutputStep step = boxes(BoxFormat::kDetections, 0.5);
+    const bool overlap = has_all_candidates(places, places.dim(1));
+    OutputStep step = boxes(BoxFormat::kDetections, overlap ? 0.25 : 0.5);
+    const std::string_view kind = overlap ? "boxes before non-maximum suppression" : "final boxes";
+    // Only a list of candidates is free of filler rows, which may look like either.
+    const bool has_centres =
+        overlap && !places.values.empty() && largest(places) > 0 && !has_corners({&places.values, places.dim(1), places.dim(0)});
+    if (has_centres) step.columns = {kCx, kCy, kWidth, kHeight, kScore, kClass};
+    const auto has_classes = [&](std::size_t i) { return is_class(outputs_[i]); };
     if (places.dim(0) == 5) {
-      const std::string why = "final boxes with scores, and a separate tensor of classes";
-      if (beside.size() == 1 && is_whole(outputs_[beside[0]].spec.dtype))
-        guesses_.push_back({{at, beside[0]}, step, false, Family::kOther, why, notes, kLayout});
+      const std::string why = fmt::format("{} with scores, and a separate tensor of classes", kind);
+      if (beside.size() == 1 && has_classes(beside[0]))
+        guesses_.push_back({{at, beside[0]}, step, overlap, Family::kOther, why, notes, kLayout});
       return;
     }
     if (beside.size() < 2) return;
-    const auto is_class = [&](std::size_t i) {
-      const Numbers& output = outputs_[i];
-      if (is_whole(output.spec.dtype)) return true;
-      if (is_named(output, {"score", "conf"})) return false;
-      return is_named(output, {"class", "label"}) || (!output.values.empty() && are_whole(output) && largest(output) > 1);
-    };
-    const auto classes = std::find_if(beside.begin(), beside.end(), is_class);
-    const auto scores = std::find_if_not(beside.begin(), beside.end(), is_class);
+    const auto classes = std::find_if(beside.begin(), beside.end(), has_classes);
+    const auto scores = std::find_if_not(beside.begin(), beside.end(), has_classes);
     if (classes == beside.end() || scores == beside.end()) return;
     const bool is_tensorflow = places.spec.name.starts_with("detection_boxes");
     const bool is_torchvision = places.rank() == 2 && is_whole(outputs_[*classes].spec.dtype);
@@ -177,9 +210,8 @@ class Guessing {
     if (is_tensorflow || (largest(places) > 0 && largest(places) <= kPartsMax)) make_relative(step);
     const Family family = is_tensorflow ? Family::kTensorflow : is_torchvision ? Family::kTorchvision : Family::kOther;
     const bool is_declared = !has_zero && (is_tensorflow || (is_torchvision && clues_.says("torchvision")));
-    const std::string why = fmt::format("final boxes, with separate tensors of scores and classes; classes count from {}",
+    const std::string why = fmt::format("{}, with separate tensors of scores and classes; classes count from {}", kind,
                                         step.background == Background::kFirst ? 1 : 0);
-    const bool overlap = !clues_.suppresses && is_row_per_cell(places.dim(1)) && places.dim(1) > kFinishedMax;
     const BoxGuess::Basis basis = is_declared ? kDeclared : family != Family::kOther ? kLayout : kNumbers;
     guesses_.push_back({{at, *scores, *classes}, step, overlap, family, why, notes, basis});
   }
@@ -190,6 +222,7 @@ class Guessing {
     const Numbers& scores = outputs_[beside];
     if (places.rank() != 3 || scores.rank() != 3 || places.dim(0) != 4 || places.dim(1) != scores.dim(1) || scores.dim(0) < 1)
       return;
+    if (scores.dim(0) == 1 && has_class_output(scores.dim(1))) return;
     // With four scores the shapes are the same.
     if (scores.dim(0) == 4 && (is_named(scores, {"box", "loc"}) || is_named(places, {"logit", "score", "conf"}))) return;
     const Table table{&scores.values, scores.dim(1), scores.dim(0)};
@@ -275,6 +308,7 @@ class Guessing {
     const std::int64_t rows = output.dim(1), columns = output.dim(0);
     if (columns >= 6 && (rows <= kFinishedMax || columns <= 7)) finished(at, rows, columns);
     if (output.values.empty() || clues_.suppresses) return;
+    if (std::min(rows, columns) == 5 && has_class_output(std::max(rows, columns))) return;
     if (rows >= 5 && rows < columns) turned(at, {&output.values, columns, rows, true});
     if (columns >= 5 && rows > columns / 4) upright(at, {&output.values, rows, columns, false});
   }
@@ -285,8 +319,7 @@ class Guessing {
     const Numbers& output = outputs_[at];
     const Table table{&output.values, output.values.empty() ? 0 : rows, columns, false};
     // DeepStream's exports choose the class of each cell, and leave the suppression to their caller.
-    const bool is_dense = !clues_.suppresses && !clues_.has_open_rows(output.spec.name) &&
-                          (rows > kFinishedMax || (is_row_per_cell(rows) && rows % 100 != 0));
+    const bool is_dense = has_all_candidates(output, rows);
     const std::string why = is_dense ? fmt::format("{} boxes with score and class, before non-maximum suppression", rows)
                                      : std::string("final boxes with score and class");
     const auto add = [&](std::vector<BoxColumn> order, Family family, BoxGuess::Basis basis) {

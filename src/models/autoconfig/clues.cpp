@@ -112,6 +112,15 @@ void compare_sizes(const Graph& graph, Clues& clues) {
 
 }  // namespace
 
+bool DeclaredOutput::is_named(std::initializer_list<std::string_view> words) const {
+  const std::string name = small_letters(spec.name);
+  return std::ranges::any_of(words, [&](std::string_view word) { return name.find(word) != std::string::npos; });
+}
+
+bool DeclaredOutput::has_features() const {
+  return maker != "Softmax" && is_named({"hidden_state", "pooler", "embed", "feature"}) && !is_named({"logit"});
+}
+
 const DeclaredOutput* Clues::output(std::string_view name) const {
   const auto found = std::find_if(outputs.begin(), outputs.end(), [&](const auto& each) { return each.spec.name == name; });
   return found == outputs.end() ? nullptr : &*found;
@@ -164,6 +173,7 @@ Clues gather_clues(const Model& model, const std::string& path, HubFiles hub) {
     clues.hub = {};
   }
   find_outputs(graph, clues);
+  clues.label = own_label(model);
   for (const TensorId id : graph.inputs)
     if (take_picture(graph.tensor(id).spec, clues.facts.producer, clues)) break;
   if (clues.picture) clues.arithmetic = input_arithmetic(model, clues.picture->name);

@@ -12,6 +12,7 @@
 #include "models/autoconfig/hub_files.h"
 #include "models/model/file_facts.h"
 #include "models/model/model.h"
+#include "models/model/own_label.h"
 
 namespace tideline {
 
@@ -19,6 +20,11 @@ namespace tideline {
 struct DeclaredOutput {
   TensorSpec spec;    // with kUnknownDim where the file leaves a dimension open
   std::string maker;  // the type of the op that makes it
+
+  // Whether its name contains one of these lower-case words, in any case.
+  bool is_named(std::initializer_list<std::string_view> words) const;
+  // By its name: hidden states, an embedding.
+  bool has_features() const;
 };
 
 struct Clues {
@@ -41,6 +47,7 @@ struct Clues {
   std::string labels_from;      // "`names` in the file"
   bool has_own_labels = false;  // they are in the model's file
   std::vector<DeclaredOutput> outputs;
+  std::optional<OwnLabel> label;
   bool suppresses = false;    // the graph has a NonMaxSuppression
   bool selects_rows = false;  // ... or another op whose output's size depends on the values
   std::vector<std::string> notes;

@@ -84,6 +84,8 @@ HubFiles parse_hub_files(std::string_view config_text, std::string_view processo
     take_labels(config, found);
     found.is_multi_label = text_of(config, "problem_type") == "multi_label_classification";
     found.is_regression = text_of(config, "problem_type") == "regression";
+    for (const char* key : {"hidden_size", "projection_dim", "num_features"})
+      if (const auto width = integer_of(config, key)) found.feature_widths.push_back(*width);
     if (config.contains("pretrained_cfg") && config["pretrained_cfg"].is_object()) {
       found.preparation = timm_preparation(config["pretrained_cfg"]);
       found.preparation->file = kHubConfigFile;

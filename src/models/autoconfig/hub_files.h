@@ -13,10 +13,11 @@
 namespace tideline {
 
 struct HubFiles {
-  std::string type;                 // "detr", "resnet"; empty: there is no such config.json
-  std::vector<std::string> labels;  // empty: none that say anything
-  bool is_multi_label = false;      // each class has a score of its own
-  bool is_regression = false;       // its outputs are quantities, not classes
+  std::string type;                          // "detr", "resnet"; empty: there is no such config.json
+  std::vector<std::string> labels;           // empty: none that say anything
+  bool is_multi_label = false;               // each class has a score of its own
+  bool is_regression = false;                // its outputs are quantities, not classes
+  std::vector<std::int64_t> feature_widths;  // of its hidden states and embeddings
   std::optional<HubPreparation> preparation;
   std::int64_t sample_rate = 0;       // of a model of sound; 0: not stated
   bool standardises_sound = false;    // the makers scale each clip to zero mean and unit variance

@@ -176,8 +176,11 @@ class YamlPage {
     if (!reading_.config.shapes.empty()) {
       remark("shapes", "");
       text_ += "shapes:\n";
-      for (const TensorSpec& spec : reading_.config.shapes)
-        text_ += fmt::format("  {}: {}\n", word(spec.name), numbers(spec.shape));
+      for (const TensorSpec& spec : reading_.config.shapes) {
+        std::vector<std::string> dims;
+        for (const std::int64_t dim : spec.shape) dims.push_back(dim == kUnknownDim ? word("?") : std::to_string(dim));
+        text_ += fmt::format("  {}: {}\n", word(spec.name), numbers(dims));
+      }
     }
     return std::move(text_);
   }
@@ -254,6 +257,7 @@ class YamlPage {
       for (const std::string& name : output.tensors) names.push_back(word(name));
       add("tensors", numbers(names));
     }
+    if (output.steps.empty()) return;
     remark("steps", "  ");
     text_ += "  steps:\n";
     for (const OutputStep& step : output.steps) text_ += fmt::format("    - {}\n", step_text(step));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <numeric>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -15,10 +16,11 @@
 namespace tideline {
 namespace {
 
-constexpr std::uint32_t kClassesShown = 5;
 // Widths of feature vectors, which nobody has as a number of classes without naming them.
 constexpr std::array<std::int64_t, 8> kVectorWidths{128, 256, 384, 512, 768, 1024, 1280, 2048};
 constexpr std::int64_t kAlphabetMin = 37;
+// A few logits may have a length of 1 by chance.
+constexpr std::int64_t kUnitVectorMin = 16;
 
 Error not_read(const Clues& clues, std::string_view what) {
   return Error{ErrorCode::kUnsupported,
@@ -137,7 +139,39 @@ std::int64_t axis_of(const Numbers& output) {
   return -1;
 }
 
-Result<OutputGuess> classes_of(const std::vector<Numbers>& outputs, std::size_t at, std::int64_t classes, const Clues& clues) {
+constexpr const char* kNumericModel = "a model with numeric results";
+
+OutputGuess embedding(std::string_view outputs) {
+  return raw_outputs("an embedding model", fmt::format("features ({}) have no classes", outputs));
+}
+
+bool is_embedding(const Numbers& output, const Clues& clues) {
+  const std::int64_t width = std::ssize(output.values);
+  if (clues.says("embed") || clues.says("arcface") || clues.says("facenet")) return true;
+  if (!clues.labels.empty()) return false;
+  const double squares = std::inner_product(output.values.begin(), output.values.end(), output.values.begin(), 0.0);
+  const bool has_unit_length = width >= kUnitVectorMin && std::abs(squares - 1) < 1e-3;
+  return has_unit_length || std::ranges::count(kVectorWidths, width) > 0 ||
+         std::ranges::count(clues.hub.feature_widths, width) > 0;
+}
+
+// By its name, or tokens as wide as config.json says.
+bool has_features(const Numbers& output, const Clues& clues) {
+  const DeclaredOutput* const declared = clues.output(output.spec.name);
+  return (declared != nullptr && declared->has_features()) ||
+         (output.rank() == 3 && std::ranges::count(clues.hub.feature_widths, output.dim(0)) > 0);
+}
+
+// A transformer's hidden states and a detector's candidates have the shape of a recogniser's output too.
+bool has_characters(const Numbers& output, const Clues& clues) {
+  const DeclaredOutput* const declared = clues.output(output.spec.name);
+  const bool has_probabilities = declared != nullptr && declared->maker.ends_with("Softmax");
+  const bool takes_a_line = clues.width == 0 || clues.width >= 2 * clues.height;
+  return clues.picture && output.rank() == 3 && output.dim(0) >= kAlphabetMin &&
+         ((has_probabilities && takes_a_line) || clues.says("ocr") || clues.says("crnn"));
+}
+
+OutputGuess classes_of(const std::vector<Numbers>& outputs, std::size_t at, std::int64_t classes, const Clues& clues) {
   const Numbers& output = outputs[at];
   double sum = 0;
   bool are_scores = true;
@@ -152,15 +186,14 @@ Result<OutputGuess> classes_of(const std::vector<Numbers>& outputs, std::size_t 
   // A few logits may all lie between 0 and 1 for one picture.
   if (!is_activated && !adds_up && (output.spec.name == "logits" || maker == "Gemm" || maker == "MatMul")) are_scores = false;
   const bool has_labels = std::cmp_equal(classes, clues.labels.size());
-  const bool is_wide =
-      clues.labels.empty() && std::find(kVectorWidths.begin(), kVectorWidths.end(), classes) != kVectorWidths.end();
-  if (!has_labels && !are_scores && (is_wide || clues.says("embed") || clues.says("arcface") || clues.says("facenet")))
-    return not_read(clues, fmt::format("a vector of {} features, which has no classes", classes));
+  if (!has_labels && !are_scores && is_embedding(output, clues)) return embedding(printable(describe(output.spec)));
+  // scikit-learn's classifiers list their classes.
+  if (maker.ends_with("Regressor") || (clues.facts.producer == "skl2onnx" && clues.labels.empty() && !adds_up))
+    return raw_outputs(kNumericModel, "the model is no classifier: name their numbers under `values`");
   const bool is_declared = clues.is_ultralytics() || (!clues.hub.type.empty() && clues.hub_doubt.empty());
   OutputGuess made{.what = fmt::format("a classifier of {}", counted(classes)), .classes = classes};
   // Logits do not show whether one class excludes the others; those of ImageNet do.
   made.is_sure = are_scores ? adds_up || is_activated : is_declared || !classifier_labels(classes).labels.empty();
-  if (outputs.size() > 1) made.section.tensors = {output.spec.name};
   if (!are_scores && clues.hub.is_multi_label) {
     made.section.steps.push_back(step_of(OutputKind::kSigmoid));
   } else if (!are_scores) {
@@ -183,7 +216,8 @@ Result<OutputGuess> classes_of(const std::vector<Numbers>& outputs, std::size_t 
     made.is_sure = false;
     made.why = "config.json declares a regression: delete the output section to get its values instead of classes";
   }
-  return made;
+  if (clues.outputs.size() > 1) made.section.tensors = {output.spec.name};
+  return account_for_outputs(std::move(made), clues);
 }
 
 bool is_map(const Numbers& output) { return output.rank() == 4 && output.dim(0) > 4 && output.dim(1) > 4; }
@@ -211,6 +245,37 @@ Result<OutputGuess> map_of(const Numbers& output, const Clues& clues) {
 
 }  // namespace
 
+OutputGuess raw_outputs(std::string what, std::string_view why) {
+  return {.what = std::move(what), .notes = {fmt::format("results are the model's outputs as they are, because {}", why)}};
+}
+
+OutputGuess account_for_outputs(OutputGuess guess, const Clues& clues) {
+  if (guess.section.tensors.empty()) return guess;
+  const std::string& read = guess.section.tensors.front();
+  const auto is_of_label = [&](const std::string& name) {
+    return clues.label && (name == clues.label->output || name == clues.label->scores);
+  };
+  std::vector<std::string> unread;
+  for (const DeclaredOutput& output : clues.outputs) {
+    const TensorSpec& spec = output.spec;
+    if (spec.name == read || (is_of_label(read) && is_of_label(spec.name))) continue;
+    const bool is_label = spec.dtype == DType::kString || (is_whole(spec.dtype) && output.is_named({"label", "class", "pred"}));
+    const std::int64_t width = is_float(spec.dtype) && spec.shape.size() == 2 ? spec.shape[1] : 0;
+    const bool has_scores = output.maker == "Softmax" || output.is_named({"logit", "prob", "class"});
+    // Early exits, and logits beside their probabilities, have the same classes again.
+    const bool is_other_head = width != guess.classes && ((width > 1 && has_scores) || (width > 0 && output.maker == "Sigmoid"));
+    if (is_label || is_other_head)
+      return raw_outputs(
+          "a classifier with several outputs",
+          fmt::format("the steps would read '{}' and drop the classes in '{}'", printable(read), printable(spec.name)));
+    unread.push_back(spec.name);
+  }
+  if (!unread.empty())
+    guess.notes.push_back(fmt::format("not read: '{}'; remove the `output` section to get all outputs as they are",
+                                      printable(fmt::format("{}", fmt::join(unread, "', '")), 200)));
+  return guess;
+}
+
 Error reads_text(const Clues& clues) {
   return Error{
       ErrorCode::kUnsupported,
@@ -234,10 +299,14 @@ Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues
     if (clues.suppresses || (has_open_rows && clues.selects_rows)) continue;
     if (numbers[i].rank() <= 2 && !has_open_rows) has_boxes = has_boxes && numbers.size() > 1;
     const bool fits = std::cmp_equal(classes, clues.labels.size());
-    if (!best || fits) best = i;
+    const DeclaredOutput* const declared = clues.output(numbers[i].spec.name);
+    if (fits || (!best && (declared == nullptr || !declared->has_features()))) best = i;
   }
   const std::vector<Judged> accepted = has_boxes ? judge_boxes(outputs, numbers, clues, width, height) : std::vector<Judged>();
   if (const Judged* const boxes = best_of(accepted)) return boxes_of(*boxes, outputs, clues);
+  if (!best && std::ranges::all_of(numbers, [&](const Numbers& output) { return has_features(output, clues); }))
+    return embedding(shapes_of(numbers));
+  if (!best && numbers.size() == 1 && has_characters(numbers.front(), clues)) return reads_text(clues);
   // Beside other outputs a row of numbers may be the scores of boxes.
   const bool may_be_boxes = !best || numbers.size() > 1;
   if (may_be_boxes && !accepted.empty()) {
@@ -251,9 +320,13 @@ Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues
   if (std::count_if(numbers.begin(), numbers.end(), is_map) == 1)
     for (const Numbers& output : numbers)
       if (is_map(output)) return map_of(output, clues);
-  for (const Numbers& output : numbers)
-    if (output.rank() == 3 && output.dim(0) >= kAlphabetMin && clues.picture) return reads_text(clues);
-  return not_read(clues, fmt::format("{}, which matches no known format of boxes or classes", shapes_of(numbers)));
+  // Its preprocessing depends on the task.
+  if (clues.is_ultralytics())
+    return not_read(clues, fmt::format("{}, which matches no known format of boxes or classes", shapes_of(numbers)));
+  OutputGuess unknown =
+      raw_outputs(kNumericModel, fmt::format("no known format of boxes or classes matches {}", shapes_of(numbers)));
+  unknown.is_unknown = true;
+  return unknown;
 }
 
 }  // namespace tideline

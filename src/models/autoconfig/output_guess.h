@@ -18,14 +18,24 @@ enum class Family { kOther, kUltralytics, kYolox, kDetr, kTorchvision, kTensorfl
 
 struct OutputGuess {
   std::string what;          // "a detector of 80 classes"
-  OutputSection section;     // without labels
+  OutputSection section;     // without labels; without steps the results are the model's outputs
   std::int64_t classes = 0;  // 0: the numbers do not say
   Family family = Family::kOther;
   bool is_sure = false;
   std::string why;
   std::vector<std::string> notes;
   bool finds_boxes = false;
+  bool is_unknown = false;  // nothing says what its raw outputs are
 };
+
+inline constexpr std::int64_t kClassesShown = 5;
+
+// For outputs that no step reads. `why` completes "results are the model's outputs as they are, because ...".
+OutputGuess raw_outputs(std::string what, std::string_view why);
+
+// Of a guess that reads classes: raw outputs instead where it would drop another class output. Other outputs that it does not
+// read get a note.
+OutputGuess account_for_outputs(OutputGuess guess, const Clues& clues);
 
 // A recogniser of text, which is no model by itself: kUnsupported, and what it is for.
 Error reads_text(const Clues& clues);

@@ -11,6 +11,7 @@
 #include "models/autoconfig/clues.h"
 #include "models/autoconfig/first_run.h"
 #include "models/autoconfig/known_labels.h"
+#include "models/autoconfig/label_guess.h"
 #include "models/autoconfig/output_guess.h"
 #include "models/autoconfig/preparation.h"
 #include "models/autoconfig/signal_guess.h"
@@ -23,14 +24,16 @@ using Size = std::array<std::uint32_t, 2>;  // width, height
 // PaddleOCR's own numbers for whole pages.
 constexpr FollowSize kTextPicture{.shortest = 736, .multiple = 32, .longest = 1600};
 
-std::string outputs_without_text(const Model& model, ModelOptions& options) {
-  std::vector<std::string> numbers;
+// Empty where no output has this type, or all have.
+std::vector<std::string> outputs_without(const Model& model, DType dtype) {
+  std::vector<std::string> names;
   for (const TensorId id : model.graph().outputs)
-    if (const TensorSpec& spec = model.graph().tensor(id).spec; spec.dtype != DType::kString) numbers.push_back(spec.name);
-  if (numbers.size() == model.graph().outputs.size()) return {};
-  options.outputs = numbers;  // texts cross no cut
-  return numbers.empty() ? "its outputs are texts" : "";
+    if (const TensorSpec& spec = model.graph().tensor(id).spec; spec.dtype != dtype) names.push_back(spec.name);
+  if (names.size() == model.graph().outputs.size()) names.clear();
+  return names;
 }
+
+bool has_steps(const Reading& reading) { return reading.config.output && !reading.config.output->steps.empty(); }
 
 // Of a camera's usual frame, where sizes follow the picture.
 Size usual_size(const FollowSize& follow) {
@@ -79,15 +82,17 @@ class Reader {
   Result<Reading> read() {
     ModelOptions options{.shapes = given_.shapes};
     TIDELINE_TRY(Model model, Model::load(path_, options));
-    if (const std::string why = outputs_without_text(model, options); !why.empty())
-      return Error{ErrorCode::kUnsupported, fmt::format("{}: {}", printable(path_, 400), why)};
-    left_outputs_ = options.outputs;
+    options.outputs = left_outputs_ = outputs_without(model, DType::kString);
+    tensor_outputs_ = outputs_without(model, DType::kUndefined);
     TIDELINE_TRY(engine_, make_engine({.threads = given_.threads}));
     const HubFiles hub = read_hub_files(path_);
     auto reading = read_with(model, options, hub);
-    if (reading || reading.error().code != ErrorCode::kUnsupported || clues_.hub.names().empty()) return reading;
+    // Labels of another model make a detector's outputs look unknown.
+    const bool may_misfit = reading ? is_unknown_ && !hub.labels.empty() : reading.error().code == ErrorCode::kUnsupported;
+    if (!may_misfit || clues_.hub.names().empty()) return reading;
     // A folder may hold several models and the files of one.
     auto alone = read_with(model, options, {});
+    if (reading && !(alone && has_steps(*alone))) return reading;
     if (!alone) return alone;
     alone->notes.push_back(foreign_files_note(hub, "the model's outputs do not fit"));
     return alone;
@@ -120,7 +125,7 @@ class Reader {
         reading_.notes.push_back(
             fmt::format("besides the image the model takes '{}': give it as --input {}=FILE.npy, or it gets synthetic values",
                         printable(name), printable(name)));
-    const bool is_classifier = answers_one_row(clues_);
+    const bool is_classifier = answers_one_row(clues_) || std::ranges::all_of(clues_.outputs, &DeclaredOutput::has_features);
     // A detector has to see the whole photo to find what is on it.
     const OutputGuess detector{.finds_boxes = true};
     std::optional<Error> why;
@@ -188,29 +193,56 @@ class Reader {
     return {};
   }
 
-  Result<std::vector<Tensor>> run(const ModelOptions& options) {
+  // Inputs without a value get synthetic ones.
+  Result<std::vector<Tensor>> run(const ModelOptions& options, std::vector<Tensor> inputs = {}) {
     TIDELINE_TRY(const Model model, Model::load(path_, options));
-    std::vector<Tensor> inputs;
     if (options.input) {
       TIDELINE_TRY(Tensor picture, prepared_picture(*options.input, given_.photo));
       picture.spec.name = options.input->tensor;
       inputs.push_back(std::move(picture));
     }
-    return run_once(*engine_, model, inputs, cancel_);
+    last_options_ = options;
+    last_inputs_ = std::move(inputs);
+    return run_once(*engine_, model, last_inputs_, cancel_);
+  }
+
+  // Of the last run, as a one-hot row. Fails if it is none of the classes that the file lists.
+  Result<Tensor> run_for_label() {
+    ModelOptions options = last_options_;
+    options.outputs = {clues_.label->output};
+    TIDELINE_TRY(Model model, Model::load(path_, options));
+    TIDELINE_CHECK_OK(rank_by_own_label(model, {{.kind = OutputKind::kArgmax}}));
+    TIDELINE_TRY(std::vector<Tensor> outputs, run_once(*engine_, model, last_inputs_, cancel_));
+    return std::move(outputs.front());
+  }
+
+  // `outputs`: of the last run. A model's own label comes before what its numbers look like; a detector's is that of each box.
+  Result<OutputGuess> guess_result(const std::vector<Tensor>& outputs, const Size& size = {}) {
+    auto guess = guess_output(outputs, clues_, size[0], size[1]);
+    if (!clues_.label || (clues_.picture && (!guess || guess->finds_boxes))) return guess;
+    const auto label = run_for_label();
+    if (label) return guess_by_label(outputs, *label, clues_);
+    if (label.error().code == ErrorCode::kCancelled) return label.error();
+    return raw_outputs("a classifier", fmt::format("the label '{}' could not be matched with the classes in the file",
+                                                   printable(clues_.label->output)));
   }
 
   Result<Reading> settle(const std::vector<Tensor>& outputs, const Size& size) {
-    TIDELINE_TRY(OutputGuess guess, guess_output(outputs, clues_, size[0], size[1]));
+    TIDELINE_TRY(OutputGuess guess, guess_result(outputs, size));
     const HubFiles& hub = clues_.hub;
     if (guess.finds_boxes && hub.preparation && hub.preparation->resize == ResizeMode::kCrop)
       return Error{ErrorCode::kUnsupported, fmt::format("{} is a detector, but {} crops images as for a classifier",
                                                         printable(clues_.file), hub.preparation->file)};
     if (!hub.labels.empty() && guess.classes > 0 && std::cmp_not_equal(guess.classes, hub.labels.size())) {
       clues_.hub_doubt = fmt::format("config.json has {} labels and the model {} classes", hub.labels.size(), guess.classes);
-      TIDELINE_TRY(guess, guess_output(outputs, clues_, size[0], size[1]));
+      TIDELINE_TRY(guess, guess_result(outputs, size));
     }
-    Preparation prepared = guess_preparation(clues_, size[0], size[1], &guess);
-    OutputStep& step = guess.section.steps.front();
+    // A centre crop would hide a part of the image from a model that may be a detector.
+    const OutputGuess detector{.finds_boxes = true};
+    const OutputGuess* const prepared_for = guess.is_unknown ? &detector : &guess;
+    Preparation prepared = guess_preparation(clues_, size[0], size[1], prepared_for);
+    OutputStep no_step;
+    OutputStep& step = guess.section.steps.empty() ? no_step : guess.section.steps.front();
     std::optional<FollowSize> follow = clues_.follow;
     if (step.kind == OutputKind::kTextBoxes && clues_.width == 0 && clues_.height == 0) follow = kTextPicture;
     // Grids and priors are of one size.
@@ -224,7 +256,7 @@ class Reader {
       if (step.is_relative) step.size = {follow->shortest, follow->shortest};
     } else if (follow) {
       clues_.follow.reset();
-      prepared = guess_preparation(clues_, size[0], size[1], &guess);
+      prepared = guess_preparation(clues_, size[0], size[1], prepared_for);
     }
     reading_.config.input = std::move(prepared.input);
     reading_.remarks = std::move(prepared.remarks);
@@ -235,22 +267,21 @@ class Reader {
     return take(std::move(guess));
   }
 
-  // Rows of numbers, as scikit-learn's models take them.
+  // Rows, as scikit-learn's models take them. The trial has one; the file leaves their number open.
   Result<Reading> read_array_model(const Model& first, ModelOptions options) {
     for (const TensorId id : first.graph().inputs) {
       const TensorSpec& spec = first.graph().tensor(id).spec;
       if (!has_rank(spec.shape) || std::find(spec.shape.begin(), spec.shape.end(), kUnknownDim) == spec.shape.end()) continue;
       std::vector<std::int64_t> shape = spec.shape;
       if (shape.front() == kUnknownDim) shape.front() = 1;
-      if (std::find(shape.begin(), shape.end(), kUnknownDim) != shape.end() || options.shapes.contains(spec.name)) continue;
-      options.shapes[spec.name] = shape;
-      reading_.config.shapes.push_back({spec.name, DType::kUndefined, std::move(shape)});
+      if (std::find(shape.begin(), shape.end(), kUnknownDim) != shape.end()) continue;
+      options.shapes[spec.name] = std::move(shape);
     }
     if (!given_.photo.empty())
       return Error{ErrorCode::kUnsupported,
                    fmt::format("{} has no image input: its inputs are {}", printable(clues_.file), inputs_of(first))};
     TIDELINE_TRY(const std::vector<Tensor> outputs, run(options));
-    TIDELINE_TRY(OutputGuess guess, guess_output(outputs, clues_, 0, 0));
+    TIDELINE_TRY(OutputGuess guess, guess_result(outputs));
     return take(std::move(guess));
   }
 
@@ -267,7 +298,7 @@ class Reader {
       options.shapes[spec.name] = {std::max<std::int64_t>(1, spec.shape[0]), length};
     }
     TIDELINE_TRY(const std::vector<Tensor> outputs, run(options));
-    if (auto guess = guess_output(outputs, clues_, 0, 0); guess && guess->classes > 0 && guess->classes != length)
+    if (auto guess = guess_result(outputs); guess && guess->classes > 0 && (clues_.label || guess->classes != length))
       return take(std::move(*guess));
     reading_.what = "a language model with numeric results";
     reading_.notes.emplace_back("results are the model's outputs as they are, so it also runs without a model.yaml");
@@ -281,23 +312,44 @@ class Reader {
     clues_.picture.reset();
     TIDELINE_TRY(TrialInputs trial, guess_signal(first.graph(), clues_, given_.photo, reading_));
     options.shapes = std::move(trial.shapes);
-    TIDELINE_TRY(const Model model, Model::load(path_, options));
-    TIDELINE_TRY(std::vector<Tensor> outputs, run_once(*engine_, model, trial.values, cancel_));
-    guess_state(trial.others, outputs, reading_);
-    std::erase_if(reading_.config.shapes, [&](const TensorSpec& spec) { return given_.shapes.contains(spec.name); });
+    if (!reading_.config.signal) TIDELINE_CHECK_OK(fix_required_sizes(first.graph(), options, trial.values.front().spec));
+    TIDELINE_TRY(std::vector<Tensor> outputs, run(options, std::move(trial.values)));
+    // The other inputs of a table's classifier are columns, which may have the shape of its score.
+    if (!clues_.label || clues_.label->is_index) guess_state(trial.others, outputs, reading_);
+    std::erase_if(clues_.outputs, [&](const DeclaredOutput& output) {
+      return std::ranges::count(reading_.config.state, output.spec.name, &StateSection::output) > 0;
+    });
     if (auto transcript = guess_transcript(outputs, clues_, reading_)) return take(std::move(*transcript));
-    if (auto guess = guess_output(outputs, clues_, 0, 0); guess && !guess->finds_boxes) {
+    if (auto guess = guess_result(outputs); guess && !guess->finds_boxes && !guess->is_unknown) {
       // A forecast looks like logits.
-      if (!guess->is_sure && sample_kind(given_.photo) == SampleKind::kReadings)
+      if (guess->classes > 0 && !guess->is_sure && sample_kind(given_.photo) == SampleKind::kReadings)
         guess->notes.emplace_back(
             "the outputs were taken for class scores: if they are a forecast or other numbers, replace the `output` section "
             "with `values`");
       return take(std::move(*guess));
     }
-    add_given_shapes();
-    reading_.what = "a model with numeric results";
-    reading_.notes.emplace_back("results are the model's outputs as they are: name their numbers under `values`");
-    return std::move(reading_);
+    return take({.what = "a model with numeric results",
+                 .notes = {"results are the model's outputs as they are: name their numbers under `values`"}});
+  }
+
+  // Open dimensions stay open, except where the file does not declare a size that the model needs: it then fails with sizes
+  // other than the sample's.
+  Status fix_required_sizes(const Graph& graph, ModelOptions options, const TensorSpec& sample) {
+    const auto input = std::ranges::find_if(graph.inputs, [&](TensorId id) { return graph.tensor(id).spec.name == sample.name; });
+    if (input == graph.inputs.end() || given_.shapes.contains(sample.name)) return {};
+    const std::vector<std::int64_t>& declared = graph.tensor(*input).spec.shape;
+    std::vector<std::int64_t> fixed = sample.shape;
+    if (has_rank(declared)) {
+      std::vector<std::int64_t>& other = options.shapes[sample.name];
+      for (std::size_t i = 1; i < other.size(); ++i) other[i] *= declared[i] == kUnknownDim ? 2 : 1;
+      if (other == sample.shape) return {};
+      const auto outputs = run(options);
+      if (outputs) return {};
+      if (outputs.error().code == ErrorCode::kCancelled) return outputs.error();
+    }
+    if (fixed.size() > 1 && declared.front() < 0) fixed.front() = kUnknownDim;
+    reading_.config.shapes.push_back({sample.name, DType::kUndefined, std::move(fixed)});
+    return {};
   }
 
   static std::string inputs_of(const Model& model) {
@@ -312,13 +364,16 @@ class Reader {
     for (const auto& [name, shape] : given_.shapes)
       if (!clues_.picture || name != clues_.picture->name) reading_.config.shapes.push_back({name, DType::kUndefined, shape});
     if (!reading_.config.shapes.empty())
-      reading_.remarks.push_back({"shapes", Certainty::kSure, "given with --shape, or one row in a request", ""});
+      reading_.remarks.push_back(
+          {"shapes", Certainty::kSure, "given with --shape, or sizes of the sample that the model needs", ""});
   }
 
   Result<Reading> take(OutputGuess guess) {
-    if (guess.section.tensors.empty()) guess.section.tensors = left_outputs_;
     add_given_shapes();
     reading_.what = std::move(guess.what);
+    is_unknown_ = guess.is_unknown;
+    if (guess.section.steps.empty()) return keep_outputs_raw(guess);
+    if (guess.section.tensors.empty()) guess.section.tensors = left_outputs_;
     if (clues_.is_ultralytics()) {
       const std::string maker = printable(clues_.metadata("description"), 80);
       reading_.what +=
@@ -331,6 +386,15 @@ class Reader {
     set_labels(guess);
     reading_.config.output = std::move(guess.section);
     reading_.notes.insert(reading_.notes.end(), guess.notes.begin(), guess.notes.end());
+    return std::move(reading_);
+  }
+
+  Reading keep_outputs_raw(const OutputGuess& guess) {
+    reading_.notes.insert(reading_.notes.end(), guess.notes.begin(), guess.notes.end());
+    if (!tensor_outputs_.empty() && reading_.config.state.empty()) {
+      reading_.config.output = OutputSection{.tensors = tensor_outputs_};
+      reading_.remarks.push_back({"tensors", Certainty::kSure, "the other outputs are sequences or maps", ""});
+    }
     return std::move(reading_);
   }
 
@@ -370,8 +434,12 @@ class Reader {
   const ReadingOptions& given_;
   const CancelToken& cancel_;
   Clues clues_;
-  std::vector<std::string> left_outputs_;  // where some are texts
+  std::vector<std::string> left_outputs_;    // where some are texts
+  std::vector<std::string> tensor_outputs_;  // where some are no tensors
   std::unique_ptr<Engine> engine_;
+  ModelOptions last_options_;
+  std::vector<Tensor> last_inputs_;
+  bool is_unknown_ = false;  // OutputGuess::is_unknown of the reading
   Reading reading_;
 };
 

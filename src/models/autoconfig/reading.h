@@ -53,8 +53,8 @@ struct ReadingOptions {
   bool suggests_aspect_ratio = false;  // a note names the size with the photo's aspect ratio, where the model runs at it
 };
 
-// Loads the model and runs it once, or a few times where its sizes have to be found. kUnsupported names what the model is when
-// boxes, classes and text are not what it answers with; errors of loading and running.
+// Loads the model and runs it once, or a few times where its sizes have to be found. Embeddings and unknown outputs get no steps.
+// kUnsupported names what the model is when it has a known kind of result that no step reads; errors of loading and running.
 Result<Reading> read_a_model(const std::string& path, const ReadingOptions& options, const CancelToken& cancel);
 
 // The model.yaml, with a comment beside each setting. parse_model_config() makes Reading::config of it.

@@ -198,12 +198,61 @@ TEST_F(ReadingTest, ModelsThatNormaliseThemselvesGetWhatTheyExpect) {
 TEST_F(ReadingTest, OtherAnswersAreRefusedByTheirName) {
   EXPECT_THAT(read(answering({{"output", {1, 21, 64, 64}, std::vector<float>(std::size_t{21} * 64 * 64, -1)}})).error().message,
               HasSubstr("a segmentation"));
-  std::vector<float> vector(512);
-  for (std::size_t i = 0; i < vector.size(); ++i) vector[i] = std::sin(static_cast<float>(i));
-  EXPECT_THAT(read(answering({{"output", {1, 512}, vector}})).error().message, HasSubstr("512 features"));
+  onnx::ModelProto line = answering({{"output", {1, 8, 40}, std::vector<float>(320, 0.025F)}}, {1, 3, 16, 64});
+  EXPECT_THAT(read(line, "ocr_rec.onnx").error().message, HasSubstr("a line of text"));
 }
 
-TEST_F(ReadingTest, ClassifiersOfArraysHaveAShapeAndNoPicture) {
+std::vector<float> waves(std::size_t count) {
+  std::vector<float> values(count);
+  for (std::size_t i = 0; i < count; ++i) values[i] = 3 * std::sin(static_cast<float>(i));
+  return values;
+}
+
+TEST_F(ReadingTest, EmbeddingsGetAnInputSectionAndRawOutputs) {
+  const auto expect_embedding = [&](const std::vector<test::Fixed>& outputs) {
+    const Reading reading = sound(answering(outputs));
+    EXPECT_EQ(reading.what, "an embedding model") << outputs.front().name;
+    EXPECT_TRUE(reading.config.input);
+    EXPECT_FALSE(reading.config.output);
+  };
+  expect_embedding({{"output", {1, 512}, waves(512)}});
+  expect_embedding({{"last_hidden_state", {1, 17, 48}, waves(816)}, {"pooler_output", {1, 48}, waves(48)}});
+  expect_embedding({{"unit", {1, 16}, std::vector<float>(16, -0.25F)}});
+  write("config.json", R"({"model_type": "dinov2", "hidden_size": 48})");
+  expect_embedding({{"pooled", {1, 48}, waves(48)}});
+  expect_embedding({{"tokens", {1, 17, 48}, waves(816)}});
+}
+
+TEST_F(ReadingTest, FeaturesBesideLogitsAreNamedAndLeftOut) {
+  const Reading reading = sound(answering({{"features", {1, 48}, waves(48)}, {"logits", {1, 3}, waves(3)}}));
+  EXPECT_THAT(reading.config.output->tensors, ElementsAre("logits"));
+  EXPECT_THAT(reading.notes, testing::Contains(HasSubstr("not read: 'features'")));
+}
+
+TEST_F(ReadingTest, KeyPointsWithoutMetadataAreNoText) {
+  std::vector<float> pose = rows(84, 52);
+  for (std::size_t row = 0; row < 84; ++row) pose[row * 56 + 5] = 30;
+  const Reading reading = sound(answering({{"output0", {1, 56, 84}, turned(pose, 56)}}));
+  EXPECT_FALSE(reading.config.output);
+  EXPECT_EQ(reading.config.input->resize, ResizeMode::kLetterbox);
+  EXPECT_THAT(reading.notes, ElementsAre(HasSubstr("no known format")));
+}
+
+TEST_F(ReadingTest, AColumnOfClassesIsRead) {
+  using enum BoxColumn;
+  std::vector<float> scores(84, 0.001F), classes(84, 0);
+  scores[5] = 0.9F;
+  classes[5] = 1;
+  const Reading three = sound(answering({{"a", {1, 84, 4}, rows(84, 0)}, {"b", {1, 84, 1}, classes}, {"c", {1, 84, 1}, scores}}));
+  EXPECT_THAT(three.config.output->tensors, ElementsAre("a", "c", "b"));
+  EXPECT_THAT(first_step(three).columns, ElementsAre(kCx, kCy, kWidth, kHeight, kScore, kClass));
+  EXPECT_EQ(three.config.output->steps.back().kind, OutputKind::kNms);
+  const Reading two = sound(answering({{"dets", {1, 84, 5}, rows(84, 1)}, {"labels", {1, 84}, classes}}));
+  EXPECT_EQ(first_step(two).format, BoxFormat::kDetections);
+  EXPECT_THAT(two.config.output->tensors, SizeIs(0)) << "both are read, in the file's order";
+}
+
+TEST_F(ReadingTest, ClassifiersOfArraysKeepTheirBatchOpen) {
   onnx::ModelProto proto = test::empty_model();
   proto.add_opset_import()->set_domain("ai.onnx.ml");
   proto.mutable_opset_import(1)->set_version(1);
@@ -222,7 +271,7 @@ TEST_F(ReadingTest, ClassifiersOfArraysHaveAShapeAndNoPicture) {
   EXPECT_FALSE(reading.config.input);
   EXPECT_THAT(reading.config.output->tensors, ElementsAre("scores"));
   EXPECT_THAT(reading.config.output->labels, ElementsAre("setosa", "versicolor", "virginica"));
-  EXPECT_EQ(reading.config.shapes.at(0).shape, (Dims{1, 2}));
+  EXPECT_THAT(reading.config.shapes, SizeIs(0));
 }
 
 TEST_F(ReadingTest, LabelsOfAnotherNumberAreLeftOutWithAWord) {

@@ -146,6 +146,16 @@ Result<Tensor> read_array_sample(const std::string& bytes, const TensorSpec& inp
   return convert_tensor(std::move(array), input.dtype);
 }
 
+// Outputs are recognised by their shapes for one row.
+Tensor first_row(Tensor array, const TensorSpec& input) {
+  std::vector<std::int64_t>& shape = array.spec.shape;
+  if (input.shape.size() < 2 || input.shape[0] != kUnknownDim || shape[0] <= 1 || element_bytes(array.spec.dtype) == 0)
+    return array;
+  array.data = Buffer::copy_of(array.data.span().first(array.data.size() / static_cast<std::size_t>(shape[0])));
+  shape[0] = 1;
+  return array;
+}
+
 // Returns a value of the input.
 Result<Tensor> guess_main_input(const Graph& graph, const TensorSpec& input, const Clues& clues, const std::string& sample,
                                 Reading& reading) {
@@ -159,12 +169,11 @@ Result<Tensor> guess_main_input(const Graph& graph, const TensorSpec& input, con
     TIDELINE_TRY(section, guess_series(input, input.shape, std::move(names), reading));
   } else {
     TIDELINE_TRY(Tensor array, read_array_sample(bytes, input));
-    if (array.spec.shape.size() != 3 || array.spec.shape[0] != 1 || !is_real(input)) {
-      if (array.spec.shape != input.shape) reading.config.shapes.push_back({input.name, DType::kUndefined, array.spec.shape});
-      return array;
-    }
+    if (array.spec.shape.size() != 3 || array.spec.shape[0] != 1 || !is_real(input)) return first_row(std::move(array), input);
     TIDELINE_TRY(section, guess_series(input, array.spec.shape, {}, reading));
   }
+  if (!section->is_sound() && has_rank(input.shape) && !input.shape.empty() && input.shape[0] == kUnknownDim)
+    reading.notes.emplace_back("a request is one window of readings: remove the `input` section to send batches as tensors");
   if (graph.inputs.size() > 1) section->tensor = input.name;
   TIDELINE_TRY(const SignalSection fitted, fit_signal(*section, input));
   TIDELINE_TRY(const Tensor request, window_tensor(fitted, synthetic_window(fitted)));

@@ -20,11 +20,11 @@ SampleKind sample_kind(const std::string& path);
 // For a trial run of the model.
 struct TrialInputs {
   std::map<std::string, std::vector<std::int64_t>> shapes;  // of all inputs
-  std::vector<Tensor> values;                               // of those that random numbers do not suit
+  std::vector<Tensor> values;                               // of those that random numbers do not suit, the sample's first
   std::vector<TensorSpec> others;                           // the inputs that neither the sample nor a constant fills
 };
 
-// Sets `signal`, `constants` and `shapes` of reading.config, with their remarks. kUnsupported when the sample fits no input.
+// Sets `signal` and `constants` of reading.config, with their remarks. kUnsupported when the sample fits no input.
 Result<TrialInputs> guess_signal(const Graph& graph, const Clues& clues, const std::string& sample, Reading& reading);
 
 // The steps and characters of a speech recogniser that the hub's files declare. Nothing for other models; also, with a note in

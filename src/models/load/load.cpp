@@ -26,6 +26,7 @@
 #include "models/load/signal_input.h"
 #include "models/load/signal_sample.h"
 #include "models/model/model_config.h"
+#include "models/model/own_label.h"
 #include "models/model/quantised_groups.h"
 #include "models/signal/signal_steps.h"
 
@@ -403,6 +404,9 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
   TIDELINE_TRY(std::unique_ptr<Engine> engine, make_engine({.threads = arguments.threads}));
   ChainOptions options{.exits = configured.exit_names()};
   if (configured.output) options.output_steps = configured.output->steps;
+  if (configured.output && configured.output->labels.empty())
+    configured.output->labels = own_class_names(model, options.output_steps);
+  TIDELINE_CHECK_OK(rank_by_own_label(model, options.output_steps));
   if (section) {
     TIDELINE_TRY(const TensorSpec* spec, image_input(model, *section));
     section->tensor = spec->name;

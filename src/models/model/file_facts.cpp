@@ -45,21 +45,6 @@ std::string module_of(const onnx::GraphProto& graph) {
   return {};
 }
 
-std::vector<std::string> classes_of(const onnx::GraphProto& graph) {
-  std::vector<std::string> classes;
-  for (const onnx::NodeProto& node : graph.node()) {
-    if (node.domain() != "ai.onnx.ml") continue;
-    for (const onnx::AttributeProto& attribute : node.attribute()) {
-      if (attribute.name().find("class") == std::string::npos || attribute.name().find("ids") != std::string::npos) continue;
-      if (!attribute.strings().empty()) classes.assign(attribute.strings().begin(), attribute.strings().end());
-      if (attribute.ints().empty() || !classes.empty()) continue;
-      for (const std::int64_t number : attribute.ints()) classes.push_back(std::to_string(number));
-    }
-    if (!classes.empty()) return classes;
-  }
-  return classes;
-}
-
 // Small tensors of floats; nothing for any other.
 std::optional<std::vector<double>> floats_of(const onnx::TensorProto& tensor) {
   std::int64_t count = 1;
@@ -182,7 +167,7 @@ class Following {
 
 FileFacts file_facts(const Model& model) {
   const onnx::ModelProto& proto = model.impl().proto;
-  FileFacts facts{.producer = proto.producer_name(), .classes = classes_of(proto.graph()), .module = module_of(proto.graph())};
+  FileFacts facts{.producer = proto.producer_name(), .classes = model.impl().classes, .module = module_of(proto.graph())};
   for (const onnx::StringStringEntryProto& entry : proto.metadata_props()) facts.metadata.emplace(entry.key(), entry.value());
   return facts;
 }

@@ -10,6 +10,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/linked_file.h"
+#include "models/model/find_label.h"
 #include "models/model/fix_inputs.h"
 #include "models/model/flops.h"
 #include "models/model/fold_shapes.h"
@@ -95,6 +96,8 @@ void read_before_zip_maps(onnx::GraphProto& graph) {
 Status parse_into(Model::Impl& impl, std::string_view bytes, const DataFolders& folders, const ModelOptions& options) {
   TIDELINE_TRY(impl.proto, read_onnx(bytes, folders, impl.sha256));
   TIDELINE_CHECK_OK(check_and_normalise(impl.proto, impl.default_inputs));
+  impl.label = find_own_label(impl.proto.graph());
+  impl.classes = impl.label && !impl.label->is_index ? impl.label->classes : listed_classes(impl.proto.graph());
   read_before_zip_maps(*impl.proto.mutable_graph());
   impl.declared_inputs = impl.proto.graph().input();
   TIDELINE_CHECK_OK(fix_inputs(*impl.proto.mutable_graph(), options));

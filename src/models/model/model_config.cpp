@@ -20,8 +20,12 @@ Result<std::vector<std::int64_t>> read_shape(const YamlNode& node) {
   if (items.size() > limits::kTensorRankMax) return node.error(fmt::format("more than {} dimensions", limits::kTensorRankMax));
   std::vector<std::int64_t> shape;
   for (const YamlNode& item : items) {
+    if (const auto text = item.text(); text && *text == "?") {
+      shape.push_back(kUnknownDim);
+      continue;
+    }
     TIDELINE_TRY(const std::int64_t dim, item.integer());
-    if (dim < 0) return item.error("a dimension must be 0 or more");
+    if (dim < 0) return item.error("a dimension must be 0 or more, or \"?\" to leave it open");
     shape.push_back(dim);
   }
   return shape;
@@ -236,7 +240,7 @@ Result<ModelConfig> parse_model_config(std::string_view yaml, std::string_view n
 }
 
 bool has_numeric_result(const ModelConfig& config) {
-  if (!config.output) return true;
+  if (!config.output || config.output->steps.empty()) return true;
   const OutputKind last = config.output->steps.back().kind;
   return last == OutputKind::kSigmoid || last == OutputKind::kSoftmax || last == OutputKind::kThreshold;
 }

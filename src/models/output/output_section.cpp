@@ -431,7 +431,7 @@ Result<OutputSection> read_output_section(const YamlNode& node, const StepSize& 
   OutputSection section;
   const YamlNode tensor = map.optional("tensor");
   const YamlNode tensors = map.optional("tensors");
-  const YamlNode steps = map.required("steps");
+  const YamlNode steps = tensor.present() || tensors.present() ? map.optional("steps") : map.required("steps");
   const YamlNode labels = map.optional("labels");
   TIDELINE_CHECK_OK(map.finish());
   if (tensor.present() && tensors.present()) return tensors.error("give 'tensor' or 'tensors', not both");
@@ -449,6 +449,10 @@ Result<OutputSection> read_output_section(const YamlNode& node, const StepSize& 
         return each.error(fmt::format("'{}' is named twice", printable(name)));
       section.tensors.push_back(std::move(name));
     }
+  }
+  if (!steps.present()) {
+    if (labels.present()) return labels.error("labels name the classes that a step chooses: add `steps`, or remove them");
+    return section;
   }
   TIDELINE_TRY(section.steps, read_steps(steps, input));
   if (const auto file = labels.text_or("")) {
