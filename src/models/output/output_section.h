@@ -90,7 +90,7 @@ struct OutputStep {
 
 struct OutputSection {
   std::vector<std::string> tensors;  // empty: the model's only output
-  std::vector<OutputStep> steps;     // at least one
+  std::vector<OutputStep> steps;     // none: the outputs stay raw
   std::vector<std::string> labels;   // of classes, from 0; for reports, no part of what is computed
   std::string labels_file;           // ... or the file that has one on each line
   bool operator==(const OutputSection&) const = default;
