@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "core/http_client/retry.h"
 #include "models/hub/listing.h"
 
 using namespace tideline;
@@ -30,6 +31,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   if (const auto commit = hub::parse_commit(text)) require_inside(*commit);
   require(hub::next_page_query(text).size() <= size);
+  require(http_client::rate_limit_delay(text) <= http_client::kRetryAfterMax);
   if (const auto files = hub::parse_tree(text)) {
     for (const hub::File& file : *files) require_inside(file.path);
     if (const auto model = hub::choose_model({.owner = "o", .name = "n"}, *files))

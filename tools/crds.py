@@ -20,6 +20,8 @@ COPIED = ("description", "type", "enum", "pattern", "required", "minimum", "maxi
 # Sink keys that name a file or a command of the coordinator's host, and their options.
 HOST_SINK_KEYS = ("file", "command", "pictures", "bytes")
 SECRET_KEYS = ("password_file", "token_file", "ca")
+SECRET = {"description": "SECRET/KEY, of a Secret in the chart's operator.secrets.", "type": "string",
+          "pattern": "^[a-z0-9][a-z0-9.-]*/[A-Za-z0-9._-]+$"}
 STRING: Schema = {"type": "string"}
 INTEGER: Schema = {"type": "integer"}
 STRINGS: Schema = {"type": "array", "items": STRING}
@@ -76,9 +78,7 @@ def without(properties: Schema, *keys: str) -> Schema:
 
 def with_sinks(spec: Schema, sinks: Schema) -> Schema:
     """`sinks`: the fleet file's."""
-    secret = {"description": "SECRET/KEY, of a Secret in the chart's operator.secrets.", "type": "string",
-              "pattern": "^[a-z0-9][a-z0-9.-]*/[A-Za-z0-9._-]+$"}
-    sink = record({**without(sinks["items"]["properties"], *HOST_SINK_KEYS), **dict.fromkeys(SECRET_KEYS, secret)})
+    sink = record({**without(sinks["items"]["properties"], *HOST_SINK_KEYS), **dict.fromkeys(SECRET_KEYS, SECRET)})
     sink |= rule("[has(self.mqtt), has(self.post), has(self.node_sink)].exists_one(given, given)",
                  "a sink needs one of mqtt, post and node_sink; resources cannot name files or commands")
     spec["properties"] |= {"events": {**sinks, "items": sink},
@@ -90,7 +90,8 @@ def fleet_spec() -> Schema:
     fleet, cluster = file_keys("fleet"), file_keys("cluster")
     name = fleet["models"]["items"]["properties"]["name"]
     download = {"url": {"type": "string", "pattern": "^https?://", "maxLength": 4096},
-                "sha256": {"description": "Of the downloaded file.", "type": "string", "pattern": "^[0-9a-fA-F]{64}$"}}
+                "sha256": {"description": "Of the downloaded file.", "type": "string", "pattern": "^[0-9a-fA-F]{64}$"},
+                "token_file": SECRET, "ca": SECRET}
     by_name = {"type": "array", "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]}
     files = {"description": "Files beside the model, such as labels.", **by_name,
              "items": record({"name": name, **download}, "name", "url", "sha256")}

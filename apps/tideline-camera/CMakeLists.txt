@@ -3,10 +3,10 @@ if(NOT TIDELINE_CAMERAS)
   return()
 endif()
 add_executable(tideline-camera decode.cpp demuxer.cpp display.cpp gop_filter.cpp hand_on.cpp hardware.cpp http_camera.cpp
-  http_request.cpp main.cpp microphone.cpp orders.cpp picture.cpp rtsp_replies.cpp session.cpp sound_track.cpp sound_writer.cpp
+  main.cpp microphone.cpp orders.cpp picture.cpp rtsp_replies.cpp session.cpp sound_track.cpp sound_writer.cpp
   stream.cpp teller.cpp trouble.cpp)
 target_link_libraries(tideline-camera PRIVATE
-  tideline_flags tideline_base tideline_camera tideline_image tideline_input curl ffmpeg fmt::fmt)
+  tideline_flags tideline_base tideline_camera tideline_image tideline_input tideline_http_client ffmpeg fmt::fmt)
 tideline_use_precompiled(tideline-camera tideline_pch)
 tideline_use_unity(tideline-camera)
 target_link_libraries(tideline-camera PRIVATE tideline_version)

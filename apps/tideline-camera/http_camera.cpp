@@ -11,8 +11,8 @@
 #include "core/base/characters.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/http_client/client.h"
 #include "core/platform/wall_time.h"
-#include "http_request.h"
 #include "picture.h"
 #include "runtime/camera/frame_cutter.h"
 #include "stream.h"
@@ -39,10 +39,17 @@ Body classify(std::string_view type, std::string_view start) {
   return type.starts_with("image/") || start.empty() ? Body::kSnapshot : Body::kVideo;
 }
 
+// libcurl refuses spaces, which camera paths have now and then.
+std::string with_escaped_spaces(const std::string& url) {
+  std::string escaped;
+  for (const char each : url) escaped += each == ' ' ? std::string_view("%20") : std::string_view(&each, 1);
+  return escaped;
+}
+
 class HttpCamera {
  public:
   explicit HttpCamera(Session& session)
-      : session_(session), url_(url_of(session.settings().address)), pace_(session.settings().rate_hz) {}
+      : session_(session), url_(with_escaped_spaces(url_of(session.settings().address))), pace_(session.settings().rate_hz) {}
 
   End read() {
     const double rate_hz = session_.settings().rate_hz > 0 ? session_.settings().rate_hz : kSnapshotRateHz;
@@ -59,22 +66,26 @@ class HttpCamera {
  private:
   // Nothing: the attempt goes on.
   std::optional<End> request() {
-    HttpRequest request(url_);
+    http_client::Client request({.user_agent = "Tideline", .is_camera = true});
+    // Small cameras serve one connection at a time, and some end a body only by closing it.
+    request.start({.url = url_, .headers = {"Connection: close"}});
     std::string start;
     while (start.size() < kSniffBytes && !request.is_done()) {
       if (session_.has_timed_out()) return session_.timeout();
       start += request.read(kReadWait);
-      if (!start.empty() && !is_success(request)) break;
+      if (!start.empty() && !request.is_success()) break;
     }
-    if (!is_success(request) || (start.empty() && request.result() != CURLE_OK)) return end_of(session_, request);
+    if (!request.is_success() || (start.empty() && request.failure() != http_client::Failure::kNone))
+      return end_of(session_, request);
     session_.progress();
-    const Body body = classify(request.type(), start);
+    const std::string type = lower_case(request.header("Content-Type"));
+    const Body body = classify(type, start);
     if (body == Body::kMotionJpeg) return read_motion_jpeg(request, start);
     if (body == Body::kSnapshot) return read_snapshot(request, start);
-    const std::string why =
-        body == Body::kPage      ? "the camera returned a web page instead of images: check the path, user and password"
-        : request.type().empty() ? std::string("expected a JPEG or a PNG, found other data without a Content-Type")
-                                 : fmt::format("expected a JPEG or a PNG, found '{}'", printable(request.type()));
+    const std::string why = body == Body::kPage
+                                ? "the camera returned a web page instead of images: check the path, user and password"
+                            : type.empty() ? std::string("expected a JPEG or a PNG, found other data without a Content-Type")
+                                           : fmt::format("expected a JPEG or a PNG, found '{}'", printable(type));
     // Among snapshots, one wrong answer costs that snapshot only.
     if (session_.first_frame())
       session_.reject(why);
@@ -85,11 +96,9 @@ class HttpCamera {
     return std::nullopt;
   }
 
-  static bool is_success(const HttpRequest& request) { return request.status() / 100 == 2; }
-
   // Passes the frames and the damage in the body to `use` until that returns false, the body ends or the session times out.
   template <typename Use>
-  void scan(HttpRequest& request, std::string bytes, const Use& use) {
+  void scan(http_client::Client& request, std::string bytes, const Use& use) {
     FrameCutter cutter(limits::kImageFileBytesMax);
     for (SteadyTime heard = std::chrono::steady_clock::now(); !session_.has_timed_out(); bytes = request.read(kReadWait)) {
       const SteadyTime now = std::chrono::steady_clock::now();
@@ -120,7 +129,7 @@ class HttpCamera {
   }
 
   // A complete image is accepted however the response ends. Trailing bytes are not read.
-  std::optional<End> read_snapshot(HttpRequest& request, const std::string& start) {
+  std::optional<End> read_snapshot(http_client::Client& request, const std::string& start) {
     const std::int64_t taken_ms = wall_ms();
     bool has_cut = false;
     scan(request, start, [&](FrameCutter::Cut cut) {
@@ -132,7 +141,7 @@ class HttpCamera {
     return session_.timeout();
   }
 
-  std::optional<End> read_motion_jpeg(HttpRequest& request, const std::string& start) {
+  std::optional<End> read_motion_jpeg(http_client::Client& request, const std::string& start) {
     std::uint64_t frames = 0;
     bool is_still = false;
     scan(request, start, [&](FrameCutter::Cut cut) {

@@ -7,7 +7,6 @@
 #include <cstdlib>
 #include <string>
 
-#include <curl/curl.h>
 #include <fmt/format.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -116,7 +115,6 @@ int main(int argc, char** argv) {
     fmt::print(stderr, "tideline-camera: {}\n", settings.error().message);
     return 2;
   }
-  curl_global_init(CURL_GLOBAL_DEFAULT);
   try {
     return sampled > 0 ? sample(*settings, orders, sampled) : run(*settings, orders);
   } catch (const std::exception& error) {

@@ -95,21 +95,21 @@ std::string ffmpeg_sentence(const Session& session, int error) {
                      said.data());
 }
 
-// libcurl's longer messages may repeat the address.
-std::string curl_sentence(const Session& session, const HttpRequest& request) {
-  switch (request.result()) {
-    case CURLE_COULDNT_RESOLVE_HOST: return kNoSuchHost;
-    case CURLE_COULDNT_CONNECT:
+std::string http_sentence(const Session& session, const http_client::Client& request) {
+  using enum http_client::Failure;
+  switch (request.failure()) {
+    case kUnknownHost: return kNoSuchHost;
+    case kCannotConnect:
       if (const int error = request.system_error(); error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT)
         return ffmpeg_sentence(session, AVERROR(error));
       return ffmpeg_sentence(session, AVERROR(ECONNREFUSED));
-    case CURLE_TOO_MANY_REDIRECTS: return "the camera redirects in a loop";
-    case CURLE_UNSUPPORTED_PROTOCOL:
+    case kRedirectLoop: return "the camera redirects in a loop";
+    case kNotHttp:
       return request.status() / 100 == 3 ? "the camera redirects to an address that is neither http nor https"
                                          : "the camera's response is not HTTP: check the scheme and the port";
-    case CURLE_SSL_CONNECT_ERROR: return "the TLS handshake failed: does the camera serve https on this port?";
-    case CURLE_GOT_NOTHING: return "the camera closed the connection without a response";
-    default: return fmt::format("the request failed ({})", curl_easy_strerror(request.result()));
+    case kHandshake: return "the TLS handshake failed: does the camera serve https on this port?";
+    case kClosed: return "the camera closed the connection without a response";
+    default: return fmt::format("the request failed ({})", request.reason());
   }
 }
 
@@ -130,15 +130,15 @@ End end_of(const Session& session, int error, const RtspReply& reply) {
   return {reply.status >= 400 ? status_sentence(session, reply.status) : ffmpeg_sentence(session, error)};
 }
 
-End end_of(const Session& session, const HttpRequest& request) {
+End end_of(const Session& session, const http_client::Client& request) {
   const int status = request.status();
-  if (request.is_done() && request.result() != CURLE_OK && status < 400) return {curl_sentence(session, request)};
+  if (request.failure() != http_client::Failure::kNone && status < 400) return {http_sentence(session, request)};
   if (status == 401 && request.wants_other_login())
     return {"the camera offers no supported login method: set its authentication to digest or basic"};
   std::string why = status_sentence(session, status);
   if (status == 401 && request.was_redirected())
     why += "; it redirects, and the password is not sent to another host, port or scheme: use the address that it redirects to";
-  return {why, End::Kind::kFailed, std::clamp(request.retry_after(), std::chrono::seconds(0), kRetryAfterMax)};
+  return {why, End::Kind::kFailed, std::min(request.retry_after(), kRetryAfterMax)};
 }
 
 std::string unusable_picture(const Error& error) {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "core/base/result.h"
-#include "http_request.h"
+#include "core/http_client/client.h"
 #include "rtsp_replies.h"
 #include "session.h"
 
@@ -13,7 +13,7 @@ namespace tideline::camera {
 // Of an FFmpeg error. `reply`: the camera's last, if the error came while an RTSP stream was opened.
 End end_of(const Session& session, int error, const RtspReply& reply = {});
 // Of a request that failed, or whose status is not 2xx.
-End end_of(const Session& session, const HttpRequest& request);
+End end_of(const Session& session, const http_client::Client& request);
 
 std::string unusable_picture(const Error& error);
 

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import tempfile
 import threading
+import time
 import unittest
 
 import numpy
@@ -158,6 +159,51 @@ class Hub(unittest.TestCase):
             commit = self.hub.publish("acme/colours", {"model.onnx": classifier(scale)})
             self.assert_model(f"hf:acme/colours@{commit}", classifier(scale))
 
+    def test_an_outage_and_a_rate_limit_are_waited_out(self):
+        script = [send_half, *[lambda request, _: request.reply(503)] * 3, lambda request, content: request.reply(200, content)]
+        self.hub.deliver = lambda request, content: script.pop(0)(request, content)
+        times, route = [], self.hub.api.route
+
+        def limited(request, url):
+            times.append(time.monotonic())
+            return request.reply(429, RateLimit='"api";r=0;t=1') if len(times) == 1 else route(request, url)
+
+        self.hub.api.route = limited
+        self.assertIn("asks to wait 1 s; retrying", self.assert_model("hf:acme/colours", classifier()))
+        self.assertGreaterEqual(times[1] - times[0], 1)
+
+    def test_a_later_run_continues_a_partial_file(self):
+        half = len(classifier()) // 2
+        for scale, is_damaged in ((6, False), (7, True)):
+            name = "hf:acme/colours@" + self.hub.publish("acme/colours", {"model.onnx": classifier(scale)})
+            script = [send_half, lambda request, _: request.reply(429, **{"Retry-After": 3000})]
+            self.hub.deliver = lambda request, content, script=script: script.pop(0)(request, content)
+            self.assertIn("asks to wait 3000 s", self.tideline(f"inspect {name}", 5))
+            (partial,) = self.cache.rglob("*.partial")
+            self.assertEqual(partial.read_bytes(), classifier(scale)[:half])
+            if is_damaged:
+                partial.write_bytes(bytes(half))
+            self.hub.storage.requests.clear()
+            self.hub.deliver = lambda request, content: request.reply(*((206, content[half:]) if request.headers["Range"]
+                                                                        else (200, content)))
+            self.assert_model(name, classifier(scale))
+            self.assertEqual([headers.get("Range") for _, headers in self.hub.storage.requests],
+                             [f"bytes={half}-"] + [None] * is_damaged)
+            self.assertEqual(list(self.cache.rglob("*.partial")), [])
+
+    def test_the_token_of_a_login_is_used(self):
+        self.hub.token = TOKEN
+        (self.folder / "token").write_text("hf_wrong")
+        self.assertIn(f"the token in {self.folder}/token", self.tideline("inspect hf:acme/colours", 6, HF_HOME=str(self.folder)))
+        (self.folder / "token").write_text(TOKEN + "\n")
+        self.tideline("inspect hf:acme/colours", 6, HF_HOME=str(self.folder), HF_HUB_DISABLE_IMPLICIT_TOKEN="1")
+        self.assert_model("hf:acme/colours", classifier(), HF_HOME=str(self.folder))
+        # A public model, with a token that the hub no longer accepts.
+        self.hub.token, route = None, self.hub.api.route
+        self.hub.api.route = lambda request, url: request.reply(401) if request.headers["Authorization"] else route(request, url)
+        self.hub.publish("acme/public", {"model.onnx": classifier(2)})
+        self.assert_model("hf:acme/public", classifier(2), HF_TOKEN_PATH=str(self.folder / "token"))
+
     def test_interrupted_and_concurrent_downloads_leave_a_sound_cache(self):
         halfway, release = threading.Semaphore(0), threading.Event()
         self.addCleanup(release.set)
@@ -177,7 +223,7 @@ class Hub(unittest.TestCase):
         interrupted = start_download()
         interrupted.send_signal(signal.SIGINT)
         self.finish(interrupted, 130)
-        self.assertEqual(self.cached_files(), [])
+        self.assertEqual([name for name in self.cached_files() if not name.endswith(".partial")], [])
         killed = start_download()
         killed.kill()
         self.finish(killed, -signal.SIGKILL)

@@ -14,19 +14,22 @@
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/http_client/downloader.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
-#include "models/hub/client.h"
 
 namespace tideline::fleet_operator {
 namespace {
 
 namespace fs = std::filesystem;
 
-// With the addresses, so that a corrected one is tried at once.
+// With the addresses and Secrets, so that a corrected one is tried at once.
 std::string store_key(const ModelSpec& model) {
   Json all = Json::array({model.config});
-  for (const ModelFile& file : model.files) all.push_back(Json::array({file.name, file.url, file.hash.hex()}));
+  for (const ModelFile& file : model.files) {
+    all.push_back(Json::array({file.name, file.url, file.hash.hex()}));
+    if (!file.token_file.empty() || !file.ca_file.empty()) all.push_back(Json::array({file.token_file, file.ca_file}));
+  }
   return sha256(kube::text_of(all)).hex().substr(0, 32);
 }
 
@@ -135,7 +138,15 @@ Status ModelStore::download(const ModelFile& file, const std::string& partial, c
     if (!out.write(bytes.data(), static_cast<std::streamsize>(bytes.size()))) return cache_error(std::strerror(errno));
     return {};
   };
-  TIDELINE_CHECK_OK(hub::Client::download_address(file.url, receive, cancel));
+  // Read for each attempt, because Secrets are rotated.
+  const Result<std::string> token = kube::read_token({.file = file.token_file});
+  if (!token) return with_context(token.error(), "`token_file`");
+  if (Status done = http_client::Downloader(file.ca_file, cancel).get({.url = file.url, .token = *token}, receive); !done) {
+    Error error = std::move(done).error();
+    if (error.code == ErrorCode::kUnauthenticated || error.code == ErrorCode::kPermissionDenied)
+      error.message += ": check `token_file`";
+    return error;
+  }
   if (!out.flush()) return cache_error(std::strerror(errno));
   // Not the hash that was found, which would tell the resource's author about a page that only the operator can reach.
   if (hash.finish() != file.hash)

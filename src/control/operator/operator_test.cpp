@@ -202,6 +202,25 @@ TEST_F(OperatorTest, TheStateReachesTheNextLeaderWithoutCounters) {
   EXPECT_EQ(parse_api_state(R"({"version": 2})").error().code, ErrorCode::kUnsupported);
 }
 
+TEST_F(OperatorTest, AModelsTokenComesFromASecretAndStaysWithItsServer) {
+  kube::MockApi web, storage;
+  const auto with_token = [&](const std::string& secret) {
+    return fleet(
+        fmt::format(R"("models": [{{"name": "m", "url": "{}/m", "sha256": "{}", "token_file": "{}", "ca": "door/password"}}])",
+                    web.url(), sha256("weights").hex(), secret));
+  };
+  EXPECT_THAT(error_of(with_token("../door/password")), HasSubstr("spec.models[0].token_file: "));
+  const ModelSpec model = with_token("door/password").value().models.at(0);
+  EXPECT_EQ(model.files[0].ca_file, secrets_ + "/door/password");
+  web.script({.status = 302, .body = "", .headers = {{"Location", storage.url() + "/blob"}}});
+  storage.script({.body = "weights"});
+  ModelStore store(
+      folder_.path(), 100, [] {}, clock_);
+  ASSERT_TRUE(kube::comes_true([&] { return !store.find(model).folder.empty(); })) << store.find(model).error;
+  EXPECT_EQ(web.requests().at(0).header("authorization"), "Bearer p@ss/${X}%41");
+  EXPECT_EQ(storage.requests().at(0).header("authorization"), "");
+}
+
 TEST_F(OperatorTest, ModelsAreVerifiedLimitedCachedAndFetchedSideBySide) {
   kube::MockApi web;
   ModelStore store(

@@ -29,8 +29,8 @@ constexpr std::string_view kFleetKeys[]{"selector", "nodes", "links", "models", 
 constexpr std::string_view kSelectorKeys[]{"matchLabels"};
 constexpr std::string_view kNodeKeys[]{"name", "tier", "address", "threads", "workers", "device", "slowdown", "memory", "power"};
 constexpr std::string_view kLinkKeys[]{"from", "to", "bandwidth", "bandwidth_back", "rtt", "address", "metered", "shared"};
-constexpr std::string_view kModelKeys[]{"name", "url", "sha256", "config", "files", "input"};
-constexpr std::string_view kFileKeys[]{"name", "url", "sha256"};
+constexpr std::string_view kModelKeys[]{"name", "url", "sha256", "token_file", "ca", "config", "files", "input"};
+constexpr std::string_view kFileKeys[]{"name", "url", "sha256", "token_file", "ca"};
 constexpr std::string_view kTaskKeys[]{"fleet",   "model", "source",        "rate",    "deadline",       "frames",
                                        "devices", "count", "priority",      "node",    "keep_on_source", "tiles",
                                        "drop",    "codec", "events",        "answers", "tolerance",      "min_accuracy",
@@ -178,22 +178,27 @@ Status resolve_frames(Json& frames, const std::string& secrets) {
   return resolve_camera_login(frames, secrets);
 }
 
-Result<ModelFile> read_model_file(const Json& entry, std::string name, const std::string& place) {
+Result<ModelFile> read_model_file(Json entry, std::string name, const std::string& secrets, const std::string& place) {
+  TIDELINE_CHECK_OK(resolve_secrets(entry, secrets, place));
   const std::string& url = kube::text_at(entry, {"url"});
   TIDELINE_CHECK_OK(check_url(url, kDownloadSchemes, place + ".url"));
   const auto hash = parse_sha256(kube::text_at(entry, {"sha256"}));
   if (!hash) return invalid(place + ".sha256", "expected the file's SHA-256 as 64 hexadecimal digits");
-  return ModelFile{.name = std::move(name), .url = url, .hash = *hash};
+  return ModelFile{.name = std::move(name),
+                   .url = url,
+                   .hash = *hash,
+                   .token_file = kube::text_at(entry, {"token_file"}),
+                   .ca_file = kube::text_at(entry, {"ca"})};
 }
 
-Result<ModelSpec> read_model_spec(const Json& entry, const std::string& place) {
+Result<ModelSpec> read_model_spec(const Json& entry, const std::string& secrets, const std::string& place) {
   ModelSpec model{.name = kube::text_at(entry, {"name"}),
                   .files = {},
                   .config = kube::text_at(entry, {"config"}),
                   .input = kube::text_at(entry, {"input"})};
   if (entry.contains("config") && !entry["config"].is_string())
     return invalid(place + ".config", "expected the text of a model.yaml: write `config: |` and indent it below");
-  TIDELINE_TRY(model.files.emplace_back(), read_model_file(entry, std::string(kModelFileName), place));
+  TIDELINE_TRY(model.files.emplace_back(), read_model_file(entry, std::string(kModelFileName), secrets, place));
   TIDELINE_TRY(const Json files, checked_list(entry, "files", kFileKeys, place));
   if (files.size() > kModelFilesMax) return invalid(place + ".files", fmt::format("at most {} files", kModelFilesMax));
   std::set<std::string_view> names{kModelFileName, kModelConfigName};
@@ -203,7 +208,7 @@ Result<ModelSpec> read_model_spec(const Json& entry, const std::string& place) {
     if (!is_name(name) || !names.insert(name).second)
       return invalid(own + ".name", fmt::format("expected a file name of {}, other than {}, {} and those before it", kNameRule,
                                                 kModelFileName, kModelConfigName));
-    TIDELINE_TRY(model.files.emplace_back(), read_model_file(files[i], name, own));
+    TIDELINE_TRY(model.files.emplace_back(), read_model_file(files[i], name, secrets, own));
   }
   if (entry.contains("input") && std::ranges::find(model.files, model.input, &ModelFile::name) == model.files.end())
     return invalid(place + ".input", "expected the name of one of the model's `files`");
@@ -254,7 +259,7 @@ Result<FleetSpec> read_fleet_spec(const Json& spec, const std::string& secrets) 
   TIDELINE_TRY(read.links, checked_list(spec, "links", kLinkKeys, "spec"));
   TIDELINE_TRY(const Json models, checked_list(spec, "models", kModelKeys, "spec"));
   for (std::size_t i = 0; i < models.size(); ++i) {
-    TIDELINE_TRY(read.models.emplace_back(), read_model_spec(models[i], fmt::format("spec.models[{}]", i)));
+    TIDELINE_TRY(read.models.emplace_back(), read_model_spec(models[i], secrets, fmt::format("spec.models[{}]", i)));
   }
   for (const char* key : {"events", "answers", "policy", "arrivals"})
     if (spec.contains(key)) read.settings[key] = spec[key];

@@ -23,6 +23,8 @@ struct ModelFile {
   std::string name;  // in the model's folder
   std::string url;
   Sha256 hash;
+  std::string token_file = {};  // paths of Secrets; empty: none
+  std::string ca_file = {};
   bool operator==(const ModelFile&) const = default;
 };
 

@@ -2,4 +2,4 @@
 tideline_library(endpoints ONCE
   SOURCES answer_sink.cpp camera_address.cpp http_address.cpp hwaccel.cpp reading_source.cpp source_health.cpp timeouts.cpp zone.cpp
   DEPENDS tideline_base tideline_platform tideline_series
-  PRIVATE curl fmt::fmt nlohmann_json::nlohmann_json)
+  PRIVATE tideline_http_client fmt::fmt nlohmann_json::nlohmann_json)

@@ -1,9 +1,10 @@
-// Cache: the downloaded files of one repository. Safe between threads and processes without a lock: a file appears under its name
+// Cache: the downloaded files of one repository. Safe between threads and processes: a file appears under its name
 // only when it is complete and verified, and a record only after all its files.
 //
 //   OWNER/NAME/COMMIT/PATH       the files, laid out as in the repository
 //   OWNER/NAME/KEY.json          the Snapshot that a revision and a file name stood for
-//   OWNER/NAME/partial-XXXXXX/   a download in progress; the next one removes it if its process was killed
+//   OWNER/NAME/HASH.partial      the start of a file, locked while it grows; the next download continues it
+//   OWNER/NAME/partial-XXXXXX/   a second download of the same file; the next one removes it if its process was killed
 #pragma once
 
 #include <functional>
@@ -28,12 +29,16 @@ class Cache {
 
   std::string path_of(const std::string& commit, const File& file) const;
   bool has(const std::string& commit, const File& file) const;
-  // Stores what `produce` passes to its receiver. kCorrupt if that has another size or hash; kOverloaded if the disk is full.
-  Status store(const std::string& commit, const File& file, const std::function<Status(const Client::Receiver&)>& produce) const;
+  // Passes a file's bytes from `offset` on to the receiver.
+  using Producer = std::function<Status(std::uint64_t offset, const Client::Receiver&)>;
+  // kCorrupt if the content has another size or hash; kOverloaded if the disk is full.
+  Status store(const std::string& commit, const File& file, const Producer& produce) const;
 
  private:
   explicit Cache(std::string folder) : folder_(std::move(folder)) {}
   std::string record_path(const Reference& reference) const;
+  // Appends what the open file lacks, and verifies the whole.
+  Status complete(int output, const File& file, const Producer& produce) const;
 
   std::string folder_;
 };

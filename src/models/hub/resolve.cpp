@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/characters.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -22,16 +21,9 @@ constexpr const char* kDefaultBranch = "main";
 // A bar of 30 characters needs no more.
 constexpr std::uint64_t kProgressSteps = 200;
 
-Result<bool> is_offline() {
-  const std::string value = lower_case(environment_value("HF_HUB_OFFLINE"));
-  if (value == "1" || value == "true" || value == "yes" || value == "on") return true;
-  if (value.empty() || value == "0" || value == "false" || value == "no" || value == "off") return false;
-  return Error{ErrorCode::kInvalidArgument, fmt::format("HF_HUB_OFFLINE: expected 1 or 0, found '{}'", printable(value))};
-}
-
 class Download {
  public:
-  Download(const Reference& reference, const Cache& cache, const Client& client, const Control& control)
+  Download(const Reference& reference, const Cache& cache, Client& client, const Control& control)
       : reference_(reference), cache_(cache), client_(client), control_(control) {}
 
   Result<Snapshot> run(const std::string& commit) const {
@@ -65,9 +57,10 @@ class Download {
       reported = done;
       control_.report({what, (done + 999) / 1000, (file.size + 999) / 1000, "kB"});
     };
-    const Status stored = cache_.store(commit, file, [&](const Client::Receiver& receive) {
+    const Status stored = cache_.store(commit, file, [&](std::uint64_t offset, const Client::Receiver& receive) {
+      done = offset;
       report();
-      return client_.download(reference_, commit, file, [&](std::string_view bytes) -> Status {
+      return client_.download(reference_, commit, file, offset, [&](std::string_view bytes) -> Status {
         TIDELINE_CHECK_OK(receive(bytes));
         done += bytes.size();
         if (done == file.size || done - reported > file.size / kProgressSteps) report();
@@ -93,16 +86,17 @@ class Download {
 
   const Reference& reference_;
   const Cache& cache_;
-  const Client& client_;
+  Client& client_;
   const Control& control_;
 };
 
 Result<Snapshot> newest_snapshot(const Reference& reference, const Cache& cache, const std::optional<Snapshot>& cached,
                                  const Control& control) {
-  TIDELINE_TRY(const Client client, Client::from_environment(control.cancel));
+  TIDELINE_TRY(Client client, Client::from_environment(control.cancel));
   std::string commit = reference.revision;
   if (!is_commit(commit)) {
-    TIDELINE_TRY(commit, client.commit_of(reference));
+    // A cached copy is better than a wait.
+    TIDELINE_TRY(commit, client.commit_of(reference, !cached));
   }
   if (cached && cached->commit == commit) return *cached;
   return Download(reference, cache, client, control).run(commit);
@@ -111,7 +105,7 @@ Result<Snapshot> newest_snapshot(const Reference& reference, const Cache& cache,
 Result<ResolvedModel> resolve_reference(Reference reference, const Control& control) {
   const bool follows_branch = !reference.revision.empty() && !is_commit(reference.revision);
   if (reference.revision.empty()) reference.revision = kDefaultBranch;
-  TIDELINE_TRY(const bool offline, is_offline());
+  TIDELINE_TRY(const bool offline, environment_flag("HF_HUB_OFFLINE"));
   TIDELINE_TRY(const Cache cache, Cache::of(reference));
   std::optional<Snapshot> snapshot = cache.find(reference);
   if (!snapshot && offline)

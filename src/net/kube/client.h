@@ -1,4 +1,4 @@
-// Client: requests to the Kubernetes API, by libcurl. Connections are kept for later requests. Thread-safe.
+// Client: requests to the Kubernetes API. Connections are kept for later requests. Thread-safe.
 //
 //   TIDELINE_TRY(const auto client, Client::open(credentials, "tideline-operator"));
 //   TIDELINE_TRY(const Reply reply, client->send({.path = "/api/v1/namespaces/default/configmaps/site"}, cancel));
@@ -67,7 +67,6 @@ class Client {
   std::map<std::pair<std::string, int>, std::uint64_t> counts() const;
 
  private:
-  class Session;
   Client(Credentials credentials, std::string user_agent);
   std::string current_token();
   Result<Reply> attempt(const Request& request, const std::string& token, SteadyTime deadline, const CancelToken& cancel);
@@ -77,7 +76,7 @@ class Client {
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   std::string token_;  // the last one that could be read
-  std::vector<std::unique_ptr<Session>> idle_;
+  std::vector<std::unique_ptr<http_client::Client>> idle_;
   std::map<std::pair<std::string, int>, std::uint64_t> counts_;
 };
 

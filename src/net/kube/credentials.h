@@ -5,15 +5,11 @@
 #include <string_view>
 
 #include "core/base/result.h"
+#include "core/http_client/client.h"
 
 namespace tideline::kube {
 
-// Given as a file or as its content; both empty: there is none. Files are read when they are used, because they are rotated.
-struct FileOrData {
-  std::string file = {};
-  std::string data = {};
-  bool empty() const { return file.empty() && data.empty(); }
-};
+using http_client::FileOrData;
 
 struct Credentials {
   std::string server;           // "https://HOST:PORT", possibly with a path; no '/' at the end

@@ -3,10 +3,8 @@
 #include <algorithm>
 #include <filesystem>
 #include <map>
-#include <memory>
 #include <sstream>
 
-#include <curl/curl.h>
 #include <fmt/format.h>
 
 #include "core/base/address.h"
@@ -55,24 +53,8 @@ std::string stable_path(const std::string& path, const std::string& store) {
 }  // namespace
 
 UrlParts url_parts(const AnswerSink& sink) {
-  const std::unique_ptr<CURLU, void (*)(CURLU*)> url(curl_url(), curl_url_cleanup);
   // Placeholders may stand in the host, where braces are not allowed.
-  if (!url ||
-      curl_url_set(url.get(), CURLUPART_URL, with_names(expanded_target(sink), "--task--", "--source--").c_str(), 0) != CURLUE_OK)
-    return {};
-  const auto part = [&](CURLUPart which) {
-    char* text = nullptr;
-    if (curl_url_get(url.get(), which, &text, CURLU_DEFAULT_PORT) != CURLUE_OK) return std::string();
-    const std::unique_ptr<char, void (*)(void*)> owner(text, curl_free);
-    return std::string(text);
-  };
-  std::string host = lower_case(part(CURLUPART_HOST));
-  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
-  return {.scheme = part(CURLUPART_SCHEME),
-          .user = part(CURLUPART_USER),
-          .host = std::move(host),
-          .port = part(CURLUPART_PORT),
-          .resource = part(CURLUPART_PATH) + "?" + part(CURLUPART_QUERY)};
+  return http_client::parse_url(with_names(expanded_target(sink), "--task--", "--source--")).value_or(UrlParts());
 }
 
 Destination destination_of(const AnswerSink& sink, const std::string& store) {

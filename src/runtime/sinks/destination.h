@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "core/endpoints/answer_sink.h"
+#include "core/http_client/url.h"
 
 namespace tideline::answers {
 
@@ -32,13 +33,7 @@ std::vector<std::string> distinct_sink_names(const std::vector<AnswerSink>& sink
 std::string kind_name(AnswerSink::Kind kind);
 
 // The parts of an HTTP sink's URL; empty if it has none.
-struct UrlParts {
-  std::string scheme;
-  std::string user;
-  std::string host;      // lower case, without brackets
-  std::string port;      // the scheme's default if the URL has none
-  std::string resource;  // path and query
-};
+using UrlParts = http_client::Url;
 UrlParts url_parts(const AnswerSink& sink);
 
 }  // namespace tideline::answers

@@ -18,6 +18,7 @@
 #include "core/base/address.h"
 #include "core/base/guard.h"
 #include "core/base/text.h"
+#include "runtime/sinks/mqtt_tls.h"
 
 namespace tideline::answers {
 namespace {
@@ -43,13 +44,12 @@ Result<Address> broker_address(const AnswerSink& config) {
   return parse_address(expanded);
 }
 
-// The library tries only the first address of a name when it connects without blocking, and "localhost" often has two. With TLS
-// it needs the name itself, to verify the certificate.
-std::vector<std::string> hosts_to_try(const std::string& host, bool has_tls) {
+// The library tries only the first address of a name when it connects without blocking, and "localhost" often has two.
+std::vector<std::string> hosts_to_try(const std::string& host) {
   addrinfo wanted{};
   wanted.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
-  if (has_tls || ::getaddrinfo(host.c_str(), nullptr, &wanted, &found) != 0) return {host};
+  if (::getaddrinfo(host.c_str(), nullptr, &wanted, &found) != 0) return {host};
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, ::freeaddrinfo);
   std::vector<std::string> hosts;
   for (const addrinfo* each = found; each != nullptr; each = each->ai_next) {
@@ -57,7 +57,7 @@ std::vector<std::string> hosts_to_try(const std::string& host, bool has_tls) {
     if (::getnameinfo(each->ai_addr, each->ai_addrlen, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) == 0)
       hosts.emplace_back(text.data());
   }
-  return hosts.empty() ? std::vector{host} : hosts;
+  return hosts.size() < 2 ? std::vector{host} : hosts;
 }
 
 // No exception may pass through the library.
@@ -178,8 +178,13 @@ std::unique_ptr<MqttConnection> MqttConnection::attempt(const Settings& settings
     connection->failure_ = configured.error().message;
     return connection;
   }
-  const int port = broker_address(settings.config)->port;
-  if (const int code = mosquitto_connect_async(connection->client_, host.c_str(), port, kKeepAliveSeconds);
+  const Address broker = *broker_address(settings.config);
+  const ExpectedBroker expected(broker.host, settings.config.ca_file);
+  if (!settings.config.ca_file.empty() && host != broker.host && !ExpectedBroker::apply_to(connection->client_)) {
+    connection->failure_ = "[answers] cannot set up TLS for MQTT";
+    return connection;
+  }
+  if (const int code = mosquitto_connect_async(connection->client_, host.c_str(), broker.port, kKeepAliveSeconds);
       code != MOSQ_ERR_SUCCESS)
     connection->fail_with(code, errno);
   connection->wait_until([&] { return connection->is_accepted_; }, std::chrono::steady_clock::now() + kConnackTimeout, cancel);
@@ -189,9 +194,9 @@ std::unique_ptr<MqttConnection> MqttConnection::attempt(const Settings& settings
 Result<std::unique_ptr<MqttConnection>> MqttConnection::open(const Settings& settings, const CancelToken& cancel) {
   TIDELINE_TRY(const Address address, broker_address(settings.config));
   std::string failure;
-  for (const std::string& host : hosts_to_try(address.host, !settings.config.ca_file.empty())) {
+  for (const std::string& host : hosts_to_try(address.host)) {
     std::unique_ptr<MqttConnection> connection = attempt(settings, host, {}, cancel);
-    if (failure.empty() || connection->was_closed_by_broker_) failure = connection->failure_;
+    if (failure.empty() || connection->was_closed_by_broker_ || !connection->tls_error_.empty()) failure = connection->failure_;
     // Only the will shows the broker which features are wanted.
     for (std::size_t i = 1; i < kFeatureFallbacks.size() && connection->may_lack_features_ && !settings.will_topic.empty(); ++i) {
       connection = attempt(settings, host, kFeatureFallbacks[i], cancel);

@@ -1,6 +1,8 @@
 // Goal: events and retained messages reach a broker through restarts, refusals and limits, and Home Assistant finds the tasks.
 // Method: a real mosquitto on loopback that keeps nothing on disk.
 #include <arpa/inet.h>
+#include <dlfcn.h>
+#include <netdb.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -172,6 +174,25 @@ TEST_P(MqttTest, ReconnectsAfterRefusalsAndTlsErrors) {
   EXPECT_TRUE(delivers(*outlet, 1'000)) << status(*outlet).error;
 }
 
+TEST_P(MqttTest, TlsTriesEachAddressAndVerifiesTheName) {
+  const std::string make_certificates =
+      "cd '" + folder_.path() +
+      "' && for pair in right/DNS:broker.test foreign/DNS:broker.test misnamed/DNS:other.test,IP:" + host_ +
+      "; do name=${pair%/*}; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=$name -addext "
+      "subjectAltName=${pair#*/} -keyout $name.key -out $name.pem 2>/dev/null || exit; done; cat right.pem misnamed.pem > ca.pem";
+  ASSERT_EQ(std::system(make_certificates.c_str()), 0);
+  AnswerSink secure = plain_sink();
+  secure.target = fmt::format("broker.test:{}", port_);
+  secure.ca_file = path("ca.pem");
+  for (const std::string name : {"foreign", "misnamed", "right"}) {
+    start_broker("certfile " + path(name + ".pem") + "\nkeyfile " + path(name + ".key"));
+    const auto outlet = open({secure}, site_);
+    publish(*outlet, 0, 1);
+    EXPECT_TRUE(name == "right" ? delivers(*outlet, 3) : reports(*outlet, "certificate verify failed"))
+        << name << ": " << status(*outlet).error;
+  }
+}
+
 TEST_P(MqttTest, AdaptsToABrokerWithFewFeatures) {
   start_broker("allow_zero_length_clientid false\nretain_available false\nmax_qos 0");
   const auto outlet = open({plain_sink()}, site_);
@@ -273,3 +294,14 @@ TEST(TaskStates, ATaskIsOnlineWhileOneOfItsCamerasIs) {
 
 }  // namespace
 }  // namespace tideline::answers
+
+// Replaces the C library's: "broker.test" has two addresses, and the tests' broker listens on the second.
+extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo* wanted, addrinfo** found) {
+  static const auto resolve = reinterpret_cast<decltype(&getaddrinfo)>(::dlsym(RTLD_NEXT, "getaddrinfo"));
+  if (name == nullptr || std::string_view(name) != "broker.test") return resolve(name, service, wanted, found);
+  const std::string second = tideline::answers::own_loopback_address();
+  // No process id leads to this range.
+  const std::string first = "127.127" + second.substr(second.find('.', 4));
+  if (const int failure = resolve(first.c_str(), service, wanted, found); failure != 0) return failure;
+  return resolve(second.c_str(), service, wanted, &(*found)->ai_next);
+}

@@ -34,6 +34,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         with open(folder + "/heads", "a") as heads: heads.write(self.path + "\n" + str(self.headers))
         self.send_response(int(refused.get(body, 200)))
         if self.path == "/later": self.send_header("Retry-After", "120")
+        if self.path == "/quota": self.send_header("RateLimit", '"day";r=9;t=800, "minute"; r=0; t=40')
         self.close_connection = self.path == "/short"
         self.send_header("Content-Length", "5" if self.close_connection else "0")
         self.end_headers()
@@ -132,6 +133,8 @@ TEST_F(PostTest, RepliesAreClassified) {
     EXPECT_EQ(post("/", code).kind, kind) << code;
   EXPECT_EQ(post("/short", "taken").kind, kAccepted);
   EXPECT_EQ(post("/later", "429").retry_after, std::chrono::seconds(120));
+  EXPECT_EQ(post("/quota", "429").retry_after, std::chrono::seconds(40));
+  EXPECT_EQ(post("/quota", "503").retry_after, std::chrono::seconds(0));
 }
 
 TEST_F(PostTest, CredentialsGoToTheServerAlone) {

@@ -212,6 +212,14 @@ spec:
                       description: Of the downloaded file.
                       type: string
                       pattern: ^[0-9a-fA-F]{64}$
+                    token_file:
+                      description: SECRET/KEY, of a Secret in the chart's operator.secrets.
+                      type: string
+                      pattern: ^[a-z0-9][a-z0-9.-]*/[A-Za-z0-9._-]+$
+                    ca:
+                      description: SECRET/KEY, of a Secret in the chart's operator.secrets.
+                      type: string
+                      pattern: ^[a-z0-9][a-z0-9.-]*/[A-Za-z0-9._-]+$
                     config:
                       description: The text of model.yaml.
                       type: string
@@ -239,6 +247,14 @@ spec:
                             description: Of the downloaded file.
                             type: string
                             pattern: ^[0-9a-fA-F]{64}$
+                          token_file:
+                            description: SECRET/KEY, of a Secret in the chart's operator.secrets.
+                            type: string
+                            pattern: ^[a-z0-9][a-z0-9.-]*/[A-Za-z0-9._-]+$
+                          ca:
+                            description: SECRET/KEY, of a Secret in the chart's operator.secrets.
+                            type: string
+                            pattern: ^[a-z0-9][a-z0-9.-]*/[A-Za-z0-9._-]+$
                     input:
                       description: 'A sample input: the name of one of files.'
                       type: string
