@@ -179,6 +179,8 @@ class Detector(unittest.TestCase):
         for name, content, reason in (("../escape.onnx", YOLO, "a name is"),
                                       (str(self.folder / "escape.onnx"), YOLO, "a name is"),
                                       (".hidden.onnx", YOLO, "a name is"), ("nul\0.onnx", YOLO, "a name is"),
+                                      ("line\n.onnx", YOLO, "a name is"), ("\x1b[2J.onnx", YOLO, "a name is"),
+                                      ("x" * 201, YOLO, "a name is"),
                                       ("new.yaml", YOLO, "only ONNX"), ("new.onnx", YOLO + b"\0", "never replace"),
                                       ("large.onnx", bytes(100_001), "--upload-bytes"),
                                       ("full.onnx", bytes(59_000), "--models-bytes"),
@@ -192,6 +194,14 @@ class Detector(unittest.TestCase):
                 wait_for("the reason is not logged", lambda reason=reason: any(reason in line for line in self.log))
         self.assertEqual(sorted(path.name for path in self.models.iterdir()), ["0a1b2c", "new.onnx"])
         self.assertFalse((self.folder / "escape.onnx").exists())
+
+    def test_a_model_has_any_ordinary_file_name(self):
+        self.start_detector("--models", "models", "--allow-uploads")
+        client = self.client()
+        for name in ("best (1).onnx", "-T\u00fcr, v2@home: $x.onnx"):
+            self.assertEqual(client.upload(name, YOLO), SAVED)
+            self.assert_found(client.detect())
+            self.assertEqual((self.models / name).read_bytes(), YOLO)
 
     def test_a_folder_needs_a_handshake(self):
         (self.models / "yolo.onnx").write_bytes(YOLO)

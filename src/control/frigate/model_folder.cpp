@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "models/load/config_beside.h"
@@ -14,10 +13,23 @@ namespace {
 
 namespace fs = std::filesystem;
 
+// Leaves room for the suffixes of temporary files within the 255 bytes of a file name.
+constexpr std::size_t kModelNameBytesMax = 200;
+
+// Frigate sends the name of the user's file, such as "best (1).onnx". It must stay in the folder, and be safe to log.
+bool is_model_name(const std::string& name) {
+  return !name.empty() && name.size() <= kModelNameBytesMax && !name.starts_with('.') &&
+         name.find_first_of("/\\\t\r\n") == std::string::npos && terminal_safe(name) == name;
+}
+
 // The models of Frigate+ have no extension.
 Result<ModelPaths> paths_in(const std::string& folder, const std::string& name) {
-  if (!is_name(name))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[frigate] model name '{}': a name is {}", printable(name), kNameRule)};
+  if (!is_model_name(name))
+    return Error{
+        ErrorCode::kInvalidArgument,
+        fmt::format(
+            "[frigate] model name '{}': a name is 1 to {} bytes of UTF-8 without slashes, control characters or a leading dot",
+            printable(name), kModelNameBytesMax)};
   const fs::path model = fs::path(folder) / name;
   if (model.has_extension() && model.extension() != ".onnx")
     return Error{ErrorCode::kInvalidArgument, fmt::format("[frigate] model name '{}': only ONNX models are supported", name)};
