@@ -43,6 +43,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::size_t line = std::min(text.find('\n'), text.size());
   std::string_view header = text.substr(0, line), body = text.substr(std::min(line + 1, text.size()));
   (void)kserve::parse_route(header);
+  (void)kserve::parse_index_request(body);
   const auto plain = kserve::decompress_body(header, body, kPlainBytesMax);
   if (plain) {
     if (plain->size() > kPlainBytesMax) std::abort();

@@ -20,11 +20,14 @@ namespace {
 constexpr std::size_t kServeConnectionsMax = 512;
 // Enough to keep every node and link of a route busy.
 constexpr int kServeClusterWorkers = 8;
+// Keeps a --timeout that means "never" within the range of the clock.
+constexpr std::chrono::hours kServeDrainMax{24};
 
 struct ServeArguments {
   std::string models;
   std::string cluster;
   std::string listen = "127.0.0.1:8000";
+  std::string public_url;
   std::optional<int> threads;
   std::optional<int> workers;
   int queue = 64;
@@ -97,13 +100,19 @@ Status run_serve(const ServeArguments& arguments, Context& context) {
   TIDELINE_TRY(const Address listen, parse_address(arguments.listen));
   TIDELINE_TRY(http::Security security, http::open_security(arguments.http));
   security.is_public = serve::InferenceService::is_public;
+  serve::KnownHosts hosts{.own_name = listen.host, .security = security};
+  if (!arguments.public_url.empty()) {
+    TIDELINE_TRY(hosts.proxy, http::parse_public_url(arguments.public_url, "--public-url"));
+  }
+  const auto drain = std::chrono::ceil<std::chrono::milliseconds>(std::min<Millis>(options.deployment.timeout, kServeDrainMax));
   TIDELINE_TRY(serve::Repository repository, serve::scan_repository(arguments.models));
-  serve::InferenceService service(std::move(repository), options);
+  serve::InferenceService service(std::move(repository), options, std::move(hosts));
   // It listens while the models load, so that liveness probes pass. Its destructor drains.
   TIDELINE_TRY(const auto server,
                http::Server::open({.listen = listen,
                                    .connections_max = kServeConnectionsMax,
                                    .body_bytes_max = options.request_bytes_max,
+                                   .drain = drain,
                                    .error_reply = kserve::error_response,
                                    .security = security},
                                   [&service](const http::Request& request) { return service.handle(request); }));
@@ -130,6 +139,9 @@ void add_serve_command(CLI::App& app, Context& context) {
                    "Split the models over these nodes, with re-planning and fail-over (default: run them in this process)")
       ->type_name("FILE");
   command->add_option("--listen", arguments->listen, "Address to listen on")->type_name("HOST:PORT")->capture_default_str();
+  command
+      ->add_option("--public-url", arguments->public_url, "Address at which web pages reach the server through a reverse proxy")
+      ->type_name("URL");
   command->add_option("--threads", arguments->threads, "Threads per request, without --cluster (default: one per core)")
       ->check(CLI::Range(1, limits::kEngineThreadsMax));
   command
@@ -157,7 +169,7 @@ void add_serve_command(CLI::App& app, Context& context) {
       "Examples:\n"
       "  tideline serve --models models\n"
       "  tideline serve --models models --cluster site.yaml --listen 192.0.2.10:8000 --api-key-file keys\n"
-      "SIGTERM or Ctrl-C drains: accepted requests finish, new connections are refused.");
+      "SIGTERM or Ctrl-C drains: accepted requests finish within --timeout, new connections are refused.");
   on_run(*command, context, [arguments, &context] { return run_serve(*arguments, context); });
 }
 

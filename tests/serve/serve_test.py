@@ -151,6 +151,34 @@ class Local(Case):
             self.client.infer("broken", inputs_of({"x": floats(1, 2)}))
         self.assertTrue(any("config.pbtxt is not read" in line for line in self.server.lines))
 
+    def test_lists_and_statistics(self):
+        index = self.client.get_model_repository_index()
+        self.assertEqual(self.server.ask("/v2/models").json(), {"models": list(dict.fromkeys(model["name"] for model in index))})
+        self.assertEqual(self.server.ask("/v2/repository/index", {"ready": True}).json(),
+                         [model for model in index if model["state"] == "READY"])
+        self.assertEqual(self.server.ask("/v2/repository/index", {"ready": False}).json(), index)
+        self.assertEqual(self.server.ask("/v2/repository/index", {"ready": "yes"}).status, 400)
+        self.assertEqual(len(self.client.get_inference_statistics()["model_stats"]), len(index))
+        self.assertEqual([each["version"] for each in self.client.get_inference_statistics("pair")["model_stats"]], ["2", "10"])
+
+        def counts():
+            (stats,) = self.client.get_inference_statistics("pair", "2")["model_stats"]
+            return np.array([stats["inference_stats"][phase]["count"] for phase in ("success", "fail", "queue", "compute_infer")])
+
+        before = counts()
+        for priority, status in ((0, 200), (0, 200), (1, 400)):
+            body = {"inputs": [tensor()], "parameters": {"priority": priority}}
+            self.assertEqual(self.server.ask("/v2/models/pair/versions/2/infer", body).status, status)
+        self.assertEqual((counts() - before).tolist(), [2, 1, 2, 2])
+
+    def test_only_web_pages_need_a_known_host_name(self):
+        server = self.started(Server(self.folder, "--models", "slow", "--public-url", "https://ml.example"))
+        for host, origin, status in (("any.example", None, 200), ("any.example", "http://any.example", 403),
+                                     ("localhost:1", "http://localhost:1", 200), ("ml.example", "https://ml.example", 200),
+                                     (server.address, "https://ml.example", 200), ("ml.example", "https://any.example", 403)):
+            headers = {"Host": host} | ({"Origin": origin} if origin else {})
+            self.assertEqual(server.ask("/v2/repository/index", {}, headers).status, status, headers)
+
     def test_a_config_named_after_a_folder_is_used(self):
         root = self.folder / "layouts"
         for model, config in (("a/1/model.onnx", "a.yaml"), ("b/1/model.onnx", "b/b.yaml"), ("c/model.onnx", "c/c.yaml")):

@@ -11,7 +11,8 @@
 
 namespace tideline::serve {
 
-InferenceService::InferenceService(Repository repository, ServeOptions options) : options_(std::move(options)) {
+InferenceService::InferenceService(Repository repository, ServeOptions options, KnownHosts hosts)
+    : options_(std::move(options)), hosts_(std::move(hosts)) {
   for (const std::string& note : repository.notes) log(LogLevel::kWarning, note);
   for (RepositoryEntry& entry : repository.entries) models_.emplace_back(std::move(entry), options_);
 }
@@ -48,17 +49,26 @@ http::Response InferenceService::handle(const http::Request& request) {
     return refusal;
   }
   // Any web page could otherwise make a visitor's browser run models on loopback.
-  if (is_post && request.is_cross_origin()) return kserve::error_response(403, "cross-origin requests are refused");
+  const bool is_foreign = http::has_foreign_origin(request, hosts_.proxy);
+  if (is_post && is_foreign)
+    return kserve::error_response(
+        403, "cross-origin requests are refused; behind a reverse proxy, give its address with --public-url");
+  // Only browsers send `Origin`, and with every POST. Other clients may use any name.
+  if (request.header_count("origin") > 0 && !is_foreign &&
+      !http::has_known_host(request, hosts_.own_name, hosts_.proxy, hosts_.security))
+    return kserve::error_response(403, fmt::format("web pages may not use the unknown host name '{}': give it with --public-url",
+                                                   printable(http::host_name(request))));
   if (!route) return request.path == "/metrics" ? scrape() : http::Response{.body = std::string(openapi_document())};
   switch (route->endpoint) {
     case kserve::Endpoint::kServerMetadata:
       return kserve::json_response(
           {{"name", "tideline"},
            {"version", server_version()},
-           {"extensions", nlohmann::ordered_json::array({"binary_tensor_data", "model_configuration"})}});
+           {"extensions", nlohmann::ordered_json::array({"binary_tensor_data", "model_configuration", "statistics"})}});
     case kserve::Endpoint::kServerLive: return kserve::json_response({{"live", true}});
     case kserve::Endpoint::kServerReady: return readiness();
-    case kserve::Endpoint::kRepositoryIndex: return repository_index();
+    case kserve::Endpoint::kRepositoryIndex: return repository_index(request);
+    case kserve::Endpoint::kModelList: return model_list();
     default: return handle_model(*route, request);
   }
 }
@@ -71,11 +81,15 @@ http::Response InferenceService::handle_model(const kserve::Route& route, const 
     versions.push_back(candidate.version());
     if (route.version.empty() || route.version == versions.back()) model = &candidate;
   }
+  // Triton's route for all models, unless one has that name.
+  if (versions.empty() && route.model == "stats" && route.version.empty() && route.endpoint == kserve::Endpoint::kModelMetadata)
+    return statistics("", "");
   if (versions.empty()) return kserve::error_response(404, fmt::format("there is no model '{}'", printable(route.model)));
   if (model == nullptr)
     return kserve::error_response(404, fmt::format("model '{}' has no version '{}'; its versions are: {}", printable(route.model),
                                                    printable(route.version), fmt::join(versions, ", ")));
   if (route.endpoint == kserve::Endpoint::kInfer) return model->infer(request);
+  if (route.endpoint == kserve::Endpoint::kModelStatistics) return statistics(route.model, route.version);
   if (route.endpoint == kserve::Endpoint::kModelReady) {
     nlohmann::ordered_json body{{"name", model->name()}, {"ready", true}};
     const std::optional<std::string> reason = model->why_not_ready();
@@ -96,16 +110,34 @@ http::Response InferenceService::readiness() const {
   return kserve::json_response({{"live", true}, {"ready", is_ready}}, is_ready ? 200 : 503);
 }
 
-http::Response InferenceService::repository_index() const {
+http::Response InferenceService::repository_index(const http::Request& request) const {
+  const Result<bool> wants_ready = kserve::parse_index_request(request.body);
+  if (!wants_ready) return kserve::error_response(400, wants_ready.error().message);
   nlohmann::ordered_json index = nlohmann::ordered_json::array();
   for (const ServedModel& model : models_) {
     const std::optional<std::string> reason = model.why_not_ready();
+    if (reason && *wants_ready) continue;
     index.push_back({{"name", model.name()},
                      {"version", model.version()},
                      {"state", reason ? "UNAVAILABLE" : "READY"},
                      {"reason", reason.value_or("")}});
   }
   return kserve::json_response(index);
+}
+
+http::Response InferenceService::model_list() const {
+  std::vector<std::string> names;
+  for (const ServedModel& model : models_)
+    if (names.empty() || names.back() != model.name()) names.push_back(model.name());
+  return kserve::json_response({{"models", names}});
+}
+
+http::Response InferenceService::statistics(const std::string& name, const std::string& version) const {
+  nlohmann::ordered_json list = nlohmann::ordered_json::array();
+  for (const ServedModel& model : models_)
+    if ((name.empty() || model.name() == name) && (version.empty() || model.version() == version))
+      list.push_back(model.statistics().report(model.name(), model.version()));
+  return kserve::json_response({{"model_stats", list}});
 }
 
 http::Response InferenceService::scrape() {

@@ -11,13 +11,21 @@
 #include <string_view>
 
 #include "control/serve/served_model.h"
+#include "net/http/host_guard.h"
 #include "net/kserve/route.h"
 
 namespace tideline::serve {
 
+// How web pages may reach the server: see http::has_known_host().
+struct KnownHosts {
+  std::string own_name = {};
+  http::PublicUrl proxy = {};
+  http::Security security = {};
+};
+
 class InferenceService {
  public:
-  InferenceService(Repository repository, ServeOptions options);
+  InferenceService(Repository repository, ServeOptions options, KnownHosts hosts = {});
 
   // Loads the models one by one; each takes requests as soon as it is loaded. A model that fails is logged and reported as not
   // ready. The first error if all fail; kCancelled.
@@ -30,10 +38,14 @@ class InferenceService {
  private:
   http::Response handle_model(const kserve::Route& route, const http::Request& request);
   http::Response readiness() const;
-  http::Response repository_index() const;
+  http::Response repository_index(const http::Request& request) const;
+  http::Response model_list() const;
+  // Empty `name` or `version`: all.
+  http::Response statistics(const std::string& name, const std::string& version) const;
   http::Response scrape();
 
   const ServeOptions options_;
+  const KnownHosts hosts_;
   std::deque<ServedModel> models_;  // by name, then by version
   std::atomic<bool> has_loaded_ = false;
 };

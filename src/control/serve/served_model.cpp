@@ -151,6 +151,7 @@ kserve::ModelDescription ServedModel::description() const {
 http::Response ServedModel::infer(const http::Request& request) {
   const SteadyTime arrived = std::chrono::steady_clock::now();
   http::Response response = respond(request, arrived);
+  statistics_.add_request(response.status == 200, std::chrono::steady_clock::now() - arrived);
   if (response.status == 200) {
     ++succeeded_;
     latencies_.observe(std::chrono::steady_clock::now() - arrived);
@@ -195,7 +196,9 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
   Result<kserve::InferRequest> decoded = decode(request, body);
   if (!decoded) return refuse(invalid_, 400, decoded.error().message);
   if (decoded->timeout && is_too_late(*decoded->timeout - (started - arrived))) return shed();
+  const SteadyTime decoded_at = std::chrono::steady_clock::now();
   Result<http::Response> response = run(std::move(*decoded), arrived);
+  if (response) statistics_.add_phases(started - arrived, decoded_at - started, std::chrono::steady_clock::now() - decoded_at);
   if (response || response.error().code == ErrorCode::kDeadlineExceeded)
     note_run_time(std::chrono::steady_clock::now() - started, !response);
   if (response) return std::move(*response);

@@ -17,6 +17,7 @@
 #include "models/model/state_section.h"
 #include "net/http/server.h"
 #include "net/kserve/responses.h"
+#include "net/kserve/statistics.h"
 #include "net/metrics/exposition.h"
 
 namespace tideline::serve {
@@ -47,6 +48,7 @@ class ServedModel {
   // Waits in the queue, and runs the request on this thread.
   http::Response infer(const http::Request& request);
   void add_metrics(metrics::Exposition& exposition);
+  const kserve::Statistics& statistics() const { return statistics_; }
 
  private:
   enum class State : std::uint8_t { kLoading, kLoaded, kFailed };
@@ -82,6 +84,7 @@ class ServedModel {
   std::atomic<std::uint64_t> succeeded_ = 0, invalid_ = 0, dropped_ = 0, failed_ = 0, deadlines_missed_ = 0;
   std::atomic<double> run_time_ms_ = 0;  // recent; concurrent updates may overwrite each other
   metrics::Histogram latencies_;
+  kserve::Statistics statistics_;
   LogLimit failure_log_;
   Mutex mutex_;
   std::map<std::string, Bytes> link_bytes_ TIDELINE_GUARDED_BY(mutex_);

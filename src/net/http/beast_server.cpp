@@ -3,7 +3,9 @@
 // One thread moves all bytes; handlers run on a ThreadPool. A session (a connection) belongs to whoever has something to do for
 // it: the operation under way, or the handler. So it ends when neither is left, whatever went wrong.
 #include <algorithm>
+#include <array>
 #include <atomic>
+#include <ctime>
 #include <exception>
 #include <future>
 #include <optional>
@@ -45,6 +47,8 @@ constexpr std::chrono::milliseconds kAcceptPause{100};
 constexpr std::chrono::milliseconds kHandshake{10'000};
 // How often a request asks whether its password has been hashed.
 constexpr std::chrono::milliseconds kHashPoll{20};
+// How often a closing connection asks whether its response has arrived.
+constexpr std::chrono::milliseconds kDeliveryPoll{20};
 // Of all bodies whose key has not arrived yet. A budget of their own, so that they cannot displace authenticated requests.
 constexpr std::uint64_t kUnauthenticatedBytesMax = 8 * kBytesBeforeKeyMax;
 // What is read at once; heads fit too.
@@ -66,6 +70,34 @@ Response call(const Shared& shared, const Request& request) {
   Response response;
   if (guarded("handling an HTTP request", [&] { response = shared.handler(request); })) return response;
   return shared.settings.error_reply(500, "internal error, see the server's log; try again");
+}
+
+// RFC 9110, 5.6.7. Not strftime(), which follows the locale.
+std::string http_date() {
+  constexpr std::array kDays{"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
+  constexpr std::array kMonths{"Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
+  const std::time_t now = std::time(nullptr);
+  std::tm utc{};
+  ::gmtime_r(&now, &utc);
+  return fmt::format("{}, {:02} {} {} {:02}:{:02}:{:02} GMT", kDays.at(static_cast<std::size_t>(utc.tm_wday)), utc.tm_mday,
+                     kMonths.at(static_cast<std::size_t>(utc.tm_mon)), 1900 + utc.tm_year, utc.tm_hour, utc.tm_min, utc.tm_sec);
+}
+
+// The authority of an absolute target replaces `Host` (RFC 9112, 3.2.2).
+void set_target(Request& request, std::string_view target) {
+  const std::size_t scheme = target.find("://");
+  const bool is_absolute = scheme != std::string_view::npos &&
+                           (is_same_word(target.substr(0, scheme), "http") || is_same_word(target.substr(0, scheme), "https"));
+  if (is_absolute) {
+    target.remove_prefix(scheme + 3);
+    const std::string_view authority = target.substr(0, target.find_first_of("/?"));
+    target.remove_prefix(authority.size());
+    std::erase_if(request.headers, [](const auto& header) { return is_same_word(header.first, "host"); });
+    request.headers.emplace_back("Host", authority);
+  }
+  const std::size_t question = std::min(target.find('?'), target.size());
+  request.path = is_absolute && question == 0 ? "/" : target.substr(0, question);
+  request.query = target.substr(std::min(question + 1, target.size()));
 }
 
 class Session : public std::enable_shared_from_this<Session> {
@@ -104,9 +136,16 @@ class Session : public std::enable_shared_from_this<Session> {
   // Since when nothing, or not even a whole head, has come, long ago where nothing is to come; nothing: there is a request.
   // A request counts only once it is authenticated, so that others cannot occupy all connections.
   std::optional<std::chrono::steady_clock::time_point> waits_since() const { return waits_since_; }
-  // Goes on for as long as its caller likes.
-  bool is_fed() const { return feed_ != nullptr; }
   void close() { stream_.close(); }
+
+  // The server is stopping. A request under way closes the connection itself, after its response.
+  void stop() {
+    // A feed goes on for as long as its caller likes.
+    if (feed_) return close();
+    if (!waits_since_) return;
+    stream_.expires_without_progress(shared_.settings.transfer);
+    end_when_delivered();
+  }
 
  private:
   void on_head(Failure failure) {
@@ -114,8 +153,9 @@ class Session : public std::enable_shared_from_this<Session> {
     const Security& security = shared_.settings.security;
     request_ = std::make_shared<Request>(head_of(parser_->get()));
     is_head_ = parser_->get().method() == bhttp::verb::head;
+    is_http10_ = parser_->get().version() < 11;
     if (security.certificate && !stream_.is_tls()) return fail(400, "this port serves HTTPS: use https:// in the address");
-    stream_.expires_after(shared_.settings.transfer);
+    stream_.expires_without_progress(shared_.settings.transfer);
     if (!security.authenticator) return admit();
     admission_.emplace(shared_.settings, shared_.refusals, stream_.client(), *request_, !parser_->is_done());
     authenticate();
@@ -124,11 +164,8 @@ class Session : public std::enable_shared_from_this<Session> {
   Request head_of(const bhttp::request<bhttp::string_body>& message) const {
     Request request;
     request.method = view(message.method_string());
-    const std::string_view target = view(message.target());
-    const std::size_t question = std::min(target.find('?'), target.size());
-    request.path = target.substr(0, question);
-    request.query = target.substr(std::min(question + 1, target.size()));
     for (const auto& field : message) request.headers.emplace_back(view(field.name_string()), view(field.value()));
+    set_target(request, view(message.target()));
     request.is_https = stream_.is_tls();
     return request;
   }
@@ -158,7 +195,7 @@ class Session : public std::enable_shared_from_this<Session> {
   void begin_body() {
     // Beast reads only as much as the buffer's capacity, and 512 bytes at first.
     buffer_.reserve(kBufferBytesMax);
-    if (!is_same_word(view(parser_->get()[bhttp::field::expect]), "100-continue")) return read_body();
+    if (is_http10_ || !is_same_word(view(parser_->get()[bhttp::field::expect]), "100-continue")) return read_body();
     // Callers with a large file ask first, and wait a second for this.
     auto go_on = std::make_shared<bhttp::response<bhttp::empty_body>>(bhttp::status::continue_, 11);
     bhttp::async_write(stream_, *go_on, [self = shared_from_this(), go_on](Failure broken, std::size_t) {
@@ -228,6 +265,8 @@ class Session : public std::enable_shared_from_this<Session> {
       return fail(413, fmt::format("a request may have at most {} bytes", shared_.settings.body_bytes_max));
     if (failure == bhttp::error::header_limit || failure == bhttp::error::buffer_overflow)
       return fail(431, fmt::format("request headers may have at most {} bytes", limits::kHttpHeadBytesMax));
+    if (failure == asio::error::operation_aborted && stream_.is_open() && parser_->got_some())
+      return fail(408, "the request has stalled, or arrives too slowly");
     const bool is_gone = failure == bhttp::error::end_of_stream || failure == bhttp::error::partial_message;
     if (!is_gone && failure.category() == make_error_code(bhttp::error::bad_method).category())
       return fail(400, "not a valid HTTP request");
@@ -239,24 +278,29 @@ class Session : public std::enable_shared_from_this<Session> {
     if (admission_ && admission_->state() == Admission::State::kPublic && !shared_.is_stopping)
       waits_since_ = std::chrono::steady_clock::now();
     answer_.emplace(static_cast<bhttp::status>(response.status), 11);
+    answer_->set(bhttp::field::date, http_date());
     answer_->set(bhttp::field::content_type, response.type);
     for (const auto& [name, value] : response.headers) answer_->set(name, value);
     answer_->body() = std::move(response.body);
     answer_->keep_alive(keeps_alive);
+    // Such a client waits for the connection to close unless it is told otherwise.
+    if (keeps_alive && is_http10_) answer_->set(bhttp::field::connection, "keep-alive");
     answer_->prepare_payload();
     if (is_head_) answer_->body().clear();
-    stream_.expires_after(shared_.settings.transfer);
+    stream_.expires_without_progress(shared_.settings.transfer);
     if (response.feed && !is_head_ && !shared_.is_stopping) return go_on_with(std::move(response.feed));
     if (response.feed) response.feed->end();
     bhttp::async_write(stream_, *answer_, [self = shared_from_this(), keeps_alive](Failure failure, std::size_t) {
       if (failure) return self->stream_.close();
       if (keeps_alive && !self->shared_.is_stopping) return self->read_head();
-      self->stream_.expires_after(kLinger);
       self->give_room_back();
       self->parser_.reset();
       self->buffer_.clear();
       self->waits_since_.emplace();  // nobody gives way sooner
-      self->stream_.finish_sending([self] { self->linger(); });
+      self->stream_.finish_sending([self] {
+        self->linger();
+        self->end_when_delivered();
+      });
     });
   }
 
@@ -302,7 +346,7 @@ class Session : public std::enable_shared_from_this<Session> {
     if (admission_ && admission_->check() == Admission::State::kRefused) return stream_.close();
     std::vector<asio::const_buffer> buffers;
     for (const SharedText& piece : pieces_) buffers.emplace_back(piece->data(), piece->size());
-    stream_.expires_after(shared_.settings.transfer);
+    stream_.expires_without_progress(shared_.settings.transfer);
     asio::async_write(stream_, buffers, [self = shared_from_this()](Failure failure, std::size_t) {
       self->pieces_.clear();
       if (failure) return self->stream_.close();
@@ -313,10 +357,19 @@ class Session : public std::enable_shared_from_this<Session> {
 
   // Until the caller has closed its end too.
   void linger() {
-    if (shared_.is_stopping) return stream_.close();
     stream_.async_read_some(buffer_.prepare(kBufferBytesMax), [self = shared_from_this()](Failure failure, std::size_t) {
       if (failure) return self->stream_.close();
       self->linger();
+    });
+  }
+
+  // For a connection that has a read pending and nothing more to write.
+  void end_when_delivered() {
+    if (!waits_since_) return;  // another request has come
+    if (stream_.is_delivered()) return shared_.is_stopping ? close() : stream_.expires_after(kLinger);
+    delivery_poll_.expires_after(kDeliveryPoll);
+    delivery_poll_.async_wait([weak = weak_from_this()](Failure cancelled) {
+      if (const auto self = weak.lock(); self && !cancelled) self->end_when_delivered();
     });
   }
 
@@ -332,6 +385,7 @@ class Session : public std::enable_shared_from_this<Session> {
 
   Stream stream_;
   asio::steady_timer hash_poll_{stream_.get_executor()};
+  asio::steady_timer delivery_poll_{stream_.get_executor()};
   Shared& shared_;
   beast::flat_buffer buffer_{kBufferBytesMax};
   std::optional<bhttp::request_parser<bhttp::string_body>> parser_;
@@ -345,6 +399,7 @@ class Session : public std::enable_shared_from_this<Session> {
   std::uint64_t unauthenticated_room_ = 0;
   bool keeps_alive_ = false;
   bool is_head_ = false;
+  bool is_http10_ = false;
 };
 
 class BeastServer final : public Server {
@@ -354,8 +409,12 @@ class BeastServer final : public Server {
   ~BeastServer() override {
     if (thread_.joinable()) {
       asio::post(io_, [this] { stop(); });
+      over_.wait_for(shared_.settings.drain);
       shared_.workers.finish();
-      if (over_.wait_for(kFarewell) != std::future_status::ready) io_.stop();
+      if (over_.wait_for(kFarewell) != std::future_status::ready) {
+        log(LogLevel::kWarning, "[http] closing connections whose transfers did not finish in time");
+        io_.stop();
+      }
       thread_.join();
     }
   }
@@ -450,7 +509,7 @@ class BeastServer final : public Server {
     for (tcp::acceptor& acceptor : acceptors_) acceptor.close(ignored);
     pause_.cancel();
     for (const auto& one : sessions_)
-      if (const auto session = one.lock(); session && (session->waits_since() || session->is_fed())) session->close();
+      if (const auto session = one.lock(); session) session->stop();
   }
 
   Shared shared_;

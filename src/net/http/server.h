@@ -65,7 +65,10 @@ struct ServerSettings {
   std::size_t connections_max = limits::kHttpConnectionsMax;
   std::uint64_t body_bytes_max = limits::kHttpBodyBytesMax;
   std::chrono::milliseconds idle = limits::kHttpIdle;
+  // How long a body or a response may go without progress. One that trickles uses this time up too (stream.h).
   std::chrono::milliseconds transfer = limits::kHttpTransfer;
+  // How long the destructor lets accepted requests arrive, run and leave.
+  std::chrono::milliseconds drain{2'000};
   // Formats the errors that the server reports itself, such as a body that is too large.
   Response (*error_reply)(int status, std::string_view message) = plain_error;
   Security security = {};
@@ -75,7 +78,7 @@ class Server {
  public:
   // An error names the address that is taken or is none of this machine.
   static Result<std::unique_ptr<Server>> open(const ServerSettings& settings, Handler handler);
-  // Takes no more requests, waits for the handler, and lets its last answers go out, for a second at most.
+  // Takes no more requests, and finishes those under way within `drain`. Handlers are always waited for, and a second more.
   virtual ~Server() = default;
   // With the port that it has.
   virtual Address address() const = 0;

@@ -42,6 +42,10 @@ class Caller {
       bytes.remove_prefix(static_cast<std::size_t>(sent));
     }
   }
+  bool has_reply(int wait_ms) const {
+    pollfd wait{socket_.get(), POLLIN, 0};
+    return ::poll(&wait, 1, wait_ms) == 1;
+  }
   // What comes until it ends with `end`, or the server closes.
   std::string hear(std::string_view end = {}) const {
     std::string heard;
@@ -156,7 +160,65 @@ TEST(HttpServer, SlowSendersAreClosed) {
   const Caller silent(*server), slow(*server), slower(*server);
   slow.send("GET / HT");
   slower.send("POST / HTTP/1.1\r\nContent-Length: 10\r\n\r\nabc");
-  for (const Caller* caller : {&silent, &slow, &slower}) EXPECT_EQ(caller->hear(), "(closed)");
+  EXPECT_EQ(silent.hear(), "(closed)");
+  // On a busy machine the time may be over before the first byte.
+  for (const Caller* caller : {&slow, &slower})
+    EXPECT_THAT(caller->hear(), testing::AnyOf(StartsWith("HTTP/1.1 408"), "(closed)"));
+}
+
+TEST(HttpServer, ASteadyUploadOutlastsTheTimeoutAndATrickleDoesNot) {
+  const auto server = serve({.listen = {}, .transfer = std::chrono::seconds(2)}, echo);
+  const Caller steady(*server), trickle(*server);
+  for (const Caller* caller : {&steady, &trickle}) caller->send("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n");
+  const auto send_steadily = [&] { steady.send("1000\r\n" + std::string(0x1000, 'x') + "\r\n"); };
+  for (int i = 0; i < 400 && !trickle.has_reply(50); ++i) {
+    trickle.send("1\r\nx\r\n");
+    send_steadily();
+  }
+  steady.send("0\r\n\r\n");
+  EXPECT_THAT(trickle.hear("slowly\n"), StartsWith("HTTP/1.1 408"));
+  EXPECT_THAT(steady.hear("."), StartsWith("HTTP/1.1 200"));
+}
+
+TEST(HttpServer, ShutdownFinishesUploadsAndResponses) {
+  // More than the sockets hold.
+  const std::string large = std::string(20'000'000, 'x') + ".";
+  auto server = serve({.listen = {}, .drain = std::chrono::minutes(1)},
+                      [&](const Request& request) { return request.method == "GET" ? Response{.body = large} : echo(request); });
+  const Caller idle(*server), reader(*server), sender(*server);
+  reader.send("GET / HTTP/1.1\r\n\r\n");
+  sender.send("POST / HTTP/1.1\r\nContent-Length: 3\r\nExpect: 100-continue\r\n\r\n");
+  ASSERT_TRUE(reader.has_reply(kPatienceMs));
+  ASSERT_THAT(sender.hear("\r\n\r\n"), StartsWith("HTTP/1.1 100"));
+  const std::jthread stopper([&] { server.reset(); });
+  EXPECT_EQ(idle.hear(), "(closed)");
+  // Longer than the time that remains after the drain.
+  EXPECT_FALSE(sender.has_reply(1'200));
+  sender.send("abc");
+  EXPECT_THAT(sender.hear(), AllOf(StartsWith("HTTP/1.1 200"), HasSubstr("Connection: close")));
+  EXPECT_TRUE(reader.hear().ends_with(large + "(closed)"));
+}
+
+TEST(HttpServer, ShutdownDoesNotWaitForAStalledClient) {
+  auto server = serve({.listen = {}, .transfer = std::chrono::hours(1), .drain = std::chrono::milliseconds(1)}, echo);
+  const Caller caller(*server);
+  caller.send("POST / HTTP/1.1\r\nContent-Length: 3\r\nExpect: 100-continue\r\n\r\n");
+  ASSERT_THAT(caller.hear("\r\n\r\n"), StartsWith("HTTP/1.1 100"));
+  server.reset();
+  EXPECT_EQ(caller.hear(), "(closed)");
+}
+
+TEST(HttpServer, ServesHttp10AndAbsoluteTargets) {
+  const auto server = serve({}, [](const Request& request) {
+    return Response{.body = std::string(request.header("host")) + " " + request.path + " " + request.query + "."};
+  });
+  const Caller caller(*server);
+  caller.send("GET HTTP://a:1/b?c HTTP/1.0\r\nHost: other\r\nConnection: Keep-Alive\r\n\r\n");
+  EXPECT_THAT(caller.hear("."),
+              AllOf(HasSubstr("Connection: keep-alive\r\n"), HasSubstr("\na:1 /b c."),
+                    testing::ContainsRegex("Date: [A-Z][a-z]{2}, [0-9]{2} [A-Z][a-z]{2} [0-9]{4} [0-9:]{8} GMT")));
+  caller.send("GET http://a?c HTTP/1.0\r\n\r\n");
+  EXPECT_THAT(caller.hear(), testing::EndsWith("\na / c.(closed)"));
 }
 
 TEST(HttpServer, OneMoreCallerTakesThePlaceOfTheIdlest) {

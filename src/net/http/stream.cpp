@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <optional>
 
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 #include <boost/asio/ssl/context.hpp>
 #include <boost/asio/ssl/stream.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -11,7 +13,20 @@ namespace tideline::http {
 
 namespace asio = boost::asio;
 
-struct Stream::State {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+
+// Below any link that carries images; with the next, it bounds how long a slow client holds a connection and memory.
+constexpr std::chrono::microseconds kTimePerByte{1'000};
+constexpr std::chrono::hours kTransferMax{1};
+constexpr int kProgressChecks = 8;  // in one timeout
+// For an operation that was between two steps when it was cancelled.
+constexpr std::chrono::seconds kCloseAfterExpiry{2};
+
+}  // namespace
+
+struct Stream::State : std::enable_shared_from_this<State> {
   explicit State(Socket accepted) : socket(std::move(accepted)), deadline(socket.get_executor()) {}
 
   void close() {
@@ -19,9 +34,49 @@ struct Stream::State {
     socket.close(ignored);
   }
 
+  void after(Clock::duration time, std::function<void(State&)> act) {
+    deadline.expires_after(time);
+    deadline.async_wait([weak = weak_from_this(), set_for = deadline.expiry(), act = std::move(act)](Failure cancelled) {
+      // The deadline may have been replaced after the timer fired.
+      if (const auto state = weak.lock(); !cancelled && state && state->deadline.expiry() == set_for) act(*state);
+    });
+  }
+
+  void expire() {
+    Failure ignored;
+    socket.cancel(ignored);
+    after(kCloseAfterExpiry, &State::close);
+  }
+
+  std::int64_t unacknowledged() {
+    int bytes = 0;
+    return ::ioctl(socket.native_handle(), SIOCOUTQ, &bytes) == 0 ? bytes : 0;
+  }
+
+  // The kernel takes megabytes at once and then nothing for long, so a write counts when the peer has acknowledged it.
+  std::int64_t progress() { return moved - unacknowledged(); }
+
+  void watch_progress(Clock::duration time, Clock::time_point due, Clock::time_point last) {
+    after(time / kProgressChecks, [time, due, last, before = progress()](State& state) {
+      const Clock::time_point now = Clock::now();
+      const Clock::duration earned = std::max<std::int64_t>(state.progress() - before, 0) * kTimePerByte;
+      const Clock::time_point next = std::min({due + earned, now + time, last});
+      if (next <= now) return state.expire();
+      state.watch_progress(time, next, last);
+    });
+  }
+
+  Completion counting(Completion done) {
+    return [this, done = std::move(done)](Failure failure, std::size_t bytes) {
+      moved += static_cast<std::int64_t>(bytes);
+      done(failure, bytes);
+    };
+  }
+
   Socket socket;
   asio::steady_timer deadline;
   std::optional<asio::ssl::stream<Socket&>> tls;
+  std::int64_t moved = 0;  // bytes read and written
   bool is_encrypting = false;
   unsigned char first_byte = 0;
   std::vector<char> record;  // the plaintext being written
@@ -76,23 +131,24 @@ void Stream::close() { state_->close(); }
 
 bool Stream::is_open() const { return state_->socket.is_open(); }
 
-void Stream::expires_after(std::chrono::milliseconds time) {
-  state_->deadline.expires_after(time);
-  state_->deadline.async_wait([weak = std::weak_ptr(state_)](Failure cancelled) {
-    if (cancelled) return;
-    // The deadline may have been replaced after the timer fired.
-    if (const auto state = weak.lock(); state && state->deadline.expiry() <= std::chrono::steady_clock::now()) state->close();
-  });
+bool Stream::is_delivered() const { return state_->unacknowledged() == 0; }
+
+void Stream::expires_after(std::chrono::milliseconds time) { state_->after(time, &State::expire); }
+
+void Stream::expires_without_progress(std::chrono::milliseconds time) {
+  state_->watch_progress(time, Clock::now() + time, Clock::now() + kTransferMax);
 }
 
 void Stream::expires_never() { state_->deadline.expires_at(std::chrono::steady_clock::time_point::max()); }
 
 void Stream::read_some(asio::mutable_buffer buffer, Completion done) {
+  done = state_->counting(std::move(done));
   if (state_->is_encrypting) return state_->tls->async_read_some(buffer, std::move(done));
   state_->socket.async_read_some(buffer, std::move(done));
 }
 
 void Stream::write_some(const std::vector<asio::const_buffer>& buffers, Completion done) {
+  done = state_->counting(std::move(done));
   if (!state_->is_encrypting) return state_->socket.async_write_some(buffers, std::move(done));
   // Asio would send each buffer, and so each header line, as a record of its own.
   state_->record.resize(std::min<std::size_t>(asio::buffer_size(buffers), SSL3_RT_MAX_PLAIN_LENGTH));

@@ -38,8 +38,14 @@ class Stream {
   void close();
   bool is_open() const;
 
-  // Closes the stream after this time, unless another call replaces the deadline.
+  // Whether the peer has acknowledged all that was written. The rest is lost if the process ends with its container.
+  bool is_delivered() const;
+
+  // Each of these replaces the deadline. At the deadline, pending operations fail with operation_aborted, and the stream is
+  // closed soon after unless it gets a new one.
   void expires_after(std::chrono::milliseconds time);
+  // After `time` without progress in either direction. Each kilobyte buys a second, up to `time` ahead, and for an hour at most.
+  void expires_without_progress(std::chrono::milliseconds time);
   void expires_never();
 
   template <class Buffers, class Handler>

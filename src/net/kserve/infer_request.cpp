@@ -22,10 +22,12 @@ constexpr std::size_t kRequestTensorsMax = 4096;
 
 Error invalid(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
 
-Status refuse_extension(std::string_view parameter) {
+// `value` is at the parameter's value. Generated clients send the defaults, which ask for nothing.
+Status refuse_extension(std::string_view parameter, JsonReader value) {
   constexpr std::array<std::string_view, 6> kRefused = {"classification", "shared_memory_region", "sequence_id",
                                                         "sequence_start", "sequence_end",         "priority"};
   if (std::ranges::find(kRefused, parameter) == kRefused.end()) return {};
+  if (const std::string_view token = value.token(); token == "0" || token == "false") return {};
   return invalid(fmt::format("the parameter '{}' is not supported", parameter));
 }
 
@@ -35,7 +37,7 @@ Status read_members(JsonReader& reader, std::initializer_list<std::string_view> 
   std::uint32_t seen = 0;
   return reader.object([&](const std::string& key) -> Status {
     if (reader.take_null()) return {};
-    if (is_parameters) TIDELINE_CHECK_OK(refuse_extension(key));
+    if (is_parameters) TIDELINE_CHECK_OK(refuse_extension(key, reader));
     const auto* const known = std::ranges::find(keys, key);
     if (known == keys.end()) return reader.skip();
     const std::uint32_t bit = 1U << (known - keys.begin());

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/percent_decoding.h"
+#include "net/kserve/json_reader.h"
 
 namespace tideline::kserve {
 namespace {
@@ -28,6 +29,7 @@ std::optional<Route> parse_route(std::string_view path) {
   if (path == "/v2/health/live") return Route{Endpoint::kServerLive};
   if (path == "/v2/health/ready") return Route{Endpoint::kServerReady};
   if (path == "/v2/repository/index") return Route{Endpoint::kRepositoryIndex};
+  if (path == "/v2/models") return Route{Endpoint::kModelList};
   if (!take_prefix(path, "/v2/models/")) return std::nullopt;
   Route route{Endpoint::kModelMetadata, take_segment(path)};
   if (route.model.empty()) return std::nullopt;
@@ -41,9 +43,24 @@ std::optional<Route> parse_route(std::string_view path) {
     route.endpoint = Endpoint::kModelReady;
   else if (path == "/config")
     route.endpoint = Endpoint::kModelConfig;
+  else if (path == "/stats")
+    route.endpoint = Endpoint::kModelStatistics;
   else if (!path.empty())
     return std::nullopt;
   return route;
+}
+
+Result<bool> parse_index_request(std::string_view body) {
+  JsonReader reader(body);
+  bool wants_ready = false;
+  if (reader.peek() == '\0' || reader.take_null()) return false;
+  TIDELINE_CHECK_OK(reader.object([&](const std::string& key) -> Status {
+    if (key != "ready") return reader.skip();
+    if (reader.take_null()) return {};
+    TIDELINE_TRY(wants_ready, reader.boolean());
+    return {};
+  }));
+  return wants_ready;
 }
 
 }  // namespace tideline::kserve

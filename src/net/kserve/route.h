@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "core/base/result.h"
+
 namespace tideline::kserve {
 
 enum class Endpoint {
@@ -12,7 +14,9 @@ enum class Endpoint {
   kServerLive,
   kServerReady,
   kRepositoryIndex,
+  kModelList,
   kModelMetadata,
+  kModelStatistics,
   kModelConfig,
   kModelReady,
   kInfer
@@ -29,5 +33,8 @@ struct Route {
 
 // Nothing for any other path. A trailing slash is accepted.
 std::optional<Route> parse_route(std::string_view path);
+
+// Whether the body of an index request, which may be empty, asks for ready models only. kInvalidArgument.
+Result<bool> parse_index_request(std::string_view body);
 
 }  // namespace tideline::kserve
