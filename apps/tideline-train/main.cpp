@@ -11,6 +11,7 @@
 #include "../tideline/output.h"
 #include "../tideline/signals.h"
 #include "core/version/version.h"
+#include "core/platform/open_files.h"
 #include "train_commands.h"
 
 namespace tideline::app {
@@ -18,6 +19,7 @@ namespace {
 
 int run(int argc, char** argv) {
   static Context context;
+  raise_open_file_limit();
   block_signals();
   guard_output([] { return context.output == Output::kJson; });
   CLI::App app("Coordinator and workers of training; started by `tideline train`.", "tideline-train");

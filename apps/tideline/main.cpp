@@ -8,6 +8,7 @@
 #include "commands.h"
 #include "completion.h"
 #include "core/version/version.h"
+#include "core/platform/open_files.h"
 #include "output.h"
 #include "signals.h"
 #include "usage_secrets.h"
@@ -38,6 +39,7 @@ int reads_standard_input(int argc, char** argv) {
 int run(int argc, char** argv) {
   // Outlives this function: what is printed is written out after it.
   static Context context;
+  raise_open_file_limit();
   watch_signals(context.interrupted);
   guard_output([] { return context.output == Output::kJson; });
 

@@ -1,4 +1,5 @@
 """/metrics of a real fleet and its nodes: the counts equal what was sent, through a reload and a fail-over."""
+import http.server
 import json
 import os
 import pathlib
@@ -8,6 +9,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import unittest
 import urllib.error
 
@@ -138,6 +140,37 @@ class FleetMetrics(unittest.TestCase):
         self.start(*up)
         now = samples(self.scrape(7300))
         self.assertEqual((now[OK], now[delivered], now[link]), (0, 0, 0))
+
+    def test_tasks_beyond_the_limit_of_open_files_leave_sinks_working(self):
+        self.write_site()
+        self.write_fleet("lenet5.onnx")
+        fleet = json.loads((self.folder / "fleet.yaml").read_text())
+        fleet["tasks"] = [{"name": "t", "model": "digits", "source": "gateway", "rate": "6/min", "deadline": "60s", "count": 50}]
+        # Each event takes new descriptors.
+        fleet["answers"] = [{"post": f"http://{self.host}:8080/"}]
+        write_json(self.folder / "fleet.yaml", fleet)
+        for name, port in (("gateway", 7411), ("server", 7412)):
+            self.start(" is ready", "node", "--name", name, "--listen", f"{self.host}:{port}", "--store", name)
+        up = Service("up", ["prlimit", "--nofile=32:128", BINARY, "fleet", "up", "fleet.yaml", "--page", "off"],
+                     "the limit of 128 open files", lambda _, line: print(line), self.folder)
+        self.addCleanup(up.close)
+        up.start()
+
+        class Webhook(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                self.rfile.read(int(self.headers["Content-Length"]))
+                self.send_response(204)
+                self.end_headers()
+
+        server = self.enterContext(http.server.HTTPServer((self.host, 8080), Webhook))
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+
+        def status():
+            return json.loads(self.tideline("fleet", "status", "fleet.yaml", "-o", "json").stdout)
+
+        wait_for(status, lambda: (now := status())["sinks"][0]["delivered"] >= 3
+                 and any(task["state"] == "down" and "limit of 128 open files" in task["why"] for task in now["tasks"]))
 
     def test_a_key_without_an_endpoint_is_refused(self):
         done = self.tideline("node", "--listen", f"{self.host}:7411", "--api-key-file", "keys", code=3)

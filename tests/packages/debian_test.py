@@ -157,8 +157,11 @@ class BareSystem(Case):
         run("systemd-analyze", "verify", "--recursive-errors=no", "--man=no", *copies)
         for copy in copies:
             run("systemd-analyze", "security", "--offline=true", "--threshold=25", copy)
+            self.assertEqual(assignments(copy)["LimitNOFILE"], "131072")
             hiding_devices = {"PrivateDevices", "DevicePolicy", "DeviceAllow", "ProtectClock", "PrivateUsers"}
             self.assertEqual(hiding_devices & set(assignments(copy)), set())
+        for group in assignments(copies[1])["SupplementaryGroups"].split():
+            self.inside(f"getent group {group}")
 
     def test_install_run_upgrade_and_purge(self):
         package = built(f"tideline_*_{native_architecture()}.deb")

@@ -14,6 +14,7 @@
 #include "control/coordinator/stored_routes.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
+#include "core/platform/open_files.h"
 #include "models/tiles/tile_crew.h"
 #include "planning/fleet/site_schedule.h"
 #include "planning/fleet/task_routes.h"
@@ -595,6 +596,11 @@ bool Coordinator::take_results() {
     } else {
       task->runner.reset();
       let_go(std::move(deployment->runner));
+      // Such tasks are retried at once and count as starting, so the news never name them.
+      const std::string limit = open_file_limit_text();
+      const auto is_at_limit = [&](const auto& other) { return other->why.find(limit) != std::string::npos; };
+      if (done.error().message.find(limit) != std::string::npos && std::ranges::none_of(tasks_, is_at_limit))
+        log(LogLevel::kWarning, "further tasks cannot start: " + limit);
       task->state = TaskState::kDown;
       task->why = done.error().message;
       task->why_code = done.error().code;

@@ -24,6 +24,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/platform/open_files.h"
 
 namespace tideline {
 namespace {
@@ -34,7 +35,8 @@ constexpr std::chrono::milliseconds kTick{20};
 constexpr rlim_t kDescriptorsMost = 1u << 20;
 
 Error no_resource(const char* what) {
-  return {ErrorCode::kOverloaded, fmt::format("[process] cannot create a {}: {}", what, std::strerror(errno))};
+  const std::string why = errno == EMFILE ? open_file_limit_text() : std::strerror(errno);
+  return {ErrorCode::kOverloaded, fmt::format("[process] cannot create a {}: {}", what, why)};
 }
 
 struct Pipe {
@@ -161,6 +163,9 @@ Result<std::pair<pid_t, Pipe>> start_with(const std::vector<std::string>& words,
   Pipe output;
   if (pipe_output) {
     TIDELINE_TRY(output, Pipe::make());
+    // Sources read a child's output; a command sink only writes to its input.
+    if (is_reserved_descriptor(output.read.get()))
+      return Error{ErrorCode::kOverloaded, "[process] cannot create a pipe: " + open_file_limit_text()};
   }
   std::vector<char*> arguments;
   for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));

@@ -28,6 +28,7 @@
 #include "core/endpoints/camera_limits.h"
 #include "core/endpoints/hwaccel.h"
 #include "core/platform/environment.h"
+#include "core/platform/open_files.h"
 #include "core/platform/process.h"
 #include "runtime/camera/camera_link.h"
 #include "runtime/camera/frame_format.h"
@@ -113,7 +114,8 @@ class Camera::Reader {
     TIDELINE_CHECK_OK(check(settings, shown));
     TIDELINE_TRY(std::string program, camera_program());
     Descriptor wake(::eventfd(0, EFD_CLOEXEC));
-    if (!wake) return Error{ErrorCode::kOverloaded, "[camera] cannot open a file descriptor for the camera"};
+    if (!wake || is_reserved_descriptor(wake.get()))
+      return Error{ErrorCode::kOverloaded, "[camera] cannot open a file descriptor for the camera: " + open_file_limit_text()};
     std::unique_ptr<Reader> reader(new Reader(std::move(settings), std::move(shown), std::move(program), std::move(wake)));
     reader->listener_ = listener;
     try {

@@ -14,6 +14,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "core/platform/open_files.h"
 #include "net/transport/tcp/socket.h"
 
 namespace tideline::tcp {
@@ -239,7 +240,7 @@ bool set_option(int socket, int level, int name, const Value& value) {
 }  // namespace
 
 Error error_of(int number, const std::string& what) {
-  const std::string text = "[transport] " + what + ": " + std::strerror(number);
+  const std::string text = "[transport] " + what + ": " + (number == EMFILE ? open_file_limit_text() : std::strerror(number));
   switch (number) {
     case ECONNREFUSED:
     case ECONNRESET:

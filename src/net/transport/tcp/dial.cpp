@@ -11,6 +11,7 @@
 #include <optional>
 #include <utility>
 
+#include "core/platform/open_files.h"
 #include "net/transport/tcp/socket.h"
 
 namespace tideline::tcp {
@@ -32,6 +33,7 @@ int begin(Attempt& attempt) {
   SocketAddress to = *attempt.address;
   attempt.socket.reset(::socket(to.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!attempt.socket) return errno;
+  if (is_reserved_descriptor(attempt.socket.get())) return EMFILE;
   return ::connect(attempt.socket.get(), to.get(), to.size) == 0 || errno == EINPROGRESS || errno == EINTR ? 0 : errno;
 }
 
@@ -53,7 +55,7 @@ Error failure(const std::vector<Attempt>& attempts, const Address& host, std::op
   const std::string what = "connecting to " + to_string(host);
   if (attempts.empty()) return reason.value_or(Error{ErrorCode::kNotFound, "[transport] " + to_string(host) + " has no address"});
   if (!reason) reason = error_of(*attempts.front().error, what);
-  if (attempts.size() == 1) return *reason;
+  if (attempts.size() == 1 || attempts.front().error == EMFILE) return *reason;
   std::string text = "[transport] " + what + ":";
   for (const Attempt& attempt : attempts)
     text += (&attempt == &attempts.front() ? " " : "; ") + to_string(numeric(*attempt.address)) + ": " +

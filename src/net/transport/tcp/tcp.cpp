@@ -11,6 +11,7 @@
 #include <optional>
 #include <vector>
 
+#include "core/platform/open_files.h"
 #include "net/transport/tcp/dial.h"
 #include "net/transport/tcp/resolver.h"
 #include "net/transport/tcp/socket.h"
@@ -49,6 +50,7 @@ class TcpListener final : public Listener {
       SocketAddress from;
       from.size = sizeof(from.storage);
       Descriptor socket(::accept4(listening, from.get(), &from.size, SOCK_CLOEXEC));
+      if (is_reserved_descriptor(socket.get())) return error_of(EMFILE, "a connection was refused at " + to_string(address_));
       if (socket) {
         if (open_->load() >= options_.connections_max) {
           return Error{ErrorCode::kOverloaded, "[transport] " + std::to_string(options_.connections_max) +
