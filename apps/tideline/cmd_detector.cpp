@@ -83,7 +83,7 @@ Status run_detector(const DetectorArguments& arguments, Context& context) {
   TIDELINE_TRY(const auto service, frigate::Service::open(std::move(options), context.interrupted));
   TIDELINE_TRY(const auto server, frigate::ReplyServer::open(arguments.listen, service->frame_bytes_max()));
   TIDELINE_TRY(const auto metrics_endpoint,
-               serve_metrics(arguments.metrics, [&](metrics::Exposition& out) { service->add_metrics(out); }));
+               serve_metrics(context, arguments.metrics, [&](metrics::Exposition& out) { service->add_metrics(out); }));
   if (server->is_exposed())
     log(LogLevel::kWarning,
         fmt::format("Frigate's protocol has no authentication or encryption: anyone who can reach {} can run {}models",

@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 #include <poll.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "commands.h"
@@ -186,21 +185,10 @@ struct Emulation {
   }
 };
 
-void allow_descriptors(std::size_t connections = limits::kNodeConnectionsMax) {
-  const rlim_t descriptors = 8 * connections;
-  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < descriptors) {
-    files.rlim_cur = std::min(descriptors, files.rlim_max);
-    ::setrlimit(RLIMIT_NOFILE, &files);
-  }
-}
-
 // A camera with a fall-back plan takes twice the connections, and both of their ends are in this process.
-std::size_t allow_connections(const NodeArguments& options) {
-  if (options.connections > limits::kNodeConnectionsMax) allow_descriptors(options.connections);
+std::size_t connections_max(const NodeArguments& options) {
   if (options.connections > 0) return options.connections;
-  if (options.cameras.empty()) return limits::kNodeConnectionsMax;
-  allow_descriptors();
-  return 2 * limits::kNodeConnectionsMax;
+  return (options.cameras.empty() ? 1 : 2) * limits::kNodeConnectionsMax;
 }
 
 // With TLS the certificate names the node.
@@ -236,11 +224,7 @@ Status join_site(const NodeArguments& options, Context& context) {
 }
 
 Status run_node(NodeArguments options, Context& context) {
-  if (context.credentials) {
-    TIDELINE_CHECK_OK(take_certificate_name(*context.credentials, options));
-    // Handshakes take descriptors beside the connections.
-    allow_descriptors();
-  }
+  if (context.credentials) TIDELINE_CHECK_OK(take_certificate_name(*context.credentials, options));
   if (!is_node_name(options.name))
     return Error{ErrorCode::kInvalidArgument, fmt::format("--name '{}': a name is {}", printable(options.name), kNodeNameRule)};
   NodeOptions node_options;
@@ -249,7 +233,7 @@ Status run_node(NodeArguments options, Context& context) {
   node_options.store_folder = options.store;
   node_options.slowdown = options.slowdown;
   set_workers(options, node_options);
-  const std::size_t connections = node_options.connections_max = allow_connections(options);
+  const std::size_t connections = node_options.connections_max = connections_max(options);
   // The others stay for everybody else.
   node_options.connections_per_address_max = connections * 3 / 4;
   node_options.allow_next = options.allow_next;
@@ -338,7 +322,7 @@ Status run_node(NodeArguments options, Context& context) {
     node->add_metrics(out);
     if (cameras) cameras->add_metrics(out);
   };
-  TIDELINE_TRY(const auto metrics_endpoint, serve_metrics(options.metrics, collect_metrics));
+  TIDELINE_TRY(const auto metrics_endpoint, serve_metrics(context, options.metrics, collect_metrics));
 
   if (cameras) cameras->serve(node->address());
 

@@ -4,7 +4,6 @@
 #include <filesystem>
 
 #include <fmt/format.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "commands.h"
@@ -41,14 +40,6 @@ Error operator_usage(std::string message) { return {ErrorCode::kInvalidArgument,
 std::string own_host_name() {
   std::array<char, 256> name{};
   return ::gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
-}
-
-// Each task has connections of its own, and a pod's spec cannot set the soft limit.
-void raise_descriptor_limit() {
-  rlimit files{};
-  if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return;
-  files.rlim_cur = std::max(files.rlim_cur, std::min<rlim_t>(files.rlim_max, 65'536));
-  ::setrlimit(RLIMIT_NOFILE, &files);
 }
 
 fleet_operator::FleetLoader operator_loader(const Context& context, const OperatorArguments& arguments, Millis switch_interval) {
@@ -114,7 +105,6 @@ Status run_operator(const OperatorArguments& arguments, Context& context) {
   if (context.credentials && context.credentials->identity().role == trust::Role::kObserver)
     return Error{ErrorCode::kPermissionDenied, "an observer's certificate reads status only; issue one with --role caller"};
   use_one_heap_arena();
-  raise_descriptor_limit();
   TIDELINE_TRY(kube::Credentials credentials,
                arguments.kubeconfig.empty() ? kube::service_account() : kube::load_kubeconfig(arguments.kubeconfig));
   TIDELINE_TRY(fleet_operator::OperatorSettings settings, operator_settings(context, arguments, credentials));
@@ -124,7 +114,7 @@ Status run_operator(const OperatorArguments& arguments, Context& context) {
   const auto transport = make_node_transport(context.credentials);
   TIDELINE_TRY(const auto running, fleet_operator::Operator::start(std::move(settings), *client, *transport));
   TIDELINE_TRY(const auto metrics_endpoint,
-               serve_metrics(arguments.metrics, [&](metrics::Exposition& out) { running->add_metrics(out); }));
+               serve_metrics(context, arguments.metrics, [&](metrics::Exposition& out) { running->add_metrics(out); }));
   TIDELINE_TRY(const auto probes, serve_probes(arguments.probes, *running));
   running->run(context.interrupted);
   return {};

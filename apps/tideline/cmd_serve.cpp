@@ -106,7 +106,7 @@ Status run_serve(const ServeArguments& arguments, Context& context) {
   }
   const auto drain = std::chrono::ceil<std::chrono::milliseconds>(std::min<Millis>(options.deployment.timeout, kServeDrainMax));
   TIDELINE_TRY(serve::Repository repository, serve::scan_repository(arguments.models));
-  serve::InferenceService service(std::move(repository), options, std::move(hosts));
+  serve::InferenceService service(std::move(repository), options, std::move(hosts), context.credentials);
   // It listens while the models load, so that liveness probes pass. Its destructor drains.
   TIDELINE_TRY(const auto server,
                http::Server::open({.listen = listen,

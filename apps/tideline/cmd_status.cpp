@@ -76,7 +76,15 @@ nlohmann::json to_json(const wire::NodeStatus& status) {
           {"requests_running", status.requests_running},
           {"draining", status.draining},
           {"streams", status.streams},
+          {"certificate_expiry_unix_s",
+           status.certificate_expiry_unix_s == 0 ? nlohmann::json() : nlohmann::json(status.certificate_expiry_unix_s)},
           {"cameras_away", std::move(away)}};
+}
+
+report::Table::Cell expiry_cell(const wire::NodeStatus& status) {
+  if (status.certificate_expiry_unix_s == 0) return {"-", std::string()};
+  const trust::WallTime expiry(std::chrono::seconds(static_cast<std::int64_t>(status.certificate_expiry_unix_s)));
+  return {trust::format_time(expiry), std::to_string(status.certificate_expiry_unix_s)};
 }
 
 // "120 MB (engine and segments: 750 MB)"
@@ -253,7 +261,8 @@ class SiteStatus {
                      status->requests_done,
                      status->requests_failed,
                      status->workers,
-                     printable(status->version)});
+                     printable(status->version),
+                     expiry_cell(*status)});
     for (const std::string& note : setting_mismatches(cluster_.nodes[i], *status)) node_table_.add_note("  " + note);
     for (const auto& away : status->cameras_away)
       node_table_.add_note(fmt::format("  camera '{}' of {}: {}", away.camera, name, printable(away.trouble, kMessageBytesMax)));
@@ -277,7 +286,8 @@ class SiteStatus {
                      {"done", "requests_done"},
                      {"failed", "requests_failed"},
                      {"workers", "workers"},
-                     {"version", "version", Table::kLeft}}};
+                     {"version", "version", Table::kLeft},
+                     {"certificate expires", "certificate_expiry_unix_s", Table::kLeft}}};
   Table link_table_{{{"from", "from", Table::kLeft},
                      {"to", "to", Table::kLeft},
                      {"rtt", "rtt_ms"},

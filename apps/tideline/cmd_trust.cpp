@@ -80,10 +80,22 @@ Status trust_revoke(const TrustArguments& options, const Context& context) {
   nlohmann::json certificates = nlohmann::json::array();
   for (const trust::Identity& identity : revoked.certificates) certificates.push_back(identity_json(identity));
   const std::string list = authority::file_in(options.folder, trust::kRevokedFile);
-  print_trust_result(context, {{"certificates", certificates}, {"tokens", revoked.tokens}, {"revocation_list", list}},
-                     fmt::format("revoked {} certificate(s) and {} unused token(s)\nFolders with an issuer fetch the list within "
-                                 "about a minute. Copy {} into all others.",
-                                 certificates.size(), revoked.tokens, list));
+  nlohmann::json result{{"certificates", certificates}, {"tokens", revoked.tokens}, {"revocation_list", list}};
+  std::string text = fmt::format("revoked {} certificate(s) and {} unused token(s)\n", certificates.size(), revoked.tokens);
+  if (!revoked.unknown_serial.empty()) {
+    result["unknown_serial"] = revoked.unknown_serial;
+    text = fmt::format("revoked the serial number {}\nThe ledger has no such certificate, so check the number.\n",
+                       revoked.unknown_serial);
+  }
+  if (!options.name.empty())
+    text +=
+        "Certificates of this name that the ledger lacks, as after a restore, are revoked too; nodes of earlier releases need "
+        "--serial for those.\n";
+  else
+    text += "After a restore from a backup, revoke the name too: the ledger may lack renewals.\n";
+  print_trust_result(
+      context, result,
+      fmt::format("{}Folders with an issuer fetch the list within about a minute. Copy {} into all others.", text, list));
   return {};
 }
 

@@ -57,7 +57,8 @@ Result<fleet::CoordinatorSetup> load_coordinator_setup(const Context& context, f
                                  .groups = loaded->groups,
                                  .plan = options,
                                  .pending_profiles = loaded->pending,
-                                 .owner = loaded};
+                                 .owner = loaded,
+                                 .credentials = context.credentials};
 }
 
 Result<fleet::FleetProfiles> load_fleet_to_plan(const Context& context, fleet::Fleet& fleet, double profile_seconds) {

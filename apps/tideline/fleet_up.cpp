@@ -335,6 +335,23 @@ void print_status_notes(const UpJson& tasks) {
   notes.print();
 }
 
+// The first to expire, and others whose renewal is overdue. Older coordinators report none.
+void print_certificates(const UpJson& status) {
+  constexpr std::size_t kShown = 5;
+  const UpJson certificates = status.value("certificates", UpJson::array());
+  for (std::size_t n = 0; n < std::min(certificates.size(), kShown); ++n) {
+    const UpJson& each = certificates[n];
+    const bool is_overdue = each["expires_soon"] == true;
+    if (n > 0 && !is_overdue) break;
+    const trust::WallTime expiry(std::chrono::seconds(each["expiry_unix_s"].get<std::int64_t>()));
+    fmt::print("certificate of {} {}{}\n",
+               each["node"].is_string() ? printable(each["node"].get<std::string>()) : "the coordinator",
+               trust::format_expiry(expiry), is_overdue ? "; renew it" : " (the first to expire)");
+  }
+  if (const UpJson age = status.value("revocation_list_age_s", UpJson()); age.is_number())
+    fmt::print("revocations as of {} ago\n", trust::format_age(std::chrono::seconds(age.get<std::int64_t>())));
+}
+
 void print_status(const UpJson& status) {
   const auto count = [&](const char* key) { return status.value(key, std::size_t{0}); };
   const std::size_t failing = count("failing"), away = count("away"), ended = count("ended");
@@ -362,6 +379,7 @@ void print_status(const UpJson& status) {
   if (const auto edited = status.value("edited_files", std::vector<std::string>()); !edited.empty())
     fmt::print("edited      {}; `tideline fleet reload` applies the changes\n",
                printable(fmt::format("{}", fmt::join(edited, ", ")), 400));
+  print_certificates(status);
   print_delivery_summary(status);
   fmt::print("\n{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9}\n", "tasks", "state", "model", "placement",
              "nodes", "deadline", "requests", "late", "dropped", "median", "p99");

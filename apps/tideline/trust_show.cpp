@@ -12,6 +12,7 @@
 #include "net/authority/authority.h"
 #include "net/trust/certificate.h"
 #include "net/trust/credentials.h"
+#include "net/trust/policy.h"
 
 namespace tideline::app {
 namespace {
@@ -33,7 +34,7 @@ void print_trust_fields(const Context& context, const nlohmann::json& document) 
   if (context.output == Output::kJson) return print_trust_result(context, document, "");
   report::Table table({{"", "field", kTrustColumn}, {"", "value", kTrustColumn}});
   for (const char* key : {"kind", "name", "role", "hosts", "serial", "fingerprint", "not_before", "not_after", "issuer", "renews",
-                          "state", "problem"}) {
+                          "revocations_as_of", "state", "problem"}) {
     if (!document.contains(key) || document[key].empty()) continue;
     std::string text;
     for (const nlohmann::json& part : document[key]) text += (text.empty() ? "" : ", ") + part.get<std::string>();
@@ -70,6 +71,8 @@ Status show_trust_folder(const Context& context, const std::string& folder) {
   document["kind"] = "trust folder";
   document["issuer"] = issuer ? nlohmann::json(to_string(*issuer)) : nlohmann::json();
   document["renews"] = issuer ? nlohmann::json(time_json(authority::renewal_time(credentials->identity()))) : nlohmann::json();
+  if (const auto signed_at = credentials->policy()->files().revoked->signed_at())
+    document["revocations_as_of"] = time_json(*signed_at);
   if (const Status accepted = credentials->check(); !accepted) {
     if (document["state"] == "valid") document["state"] = "not accepted";
     document["problem"] = accepted.error().message;

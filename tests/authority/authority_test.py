@@ -1,9 +1,11 @@
 """`tideline trust`, `node --join` and renewal with real processes. The openssl program and Python's TLS are the judges."""
 import concurrent.futures
 import contextlib
+import hashlib
 import json
 import os
 import pathlib
+import resource
 import shutil
 import signal
 import socket
@@ -17,10 +19,12 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "metrics"))
 
 from certificates import LIFETIME, connect, due_in, served_serial, shifted_clock, stored_serial
 from deployment import own_loopback_address, write_json
 from processes import Service, wait_for
+from scraping import fetch, samples
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
@@ -165,6 +169,7 @@ class Commands(Site):
             self.assertEqual(end - start, seconds)
 
     def test_bad_input_is_refused(self):
+        root_serial = self.openssl("x509 -noout -serial -in ca/authority.pem").strip().removeprefix("serial=")
         before = {path.name: path.read_bytes() for path in (self.folder / "ca").iterdir()}
         for arguments, code, cause in (
                 ("init ca", BAD_INPUT, "never overwritten"),
@@ -178,7 +183,8 @@ class Commands(Site):
                 ("issue ca a --role node --out a --issuer 127.0.0.1:0", BAD_INPUT, "port"),
                 ("issue nowhere a --role node --out a", BAD_INPUT, "trust init"),
                 ("revoke ca nobody", BAD_INPUT, "no certificate"),
-                ("revoke ca --serial 12", BAD_INPUT, "no certificate"),
+                ("revoke ca --serial 12G4", BAD_INPUT, "not a serial number"),
+                (f"revoke ca --serial {root_serial}", BAD_INPUT, "the authority itself"),
                 ("revoke ca", BAD_INPUT, "NAME or --serial"),
                 ("show ca/revoked.pem", BAD_INPUT, "revoked.pem")):
             with self.subTest(arguments):
@@ -253,6 +259,57 @@ class Commands(Site):
         self.assertIn("certificate revoked", self.verify("first"))
         self.assertIn(": OK", self.verify("second"))
 
+    def test_an_older_folder_does_not_undo_a_revocation(self):
+        issued = self.issue("gateway", out="issued")
+        self.issue("laptop", "caller")
+        self.tideline("trust revoke ca laptop")
+        shutil.copytree(issued, self.folder / "gateway")
+        self.openssl("crl -in ca/revoked.pem -outform DER -out gateway/ca.crl")
+        self.start(f"node --listen {NODE} --trust gateway")
+        self.status("laptop", DENIED)
+        self.openssl("crl -in issued/revoked.pem -outform DER -out older.crl")
+        (self.folder / "older.crl").replace(self.folder / "gateway/ca.crl")
+        wait_for("no warning", lambda: self.status("issued") and any("stay in force" in line for line in self.output))
+        self.status("laptop", DENIED)
+
+    def test_a_restored_authority_revokes_what_its_ledger_lacks(self):
+        for name, role in (("gateway", "node"), ("laptop", "caller"), ("thief", "caller")):
+            self.issue(name, role)
+        shutil.copytree(self.folder / "ca", self.folder / "backup")
+        self.issue("laptop", "caller", "--valid 10min")
+        phone = self.issue("phone", "caller")
+        self.tideline("trust revoke ca thief")
+        shutil.copy(self.folder / "ca/revoked.pem", self.folder / "gateway")
+        shutil.rmtree(self.folder / "ca")
+        (self.folder / "backup").rename(self.folder / "ca")
+        self.assertIn("--serial", self.tideline("trust revoke ca phone", BAD_INPUT))
+        self.assertIn("no such certificate", self.tideline(f"trust revoke ca --serial {stored_serial(phone).lower()}"))
+        self.assertIn("certificate revoked", self.verify("phone"))
+        self.tideline("trust revoke ca laptop")
+        self.issue("laptop", "caller", "--valid 10min", out="new-laptop")
+        # The folder keeps the revocation that the authority has lost.
+        self.issue("gateway")
+        self.start(f"node --listen {NODE} --trust gateway")
+        for folder in ("laptop", "phone", "thief"):
+            self.status(folder, DENIED)
+        self.status("new-laptop")
+        # And the authority gets it back from there.
+        self.assertIn(": OK", self.verify("thief"))
+        shutil.copy(self.folder / "gateway/revoked.pem", self.folder / "ca")
+        self.serve()
+        self.assertIn("certificate revoked", self.verify("thief"))
+        self.assertRegex(self.tideline("trust show ca"), "thief .* revoked")
+
+    def test_the_issuer_replaces_its_revoked_certificate_and_is_not_revoked_by_name(self):
+        self.serve().stop(signal.SIGTERM)
+        key = (self.folder / "ca/issuer/key.pem").read_text()
+        self.tideline(f"trust revoke ca --serial {stored_serial(self.folder / 'ca/issuer')}")
+        self.issue("issuer")
+        self.tideline("trust revoke ca issuer")
+        self.serve()
+        self.assertNotEqual((self.folder / "ca/issuer/key.pem").read_text(), key)
+        self.assertEqual(self.show("ca/issuer")["state"], "valid")
+
     def test_show(self):
         folder = self.issue("gateway", options=f"--issuer {ISSUER}")
         self.token("laptop", "caller")
@@ -278,6 +335,13 @@ class Commands(Site):
         self.tideline("trust revoke ca gateway")
         listed = self.openssl("crl -noout -text -in ca/revoked.pem")
         self.assertEqual({each["name"] for each in shown["certificates"] if each["serial"] in listed}, {"gateway", "laptop"})
+
+    def test_a_stored_ledger_keeps_revoked_names_and_unknown_serials(self):
+        shutil.copy(TESTS / "stored/ledger-1-serials.sqlite", self.folder / "ca/ledger.sqlite")
+        self.tideline("trust revoke ca --serial 12")
+        listed = self.openssl("crl -noout -text -in ca/revoked.pem")
+        for serial in ("12", "4F0C6D2A9B1E47D38A5C0E7F1B2D3C4E", "7" + hashlib.sha256(b"laptop").hexdigest()[:39].upper()):
+            self.assertIn(f"Serial Number: {serial}\n", listed)
 
 
 class Joining(Site):
@@ -481,6 +545,58 @@ class Renewal(Site):
                  lambda: self.run_program([BINARY, "status", "site.yaml", "--trust", "laptop"]).returncode == DENIED)
         self.tideline("trust revoke ca gateway")
         self.wait_for_log("'gateway' has been revoked")
+
+    def test_a_folder_that_cannot_be_written_delays_neither_revocations_nor_renewals(self):
+        folder, caller = self.issue_due("gateway"), self.issue("desk", "caller")
+        self.issue("laptop", "caller")
+        before = {path.name: path.read_text() for path in folder.iterdir()}
+        node = self.start(f"node --listen {NODE} --trust gateway")
+        # Unlike a file's mode, this also stops root.
+        resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (0, 0))
+        self.tideline("trust revoke ca laptop")
+        self.serve()
+        self.wait_for_log("the renewed certificate is in force")
+        self.status("laptop", DENIED)
+        self.assertEqual({path.name: path.read_text() for path in folder.iterdir()}, before)
+        # Loading the files again brings back neither the old certificate nor the caller.
+        (folder / "certificate.pem").touch()
+        wait_for("no warning", lambda: self.status("desk") and any("stay in force" in line for line in self.output))
+        self.assertNotEqual(served_serial(NODE, caller), stored_serial(folder))
+        self.status("laptop", DENIED)
+
+    def test_a_starting_node_asks_its_issuer_before_it_listens(self):
+        self.issue("gateway", options=f"--issuer {MOCK}")
+        self.issue("laptop", "caller")
+        self.tideline("trust revoke ca laptop")
+        self.serve().stop(signal.SIGTERM)
+        was_listening = []
+
+        def reply(_):
+            time.sleep(0.5)
+            with socket.socket() as probe:
+                was_listening.append(probe.connect_ex((HOST, int(NODE.split(":")[1]))) == 0)
+            return {"revoked": (self.folder / "ca/revoked.pem").read_text()}
+
+        with self.mock(self.folder / "ca/issuer", reply):
+            self.start(f"node --listen {NODE} --trust gateway")
+        self.assertEqual(was_listening, [False])
+        self.status("laptop", DENIED)
+
+    def test_a_node_without_its_issuer_reports_the_age_of_its_list_and_its_expiry(self):
+        self.issue("gateway", options=f"--issuer {ISSUER}")
+        self.issue("laptop", "caller")
+        (self.folder / "keys").write_text("0123456789abcdef0123\n")
+        self.start(f"node --listen {NODE} --trust gateway --metrics {MOCK} --api-key-file keys", environment=shifted_clock(3 * DAY))
+        self.wait_for_log("using a revocation list that is 3 days old")
+        expiry = ssl.cert_time_to_seconds(self.openssl("x509 -noout -enddate -in gateway/certificate.pem").strip().split("=")[1])
+        self.assertEqual(json.loads(self.status("laptop -o json"))["nodes"][0]["certificate_expiry_unix_s"], expiry)
+        self.assertIn(time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(expiry)), self.status("laptop"))
+        self.assertEqual(fetch(f"http://{MOCK}/healthz"), "ok\n")
+        with self.assertRaisesRegex(OSError, "401"):
+            fetch(f"http://{MOCK}/metrics")
+        metrics = samples(fetch(f"http://{MOCK}/metrics", headers={"X-API-Key": "0123456789abcdef0123"}))
+        self.assertEqual(metrics["certificate_expiry_timestamp_seconds"], expiry)
+        self.assertEqual(metrics["revocation_list_age_seconds"] // DAY, 3)
 
     def test_an_older_list_and_foreign_files_are_not_installed(self):
         self.serve().stop(signal.SIGTERM)

@@ -16,10 +16,12 @@ import unittest
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "metrics"))
 
 import frames
 from deployment import PORTS, Deployment, Fleet, Task, own_loopback_address, write_json
 from processes import wait_for
+from scraping import fetch, samples
 
 BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 HALL, YARD = Task("hall", 1, "coordinator"), Task("yard", 2, "gateway")
@@ -158,8 +160,17 @@ class FleetReload(unittest.TestCase):
         self.assertNotIn("without --trust", "\n".join(self.site.lines))
         self.assertTrue(list((self.folder / "site.yaml.profiles").glob("**/*.json")))
 
-    def test_the_status_names_a_revoked_node_over_tls(self):
+    def test_the_status_shows_expiries_and_names_a_revoked_node_over_tls(self):
         self.start(HALL)
+        expiries = {each["node"]: each["expiry_unix_s"] for each in self.site.status()["certificates"]}
+        self.assertEqual(expiries.keys(), {None, "gateway", "server"})
+        self.assertRegex(self.site.run("fleet", "status", "fleet.yaml"), r"certificate of .* expires at .*\nrevocations as of")
+        page = self.dashboard()
+        self.assertEqual([each["certificate"]["expiry_ms"] for each in (page, page["nodes"]["server"])],
+                         [1000 * expiries[None], 1000 * expiries["server"]])
+        metrics = samples(fetch(f"http://{self.site.host}:{DASHBOARD_PORT}/metrics"))
+        self.assertEqual(metrics["certificate_expiry_timestamp_seconds"], expiries[None])
+        self.assertEqual(metrics['fleet_node_certificate_expiry_timestamp_seconds{node="server"}'], expiries["server"])
         self.site.run("trust", "revoke", "authority", "gateway")
         shutil.copy(self.folder / "authority/revoked.pem", self.folder / "coordinator/trust")
         wait_for("the status does not name the cause", lambda: "has been revoked" in self.site.run("fleet", "status", "fleet.yaml"))

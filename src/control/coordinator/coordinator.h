@@ -59,6 +59,7 @@
 #include "control/tasks/task_feeds.h"
 #include "core/platform/clock.h"
 #include "core/platform/thread_pool.h"
+#include "net/trust/credentials.h"
 #include "planning/fleet/outage.h"
 #include "planning/fleet/profiles.h"
 #include "planning/fleet/replan.h"
@@ -93,6 +94,7 @@ struct CoordinatorSetup {
   std::optional<Leadership> leadership = {};
   // Tasks that exist and cannot be part of `fleet` yet. Their results stay on the nodes.
   std::set<std::string> withheld_tasks = {};
+  std::shared_ptr<trust::Credentials> credentials = nullptr;  // of the transport, for the view; null without TLS
 };
 
 class Coordinator {

@@ -86,6 +86,18 @@ std::vector<std::string> changes_of_tasks(const FleetView& before, const FleetVi
   return lines;
 }
 
+std::vector<CertificateView> certificates_of(const trust::Identity& own, const Cluster& cluster, const NodeWatch& watch) {
+  std::vector<CertificateView> certificates{{"", own.not_after, trust::expires_soon(own.not_after, own)}};
+  for (std::size_t node = 0; node < cluster.nodes.size(); ++node) {
+    const auto status = watch.status(node);
+    if (!status || status->certificate_expiry_unix_s == 0 || is_removed_node(cluster.nodes[node])) continue;
+    const trust::WallTime expiry(std::chrono::seconds(static_cast<std::int64_t>(status->certificate_expiry_unix_s)));
+    certificates.push_back({cluster.nodes[node].name, expiry, trust::expires_soon(expiry, own)});
+  }
+  std::ranges::stable_sort(certificates, {}, &CertificateView::expiry);
+  return certificates;
+}
+
 }  // namespace
 
 TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
@@ -186,6 +198,10 @@ void Coordinator::make_known() {
   next->resources = plan_.resources;
   for (const FleetResource& resource : plan_.resources)
     next->node_status.push_back(resource.is_link ? std::nullopt : watch_->status(resource.index));
+  if (setup_.credentials) {
+    next->standing = setup_.credentials->standing();
+    next->certificates = certificates_of(next->standing->identity, setup_.fleet.cluster, *watch_);
+  }
   next->state_error = state_error_;
   next->sinks = sinks_;
   next->switches = switches_;

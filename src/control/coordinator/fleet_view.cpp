@@ -179,6 +179,12 @@ std::string status_json(const FleetView& view, const std::vector<std::string>& e
                      {"last_error", text_or_null(sink.last_error)}});
   Json short_profiles = Json::array();
   for (const auto& [model, node] : view.short_profiles) short_profiles.push_back({{"model", model}, {"node", node}});
+  Json certificates = Json::array();
+  for (const CertificateView& each : view.certificates)
+    certificates.push_back({{"node", text_or_null(each.node)},
+                            {"expiry_unix_s", each.expiry.time_since_epoch().count()},
+                            {"expires_soon", each.expires_soon}});
+  const auto list_age = view.standing ? view.standing->revocation_list_age : std::nullopt;
   std::uint64_t lost = 0;
   for (const auto& [task, results] : stored.lost) lost += results;
   return Json{{"up_s", stored.seconds},
@@ -201,6 +207,8 @@ std::string status_json(const FleetView& view, const std::vector<std::string>& e
               {"edited_files", edited},
               {"state_error", text_or_null(view.state_error)},
               {"internal_errors", view.internal_errors},
+              {"certificates", std::move(certificates)},
+              {"revocation_list_age_s", list_age ? Json(list_age->count()) : Json(nullptr)},
               {"tasks", std::move(tasks)},
               {"sinks", std::move(sinks)},
               {"links", std::move(links)},

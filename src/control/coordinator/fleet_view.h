@@ -14,6 +14,7 @@
 #include "control/coordinator/store.h"
 #include "control/coordinator/task_tally.h"
 #include "control/tasks/frame_pipe.h"
+#include "net/trust/standing.h"
 #include "net/wire/messages.h"
 #include "planning/fleet/plan_fleet.h"
 #include "runtime/executors/tile_sharing.h"
@@ -91,6 +92,12 @@ struct FleetSwitch {
   std::vector<Move> moves = {};
 };
 
+struct CertificateView {
+  std::string node;  // empty: the coordinator's own
+  trust::WallTime expiry;
+  bool expires_soon = false;
+};
+
 struct FleetView {
   std::shared_ptr<const StoredFleet> stored;  // counters, as a crash would leave them
   std::vector<TaskView> tasks;                // without those that were removed
@@ -113,6 +120,8 @@ struct FleetView {
   std::vector<ShortProfile> short_profiles;
   std::shared_ptr<const StoredFleet> at_start;  // `used` and `sinks` as this process found them; may be null
   std::uint64_t switch_count = 0;               // since this process started; `switches` has only the latest
+  std::optional<trust::Standing> standing;      // the coordinator's; nothing without TLS
+  std::vector<CertificateView> certificates;    // by expiry; of a silent node as it last reported
   std::size_t running() const;
 };
 

@@ -91,6 +91,10 @@ void add_fleet_metrics(const fleet::FleetView& view, metrics::Exposition& out) {
   out.add(CounterName{"tideline_internal_errors_total", "Exceptions that the process has survived."}, {}, view.internal_errors);
   out.add(GaugeName{"tideline_state_file_failing", "1 while the state file cannot be written."}, {},
           view.state_error.empty() ? 0 : 1);
+  for (const fleet::CertificateView& each : view.certificates)
+    if (!each.node.empty())
+      out.add(GaugeName{"tideline_fleet_node_certificate_expiry_timestamp_seconds", "When a node's certificate expires."},
+              {{"node", each.node}}, static_cast<double>(each.expiry.time_since_epoch().count()));
   if (!view.stored || !view.at_start) return;
   for (const fleet::TaskView& task : view.tasks) add_task_metrics(task, *view.stored, out);
   if (view.site) add_cluster_metrics(view.site->cluster, view, out);
@@ -107,6 +111,7 @@ void add_fleet_metrics(const fleet::FleetView& view, metrics::Exposition& out) {
 std::string fleet_metrics(const fleet::FleetView& view) {
   metrics::Exposition out;
   add_fleet_metrics(view, out);
+  if (view.standing) trust::add_metrics(*view.standing, out);
   return out.text();
 }
 

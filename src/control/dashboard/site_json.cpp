@@ -49,6 +49,9 @@ class SiteWriter {
       set_text(entry, "error", sink.error);
       set_text(entry, "last_error", sink.last_error);
     }
+    for (const fleet::CertificateView& each : view_.certificates)
+      (each.node.empty() ? json : json["nodes"][each.node])["certificate"] = {
+          {"expiry_ms", 1000 * each.expiry.time_since_epoch().count()}, {"expires_soon", each.expires_soon}};
     for (const PageEvent& event : events)
       json["events"][std::to_string(event.number)] = {{"time_ms", event.time_ms}, {"text", event.text}};
     return json;

@@ -6,9 +6,9 @@
 
 #include "core/base/guard.h"
 #include "core/base/log.h"
+#include "net/authority/renewer.h"
 #include "net/client/client.h"
 #include "net/transport/tls.h"
-#include "net/trust/credentials.h"
 #include "planning/choose/read_inputs.h"
 
 namespace tideline::frigate {
@@ -22,7 +22,7 @@ Status reach_all_nodes(const DeploymentOptions& options, const CancelToken& canc
   TIDELINE_TRY(const Cluster cluster, read_cluster(options.cluster));
   std::shared_ptr<trust::Credentials> credentials;
   if (!options.trust.empty()) {
-    TIDELINE_TRY(credentials, trust::Credentials::open(options.trust));
+    TIDELINE_TRY(credentials, authority::open_renewing(options.trust));
   }
   const auto transport = make_node_transport(std::move(credentials));
   ClusterClient client(*transport, cluster, kNodeTimeout);

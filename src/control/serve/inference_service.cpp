@@ -11,8 +11,9 @@
 
 namespace tideline::serve {
 
-InferenceService::InferenceService(Repository repository, ServeOptions options, KnownHosts hosts)
-    : options_(std::move(options)), hosts_(std::move(hosts)) {
+InferenceService::InferenceService(Repository repository, ServeOptions options, KnownHosts hosts,
+                                   std::shared_ptr<trust::Credentials> credentials)
+    : options_(std::move(options)), hosts_(std::move(hosts)), credentials_(std::move(credentials)) {
   for (const std::string& note : repository.notes) log(LogLevel::kWarning, note);
   for (RepositoryEntry& entry : repository.entries) models_.emplace_back(std::move(entry), options_);
 }
@@ -143,6 +144,7 @@ http::Response InferenceService::statistics(const std::string& name, const std::
 http::Response InferenceService::scrape() {
   metrics::Exposition exposition;
   for (ServedModel& model : models_) model.add_metrics(exposition);
+  if (credentials_) trust::add_metrics(credentials_->standing(), exposition);
   return {.type = metrics::kContentType, .body = exposition.text()};
 }
 

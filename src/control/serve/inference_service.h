@@ -13,6 +13,7 @@
 #include "control/serve/served_model.h"
 #include "net/http/host_guard.h"
 #include "net/kserve/route.h"
+#include "net/trust/credentials.h"
 
 namespace tideline::serve {
 
@@ -25,7 +26,9 @@ struct KnownHosts {
 
 class InferenceService {
  public:
-  InferenceService(Repository repository, ServeOptions options, KnownHosts hosts = {});
+  // `credentials`: those of --trust, for the metrics; may be null.
+  InferenceService(Repository repository, ServeOptions options, KnownHosts hosts = {},
+                   std::shared_ptr<trust::Credentials> credentials = nullptr);
 
   // Loads the models one by one; each takes requests as soon as it is loaded. A model that fails is logged and reported as not
   // ready. The first error if all fail; kCancelled.
@@ -46,6 +49,7 @@ class InferenceService {
 
   const ServeOptions options_;
   const KnownHosts hosts_;
+  const std::shared_ptr<trust::Credentials> credentials_;
   std::deque<ServedModel> models_;  // by name, then by version
   std::atomic<bool> has_loaded_ = false;
 };

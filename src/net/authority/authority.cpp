@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <thread>
 
 #include <fmt/format.h>
 #include <openssl/err.h>
@@ -20,6 +21,8 @@ namespace {
 constexpr std::string_view kIssuerFolder = "issuer";
 // The list then fits trust::kPemBytesMax. Certificates that expired first are left out first.
 constexpr int kRevocationsMax = 80'000;
+// RFC 5280 allows 20 bytes.
+constexpr std::size_t kSerialDigitsMax = 40;
 
 Error not_accepted(std::string_view why) { return {ErrorCode::kUnauthenticated, fmt::format("[trust] {}", why)}; }
 
@@ -31,6 +34,35 @@ bool is_pair(const X509& certificate, const EVP_PKEY& key) {
   const bool matches = X509_check_private_key(&certificate, &key) == 1;
   ERR_clear_error();
   return matches;
+}
+
+// As trust::serial_text() writes it.
+Result<std::string> parse_serial(const std::string& text) {
+  std::string serial = text;
+  std::erase(serial, ':');
+  std::ranges::transform(serial, serial.begin(), [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
+  if (serial.starts_with("0X")) serial.erase(0, 2);
+  serial.erase(0, serial.find_first_not_of('0'));
+  if (serial.empty() || serial.size() > kSerialDigitsMax || serial.find_first_not_of("0123456789ABCDEF") != std::string::npos)
+    return Error{
+        ErrorCode::kInvalidArgument,
+        fmt::format("[trust] '{}' is not a serial number: expected up to {} hexadecimal digits, as `tideline trust show` "
+                    "prints them",
+                    printable(text), kSerialDigitsMax)};
+  return serial.size() % 2 == 0 ? serial : "0" + serial;
+}
+
+// The revocation of a name covers all that is issued to it up to the end of that second.
+Status wait_past_revocation(Ledger& ledger, const std::string& name) {
+  TIDELINE_TRY(const std::optional<WallTime> revoked, ledger.revocation_time(trust::name_serial(name)));
+  if (!revoked) return {};
+  constexpr std::chrono::milliseconds kPastTheSecond{1010};
+  if (trust::wall_now() == *revoked) std::this_thread::sleep_for(*revoked + kPastTheSecond - std::chrono::system_clock::now());
+  if (const WallTime now = trust::wall_now(); now <= *revoked)
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("[trust] '{}' was revoked at {}, but this host's clock says {}; correct it, or choose another name",
+                             name, trust::format_time(*revoked), trust::format_time(now))};
+  return {};
 }
 
 }  // namespace
@@ -91,6 +123,7 @@ Status Authority::check(const Grant& grant) const {
 
 Result<CertificateRecord> Authority::sign(Ledger& ledger, const Grant& grant, EVP_PKEY& key,
                                           const std::string& token_hash) const {
+  TIDELINE_CHECK_OK(wait_past_revocation(ledger, grant.subject.name));
   Validity validity = valid_for(grant.lifetime);
   // A host without a clock would issue certificates that expired long ago.
   if (const WallTime start = trust::to_wall_time(*X509_get0_notBefore(root_.certificate.get())), now = trust::wall_now();
@@ -131,7 +164,15 @@ Result<Token> Authority::make_token(const Grant& grant, Seconds expires_in) cons
   return Token{trust::fingerprint(root()), std::move(secret)};
 }
 
+// After a restore from a backup, the list can be newer than the ledger.
+Status Authority::adopt_listed(Ledger& ledger) const {
+  for (const trust::RevocationList& list : stored_lists(folder_))
+    if (is_signed_by(*list, root())) TIDELINE_CHECK_OK(ledger.revoke(trust::entries_of(*list)));
+  return {};
+}
+
 Status Authority::publish(Ledger& ledger) const {
+  TIDELINE_CHECK_OK(adopt_listed(ledger));
   TIDELINE_TRY(const auto revoked, ledger.revocations(kRevocationsMax));
   TIDELINE_TRY(const std::int64_t number, ledger.next_list_number());
   TIDELINE_TRY(const trust::RevocationList list, sign_revocation_list(root_, revoked, number));
@@ -153,8 +194,10 @@ Result<Revoked> Authority::revoke(Ledger& ledger, Ledger::By by, const std::stri
   TIDELINE_TRY(revoked.tokens, ledger.revoke(by, value));
   if (records.empty() && revoked.tokens == 0)
     return Error{ErrorCode::kNotFound, fmt::format("[trust] '{}' has no certificate and no unused token; `tideline trust show "
-                                                   "{}` lists them",
+                                                   "{}` lists them. Revoke a certificate that the ledger lacks with --serial",
                                                    printable(value), printable(folder_, 400))};
+  if (by == Ledger::By::kName)
+    TIDELINE_CHECK_OK(ledger.revoke(std::vector{Revocation{trust::name_serial(value), trust::wall_now()}}));
   TIDELINE_CHECK_OK(publish(ledger));
   return revoked;
 }
@@ -164,15 +207,17 @@ Result<Revoked> Authority::revoke_name(const std::string& name) const {
   return revoke(ledger, Ledger::By::kName, name);
 }
 
-Result<Revoked> Authority::revoke_serial(std::string serial) const {
-  std::erase(serial, ':');
-  std::ranges::transform(serial, serial.begin(), [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
+Result<Revoked> Authority::revoke_serial(const std::string& text) const {
+  TIDELINE_TRY(const std::string serial, parse_serial(text));
+  if (serial == trust::serial_text(*X509_get0_serialNumber(&root())))
+    return Error{ErrorCode::kInvalidArgument,
+                 "[trust] that is the serial number of the authority itself; to replace it, create another with `trust init`"};
   TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
   TIDELINE_TRY(const auto records, ledger.certificates(Ledger::By::kSerial, serial));
-  if (records.empty())
-    return Error{ErrorCode::kNotFound,
-                 fmt::format("[trust] this authority has issued no certificate with the serial number {}", printable(serial))};
-  return revoke(ledger, Ledger::By::kKey, records.front().key_id);
+  if (!records.empty()) return revoke(ledger, Ledger::By::kKey, records.front().key_id);
+  TIDELINE_CHECK_OK(ledger.revoke(std::vector{Revocation{serial, trust::wall_now()}}));
+  TIDELINE_CHECK_OK(publish(ledger));
+  return Revoked{.certificates = {}, .unknown_serial = serial};
 }
 
 Result<CertificateRecord> Authority::redeem(const Application& application) const {
@@ -205,7 +250,8 @@ Result<CertificateRecord> Authority::redeem(const Application& application) cons
 Result<CertificateRecord> Authority::renew(const std::string& serial) const {
   TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
   TIDELINE_TRY(const auto found, ledger.certificates(Ledger::By::kSerial, serial));
-  if (found.empty()) return not_accepted("the certificate is not in the authority's ledger");
+  if (found.empty())
+    return not_accepted("the certificate is not in the authority's ledger, as after a restore; join again with a new token");
   const CertificateRecord& held = found.front();
   const WallTime now = trust::wall_now();
   if (held.revoked) return not_accepted("the certificate was revoked");
@@ -224,10 +270,15 @@ Result<CertificateRecord> Authority::renew(const std::string& serial) const {
 
 Result<std::string> Authority::refresh_issuer_folder() const {
   const std::string out = file_in(folder_, kIssuerFolder);
-  TIDELINE_TRY(const FolderLock lock, FolderLock::take(folder_));
+  TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
   TIDELINE_CHECK_OK(make_private_folder(out));
   auto key = read_key(file_in(out, trust::kKeyFile));
   const auto chain = read_certificates(file_in(out, trust::kCertificateFile));
+  if (chain) {
+    TIDELINE_TRY(const auto revoked_at,
+                 ledger.revocation_time(trust::serial_text(*X509_get0_serialNumber(chain->front().get()))));
+    if (revoked_at) key = make_key();
+  }
   const WallTime now = trust::wall_now();
   if (key && chain && is_pair(*chain->front(), **key) && X509_cmp(chain->back().get(), &root()) == 0 &&
       trust::to_wall_time(*X509_get0_notAfter(chain->front().get())) >= std::min(end(), now + kRenewedLifetime / 3))

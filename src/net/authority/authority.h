@@ -30,6 +30,7 @@ inline constexpr Seconds kTokenLifetime = std::chrono::hours(1);
 struct Revoked {
   std::vector<trust::Identity> certificates;  // also those that were revoked before
   int tokens = 0;
+  std::string unknown_serial = {};  // revoked, although the ledger has no such certificate
 };
 
 // A request to exchange a token for a certificate.
@@ -55,11 +56,13 @@ class Authority {
   // Creates a key and writes the trust folder `out`, in place of what it held.
   Result<trust::Identity> issue(const Grant& grant, const std::string& out, const std::optional<Address>& issuer = {}) const;
   Result<Token> make_token(const Grant& grant, Seconds expires_in) const;
-  // Every certificate ever issued to the name, and its unused tokens. kNotFound if there are none.
+  // Every certificate issued to the name so far, also one that the ledger lacks, and its unused tokens. kNotFound if the ledger
+  // has neither.
   Result<Revoked> revoke_name(const std::string& name) const;
   // The certificate and all others with its key, which are its renewals. Colons and lower case are accepted.
-  Result<Revoked> revoke_serial(std::string serial) const;
-  // Writes revoked.pem from the ledger.
+  // The ledger need not have it.
+  Result<Revoked> revoke_serial(const std::string& text) const;
+  // Writes revoked.pem from the ledger. Entries that only the file has are added to the ledger first.
   Status publish_revocations() const;
 
   // Uses the token up. The same token and key return the same certificate again, in case a reply was lost. kUnauthenticated for
@@ -78,6 +81,7 @@ class Authority {
   Status check(const Grant& grant) const;
   Result<CertificateRecord> sign(Ledger& ledger, const Grant& grant, EVP_PKEY& key, const std::string& token_hash = "") const;
   Result<Revoked> revoke(Ledger& ledger, Ledger::By by, const std::string& value) const;
+  Status adopt_listed(Ledger& ledger) const;
   Status publish(Ledger& ledger) const;
 
   std::string folder_;

@@ -33,25 +33,23 @@ Result<Value> naming_file(Result<Value> parsed, const std::string& path) {
   return parsed;
 }
 
-bool is_signed_by(X509& certificate, const X509& root) {
-  const bool is_signed = X509_verify(&certificate, X509_get0_pubkey(&root)) == 1;
-  ERR_clear_error();
-  return is_signed;
-}
-
-bool is_signed_by(X509_CRL& list, const X509& root) {
-  const bool is_signed = X509_CRL_verify(&list, X509_get0_pubkey(&root)) == 1;
-  ERR_clear_error();
-  return is_signed;
-}
-
-// A missing or damaged file has none, and is replaced by the next list.
-std::vector<trust::RevocationList> stored_lists(const std::string& folder) {
-  const auto text = read_file(file_in(folder, trust::kRevokedFile), trust::kPemBytesMax);
-  if (!text) return {};
-  auto lists = trust::parse_revocation_lists(*text);
-  if (!lists) return {};
-  return std::move(*lists);
+// Writes `newest` in front of the stored lists that it does not replace. An authority that was restored from a backup signs lists
+// that lack the later revocations.
+Status write_lists(const std::string& folder, const X509& root, X509_CRL& newest) {
+  TIDELINE_TRY(std::string text, to_pem(newest));
+  trust::Revocations covered(newest);
+  std::string older;
+  for (const trust::RevocationList& list : stored_lists(folder)) {
+    TIDELINE_TRY(const std::string pem, to_pem(*list));
+    if (!is_signed_by(*list, root)) {
+      text += pem;
+    } else if (const trust::Revocations entries(*list); covered.count_missing(entries) > 0) {
+      covered.add(entries);
+      older += pem;
+    }
+  }
+  if (text.size() + older.size() <= trust::kPemBytesMax) text += older;
+  return write_private_file(file_in(folder, trust::kRevokedFile), text);
 }
 
 // A folder that already trusts the new root keeps its other roots and their revocation lists: it may be between two authorities.
@@ -59,17 +57,12 @@ Status write_roots(const std::string& folder, const FolderFiles& files) {
   TIDELINE_TRY(const auto offered, trust::parse_certificates(files.authority));
   const X509& root = *offered.front();
   const auto roots = read_certificates(file_in(folder, trust::kAuthorityFile));
-  std::string revoked = files.revoked;
   if (roots && std::ranges::any_of(*roots, [&](const auto& stored) { return X509_cmp(stored.get(), &root) == 0; })) {
-    for (const trust::RevocationList& list : stored_lists(folder)) {
-      if (is_signed_by(*list, root)) continue;
-      TIDELINE_TRY(const std::string other, to_pem(*list));
-      revoked += other;
-    }
-  } else {
-    TIDELINE_CHECK_OK(write_private_file(file_in(folder, trust::kAuthorityFile), files.authority));
+    TIDELINE_TRY(const auto lists, trust::parse_revocation_lists(files.revoked));
+    return write_lists(folder, root, *lists.front());
   }
-  return write_private_file(file_in(folder, trust::kRevokedFile), revoked);
+  TIDELINE_CHECK_OK(write_private_file(file_in(folder, trust::kAuthorityFile), files.authority));
+  return write_private_file(file_in(folder, trust::kRevokedFile), files.revoked);
 }
 
 }  // namespace
@@ -172,57 +165,46 @@ Status write_folder(const std::string& folder, const FolderFiles& files) {
   return write_private_file(file_in(folder, trust::kCertificateFile), files.certificate);
 }
 
-Result<trust::Certificate> own_root(const std::string& folder) {
-  TIDELINE_TRY(const auto chain, read_certificates(file_in(folder, trust::kCertificateFile)));
-  TIDELINE_TRY(auto roots, read_certificates(file_in(folder, trust::kAuthorityFile)));
-  for (trust::Certificate& root : roots)
-    if (is_signed_by(*chain.front(), *root)) return std::move(root);
-  return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[trust] no root in '{}' has signed {}", printable(file_in(folder, trust::kAuthorityFile), 400),
-                           trust::kCertificateFile)};
+bool is_signed_by(X509& certificate, const X509& root) {
+  const bool is_signed = X509_verify(&certificate, X509_get0_pubkey(&root)) == 1;
+  ERR_clear_error();
+  return is_signed;
 }
 
-std::int64_t revocation_number(const std::string& folder, X509& root) {
+bool is_signed_by(X509_CRL& list, const X509& root) {
+  const bool is_signed = X509_CRL_verify(&list, X509_get0_pubkey(&root)) == 1;
+  ERR_clear_error();
+  return is_signed;
+}
+
+std::vector<trust::RevocationList> stored_lists(const std::string& folder) {
+  const auto text = read_file(file_in(folder, trust::kRevokedFile), trust::kPemBytesMax);
+  if (!text) return {};
+  auto lists = trust::parse_revocation_lists(*text);
+  if (!lists) return {};
+  return std::move(*lists);
+}
+
+std::int64_t revocation_number(const std::string& folder, const X509& root) {
+  std::int64_t number = 0;
   for (const trust::RevocationList& list : stored_lists(folder))
-    if (is_signed_by(*list, root)) return number_of(*list);
-  return 0;
+    if (is_signed_by(*list, root)) number = std::max(number, trust::number_of(*list));
+  return number;
 }
 
-Result<bool> install_certificate(const std::string& folder, X509& root, const std::string& pem) {
-  const Error foreign{ErrorCode::kCorrupt, "[trust] the issuer sent a certificate that does not renew ours"};
-  const auto offered = trust::parse_certificates(pem);
-  if (!offered || !is_signed_by(*offered->front(), root)) return foreign;
-  TIDELINE_TRY(const trust::Identity renewed, trust::identity_of(*offered->front()));
-
+Status store_certificate(const std::string& folder, const std::string& pem) {
+  TIDELINE_TRY(const auto offered, trust::parse_certificates(pem));
   TIDELINE_TRY(const FolderLock lock, FolderLock::take(folder));
   const std::string path = file_in(folder, trust::kCertificateFile);
   TIDELINE_TRY(const auto stored, read_certificates(path));
-  TIDELINE_TRY(const trust::Identity current, trust::identity_of(*stored.front()));
-  if (X509_PUBKEY_eq(X509_get_X509_PUBKEY(offered->front().get()), X509_get_X509_PUBKEY(stored.front().get())) != 1 ||
-      renewed.name != current.name || renewed.role != current.role)
-    return foreign;
-  if (renewed.not_after <= current.not_after) return false;
-  TIDELINE_CHECK_OK(write_private_file(path, pem));
-  return true;
+  if (!trust::is_renewal_of(*offered.front(), *stored.front())) return {};
+  return write_private_file(path, pem);
 }
 
-Result<bool> install_revocation_list(const std::string& folder, X509& root, const std::string& pem) {
-  const auto offered = trust::parse_revocation_lists(pem);
-  if (!offered || !is_signed_by(*offered->front(), root))
-    return Error{ErrorCode::kCorrupt, "[trust] the issuer sent a revocation list that our authority has not signed"};
-  TIDELINE_TRY(std::string text, to_pem(*offered->front()));
-
+Status store_revocation_list(const std::string& folder, const X509& root, X509_CRL& list) {
   TIDELINE_TRY(const FolderLock lock, FolderLock::take(folder));
-  for (const trust::RevocationList& list : stored_lists(folder)) {
-    if (!is_signed_by(*list, root)) {
-      TIDELINE_TRY(const std::string other, to_pem(*list));
-      text += other;
-    } else if (number_of(*list) >= number_of(*offered->front())) {
-      return false;
-    }
-  }
-  TIDELINE_CHECK_OK(write_private_file(file_in(folder, trust::kRevokedFile), text));
-  return true;
+  if (revocation_number(folder, root) >= trust::number_of(list)) return {};
+  return write_lists(folder, root, list);
 }
 
 }  // namespace tideline::authority

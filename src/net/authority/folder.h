@@ -59,15 +59,19 @@ Status write_folder(const std::string& folder, const FolderFiles& files);
 // Sets or removes kIssuerFile. REQUIRES: the lock is held.
 Status write_issuer(const std::string& folder, const std::optional<Address>& issuer);
 
-// The root in the folder that signed its certificate.
-Result<trust::Certificate> own_root(const std::string& folder);
-// The number of the folder's revocation list from this root; 0 without one.
-std::int64_t revocation_number(const std::string& folder, X509& root);
+bool is_signed_by(X509& certificate, const X509& root);
+bool is_signed_by(X509_CRL& list, const X509& root);
 
-// These take the lock, and return whether the folder changed: what is not newer than the folder's file is ignored. kCorrupt
-// unless `root` has signed it. A certificate must have the key, name and role of the one that it replaces. The revocation lists
-// of other roots are kept.
-Result<bool> install_certificate(const std::string& folder, X509& root, const std::string& pem);
-Result<bool> install_revocation_list(const std::string& folder, X509& root, const std::string& pem);
+// The lists in the folder's revoked.pem. A missing or damaged file has none, and is replaced by the next list.
+std::vector<trust::RevocationList> stored_lists(const std::string& folder);
+// The number of the folder's newest revocation list from this root; 0 without one.
+std::int64_t revocation_number(const std::string& folder, const X509& root);
+
+// These take the lock, and ignore what is not newer than the folder's file. The caller has verified the signature.
+//
+// A certificate is also ignored if the folder has another key by now.
+Status store_certificate(const std::string& folder, const std::string& pem);
+// Keeps the lists of other roots, and older ones with entries that `list` lacks.
+Status store_revocation_list(const std::string& folder, const X509& root, X509_CRL& list);
 
 }  // namespace tideline::authority

@@ -112,7 +112,7 @@ Result<std::string> Issuer::revocations_after(std::int64_t number) {
   TIDELINE_TRY(std::string pem, authority_.revocation_list_pem());
   if (pem != list_pem_) {
     TIDELINE_TRY(const auto lists, trust::parse_revocation_lists(pem));
-    list_number_ = number_of(*lists.front());
+    list_number_ = trust::number_of(*lists.front());
     list_pem_ = std::move(pem);
   }
   return list_number_ > number ? list_pem_ : std::string();

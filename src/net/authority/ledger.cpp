@@ -11,7 +11,7 @@
 namespace tideline::authority {
 namespace {
 
-// Times are seconds since 1970; hosts are separated by commas.
+// Times are seconds since 1970; hosts are separated by commas. The first release lacks revoked_serials, and ignores it.
 constexpr sqlite::Format kLedgerFormat{
     .name = "certificate ledger",
     .application_id = 0x54646c41,  // "TdlA"
@@ -23,6 +23,7 @@ constexpr sqlite::Format kLedgerFormat{
         "CREATE INDEX IF NOT EXISTS certificates_by_key ON certificates (key_id);"
         "CREATE TABLE IF NOT EXISTS tokens (hash TEXT PRIMARY KEY, name TEXT NOT NULL, role TEXT NOT NULL, hosts TEXT NOT NULL,"
         "  lifetime INTEGER NOT NULL, expires INTEGER NOT NULL, serial TEXT NOT NULL, revoked INTEGER NOT NULL);"
+        "CREATE TABLE IF NOT EXISTS revoked_serials (serial TEXT PRIMARY KEY, revoked INTEGER NOT NULL);"
         "CREATE TABLE IF NOT EXISTS revocation_lists (number INTEGER PRIMARY KEY)",
     .sync_commits = true};
 
@@ -140,11 +141,33 @@ Result<int> Ledger::revoke(By by, const std::string& value) {
   return unused_tokens;
 }
 
+Status Ledger::revoke(std::span<const Revocation> revocations) {
+  return database_->transaction([&](SQLite::Database& db) {
+    for (const auto& [serial, time] : revocations)
+      if (execute(db, "UPDATE certificates SET revoked = max(coalesce(revoked, ?2), ?2) WHERE serial = ?1", serial,
+                  stored_time(time)) == 0)
+        execute(db, "INSERT INTO revoked_serials VALUES (?1, ?2) ON CONFLICT (serial) DO UPDATE SET revoked = max(revoked, ?2)",
+                serial, stored_time(time));
+  });
+}
+
+Result<std::optional<WallTime>> Ledger::revocation_time(const std::string& serial) {
+  std::optional<WallTime> time;
+  TIDELINE_CHECK_OK(database_->run([&](SQLite::Database& db) {
+    SQLite::Statement row(db, "SELECT revoked FROM revoked_serials WHERE serial = ?");
+    row.bind(1, serial);
+    if (row.executeStep()) time = time_in(row, "revoked");
+  }));
+  return time;
+}
+
 Result<std::vector<Revocation>> Ledger::revocations(int count_max) {
   std::vector<Revocation> found;
   TIDELINE_CHECK_OK(database_->run([&](SQLite::Database& db) {
     SQLite::Statement row(db,
-                          "SELECT serial, revoked FROM certificates WHERE revoked IS NOT NULL ORDER BY not_after DESC LIMIT ?");
+                          "SELECT serial, revoked, NULL AS not_after FROM revoked_serials UNION ALL "
+                          "SELECT serial, revoked, not_after FROM certificates WHERE revoked IS NOT NULL "
+                          "ORDER BY not_after DESC NULLS FIRST LIMIT ?");
     row.bind(1, count_max);
     while (row.executeStep()) found.push_back({text_in(row, "serial"), time_in(row, "revoked")});
   }));

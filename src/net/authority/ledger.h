@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -64,7 +65,12 @@ class Ledger {
   // Revokes the certificates with that name or key, and with a name its unused tokens. Returns the number of those tokens.
   // REQUIRES: `by` is kName or kKey.
   Result<int> revoke(By by, const std::string& value);
-  // Those that expire last.
+  // Revokes these serial numbers, whether or not the ledger has their certificates. Of two times the later one counts, because a
+  // serial number may stand for a name (trust::name_serial).
+  Status revoke(std::span<const Revocation> revocations);
+  // When a serial number without a certificate was revoked.
+  Result<std::optional<WallTime>> revocation_time(const std::string& serial);
+  // Those without a certificate, then those that expire last.
   Result<std::vector<Revocation>> revocations(int count_max);
   // Grows with each call. It is at least the time in seconds, so it also grows after a restore from a backup.
   Result<std::int64_t> next_list_number();

@@ -1,15 +1,21 @@
 #include "net/authority/renewer.h"
 
+#include <filesystem>
+#include <map>
 #include <system_error>
 #include <thread>
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include "core/base/backoff.h"
+#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
+#include "core/base/mutex.h"
 #include "core/base/text.h"
 #include "net/authority/protocol.h"
+#include "net/trust/policy.h"
 
 namespace tideline::authority {
 namespace {
@@ -20,6 +26,8 @@ constexpr milliseconds kPollPeriodMin{250}, kPollPeriodMax{60'000};
 constexpr Seconds kWarningPeriod = std::chrono::hours(1);
 // An issuer that restarts is not worth a warning.
 constexpr int kQuietFailures = 3;
+// For the first exchange. A short command should not be slow while the issuer is down.
+constexpr Seconds kLongStartWait{5}, kShortStartWait{1};
 
 milliseconds poll_period(const trust::Identity& identity) {
   return std::clamp(milliseconds(identity.not_after - identity.not_before) / 10, kPollPeriodMin, kPollPeriodMax);
@@ -30,15 +38,20 @@ bool is_near_expiry(const trust::Identity& identity) {
   return identity.not_after - trust::wall_now() <= std::min(30 * kDay, (identity.not_after - identity.not_before) / 6);
 }
 
+Result<trust::Certificate> own_root(trust::Credentials& credentials) {
+  trust::Policy::Files files = credentials.policy()->files();
+  for (trust::Certificate& root : files.authorities)
+    if (is_signed_by(*files.chain.front(), *root)) return std::move(root);
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("[trust] no root in '{}' has signed its certificate", printable(credentials.folder(), 400))};
+}
+
 class Renewer {
  public:
   explicit Renewer(std::shared_ptr<trust::Credentials> credentials)
-      : credentials_(std::move(credentials)),
-        first_round_deadline_(deadline_in(Seconds(is_due() ? 5 : 1))),
-        thread_([this] { run(); }) {}
+      : credentials_(std::move(credentials)), thread_([this] { run(); }) {}
 
   ~Renewer() {
-    first_round_.wait_for(first_round_deadline_ - std::chrono::steady_clock::now());
     stop_.cancel();
     thread_.join();
   }
@@ -47,7 +60,13 @@ class Renewer {
 
   trust::Credentials* credentials() const { return credentials_.get(); }
 
+  void wait_for_first_round() const {
+    if (!first_round_.wait_for(is_node() || is_due() ? kLongStartWait : kShortStartWait) && is_node())
+      log(LogLevel::kWarning, fetch_failure(fmt::format("the issuer has not replied within {} s", kLongStartWait.count())));
+  }
+
  private:
+  bool is_node() const { return credentials_->identity().role == trust::Role::kNode; }
   bool is_due() const { return trust::wall_now() >= renewal_time(credentials_->identity()); }
 
   void run() {
@@ -76,23 +95,55 @@ class Renewer {
     (void)credentials_->reload();
     TIDELINE_TRY(const std::optional<Address> issuer, read_issuer(folder));
     if (!issuer) return {};
-    TIDELINE_TRY(const trust::Certificate root, own_root(folder));
+    // The folder may have become writable, or have been replaced with an older copy.
+    if (!renewed_pem_.empty()) (void)store_certificate(folder, renewed_pem_);
+    TIDELINE_TRY(const trust::Certificate root, own_root(*credentials_));
+    // For the same reasons this is the folder's number, and not that of the list in force.
     const Request request{.revocation_number = revocation_number(folder, *root)};
     auto reply = ask_issuer(credentials_, *issuer, request, stop_);
+    Status asked = reply ? Status() : reply.error();
     if (!reply && reply.error().code != ErrorCode::kDeadlineExceeded && !stop_.cancelled()) {
       // The list is public, so a holder whose certificate is refused can still learn why.
       TIDELINE_TRY(auto anonymous, trust::Credentials::pinned(trust::fingerprint(*root)));
-      if (auto list = ask_issuer(std::move(anonymous), *issuer, request, stop_))
-        reply = Reply{.revoked = std::move(list->revoked), .error = reply.error()};
+      reply = ask_issuer(std::move(anonymous), *issuer, request, stop_);
     }
-    if (!reply) return reply.error();
-    const auto list = reply->revoked.empty() ? false : install_revocation_list(folder, *root, reply->revoked);
-    const auto certificate = reply->certificate.empty() ? false : install_certificate(folder, *root, reply->certificate);
-    TIDELINE_CHECK_OK(credentials_->reload());
-    if (!certificate) return certificate.error();
-    if (!list) return list.error();
-    if (reply->error) return *reply->error;
+    if (!reply) return asked;
+    const Status listed = reply->revoked.empty() ? Status() : apply_list(*root, reply->revoked);
+    // A denial concerns only the certificate.
+    if (listed && (!reply->error || is_denial(reply->error->code))) credentials_->confirm_revocations();
+    if (!reply->certificate.empty()) TIDELINE_CHECK_OK(apply_certificate(*root, reply->certificate));
+    TIDELINE_CHECK_OK(listed);
+    return reply->error ? Status(*reply->error) : asked;
+  }
+
+  Status apply_list(const X509& root, const std::string& pem) {
+    const auto lists = trust::parse_revocation_lists(pem);
+    if (!lists || !is_signed_by(*lists->front(), root))
+      return Error{ErrorCode::kCorrupt, "[trust] the issuer sent a revocation list that our authority has not signed"};
+    TIDELINE_TRY(const std::size_t added, credentials_->add_revocations(trust::Revocations(*lists->front())));
+    if (const Status stored = store_revocation_list(credentials_->folder(), root, *lists->front()); !stored && added > 0)
+      log(LogLevel::kWarning, "new revocations are in force, but a restart must fetch them again: " + stored.error().message);
     return {};
+  }
+
+  Status apply_certificate(const X509& root, const std::string& pem) {
+    auto chain = trust::parse_certificates(pem);
+    if (!chain || !is_signed_by(*chain->front(), root))
+      return Error{ErrorCode::kCorrupt, "[trust] the issuer sent a certificate that our authority has not signed"};
+    TIDELINE_TRY(const bool is_new, credentials_->renew(std::move(*chain)));
+    if (!is_new) return {};
+    renewed_pem_ = pem;
+    if (const Status stored = store_certificate(credentials_->folder(), pem); !stored)
+      log(LogLevel::kWarning,
+          "the renewed certificate is in force, but a restart fails once the stored one has expired: " + stored.error().message);
+    return {};
+  }
+
+  std::string fetch_failure(std::string_view cause) const {
+    const std::optional<Seconds> age = credentials_->standing().revocation_list_age;
+    return fmt::format("cannot fetch renewals and revocations for {}: {}; {}", printable(credentials_->folder(), 400), cause,
+                       age ? fmt::format("using a revocation list that is {} old", trust::format_age(*age))
+                           : "using the stored revocation list, if any, whose age is unknown");
   }
 
   void report(const Status& refreshed) {
@@ -104,11 +155,11 @@ class Renewer {
       if (first_round_.cancelled()) warn(identity.serial + " refused", accepted.error().message);
     } else if (is_near_expiry(identity)) {
       warn(identity.serial + " expires",
-           fmt::format("the certificate in {} expires at {} and has not been renewed: {}", folder,
-                       trust::format_time(identity.not_after),
-                       refreshed ? "replace it, for example with `tideline trust issue`" : refreshed.error().message));
-    } else if (!refreshed && (failures_ > kQuietFailures || is_due())) {
-      warn("failed", fmt::format("cannot fetch renewals and revocations for {}: {}", folder, refreshed.error().message));
+           fmt::format(
+               "the certificate in {} expires at {} and has not been renewed: {}", folder, trust::format_time(identity.not_after),
+               refreshed ? "replace it, for example with `tideline trust issue`" : fetch_failure(refreshed.error().message)));
+    } else if (!refreshed && (failures_ > kQuietFailures || is_due() || (is_node() && !first_round_.cancelled()))) {
+      warn("failed", fetch_failure(refreshed.error().message));
     } else if (refreshed) {
       last_topic_.clear();
     }
@@ -122,26 +173,47 @@ class Renewer {
   }
 
   const std::shared_ptr<trust::Credentials> credentials_;
-  const SteadyTime first_round_deadline_;
   const CancelToken stop_;
   const CancelToken first_round_;  // cancelled when it has ended
+  std::string renewed_pem_;        // the last renewal
   int failures_ = 0;
   std::string last_topic_;
   SteadyTime next_warning_;
   std::thread thread_;
 };
 
-}  // namespace
-
-Result<std::shared_ptr<trust::Credentials>> open_renewing(const std::string& folder) {
+Result<std::shared_ptr<Renewer>> shared_renewer(const std::string& folder) {
+  static Mutex mutex;
+  // By process too, because the child of a fork lacks the thread.
+  static std::map<std::pair<pid_t, std::string>, std::weak_ptr<Renewer>> running;
+  std::error_code ignored;
+  const std::pair key{::getpid(), std::filesystem::absolute(folder, ignored).string()};
+  // Also if it is shared: the folder must be usable now, and may hold another identity.
   TIDELINE_TRY(auto credentials, trust::Credentials::open(folder));
   TIDELINE_CHECK_OK(read_issuer(folder));
+  const trust::Identity own = credentials->identity();
+  const MutexLock lock(mutex);
+  std::erase_if(running, [](const auto& entry) { return entry.second.expired(); });
+  if (auto renewer = running[key].lock()) {
+    (void)renewer->credentials()->reload();
+    if (const trust::Identity held = renewer->credentials()->identity(); held.name == own.name && held.role == own.role)
+      return renewer;
+  }
   try {
-    const auto renewer = std::make_shared<Renewer>(std::move(credentials));
-    return std::shared_ptr<trust::Credentials>(renewer, renewer->credentials());
+    auto renewer = std::make_shared<Renewer>(std::move(credentials));
+    running[key] = renewer;
+    return renewer;
   } catch (const std::system_error& error) {
     return Error{ErrorCode::kOverloaded, fmt::format("[trust] cannot start a thread for renewals: {}", error.what())};
   }
+}
+
+}  // namespace
+
+Result<std::shared_ptr<trust::Credentials>> open_renewing(const std::string& folder) {
+  TIDELINE_TRY(const std::shared_ptr<Renewer> renewer, shared_renewer(folder));
+  renewer->wait_for_first_round();
+  return std::shared_ptr<trust::Credentials>(renewer, renewer->credentials());
 }
 
 }  // namespace tideline::authority

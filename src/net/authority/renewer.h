@@ -1,5 +1,6 @@
 // Renewer: keeps a trust folder current on a thread of its own. If the folder names an issuer, it fetches the revocation list and
-// the renewed certificate. It warns in the log when the certificate is near its expiry or no longer accepted.
+// the renewed certificate, applies them, and stores them if it can. It warns in the log when the certificate is near its expiry
+// or no longer accepted.
 //
 //   TIDELINE_TRY(const auto credentials, authority::open_renewing("/etc/tideline/trust"));
 #pragma once
@@ -12,8 +13,9 @@
 
 namespace tideline::authority {
 
-// Credentials::open, with a Renewer that runs until the last copy of the pointer is released. A short command may release it
-// before the first exchange with the issuer has ended; that waits for up to a second, or five if a renewal is due.
+// Credentials::open, with a Renewer that runs until the last copy of the pointer is released. It waits for the first exchange
+// with the issuer: up to five seconds for a node or if a renewal is due, otherwise one. Callers in one process share a folder's
+// credentials while any of them holds these, so none is without a revocation that another has seen. Thread-safe.
 Result<std::shared_ptr<trust::Credentials>> open_renewing(const std::string& folder);
 
 }  // namespace tideline::authority

@@ -24,7 +24,6 @@ using Asn1Integer = trust::Owned<ASN1_INTEGER, ASN1_INTEGER_free>;
 using Asn1Time = trust::Owned<ASN1_TIME, ASN1_TIME_free>;
 using Extension = trust::Owned<X509_EXTENSION, X509_EXTENSION_free>;
 
-constexpr Seconds kBackdateMax = std::chrono::hours(1);
 // Keeps a certificate within a few kilobytes.
 constexpr std::size_t kHostsMax = 16;
 
@@ -113,7 +112,7 @@ Status check_subject(const Subject& subject) {
 
 Validity valid_for(Seconds lifetime) {
   const WallTime now = trust::wall_now();
-  return {now - std::min(kBackdateMax, lifetime / 10), now + lifetime};
+  return {now - std::min(trust::kBackdateMax, lifetime / 10), now + lifetime};
 }
 
 WallTime renewal_time(const trust::Identity& identity) {
@@ -172,7 +171,7 @@ Result<trust::Certificate> sign_certificate(const Root& root, const Subject& sub
 
 Result<trust::RevocationList> sign_revocation_list(const Root& root, std::span<const Revocation> revoked, std::int64_t number) {
   trust::RevocationList list(X509_CRL_new());
-  const Asn1Time from = to_asn1(trust::wall_now() - kBackdateMax);
+  const Asn1Time from = to_asn1(trust::wall_now() - trust::kBackdateMax);
   const Asn1Integer sequence(ASN1_INTEGER_new());
   X509V3_CTX context{};
   X509V3_set_ctx(&context, root.certificate.get(), nullptr, nullptr, list.get(), 0);
@@ -197,14 +196,6 @@ Result<trust::RevocationList> sign_revocation_list(const Root& root, std::span<c
   if (X509_CRL_sort(list.get()) != 1 || X509_CRL_sign(list.get(), root.key.get(), EVP_sha256()) <= 0)
     return openssl_failure("sign a revocation list");
   return list;
-}
-
-std::int64_t number_of(const X509_CRL& list) {
-  const Asn1Integer found(static_cast<ASN1_INTEGER*>(X509_CRL_get_ext_d2i(&list, NID_crl_number, nullptr, nullptr)));
-  std::int64_t number = 0;
-  if (found && ASN1_INTEGER_get_int64(&number, found.get()) == 1) return number;
-  ERR_clear_error();
-  return 0;
 }
 
 Result<std::string> make_signing_request(EVP_PKEY& key) {

@@ -11,10 +11,12 @@
 #include "core/base/result.h"
 #include "net/trust/identity.h"
 #include "net/trust/openssl.h"
+#include "net/trust/revocations.h"
 
 namespace tideline::authority {
 
 using Seconds = std::chrono::seconds;
+using trust::Revocation;
 using trust::WallTime;
 
 // Whom a certificate is for.
@@ -40,11 +42,6 @@ struct Root {
   trust::Key key;
 };
 
-struct Revocation {
-  std::string serial;
-  WallTime time;
-};
-
 // From OpenSSL's generator, as lower-case hexadecimal digits.
 Result<std::string> random_hex(std::size_t bytes);
 Result<trust::Key> make_key();
@@ -53,8 +50,6 @@ Result<Root> make_root(Seconds lifetime);
 Result<trust::Certificate> sign_certificate(const Root& root, const Subject& subject, EVP_PKEY& key, const Validity& validity);
 // The list is valid as long as the root, because folders without an issuer cannot refresh it.
 Result<trust::RevocationList> sign_revocation_list(const Root& root, std::span<const Revocation> revoked, std::int64_t number);
-// 0 if it has none.
-std::int64_t number_of(const X509_CRL& list);
 
 // A PKCS#10 request in PEM, which proves that its sender has the private key.
 Result<std::string> make_signing_request(EVP_PKEY& key);

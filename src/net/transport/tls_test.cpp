@@ -171,8 +171,20 @@ TEST_F(Tls, ARevocationClosesOnlyThatPeersConnections) {
   EXPECT_TRUE(exchange_byte(*other.client, *other.server));
 
   std::filesystem::remove(node_->folder() + "/revoked.pem");
-  EXPECT_THAT(node_->reload().error().message, HasSubstr("it has been deleted"));
+  EXPECT_TRUE(node_->reload());
   expect_refused(caller_, "has been revoked");
+}
+
+TEST_F(Tls, RevocationsAddUpAndApplyBesideFilesThatDoNotLoad) {
+  listen(node_);
+  const CredentialsPtr second = authority_.credentials("second", Role::kCaller);
+  authority_.revoke_in(node_->folder(), caller_->identity());
+  ASSERT_TRUE(node_->reload());
+  authority_.revoke_in(node_->folder(), second->identity());
+  std::filesystem::remove(node_->folder() + "/key.pem");
+  EXPECT_FALSE(node_->reload());
+  expect_refused(caller_, "has been revoked");
+  expect_refused(second, "has been revoked");
 }
 
 TEST_F(Tls, AnExpiryClosesConnectionsUnlessTheCertificateWasRenewed) {

@@ -81,11 +81,16 @@ std::vector<std::string> alternative_names(const X509& certificate, int type) {
   return values;
 }
 
-std::string serial_of(const X509& certificate) {
-  const ASN1_INTEGER* serial = X509_get0_serialNumber(&certificate);
-  std::string text;
-  for (int i = 0; i < ASN1_STRING_length(serial); ++i) text += fmt::format("{:02X}", ASN1_STRING_get0_data(serial)[i]);
-  return text;
+// Empty unless all of `bytes` are lists in DER.
+std::vector<RevocationList> parse_der_lists(std::string_view bytes) {
+  std::vector<RevocationList> lists;
+  const auto* next = reinterpret_cast<const unsigned char*>(bytes.data());
+  for (const unsigned char* const end = next + bytes.size(); next < end;) {
+    if (lists.emplace_back(d2i_X509_CRL(nullptr, &next, end - next))) continue;
+    ERR_clear_error();
+    return {};
+  }
+  return lists;
 }
 
 }  // namespace
@@ -94,8 +99,10 @@ Result<std::vector<Certificate>> parse_certificates(std::string_view pem) {
   return parse_all<Certificate>(pem, "certificate", "CERTIFICATE", PEM_read_bio_X509);
 }
 
-Result<std::vector<RevocationList>> parse_revocation_lists(std::string_view pem) {
-  return parse_all<RevocationList>(pem, "revocation list", "X509 CRL", PEM_read_bio_X509_CRL);
+Result<std::vector<RevocationList>> parse_revocation_lists(std::string_view bytes) {
+  if (bytes.size() <= kPemBytesMax)
+    if (std::vector<RevocationList> lists = parse_der_lists(bytes); !lists.empty()) return lists;
+  return parse_all<RevocationList>(bytes, "revocation list", "X509 CRL", PEM_read_bio_X509_CRL);
 }
 
 Result<Key> parse_key(std::string_view pem) {
@@ -130,15 +137,32 @@ Result<Identity> identity_of(const X509& certificate) {
   }
   return Identity{.name = name,
                   .role = *roles.begin(),
-                  .serial = serial_of(certificate),
+                  .serial = serial_text(*X509_get0_serialNumber(&certificate)),
                   .not_before = to_wall_time(*X509_get0_notBefore(&certificate)),
                   .not_after = to_wall_time(*X509_get0_notAfter(&certificate))};
+}
+
+bool has_same_holder(const X509& one, const X509& other) {
+  const auto first = identity_of(one), second = identity_of(other);
+  return first && second && first->name == second->name && first->role == second->role &&
+         X509_PUBKEY_eq(X509_get_X509_PUBKEY(&one), X509_get_X509_PUBKEY(&other)) == 1;
+}
+
+bool is_renewal_of(const X509& later, const X509& earlier) {
+  return has_same_holder(later, earlier) &&
+         to_wall_time(*X509_get0_notAfter(&later)) > to_wall_time(*X509_get0_notAfter(&earlier));
 }
 
 Sha256 fingerprint(const X509& certificate) {
   Sha256 hash;
   if (X509_digest(&certificate, EVP_sha256(), hash.bytes.data(), nullptr) != 1) throw std::bad_alloc();
   return hash;
+}
+
+std::string serial_text(const ASN1_INTEGER& serial) {
+  std::string text;
+  for (int i = 0; i < ASN1_STRING_length(&serial); ++i) text += fmt::format("{:02X}", ASN1_STRING_get0_data(&serial)[i]);
+  return text;
 }
 
 WallTime to_wall_time(const ASN1_TIME& time) {

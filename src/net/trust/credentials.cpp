@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 
 #include <fmt/format.h>
@@ -18,7 +19,7 @@ namespace {
 constexpr std::chrono::seconds kCheckPeriod{1};
 
 struct Paths {
-  std::string authority, certificate, key, revoked;
+  std::string authority, certificate, key, revoked, other_revoked;
 };
 
 bool is_absent(const std::string& path) {
@@ -29,14 +30,14 @@ bool is_absent(const std::string& path) {
 Paths paths_in(const std::string& folder) {
   const auto in = [&](std::string_view name) { return fmt::format("{}/{}", folder, name); };
   if (is_absent(in(kCertificateFile)) && !is_absent(in("tls.crt")))
-    return {in("ca.crt"), in("tls.crt"), in("tls.key"), in("ca.crl")};
-  return {in(kAuthorityFile), in(kCertificateFile), in(kKeyFile), in(kRevokedFile)};
+    return {in("ca.crt"), in("tls.crt"), in("tls.key"), in("ca.crl"), in(kRevokedFile)};
+  return {in(kAuthorityFile), in(kCertificateFile), in(kKeyFile), in(kRevokedFile), in("ca.crl")};
 }
 
 // Follows symbolic links, which is how Kubernetes swaps a secret.
 std::string stamp_of(const Paths& paths) {
   std::string stamp;
-  for (const std::string* path : {&paths.authority, &paths.certificate, &paths.key, &paths.revoked}) {
+  for (const std::string* path : {&paths.authority, &paths.certificate, &paths.key, &paths.revoked, &paths.other_revoked}) {
     struct stat state {};
     if (::stat(path->c_str(), &state) == 0)
       stamp += fmt::format("{} {} {}.{}", state.st_ino, state.st_size, state.st_ctim.tv_sec, state.st_ctim.tv_nsec);
@@ -53,7 +54,18 @@ auto load_pem(const std::string& path, Parse parse) -> decltype(parse("")) {
   return parsed;
 }
 
-Result<std::shared_ptr<const Policy>> load_policy(const Paths& paths) {
+Result<Revocations> load_revocations(const Paths& paths) {
+  Revocations revocations;
+  for (const std::string* path : {&paths.revoked, &paths.other_revoked}) {
+    if (is_absent(*path)) continue;
+    TIDELINE_TRY(const auto lists, load_pem(*path, parse_revocation_lists));
+    for (const RevocationList& list : lists) revocations.add(Revocations(*list));
+  }
+  return revocations;
+}
+
+// Without the revocations.
+Result<Policy::Files> load_files(const Paths& paths) {
   if (is_absent(paths.certificate)) {
     return Error{ErrorCode::kNotFound, fmt::format("{} does not exist; `tideline trust issue` writes a trust folder",
                                                    printable(paths.certificate, 400))};
@@ -62,12 +74,7 @@ Result<std::shared_ptr<const Policy>> load_policy(const Paths& paths) {
   TIDELINE_TRY(files.authorities, load_pem(paths.authority, parse_certificates));
   TIDELINE_TRY(files.chain, load_pem(paths.certificate, parse_certificates));
   TIDELINE_TRY(files.key, load_pem(paths.key, parse_key));
-  if (!is_absent(paths.revoked)) {
-    TIDELINE_TRY(files.revoked, load_pem(paths.revoked, parse_revocation_lists));
-  }
-  auto policy = Policy::make(std::move(files));
-  if (!policy) return with_context(policy.error(), printable(paths.certificate, 400));
-  return policy;
+  return files;
 }
 
 // Refuses a change of the files that is most likely a mistake.
@@ -84,8 +91,6 @@ Status check_successor(const Policy& before, const Policy& after, const Paths& p
   const Side side = is.role == Role::kIssuer ? Side::kServer : Side::kClient;
   if (was.serial != is.serial && before.verify_own(side).identity)
     if (const Verdict verdict = after.verify_own(side); !verdict.identity) return refuse(paths.certificate, verdict.reason);
-  if (before.revoked_count() > 0 && is_absent(paths.revoked))
-    return refuse(paths.revoked, "it has been deleted; accepting revoked certificates again needs a restart");
   return {};
 }
 
@@ -100,19 +105,33 @@ Result<std::shared_ptr<Credentials>> Credentials::open(const std::string& folder
 
 Result<std::shared_ptr<Credentials>> Credentials::pinned(const Sha256& authority) {
   std::shared_ptr<Credentials> credentials(new Credentials(""));
-  TIDELINE_TRY(credentials->policy_, Policy::pinned(authority));
+  TIDELINE_TRY(auto policy, Policy::pinned(authority));
+  const MutexLock lock(credentials->policy_mutex_);
+  credentials->policy_ = std::move(policy);
   return credentials;
 }
 
 Identity Credentials::identity() { return *policy()->identity(); }
 
+Standing Credentials::standing() {
+  const std::shared_ptr<const Policy> in_force = policy();
+  Standing standing{.identity = *in_force->identity()};
+  std::optional<std::chrono::seconds>& age = standing.revocation_list_age;
+  const WallTime now = wall_now();
+  if (const auto signed_at = in_force->files().revoked->signed_at(); signed_at && now >= *signed_at - kBackdateMax)
+    age = std::max(now - *signed_at, std::chrono::seconds(0));
+  const MutexLock lock(policy_mutex_);
+  if (confirmed_) age = std::chrono::floor<std::chrono::seconds>(std::chrono::steady_clock::now() - *confirmed_);
+  return standing;
+}
+
 Status Credentials::check() {
-  const std::shared_ptr<const Policy> current = policy();
-  if (!current->identity()) return {};
-  const Role role = current->identity()->role;
+  const std::shared_ptr<const Policy> in_force = policy();
+  if (!in_force->identity()) return {};
+  const Role role = in_force->identity()->role;
   for (const Side side : {Side::kClient, Side::kServer}) {
     if (side == Side::kClient ? role == Role::kIssuer : role != Role::kNode && role != Role::kIssuer) continue;
-    if (const Verdict verdict = current->verify_own(side); !verdict.identity)
+    if (const Verdict verdict = in_force->verify_own(side); !verdict.identity)
       return Error{ErrorCode::kUnauthenticated, fmt::format("[trust] {}: {}", printable(folder_, 400), verdict.reason)};
   }
   return {};
@@ -120,37 +139,100 @@ Status Credentials::check() {
 
 Status Credentials::reload() {
   if (folder_.empty()) return {};
-  const std::lock_guard lock(reload_mutex_);
-  const Paths paths = paths_in(folder_);
-  std::string stamp = stamp_of(paths);
+  const MutexLock lock(change_mutex_);
+  std::string stamp = stamp_of(paths_in(folder_));
   const bool has_changed = stamp != stamp_;
   // A failure is retried, because its cause may have been a lack of descriptors.
   if (!has_changed && last_attempt_) return {};
-  auto loaded = load_policy(paths);
+  const Status loaded = load(has_changed);
   stamp_ = std::move(stamp);
-  const std::lock_guard swapping(policy_mutex_);
-  if (loaded && policy_) {
-    if (const Status fits = check_successor(*policy_, **loaded, paths); !fits)
-      loaded = fits.error();
-    else if (const Identity& now = *(*loaded)->identity(); now.serial != policy_->identity()->serial)
-      log(LogLevel::kInfo, fmt::format("loaded a new certificate, valid until {}", format_time(now.not_after)));
-  }
-  if (!loaded) {
-    if (policy_ && has_changed) log(LogLevel::kWarning, "keeping the previous certificates: " + loaded.error().message);
-    last_attempt_ = Error{loaded.error().code, "[trust] " + loaded.error().message};
-    return last_attempt_;
-  }
-  policy_ = std::move(*loaded);
   last_attempt_ = {};
+  if (loaded) return {};
+  if (has_changed && current()) log(LogLevel::kWarning, "keeping the previous certificates: " + loaded.error().message);
+  last_attempt_ = Error{loaded.error().code, "[trust] " + loaded.error().message};
+  return last_attempt_;
+}
+
+Status Credentials::load(bool has_changed) {
+  const Paths paths = paths_in(folder_);
+  // First, so that they apply even if another file does not load.
+  auto listed = load_revocations(paths);
+  if (listed && current()) TIDELINE_CHECK_OK(remember(*listed));
+  TIDELINE_TRY(Policy::Files files, load_files(paths));
+  if (!listed) return listed.error();
+
+  const std::shared_ptr<const Policy> before = current();
+  if (before) {
+    Policy::Files held = before->files();
+    if (const std::size_t missing = listed->count_missing(*held.revoked); missing > 0 && has_changed)
+      log(LogLevel::kWarning,
+          fmt::format("{} lacks {} revocation(s), which stay in force until this process ends; install the current list",
+                      printable(paths.revoked, 400), missing));
+    files.revoked = held.revoked;
+    if (before->identity()->serial == renewed_serial_ && is_renewal_of(*held.chain.front(), *files.chain.front()))
+      files.chain = std::move(held.chain);
+  } else {
+    files.revoked = std::make_shared<Revocations>(std::move(*listed));
+  }
+  auto after = Policy::make(std::move(files));
+  if (!after) return with_context(after.error(), printable(paths.certificate, 400));
+  if (before) TIDELINE_CHECK_OK(check_successor(*before, **after, paths));
+  replace(std::move(*after));
   return {};
+}
+
+Result<std::size_t> Credentials::remember(const Revocations& revocations) {
+  Policy::Files files = current()->files();
+  const std::size_t added = files.revoked->count_missing(revocations);
+  if (added == 0 && revocations.signed_at() <= files.revoked->signed_at()) return added;
+  auto all = std::make_shared<Revocations>(*files.revoked);
+  all->add(revocations);
+  files.revoked = std::move(all);
+  TIDELINE_TRY(auto policy, Policy::make(std::move(files)));
+  replace(std::move(policy));
+  return added;
+}
+
+Result<std::size_t> Credentials::add_revocations(const Revocations& revocations) {
+  const MutexLock lock(change_mutex_);
+  return remember(revocations);
+}
+
+void Credentials::confirm_revocations() {
+  const MutexLock lock(policy_mutex_);
+  confirmed_ = std::chrono::steady_clock::now();
+}
+
+Result<bool> Credentials::renew(std::vector<Certificate> chain) {
+  const MutexLock lock(change_mutex_);
+  Policy::Files files = current()->files();
+  if (chain.empty() || !has_same_holder(*files.chain.front(), *chain.front()))
+    return Error{ErrorCode::kCorrupt, "[trust] the issuer sent a certificate that does not renew ours"};
+  if (!is_renewal_of(*chain.front(), *files.chain.front())) return false;
+  files.chain = std::move(chain);
+  TIDELINE_TRY(auto policy, Policy::make(std::move(files)));
+  renewed_serial_ = policy->identity()->serial;
+  replace(std::move(policy));
+  return true;
+}
+
+void Credentials::replace(std::shared_ptr<const Policy> policy) {
+  const MutexLock lock(policy_mutex_);
+  if (const Identity& now = *policy->identity(); policy_ && now.serial != policy_->identity()->serial)
+    log(LogLevel::kInfo, fmt::format("loaded a new certificate, valid until {}", format_time(now.not_after)));
+  policy_ = std::move(policy);
+}
+
+std::shared_ptr<const Policy> Credentials::current() {
+  const MutexLock lock(policy_mutex_);
+  return policy_;
 }
 
 std::shared_ptr<const Policy> Credentials::policy() {
   const SteadyTime now = std::chrono::steady_clock::now();
   if (SteadyTime due = next_check_.load(); now >= due && next_check_.compare_exchange_strong(due, now + kCheckPeriod))
     (void)reload();
-  const std::lock_guard lock(policy_mutex_);
-  return policy_;
+  return current();
 }
 
 }  // namespace tideline::trust

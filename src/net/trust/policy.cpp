@@ -55,6 +55,16 @@ BorrowedStack borrow(const std::vector<Certificate>& certificates, const std::op
   return stack;
 }
 
+std::vector<Certificate> share(const std::vector<Certificate>& certificates) {
+  std::vector<Certificate> shared;
+  shared.reserve(certificates.size());
+  for (const Certificate& certificate : certificates) {
+    X509_up_ref(certificate.get());
+    shared.emplace_back(certificate.get());
+  }
+  return shared;
+}
+
 int tolerate_early_clock(int is_valid, X509_STORE_CTX* check) {
   return is_valid != 0 || X509_STORE_CTX_get_error(check) == X509_V_ERR_CERT_NOT_YET_VALID ? 1 : 0;
 }
@@ -202,25 +212,16 @@ Verdict Policy::judge(const std::vector<Certificate>& chain, Side side, bool che
     return {.error = X509_STORE_CTX_get_error(check.get()), .reason = subject + " " + explain(*check, side, pin_.has_value())};
   const STACK_OF(X509)* path = X509_STORE_CTX_get0_chain(check.get());
   for (int i = 0; i < sk_X509_num(path); ++i)
-    if (is_revoked(*sk_X509_value(path, i)))
+    if (files_.revoked->contains(*sk_X509_value(path, i)))
       return {.error = X509_V_ERR_CERT_REVOKED, .reason = subject + " has been revoked; issue a new one"};
   if (!identity) return {.error = X509_V_ERR_CERT_REJECTED, .reason = identity.error().message};
   return {.identity = std::move(*identity)};
 }
 
-std::size_t Policy::revoked_count() const {
-  std::size_t count = 0;
-  for (const RevocationList& list : files_.revoked)
-    count += static_cast<std::size_t>(std::max(0, sk_X509_REVOKED_num(X509_CRL_get_REVOKED(list.get()))));
-  return count;
-}
-
-// A list is as trusted as the folder that holds it, and stays in force past its nextUpdate: a site must keep running while its
-// authority is offline.
-bool Policy::is_revoked(X509& certificate) const {
-  for (const RevocationList& list : files_.revoked)
-    if (X509_CRL_get0_by_cert(list.get(), nullptr, &certificate) == 1) return true;
-  return false;
+Policy::Files Policy::files() const {
+  Files copy{.authorities = share(files_.authorities), .chain = share(files_.chain), .revoked = files_.revoked};
+  if (files_.key && EVP_PKEY_up_ref(files_.key.get()) == 1) copy.key.reset(files_.key.get());
+  return copy;
 }
 
 }  // namespace tideline::trust

@@ -11,6 +11,7 @@
 #include "core/base/result.h"
 #include "net/trust/identity.h"
 #include "net/trust/openssl.h"
+#include "net/trust/revocations.h"
 
 namespace tideline::trust {
 
@@ -29,7 +30,7 @@ class Policy {
     std::vector<Certificate> authorities = {};
     std::vector<Certificate> chain = {};  // ours first
     Key key = nullptr;
-    std::vector<RevocationList> revoked = {};
+    std::shared_ptr<const Revocations> revoked = std::make_shared<Revocations>();
   };
   // kInvalidArgument if our certificate has no identity, does not belong to the key, or is too weak.
   static Result<std::shared_ptr<const Policy>> make(Files files);
@@ -45,7 +46,8 @@ class Policy {
   // REQUIRES: not pinned.
   Verdict verify_own(Side side) const { return verify(files_.chain, side); }
 
-  std::size_t revoked_count() const;
+  // A copy that shares the certificates and the key.
+  Files files() const;
 
   // What a handshake has found out about the peer.
   struct Peer {
@@ -59,7 +61,6 @@ class Policy {
   Policy() = default;
   Status make_context();
   Verdict judge(const std::vector<Certificate>& chain, Side side, bool checks_time) const;
-  bool is_revoked(X509& certificate) const;
   static int on_peer_chain(X509_STORE_CTX* presented, void* policy);
 
   Files files_;

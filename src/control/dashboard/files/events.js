@@ -1,6 +1,6 @@
 // What needs attention now, and what has happened.
 import { byId, clock, el, keep, many, plain, say, some } from './dom.js';
-import { isInTime, runs } from './state.js';
+import { certificates, isInTime, runs } from './state.js';
 
 /** @typedef {import('./state.js').Site} Site */
 
@@ -40,6 +40,12 @@ export function showNotes(site) {
     }
   if (site.state_error)
     notes.push(['state', { text: `The coordinator cannot save its state: ${plain(site.state_error)}`, kind: 'bad' }]);
+  const expiring = certificates(site).filter(([, each]) => each.expires_soon);
+  for (const [holder, { expiry_ms }] of expiring.slice(0, 5)) {
+    const isOver = expiry_ms < site.time_ms;
+    const text = `The certificate of ${holder} ${isOver ? 'expired' : 'expires'} on ${new Date(expiry_ms).toLocaleString()}.`;
+    notes.push([`certificate ${holder}`, { text, kind: isOver ? 'bad' : 'late' }]);
+  }
   const sinks = Object.entries(site.sinks ?? {});
   for (const [name, { error }] of sinks.filter(([, sink]) => sink.error).slice(0, 5))
     notes.push([`sink ${name}`, { text: `${name}: ${plain(error ?? '')}`, kind: 'bad' }]);

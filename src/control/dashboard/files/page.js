@@ -4,7 +4,7 @@ import { showAnswers } from './answers.js';
 import { showEvents, showNotes } from './events.js';
 import { showMap, showNumbers } from './map.js';
 import { showSinks } from './sinks.js';
-import { follow, isInTime, runs } from './state.js';
+import { certificates, follow, isInTime, runs } from './state.js';
 import { filterBy, showTasks } from './tasks.js';
 import { showVisits } from './visits.js';
 import { showWhatIf } from './what_if.js';
@@ -19,7 +19,9 @@ function showSummary(site) {
   say(byId('site'), site.site);
   document.title = `${site.site} - Tideline`;
   const scale = site.time_scale ? ` Time is scaled by ${site.time_scale}.` : '';
-  say(byId('summary'), `${running.length} of ${many(tasks.length, 'task')} run, ${inTime} of them on time.${scale}`);
+  const [first] = certificates(site);
+  const expiry = first ? ` Certificates are valid until ${new Date(first[1].expiry_ms).toLocaleDateString()}.` : '';
+  say(byId('summary'), `${running.length} of ${many(tasks.length, 'task')} run, ${inTime} of them on time.${scale}${expiry}`);
 }
 
 /** @type {Site | null} */

@@ -1,9 +1,10 @@
 // The site as the server tells it (docs/operate/dashboard.md): one document, and then what changes in it.
 
 /**
+ * @typedef {{expiry_ms: number, expires_soon: boolean}} Certificate
  * @typedef {{since_ms: number, tasks: string[]}} Silence
  * @typedef {{tier: 'device' | 'edge' | 'cloud', used: number, cores?: number, reserved?: number, segments?: number,
- *   silent?: Silence}} SiteNode
+ *   silent?: Silence, certificate?: Certificate}} SiteNode
  * @typedef {{from: string, to: string, mbit_s: number, rtt_ms: number, used: number, reserved?: number}} SiteLink
  * @typedef {[requests: number, missed: number, median_ms: number, p99_ms: number]} Part
  * @typedef {object} SiteTask
@@ -58,6 +59,7 @@
  * @property {number} [time_scale]
  * @property {string} [state_error]
  * @property {number} [internal_errors]
+ * @property {Certificate} [certificate] of the coordinator
  * @property {Record<string, SiteSink>} [sinks] by destination
  * @property {{revision: number, lost: number, error?: string}} [visits] absent if they are not recorded
  * @property {Record<string, SiteNode>} nodes
@@ -86,6 +88,18 @@ export function merged(target, patch) {
 /** @param {SiteTask} task @returns {boolean} */
 export function runs(task) {
   return task.state !== 'refused' && task.state !== 'down';
+}
+
+/**
+ * With their holders, the first to expire first.
+ * @param {Site} site
+ * @returns {[string, Certificate][]}
+ */
+export function certificates(site) {
+  /** @type {[string, Certificate][]} */
+  const all = site.certificate ? [['the coordinator', site.certificate]] : [];
+  for (const [name, { certificate }] of Object.entries(site.nodes)) if (certificate) all.push([name, certificate]);
+  return all.sort(([, a], [, b]) => a.expiry_ms - b.expiry_ms);
 }
 
 /** At most one request in a hundred is missed. @param {SiteTask} task @returns {boolean} */
