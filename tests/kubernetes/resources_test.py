@@ -61,7 +61,7 @@ class Resources(unittest.TestCase):
         schema = json.loads((CHART / "values.schema.json").read_text())
         values = yaml.safe_load((CHART / "values.yaml").read_text())
         jsonschema.validate(values, schema)
-        for part in ("tls", "edge", "cloud", "operator"):
+        for part in ("tls", "service", "podMonitor", "edge", "cloud", "operator"):
             self.assertEqual(values[part].keys(), schema["properties"][part]["properties"].keys())
 
     def test_the_chart_has_the_version_of_the_program(self):

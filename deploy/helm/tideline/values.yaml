@@ -1,5 +1,8 @@
 # Guide: docs/operate/kubernetes.md
 
+# For `condition: tideline.enabled` in a parent chart. false installs only the resource definitions.
+enabled: true
+
 # Required: the image of `make package` in your registry, with its tag or digest.
 image: ""
 imagePullPolicy: IfNotPresent
@@ -16,6 +19,19 @@ tls:
   nodeSecret: tideline-node
   # Role caller. Keep its name when you replace it: nodes store results under that name.
   operatorSecret: tideline-operator
+
+# A headless Service for each of edge, cloud and operator.
+service:
+  enabled: true
+  annotations: {}
+
+# A PodMonitor for each of them. It needs the Prometheus Operator.
+podMonitor:
+  enabled: false
+  # Those by which your Prometheus selects PodMonitors.
+  labels: {}
+  # Further keys of the endpoint, such as interval, authorization and tlsConfig.
+  endpoint: {}
 
 podSecurityContext:
   runAsNonRoot: true
@@ -52,6 +68,18 @@ edge:
   resources:
     requests: {cpu: 500m, memory: 256Mi}
   extraArgs: []
+  # As in a pod's spec, in addition to the chart's own.
+  env: []
+  envFrom: []
+  volumes: []
+  volumeMounts: []
+  # Host paths, such as /dev/video0 or /dev/dri. They need securityContext.privileged, and their groups' numbers in
+  # podSecurityContext.supplementalGroups.
+  devices: []
+  # These two override keys of the top-level ones.
+  podSecurityContext: {}
+  securityContext: {}
+  runtimeClassName: ""
   podLabels: {}
   podAnnotations: {}
   tolerations: []
@@ -75,6 +103,16 @@ cloud:
     requests: {cpu: 2, memory: 2Gi}
     limits: {memory: 2Gi}
   extraArgs: []
+  # As for edge.
+  secrets: []
+  env: []
+  envFrom: []
+  volumes: []
+  volumeMounts: []
+  devices: []
+  podSecurityContext: {}
+  securityContext: {}
+  runtimeClassName: ""
   podLabels: {}
   podAnnotations: {}
   tolerations: []
@@ -93,6 +131,14 @@ operator:
   resources:
     requests: {cpu: 250m, memory: 256Mi}
   extraArgs: []
+  # As for edge. For example, https_proxy and no_proxy for model downloads.
+  env: []
+  envFrom: []
+  volumes: []
+  volumeMounts: []
+  podSecurityContext: {}
+  securityContext: {}
+  runtimeClassName: ""
   podLabels: {}
   podAnnotations: {}
   tolerations: []

@@ -13,6 +13,16 @@
 {{- .Values.edge.nodeSelector | default (dict "tideline.example/tier" "edge") | toYaml -}}
 {{- end }}
 
+{{/* Not empty if it is. `helm upgrade --reuse-values` from a chart without this value leaves it unset. */}}
+{{- define "tideline.enabled" -}}
+{{- if ne (toString .Values.enabled) "false" }}true{{ end -}}
+{{- end }}
+
+{{/* The components that have pods, as a JSON list. */}}
+{{- define "tideline.components" -}}
+{{- list (ternary "edge" "" (not (not .Values.edge.enabled))) "cloud" (ternary "operator" "" (not (not .Values.operator.replicas))) | compact | toJson -}}
+{{- end }}
+
 {{/* The templates below take a list of the root context and a component: edge, cloud or operator. */}}
 
 {{- define "tideline.selector" -}}
@@ -36,7 +46,7 @@ labels:
 {{- $root := first . -}}
 {{- $values := get $root.Values (last .) -}}
 enableServiceLinks: false
-securityContext: {{- toYaml $root.Values.podSecurityContext | nindent 2 }}
+securityContext: {{- mergeOverwrite (deepCopy ($root.Values.podSecurityContext | default dict)) ($values.podSecurityContext | default dict) | toYaml | nindent 2 }}
 {{- with $root.Values.imagePullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -45,7 +55,7 @@ nodeSelector: {{- include "tideline.edgeLabels" $root | nindent 2 }}
 {{- else if $values.nodeSelector }}
 nodeSelector: {{- toYaml $values.nodeSelector | nindent 2 }}
 {{- end }}
-{{- range $key := list "tolerations" "priorityClassName" "affinity" }}
+{{- range $key := list "tolerations" "priorityClassName" "runtimeClassName" "affinity" }}
 {{- with get $values $key }}
 {{ $key }}: {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -82,19 +92,48 @@ affinity:
 image: {{ required "set `image` to the Tideline image in your registry" $root.Values.image | quote }}
 imagePullPolicy: {{ $root.Values.imagePullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
-securityContext: {{- toYaml $root.Values.securityContext | nindent 2 }}
+{{- $security := mergeOverwrite (deepCopy ($root.Values.securityContext | default dict)) ($values.securityContext | default dict) }}
+{{- if $security.privileged }}
+{{- /* The API server refuses the two together. */}}
+{{- $security = omit $security "allowPrivilegeEscalation" }}
+{{- else if $values.devices }}
+{{- fail (printf "%s.devices needs %s.securityContext.privileged: true; without it, use a device plugin and %s.resources" (last .) (last .) (last .)) }}
+{{- end }}
+securityContext: {{- toYaml $security | nindent 2 }}
 resources: {{- toYaml $values.resources | nindent 2 }}
+{{- if or $values.credentialsSecret $values.envFrom }}
+envFrom:
+  {{- with $values.credentialsSecret }}
+  - secretRef: {name: {{ quote . }}}
+  {{- end }}
+  {{- with $values.envFrom }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Of the port `metrics`. */}}
+{{- define "tideline.scheme" -}}
+{{- $arguments := (get (first .).Values (last .)).extraArgs | default list | join " " -}}
+{{- ternary "HTTPS" "HTTP" (contains "--https-certificate" $arguments) -}}
 {{- end }}
 
 {{- define "tideline.mounts" -}}
 {{- $root := first . -}}
+{{- $values := get $root.Values (last .) -}}
 - {name: store, mountPath: /var/lib/tideline}
 - {name: tmp, mountPath: /tmp}
 {{- if $root.Values.tls.enabled }}
 - {name: trust, mountPath: /etc/tideline/trust, readOnly: true}
 {{- end }}
-{{- range $index, $name := (get $root.Values (last .)).secrets }}
+{{- range $index, $name := $values.secrets }}
 - {name: secret-{{ $index }}, mountPath: /etc/tideline/secrets/{{ $name }}, readOnly: true}
+{{- end }}
+{{- range $index, $path := $values.devices }}
+- {name: device-{{ $index }}, mountPath: {{ quote $path }}}
+{{- end }}
+{{- with $values.volumeMounts }}
+{{ toYaml . }}
 {{- end }}
 {{- end }}
 
@@ -114,5 +153,11 @@ resources: {{- toYaml $values.resources | nindent 2 }}
 {{- range $index, $name := $values.secrets }}
 - name: secret-{{ $index }}
   secret: {secretName: {{ $name | quote }}, defaultMode: 288}
+{{- end }}
+{{- range $index, $path := $values.devices }}
+- {name: device-{{ $index }}, hostPath: {path: {{ quote $path }}}}
+{{- end }}
+{{- with $values.volumes }}
+{{ toYaml . }}
 {{- end }}
 {{- end }}

@@ -55,24 +55,23 @@ spec:
       env:
         - name: TIDELINE_NODE_NAME
           valueFrom: {fieldRef: {fieldPath: {{ ternary "spec.nodeName" "metadata.name" (eq $tier "edge") }}}}
-      {{- with $values.credentialsSecret }}
-      envFrom:
-        - secretRef: {name: {{ quote . }}}
-      {{- end }}
+        {{- with $values.env }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       ports:
         - {name: tideline, containerPort: 7411}
         - {name: metrics, containerPort: 9411}
       # Not the node's own port: it logs each connection that closes without a handshake.
       startupProbe:
-        httpGet: {path: /metrics, port: metrics}
+        httpGet: {path: /healthz, port: metrics, scheme: {{ include "tideline.scheme" . }}}
         periodSeconds: 2
         timeoutSeconds: 5
         failureThreshold: 150
       readinessProbe:
-        httpGet: {path: /metrics, port: metrics}
+        httpGet: {path: /healthz, port: metrics, scheme: {{ include "tideline.scheme" . }}}
         timeoutSeconds: 5
       livenessProbe:
-        httpGet: {path: /metrics, port: metrics}
+        httpGet: {path: /healthz, port: metrics, scheme: {{ include "tideline.scheme" . }}}
         timeoutSeconds: 5
         failureThreshold: 6
       {{- with $values.moveSeconds }}

@@ -1,3 +1,4 @@
+{{- if include "tideline.enabled" . }}
 {{- $component := list . "cloud" }}
 apiVersion: apps/v1
 kind: Deployment
@@ -13,3 +14,4 @@ spec:
   strategy:
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
   template: {{- include "tideline.node" $component | nindent 4 }}
+{{- end }}

@@ -1,4 +1,4 @@
-{{- if .Values.edge.enabled }}
+{{- if and (include "tideline.enabled" .) .Values.edge.enabled }}
 {{- $component := list . "edge" }}
 {{- if and .Values.edge.sinks (not .Values.edge.cameras) }}
 {{- fail "edge.sinks needs edge.cameras: a node publishes only the events of its own cameras" }}

@@ -1,5 +1,5 @@
 {{- $component := list . "operator" }}
-{{- if .Values.operator.replicas }}
+{{- if and (include "tideline.enabled" .) .Values.operator.replicas }}
 apiVersion: apps/v1
 kind: Deployment
 metadata: {{- include "tideline.metadata" $component | nindent 2 }}
@@ -44,6 +44,9 @@ spec:
           env:
             - name: TIDELINE_POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- with .Values.operator.env }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - {name: metrics, containerPort: 9411}
             - {name: probes, containerPort: 8081}

@@ -1,5 +1,5 @@
 {{- $component := list . "operator" }}
-{{- if .Values.operator.replicas }}
+{{- if and (include "tideline.enabled" .) .Values.operator.replicas }}
 apiVersion: v1
 kind: ServiceAccount
 metadata: {{- include "tideline.metadata" $component | nindent 2 }}

@@ -1,0 +1,15 @@
+{{- if and (include "tideline.enabled" .) (.Values.podMonitor).enabled }}
+{{- range $name := include "tideline.components" . | fromJsonArray }}
+{{- $component := list $ $name }}
+{{- $endpoint := dict "port" "metrics" "path" "/metrics" "scheme" (include "tideline.scheme" $component | lower) }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  {{- include "tideline.metadata" $component | fromYaml | mergeOverwrite (dict "labels" (deepCopy ($.Values.podMonitor.labels | default dict))) | toYaml | nindent 2 }}
+spec:
+  selector:
+    matchLabels: {{- include "tideline.selector" $component | nindent 6 }}
+  podMetricsEndpoints: {{- mergeOverwrite $endpoint ($.Values.podMonitor.endpoint | default dict) | list | toYaml | nindent 4 }}
+{{- end }}
+{{- end }}
