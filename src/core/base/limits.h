@@ -132,7 +132,7 @@ inline constexpr std::uint32_t kHttpHeadBytesMax = 16'384;
 // A picture and a few fields beside it; and all that is being received or waits for its answer.
 inline constexpr std::uint64_t kHttpBodyBytesMax = kImageFileBytesMax + 65'536;
 inline constexpr std::uint64_t kHttpBodiesBytesMax = 512u << 20;
-// A connection on which nothing is asked; and for one request to come, or one answer to be taken.
+// A connection without a request; and a transfer without progress.
 inline constexpr std::chrono::seconds kHttpIdle{60};
 inline constexpr std::chrono::seconds kHttpTransfer{30};
 // Fields of a form, and what stands before the content of each.
