@@ -279,8 +279,14 @@ class Camera::Reader {
     const SteadyTime now = std::chrono::steady_clock::now();
     const Nanos used = processor_time_of(life_.child);
     if (!life_.first_frame) life_.first_frame = {now, used};
-    const auto& [began, used_before] = *life_.first_frame;
-    if (used > used_before && now - began >= kLoadTimeMin) state_.load.cores = Millis(used - used_before) / Millis(now - began);
+    const auto [began, used_before] = *life_.first_frame;
+    if (now - began < kLoadTimeMin) return;
+    // A load that no machine of this size can have shows a step of a clock. Planning with it would stop the task for good.
+    const double cores = Millis(used - used_before) / Millis(now - began);
+    if (cores < 0 || cores > static_cast<double>(std::max(::sysconf(_SC_NPROCESSORS_CONF), 1L)))
+      life_.first_frame = {now, used};
+    else if (cores > 0)
+      state_.load.cores = cores;
   }
 
   // Plans need the size of the JPEGs also while frames stay on this machine, so one is encoded now and then.
