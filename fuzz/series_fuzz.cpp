@@ -19,23 +19,28 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if ((data[0] & 1U) != 0) format.fields = {"x", "a.y"};
   if ((data[0] & 2U) != 0) format.sensor = "id";
   if ((data[0] & 4U) != 0) format.time = "at";
-  SensorWindows windows({.length = 3, .hop = 2, .channels = 2}, format.fields, {.on_invalid = OnInvalid::kRepeat, .rate_hz = 1});
+  const OnInvalid rule = (data[0] & 8U) != 0 ? OnInvalid::kJoin : OnInvalid::kRepeat;
+  SensorWindows windows({.length = 3, .hop = 2, .channels = 2}, format.fields, {.on_invalid = rule, .rate_hz = 1});
+  std::uint64_t taken = 0;
   const auto take = [&](const Reading& reading) {
+    ++taken;
     (void)windows.add(reading, {}, [](const std::string&, const SampleWindow& window) {
       if (!std::ranges::all_of(window.values, [](float value) { return std::isfinite(value); })) std::abort();
     });
     return true;
   };
   const auto count_stream = [&](std::size_t piece) {
-    const std::uint64_t before = windows.counts().read;
+    const std::uint64_t before = taken;
     ReadingStream stream("stream", format, take);
     Status done;
     for (std::size_t at = 0; done && at < text.size(); at += piece) done = stream.add(text.substr(at, piece));
     if (done) (void)stream.end();
-    return windows.counts().read - before;
+    return taken - before;
   };
-  parse_message(text, format, take);
-  if (windows.counts().read == 0) std::abort();
+  SourceClock clock(format);
+  parse_message(text, format, clock, {.at = SteadyTime(), .wall_ms = 1.7e12}, take);
+  if (taken == 0) std::abort();
+  (void)parse_readings(text, "body", format, clock, {.at = SteadyTime() + std::chrono::seconds(3)}, take);
   (void)parse_readings(text, "file", format, take);
   if (count_stream(size) != count_stream(3)) std::abort();
   const ReadingCounts& counts = windows.counts();

@@ -207,6 +207,15 @@ class Sensors(unittest.TestCase):
         wait_for("the task stays away", lambda: self.task("plant")["state"] == "running")
         self.assert_counts(self.task("plant")["frames"]["readings"], used=114, incomplete=1, missing=1, malformed=1)
 
+        # A topic for each field, as ESPHome has it.
+        self.write_fleet(**tasks, rooms={"frames": {**login, "topic": "+/sensor/{field}/state", "gap": "never"}})
+        self.tideline("fleet", "reload", "fleet.yaml")
+        wait_for_subscriptions(8)
+        for a, b in more:
+            publish("attic/sensor/a/state", ["nan", a])
+            publish("attic/sensor/b/state", [b])
+        self.assertEqual(results(self.wait_for_events(1, "rooms", "attic")), expected(more))
+
     def test_http_files_and_commands_in_a_fleet(self):
         rows = rows_from(0, 12)
         table = "a,b\n" + "".join(f"{a},{b}\n" for a, b in rows)
@@ -226,9 +235,10 @@ class Sensors(unittest.TestCase):
         self.assertEqual((status, "the body:3" in reply), (400, True))
         status, reply = self.http(LISTEN, "/v1/readings/posted/left", table)
         self.assertEqual((status, json.loads(reply)), (200, {"success": True, "readings": 12, "accepted": 12}))
-        for a, b in rows[:4]:
-            self.http(LISTEN, "/v1/readings/posted/top%20right", json.dumps({"a": a, "b": b}))
+        for i, (a, b) in enumerate(rows[:4]):
+            self.http(LISTEN, "/v1/readings/posted/top%20right", json.dumps({"a": a, "b": b, "ts": 999_999_998 + i}))
         self.assertEqual(results(self.wait_for_events(1, "posted", "top right")), expected(rows[:4]))
+        self.assertGreater(self.events("posted", "top right")[0]["time"], "2026", "uptime is no date")
         self.assertEqual(self.http(LISTEN, "/v1/readings/posted", "[1, 2, 3]")[0], 400)
         for task, sensor in (("posted", "left"), ("file", None), ("logger", None), ("twin", None)):
             self.assertEqual(results(self.wait_for_events(5, task, sensor)), expected(rows), task)

@@ -42,8 +42,9 @@ constexpr std::string_view kSinkKeys[]{"mqtt",    "post",  "node_sink",  "topic"
                                        "visits",  "zones", "token_file", "password_file"};
 constexpr std::string_view kNodeCameraKeys[]{"camera", "video", "key_frames"};
 constexpr std::string_view kAddressKeys[]{"address", "timeout", "user", "password_file"};
-constexpr std::string_view kReadingKeys[]{"mqtt", "topic", "fields", "user",    "password_file", "ca",      "version",
-                                          "time", "gap",   "sensor", "invalid", "timeout",       "decimal", "dates"};
+constexpr std::string_view kReadingKeys[]{
+    "mqtt",    "topic",   "fields",  "user",  "password_file", "ca",        "version",   "time",          "gap",    "sensor",
+    "invalid", "timeout", "decimal", "dates", "clock",         "time_unit", "time_zone", "repeated_hour", "max_age"};
 constexpr std::string_view kSecretKeys[]{"password_file", "token_file", "ca"};
 constexpr std::string_view kCameraSchemes[]{"rtsp", "rtsps", "http", "https"};
 constexpr std::string_view kDownloadSchemes[]{"http", "https"};

@@ -7,7 +7,6 @@
 
 #include "core/base/percent_decoding.h"
 #include "core/base/text.h"
-#include "core/series/reading_parser.h"
 #include "net/http/deepstack.h"
 
 namespace tideline::fleet {
@@ -52,7 +51,7 @@ http::Response PostedReadings::handle(const http::Request& request) const {
     return readings_error(413, fmt::format("send at most {} bytes of readings in one request", kReadingsBodyBytesMax));
 
   const std::string sensor = percent_decoded(path.substr(std::min(slash + 1, path.size())));
-  const series::ReadingArrival arrival{.sensor = sensor, .at = std::chrono::steady_clock::now()};
+  const series::ReadingArrival arrival = arriving_now(sensor);
   std::size_t read = 0, accepted = 0, malformed = 0;
   const auto take = [&](const series::Reading& reading) {
     ++read;
@@ -62,15 +61,14 @@ http::Response PostedReadings::handle(const http::Request& request) const {
     return true;
   };
   if (request.body.find('\n') >= request.body.find_last_not_of("\r\n")) {
-    series::parse_message(request.body, feed->format(), take);
+    feed->parse_message(request.body, feed->format(), arrival, take);
   } else {
     // A body is taken whole or not at all, so that its sender can correct it and retry.
-    const auto checked = series::parse_readings(request.body, "the body", feed->format(), [](const auto&) { return true; });
+    const Status checked = feed->parse_text(request.body, "the body", arrival, take);
     if (!checked) {
       feed->rejected(checked.error().message);
       return readings_error(400, checked.error().message);
     }
-    (void)series::parse_readings(request.body, "the body", feed->format(), take);
   }
   const bool is_refused = read > 0 && malformed == read;
   nlohmann::ordered_json reply{{"success", !is_refused}, {"readings", read}, {"accepted", accepted}};

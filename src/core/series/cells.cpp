@@ -134,6 +134,12 @@ bool is_number_cell(std::string_view cell) {
 
 bool is_value_cell(std::string_view cell) { return is_number_cell(cell) || value_of_word(trim_blanks(cell)); }
 
+Error at_line(const Error& error, std::string_view name, std::size_t line) {
+  if (name.empty()) return error;
+  return {error.code,
+          line > 0 ? fmt::format("{}:{}: {}", name, line, error.message) : fmt::format("{}: {}", name, error.message)};
+}
+
 void add_fault(Reading& reading, ReadingFault fault, std::string_view why) {
   if (fault <= reading.fault) return;
   reading.fault = fault;

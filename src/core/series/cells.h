@@ -37,6 +37,9 @@ bool is_number_cell(std::string_view cell);
 // A number, or a word that stands for one or for its absence.
 bool is_value_cell(std::string_view cell);
 
+// With "NAME:LINE: " or "NAME: " before its message. `line`: 0 for none.
+Error at_line(const Error& error, std::string_view name, std::size_t line);
+
 // Keeps the more severe of two faults, with "line 7: " before `why` where the reading has a line.
 void add_fault(Reading& reading, ReadingFault fault, std::string_view why);
 // Appends the value of `field`, and describes its fault. `text`: as it was written.

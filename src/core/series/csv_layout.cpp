@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <functional>
 #include <map>
 #include <utility>
 
@@ -164,31 +165,64 @@ bool is_column_of(const std::vector<Cells>& data, std::size_t column, const Kind
   return 2 * fitting > filled;
 }
 
-void find_time(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout) {
+bool have_same_cells(const std::vector<Cells>& data, std::size_t one, std::size_t other) {
+  return std::ranges::all_of(data,
+                             [&](const Cells& row) { return std::max(one, other) >= row.size() || row[one] == row[other]; });
+}
+
+// Whether the rows of data have different cells in it.
+bool varies(const std::vector<Cells>& data, std::size_t column) {
+  const std::string* first = nullptr;
+  for (const Cells& cells : data) {
+    if (column >= cells.size() || !(is_time_cell(cells[column]) || is_number_cell(cells[column]))) continue;
+    if (first != nullptr && *first != cells[column]) return true;
+    first = &cells[column];
+  }
+  return false;
+}
+
+Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout) {
   const auto is_free = [&](std::size_t column) {
     return std::ranges::count(layout.fields, column) + std::ranges::count(layout.labels, column) == 0 && layout.sensor != column;
   };
-  std::vector<std::size_t> named, dated;
-  for (std::size_t column = 0; column < layout.columns.size(); ++column) {
-    if (!is_free(column)) continue;
-    if (is_time_name(layout.columns[column])) named.push_back(column);
-    if (is_column_of(data, column, is_time_cell)) dated.push_back(column);
-  }
   const auto has_colon = [](const std::string& cell) { return cell.find(':') != std::string::npos; };
   const auto is_time_of_day = [&](const std::string& cell) { return cell.find(':') <= 2; };
+  std::vector<std::size_t> candidates, days, times_of_day;
+  for (std::size_t column = 0; column < layout.columns.size(); ++column) {
+    if (!is_free(column)) continue;
+    const bool is_dated = is_column_of(data, column, is_time_cell);
+    if (is_dated || is_time_name(layout.columns[column])) candidates.push_back(column);
+    if (is_dated && !is_column_of(data, column, has_colon)) days.push_back(column);
+    if (is_dated && is_column_of(data, column, is_time_of_day)) times_of_day.push_back(column);
+  }
+  // Dates in one column, and times of day in another.
+  const bool has_pair = !days.empty() && !times_of_day.empty();
+  const std::size_t wanted = format.fields.empty() ? format.width : format.fields.size();
   if (!layout.time) {
-    const std::size_t wanted = format.fields.empty() ? format.width : format.fields.size();
-    if (!named.empty() || !dated.empty())
-      layout.time = named.empty() ? dated[0] : named[0];
+    const auto prefer = [&](const auto& is_better) {
+      if (std::ranges::any_of(candidates, is_better)) std::erase_if(candidates, std::not_fn(is_better));
+    };
+    const auto is_named = [&](std::size_t column) { return is_time_name(layout.columns[column]); };
+    if (has_pair) std::erase(candidates, days[0]);
+    // The range of a query, or the date of an export, is the same in every row.
+    prefer([&](std::size_t column) { return varies(data, column); });
+    prefer(is_named);
+    const auto other =
+        std::ranges::find_if(candidates, [&](std::size_t column) { return !have_same_cells(data, candidates[0], column); });
+    // A caller that expects no fields only asks for their names.
+    if (other != candidates.end() && !is_named(candidates[0]) && wanted > 0)
+      return layout_error(fmt::format("the columns '{0}' and '{1}' both have times: set `time: {0}` or `time: {1}`",
+                                      printable(layout.columns[candidates[0]], 40), printable(layout.columns[*other], 40)));
+    if (!candidates.empty())
+      layout.time = candidates[0];
     else if (!layout.has_header && is_free(0) && layout.columns.size() == wanted + 1 && is_column_of(data, 0, is_unix_time_cell))
       layout.time = 0;
   }
-  // Dates in one column, and times of day in the next.
-  if (dated.size() >= 2 && (layout.time == dated[0] || layout.time == dated[1]) && !is_column_of(data, dated[0], has_colon) &&
-      is_column_of(data, dated[1], is_time_of_day)) {
-    layout.date = dated[0];
-    layout.time = dated[1];
+  if (has_pair && (layout.time == days[0] || layout.time == times_of_day[0])) {
+    layout.date = days[0];
+    layout.time = times_of_day[0];
   }
+  return {};
 }
 
 // The columns with numbers that have no other use.
@@ -284,9 +318,51 @@ Result<CsvLayout> find_layout(Rows rows, const ReadingFormat& format) {
   if (!format.time.empty() && format.time != "none") {
     TIDELINE_TRY(layout->time, find_column(*layout, format.time));
   }
-  if (format.time != "none") find_time(data, format, *layout);
+  if (format.time != "none") TIDELINE_CHECK_OK(find_time(data, format, *layout));
   if (layout->fields.empty()) TIDELINE_CHECK_OK(find_unnamed_fields(data, format, *layout));
   return std::move(*layout);
+}
+
+Result<bool> follow_header(const Cells& cells, CsvLayout& layout) {
+  if (!layout.has_header || cells.empty() || cells.size() > kColumnsMax) return false;
+  if (cells == layout.columns) return true;
+  if (std::any_of(cells.rbegin(), cells.rend(), is_number_cell)) return false;
+  CsvLayout next = layout;
+  next.columns = cells;
+  // Each of the files may have had a byte order mark.
+  std::string& first = next.columns[0];
+  if (first.starts_with("\xef\xbb\xbf")) first = cells_of(std::string_view(first).substr(3), '\0')[0];
+  const bool is_comment = first.starts_with("# ") || first == "#";
+  first = std::string(uncommented(first));
+  if (layout.delimiter == ' ' && is_comment) next.columns.erase(next.columns.begin());
+  if (next.columns == layout.columns) return true;
+  // A comment or a line of a log may mention the fields.
+  const auto is_known = [&](const std::string& name) { return !columns_named(layout.columns, name).empty(); };
+  if ((is_comment || layout.delimiter == ' ') && !std::ranges::all_of(next.columns, is_known)) return false;
+
+  std::size_t found = 0;
+  std::optional<std::string> lacking;
+  const auto move = [&](std::size_t& column) {
+    const std::vector<std::size_t> named = columns_named(next.columns, layout.columns[column]);
+    if (named.size() != 1 && !lacking) lacking = layout.columns[column];
+    if (named.size() != 1) return;
+    found += layout.columns[column].empty() ? 0U : 1U;
+    column = named[0];
+  };
+  std::ranges::for_each(next.fields, move);
+  std::ranges::for_each(next.labels, move);
+  for (std::optional<std::size_t>* column : {&next.time, &next.date, &next.sensor})
+    if (*column) move(**column);
+  if (!lacking && found > 0) {
+    layout = std::move(next);
+    return true;
+  }
+  const bool has_time = layout.time && !columns_named(next.columns, layout.columns[*layout.time]).empty();
+  if (is_comment || (found < 2 && !has_time) || count_filled(cells) < 2 ||
+      std::ranges::any_of(cells, [](const std::string& cell) { return is_value_cell(cell) || is_time_cell(cell); }))
+    return false;
+  return layout_error(fmt::format("another header has no single column '{}'; its columns are {}", printable(*lacking, 40),
+                                  list_of_columns(next.columns)));
 }
 
 }  // namespace tideline::series

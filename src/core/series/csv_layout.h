@@ -39,5 +39,8 @@ bool is_unix_time_cell(std::string_view cell);
 bool is_data_row(std::string_view row);
 // `rows`: the first ones that are not blank. kInvalidArgument says what to change.
 Result<CsvLayout> find_layout(std::span<const std::string_view> rows, const ReadingFormat& format);
+// Whether a row among the data is another header, as where files were joined. The layout then follows it, by the columns' names.
+// kInvalidArgument if it lacks one that is read.
+Result<bool> follow_header(const std::vector<std::string>& cells, CsvLayout& layout);
 
 }  // namespace tideline::series

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
+#include "core/series/time_cells.h"
 
 namespace tideline::series {
 namespace {
@@ -18,10 +19,10 @@ constexpr double kDayNumberMax = 54'789;
 
 // Semicolons are the delimiter of countries with a decimal comma, where "1.234" may be above a thousand.
 CsvReadings::CsvReadings(CsvLayout layout, const ReadingFormat& format)
-    : layout_(std::move(layout)),
+    : first_layout_(layout),
+      layout_(std::move(layout)),
       numbers_(format.decimal, layout_.delimiter == ';' ? '\0' : '.'),
-      times_(format.dates),
-      may_have_day_numbers_(format.time.empty()) {}
+      may_have_day_numbers_(format.time.empty() && format.clock == ClockKind::kUnknown && format.time_unit_ms == 0) {}
 
 std::string_view CsvReadings::cell(std::size_t column) const {
   return column < cells_.size() ? std::string_view(cells_[column]) : std::string_view();
@@ -32,35 +33,37 @@ std::string CsvReadings::time_text() const {
 }
 
 void CsvReadings::survey(std::string_view row) {
-  if (!split_cells(row, layout_.delimiter, cells_) || row.starts_with('#')) return;
+  if (!split_cells(row, layout_.delimiter, cells_)) return;
+  if (const auto is_header = follow_header(cells_, layout_); !is_header || *is_header || row.starts_with('#')) return;
   for (const std::size_t column : layout_.fields) numbers_.survey(cell(column));
   if (!layout_.time) return;
   const std::string text = time_text();
-  times_.survey(text);
-  if (!is_time_cell(text)) numbers_.survey(text);
+  if (is_number_cell(text) && !is_time_cell(text)) numbers_.survey(text);
 }
 
 Status CsvReadings::read_time(Reading& reading) {
-  const std::string text = time_text();
-  TIDELINE_TRY(std::optional<ReadingTime> time, times_.read(text));
-  if (!time && is_number_cell(text)) {
+  WrittenTime& time = reading.written.emplace(WrittenTime{.text = time_text()});
+  const std::string& text = time.text;
+  if (is_number_cell(text) && !is_time_cell(text)) {
+    time.unit_ms = unit_ms_of_name(layout_.columns[*layout_.time]);
     TIDELINE_TRY(const CellValue number, numbers_.read(text));
-    if (std::exchange(may_have_day_numbers_, false) && number.number >= kDayNumberMin && number.number < kDayNumberMax)
+    if (std::exchange(may_have_day_numbers_, false) && time.unit_ms == 0 && number.number >= kDayNumberMin &&
+        number.number < kDayNumberMax)
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("the time '{}' may be a spreadsheet's number for a date: format the column as a date and time, or "
                                "write `time: {}` if it counts seconds",
                                printable(text), *layout_.time + 1)};
-    time = time_of_number(number.number);
+    time.number = number.number;
   }
-  set_time(reading, time, text);
   return {};
 }
 
 Result<bool> CsvReadings::read(std::string_view row, std::size_t line, Reading& reading) {
   const bool is_well_formed = split_cells(row, layout_.delimiter, cells_);
   const auto is_empty = [](const std::string& text) { return text.empty(); };
-  if (std::ranges::all_of(cells_, is_empty) || row.starts_with("# ") || (layout_.has_header && cells_ == layout_.columns))
-    return false;
+  if (std::ranges::all_of(cells_, is_empty)) return false;
+  TIDELINE_TRY(const bool is_header, follow_header(cells_, layout_));
+  if (is_header || row.starts_with("# ")) return false;
   reading = {.line = line};
   if (layout_.sensor) reading.sensor = cell(*layout_.sensor);
   for (const std::size_t column : layout_.labels) reading.labels.emplace_back(cell(column));

@@ -8,7 +8,6 @@
 #include "core/base/result.h"
 #include "core/series/cells.h"
 #include "core/series/csv_layout.h"
-#include "core/series/time_cells.h"
 
 namespace tideline::series {
 
@@ -17,9 +16,12 @@ class CsvReadings {
   CsvReadings(CsvLayout layout, const ReadingFormat& format);
 
   const CsvLayout& layout() const { return layout_; }
-  // Notes how the row spells numbers and dates, for rows that are ambiguous.
+  // Notes how the row spells numbers, for rows that are ambiguous.
   void survey(std::string_view row);
-  // False: the row is no reading, but empty, a comment or the header again. An error for a cell that is ambiguous.
+  // Returns to the first row, after a survey or a pass through the text.
+  void rewind() { layout_ = first_layout_; }
+  // False: the row is no reading, but empty, a comment or another header. An error for a number that is ambiguous, or a header
+  // without the columns.
   Result<bool> read(std::string_view row, std::size_t line, Reading& reading);
 
  private:
@@ -27,9 +29,9 @@ class CsvReadings {
   std::string time_text() const;
   Status read_time(Reading& reading);
 
-  CsvLayout layout_;
+  CsvLayout first_layout_;
+  CsvLayout layout_;  // of the latest header
   NumberReader numbers_;
-  TimeReader times_;
   bool may_have_day_numbers_;       // until the first time that is a number
   std::vector<std::string> cells_;  // of the current row
 };

@@ -11,6 +11,7 @@
 
 #include "core/base/text.h"
 #include "core/series/cells.h"
+#include "core/series/time_cells.h"
 
 namespace tideline::series {
 namespace {
@@ -78,8 +79,8 @@ std::string text_of_value(const ReadingJson* json) {
 
 class JsonWalker {
  public:
-  JsonWalker(std::size_t line, const ReadingFormat& format, TimeReader& times, const TakeReading& take)
-      : line_(line), format_(format), times_(times), take_(take) {}
+  JsonWalker(std::size_t line, const ReadingFormat& format, const TakeReading& take)
+      : line_(line), format_(format), take_(take) {}
 
   bool malformed(std::string_view why) const {
     Reading reading{.line = line_};
@@ -107,14 +108,13 @@ class JsonWalker {
     add_value(reading, value ? *value : CellValue{kAbsent, ReadingFault::kMalformed}, name, text);
   }
 
-  void add_time(Reading& reading, const ReadingJson* json) const {
-    if (json != nullptr && json->is_number()) return set_time(reading, time_of_number(json->get<double>()), "a huge number");
-    const std::string text = text_of_value(json);
-    auto time = times_.read(text);
-    if (!time) return add_fault(reading, ReadingFault::kMalformed, time.error().message);
-    if (!*time && is_number_cell(text))
-      if (const auto number = NumberReader(format_.decimal, '.').read(text)) *time = time_of_number(number->number);
-    set_time(reading, *time, text);
+  void add_time(Reading& reading, const ReadingJson* json, std::string_view key) const {
+    WrittenTime& time = reading.written.emplace(WrittenTime{.text = text_of_value(json), .unit_ms = unit_ms_of_name(key)});
+    if (is_time_cell(time.text)) return;
+    if (json->is_number())
+      time.number = json->get<double>();
+    else if (const auto number = NumberReader(format_.decimal, '.').read(time.text); number && is_number_cell(time.text))
+      time.number = number->number;
   }
 
   bool read_one(const ReadingJson& json) const {
@@ -127,17 +127,22 @@ class JsonWalker {
     return take_(reading);
   }
 
-  const ReadingJson* find_time(const ReadingJson& object) const {
+  const ReadingJson* find_time(const ReadingJson& object, std::string_view& key) const {
+    key = format_.time;
     if (!format_.time.empty()) return format_.time == "none" ? nullptr : value_at(object, format_.time);
     const ReadingJson* found = nullptr;
     // Keys are sorted, so "time" wins over "date".
-    for (auto entry = object.begin(); entry != object.end(); ++entry)
-      if (!entry->is_null() && is_time_name(entry.key()) && std::ranges::count(format_.fields, entry.key()) == 0) found = &*entry;
+    for (auto entry = object.begin(); entry != object.end(); ++entry) {
+      if (entry->is_null() || !is_time_name(entry.key()) || std::ranges::count(format_.fields, entry.key()) > 0) continue;
+      found = &*entry;
+      key = entry.key();
+    }
     return found;
   }
 
   bool read_object(const ReadingJson& object) const {
-    const ReadingJson* const time = find_time(object);
+    std::string_view time_key;
+    const ReadingJson* const time = find_time(object, time_key);
     const ReadingJson* const sensor = format_.sensor.empty() ? nullptr : value_at(object, format_.sensor);
     std::vector<const ReadingJson*> values;
     for (const std::string& name : format_.fields) values.push_back(value_at(object, name));
@@ -157,7 +162,7 @@ class JsonWalker {
     for (std::size_t row = 0; row < count; ++row) {
       Reading reading{.line = line_};
       for (std::size_t i = 0; i < values.size(); ++i) add(reading, is_batch ? &(*values[i])[row] : values[i], field(i));
-      if (time != nullptr) add_time(reading, has_each_time ? &(*time)[row] : time);
+      if (time != nullptr) add_time(reading, has_each_time ? &(*time)[row] : time, time_key);
       reading.shares_time = row > 0 && !has_each_time;
       reading.sensor = text_of_value(sensor);
       for (const std::string& label : format_.labels) reading.labels.push_back(text_of_value(value_at(object, label)));
@@ -173,7 +178,6 @@ class JsonWalker {
 
   std::size_t line_;
   const ReadingFormat& format_;
-  TimeReader& times_;
   const TakeReading& take_;
 };
 
@@ -189,8 +193,8 @@ bool looks_like_json(std::string_view text) {
 
 bool is_json(std::string_view text) { return !parse_leniently(text).is_discarded(); }
 
-bool read_json(std::string_view text, std::size_t line, const ReadingFormat& format, TimeReader& times, const TakeReading& take) {
-  const JsonWalker walker(line, format, times, take);
+bool read_json(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take) {
+  const JsonWalker walker(line, format, take);
   const ReadingJson json = parse_leniently(text);
   return json.is_discarded() ? walker.malformed(fmt::format("expected JSON, found '{}'", printable(text, 60)))
                              : walker.walk(json);

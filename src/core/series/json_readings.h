@@ -5,7 +5,6 @@
 #include <string_view>
 
 #include "core/series/reading.h"
-#include "core/series/time_cells.h"
 
 namespace tideline::series {
 
@@ -14,6 +13,6 @@ bool looks_like_json(std::string_view text);
 bool is_json(std::string_view text);
 
 // Gives at least one reading, which is malformed if the text is. False: `take` has stopped it.
-bool read_json(std::string_view text, std::size_t line, const ReadingFormat& format, TimeReader& times, const TakeReading& take);
+bool read_json(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take);
 
 }  // namespace tideline::series

@@ -6,11 +6,18 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
+
+#include "core/base/units.h"
 
 namespace tideline::series {
 
-enum class DateOrder : std::uint8_t { kUnknown, kDayFirst, kMonthFirst };
+enum class DateOrder : std::uint8_t { kUnknown, kDayFirst, kMonthFirst, kYearFirst };
+// What a time that is a number counts from: 1970, or any other moment, such as the sensor's start.
+enum class ClockKind : std::uint8_t { kUnknown, kUnix, kUptime };
+// Which of the two passes through the hour at the end of summer time.
+enum class RepeatedHour : std::uint8_t { kUnknown, kFirst, kSecond };
 
 // Names are columns of a CSV file, or keys of a JSON object with dots between nested keys ("AM2301.Temperature").
 struct ReadingFormat {
@@ -21,6 +28,10 @@ struct ReadingFormat {
   char decimal = 0;                       // '.' or ','; 0: as the data shows
   DateOrder dates = DateOrder::kUnknown;  // of 01/02/2024; unknown: as the data shows
   std::size_t width = 0;                  // how many fields are expected where `fields` is empty; 0: any number
+  ClockKind clock = ClockKind::kUnknown;
+  double time_unit_ms = 0;                              // of a time that is a number; 0: as the data shows
+  std::optional<int> zone_minutes = {};                 // east of UTC, of dates without a zone; nothing: local time
+  RepeatedHour repeated_hour = RepeatedHour::kUnknown;  // where the order of the readings does not show it
   bool operator==(const ReadingFormat&) const = default;
 };
 
@@ -32,9 +43,16 @@ enum class ReadingFault : std::uint8_t {
   kMalformed,    // the row cannot be parsed, or its time cannot
 };
 
+// A time as the data has it. Only its source's other times show what it means (source_clock.h).
+struct WrittenTime {
+  std::string text = {};
+  std::optional<double> number = {};  // if the text is one, and no date
+  double unit_ms = 0;                 // that the name of its column or key states; 0: none
+};
+
 struct ReadingTime {
   double ms = 0;
-  bool is_date = false;  // `ms` counts from 1970. Otherwise from any origin, and the number in the data was taken for seconds
+  bool is_date = false;  // `ms` counts from 1970. Otherwise from any origin
 };
 
 struct Reading {
@@ -46,6 +64,15 @@ struct Reading {
   std::string why = {};      // of the fault, with its line
   std::size_t line = 0;      // from 1; 0: of a message
   bool shares_time = false;  // it follows the first of a batch that has one time for all
+  std::optional<WrittenTime> written = {};
+};
+
+// How a reading reached this process.
+struct ReadingArrival {
+  std::string_view sensor = {};        // such as its topic; a sensor that the reading names itself is appended after a slash
+  std::optional<SteadyTime> at = {};   // nothing: it comes from a file
+  bool is_retained = false;            // a broker has stored it for an unknown time
+  std::optional<double> wall_ms = {};  // `at` since 1970; it only chooses between the meanings of a time
 };
 
 // False stops the parser.

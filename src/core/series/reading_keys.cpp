@@ -11,6 +11,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.h"
+#include "core/series/time_cells.h"
 
 namespace tideline::series {
 namespace {
@@ -18,8 +19,11 @@ namespace {
 constexpr std::size_t kKeyNameBytesMax = 200;
 constexpr std::size_t kFieldNamesMax = 1024;
 constexpr std::array<std::string_view, 2> kDecimalNames{"point", "comma"};
-constexpr std::array<std::string_view, 2> kDateOrderNames{"day-first", "month-first"};
-constexpr std::array<std::string_view, 3> kOnInvalidNames{"skip", "repeat", "restart"};
+constexpr std::array<std::string_view, 3> kDateOrderNames{"day-first", "month-first", "year-first"};
+constexpr std::array<std::string_view, 2> kClockNames{"unix", "uptime"};
+constexpr std::array<std::string_view, 2> kRepeatedHourNames{"first", "second"};
+constexpr std::array<std::string_view, 4> kTimeUnitNames{"s", "ms", "us", "ns"};
+constexpr std::array<std::string_view, 4> kOnInvalidNames{"skip", "repeat", "restart", "join"};
 
 Result<std::size_t> read_choice(const YamlNode& node, std::span<const std::string_view> names) {
   TIDELINE_TRY(const std::string text, node.text());
@@ -35,13 +39,24 @@ Result<std::string> read_key_name(const YamlNode& node) {
   return name;
 }
 
-Result<Millis> read_gap(const YamlNode& node) {
+Result<Millis> read_limit(const YamlNode& node) {
   TIDELINE_TRY(const std::string text, node.text());
   if (text == "never") return Millis(std::numeric_limits<double>::infinity());
   const auto gap = parse_duration(text);
   if (!gap || gap->count() <= 0)
     return node.error(fmt::format("expected a duration above 0, such as 500ms or 90s, or `never`; found '{}'", printable(text)));
   return *gap;
+}
+
+std::string limit_text(Millis limit) { return std::isinf(limit.count()) ? "never" : fmt::format("{}ms", limit.count()); }
+
+// Of an enumeration whose first value is kUnknown, which has no name.
+template <typename Choice>
+Status read_stated(const YamlNode& node, std::span<const std::string_view> names, Choice& choice) {
+  if (!node.present()) return {};
+  TIDELINE_TRY(const std::size_t index, read_choice(node, names));
+  choice = static_cast<Choice>(index + 1);
+  return {};
 }
 
 }  // namespace
@@ -57,16 +72,33 @@ Status read_reading_keys(YamlMap& map, ReadingFormat& format, ReadingRules& rule
     TIDELINE_TRY(const std::size_t mark, read_choice(decimal, kDecimalNames));
     format.decimal = mark == 0 ? '.' : ',';
   }
-  if (const YamlNode dates = map.optional("dates"); dates.present()) {
-    TIDELINE_TRY(const std::size_t order, read_choice(dates, kDateOrderNames));
-    format.dates = order == 0 ? DateOrder::kDayFirst : DateOrder::kMonthFirst;
+  TIDELINE_CHECK_OK(read_stated(map.optional("dates"), kDateOrderNames, format.dates));
+  TIDELINE_CHECK_OK(read_stated(map.optional("clock"), kClockNames, format.clock));
+  TIDELINE_CHECK_OK(read_stated(map.optional("repeated_hour"), kRepeatedHourNames, format.repeated_hour));
+  if (const YamlNode unit = map.optional("time_unit"); unit.present()) {
+    TIDELINE_TRY(const std::size_t index, read_choice(unit, kTimeUnitNames));
+    format.time_unit_ms = unit_ms_of_name(kTimeUnitNames[index]);
+  }
+  if (const YamlNode zone = map.optional("time_zone"); zone.present()) {
+    TIDELINE_TRY(const std::string text, zone.text());
+    format.zone_minutes = parse_zone(text);
+    if (!format.zone_minutes)
+      return zone.error(
+          fmt::format("expected UTC or an offset such as +01:00, found '{}'; for a zone with summer time, set the "
+                      "environment variable TZ",
+                      printable(text)));
   }
   if (const YamlNode gap = map.optional("gap"); gap.present()) {
-    TIDELINE_TRY(rules.gap, read_gap(gap));
+    TIDELINE_TRY(rules.gap, read_limit(gap));
   }
   if (const YamlNode invalid = map.optional("invalid"); invalid.present()) {
     TIDELINE_TRY(const std::size_t rule, read_choice(invalid, kOnInvalidNames));
     rules.on_invalid = static_cast<OnInvalid>(rule);
+  }
+  if (const YamlNode age = map.optional("max_age"); age.present()) {
+    TIDELINE_TRY(rules.max_age, read_limit(age));
+    if (rules.on_invalid != OnInvalid::kRepeat && rules.on_invalid != OnInvalid::kJoin)
+      return age.error("it limits the age of values that are kept: also set `invalid: repeat` or `invalid: join`");
   }
   return {};
 }
@@ -76,9 +108,19 @@ std::vector<std::pair<std::string, std::string>> reading_keys_of(const ReadingFo
   if (!format.time.empty()) keys.emplace_back("time", format.time);
   if (!format.sensor.empty()) keys.emplace_back("sensor", format.sensor);
   if (format.decimal != 0) keys.emplace_back("decimal", kDecimalNames[format.decimal == '.' ? 0 : 1]);
-  if (format.dates != DateOrder::kUnknown)
-    keys.emplace_back("dates", kDateOrderNames[format.dates == DateOrder::kDayFirst ? 0 : 1]);
-  if (rules.gap) keys.emplace_back("gap", std::isinf(rules.gap->count()) ? "never" : fmt::format("{}ms", rules.gap->count()));
+  const auto add_stated = [&](const char* key, std::span<const std::string_view> names, auto choice) {
+    if (const auto index = static_cast<std::size_t>(choice); index > 0) keys.emplace_back(key, names[index - 1]);
+  };
+  add_stated("dates", kDateOrderNames, format.dates);
+  add_stated("clock", kClockNames, format.clock);
+  add_stated("repeated_hour", kRepeatedHourNames, format.repeated_hour);
+  for (const std::string_view unit : kTimeUnitNames)
+    if (unit_ms_of_name(unit) == format.time_unit_ms) keys.emplace_back("time_unit", unit);
+  if (const auto minutes = format.zone_minutes)
+    keys.emplace_back("time_zone",
+                      fmt::format("{}{:02}:{:02}", *minutes < 0 ? '-' : '+', std::abs(*minutes) / 60, std::abs(*minutes) % 60));
+  if (rules.gap) keys.emplace_back("gap", limit_text(*rules.gap));
+  if (rules.max_age) keys.emplace_back("max_age", limit_text(*rules.max_age));
   if (rules.on_invalid != OnInvalid::kSkip)
     keys.emplace_back("invalid", kOnInvalidNames[static_cast<std::size_t>(rules.on_invalid)]);
   return keys;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -14,6 +15,7 @@
 #include "core/base/text.h"
 #include "core/series/csv_readings.h"
 #include "core/series/json_readings.h"
+#include "core/series/time_cells.h"
 
 namespace tideline::series {
 namespace {
@@ -25,11 +27,6 @@ constexpr int kRowLinesMax = 16;
 // So many rows of data in a row that do not fit the fields are no boot messages.
 constexpr std::size_t kUnfitRowsMax = 8;
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-
-Error at_line(const Error& error, std::string_view name, std::size_t line) {
-  return {error.code,
-          line > 0 ? fmt::format("{}:{}: {}", name, line, error.message) : fmt::format("{}: {}", name, error.message)};
-}
 
 Reading too_long(std::size_t line) {
   Reading reading{.line = line};
@@ -100,14 +97,13 @@ class RowCursor {
 };
 
 Status parse_json_text(std::string_view text, std::string_view name, const ReadingFormat& format, const TakeReading& take) {
-  TimeReader times(format.dates);
   RowCursor rows(text, false);
   // In JSON lines the first line may be cut off. In one indented document, the second line is no JSON by itself.
   RowCursor start = rows;
   const auto is_line = [&] { return start.next() && start.row().size() <= kRowBytesMax && is_json(start.row()); };
   if (!is_line()) {
     if (text.size() <= limits::kConfigFileBytesMax && is_json(text)) {
-      (void)read_json(text, 0, format, times, take);
+      (void)read_json(text, 0, format, take);
       return {};
     }
     if (!is_line()) {
@@ -116,15 +112,14 @@ Status parse_json_text(std::string_view text, std::string_view name, const Readi
     }
   }
   while (rows.next())
-    if (!(rows.row().size() > kRowBytesMax ? take(too_long(rows.line()))
-                                           : read_json(rows.row(), rows.line(), format, times, take)))
+    if (!(rows.row().size() > kRowBytesMax ? take(too_long(rows.line())) : read_json(rows.row(), rows.line(), format, take)))
       break;
   return {};
 }
 
 // Exports such as Home Assistant's have several sensors in one table, whose readings must not meet in one window.
-Status check_one_sensor(RowCursor rows, const CsvLayout& layout, std::string_view name) {
-  constexpr std::array<std::string_view, 5> kSensorColumns{"entity_id", "sensor", "sensor_id", "device", "device_id"};
+Status check_one_sensor(RowCursor rows, CsvLayout layout, std::string_view name) {
+  constexpr std::array<std::string_view, 6> kSensorColumns{"entity_id", "_field", "sensor", "sensor_id", "device", "device_id"};
   const auto names_sensors = [&](const std::string& column) {
     return std::ranges::find(kSensorColumns, lower_case(column)) != kSensorColumns.end();
   };
@@ -133,19 +128,23 @@ Status check_one_sensor(RowCursor rows, const CsvLayout& layout, std::string_vie
   if (layout.sensor || found == layout.columns.end() ||
       std::ranges::count(layout.fields, column) + std::ranges::count(layout.labels, column) > 0)
     return {};
-  const bool is_id = lower_case(*found).ends_with("_id");
+  const std::string title = *found;
+  const bool is_id = lower_case(title).ends_with("_id");
+  layout.sensor = column;
   std::string first;
   for (std::vector<std::string> cells; rows.next();) {
-    if (rows.row().size() > kRowBytesMax || rows.row().starts_with('#') || !split_cells(rows.row(), layout.delimiter, cells) ||
-        cells.size() != layout.columns.size())
+    if (rows.row().size() > kRowBytesMax || rows.row().starts_with('#') || !split_cells(rows.row(), layout.delimiter, cells))
       continue;
-    const std::string& cell = cells[column];
-    if (cell.empty() || cell == *found || (!is_id && is_value_cell(cell))) continue;
+    const auto is_header = follow_header(cells, layout);
+    if (!is_header) return {};
+    if (*is_header || cells.size() != layout.columns.size()) continue;
+    const std::string& cell = cells[*layout.sensor];
+    if (cell.empty() || (!is_id && is_value_cell(cell))) continue;
     if (first.empty()) first = cell;
     if (cell != first)
       return at_line(
           {ErrorCode::kInvalidArgument, fmt::format("the column '{0}' names several sensors, '{1}' and '{2}': set `sensor: {0}`",
-                                                    *found, printable(first, 40), printable(cell, 40))},
+                                                    title, printable(first, 40), printable(cell, 40))},
           name, rows.line());
   }
   return {};
@@ -157,15 +156,16 @@ void take_leading_time(std::vector<std::string>& cells, std::size_t width, const
   const std::string text = std::move(cells[0]);
   cells.erase(cells.begin());
   if (format.time == "none") return;
-  auto time = TimeReader(format.dates).read(text);
-  if (!time) return add_fault(reading, ReadingFault::kMalformed, time.error().message);
-  if (!*time)
-    if (const auto number = NumberReader(format.decimal, '.').read(text)) *time = time_of_number(number->number);
-  set_time(reading, *time, text);
+  reading.written = WrittenTime{.text = text};
+  if (is_time_cell(text)) return;
+  if (const auto number = NumberReader(format.decimal, '.').read(text)) reading.written->number = number->number;
 }
 
+// Is given the readings of a text, with their times as they are written.
+using UseWalk = std::function<Status(const SourceClock::Walk&)>;
+
 Result<std::vector<std::string>> parse_csv_text(std::string_view text, std::string_view name, const ReadingFormat& format,
-                                                const TakeReading& take) {
+                                                const UseWalk& use) {
   std::vector<std::string_view> first;
   for (RowCursor rows(text, true); first.size() < kLayoutRows && rows.next();)
     first.push_back(rows.row().substr(0, kRowBytesMax));
@@ -181,20 +181,24 @@ Result<std::vector<std::string>> parse_csv_text(std::string_view text, std::stri
   CsvReadings csv(std::move(*layout), format);
   for (RowCursor all = rows; all.next();)
     if (all.row().size() <= kRowBytesMax) csv.survey(all.row());
-  for (Reading reading; rows.next();) {
-    const bool is_too_long = rows.row().size() > kRowBytesMax;
-    if (is_too_long) reading = too_long(rows.line());
-    const auto is_reading = is_too_long ? Result<bool>(true) : csv.read(rows.row(), rows.line(), reading);
-    if (!is_reading) return at_line(is_reading.error(), name, rows.line());
-    if (*is_reading && !take(reading)) break;
-  }
+  const auto walk = [&](const TakeReading& take) -> Status {
+    csv.rewind();
+    Reading reading;
+    for (RowCursor all = rows; all.next();) {
+      const bool is_too_long = all.row().size() > kRowBytesMax;
+      if (is_too_long) reading = too_long(all.line());
+      const auto is_reading = is_too_long ? Result<bool>(true) : csv.read(all.row(), all.line(), reading);
+      if (!is_reading) return at_line(is_reading.error(), name, all.line());
+      if (*is_reading && !take(reading)) break;
+    }
+    return {};
+  };
+  TIDELINE_CHECK_OK(use(walk));
   return names;
 }
 
-}  // namespace
-
-Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
-                                                const TakeReading& take) {
+Result<std::vector<std::string>> parse_text(std::string_view bytes, std::string_view name, const ReadingFormat& format,
+                                            const UseWalk& use) {
   std::string storage;
   TIDELINE_TRY(std::string_view text, text_of(bytes, name, storage));
   // The end-of-file mark of DOS.
@@ -203,18 +207,17 @@ Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::str
     storage = from_latin1(text);
     text = storage;
   }
-  if (RowCursor rows(text, false); !rows.next() || !looks_like_json(rows.row())) return parse_csv_text(text, name, format, take);
-  TIDELINE_CHECK_OK(parse_json_text(text, name, format, take));
+  if (RowCursor rows(text, false); !rows.next() || !looks_like_json(rows.row())) return parse_csv_text(text, name, format, use);
+  TIDELINE_CHECK_OK(use([&](const TakeReading& take) { return parse_json_text(text, name, format, take); }));
   return format.fields;
 }
 
-void parse_message(std::string_view payload, const ReadingFormat& format, const TakeReading& take) {
+void walk_message(std::string_view payload, const ReadingFormat& format, const TakeReading& take) {
   if (payload.size() > kRowBytesMax) return (void)take(too_long(0));
   if (payload.starts_with(kByteOrderMark)) payload.remove_prefix(kByteOrderMark.size());
   // Firmware often sends a C string with its end.
   while (payload.ends_with('\n') || payload.ends_with('\r') || payload.ends_with('\0')) payload.remove_suffix(1);
-  TimeReader times(format.dates);
-  if (looks_like_json(payload)) return (void)read_json(payload, 0, format, times, take);
+  if (looks_like_json(payload)) return (void)read_json(payload, 0, format, take);
   const std::size_t width = format.fields.empty() ? format.width : format.fields.size();
   const std::size_t found = payload.find_first_of(payload.find_first_of(";\t") != std::string_view::npos ? ";\t" : ",");
   const char delimiter = found == std::string_view::npos ? ' ' : payload[found];
@@ -236,13 +239,46 @@ void parse_message(std::string_view payload, const ReadingFormat& format, const 
   (void)take(reading);
 }
 
+}  // namespace
+
+Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
+                                                const TakeReading& take) {
+  SourceClock clock(format);
+  return parse_readings(bytes, name, format, clock, {}, take);
+}
+
+Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
+                                                SourceClock& clock, const ReadingArrival& arrival, const TakeReading& take) {
+  return parse_text(bytes, name, format,
+                    [&](const SourceClock::Walk& walk) { return clock.resolve_all(walk, name, arrival, take); });
+}
+
+Result<std::vector<std::string>> parse_field_names(std::string_view bytes, std::string_view name, const ReadingFormat& format) {
+  return parse_text(bytes, name, format, [](const SourceClock::Walk& walk) { return walk([](const Reading&) { return true; }); });
+}
+
+void parse_message(std::string_view payload, const ReadingFormat& format, SourceClock& clock, const ReadingArrival& arrival,
+                   const TakeReading& take) {
+  const auto walk = [&](const TakeReading& each) {
+    walk_message(payload, format, each);
+    return Status();
+  };
+  const Status resolved = clock.resolve_all(walk, {}, arrival, take);
+  if (resolved) return;
+  walk_message(payload, format, [&](Reading reading) {
+    add_fault(reading, ReadingFault::kMalformed, resolved.error().message);
+    return take(reading);
+  });
+}
+
 struct ReadingStream::State {
   std::string name;
   ReadingFormat format;
   TakeReading take;
-  TimeReader times{format.dates};
-  std::string partial = {};  // the line that has not ended yet
-  bool is_skipping = false;  // the rest of a line that is too long
+  SourceClock clock{format};
+  ReadingArrival arrival = {};  // of the latest piece
+  std::string partial = {};     // the line that has not ended yet
+  bool is_skipping = false;     // the rest of a line that is too long
   std::size_t line = 0;
   bool is_stopped = false;
   bool is_json = false;
@@ -251,12 +287,17 @@ struct ReadingStream::State {
   std::optional<CsvLayout> candidate = {};                      // of the last of them alone, until the next confirms it
   std::size_t unfit = 0;                                        // rows of data in a row that fit no layout
 
+  Status give(Reading reading) {
+    if (const Status resolved = clock.resolve(reading, arrival); !resolved) return at_line(resolved.error(), name, reading.line);
+    is_stopped = is_stopped || !take(reading);
+    return {};
+  }
+
   Status read_csv(std::string_view row, std::size_t row_line) {
     Reading reading;
     const auto is_reading = csv->read(row, row_line, reading);
     if (!is_reading) return at_line(is_reading.error(), name, row_line);
-    is_stopped = is_stopped || (*is_reading && !take(reading));
-    return {};
+    return *is_reading ? give(std::move(reading)) : Status();
   }
 
   Status begin_csv() {
@@ -264,6 +305,7 @@ struct ReadingStream::State {
     if (!layout) return at_line(layout.error(), name, 0);
     csv.emplace(std::move(*layout), format);
     for (std::size_t i = csv->layout().first_row; i < first.size(); ++i) csv->survey(first[i].first);
+    csv->rewind();
     for (std::size_t i = csv->layout().first_row; i < first.size(); ++i)
       TIDELINE_CHECK_OK(read_csv(first[i].first, first[i].second));
     first.clear();
@@ -280,8 +322,12 @@ struct ReadingStream::State {
     if (csv) return read_csv(row, line);
     is_json = is_json || (looks_like_json(row) && series::is_json(row));
     if (is_json) {
-      is_stopped = !read_json(row, line, format, times, take);
-      return {};
+      Status given;
+      (void)read_json(row, line, format, [&](const Reading& reading) {
+        given = give(reading);
+        return given && !is_stopped;
+      });
+      return given;
     }
     first.emplace_back(row, line);
     if (is_data_row(row)) return try_layout(row);
@@ -327,12 +373,13 @@ struct ReadingStream::State {
 };
 
 ReadingStream::ReadingStream(std::string name, ReadingFormat format, TakeReading take)
-    : state_(std::make_unique<State>(State{.name = std::move(name), .format = std::move(format), .take = std::move(take)})) {}
+    : state_(new State{.name = std::move(name), .format = std::move(format), .take = std::move(take)}) {}
 
 ReadingStream::~ReadingStream() = default;
 
-Status ReadingStream::add(std::string_view piece) {
+Status ReadingStream::add(std::string_view piece, const ReadingArrival& arrival) {
   State& state = *state_;
+  state.arrival = {.at = arrival.at, .wall_ms = arrival.wall_ms};
   while (!piece.empty() && !state.is_stopped) {
     const std::size_t end = std::min(piece.find('\n'), piece.size());
     if (!state.is_skipping && state.partial.size() + end > kRowBytesMax) {

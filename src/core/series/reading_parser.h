@@ -1,5 +1,5 @@
 // Readings from CSV, JSON and JSON lines (docs/guides/sensors.md). A row that cannot be used is still a reading, with its fault.
-// An error is kInvalidArgument and concerns the whole text: a column that does not exist, or numbers or dates that are ambiguous.
+// An error is kInvalidArgument and concerns the whole text: a column that does not exist, or numbers or times that are ambiguous.
 //
 //   TIDELINE_TRY(const auto fields, parse_readings(bytes, "pump.csv", {.fields = {"x", "y"}}, [&](const Reading& reading) {
 //     if (reading.fault == ReadingFault::kNone) use(reading.values);
@@ -14,15 +14,23 @@
 
 #include "core/base/result.h"
 #include "core/series/reading.h"
+#include "core/series/source_clock.h"
 
 namespace tideline::series {
 
-// A whole file or request body, in any encoding that text_of() takes. Returns the names of the fields. `name` is for messages.
+// A whole file, in any encoding that text_of() takes, oldest reading first. An error comes before any reading. Returns the names
+// of the fields. `name` is for messages.
 Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
                                                 const TakeReading& take);
+// The same for one of many texts of a source, such as a request body. `clock` is that source's.
+Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
+                                                SourceClock& clock, const ReadingArrival& arrival, const TakeReading& take);
+// Only the names, for which times may be ambiguous.
+Result<std::vector<std::string>> parse_field_names(std::string_view bytes, std::string_view name, const ReadingFormat& format);
 
 // One MQTT message: JSON, a plain value, or a row of numbers. Gives at least one reading, and never fails.
-void parse_message(std::string_view payload, const ReadingFormat& format, const TakeReading& take);
+void parse_message(std::string_view payload, const ReadingFormat& format, SourceClock& clock, const ReadingArrival& arrival,
+                   const TakeReading& take);
 
 // UTF-8 text that arrives in pieces, such as a command's output. Not thread-safe.
 class ReadingStream {
@@ -33,7 +41,7 @@ class ReadingStream {
   ReadingStream& operator=(const ReadingStream&) = delete;
 
   // After an error the stream is of no further use.
-  Status add(std::string_view piece);
+  Status add(std::string_view piece, const ReadingArrival& arrival = {});
   // Parses a last line that has no line end.
   Status end();
 

@@ -6,8 +6,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "core/series/time_cells.h"
-
 namespace tideline::series {
 namespace {
 
@@ -49,7 +47,8 @@ Parsed file_of(std::string_view text, const ReadingFormat& format = kXy) {
 
 Parsed message_of(std::string_view text, const ReadingFormat& format = kXy) {
   Parsed parsed;
-  parse_message(text, format, parsed.take());
+  SourceClock clock(format);
+  parse_message(text, format, clock, {}, parsed.take());
   return parsed;
 }
 
@@ -201,17 +200,40 @@ TEST_F(ReadingParser, SeveralSensorsInOneTableAreNotMixed) {
   EXPECT_EQ(file_of("x,y,sensor\n1,2,0.5\n3,4,0.7\n").error, "");
 }
 
+TEST_F(ReadingParser, AnotherHeaderMovesTheColumns) {
+  for (const char* text : {"time,x,y\n1,1.5,2\ny,time,x\n4,2,3\n", "time,x,y\n1,1.5,2\n\xef\xbb\xbf\"Y\",X,note,Time\n4,3,,2\n",
+                           "# ts x y\n1 1.5 2\n# x and y\n# ts y x\n2 4 3\n", "device,x,y\npump,1.5,2\ny,x,device\n4,3,pump\n"}) {
+    EXPECT_EQ(file_of(text).values(), (Table{{1.5, 2}, {3, 4}})) << text;
+    EXPECT_EQ(stream_of(text, 5).values(), (Table{{1.5, 2}, {3, 4}})) << text;
+  }
+  EXPECT_THAT(file_of("time,x,y\n1,1,2\ntime,x,z\n2,3,4\n").error, HasSubstr("f.csv:3: another header has no single column 'y'"));
+  EXPECT_THAT(file_of("time,x,y\n1,1,2\nx,sensor error\n").faults(), ElementsAre(ReadingFault::kNone, ReadingFault::kMalformed));
+}
+
+TEST_F(ReadingParser, TheTimeIsTheColumnThatShowsIt) {
+  const auto table = [](const std::string& header, const char* second_start) {
+    return header + ",x,y\n2024-02-01T00:00:00Z,2024-02-13T10:00:00Z,1,2\n" + second_start + ",2024-02-13T10:00:01Z,3,4\n";
+  };
+  for (const char* header : {"_start,_time", "exported,measured", "date,measured"})
+    EXPECT_EQ(file_of(table(header, "2024-02-01T00:00:00Z")).readings.at(0).time->ms, kMorningMs) << header;
+  EXPECT_EQ(stream_of(table("_start,_time", "2024-02-01T00:00:00Z"), 9).readings.at(0).time->ms, kMorningMs);
+  const std::string both = table("sent,received", "2024-02-02T00:00:00Z");
+  EXPECT_THAT(file_of(both).error, HasSubstr("set `time: sent` or `time: received`"));
+  EXPECT_EQ(file_of(both, {.fields = {"x"}, .time = "received"}).readings.at(0).time->ms, kMorningMs);
+  EXPECT_THAT(*parse_field_names(both, "f.csv", {}), ElementsAre("x", "y"));
+}
+
 TEST_F(ReadingParser, TimesInOtherSpellings) {
   const auto ms_of = [](std::string_view text) {
-    return TimeReader(DateOrder::kUnknown).read(text)->value_or(ReadingTime{-1}).ms;
+    return message_of(R"({"x":1,"y":2,"time":")" + std::string(text) + "\"}").readings.at(0).time.value_or(ReadingTime{-1}).ms;
   };
   for (const char* text : {"2024-02-13 11:00", "2024/2/13 11:00:00", "Feb 13, 2024 11:00 am", "Tue, 13 Feb 2024 10:00:00 GMT",
                            "13. February 2024 11:00", "20240213T100000Z", "20240213110000", "2024-02-13T15:30:00+0530"})
     EXPECT_EQ(ms_of(text), kMorningMs) << text;
   EXPECT_EQ(ms_of("2024-07-13 12:00"), ms_of("2024-07-13T10:00Z"));
   EXPECT_EQ(ms_of("12:00:01 AM"), 1000);
-  for (const char* text : {"2024-02-30", "25:00", "tomorrow", "1.5", ""}) EXPECT_EQ(ms_of(text), -1) << text;
-  for (const double factor : {1e-3, 1.0, 1e3, 1e6}) EXPECT_DOUBLE_EQ(time_of_number(kMorningMs * factor)->ms, kMorningMs);
+  for (const char* text : {"2024-02-30", "25:00", "tomorrow", "30.02.24", ""}) EXPECT_EQ(ms_of(text), -1) << text;
+  for (const double factor : {1e-3, 1.0, 1e3, 1e6}) EXPECT_DOUBLE_EQ(ms_of(std::to_string(kMorningMs * factor)), kMorningMs);
 }
 
 }  // namespace

@@ -13,8 +13,9 @@ namespace tideline::series {
 // What follows a reading with a field that is missing, unavailable or out of range.
 enum class OnInvalid : std::uint8_t {
   kSkip,     // the reading is left out, and the window goes on
-  kRepeat,   // the field takes its previous value, for half a window in a row at most
+  kRepeat,   // the field takes its previous value, unless that is too old
   kRestart,  // the reading is left out, and counts as a gap
+  kJoin,     // the other fields wait for it, and together they make one reading
 };
 
 // Both ends included.
@@ -30,6 +31,8 @@ struct ReadingRules {
   OnInvalid on_invalid = OnInvalid::kSkip;
   std::vector<ValueRange> ranges = {};  // of the first fields
   double rate_hz = 0;                   // that the model expects of each sensor; 0: not stated
+  // Of a value that is repeated or joined. Nothing: half a window of readings, or for a join the limit of a gap.
+  std::optional<Millis> max_age = {};
   bool operator==(const ReadingRules&) const = default;
 };
 

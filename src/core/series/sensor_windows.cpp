@@ -27,6 +27,16 @@ constexpr std::chrono::minutes kSensorIdle{10};
 constexpr std::uint64_t kRateReadings = 256;
 constexpr double kRateMs = 10'000;  // for clocks that count whole seconds
 constexpr double kRateFactorMax = 1.25;
+// A join that took this long, and is followed by another field this much sooner, has begun in the middle of a burst.
+constexpr double kSlowJoinMs = 2000;
+constexpr double kStragglerShare = 0.05;
+
+bool is_value(float value) { return !std::isnan(value); }
+
+// Whether `earlier` has every value that `row` has.
+bool repeats_row(const std::vector<float>& row, const std::vector<float>& earlier) {
+  return std::ranges::equal(row, earlier, [](float one, float other) { return !is_value(one) || one == other; });
+}
 
 Outcome outcome_of(ReadingFault fault) {
   if (fault == ReadingFault::kMalformed) return Outcome::kMalformed;
@@ -65,12 +75,16 @@ SensorWindows::Sensor* SensorWindows::find(std::string_view name) {
 SensorWindows::Sensor* SensorWindows::add_sensor(std::string_view name, const ReadingArrival& arrival) {
   if (sensors_.size() == sensors_max_) {
     Sensor& oldest = sensors_.front();
-    if (!arrival.at || !oldest.arrived || *arrival.at - *oldest.arrived < kSensorIdle) return nullptr;
+    const std::optional<SteadyTime> heard = std::max(oldest.arrived, oldest.part_arrived);
+    if (!arrival.at || !heard || *arrival.at - *heard < kSensorIdle) return nullptr;
+    forget_values(oldest);
     restart(oldest, false);
     by_name_.erase(oldest.name);
     sensors_.pop_front();
   }
   sensors_.push_back({.name = std::string(name), .windower = Windower(shape_)});
+  if (rules_.on_invalid == OnInvalid::kRepeat || rules_.on_invalid == OnInvalid::kJoin)
+    sensors_.back().fields.resize(shape_.channels);
   by_name_.emplace(sensors_.back().name, std::prev(sensors_.end()));
   counts_.sensors = sensors_.size();
   return &sensors_.back();
@@ -90,22 +104,97 @@ std::optional<Outcome> SensorWindows::check_values(const Reading& reading, std::
     const ValueRange& range = rules_.ranges[i];
     if (value >= range.min && value <= range.max && std::abs(value) <= std::numeric_limits<float>::max()) {
       row_[i] = static_cast<float>(value);
-    } else if (!outcome) {
+    } else if (!outcome || (outcome == Outcome::kMissing && !std::isnan(value) && rules_.on_invalid == OnInvalid::kJoin)) {
       outcome = Outcome::kOutOfRange;
-      why = fmt::format("{} is {}, outside {:g} to {:g}", i < fields_.size() ? "'" + printable(fields_[i]) + "'" : "a value",
-                        value, range.min, range.max);
+      why = fmt::format("{} is {}, outside {:g} to {:g}", field_name(i), value, range.min, range.max);
     }
   }
   return outcome;
 }
 
-bool SensorWindows::repeat_values(Sensor& sensor) {
-  if (rules_.on_invalid != OnInvalid::kRepeat || sensor.last.empty() ||
-      sensor.repeats >= std::max<std::size_t>(shape_.length / 2, 1))
-    return false;
+std::string SensorWindows::field_name(std::size_t field) const {
+  return field < fields_.size() ? "'" + printable(fields_[field]) + "'" : "a value";
+}
+
+std::optional<std::string> SensorWindows::repeat_values(Sensor& sensor, bool is_absent) {
+  // Fields that arrive one by one wait for all others, and the next round may have another order.
+  const std::size_t repeats_max = std::max({shape_.length / 2, is_absent ? 2 * (shape_.channels - 1) : 0, std::size_t{1}});
+  std::optional<std::string> lack;
+  for (std::size_t i = 0; i < row_.size(); ++i) {
+    Field& field = sensor.fields[i];
+    if (is_value(row_[i])) {
+      field = {.value = row_[i], .clock_ms = sensor.clock_ms};
+    } else if (!field.value) {
+      lack = lack.value_or("");
+    } else if (rules_.max_age ? sensor.clock_ms - *field.clock_ms > rules_.max_age->count() : ++field.repeats > repeats_max) {
+      lack = fmt::format("; the last value of {} is too old to be repeated (`max_age` sets the limit)", field_name(i));
+    } else {
+      row_[i] = *field.value;
+    }
+  }
+  return lack;
+}
+
+std::optional<bool> SensorWindows::join_values(Sensor& sensor, const Reading& reading, const ReadingArrival& arrival) {
+  const bool is_own_time = reading.time && sensor.part_ms;
+  // A step back makes the waiting values as doubtful as a pause does.
+  if (is_own_time)
+    sensor.clock_ms += std::abs(reading.time->ms - *sensor.part_ms);
+  else if (arrival.at && sensor.part_arrived)
+    sensor.clock_ms += std::abs(Millis(*arrival.at - *sensor.part_arrived).count());
+  sensor.part_ms = reading.time ? std::optional(reading.time->ms) : std::nullopt;
+  sensor.part_arrived = arrival.at;
+  if (sensor.clock_ms < sensor.stragglers_until_ms && !std::ranges::all_of(row_, is_value))
+    return reject(Outcome::kLate, sensor.name, reading, "it belongs to the previous reading, which was joined without it");
+
+  bool has_lost = false;
+  double oldest_ms = sensor.clock_ms;
+  for (std::size_t i = 0; i < row_.size(); ++i) {
+    Field& field = sensor.fields[i];
+    const double age_ms = sensor.clock_ms - field.clock_ms.value_or(0);
+    if (field.value &&
+        (is_value(row_[i]) || (rules_.max_age ? age_ms > rules_.max_age->count() : exceeds_gap(sensor, age_ms, is_own_time)))) {
+      has_lost = true;
+      field.value.reset();
+    }
+    if (is_value(row_[i])) field = {.value = row_[i], .clock_ms = sensor.clock_ms};
+    if (field.value) oldest_ms = std::min(oldest_ms, *field.clock_ms);
+  }
+  // The parts count as one reading, and each that loses a value as another.
+  if (std::exchange(sensor.is_joining, false)) {
+    --counts_.waiting;
+    if (!has_lost) --counts_.read;
+  }
+  const auto absent = std::ranges::find_if(sensor.fields, [](const Field& field) { return !field.value; });
+  if (absent != sensor.fields.end()) {
+    sensor.is_joining = true;
+    ++counts_.waiting;
+    return !has_lost || reject(Outcome::kMissing, sensor.name, reading,
+                               field_name(static_cast<std::size_t>(absent - sensor.fields.begin())) +
+                                   " has not arrived in time to be joined with the other fields");
+  }
+  if (has_lost) ++counts_[Outcome::kMissing];
+  for (std::size_t i = 0; i < row_.size(); ++i) row_[i] = *std::exchange(sensor.fields[i].value, std::nullopt);
+  if (const double span_ms = sensor.clock_ms - oldest_ms; span_ms >= kSlowJoinMs)
+    sensor.stragglers_until_ms = sensor.clock_ms + kStragglerShare * span_ms;
+  return std::nullopt;
+}
+
+void SensorWindows::forget_values(Sensor& sensor) {
+  for (Field& field : sensor.fields) field.value.reset();
+  if (!std::exchange(sensor.is_joining, false)) return;
+  --counts_.waiting;
+  ++counts_[Outcome::kIncomplete];
+}
+
+double SensorWindows::pace_ms(const Sensor& sensor, double interval_ms) const {
+  if (rules_.on_invalid != OnInvalid::kRepeat || interval_ms < 0 || std::ranges::none_of(row_, is_value) ||
+      std::ranges::all_of(row_, is_value))
+    return interval_ms;
+  std::optional<double> latest_ms;
   for (std::size_t i = 0; i < row_.size(); ++i)
-    if (std::isnan(row_[i])) row_[i] = sensor.last[i];
-  return true;
+    if (is_value(row_[i])) latest_ms = std::max(latest_ms, sensor.fields[i].clock_ms);
+  return latest_ms ? sensor.clock_ms + interval_ms - *latest_ms : 0;
 }
 
 bool SensorWindows::exceeds_gap(const Sensor& sensor, double interval_ms, bool is_own_time) const {
@@ -133,7 +222,7 @@ bool SensorWindows::is_clock_reset(Sensor& sensor, double time_ms) const {
 bool SensorWindows::is_resent(Sensor& sensor, const Reading& reading, const ReadingArrival& arrival) const {
   if (!arrival.at || !sensor.is_running || reading.time->ms > *sensor.time_ms) return false;
   if (arrival.at != sensor.arrived && reading.time->ms < *sensor.time_ms && sensor.batch_ms == reading.time->ms &&
-      row_ == sensor.batch_first)
+      repeats_row(row_, sensor.batch_first))
     sensor.resent = arrival.at;
   return sensor.resent == arrival.at;
 }
@@ -171,7 +260,10 @@ void SensorWindows::restart(Sensor& sensor, bool is_gap) {
 }
 
 void SensorWindows::restart(bool is_gap) {
-  for (Sensor& sensor : sensors_) restart(sensor, is_gap);
+  for (Sensor& sensor : sensors_) {
+    forget_values(sensor);
+    restart(sensor, is_gap);
+  }
 }
 
 std::optional<Outcome> SensorWindows::check_time(Sensor& sensor, const Reading& reading, const ReadingArrival& arrival) {
@@ -186,15 +278,19 @@ std::optional<Outcome> SensorWindows::check_time(Sensor& sensor, const Reading& 
   if (*interval_ms < 0 && !is_clock_reset(sensor, reading.time->ms)) return Outcome::kLate;
   if (*interval_ms == 0 && is_own_time && !reading.shares_time) {
     // A coarse clock gives several readings the same time, and then equal values show no duplicate.
-    sensor.has_coarse_clock = sensor.has_coarse_clock || row_ != sensor.last;
+    sensor.has_coarse_clock = sensor.has_coarse_clock || !repeats_row(row_, sensor.last);
     if (!sensor.has_coarse_clock) return Outcome::kDuplicate;
   }
-  if (is_own_time) check_first_interval(sensor, *interval_ms);
-  if (*interval_ms < 0 || exceeds_gap(sensor, *interval_ms, is_own_time))
+  const double pace = pace_ms(sensor, *interval_ms);
+  if (is_own_time) check_first_interval(sensor, pace);
+  if (*interval_ms < 0 || exceeds_gap(sensor, *interval_ms, is_own_time)) {
+    forget_values(sensor);
     restart(sensor, true);
-  else if (is_own_time && reading.time->is_date && rules_.rate_hz > 0 && sensor.is_running)
+  } else if (is_own_time && reading.time->is_date && rules_.rate_hz > 0 && sensor.is_running) {
     measure_rate(*interval_ms);
-  if (*interval_ms > 0) sensor.intervals_ms[sensor.intervals++ % sensor.intervals_ms.size()] = *interval_ms;
+  }
+  if (pace > 0) sensor.intervals_ms[sensor.intervals++ % sensor.intervals_ms.size()] = pace;
+  if (rules_.on_invalid == OnInvalid::kRepeat) sensor.clock_ms += std::max(*interval_ms, 0.0);
   return std::nullopt;
 }
 
@@ -211,9 +307,17 @@ bool SensorWindows::add(const Reading& reading, const ReadingArrival& arrival, c
   }
   Sensor* sensor = find(name);
   std::string why;
-  const std::optional<Outcome> invalid = check_values(reading, why);
-  if (invalid && (sensor == nullptr || invalid == Outcome::kMalformed || !repeat_values(*sensor))) {
-    if (sensor != nullptr && rules_.on_invalid != OnInvalid::kSkip) restart(*sensor, true);
+  std::optional<Outcome> invalid = check_values(reading, why);
+  const bool repeats = rules_.on_invalid == OnInvalid::kRepeat, joins = rules_.on_invalid == OnInvalid::kJoin;
+  const bool has_values = std::ranges::any_of(row_, is_value);
+  const bool can_complete = invalid != Outcome::kMalformed && (has_values ? repeats || joins : repeats && sensor != nullptr);
+  if (invalid && !can_complete) {
+    if (sensor != nullptr && (repeats || rules_.on_invalid == OnInvalid::kRestart)) restart(*sensor, true);
+    if (invalid == Outcome::kMissing && has_values && sensor == nullptr) {
+      (void)reject(*invalid, name, reading, why);
+      counts_.last_problem += " (for fields that arrive one by one, set `invalid: join` or `invalid: repeat`)";
+      return false;
+    }
     return reject(*invalid, name, reading, why);
   }
   if (sensor == nullptr) {
@@ -225,12 +329,15 @@ bool SensorWindows::add(const Reading& reading, const ReadingArrival& arrival, c
       return reject(Outcome::kOverLimit, name, reading,
                     fmt::format("a task keeps the windows of {} sensors at most", sensors_max_));
   }
+  if (joins) {
+    if (const std::optional<bool> is_taken = join_values(*sensor, reading, arrival)) return *is_taken;
+    invalid.reset();
+  }
   if (const auto unfit = check_time(*sensor, reading, arrival))
     return reject(*unfit, name, reading,
                   unfit == Outcome::kLate ? "its time is before the previous reading's (the oldest must come first)"
                                           : "it has the time and the values of an earlier reading");
-  // Values from before a gap are not repeated.
-  if (invalid && !sensor->is_running) return reject(*invalid, name, reading, why);
+  const std::optional<std::string> lack = repeats ? repeat_values(*sensor, invalid == Outcome::kMissing) : std::nullopt;
 
   sensor->time_ms = reading.time ? std::optional(reading.time->ms) : std::nullopt;
   if (arrival.at != sensor->arrived) {
@@ -238,10 +345,15 @@ bool SensorWindows::add(const Reading& reading, const ReadingArrival& arrival, c
     sensor->batch_first = row_;
   }
   sensor->arrived = arrival.at;
-  ++sensor->run;
   sensor->last = row_;
   sensor->behind = 0;
-  sensor->repeats = invalid ? sensor->repeats + 1 : 0;
+  if (lack) {
+    restart(*sensor, true);
+    (void)reject(invalid.value_or(Outcome::kMissing), name, reading, why);
+    counts_.last_problem += *lack;
+    return false;
+  }
+  ++sensor->run;
   sensor->is_running = true;
   if (invalid) ++counts_.repeated;
   const std::size_t before = sensor->windower.waiting();

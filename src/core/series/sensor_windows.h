@@ -21,13 +21,6 @@
 
 namespace tideline::series {
 
-// How a reading reached this process.
-struct ReadingArrival {
-  std::string_view sensor = {};       // such as its topic; a sensor that the reading names itself is appended after a slash
-  std::optional<SteadyTime> at = {};  // nothing: it comes from a file
-  bool is_retained = false;           // a broker has stored it for an unknown time
-};
-
 class SensorWindows {
  public:
   // Called within add(), when its reading completes a window.
@@ -42,7 +35,7 @@ class SensorWindows {
   SensorWindows(const SensorWindows&) = delete;
   SensorWindows& operator=(const SensorWindows&) = delete;
 
-  // Whether the reading has entered a window.
+  // Whether the reading has entered a window, or waits for the other fields of a join.
   bool add(const Reading& reading, const ReadingArrival& arrival, const Emit& emit);
   // Readings were lost, or have ended: no window continues. `is_gap`: count it as one for each sensor.
   void restart(bool is_gap);
@@ -52,16 +45,29 @@ class SensorWindows {
   std::size_t sensors_max() const { return sensors_max_; }
 
  private:
+  // The latest usable value of one field of a sensor.
+  struct Field {
+    std::optional<float> value = {};      // nothing: none since the last gap, or since the last joined reading
+    std::optional<double> clock_ms = {};  // of its sensor, when the latest one came
+    std::size_t repeats = 0;              // readings since then
+  };
   struct Sensor {
     std::string name;
     Windower windower;
-    std::vector<float> last = {};  // the values of the latest reading that was used
-    bool is_running = false;       // a reading was used since the last restart
+    std::vector<Field> fields = {};  // with kRepeat and kJoin
+    std::vector<float> last = {};    // the values of the latest reading that was in order; NaN where it had none
+    bool is_running = false;         // a reading was used since the last restart
+    double clock_ms = 0;             // never goes back: the sum of the intervals between its readings
+    // Of a join:
+    bool is_joining = false;  // some fields wait, and count as one reading
+    std::optional<double> part_ms = {};
+    std::optional<SteadyTime> part_arrived = {};
+    double stragglers_until_ms = 0;
+    // Of the latest reading that was in order:
     std::optional<double> time_ms = {};
     std::optional<SteadyTime> arrived = {};
     std::array<double, 9> intervals_ms = {};  // the latest ones above zero
     std::size_t intervals = 0;
-    std::size_t repeats = 0;        // in a row
     std::size_t behind = 0;         // late readings in a row whose times rise
     double behind_ms = 0;           // the time of the last of them
     std::size_t run = 0;            // readings since the last restart
@@ -79,8 +85,17 @@ class SensorWindows {
   bool reject(Outcome outcome, std::string_view sensor, const Reading& reading, std::string_view why);
   // Puts the values into row_. What is wrong with them, if anything.
   std::optional<Outcome> check_values(const Reading& reading, std::string& why);
-  // Completes row_ with the previous values, if the rules allow it.
-  bool repeat_values(Sensor& sensor);
+  std::string field_name(std::size_t field) const;
+  // Keeps the values of row_, and completes it with earlier ones. Returns why that is not possible, or nothing.
+  std::optional<std::string> repeat_values(Sensor& sensor, bool is_absent);
+  // Keeps the values of row_ until each field has one. Then puts them all into row_, and returns nothing; until then, the result
+  // of add().
+  std::optional<bool> join_values(Sensor& sensor, const Reading& reading, const ReadingArrival& arrival);
+  // Discards the values that wait for a join or may be repeated.
+  void forget_values(Sensor& sensor);
+  // The time since the fields of row_ last had values, or 0. Fields that arrive one by one come in bursts, which are not the
+  // pace.
+  double pace_ms(const Sensor& sensor, double interval_ms) const;
   // Why it cannot follow the previous reading, if so. Restarts the window after a gap.
   std::optional<Outcome> check_time(Sensor& sensor, const Reading& reading, const ReadingArrival& arrival);
   // Whether it is part of a batch that the sensor has sent before.

@@ -129,6 +129,69 @@ TEST(SensorWindows, InvalidValuesFollowTheSetting) {
   EXPECT_EQ(windows_with(OnInvalid::kRepeat), (Windows{{1, 2, 2, 3}, {4, 5, 6, 7}}));
 }
 
+// Three fields, each in a message of its own.
+class SeparateFields {
+ public:
+  explicit SeparateFields(const ReadingRules& rules, std::size_t length = 1)
+      : rule_({.length = length, .hop = length, .channels = 3}, {"a", "b", "c"}, rules, Millis(10'000)) {}
+
+  // The value is the whole second of its arrival.
+  void add(char field, double seconds) {
+    Reading reading{.values = std::vector(3, std::nan("")), .fault = ReadingFault::kMissing};
+    reading.values[static_cast<std::size_t>(field - 'a')] = std::floor(seconds);
+    (void)rule_.add(reading, {.at = SteadyTime() + std::chrono::milliseconds(std::lround(1e3 * seconds))},
+                    [&](const std::string&, const SampleWindow& window) {
+                      windows.emplace_back(window.values.begin(), window.values.end());
+                    });
+    const ReadingCounts& all = counts();
+    EXPECT_EQ(std::accumulate(all.outcomes.begin(), all.outcomes.end(), all.waiting), all.read);
+  }
+  void add_burst(std::string_view fields, double seconds) {
+    for (const char field : fields) add(field, seconds += 0.01);
+  }
+  const ReadingCounts& counts() const { return rule_.counts(); }
+
+  Windows windows;
+
+ private:
+  SensorWindows rule_;
+};
+
+TEST(SensorWindows, FieldsInBurstsAreRepeatedWithoutGaps) {
+  SeparateFields fields({.on_invalid = OnInvalid::kRepeat}, 2);
+  for (int minute = 0; minute < 7; ++minute) fields.add_burst(minute % 2 == 0 ? "abc" : "cba", 60 * minute);
+  EXPECT_EQ(fields.windows.at(0), (std::vector<float>{0, 0, 0, 0, 0, 60}));
+  EXPECT_EQ(fields.counts()[Outcome::kUsed], 18U);
+  EXPECT_EQ(fields.counts().gaps, 0U);
+  fields.add_burst("ab", 3600);
+  EXPECT_EQ(fields.counts()[Outcome::kMissing], 4U) << "no value is repeated across a gap";
+}
+
+TEST(SensorWindows, EachFieldHasItsAge) {
+  for (const std::optional<Millis> max_age : {std::optional<Millis>(), std::optional(Millis(6500))}) {
+    SeparateFields fields({.on_invalid = OnInvalid::kRepeat, .max_age = max_age});
+    fields.add_burst("abc", 0);
+    for (int second = 1; second <= 9; ++second) fields.add(second % 2 == 0 ? 'a' : 'b', second);
+    EXPECT_EQ(fields.windows.size(), max_age ? 7U : 5U);
+    EXPECT_THAT(fields.counts().last_problem, testing::HasSubstr("the last value of 'c' is too old"));
+    fields.add('c', 10);
+    EXPECT_EQ(fields.windows.back(), (std::vector<float>{8, 9, 10}));
+  }
+}
+
+TEST(SensorWindows, AJoinGivesOneReadingForEachRound) {
+  SeparateFields fields({.on_invalid = OnInvalid::kJoin});
+  // It begins in the middle of a burst, loses a message, and pauses within a burst.
+  fields.add_burst("c", 0);
+  for (const int second : {60, 120, 180}) fields.add_burst("abc", second);
+  fields.add_burst("ac", 240);
+  fields.add_burst("acb", 300);
+  fields.add_burst("a", 360);
+  fields.add_burst("bca", 7200);
+  EXPECT_EQ(fields.windows, (Windows{{60, 60, 0}, {120, 120, 120}, {180, 180, 180}, {300, 300, 300}, {7200, 7200, 7200}}));
+  EXPECT_EQ(fields.counts().gaps, 1U);
+}
+
 TEST(SensorWindows, EachSensorHasItsWindowAndItsPace) {
   Series series;
   const auto at = [](int seconds) { return SteadyTime() + std::chrono::seconds(seconds); };

@@ -5,28 +5,34 @@
 #include <chrono>
 #include <cmath>
 #include <ctime>
+#include <limits>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "core/base/characters.h"
 #include "core/base/text.h"
-#include "core/series/cells.h"
 
 namespace tideline::series {
 namespace {
 
 constexpr std::size_t kTimeBytesMax = 80;
-constexpr double kDayMs = 86'400'000;
-// The end of the year 9999.
-constexpr double kTimeMsMax = 253'402'300'799'000;
 constexpr std::array<std::string_view, 12> kMonths{"january", "february", "march",     "april",   "may",      "june",
                                                    "july",    "august",   "september", "october", "november", "december"};
 constexpr std::array<std::string_view, 7> kWeekdays{"monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"};
 constexpr std::array<std::string_view, 10> kTimeNames{"time", "timestamp", "ts",        "datetime",     "date time",
                                                       "date", "date/time", "last seen", "last changed", "last updated"};
 constexpr std::array<std::string_view, 5> kTimeNameUnits{" s", " ms", " us", " ns", " utc"};
+constexpr std::array<std::pair<std::string_view, double>, 6> kUnitWords{
+    {{"s", 1e3}, {"ms", 1}, {"millis", 1}, {"us", 1e-3}, {"micros", 1e-3}, {"ns", 1e-6}}};
+
+// Positions in TimeCell::ms.
+constexpr std::size_t kDayFirst = 0, kMonthFirst = 1, kYearFirst = 2;
+constexpr std::array<std::string_view, 3> kFirstParts{"day", "month", "year"};
+using DatesByOrder = std::array<std::optional<double>, 3>;
 
 constexpr std::string_view kDigits = "0123456789";
 
@@ -49,6 +55,7 @@ bool take_word(std::string_view& text, std::string_view word) {
 struct TimeOfDay {
   double ms = 0;
   std::optional<int> zone_minutes;
+  double period_ms = kDayMs;
 };
 
 // "10:00", "10:00:01.5 pm", "10:00:01+02:00", in lower case.
@@ -66,7 +73,8 @@ std::optional<TimeOfDay> time_of_day(std::string_view text) {
       text.remove_prefix(1);
     }
     // Excel shows times with fractions as minutes and seconds.
-    if (!has_seconds) return text.empty() ? std::optional(TimeOfDay{1e3 * (60 * *hour + *minute) + fraction, {}}) : std::nullopt;
+    if (!has_seconds)
+      return text.empty() ? std::optional(TimeOfDay{1e3 * (60 * *hour + *minute) + fraction, {}, kHourMs}) : std::nullopt;
   }
   text = trim_blanks(text);
   const bool is_pm = take_word(text, "pm") || take_word(text, "p.m.");
@@ -96,17 +104,11 @@ std::optional<double> day_ms(int year, int month, int day) {
   return kDayMs * static_cast<double>(std::chrono::sys_days(date).time_since_epoch().count());
 }
 
-// What a date is with each order of day and month; the same where its spelling decides.
-struct BothOrders {
-  std::optional<double> day_first;
-  std::optional<double> month_first;
-  bool is_date = true;
-};
-
-BothOrders dates_in(std::string_view text) {
+TimeCell dates_in(std::string_view text, DateOrder stated) {
   std::vector<int> numbers;
   int month = 0;
-  bool is_year_first = false;
+  bool is_month_first = false;
+  std::vector<std::size_t> digits;
   const bool has_dots = text.find('.') != std::string_view::npos;
   while (!text.empty()) {
     const std::size_t letters = std::min(text.find_first_not_of("abcdefghijklmnopqrstuvwxyz"), text.size());
@@ -114,14 +116,16 @@ BothOrders dates_in(std::string_view text) {
     if (letters > 0) {
       const std::string_view word = text.substr(0, letters);
       const auto is_named = [&](std::string_view name) { return letters >= 3 && name.starts_with(word); };
-      if (const auto* found = std::ranges::find_if(kMonths, is_named); found != kMonths.end())
+      if (const auto* found = std::ranges::find_if(kMonths, is_named); found != kMonths.end()) {
         month = static_cast<int>(found - kMonths.begin()) + 1;
-      else if (std::ranges::none_of(kWeekdays, is_named) && word != "t" && word != "st" && word != "nd" && word != "rd" &&
-               word != "th")
+        is_month_first = numbers.empty();
+      } else if (std::ranges::none_of(kWeekdays, is_named) && word != "t" && word != "st" && word != "nd" && word != "rd" &&
+                 word != "th") {
         return {};
+      }
       text.remove_prefix(letters);
     } else if (const auto number = take_digits(text, 4)) {
-      is_year_first = is_year_first || (numbers.empty() && before - text.size() == 4);
+      digits.push_back(before - text.size());
       numbers.push_back(*number);
     } else if (std::string_view(" ,./-_").find(text.front()) != std::string_view::npos) {
       text.remove_prefix(1);
@@ -130,28 +134,51 @@ BothOrders dates_in(std::string_view text) {
     }
   }
   if (numbers.size() != (month > 0 ? 2U : 3U)) return {};
-  if (month == 0 && !is_year_first && !has_dots)
-    return {day_ms(numbers[2], numbers[1], numbers[0]), day_ms(numbers[2], numbers[0], numbers[1])};
-  const auto only = day_ms(is_year_first ? numbers.front() : numbers.back(), month > 0 ? month : numbers[1],
-                           is_year_first ? numbers.back() : numbers.front());
-  return {only, only};
+  const int first = numbers.front(), middle = month > 0 ? month : numbers[1], last = numbers.back();
+  const auto in_any_order = [](std::optional<double> ms) { return TimeCell{.ms = {ms, ms, ms}}; };
+  if (digits.front() == 4) return in_any_order(day_ms(first, middle, last));
+  const bool may_begin_with_year = digits.front() == 2 && digits.back() <= 2 && !is_month_first;
+  if (month > 0 && !may_begin_with_year) return in_any_order(day_ms(last, month, first));
+  TimeCell cell{.is_usually_day_first = has_dots || month > 0};
+  if (digits.back() > 1) {
+    cell.ms[kDayFirst] = day_ms(last, middle, first);
+    if (month > 0) cell.ms[kMonthFirst] = cell.ms[kDayFirst];
+    if (month == 0 && (!has_dots || stated == DateOrder::kMonthFirst)) cell.ms[kMonthFirst] = day_ms(last, first, middle);
+  }
+  // "30.02.24" is a mistake, and no date of 2030.
+  if (may_begin_with_year && (!cell.is_usually_day_first || cell.ms[kDayFirst] || stated == DateOrder::kYearFirst))
+    cell.ms[kYearFirst] = day_ms(first, middle, last);
+  return cell;
 }
 
-// `ms`: the local time as if it were UTC.
-double utc_of_local(double ms) {
-  // mktime() reads the zone's file each time. Offsets change on quarters of an hour.
-  constexpr double kQuarterMs = 900'000;
-  thread_local double known_quarter = -1, offset_ms = 0;
-  const double quarter = std::floor(ms / kQuarterMs) * kQuarterMs;
-  if (quarter != known_quarter) {
-    const auto seconds = static_cast<std::time_t>(quarter / 1e3);
-    std::tm parts{};
-    ::gmtime_r(&seconds, &parts);
-    parts.tm_isdst = -1;
-    offset_ms = quarter - 1e3 * static_cast<double>(std::mktime(&parts));
-    known_quarter = quarter;
+// Of the local zone at that moment, east of UTC.
+double local_offset_ms(double utc_ms) {
+  const auto seconds = static_cast<std::time_t>(std::floor(utc_ms / 1e3));
+  std::tm parts{};
+  return ::localtime_r(&seconds, &parts) != nullptr ? 1e3 * static_cast<double>(parts.tm_gmtoff) : 0;
+}
+
+std::bitset<3> orders_of(const DatesByOrder& dates) {
+  std::bitset<3> orders;
+  for (std::size_t order = 0; order < dates.size(); ++order) orders[order] = dates[order].has_value();
+  return orders;
+}
+
+// Readings that pass midnight are hours apart in the right order, and a month or a year in a wrong one. Dates without such a step
+// may be daily or monthly, but a step of a year beside one of days rules out only the year in front.
+std::bitset<3> orders_by_step(std::bitset<3> orders, const DatesByOrder& from, const DatesByOrder& to) {
+  std::array<double, 3> steps{};
+  double least = std::numeric_limits<double>::infinity();
+  for (std::size_t order = 0; order < steps.size(); ++order) {
+    if (!orders[order] || !from[order] || !to[order]) continue;
+    steps[order] = std::abs(*to[order] - *from[order]);
+    least = std::min(least, steps[order]);
   }
-  return ms - offset_ms;
+  for (std::size_t order = 0; order < steps.size(); ++order)
+    if ((least <= kDayMs / 2 && steps[order] >= 27 * kDayMs) ||
+        (order == kYearFirst && least <= 32 * kDayMs && steps[order] >= 360 * kDayMs))
+      orders.reset(order);
+  return orders;
 }
 
 // "20240102t100000z" and "20240102100000" with the separators of ISO 8601.
@@ -163,8 +190,10 @@ std::string expanded_time(std::string text) {
   return text.insert(6, "-").insert(4, "-");
 }
 
-BothOrders times_in(std::string_view cell) {
-  if (cell.size() > kTimeBytesMax) return {};
+}  // namespace
+
+std::optional<TimeCell> parse_time_cell(std::string_view cell, DateOrder stated) {
+  if (cell.size() > kTimeBytesMax) return std::nullopt;
   const std::string text = expanded_time(lower_case(trim_blanks(cell)));
   const std::size_t colon = text.find(':');
   TimeOfDay time;
@@ -172,25 +201,21 @@ BothOrders times_in(std::string_view cell) {
   if (colon != std::string::npos) {
     date_end = colon == 0 ? 0 : text.find_last_not_of(kDigits, colon - 1) + 1;
     const auto parsed = time_of_day(std::string_view(text).substr(date_end));
-    if (!parsed) return {};
-    if (date_end == 0) return {parsed->ms, parsed->ms, false};
+    if (!parsed) return std::nullopt;
     time = *parsed;
+    if (date_end == 0)
+      return TimeCell{.kind = TimeCell::Kind::kTimeOfDay, .ms = {time.ms, time.ms, time.ms}, .period_ms = time.period_ms};
   }
-  BothOrders both = dates_in(std::string_view(text).substr(0, date_end));
-  for (std::optional<double>* date : {&both.day_first, &both.month_first})
-    if (*date) *date = time.zone_minutes ? **date + time.ms - 60'000.0 * *time.zone_minutes : utc_of_local(**date + time.ms);
-  return both;
-}
-
-}  // namespace
-
-std::optional<ReadingTime> time_of_number(double number) {
-  if (!(std::abs(number) < 1e20)) return std::nullopt;
-  if (number < 1e9) return ReadingTime{1e3 * number, false};
-  double ms = 1e3 * number;
-  // Seconds beyond the year 5138 are milliseconds, and so on.
-  for (double unit = 1; ms >= 1e14; unit *= 1e3) ms = number / unit;
-  return ReadingTime{ms, true};
+  TimeCell date = dates_in(std::string_view(text).substr(0, date_end), stated);
+  date.has_time_of_day = colon != std::string::npos;
+  if (time.zone_minutes) date.kind = TimeCell::Kind::kUtc;
+  if (stated != DateOrder::kUnknown) {
+    const std::optional<double> only = date.ms[static_cast<std::size_t>(stated) - 1];
+    date.ms.fill(only);
+  }
+  for (std::optional<double>& ms : date.ms)
+    if (ms) *ms += time.ms - 60'000.0 * time.zone_minutes.value_or(0);
+  return orders_of(date.ms).any() ? std::optional(date) : std::nullopt;
 }
 
 bool is_time_name(std::string_view name) {
@@ -199,42 +224,88 @@ bool is_time_name(std::string_view name) {
   std::ranges::replace(normal, '_', ' ');
   for (const std::string_view unit : kTimeNameUnits)
     if (normal.ends_with(unit)) normal.resize(normal.size() - unit.size());
-  return std::ranges::find(kTimeNames, normal) != kTimeNames.end();
+  return std::ranges::find(kTimeNames, trim_blanks(normal)) != kTimeNames.end();
 }
 
-bool is_time_cell(std::string_view cell) {
-  const BothOrders both = times_in(cell);
-  return both.day_first || both.month_first;
+double unit_ms_of_name(std::string_view name) {
+  if (name.size() > kTimeBytesMax) return 0;
+  const std::string lower = lower_case(name.substr(0, name.find_last_not_of(" )]") + 1));
+  const std::string_view word = std::string_view(lower).substr(lower.find_last_of(" _([") + 1);
+  const auto* found = std::ranges::find(kUnitWords, word, &std::pair<std::string_view, double>::first);
+  return found == kUnitWords.end() ? 0 : found->second;
 }
 
-void TimeReader::survey(std::string_view cell) {
-  const BothOrders both = times_in(cell);
-  has_day_first_ = has_day_first_ || (both.day_first && !both.month_first);
-  has_month_first_ = has_month_first_ || (both.month_first && !both.day_first);
+bool is_time_cell(std::string_view cell) { return parse_time_cell(cell, DateOrder::kUnknown).has_value(); }
+
+std::optional<int> parse_zone(std::string_view text) {
+  const auto time = time_of_day("0:00:00 " + lower_case(text));
+  return time && time->zone_minutes && std::abs(*time->zone_minutes) <= 14 * 60 ? time->zone_minutes : std::nullopt;
 }
 
-Result<std::optional<ReadingTime>> TimeReader::read(std::string_view cell) {
-  BothOrders both = times_in(cell);
-  if (stated_ != DateOrder::kUnknown) (stated_ == DateOrder::kDayFirst ? both.month_first : both.day_first).reset();
-  if (both.day_first.has_value() != both.month_first.has_value()) (both.day_first ? has_day_first_ : has_month_first_) = true;
-  if (both.day_first && both.month_first && both.day_first != both.month_first) {
-    if (has_day_first_ == has_month_first_)
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("'{}' may have the day or the month first: set `dates: day-first` or `dates: month-first`",
-                               printable(cell))};
-    (has_day_first_ ? both.month_first : both.day_first).reset();
+bool DateOrders::narrow(const TimeCell& cell, const std::optional<TimeCell>& previous, std::optional<double> wall_ms) {
+  const std::bitset<3> fitting = possible_ & orders_of(cell.ms);
+  if (fitting.none()) return false;
+  possible_ = previous ? orders_by_step(fitting, previous->ms, cell.ms) : fitting;
+  std::bitset<3> today;
+  for (std::size_t order = 0; wall_ms && order < today.size(); ++order)
+    today[order] = possible_[order] && std::abs(*cell.ms[order] - *wall_ms) <= kDayMs;
+  if (today.any()) possible_ = today;
+  return true;
+}
+
+std::optional<double> DateOrders::choose(const TimeCell& cell) const {
+  if (cell.is_usually_day_first && cell.ms[kDayFirst] && (possible_[kDayFirst] || possible_[kMonthFirst]))
+    return cell.ms[kDayFirst];
+  std::optional<double> chosen;
+  for (std::size_t order = 0; order < cell.ms.size(); ++order) {
+    if (!possible_[order] || !cell.ms[order]) continue;
+    if (chosen && chosen != cell.ms[order]) return std::nullopt;
+    chosen = cell.ms[order];
   }
-  const std::optional<double> ms = both.day_first ? both.day_first : both.month_first;
-  if (!ms || *ms > kTimeMsMax) return std::optional<ReadingTime>();
-  return std::optional(ReadingTime{*ms, both.is_date});
+  return chosen;
 }
 
-void set_time(Reading& reading, const std::optional<ReadingTime>& time, std::string_view text) {
-  reading.time = time;
-  if (time) return;
-  add_fault(reading, ReadingFault::kMalformed,
-            fmt::format("expected a time such as 2024-01-31T10:00:00Z or a number, found '{}' (`time: none` ignores times)",
-                        printable(text, 40)));
+std::string DateOrders::why_ambiguous(const TimeCell& cell, std::string_view text) const {
+  std::vector<std::string_view> parts;
+  for (std::size_t order = 0; order < cell.ms.size(); ++order)
+    if (possible_[order] && cell.ms[order]) parts.push_back(kFirstParts[order]);
+  return fmt::format("'{}' may have the {} first: set `dates: {}-first`", printable(text), fmt::join(parts, " or the "),
+                     fmt::join(parts, "-first` or `dates: "));
+}
+
+std::string DateOrders::why_unfit(std::string_view text) const {
+  std::vector<std::string_view> parts;
+  for (std::size_t order = 0; order < possible_.size(); ++order)
+    if (possible_[order]) parts.push_back(kFirstParts[order]);
+  return fmt::format("'{}' does not have the {} first, as earlier dates do: correct it, or set `dates`", printable(text),
+                     fmt::join(parts, " or the "));
+}
+
+std::optional<Moments> moments_of(const TimeCell& cell, double ms, std::optional<int> zone_minutes) {
+  if (cell.kind != TimeCell::Kind::kLocal) return Moments{ms, ms};
+  if (zone_minutes) return Moments{ms - 60'000.0 * *zone_minutes, ms - 60'000.0 * *zone_minutes};
+  // No zone changes its offset twice within two days.
+  const double before = local_offset_ms(ms - kDayMs), after = local_offset_ms(ms + kDayMs);
+  if (before == after) return Moments{ms - before, ms - before};
+  const bool fits_before = local_offset_ms(ms - before) == before, fits_after = local_offset_ms(ms - after) == after;
+  if (cell.has_time_of_day && fits_before == fits_after)
+    return fits_before ? std::optional(Moments{ms - before, ms - after}) : std::nullopt;
+  // Some zones change at midnight, and the day exists all the same.
+  const double utc_ms = ms - (fits_after && !fits_before ? after : before);
+  return Moments{utc_ms, utc_ms};
+}
+
+std::string why_skipped(std::string_view text) {
+  return fmt::format(
+      "'{}' does not exist in local time, since summer time begins: set the sensor's `time_zone`, such as UTC or +01:00",
+      printable(text));
+}
+
+std::string why_repeated(std::string_view text) {
+  return fmt::format(
+      "'{}' occurs twice as summer time ends, and the order of the readings does not show which is meant: set `repeated_hour: "
+      "first` or `repeated_hour: second`, or `time_zone` for a clock without summer time",
+      printable(text));
 }
 
 }  // namespace tideline::series

@@ -165,7 +165,7 @@ Result<Tensor> guess_main_input(const Graph& graph, const TensorSpec& input, con
   if (kind == SampleKind::kSound) {
     TIDELINE_TRY(section, guess_sound(graph, input, clues, reading));
   } else if (kind == SampleKind::kReadings) {
-    TIDELINE_TRY(std::vector<std::string> names, series::parse_readings(bytes, sample, {}, [](const auto&) { return true; }));
+    TIDELINE_TRY(std::vector<std::string> names, series::parse_field_names(bytes, sample, {}));
     TIDELINE_TRY(section, guess_series(input, input.shape, std::move(names), reading));
   } else {
     TIDELINE_TRY(Tensor array, read_array_sample(bytes, input));

@@ -130,7 +130,7 @@ class WindowWalk {
     format_.fields.clear();
     format_.labels.assign(options_.label.empty() ? 0 : 1, options_.label);
     if (fields_.empty()) {
-      TIDELINE_TRY(fields_, series::parse_readings(text, path, format_, [](const series::Reading&) { return true; }));
+      TIDELINE_TRY(fields_, series::parse_field_names(text, path, format_));
       if (target_.horizon == 0)
         std::erase_if(fields_, [&](const std::string& name) { return std::ranges::count(target_.fields, name) > 0; });
       if (fields_.empty() || (options_.input.fields != 0 && options_.input.fields != fields_.size()))

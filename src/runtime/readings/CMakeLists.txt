@@ -1,5 +1,5 @@
 # Sensor readings from MQTT brokers, files and commands, as feeds of windows.
 tideline_library(readings
-  SOURCES broker_reader.cpp command_reader.cpp reading_feed.cpp reading_feeds.cpp
+  SOURCES broker_reader.cpp command_reader.cpp field_topics.cpp reading_feed.cpp reading_feeds.cpp
   DEPENDS tideline_base tideline_endpoints tideline_load tideline_pipeline tideline_platform tideline_series tideline_sinks
   PRIVATE fmt::fmt)

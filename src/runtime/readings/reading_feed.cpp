@@ -8,7 +8,10 @@
 #include <fmt/ranges.h>
 
 #include "core/base/log.h"
+#include "core/platform/wall_time.h"
+#include "core/series/reading_parser.h"
 #include "models/load/signal_input.h"
+#include "runtime/readings/field_topics.h"
 
 namespace tideline {
 namespace {
@@ -47,12 +50,22 @@ Result<series::ReadingSource> fit_source(series::ReadingSource source, const Loa
                              fmt::join(signal->field_names, ", "))};
   if (source.kind == SourceKind::kFile && options.drop != DropRule::kNone)
     return Error{ErrorCode::kInvalidArgument, "a file of readings waits for the model and drops no window: remove the drop rule"};
+  if (has_field_topics(source.topic)) {
+    if (source.rules.on_invalid == series::OnInvalid::kRestart)
+      return Error{ErrorCode::kInvalidArgument,
+                   "no message of a topic for each field has all fields: set `invalid: join` or `invalid: repeat`"};
+    if (source.rules.on_invalid == series::OnInvalid::kSkip) source.rules.on_invalid = series::OnInvalid::kJoin;
+  }
   source.format.width = signal->fields;
   source.rules.rate_hz = signal->rate;
   source.rules.ranges.assign(signal->fields, {});
   for (std::size_t field = 0; field < signal->fields; ++field)
     if (const auto range = signal->range_of(field)) source.rules.ranges[field] = {range->min, range->max};
   return source;
+}
+
+series::ReadingArrival arriving_now(std::string_view sensor) {
+  return {.sensor = sensor, .at = std::chrono::steady_clock::now(), .wall_ms = static_cast<double>(wall_ms())};
 }
 
 ReadingFeed::ReadingFeed(const series::ReadingSource& source, const LoadedModel& loaded, const ReadingFeedOptions& options,
@@ -62,6 +75,7 @@ ReadingFeed::ReadingFeed(const series::ReadingSource& source, const LoadedModel&
       format_(source.format),
       silence_(std::move(silence)),
       logs_(options.logs),
+      clock_(source.format),
       windows_(window_shape(*loaded.chain.signal), source.format.fields, source.rules,
                camera::frame_gap_max(source.timeout, options.rate_hz)) {}
 
@@ -93,6 +107,19 @@ bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArriv
   set_sources(sensors);
   (void)push(std::move(frame), closed_);
   return true;
+}
+
+void ReadingFeed::parse_message(std::string_view payload, const series::ReadingFormat& format,
+                                const series::ReadingArrival& arrival, const series::TakeReading& take) {
+  const MutexLock lock(clock_mutex_);
+  series::parse_message(payload, format, clock_, arrival, take);
+}
+
+Status ReadingFeed::parse_text(std::string_view text, std::string_view name, const series::ReadingArrival& arrival,
+                               const series::TakeReading& take) {
+  const MutexLock lock(clock_mutex_);
+  const auto parsed = series::parse_readings(text, name, format_, clock_, arrival, take);
+  return parsed ? Status() : parsed.error();
 }
 
 void ReadingFeed::interrupt(std::string why) {

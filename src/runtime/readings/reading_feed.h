@@ -6,9 +6,11 @@
 #include <mutex>
 #include <string>
 
+#include "core/base/mutex.h"
 #include "core/base/result.h"
 #include "core/endpoints/reading_source.h"
 #include "core/series/sensor_windows.h"
+#include "core/series/source_clock.h"
 #include "models/load/load.h"
 #include "runtime/pipeline/queue_feed.h"
 
@@ -24,6 +26,9 @@ struct ReadingFeedOptions {
 Result<series::ReadingSource> fit_source(series::ReadingSource source, const LoadedModel& loaded,
                                          const ReadingFeedOptions& options);
 
+// An arrival at this moment.
+series::ReadingArrival arriving_now(std::string_view sensor);
+
 class ReadingFeed : public QueueFeed {
  public:
   // `source`: of fit_source(). `loaded` must outlive it. `silence`: why it is away when nothing arrives.
@@ -33,6 +38,11 @@ class ReadingFeed : public QueueFeed {
   const series::ReadingFormat& format() const { return format_; }
   // Whether the reading has entered a window. Blocks while a lossless queue is full, until close().
   bool add(const series::Reading& reading, const series::ReadingArrival& arrival);
+  // These two parse with the source's clock, and call `take` before they return: one message, and a text of several lines.
+  void parse_message(std::string_view payload, const series::ReadingFormat& format, const series::ReadingArrival& arrival,
+                     const series::TakeReading& take);
+  Status parse_text(std::string_view text, std::string_view name, const series::ReadingArrival& arrival,
+                    const series::TakeReading& take);
   // Readings may have been lost: every window restarts, and the feed is away until the next usable one.
   void interrupt(std::string why);
   // No more readings follow. `why`: empty for the regular end.
@@ -57,6 +67,8 @@ class ReadingFeed : public QueueFeed {
   const CancelToken closed_;
   std::once_flag started_;
   std::atomic<bool> was_away_ = false;
+  Mutex clock_mutex_;  // taken before order_
+  series::SourceClock clock_ TIDELINE_GUARDED_BY(clock_mutex_);
   std::mutex order_;  // held from a reading to its window's place in the queue
   mutable std::mutex windows_mutex_;
   series::SensorWindows windows_;  // guarded by windows_mutex_

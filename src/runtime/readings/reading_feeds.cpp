@@ -1,5 +1,6 @@
 #include "runtime/readings/reading_feeds.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <optional>
 #include <system_error>
@@ -14,6 +15,7 @@
 #include "core/series/reading_parser.h"
 #include "runtime/readings/broker_reader.h"
 #include "runtime/readings/command_reader.h"
+#include "runtime/readings/field_topics.h"
 
 namespace tideline {
 namespace {
@@ -95,7 +97,8 @@ class CommandReadingFeed final : public ReadingFeed, private CommandReader::List
   }
 
   void on_output(std::string_view piece, std::string_view head, bool is_line_start) override {
-    arrived_ = std::chrono::steady_clock::now();
+    const series::ReadingArrival arrival = arriving_now({});
+    arrived_ = *arrival.at;
     if (!stream_) {
       stream_.emplace("the command's output", format(), [this](const series::Reading& reading) {
         // A writer that was blocked has made no gap.
@@ -103,14 +106,14 @@ class CommandReadingFeed final : public ReadingFeed, private CommandReader::List
         return !closed().cancelled();
       });
       is_mid_line_ = !is_line_start;
-      check(stream_->add(head));
+      check(stream_->add(head, arrival));
     }
     if (is_mid_line_) {
       const std::size_t end = piece.find('\n');
       is_mid_line_ = end == std::string_view::npos;
       piece = is_mid_line_ ? std::string_view() : piece.substr(end + 1);
     }
-    if (error_.empty()) check(stream_->add(piece));
+    if (error_.empty()) check(stream_->add(piece, arrival));
     blocked_ += std::chrono::steady_clock::now() - arrived_;
   }
 
@@ -144,30 +147,33 @@ class CommandReadingFeed final : public ReadingFeed, private CommandReader::List
 class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener {
  public:
   MqttReadingFeed(const series::ReadingSource& source, const LoadedModel& loaded, const ReadingFeedOptions& options,
-                  std::shared_ptr<BrokerReader> reader)
+                  std::shared_ptr<BrokerReader> reader, std::vector<std::string> filters, std::optional<FieldTopics> field_topics)
       : ReadingFeed(source, loaded, options,
                     fmt::format("no message arrives on '{}' from the MQTT broker {}", printable(source.topic),
                                 answers::shown(source.broker))),
         reader_(std::move(reader)),
-        filter_(source.topic),
-        names_sensors_(filter_.find_first_of("+#") != std::string::npos) {
-    reader_->add(filter_, *this);
+        filters_(std::move(filters)),
+        field_topics_(std::move(field_topics)),
+        names_sensors_(source.topic.find_first_of("+#") != std::string::npos) {
+    for (const std::string& filter : filters_) reader_->add(filter, *this);
   }
   ~MqttReadingFeed() override {
-    guarded("ending a subscription", [this] { reader_->remove(filter_, *this); });
+    for (const std::string& filter : filters_) guarded("ending a subscription", [&] { reader_->remove(filter, *this); });
   }
   MqttReadingFeed(const MqttReadingFeed&) = delete;
   MqttReadingFeed& operator=(const MqttReadingFeed&) = delete;
 
  private:
   void on_message(const answers::MqttMessage& message) override {
-    const series::ReadingArrival arrival{.sensor = names_sensors_ ? message.topic : std::string_view(),
-                                         .at = std::chrono::steady_clock::now(),
-                                         .is_retained = message.retain};
-    series::parse_message(message.payload, format(), [&](const series::Reading& reading) {
-      (void)add(reading, arrival);
-      return true;
-    });
+    const auto match = field_topics_ ? field_topics_->match(message.topic) : std::nullopt;
+    series::ReadingArrival arrival = arriving_now(names_sensors_ ? message.topic : std::string_view());
+    arrival.is_retained = message.retain;
+    if (match) arrival.sensor = match->sensor;
+    parse_message(message.payload, match ? field_topics_->value_format() : format(), arrival,
+                  [&](const series::Reading& reading) {
+                    (void)(match ? add(field_topics_->reading_of(reading, match->field), arrival) : add(reading, arrival));
+                    return true;
+                  });
   }
   void on_subscribed() override {
     if (has_failed_.exchange(false) && counts().is_away) failed(silence());
@@ -178,7 +184,8 @@ class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener
   }
 
   const std::shared_ptr<BrokerReader> reader_;
-  const std::string filter_;
+  const std::vector<std::string> filters_;
+  const std::optional<FieldTopics> field_topics_;
   const bool names_sensors_;
   std::atomic<bool> has_failed_ = false;
 };
@@ -203,11 +210,15 @@ class ReadingInput final : public LiveInput {
 
 }  // namespace
 
-Result<std::shared_ptr<BrokerReader>> ReadingFeeds::broker_for(const series::ReadingSource& source) {
+Result<std::shared_ptr<BrokerReader>> ReadingFeeds::broker_for(const answers::AnswerSink& address,
+                                                               const std::vector<std::string>& filters) {
   std::erase_if(brokers_, [](const auto& broker) { return broker.expired(); });
   for (const auto& known : brokers_)
-    if (auto broker = known.lock(); broker && broker->broker() == source.broker && broker->can_add(source.topic)) return broker;
-  TIDELINE_TRY(auto broker, BrokerReader::open(source.broker));
+    if (auto broker = known.lock();
+        broker && broker->broker() == address &&
+        std::ranges::all_of(filters, [&](const std::string& filter) { return broker->can_add(filter); }))
+      return broker;
+  TIDELINE_TRY(auto broker, BrokerReader::open(address));
   brokers_.push_back(broker);
   return broker;
 }
@@ -216,8 +227,14 @@ Result<std::shared_ptr<FrameFeed>> ReadingFeeds::open(const series::ReadingSourc
                                                       const ReadingFeedOptions& options) {
   TIDELINE_TRY(const series::ReadingSource source, fit_source(given, loaded, options));
   if (source.kind == series::ReadingSource::Kind::kMqtt) {
-    TIDELINE_TRY(auto broker, broker_for(source));
-    return std::shared_ptr<FrameFeed>(std::make_shared<MqttReadingFeed>(source, loaded, options, std::move(broker)));
+    std::optional<FieldTopics> field_topics;
+    if (has_field_topics(source.topic)) {
+      TIDELINE_TRY(field_topics, FieldTopics::make(source.topic, source.format));
+    }
+    std::vector<std::string> filters = field_topics ? field_topics->filters() : std::vector{source.topic};
+    TIDELINE_TRY(auto broker, broker_for(source.broker, filters));
+    return std::shared_ptr<FrameFeed>(std::make_shared<MqttReadingFeed>(source, loaded, options, std::move(broker),
+                                                                        std::move(filters), std::move(field_topics)));
   }
   if (source.kind == series::ReadingSource::Kind::kFile) {
     TIDELINE_CHECK_OK(check_reading_file(source.target));

@@ -26,7 +26,7 @@ class ReadingFeeds {
                                           const ReadingFeedOptions& options);
 
  private:
-  Result<std::shared_ptr<BrokerReader>> broker_for(const series::ReadingSource& source);
+  Result<std::shared_ptr<BrokerReader>> broker_for(const answers::AnswerSink& address, const std::vector<std::string>& filters);
 
   std::vector<std::weak_ptr<BrokerReader>> brokers_;
   std::map<std::string, std::weak_ptr<CommandReader>> commands_;

@@ -1,0 +1,208 @@
+// Times are written with the C library from known moments, which must come back.
+#include "core/series/source_clock.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <ctime>
+#include <iomanip>
+#include <sstream>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "core/series/reading_keys.h"
+#include "core/series/reading_parser.h"
+
+namespace tideline::series {
+namespace {
+
+using Seconds = std::vector<double>;
+using Texts = std::vector<std::string>;
+
+// 01:00 UTC on 27 October and on 31 March 2024, when clocks in Central Europe changed, and midnight before 2 February.
+constexpr double kAutumn = 1'729'990'800;
+constexpr double kSpring = 1'711'846'800;
+constexpr double kWinter = 1'706'828'400;
+
+Seconds every(double step, double from, double to) {
+  Seconds all;
+  for (double each = from; each <= to; each += step) all.push_back(each);
+  return all;
+}
+
+Texts local_texts(const Seconds& moments, const char* format = "%d.%m.%Y %H:%M:%S") {
+  Texts texts;
+  for (const double moment : moments) {
+    const auto seconds = static_cast<std::time_t>(moment);
+    std::tm parts{};
+    std::ostringstream text;
+    text << std::put_time(::localtime_r(&seconds, &parts), format);
+    texts.push_back(text.str());
+  }
+  return texts;
+}
+
+Texts backwards(Texts texts) {
+  std::ranges::reverse(texts);
+  return texts;
+}
+
+struct Times {
+  Seconds seconds;
+  std::string dated;  // 'd' for each date, 'u' for each other time
+  std::string problem;
+
+  TakeReading take() {
+    return [this](const Reading& reading) {
+      if (reading.time) seconds.push_back(reading.time->ms / 1e3);
+      if (reading.time) dated += reading.time->is_date ? 'd' : 'u';
+      problem += reading.why;
+      return true;
+    };
+  }
+};
+
+Times times_of_file(const Texts& cells, ReadingFormat format = {}, const std::string& column = "time") {
+  std::string text = column + ",x\n";
+  for (const std::string& cell : cells) text += cell + ",1\n";
+  format.width = 1;
+  Times times;
+  if (const auto done = parse_readings(text, "f.csv", format, times.take()); !done) times.problem = done.error().message;
+  return times;
+}
+
+// One message for each cell. `wall`: of the first, in seconds.
+Times times_of_messages(const Texts& cells, double apart = 0.001, double wall = kAutumn + 1e7, ReadingFormat format = {}) {
+  format.width = 1;
+  SourceClock clock(format);
+  Times times;
+  for (std::size_t i = 0; i < cells.size(); ++i) {
+    const double elapsed_ms = 1e3 * apart * static_cast<double>(i);
+    parse_message(
+        R"({"x":1,"time":")" + cells[i] + "\"}", format, clock,
+        {.at = SteadyTime() + std::chrono::duration_cast<Nanos>(Millis(elapsed_ms)), .wall_ms = 1e3 * wall + elapsed_ms},
+        times.take());
+  }
+  return times;
+}
+
+Texts numbers(std::int64_t first, std::int64_t step, std::int64_t count) {
+  Texts texts;
+  for (std::int64_t i = 0; i < count; ++i) texts.push_back(std::to_string(first + i * step));
+  return texts;
+}
+
+class SourceTimes : public testing::Test {
+  void SetUp() override {
+    ::setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
+    ::tzset();
+  }
+};
+
+TEST_F(SourceTimes, OrderResolvesSummerTime) {
+  for (const double change : {kAutumn, kSpring})
+    for (const double step : {300, 420, 1800, 3600}) {
+      const Seconds moments = every(step, change - 10'800, change + 10'800);
+      const Texts texts = local_texts(moments);
+      EXPECT_EQ(times_of_file(texts).seconds, moments) << step;
+      EXPECT_EQ(times_of_file(backwards(texts)).seconds, moments) << step;
+      EXPECT_EQ(times_of_messages(texts).seconds, moments) << step;
+    }
+  // Files that end in the first pass, begin in the second, or are irregular.
+  for (const Seconds& moments : {every(300, kAutumn - 7200, kAutumn - 900), every(300, kAutumn + 900, kAutumn + 7200),
+                                 Seconds{kAutumn - 2700, kAutumn - 2400, kAutumn + 900, kAutumn + 1000}})
+    EXPECT_EQ(times_of_file(local_texts(moments)).seconds, moments);
+}
+
+TEST_F(SourceTimes, AnHourThatOrderCannotResolveNeedsASettingOrItsArrival) {
+  const Seconds moments = every(300, kAutumn + 300, kAutumn + 1500);
+  const Texts texts = local_texts(moments);
+  EXPECT_THAT(times_of_file(texts).problem, testing::StartsWith("f.csv:2: '27.10.2024 02:05:00' occurs twice"));
+  EXPECT_THAT(times_of_messages(texts).problem, testing::HasSubstr("set `repeated_hour: first`"));
+  EXPECT_EQ(times_of_file(texts, {.repeated_hour = RepeatedHour::kSecond}).seconds, moments);
+  EXPECT_EQ(times_of_file(texts, {.zone_minutes = 60}).seconds, moments);
+  EXPECT_EQ(times_of_messages(texts, 300, moments[0]).seconds, moments);
+  EXPECT_THAT(times_of_file({"31.03.2024 01:30", "31.03.2024 02:30"}).problem, testing::HasSubstr("`time_zone`"));
+}
+
+TEST_F(SourceTimes, EachSensorHasItsOrder) {
+  const Seconds moments = every(900, kAutumn - 7200, kAutumn + 7200);
+  std::string text = "id,time,x\n";
+  for (const char* sensor : {"a,", "b,"})
+    for (const std::string& time : local_texts(moments)) text += sensor + time + ",1\n";
+  Times times;
+  ASSERT_TRUE(parse_readings(text, "f.csv", {.sensor = "id"}, times.take()));
+  Seconds twice = moments;
+  twice.insert(twice.end(), moments.begin(), moments.end());
+  EXPECT_EQ(times.seconds, twice);
+}
+
+TEST_F(SourceTimes, TimesOfDayPassMidnightAndTheEndOfSummerTime) {
+  for (const double from : {kWinter - 1800, kAutumn - 1800}) {
+    const Texts texts = local_texts(every(600, from, from + 3600), "%H:%M");
+    for (const Times& times : {times_of_file(texts), times_of_file(backwards(texts)), times_of_messages(texts)})
+      EXPECT_EQ(times.seconds, every(600, times.seconds.at(0), times.seconds.at(0) + 3600));
+  }
+  EXPECT_EQ(times_of_file({"23:59:58", "00:00:00", "23:59:59", "00:00:01", "00:00:02", "00:00:03"}).seconds,
+            (Seconds{86'398, 86'400, 86'399, 86'401, 86'402, 86'403}));
+  EXPECT_EQ(times_of_file({"59:59.5", "00:00.0"}).seconds, (Seconds{3599.5, 3600}));
+}
+
+TEST_F(SourceTimes, TheOrderOfADateIsDecidedOnce) {
+  const Seconds night = every(3600, kWinter - 7200, kWinter + 7200), day = every(3600, kWinter + 3600, kWinter + 7200);
+  for (const char* format : {"%d/%m/%Y %R", "%m/%d/%Y %R", "%d/%m/%y %R", "%m-%d-%y %R", "%y/%m/%d %R", "%y.%m.%d %R"}) {
+    EXPECT_EQ(times_of_file(local_texts(night, format)).seconds, night) << format;
+    EXPECT_EQ(times_of_file(backwards(local_texts(night, format))).seconds, night) << format;
+    EXPECT_EQ(times_of_messages(local_texts(night, format), 3600, night[0]).seconds, night) << format;
+  }
+  EXPECT_EQ(times_of_file({"26/02/13 10:00"}).problem,
+            "f.csv:2: '26/02/13 10:00' may have the day or the year first: set `dates: day-first` or `dates: year-first`");
+  EXPECT_EQ(times_of_file(local_texts(day, "%y/%m/%d %R"), {.dates = DateOrder::kYearFirst}).seconds, day);
+  EXPECT_EQ(times_of_file(local_texts(day, "%d.%m.%y %R")).seconds, day);
+  EXPECT_EQ(times_of_file({"13/02/24", "14/02/24"}).seconds, every(86'400, kWinter + 11 * 86'400, kWinter + 12 * 86'400));
+  EXPECT_THAT(times_of_file({"01/01/2024", "01/02/2024"}).problem, testing::HasSubstr("the day or the month first"));
+  EXPECT_THAT(times_of_file({"13/02/2024", "02/14/2024"}).problem,
+              testing::HasSubstr("f.csv:3: '02/14/2024' does not have the day"));
+}
+
+TEST_F(SourceTimes, UptimeIsNoDate) {
+  const Texts crossing = numbers(999'999'500, 250, 4), beyond = numbers(1'200'000'000, 250, 4);
+  EXPECT_EQ(times_of_file(crossing).dated, "uuuu");
+  EXPECT_EQ(times_of_messages(crossing, 0.25).dated, "uuuu");
+  EXPECT_EQ(times_of_messages(beyond, 0.25).dated, "uuuu");
+  EXPECT_THAT(times_of_file(beyond).problem, testing::HasSubstr("or an uptime in milliseconds: set `clock: unix`"));
+  EXPECT_EQ(times_of_file(beyond, {.clock = ClockKind::kUnix}).dated, "dddd");
+  EXPECT_EQ(times_of_file(beyond, {.clock = ClockKind::kUptime, .time_unit_ms = 1}).seconds.at(1), 1'200'000.25);
+  EXPECT_EQ(times_of_file(beyond, {}, "time_ms").seconds.at(1), 1'200'000.25);
+  EXPECT_EQ(times_of_file(numbers(1'200'000'000, 60, 4)).dated, "dddd");
+  EXPECT_EQ(times_of_messages({"5", "6", "1729990800", "1729990801"}).dated, "uudd") << "a clock that is set after the start";
+}
+
+TEST_F(SourceTimes, ArrivalsCorrectTheUnitOnce) {
+  for (const std::int64_t first : {5000, 1'700'000'000}) {
+    const Times times = times_of_messages(numbers(first, 1000, 5), 1);
+    EXPECT_TRUE(times.dated.ends_with("uuu") && std::ranges::is_sorted(times.seconds)) << first;
+    EXPECT_NEAR(times.seconds.at(4) - times.seconds.at(3), 1, 1e-3) << first;
+  }
+  EXPECT_EQ(times_of_messages(numbers(1'700'000'000, 900, 9), 1).dated, "ddddddddd") << "a replay";
+}
+
+TEST_F(SourceTimes, SettingsAreWrittenAsTheyAreRead) {
+  const ReadingFormat format{.dates = DateOrder::kYearFirst,
+                             .clock = ClockKind::kUptime,
+                             .time_unit_ms = 1e-3,
+                             .zone_minutes = -210,
+                             .repeated_hour = RepeatedHour::kSecond};
+  const ReadingRules rules{.on_invalid = OnInvalid::kJoin, .max_age = Millis(90'000)};
+  std::string text;
+  for (const auto& [key, value] : reading_keys_of(format, rules)) text += key + ": " + value + "\n";
+  const auto yaml = parse_yaml(text, "keys");
+  auto map = yaml->map();
+  ReadingFormat read_format;
+  ReadingRules read_rules;
+  ASSERT_TRUE(read_reading_keys(*map, read_format, read_rules)) << text;
+  EXPECT_TRUE(read_format == format && read_rules == rules) << text;
+}
+
+}  // namespace
+}  // namespace tideline::series

@@ -1,0 +1,160 @@
+#include "core/series/time_survey.h"
+
+#include <algorithm>
+#include <cmath>
+#include <functional>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/text.h"
+#include "core/series/cells.h"
+#include "core/series/number_clock.h"
+
+namespace tideline::series {
+namespace {
+
+// Timers in milliseconds count in fifties, give or take a little, and loggers in seconds count in minutes.
+bool is_timer_step(double step) {
+  constexpr double kJitter = 2;
+  return step >= 50 - kJitter && std::abs(std::remainder(step, 50)) <= kJitter && std::abs(std::remainder(step, 60)) > kJitter;
+}
+
+}  // namespace
+
+TimeSurvey::TimeSurvey(const ReadingFormat& format, const ReadingArrival& arrival, DateOrders orders)
+    : format_(&format), is_live_(arrival.at.has_value()), wall_ms_(arrival.wall_ms), orders_(orders) {}
+
+void TimeSurvey::refuse(std::string why, std::size_t line) {
+  if (!refusal_) refusal_ = Place{std::move(why), line};
+}
+
+void TimeSurvey::count_step(double step) {
+  if (step != 0) ++(step > 0 ? rises_ : falls_);
+}
+
+void TimeSurvey::add(const Reading& reading) {
+  ++count_;
+  if (!reading.written) return;
+  const std::size_t key = std::hash<std::string>()(reading.sensor);
+  Sensor unfollowed;
+  Sensor& sensor = sensors_.size() < kClockSensorsMax || sensors_.contains(key) ? sensors_[key] : unfollowed;
+  if (reading.written->number)
+    add_number(sensor, reading);
+  else if (const auto cell = parse_time_cell(reading.written->text, format_->dates))
+    add_cell(sensor, *cell, reading);
+}
+
+void TimeSurvey::add_number(Sensor& sensor, const Reading& reading) {
+  const double number = *reading.written->number;
+  const std::optional<double> before = std::exchange(sensor.number, number);
+  if (!before) return;
+  count_step(number - *before);
+  if (format_->clock != ClockKind::kUnknown || !is_continuous(*before, number)) return;
+  const double unit_ms = format_->time_unit_ms > 0 ? format_->time_unit_ms : reading.written->unit_ms;
+  const NumberFormat suggested = format_of_number(number, ClockKind::kUnknown, unit_ms);
+  sensor.is_uptime = sensor.is_uptime || suggested.is_date != format_of_number(*before, ClockKind::kUnknown, unit_ms).is_date;
+  if (unit_ms > 0 || suggested != NumberFormat{1e3, true} || !is_unlikely_date(1e3 * number) || number == *before) return;
+  if (unlikely_steps_++ == 0) first_unlikely_ = {reading.written->text, reading.line};
+  timer_steps_ += is_timer_step(std::abs(number - *before)) ? 1U : 0U;
+}
+
+void TimeSurvey::add_cell(Sensor& sensor, const TimeCell& cell, const Reading& reading) {
+  const std::string& text = reading.written->text;
+  std::optional<TimeCell> previous = std::exchange(sensor.cell, cell);
+  if (previous && previous->kind != cell.kind) previous.reset();
+  if (cell.kind == TimeCell::Kind::kTimeOfDay) {
+    // A long step may have gone either way round the clock.
+    const double step = previous ? std::remainder(*cell.ms[0] - *previous->ms[0], cell.period_ms) : 0;
+    return count_step(std::abs(step) < cell.period_ms / 4 ? step : 0);
+  }
+  if (!orders_.narrow(cell, previous, wall_ms_)) return refuse(orders_.why_unfit(text), reading.line);
+  for (std::size_t other = 0; other < ambiguous_.size(); ++other) {
+    const auto &one = cell.ms[(other + 1) % 3], &two = cell.ms[(other + 2) % 3];
+    if (!ambiguous_[other] && one && two && one != two) ambiguous_[other] = {cell, {text, reading.line}};
+  }
+  const std::optional<double> ms = orders_.choose(cell);
+  if (!ms) return;
+  const std::optional<Moments> moments = moments_of(cell, *ms, format_->zone_minutes);
+  if (!moments) return refuse(why_skipped(text), reading.line);
+  const std::optional<double> before_ms = std::exchange(sensor.ms, moments->first_ms);
+  // A run cannot span the hours of two years.
+  const bool is_same_hour = sensor.run && moments->is_repeated() && std::abs(moments->first_ms - *before_ms) < kDayMs;
+  if (sensor.run && !is_same_hour) runs_[*std::exchange(sensor.run, std::nullopt)].after_ms = moments->first_ms;
+  if (before_ms) count_step(moments->first_ms - *before_ms);
+  if (!moments->is_repeated()) return;
+  if (!is_same_hour) {
+    sensor.run = runs_.size();
+    runs_.push_back({.first = {text, reading.line}, .before_ms = before_ms});
+  }
+  runs_[*sensor.run].readings.emplace_back(count_ - 1, *moments);
+}
+
+bool TimeSurvey::needs_repeat() const {
+  const auto is_settled = [&](const auto& entry) { return !entry || orders_.choose(entry->first); };
+  return std::ranges::any_of(ambiguous_, [](const auto& entry) { return entry.has_value(); }) &&
+         std::ranges::all_of(ambiguous_, is_settled);
+}
+
+std::optional<std::size_t> TimeSurvey::first_pass_of(const RepeatedRun& run) {
+  const auto& readings = run.readings;
+  // The clock was set back at the longest step back; shorter ones are readings out of order.
+  std::size_t longest = 0;
+  double longest_ms = 0;
+  for (std::size_t i = 1; i < readings.size(); ++i) {
+    const double back_ms = readings[i - 1].second.first_ms - readings[i].second.first_ms;
+    if (back_ms <= longest_ms) continue;
+    longest = i;
+    longest_ms = back_ms;
+  }
+  if (longest > 0) return longest;
+  const Moments &first = readings.front().second, &last = readings.back().second;
+  const double shift_ms = first.second_ms - first.first_ms;
+  const auto within = [](double from_ms, double to_ms, double limit_ms) {
+    return to_ms >= from_ms && to_ms - from_ms <= limit_ms;
+  };
+  const auto follows = [&](double limit_ms) { return run.before_ms && within(*run.before_ms, first.first_ms, limit_ms); };
+  const auto precedes = [&](double limit_ms) { return run.after_ms && within(last.second_ms, *run.after_ms, limit_ms); };
+  // Hourly readings have the same time twice.
+  if (readings.size() == 2 && first.first_ms == last.first_ms && !follows(shift_ms / 2) && !precedes(shift_ms / 2)) return 1;
+  // Only one pass was recorded: the one that adjoins the other readings.
+  if (follows(shift_ms) == precedes(shift_ms)) return std::nullopt;
+  return follows(shift_ms) ? readings.size() : 0;
+}
+
+Status TimeSurvey::finish(std::string_view name) {
+  for (const auto& entry : ambiguous_)
+    if (entry && !orders_.choose(entry->first))
+      refuse(orders_.why_ambiguous(entry->first, entry->second.text), entry->second.line);
+  for (RepeatedRun& run : runs_) {
+    if (is_newest_first()) {
+      std::ranges::reverse(run.readings);
+      std::swap(run.before_ms, run.after_ms);
+    }
+    const std::optional<std::size_t> first_pass = first_pass_of(run);
+    // Earlier messages of a live source may still decide.
+    if (!first_pass && !is_live_ && format_->repeated_hour == RepeatedHour::kUnknown)
+      refuse(why_repeated(run.first.text), run.first.line);
+    for (std::size_t i = 0; first_pass && i < run.readings.size(); ++i)
+      passes_[run.readings[i].first] = i < *first_pass ? RepeatedHour::kFirst : RepeatedHour::kSecond;
+  }
+  const bool has_uptime = std::ranges::any_of(sensors_, [](const auto& entry) { return entry.second.is_uptime; });
+  if (!is_live_ && !has_uptime && unlikely_steps_ >= 2 && 5 * timer_steps_ > 4 * unlikely_steps_)
+    refuse(fmt::format("'{}' may be a Unix time in seconds or an uptime in milliseconds: set `clock: unix`, or `clock: uptime` "
+                       "with `time_unit: ms`",
+                       printable(first_unlikely_.text)),
+           first_unlikely_.line);
+  return refusal_ ? at_line({ErrorCode::kInvalidArgument, refusal_->text}, name, refusal_->line) : Status();
+}
+
+bool TimeSurvey::is_uptime(const std::string& sensor) const {
+  const auto found = sensors_.find(std::hash<std::string>()(sensor));
+  return found != sensors_.end() && found->second.is_uptime;
+}
+
+RepeatedHour TimeSurvey::pass_of(std::size_t index) const {
+  const auto found = passes_.find(index);
+  return found == passes_.end() ? RepeatedHour::kUnknown : found->second;
+}
+
+}  // namespace tideline::series
