@@ -27,6 +27,36 @@ constexpr double kSetBackMsMin = 10 * 60'000;
 // A text with the newest reading first is parsed once for each part of this size.
 constexpr std::size_t kReversedBytesMax = 128 << 20;
 
+std::size_t bytes_of(const Reading& reading) {
+  std::size_t bytes = sizeof(Reading) + reading.values.size() * sizeof(double) + reading.sensor.size() + reading.why.size();
+  for (const std::string& label : reading.labels) bytes += sizeof(std::string) + label.size();
+  return bytes + (reading.written ? reading.written->text.size() : 0);
+}
+
+// Gives the readings last to first, with their positions; those that share a time keep their order. `part_starts`: from 0.
+Status walk_backwards(const SourceClock::Walk& walk, const std::vector<std::size_t>& part_starts, std::size_t count,
+                      const std::function<bool(const Reading&, std::size_t)>& take) {
+  for (std::size_t part = part_starts.size(), end = count; part-- > 0; end = part_starts[part]) {
+    const std::size_t begin = part_starts[part];
+    std::vector<Reading> readings;
+    readings.reserve(end - begin);
+    std::size_t index = 0;
+    TIDELINE_CHECK_OK(walk([&](const Reading& reading) {
+      if (index >= begin) readings.push_back(reading);
+      return ++index < end;
+    }));
+    for (std::size_t batch = readings.size(), batch_end = batch; batch-- > 0;) {
+      if (batch > 0 && readings[batch].shares_time) continue;
+      for (std::size_t i = batch; i < batch_end; ++i)
+        if (!take(readings[i], begin + i)) return {};
+      batch_end = batch;
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
 // What is known of the times of one sensor.
 struct SensorClock {
   DateOrders orders;  // those of the entry without a sensor's name hold for all sensors of a topic or text
@@ -64,36 +94,6 @@ struct SensorClock {
                                                                                            : RepeatedHour::kFirst;
   }
 };
-
-std::size_t bytes_of(const Reading& reading) {
-  std::size_t bytes = sizeof(Reading) + reading.values.size() * sizeof(double) + reading.sensor.size() + reading.why.size();
-  for (const std::string& label : reading.labels) bytes += sizeof(std::string) + label.size();
-  return bytes + (reading.written ? reading.written->text.size() : 0);
-}
-
-// Gives the readings last to first, with their positions; those that share a time keep their order. `part_starts`: from 0.
-Status walk_backwards(const SourceClock::Walk& walk, const std::vector<std::size_t>& part_starts, std::size_t count,
-                      const std::function<bool(const Reading&, std::size_t)>& take) {
-  for (std::size_t part = part_starts.size(), end = count; part-- > 0; end = part_starts[part]) {
-    const std::size_t begin = part_starts[part];
-    std::vector<Reading> readings;
-    readings.reserve(end - begin);
-    std::size_t index = 0;
-    TIDELINE_CHECK_OK(walk([&](const Reading& reading) {
-      if (index >= begin) readings.push_back(reading);
-      return ++index < end;
-    }));
-    for (std::size_t batch = readings.size(), batch_end = batch; batch-- > 0;) {
-      if (batch > 0 && readings[batch].shares_time) continue;
-      for (std::size_t i = batch; i < batch_end; ++i)
-        if (!take(readings[i], begin + i)) return {};
-      batch_end = batch;
-    }
-  }
-  return {};
-}
-
-}  // namespace
 
 struct SourceClock::State {
   ReadingFormat format;
