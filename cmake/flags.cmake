@@ -10,6 +10,8 @@ target_compile_options(tideline_flags INTERFACE -fPIC $<$<CXX_COMPILER_ID:GNU>:-
 target_compile_options(tideline_flags INTERFACE $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=524288>)
 # Without a time stamp, clang's precompiled header is the same in every build, so ccache can reuse what was compiled with it.
 target_compile_options(tideline_flags INTERFACE "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")
+# It would report a function that libstdc++ 12 deprecates and then uses in std::stable_sort.
+target_compile_options(tideline_flags INTERFACE $<$<CXX_COMPILER_ID:Clang>:-Wno-deprecated-declarations>)
 # mold links the many test programs in a fraction of the time. Packages and embedders keep the system's linker.
 if(NOT TIDELINE_OPTIMISE STREQUAL "all")
   include(CheckLinkerFlag)
