@@ -11,7 +11,7 @@
 #include "core/platform/files.h"
 #include "hub_models.h"
 #include "metrics_option.h"
-#include "models/load/config_beside.h"
+#include "models/load/config_lookup.h"
 #include "planning/choose/read_inputs.h"
 #include "trust_option.h"
 
@@ -73,7 +73,8 @@ Result<frigate::ServiceOptions> detector_options(const DetectorArguments& argume
   if (arguments.model.empty()) return options;
   options.model = frigate::ModelPaths{arguments.model, arguments.config};
   TIDELINE_CHECK_OK(fetch_model(context, options.model->model));
-  if (arguments.config.empty()) options.model->config = config_beside(options.model->model);
+  options.model->config = find_config(options.model->model, arguments.config).file;
+  options.model->is_config_found = arguments.config.empty();
   return options;
 }
 

@@ -139,7 +139,7 @@ Status run(LocalArguments arguments, Context& context) {
   if (!chosen.why_not.empty()) return Error{ErrorCode::kInfeasible, describe(chosen.why_not)};
   TIDELINE_TRY(const std::vector<PlanAnswer> fixed, fixed_plans(arguments.compare, file, chosen));
   print_choice(context, chosen);
-  TIDELINE_TRY(const auto second, SecondRun::plan(context, arguments.run, loaded, file, inputs.find_profiles));
+  TIDELINE_TRY(const auto second, SecondRun::plan(context, arguments.run, loaded, chosen, file, inputs.find_profiles));
   const auto transport = make_tcp_transport({});
   std::string emulation;
   // Each run has new nodes and its own replay of the trace.

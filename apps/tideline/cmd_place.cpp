@@ -11,7 +11,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "models/hub/reference.h"
-#include "models/load/unused_noise.h"
+#include "models/load/config_lookup.h"
 #include "overwriting.h"
 #include "place_network.h"
 #include "planning/fleet/fleet_loader.h"

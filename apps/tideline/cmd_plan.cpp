@@ -11,7 +11,7 @@
 #include "hub_models.h"
 #include "missing_profiles.h"
 #include "model_options.h"
-#include "models/load/unused_noise.h"
+#include "models/load/config_lookup.h"
 #include "plan_group.h"
 #include "plan_page.h"
 #include "plan_print.h"

@@ -26,8 +26,8 @@
 #include "hub_models.h"
 #include "model_options.h"
 #include "models/engine/devices.h"
+#include "models/load/config_lookup.h"
 #include "models/load/unsplit.h"
-#include "models/load/unused_noise.h"
 #include "models/load/variants.h"
 #include "planning/choose/measure_model.h"
 #include "planning/choose/tile_offer.h"
@@ -64,6 +64,7 @@ struct ProfileArguments {
   bool background = false;
   std::string cluster;             // its nodes measure; empty: this host does
   std::vector<std::string> nodes;  // of the cluster; empty: all
+  std::string keep_on_source;
 };
 
 // The codecs to measure.
@@ -361,7 +362,8 @@ Status profile_on_nodes(Context& context, const ProfileArguments& arguments, Mil
                                  .cluster = arguments.cluster,
                                  .nodes = arguments.nodes,
                                  .codecs = arguments.codecs.empty() ? std::vector<std::string>() : std::move(codecs),
-                                 .time = time});
+                                 .time = time,
+                                 .keep_on_source = arguments.keep_on_source});
 }
 
 Status profile(Context& context, ProfileArguments arguments) {
@@ -371,6 +373,7 @@ Status profile(Context& context, ProfileArguments arguments) {
   if (!arguments.cluster.empty()) return profile_on_nodes(context, arguments, time);
   if (context.credentials) CLI::refuse("--trust", "needs --cluster FILE");
   if (!arguments.nodes.empty()) CLI::refuse("--node", "needs --cluster FILE");
+  if (!arguments.keep_on_source.empty()) CLI::refuse("--keep-on-source", "needs --cluster FILE");
   TIDELINE_TRY(const std::vector<std::string> codecs, codecs_of(arguments));
   if (arguments.background) return profile_in_background(context, arguments, time, codecs);
   if (arguments.predict.empty() && !arguments.predictor.empty())
@@ -498,6 +501,10 @@ void add_profile_command(CLI::App& app, Context& context) {
                    "where run, plan and fleet find them")
       ->type_name("FILE");
   command->add_option("--node", arguments->nodes, "With --cluster: only this node (repeatable)")->type_name("NAME")->take_all();
+  command
+      ->add_option("--keep-on-source", arguments->keep_on_source,
+                   "With --cluster: as for `run`. Only the source gets --input; the other nodes get a synthetic sample")
+      ->type_name("BLOCKS");
   add_device_option(*command, arguments->device)->excludes("--cluster")->excludes("--predict");
   command->add_flag("--background", arguments->background,
                     "Run at the lowest CPU priority; print progress lines instead of tables");

@@ -8,8 +8,8 @@
 #include "found_config.h"
 #include "missing_profiles.h"
 #include "model_options.h"
+#include "models/load/config_lookup.h"
 #include "models/load/multi_view.h"
-#include "models/load/unused_noise.h"
 #include "planning/choose/read_inputs.h"
 #include "run_answers.h"
 #include "run_page.h"
@@ -53,7 +53,7 @@ Status run(RunArguments arguments, Context& context) {
   if (!chosen.why_not.empty()) return Error{ErrorCode::kInfeasible, describe(chosen.why_not)};
   print_choice(context, chosen);
   TIDELINE_TRY(const auto second,
-               SecondRun::plan(context, arguments, loaded, as_read, profiles_of_nodes(context, arguments.cluster)));
+               SecondRun::plan(context, arguments, loaded, chosen, as_read, profiles_of_nodes(context, arguments.cluster)));
   const auto transport = make_node_transport(context.credentials);
   std::shared_ptr<void> second_deployed;
   if (second) {

@@ -105,7 +105,7 @@ Status run_serve(const ServeArguments& arguments, Context& context) {
     TIDELINE_TRY(hosts.proxy, http::parse_public_url(arguments.public_url, "--public-url"));
   }
   const auto drain = std::chrono::ceil<std::chrono::milliseconds>(std::min<Millis>(options.deployment.timeout, kServeDrainMax));
-  TIDELINE_TRY(serve::Repository repository, serve::scan_repository(arguments.models));
+  TIDELINE_TRY(serve::Repository repository, serve::scan_repository(arguments.models, !arguments.cluster.empty()));
   serve::InferenceService service(std::move(repository), options, std::move(hosts), context.credentials);
   // It listens while the models load, so that liveness probes pass. Its destructor drains.
   TIDELINE_TRY(const auto server,

@@ -14,7 +14,7 @@
 #include "core/platform/temp_folder.h"
 #include "hub_models.h"
 #include "model_options.h"
-#include "models/load/unused_noise.h"
+#include "models/load/config_lookup.h"
 #include "models/zoo/zoo.h"
 #include "page_file.h"
 #include "plan_question.h"

@@ -9,7 +9,7 @@
 #include "core/report/table.h"
 #include "found_config.h"
 #include "model_options.h"
-#include "models/load/unused_noise.h"
+#include "models/load/config_lookup.h"
 #include "models/tiles/tiling.h"
 #include "planning/choose/read_inputs.h"
 #include "planning/choose/tiled_choice.h"

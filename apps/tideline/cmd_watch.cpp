@@ -24,7 +24,7 @@
 #include "models/autoconfig/reading.h"
 #include "models/hub/reference.h"
 #include "models/hub/resolve.h"
-#include "models/load/config_beside.h"
+#include "models/load/config_lookup.h"
 #include "net/http/security.h"
 #include "run_answers.h"
 #include "runtime/camera/first_frame.h"
@@ -211,7 +211,9 @@ Status run_watch(Context& context, const WatchArguments& arguments) {
   TIDELINE_CHECK_OK(watch::export_secrets(site.secrets));
   site.config = absolute_path_of(arguments.config);
   if (site.config.empty() && !hub::is_reference(arguments.model)) {
-    site.config = absolute_path_of(config_beside(arguments.model));
+    const ConfigLookup found = find_config(arguments.model);
+    if (!found.noise) print_note(context, found.noise.error().message);
+    site.config = absolute_path_of(found.file);
     if (!site.config.empty()) print_note(context, fmt::format("using {}; --config selects another", printable(site.config, 400)));
   }
   for (const watch::Source& source : site.sources)

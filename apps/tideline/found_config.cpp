@@ -10,9 +10,9 @@
 #include "model_options.h"
 #include "models/autoconfig/reading.h"
 #include "models/input/picture_files.h"
+#include "models/load/config_lookup.h"
 #include "models/load/configured.h"
 #include "models/load/inputs.h"
-#include "models/load/unused_noise.h"
 
 namespace tideline::app {
 namespace {

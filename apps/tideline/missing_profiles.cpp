@@ -56,7 +56,8 @@ FindProfiles finder(const Context& context, const std::string& cluster_file, boo
     const SiteProfileOptions options{.folder = folder,
                                      .time = Millis{arguments.profile_seconds * 1e3},
                                      .codecs = arguments.codecs,
-                                     .may_be_short = refine != nullptr && arguments.profile_seconds > kWaitedSecondsMax};
+                                     .may_be_short = refine != nullptr && arguments.profile_seconds > kWaitedSecondsMax,
+                                     .policy = arguments.policy};
     const auto transport = make_node_transport(context.credentials);
     const auto found = is_local ? local_profiles(cluster, nodes, loaded, options, control)
                                 : site_profiles(cluster, nodes, arguments.model, loaded, *transport, options, control);
@@ -154,7 +155,8 @@ Result<AddedProfiles> add_missing_profiles(const Context& context, fleet::Fleet&
     const SiteProfileOptions options{.folder = folder,
                                      .time = Millis{seconds * 1e3},
                                      .codecs = {missing.codecs.begin(), missing.codecs.end()},
-                                     .may_be_short = profiling == Profiling::kToStart && seconds > kWaitedSecondsMax};
+                                     .may_be_short = profiling == Profiling::kToStart && seconds > kWaitedSecondsMax,
+                                     .policy = fleet::sample_policy_of(fleet, m)};
     TIDELINE_TRY(
         const std::vector<SiteProfile> found,
         profiling == Profiling::kLocal

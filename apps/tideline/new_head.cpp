@@ -12,7 +12,7 @@
 #include "found_config.h"
 #include "hub_models.h"
 #include "model_options.h"
-#include "models/load/config_beside.h"
+#include "models/load/config_lookup.h"
 #include "models/load/configured.h"
 #include "overwriting.h"
 #include "train_job.h"
@@ -132,7 +132,7 @@ Status run_new_head(const Context& context, const NewHeadArguments& arguments, s
   TIDELINE_CHECK_OK(fetch_model(context, model));
   ModelArguments given{.model = model, .config = arguments.config, .threads = request.threads, .needs_labels = false};
   if (given.config.empty()) {
-    given.config = config_beside(model);
+    given.config = find_config(model).file;
     if (!given.config.empty())
       print_note(context, fmt::format("using {}; --config selects another", printable(given.config, 400)));
   }

@@ -11,6 +11,7 @@
 #include "core/platform/files.h"
 #include "model_options.h"
 #include "models/load/variants.h"
+#include "planning/choose/choose.h"
 #include "planning/choose/read_inputs.h"
 #include "planning/profile/profile.h"
 #include "trust_option.h"
@@ -33,6 +34,17 @@ Result<std::vector<std::size_t>> nodes_of(const Cluster& cluster, const std::vec
   return nodes;
 }
 
+Result<SourcePolicy> sample_policy_of(const std::string& keep_on_source, const Chain& chain, const Cluster& cluster) {
+  std::vector<std::string> blocks;
+  blocks.reserve(chain.blocks.size());
+  for (const Block& block : chain.blocks) blocks.push_back(block.name);
+  Question question;
+  TIDELINE_CHECK_OK(keep_blocks(keep_on_source, blocks, question));
+  const std::uint32_t kept = question.keep_on_source.value_or(0);
+  if (kept > 0) TIDELINE_CHECK_OK(check_source_is_meant(cluster));
+  return SourcePolicy{.kept_blocks = kept, .sources = {static_cast<std::size_t>(cluster.source)}};
+}
+
 }  // namespace
 
 Status profile_nodes(Context& context, const ProfileNodesArguments& arguments) {
@@ -42,8 +54,12 @@ Status profile_nodes(Context& context, const ProfileNodesArguments& arguments) {
   TIDELINE_CHECK_OK(load_variants(loaded, arguments.model, 0, StepBar(context).control()));
   note_made_up(context, loaded.made_up_inputs);
   print_note(context, loaded.width_note);
-  const SiteProfileOptions options{
-      .folder = profiles_folder(arguments.cluster), .time = arguments.time, .codecs = arguments.codecs, .anew = true};
+  TIDELINE_TRY(const SourcePolicy policy, sample_policy_of(arguments.keep_on_source, loaded.chain, cluster));
+  const SiteProfileOptions options{.folder = profiles_folder(arguments.cluster),
+                                   .time = arguments.time,
+                                   .codecs = arguments.codecs,
+                                   .anew = true,
+                                   .policy = policy};
   const auto transport = make_node_transport(context.credentials);
   TIDELINE_TRY(std::vector<SiteProfile> found,
                site_profiles(cluster, nodes, arguments.model, loaded, *transport, options, StepBar(context).control()));

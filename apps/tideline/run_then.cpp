@@ -11,10 +11,9 @@
 #include "core/base/text.h"
 #include "core/image/stored_png.h"
 #include "core/platform/files.h"
-#include "models/load/config_beside.h"
+#include "models/load/config_lookup.h"
 #include "models/load/configured.h"
 #include "models/load/sample_picture.h"
-#include "models/load/unused_noise.h"
 
 namespace tideline::app {
 namespace {
@@ -82,17 +81,17 @@ Result<std::string> write_sample_crop(const TempFolder& folder) {
 }
 
 Result<std::unique_ptr<SecondRun>> SecondRun::plan(const Context& context, const RunArguments& arguments,
-                                                   const LoadedModel& first, Cluster cluster, FindProfiles find_profiles) {
+                                                   const LoadedModel& first, const PlanAnswer& first_plan, Cluster cluster,
+                                                   FindProfiles find_profiles) {
   const ThenArguments& then = arguments.then;
   if (then.model.empty()) return std::unique_ptr<SecondRun>();
   const auto failure = [](const Error& error) { return with_context(error, "--then"); };
   if (const Status fits = cascade::check_first_model(first, then.crops); !fits) return failure(fits.error());
   TIDELINE_TRY(const TempFolder folder, TempFolder::make("tideline-then"));
   PlanInputArguments inputs;
-  inputs.model = {.model = then.model,
-                  .config = then.config.empty() ? config_beside(then.model) : then.config,
-                  .threads = arguments.inputs.model.threads};
-  if (const Status used = check_noise_is_used(then.model, inputs.model.config); !used) return failure(used.error());
+  const ConfigLookup config = find_config(then.model, then.config);
+  if (!config.noise) return failure(config.noise.error());
+  inputs.model = {.model = then.model, .config = config.file, .threads = arguments.inputs.model.threads};
   inputs.profile_seconds = arguments.inputs.profile_seconds;
   inputs.find_profiles = std::move(find_profiles);
   TIDELINE_TRY(inputs.model.input, write_sample_crop(folder));
@@ -115,8 +114,8 @@ Result<std::unique_ptr<SecondRun>> SecondRun::plan(const Context& context, const
   const bool limits_leakage = arguments.choice.question.limits.leakage.value_or(1) < 1;
   if (limits_leakage && !then.cuts.empty())
     return failure({ErrorCode::kInvalidArgument, "--limit leakage keeps the second model on the source: leave out --then-cuts"});
-  if (limits_leakage) inputs.measures_here = true;
-  if (limits_leakage || (then.cuts.empty() && !arguments.choice.keep_on_source.empty() && arguments.choice.keep_on_source != "0"))
+  const bool keeps_blocks = arguments.choice.keep_on_source.find_first_not_of('0') != std::string::npos;
+  if (limits_leakage || (then.cuts.empty() && keeps_blocks))
     choice.keep_on_source = std::to_string(second->loaded_.chain.block_count());
   const bool lacks_noise = first.chain.noise && !second->loaded_.chain.noise;
   if ((limits_leakage || lacks_noise) && std::ranges::any_of(second->loaded_.gates, is_shared_cache))
@@ -135,6 +134,16 @@ Result<std::unique_ptr<SecondRun>> SecondRun::plan(const Context& context, const
   auto chosen = choose_plan(choice, inputs, &second->loaded_, cluster, StepBar(context).control());
   if (!chosen) return failure(chosen.error());
   if (!chosen->why_not.empty()) return failure({ErrorCode::kInfeasible, describe(chosen->why_not)});
+  // Cuts of the user's own may send the crops' features, and their pixels only if those of the frame may leave too.
+  if (const std::uint32_t kept = first_plan.question.keep_on_source.value_or(0); keeps_blocks && !then.cuts.empty()) {
+    const std::uint32_t steps = second->loaded_.chain.input_cut();
+    TIDELINE_TRY(const KeptInputs inputs_kept, keep_inputs(second->loaded_.chain, inputs.model.config,
+                                                           kept > first.chain.input_cut() ? steps + 1 : std::min(kept, steps)));
+    chosen->question.keep_on_source = inputs_kept.blocks;
+    const SourcePolicy policy{.kept_blocks = inputs_kept.blocks};
+    if (const Status stays = policy.check_plan(chosen->plan, cluster, second->loaded_.chain); !stays)
+      return with_context(stays.error(), "--then-cuts would send the crops despite --keep-on-source");
+  }
   second->chosen_ = std::move(*chosen);
   print_note(context, fmt::format("the second model runs on {}{}", nodes_of_second(second->chosen_.plan),
                                   arguments.settings.verify ? "; --verify checks only the first" : ""));
@@ -146,7 +155,10 @@ Result<std::shared_ptr<void>> SecondRun::deploy(const Context& context, const Cl
   const auto deployed = std::make_shared<DeployedSecond>();
   const auto timeout = std::chrono::duration_cast<Nanos>(std::min<Millis>(settings.timeout, limits::kRequestDeadlineMax));
   TIDELINE_TRY(deployed->executor, ModelExecutor::make(loaded_, cluster, transport,
-                                                       {.connect_timeout = timeout, .fetches = true, .has_one_camera = false}));
+                                                       {.connect_timeout = timeout,
+                                                        .fetches = true,
+                                                        .has_one_camera = false,
+                                                        .policy = {.kept_blocks = chosen_.question.keep_on_source.value_or(0)}}));
   if (settings.adapts) {
     DeployReport report;
     TIDELINE_TRY(deployed->adaptive,

@@ -1,7 +1,7 @@
 // `--then` of `run` and `local run`: a second model on the crops of the first one's boxes, planned on the same cluster
 // (docs/guides/second-model.md).
 //
-//   TIDELINE_TRY(const auto second, SecondRun::plan(context, arguments, loaded, cluster, find_profiles));
+//   TIDELINE_TRY(const auto second, SecondRun::plan(context, arguments, loaded, chosen, cluster, find_profiles));
 //   TIDELINE_TRY(const auto deployed, second->deploy(context, cluster, transport, settings));
 //   ...   // run_requests()
 //   second->finish(context);
@@ -32,7 +32,7 @@ class SecondRun {
  public:
   // Loads and plans the model. Null without --then. `cluster`: as it was read.
   static Result<std::unique_ptr<SecondRun>> plan(const Context& context, const RunArguments& arguments, const LoadedModel& first,
-                                                 Cluster cluster, FindProfiles find_profiles);
+                                                 const PlanAnswer& first_plan, Cluster cluster, FindProfiles find_profiles);
   // Sets settings.then, for as long as the result is kept. That must not outlive this, `transport` or the nodes.
   Result<std::shared_ptr<void>> deploy(const Context& context, const Cluster& cluster, Transport& transport,
                                        RunSettings& settings);

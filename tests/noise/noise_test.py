@@ -318,6 +318,10 @@ class Plans(Case):
         run = "run boxes.onnx --config boxes.yaml --cluster site.yaml --input black.png --cuts 5 -n 1 --then trained.onnx"
         self.refused(run, "no noise is added")
         self.refused(f"{run} --then-config shared.yaml", "could probe")
+        self.write("boxes.yaml", {**image, "output": {"steps": [{"boxes": boxes}]}})
+        self.write("plain.yaml", image)
+        kept = run.replace("--cuts 5", "--keep-on-source front --profile-time 0.1")
+        self.refused(f"{kept} --then-config plain.yaml --then-cuts 3", "would send the crops")
 
     def test_fail_over_keeps_the_input_from_every_server(self):
         self.start_site(["camera"], ["one", "two"])

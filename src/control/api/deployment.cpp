@@ -14,11 +14,11 @@
 #include "core/platform/host.h"
 #include "models/engine/engine_rules.h"
 #include "models/hub/resolve.h"
+#include "models/load/config_lookup.h"
 #include "models/load/inputs.h"
 #include "models/load/load.h"
 #include "models/load/multi_view.h"
 #include "models/load/unsplit.h"
-#include "models/load/unused_noise.h"
 #include "models/load/variants.h"
 #include "net/authority/renewer.h"
 #include "net/transport/tls.h"
@@ -135,8 +135,10 @@ FindProfiles profile_on_nodes(const std::string& cluster_file, Transport& transp
   return [folder = profiles_folder(cluster_file), &transport, &notes](
              const Cluster& cluster, const std::vector<std::size_t>& nodes, const PlanInputArguments& arguments,
              const LoadedModel& loaded, const Control& control) -> Result<std::vector<std::string>> {
-    const SiteProfileOptions options{
-        .folder = folder, .time = Millis{arguments.profile_seconds * 1e3}, .codecs = arguments.codecs};
+    const SiteProfileOptions options{.folder = folder,
+                                     .time = Millis{arguments.profile_seconds * 1e3},
+                                     .codecs = arguments.codecs,
+                                     .policy = arguments.policy};
     const auto found = site_profiles(cluster, nodes, arguments.model, loaded, transport, options, control);
     if (!found && found.error().code == ErrorCode::kCancelled) return found.error();
     const auto note = [&](const Error& error) { notes.push_back(error.message + "; this host was profiled instead"); };
@@ -277,8 +279,9 @@ Result<std::unique_ptr<Deployment::State>> Deployment::State::open_on_cluster(co
   state->prober = std::make_unique<ClusterClient>(*state->transport, cluster, state->timeout);
   state->source = static_cast<std::size_t>(cluster.source);
   state->placed = placement_of(state->chosen);
-  TIDELINE_TRY(state->model,
-               ModelExecutor::make(state->loaded, cluster, *state->transport, executor_options_of(options, state->timeout)));
+  ModelExecutorOptions executor = executor_options_of(options, state->timeout);
+  executor.policy.kept_blocks = state->chosen.question.keep_on_source.value_or(0);
+  TIDELINE_TRY(state->model, ModelExecutor::make(state->loaded, cluster, *state->transport, executor));
   DeployReport report;
   if (options.adapt) {
     TIDELINE_TRY(state->adaptive,

@@ -1,9 +1,13 @@
 #include "control/api/model_files.h"
 
 #include <algorithm>
+#include <cmath>
+#include <cstring>
 #include <filesystem>
+#include <numbers>
 
 #include "core/base/limits.h"
+#include "core/image/image.h"
 #include "core/image/stored_png.h"
 #include "core/platform/files.h"
 #include "core/tensor/npy.h"
@@ -22,11 +26,22 @@ using FileKind = wire::MeasureModel::Kind;
 
 std::string string_of(std::span<const std::byte> bytes) { return {reinterpret_cast<const char*>(bytes.data()), bytes.size()}; }
 
+// Zeros are valid as indices and lengths. Floats vary, or every codec would seem to be exact and to compress them to nothing.
+void overwrite_values(DType dtype, Buffer& data) {
+  std::fill_n(data.data(), data.size(), std::byte{0});
+  if (dtype != DType::kFloat32) return;
+  // The multiples of the golden ratio fill 0 to 1 evenly.
+  for (std::size_t at = 0; at + sizeof(float) <= data.size(); at += sizeof(float)) {
+    const auto value = static_cast<float>(std::fmod(static_cast<double>(at) * std::numbers::phi, 1.0));
+    std::memcpy(data.data() + at, &value, sizeof value);
+  }
+}
+
 class Collecting {
  public:
   Collecting(const ModelArguments& arguments, const LoadedModel& loaded) : arguments_(arguments), loaded_(loaded) {}
 
-  Result<ModelFiles> collect() {
+  Result<ModelFiles> collect(ProfileSample sample) {
     files_.question.shapes = arguments_.shapes;
     add_open_shapes();
     files_.question.cut_width = loaded_.cut_width;
@@ -39,14 +54,14 @@ class Collecting {
     }
     if (!arguments_.config.empty()) {
       TIDELINE_TRY(std::string config, read_file(arguments_.config, limits::kYamlFileBytesMax));
-      if (loaded_.chain.noise) {
+      if (sample == ProfileSample::kSynthetic) {
         TIDELINE_TRY(ModelConfig parsed, parse_model_config(config, arguments_.config));
         constants_ = std::move(parsed.constants);
       }
       // Gates, variants and values change no block, and nodes of earlier releases refuse them.
       add(FileKind::kConfig, "", with_step_size(without_gates(without_variants(without_values(config)))));
     }
-    TIDELINE_CHECK_OK(loaded_.chain.noise ? add_synthetic_sample() : add_sample());
+    TIDELINE_CHECK_OK(sample == ProfileSample::kSynthetic ? add_synthetic_sample() : add_sample());
     TIDELINE_CHECK_OK(add_defaults());
     return std::move(files_);
   }
@@ -98,28 +113,41 @@ class Collecting {
     return {};
   }
 
-  // The sample of a model with noise is as private as its requests, so nodes get only its sizes.
   Status add_synthetic_sample() {
     for (std::size_t i = 0; i < loaded_.sample.size(); ++i) {
       const Tensor& value = loaded_.sample[i];
       if (picture_tensor(loaded_.chain) == i) {
-        TIDELINE_TRY(std::string file, synthetic_picture(loaded_.chain.cuts[1].tensors[i].shape));
-        add(FileKind::kPicture, "", std::move(file));
+        TIDELINE_CHECK_OK(add_synthetic_pictures(i));
         continue;
       }
       if (signal_tensor(loaded_.chain) == i || std::ranges::count(loaded_.made_up_inputs, value.spec.name) > 0) continue;
       Buffer data = Buffer::copy_of(value.data.span());
-      if (std::ranges::count(constants_, value.spec.name, &ConstantSection::input) == 0)
-        std::fill_n(data.data(), data.size(), std::byte{0});
+      if (std::ranges::count(constants_, value.spec.name, &ConstantSection::input) == 0) overwrite_values(value.spec.dtype, data);
       TIDELINE_TRY(std::string npy, write_npy({&value.spec, data.span()}));
       add(FileKind::kValue, value.spec.name, std::move(npy));
     }
     return {};
   }
 
-  // `shape`: height, width and channels.
-  Result<std::string> synthetic_picture(const std::vector<std::int64_t>& shape) const {
-    const auto width = static_cast<std::uint32_t>(shape[1]), height = static_cast<std::uint32_t>(shape[0]);
+  Status add_synthetic_pictures(std::size_t tensor) {
+    const std::uint32_t batch = loaded_.chain.input->batch;
+    if (batch == 1) {
+      const std::vector<std::int64_t>& shape = loaded_.chain.cuts[1].tensors[tensor].shape;
+      TIDELINE_TRY(std::string file,
+                   synthetic_picture(static_cast<std::uint32_t>(shape[1]), static_cast<std::uint32_t>(shape[0])));
+      add(FileKind::kPicture, "", std::move(file));
+      return {};
+    }
+    TIDELINE_TRY(const std::vector<PackedPicture> pictures, unpack_pictures(loaded_.sample[tensor].data.span(), batch));
+    for (const PackedPicture& picture : pictures) {
+      TIDELINE_TRY(const ImageInfo info, image_info(picture.bytes));
+      TIDELINE_TRY(std::string file, synthetic_picture(info.width, info.height));
+      add(FileKind::kPicture, "", std::move(file));
+    }
+    return {};
+  }
+
+  Result<std::string> synthetic_picture(std::uint32_t width, std::uint32_t height) const {
     if (loaded_.chain.input->encoding == ImageEncoding::kPng) {
       const std::vector<std::uint8_t> black(std::size_t{width} * height);
       return encode_stored_png({.width = width, .height = height, .channels = 1, .pixels = black.data()});
@@ -163,8 +191,8 @@ class Collecting {
 
 }  // namespace
 
-Result<ModelFiles> model_files(const ModelArguments& arguments, const LoadedModel& loaded) {
-  return Collecting(arguments, loaded).collect();
+Result<ModelFiles> model_files(const ModelArguments& arguments, const LoadedModel& loaded, ProfileSample sample) {
+  return Collecting(arguments, loaded).collect(sample);
 }
 
 }  // namespace tideline

@@ -1,6 +1,7 @@
 // A model with everything that a node needs to measure it as it is measured here: the question, and the bytes that it names.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <string>
 
@@ -16,8 +17,11 @@ struct ModelFiles {
   std::map<Sha256, std::string> bytes;
 };
 
+// kSynthetic has the sizes of the loaded model's sample, and of its values only the `constants` of model.yaml.
+enum class ProfileSample : std::uint8_t { kGiven, kSynthetic };
+
 // Reads the files that `arguments` name once more; `loaded` is what became of them. Errors of reading.
 // REQUIRES: none of them was standard input.
-Result<ModelFiles> model_files(const ModelArguments& arguments, const LoadedModel& loaded);
+Result<ModelFiles> model_files(const ModelArguments& arguments, const LoadedModel& loaded, ProfileSample sample);
 
 }  // namespace tideline

@@ -156,10 +156,13 @@ class Run {
         [this](Completion& done) { return done.response ? take(done) : count_failure(done.response.error()); },
         settings_.adapts ? OnFailure::kContinue : OnFailure::kEnd);
     report_.dropped = end.dropped;
-    if (feed_ && takes_sound(loaded_.chain)) {
+    // A recording that is read in full must not end early without an error.
+    if (feed_ && (takes_sound(loaded_.chain) || (picture_tensor(loaded_.chain) && feed_->counts_every_frame()))) {
       const FrameCounts counts = feed_->counts();
       if (counts.ended && counts.is_away && !end.error) return Error{ErrorCode::kCorrupt, counts.why};
       if (!counts.why.empty()) report_.notes.push_back(counts.why);
+      if (counts.bad > 0 && picture_tensor(loaded_.chain))
+        report_.notes.push_back(fmt::format("damaged frames of the video have no result: {}", counts.bad));
     }
     if (const FrameCounts counts = feed_ ? feed_->counts() : FrameCounts(); counts.readings) {
       report_.readings = counts.readings;
@@ -439,7 +442,8 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
                                                       .fetches = wants_answers(settings),
                                                       .by_deadline = has_deadline,
                                                       .runs_untiled_here = settings.runs_untiled_here,
-                                                      .tile_sharing = settings.tile_sharing}));
+                                                      .tile_sharing = settings.tile_sharing,
+                                                      .policy = {.kept_blocks = chosen.question.keep_on_source.value_or(0)}}));
   const std::vector<GatedExit>& exits = model->endings();
   UnsplitModels unsplit;
   if (settings.verify) {

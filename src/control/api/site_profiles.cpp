@@ -115,6 +115,11 @@ class Asking {
   }
 
  private:
+  struct LazyFiles {
+    std::once_flag read;
+    Result<ModelFiles> files = ModelFiles{};
+  };
+
   const Node& node(std::size_t i) const { return cluster_.nodes[nodes_[i]]; }
 
   void report(const Control& control) {
@@ -224,12 +229,21 @@ class Asking {
     return missing.empty() ? Status() : own->push_segment(hash, bytes, missing.front().have_bytes, cancel_, {});
   }
 
+  ProfileSample sample_for(std::size_t i) const {
+    // The nodes that forward to a source would see its sample too.
+    const bool is_forwarded = is_direct_[i] == 0 && options_.policy.kept_blocks > 0;
+    return options_.policy.allows_sample(loaded_.chain, nodes_[i]) && !is_forwarded ? ProfileSample::kGiven
+                                                                                    : ProfileSample::kSynthetic;
+  }
+
   Result<Peer::Measured> start(std::size_t i, Millis time) {
     // Only now: most calls find all profiles cached, or the node offline.
-    std::call_once(files_read_, [&] { files_ = model_files(arguments_, loaded_); });
-    if (!files_) return files_.error();
-    for (const auto& [hash, bytes] : files_->bytes) TIDELINE_CHECK_OK(push(i, hash, bytes));
-    wire::MeasureModel question = files_->question;
+    const ProfileSample sample = sample_for(i);
+    LazyFiles& lazy = sample == ProfileSample::kGiven ? given_ : synthetic_;
+    std::call_once(lazy.read, [&] { lazy.files = model_files(arguments_, loaded_, sample); });
+    if (!lazy.files) return lazy.files.error();
+    for (const auto& [hash, bytes] : lazy.files->bytes) TIDELINE_CHECK_OK(push(i, hash, bytes));
+    wire::MeasureModel question = lazy.files->question;
     question.codecs = codecs_to_measure(options_.codecs);
     question.time_ms = static_cast<std::uint32_t>(std::clamp<double>(time.count(), 1, wire::kMeasureTimeMsMax));
     return begin(i, question, kNextWord);
@@ -251,6 +265,10 @@ class Asking {
   Result<SiteProfile> finish(std::size_t i, const ProfileCache& cache, Peer::Measured part, bool is_short) {
     TIDELINE_TRY(const std::string text, fetch(i, std::move(part), is_short ? kAskAgainShort : kAskAgain));
     auto profile = parse_profile(text, node(i).name);
+    // The chain's hash also covers sizes that depend on the sample, such as the number of boxes.
+    if (profile && sample_for(i) == ProfileSample::kSynthetic && profile->model_sha256 == loaded_.model.sha256() &&
+        profile->structure_sha256 == loaded_.chain.structure_sha256)
+      profile->chain_sha256 = loaded_.chain.sha256;
     if (profile && !cache.is_of_model(*profile) && profile->model_sha256 == loaded_.model.sha256() &&
         !QuantisedGroups(loaded_.model.graph()).empty()) {
       auto merged = loaded_.cut_width == 1 ? regrouped_profile(*profile, loaded_.chain) : std::nullopt;
@@ -336,8 +354,8 @@ class Asking {
   const SiteProfileOptions& options_;
   const CancelToken& cancel_;
   ClusterClient client_;
-  std::once_flag files_read_;
-  Result<ModelFiles> files_ = ModelFiles{};
+  LazyFiles given_;
+  LazyFiles synthetic_;
   std::vector<std::vector<std::size_t>> hosts_;  // places in `nodes`
   std::vector<char> is_direct_;                  // each written by one thread; so are those of kinds_ and found_
   std::vector<std::string> kinds_;

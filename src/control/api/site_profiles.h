@@ -15,6 +15,7 @@
 #include "core/base/error_kinds.h"
 #include "models/load/load.h"
 #include "net/transport/transport.h"
+#include "planning/choose/source_policy.h"
 #include "planning/cluster/cluster.h"
 
 namespace tideline {
@@ -27,6 +28,7 @@ struct SiteProfileOptions {
   // Without a full profile, return a short one (planning/profile/short_profile.h) instead of waiting. Once a short one is cached,
   // the next call has the node start the full measurement, and a later call collects it. Not with `anew`.
   bool may_be_short = false;
+  SourcePolicy policy = {};  // which nodes may get the sample
 };
 
 struct SiteProfile {

@@ -12,6 +12,7 @@
 #include "control/coordinator/retired_results.h"
 #include "control/coordinator/state_keys.h"
 #include "control/coordinator/stored_routes.h"
+#include "control/tasks/fleet_models.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "core/platform/open_files.h"
@@ -263,6 +264,7 @@ Status Coordinator::feed(Task& task) {
   const HeldModel& model = *models_[task.task.model];
   if (task.task.devices.empty() && model.group != nullptr) return lacks_devices(setup_.fleet, task.task);
   const ModelInputs& inputs = model.inputs;
+  TIDELINE_CHECK_OK(check_kept_inputs(setup_.fleet, task.task, *inputs.loaded));
   if (task.task.frames.kind != FrameOrigin::Kind::kCamera) {
     TIDELINE_TRY(task.feed, feeds_.feed_of(task.task, inputs));
     return {};

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "control/coordinator/coordinator.h"
+#include "control/tasks/fleet_models.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "planning/fleet/second_task.h"
@@ -112,6 +113,7 @@ Status Coordinator::begin_submission(Asked& asked) {
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[fleet] at most {} tasks per request and {} in total: split the site between several coordinators",
                              limits::kControlTasksMax, limits::kCoordinatedTasksMax)};
+  for (const FleetTask& task : tasks) TIDELINE_CHECK_OK(check_kept_inputs(all, task, *models_[task.model]->inputs.loaded));
   for (const FleetTask& task : tasks) TIDELINE_CHECK_OK(watch(task));
   // Whether its frames can be had at all.
   if (tasks.front().frames.kind != FrameOrigin::Kind::kCamera) {

@@ -9,6 +9,7 @@
 #include "control/coordinator/coordinator.h"
 #include "control/coordinator/node_cameras.h"
 #include "control/coordinator/state_keys.h"
+#include "control/tasks/fleet_models.h"
 #include "core/base/log.h"
 
 namespace tideline::fleet {
@@ -174,6 +175,7 @@ Result<std::vector<Coordinator::EditedTask>> Coordinator::prepare_tasks(const Ed
     const HeldModel& model = *edit.models[task.model];
     if (!task.devices.empty()) return {};
     if (model.group != nullptr) return lacks_devices(edit.setup.fleet, task);
+    TIDELINE_CHECK_OK(check_kept_inputs(edit.setup.fleet, task, *model.inputs.loaded));
     if (task.frames.kind == FrameOrigin::Kind::kCamera) return NodeCameras::check(task, *model.inputs.loaded);
     TIDELINE_TRY(edited.feed, feeds_.feed_of(task, model.inputs));
     return {};

@@ -10,7 +10,7 @@
 #include "core/base/text.h"
 #include "core/image/stored_png.h"
 #include "core/platform/files.h"
-#include "models/load/unused_noise.h"
+#include "models/load/config_lookup.h"
 #include "runtime/events/decode_result.h"
 
 namespace tideline::frigate {
@@ -35,7 +35,7 @@ Tensor size_tensor(FrameSize size) {
 Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const Variant& wanted, const DetectorOptions& options,
                                                  const CancelToken& cancel) {
   // The deployments get a generated config, so they would not notice.
-  if (const Status used = check_noise_is_used(paths.model, paths.config); !used) {
+  if (const Status used = find_config(paths.model, paths.is_config_found ? "" : paths.config).noise; !used) {
     if (!options.cluster.empty()) return used.error();
     log(LogLevel::kWarning, used.error().message);
   }

@@ -16,7 +16,8 @@ namespace tideline::frigate {
 
 struct ModelPaths {
   std::string model;
-  std::string config = {};  // empty: none
+  std::string config = {};       // empty: none
+  bool is_config_found = false;  // by find_config(); the user named none
   bool operator==(const ModelPaths&) const = default;
 };
 

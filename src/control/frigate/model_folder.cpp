@@ -6,7 +6,7 @@
 
 #include "core/base/text.h"
 #include "core/platform/files.h"
-#include "models/load/config_beside.h"
+#include "models/load/config_lookup.h"
 
 namespace tideline::frigate {
 namespace {
@@ -33,7 +33,7 @@ Result<ModelPaths> paths_in(const std::string& folder, const std::string& name) 
   const fs::path model = fs::path(folder) / name;
   if (model.has_extension() && model.extension() != ".onnx")
     return Error{ErrorCode::kInvalidArgument, fmt::format("[frigate] model name '{}': only ONNX models are supported", name)};
-  return ModelPaths{model.string(), config_beside(model.string())};
+  return ModelPaths{.model = model.string(), .config = find_config(model.string()).file, .is_config_found = true};
 }
 
 Result<Bytes> bytes_in(const std::string& folder) {

@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
-#include "models/load/config_beside.h"
+#include "models/load/config_lookup.h"
 
 namespace tideline::serve {
 namespace {
@@ -46,13 +46,10 @@ std::string path_named(const Paths& paths, const std::string& name) {
   return found == paths.end() ? "" : found->string();
 }
 
-// Sets the model, and the config and the sample that are among its `siblings`.
-void use_model(RepositoryEntry& entry, const fs::path& model, const Paths& siblings, bool is_only_model) {
+// Sets the model, and the sample that is among its `siblings`.
+void use_model(RepositoryEntry& entry, const fs::path& model, const Paths& siblings) {
   const std::string stem = model.stem().string();
   entry.model = (is_directory_path(model) ? model / "model.onnx" : model).string();
-  std::string config = config_beside(model.string());
-  if (config.empty() && is_only_model) config = path_named(siblings, "model.yaml");
-  if (!config.empty()) entry.config = std::move(config);
   const std::string sample = stem + ".sample";
   for (const fs::path& path : siblings)
     if (path.extension() != ".onnx" && (path.filename() == sample || path.stem() == sample)) entry.sample = path.string();
@@ -67,7 +64,7 @@ void use_folder(RepositoryEntry& entry, const fs::path& folder) {
   }
   const Paths models = models_among(*paths);
   const std::string usual = path_named(models, "model.onnx");
-  if (!usual.empty() || models.size() == 1) return use_model(entry, usual.empty() ? models[0] : fs::path(usual), *paths, true);
+  if (!usual.empty() || models.size() == 1) return use_model(entry, usual.empty() ? models[0] : fs::path(usual), *paths);
   entry.error = Error{ErrorCode::kNotFound, fmt::format("{} has no model.onnx, and {} other .onnx files",
                                                         printable(folder.string(), 400), models.size())};
 }
@@ -80,26 +77,18 @@ std::optional<std::uint64_t> version_of(const fs::path& path) {
   return version;
 }
 
-// For the versions that have none of their own. NAME.yaml beside the folder belongs to NAME.onnx, if that exists.
-std::string config_of_folder(const std::string& name, const Paths& inside, const Paths& siblings) {
-  for (const std::string& file : {std::string("model.yaml"), name + ".yaml"})
-    if (std::string config = path_named(inside, file); !config.empty()) return config;
-  return path_named(siblings, name + ".onnx").empty() ? path_named(siblings, name + ".yaml") : "";
-}
-
-void add_model_folder(const fs::path& folder, const Paths& siblings, Repository& repository) {
+void add_model_folder(const fs::path& folder, Repository& repository) {
   const std::string name = folder.filename().string();
   const Result<Paths> paths = list_visible(folder);
   if (!paths) return repository.notes.push_back(paths.error().message);
   const std::size_t before = repository.entries.size();
-  const std::string config = config_of_folder(name, *paths, siblings);
   for (const fs::path& path : *paths)
     if (const auto version = version_of(path)) {
-      repository.entries.push_back({.name = name, .version = *version, .config = config});
+      repository.entries.push_back({.name = name, .version = *version});
       use_folder(repository.entries.back(), path);
     }
   if (repository.entries.size() == before && !models_among(*paths).empty()) {
-    repository.entries.push_back({.name = name, .config = config});
+    repository.entries.push_back({.name = name});
     use_folder(repository.entries.back(), folder);
   }
   if (const std::string pbtxt = path_named(*paths, "config.pbtxt"); !pbtxt.empty())
@@ -111,17 +100,27 @@ void add_model_folder(const fs::path& folder, const Paths& siblings, Repository&
 
 }  // namespace
 
-Result<Repository> scan_repository(const std::string& folder) {
+Result<Repository> scan_repository(const std::string& folder, bool has_cluster) {
   TIDELINE_TRY(const Paths paths, list_visible(folder));
   Repository repository;
   std::vector<RepositoryEntry>& entries = repository.entries;
   const Paths models = models_among(paths);
   for (const fs::path& model : models) {
     entries.push_back({.name = model.stem().string()});
-    use_model(entries.back(), model, paths, models.size() == 1);
+    use_model(entries.back(), model, paths);
   }
   for (const fs::path& path : paths)
-    if (path.extension() != ".onnx" && is_directory_path(path)) add_model_folder(path, paths, repository);
+    if (path.extension() != ".onnx" && is_directory_path(path)) add_model_folder(path, repository);
+  for (RepositoryEntry& entry : entries) {
+    if (entry.error) continue;
+    ConfigLookup found = find_repository_config(folder, entry.model);
+    entry.config = std::move(found.file);
+    if (found.noise) continue;
+    if (has_cluster)
+      entry.error = found.noise.error();
+    else
+      repository.notes.push_back(found.noise.error().message);
+  }
   if (const std::string config = path_named(paths, "model.yaml");
       !config.empty() && std::ranges::find(entries, config, &RepositoryEntry::config) == entries.end())
     repository.notes.push_back(fmt::format("{} is not used: name it NAME.yaml, after its model", printable(config, 400)));

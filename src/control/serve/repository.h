@@ -4,8 +4,7 @@
 //   NAME/VERSION/model.onnx     Triton's layout; the file may have any name if it is the only .onnx, or be a folder that has it
 //   NAME/model.onnx             version 1
 //
-// Beside STEM.onnx, STEM.yaml is its model.yaml. So is `model.yaml` beside the only model of a folder. NAME/model.yaml,
-// NAME/NAME.yaml or NAME.yaml covers all versions in NAME. STEM.sample, with any extension or as a folder, is a sample input.
+// models/load/config_lookup.h finds each model.yaml. STEM.sample, with any extension or as a folder, is a sample input.
 #pragma once
 
 #include <cstdint>
@@ -31,7 +30,8 @@ struct Repository {
   std::vector<std::string> notes;        // about files that are not used
 };
 
-// kNotFound when the folder cannot be read or has no model. Hidden files and folders are skipped.
-Result<Repository> scan_repository(const std::string& folder);
+// kNotFound when the folder cannot be read or has no model. Hidden files and folders are skipped. Files that disagree about
+// noise are an error of the entry if `has_cluster`, and otherwise a note.
+Result<Repository> scan_repository(const std::string& folder, bool has_cluster);
 
 }  // namespace tideline::serve

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/text.h"
 #include "models/load/sample_picture.h"
 #include "models/load/variants.h"
 #include "planning/fleet/task_variants.h"
@@ -65,6 +66,29 @@ Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProf
       if (variant.name == models[m].variant) variant.loaded = {std::shared_ptr<void>(), &models[m]};
   }
   return models;
+}
+
+SourcePolicy sample_policy_of(const Fleet& fleet, std::size_t model) {
+  SourcePolicy policy;
+  for (const FleetTask& task : fleet.tasks) {
+    if (task.keep_on_source == 0 || full_model_of(fleet, task.model) != full_model_of(fleet, model)) continue;
+    if (policy.kept_blocks == 0) policy.sources = {task.sources.front().node};
+    if (task.sources.size() > 1 || policy.sources != std::vector{task.sources.front().node}) policy.sources.clear();
+    policy.kept_blocks = std::max(policy.kept_blocks, task.keep_on_source);
+  }
+  return policy;
+}
+
+Status check_kept_inputs(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded) {
+  // No input bypasses the noise, and the inputs behind a group's devices are features.
+  if (loaded.chain.noise || !task.devices.empty()) return {};
+  TIDELINE_TRY(const KeptInputs kept, keep_inputs(loaded.chain, fleet.models[task.model].config, task.keep_on_source));
+  if (kept.blocks == task.keep_on_source) return {};
+  return Error{
+      ErrorCode::kInvalidArgument,
+      fmt::format("[fleet] task '{}': the input '{}' would cross cut {} unchanged: set `keep_on_source: {}`, or list the "
+                  "input under `constants` in model.yaml if it may leave",
+                  task.name, printable(kept.input), task.keep_on_source, kept.blocks)};
 }
 
 }  // namespace tideline::fleet

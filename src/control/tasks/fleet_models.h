@@ -8,6 +8,7 @@
 #include "core/base/control.h"
 #include "core/base/result.h"
 #include "models/load/load.h"
+#include "planning/choose/source_policy.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/profiles.h"
 
@@ -27,5 +28,11 @@ Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const 
 // LoadedModel::variants of an element refers to other elements, so the vector may be moved, but must keep them all.
 Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProfiles& profiles, const Control& control,
                                              std::vector<std::optional<LoadedModel>> loaded = {});
+
+// The sample of a model may be of any of its tasks, so it goes only where all of them allow it.
+SourcePolicy sample_policy_of(const Fleet& fleet, std::size_t model);
+
+// kInvalidArgument, with the number to set, if an input of the model would cross the cut behind `keep_on_source` unchanged.
+Status check_kept_inputs(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded);
 
 }  // namespace tideline::fleet

@@ -264,7 +264,8 @@ Status TaskSource::deploy(const LoadedModel& loaded, const std::vector<ReplicaPl
                                     .is_unattended = true,
                                     .has_one_camera = !is_posted,
                                     .keeps_state = false,
-                                    .tile_sharing = tile_sharing_}));
+                                    .tile_sharing = tile_sharing_,
+                                    .policy = {.kept_blocks = task_.keep_on_source}}));
       replicas.push_back(std::move(model));
     }
     const Status deployed = deploy_replica(*replicas[i], plans[i], *seen, cancel);

@@ -10,6 +10,7 @@
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/base/yaml.h"
+#include "models/noise/noise_switch.h"
 #include "models/output/step_size.h"
 
 namespace tideline {
@@ -225,7 +226,7 @@ Result<ModelConfig> parse_model_config(std::string_view yaml, std::string_view n
       return exit_curve.error("it selects exit thresholds, so list the exits under `gates`, as in {exit: exit1, entropy: 0.5}");
   }
   if (variants.present()) TIDELINE_CHECK_OK(read_variants(variants, config));
-  if (noise.present()) TIDELINE_CHECK_OK(read_noise(noise, config));
+  if (noise.present() && !is_noise_off(noise)) TIDELINE_CHECK_OK(read_noise(noise, config));
   if (!shapes.present()) return config;
   // The keys are the model's own names, so they are read in the order of the file instead of being asked for.
   TIDELINE_TRY(const YamlMap entries, shapes.map());

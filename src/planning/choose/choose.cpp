@@ -12,6 +12,7 @@
 #include "core/codec/codec.h"
 #include "core/codec/video.h"
 #include "core/platform/source.h"
+#include "models/load/sample_picture.h"
 #include "models/load/variants.h"
 #include "planning/choose/exit_curve.h"
 #include "planning/choose/leakage_limit.h"
@@ -368,6 +369,41 @@ void keep_noise_on_source(PlanAnswer& answer) {
                                             profile.noise_cut - 1, printable(profile.noise, 400)));
 }
 
+// Before there are profiles, which say how many blocks a name or a limit keeps.
+bool keeps_input(const PlanChoice& choice) {
+  if (choice.question.limits.leakage.value_or(1) < 1) return true;
+  if (choice.keep_on_source.empty()) return choice.question.keep_on_source.value_or(0) > 0;
+  return choice.keep_on_source.find_first_not_of('0') != std::string::npos;
+}
+
+// A profile does not name the tensors of its cuts, so this needs the model.
+Status keep_inputs_on_source(ModelArguments model, const LoadedModel* loaded, const Control& control, PlanAnswer& answer) {
+  const std::uint32_t asked = answer.question.keep_on_source.value_or(0);
+  const Profile& profile = answer.profile();
+  // No input bypasses the noise.
+  if (asked == 0 || profile.noise_cut > 0) return {};
+  std::optional<LoadedModel> own;
+  if (loaded == nullptr) {
+    if (model.model.empty() || model.model == "-" || model.config == "-") return {};
+    model.known_chains = {profile.chain_sha256, profile.structure_sha256};
+    auto read = load_camera_model(model, control);
+    TIDELINE_CHECK_OK(control.check());
+    if (!read || read->chain.block_count() != profile.blocks.size()) {
+      answer.inputs.notes.emplace_back("an input may cross the cut behind the kept blocks unchanged: give --input to check that");
+      return {};
+    }
+    loaded = &own.emplace(std::move(*read));
+  }
+  TIDELINE_TRY(const KeptInputs kept, keep_inputs(loaded->chain, model.config, asked));
+  if (kept.blocks == asked) return {};
+  answer.question.keep_on_source = kept.blocks;
+  answer.inputs.notes.push_back(
+      fmt::format("the input '{}' would cross cut {} unchanged, so {} blocks stay on the source; only the `constants` of "
+                  "model.yaml may leave as they are",
+                  printable(kept.input), asked, kept.blocks));
+  return {};
+}
+
 }  // namespace
 
 Result<PlanAnswer> prepare_plan(const PlanChoice& choice, const PlanInputArguments& arguments, const LoadedModel* loaded,
@@ -375,7 +411,13 @@ Result<PlanAnswer> prepare_plan(const PlanChoice& choice, const PlanInputArgumen
   PlanAnswer answer;
   answer.question = choice.question;
   TIDELINE_TRY(const ResultTo result_to, result_to_in(cluster, choice.result_to.empty() ? cluster.result_to : choice.result_to));
-  TIDELINE_TRY(answer.inputs, load_plan_inputs(cluster, without_sending_samples(arguments, choice.question), loaded, control));
+  PlanInputArguments restricted = arguments;
+  if (keeps_input(choice)) {
+    TIDELINE_CHECK_OK(check_source_is_meant(cluster));
+    restricted.policy = {.kept_blocks = 1, .sources = {static_cast<std::size_t>(cluster.source)}};
+  }
+  TIDELINE_TRY(answer.inputs, load_plan_inputs(cluster, restricted, loaded, control));
+  if (answer.inputs.by_node[0]->noise_cut > 0) TIDELINE_CHECK_OK(check_source_is_meant(cluster));
   answer.inputs.result_to = result_to;
   // Early answers come to the source: `run` takes no gates with another place.
   if (result_to != ResultTo::kSource)
@@ -388,6 +430,7 @@ Result<PlanAnswer> prepare_plan(const PlanChoice& choice, const PlanInputArgumen
   TIDELINE_CHECK_OK(keep_blocks(choice.keep_on_source, blocks, answer.question));
   keep_noise_on_source(answer);
   TIDELINE_CHECK_OK(apply_leakage_limit(arguments, choice.exit, answer.inputs, answer.question));
+  TIDELINE_CHECK_OK(keep_inputs_on_source(arguments.model, loaded, control, answer));
   return answer;
 }
 
@@ -399,6 +442,7 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
   PlanInputArguments measured = arguments;
   measured.variants_from = least_variant_accuracy(choice);
   if (loaded != nullptr) {
+    if (loaded->chain.noise) TIDELINE_CHECK_OK(check_source_is_meant(cluster));
     TIDELINE_TRY(given, given_plan(choice, *loaded, cluster));
     TIDELINE_TRY(measured.variants_from, load_usable_variants(choice, given, arguments.model, *loaded, control));
   }

@@ -110,12 +110,6 @@ std::uint32_t first_cut_within(std::span<const double> by_cut, double limit) {
   return static_cast<std::uint32_t>(first);
 }
 
-PlanInputArguments without_sending_samples(PlanInputArguments arguments, const Question& question) {
-  const bool has_sample = !arguments.model.input.empty() || !arguments.model.values.empty();
-  if (question.limits.leakage.value_or(1) < 1 && has_sample) arguments.measures_here = true;
-  return arguments;
-}
-
 Status apply_leakage_limit(const PlanInputArguments& arguments, const std::string& exit, PlanInputs& inputs, Question& question) {
   const Limits& limits = question.limits;
   if (!limits.leakage && limits.leakage_file.empty()) return {};
@@ -145,8 +139,6 @@ Status apply_leakage_limit(const PlanInputArguments& arguments, const std::strin
                     keep - 1, printable(profile.blocks[keep - 1].name), leakages.by_cut[keep]));
   }
   for (const std::string& note : leakages.notes) inputs.notes.push_back("leakage measurement: " + printable(note, 400));
-  if (!arguments.measures_here && arguments.profiles.empty() && without_sending_samples(arguments, question).measures_here)
-    inputs.notes.emplace_back("nodes were not asked for profiles, because that would send them the input; give --profile");
   question.private_blocks = keep;
   question.keep_on_source = std::max(question.keep_on_source.value_or(0), keep);
   return {};

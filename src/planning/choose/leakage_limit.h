@@ -38,9 +38,6 @@ std::string leakage_file_beside(const std::string& model);
 // The first cut from which on none leaks more than `limit`; by_cut.size() if the last one does.
 std::uint32_t first_cut_within(std::span<const double> by_cut, double limit);
 
-// The arguments with which no sample of the user's is sent to a node for profiling, if the question limits leakage.
-PlanInputArguments without_sending_samples(PlanInputArguments arguments, const Question& question);
-
 // Sets `private_blocks` and raises `keep_on_source`, and says so in the notes; does nothing without a limit on leakage. `exit`:
 // by which every request leaves, or empty. kNotFound or kInvalidArgument, with the command that writes the file, if it is missing
 // or of another model; kInfeasible if the result must go to a node and leaks too much itself.

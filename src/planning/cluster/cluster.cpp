@@ -269,6 +269,7 @@ Result<Cluster> parse_cluster(std::string_view yaml, std::string_view name) {
     TIDELINE_TRY(const std::size_t index, read_node_reference(source, cluster.nodes));
     cluster.source = static_cast<NodeId>(index);
   }
+  cluster.has_implicit_cloud_source = !source.present() && cluster.nodes.front().tier == Tier::kCloud;
   if (result_to.present()) {
     TIDELINE_TRY(cluster.result_to, result_to.text());
     if (cluster.result_to != "source" && cluster.result_to != "nowhere")

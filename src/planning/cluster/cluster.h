@@ -81,6 +81,7 @@ struct Cluster {
   std::vector<Node> nodes;
   std::vector<Link> links;  // sorted by (from, to), at most one for each such pair; none from a node to itself
   NodeId source{0};
+  bool has_implicit_cloud_source = false;  // the file has no `source`, and its first node is of tier cloud
   // Where answers are wanted unless somebody says otherwise: "source", "nowhere" or a node's name.
   std::string result_to = "source";
   bool operator==(const Cluster&) const = default;

@@ -150,6 +150,7 @@ TEST(ClusterGraph, WhatIsWrittenIsReadAsTheSame) {
         cluster.links.push_back(std::move(link));
       }
     if (!chain) cluster.source = NodeId{below(nodes)};
+    cluster.has_implicit_cloud_source = chain && cluster.nodes.front().tier == Tier::kCloud;
     const std::string text = write_cluster(cluster);
     const auto again = parse_cluster(text, "c.yaml");
     ASSERT_TRUE(again) << again.error().message << "\n" << text;

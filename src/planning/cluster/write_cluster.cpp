@@ -35,7 +35,10 @@ bool tiers_rise(const std::vector<Node>& nodes) {
 
 std::string write_cluster(const Cluster& cluster) {
   const auto name = [&](NodeId node) { return in_quotes(cluster.nodes[std::size_t(node)].name); };
-  const bool is_version_1 = is_chain(cluster) && tiers_rise(cluster.nodes) && cluster.nodes.size() <= limits::kPlanHopsMax;
+  const bool names_source =
+      cluster.source != NodeId{0} || (cluster.nodes.front().tier == Tier::kCloud && !cluster.has_implicit_cloud_source);
+  const bool is_version_1 =
+      !names_source && is_chain(cluster) && tiers_rise(cluster.nodes) && cluster.nodes.size() <= limits::kPlanHopsMax;
   std::string yaml = fmt::format("version: {}\nnodes:\n", is_version_1 ? 1 : 2);
   for (const Node& node : cluster.nodes) {
     yaml += fmt::format("  - {{name: {}, tier: {}, address: {}", in_quotes(node.name), to_string(node.tier),
@@ -63,7 +66,7 @@ std::string write_cluster(const Cluster& cluster) {
     if (link.price > 0) yaml += fmt::format(", price: {}", link.price);
     yaml += "}\n";
   }
-  if (cluster.source != NodeId{0}) yaml += fmt::format("source: {}\n", name(cluster.source));
+  if (names_source) yaml += fmt::format("source: {}\n", name(cluster.source));
   if (cluster.result_to != "source") yaml += fmt::format("result_to: {}\n", in_quotes(cluster.result_to));
   return yaml;
 }

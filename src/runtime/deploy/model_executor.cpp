@@ -190,6 +190,7 @@ Result<DeployReport> ModelExecutor::deploy(const Plan& plan, const NodeShares& s
     follow_input_form(plan);
     return report;
   }
+  TIDELINE_CHECK_OK(options_.policy.check_plan(plan, cluster_, loaded_.chain));
   if (plan.result_to != ResultTo::kSource)
     return Error{ErrorCode::kUnsupported, "tiles and strips return their result at the source: leave out `result_to`"};
   if (has_node_gates(active)) {
@@ -235,6 +236,7 @@ Result<std::shared_ptr<PrivateExecutor>> ModelExecutor::deploy_private(std::shar
 Result<DeployReport> ModelExecutor::deploy_cuts(ClusterClient& client, const Plan& plan, const NodeShares& shares,
                                                 const Control& control, ActiveGates& active, bool is_standby) {
   TIDELINE_TRY(const LoadedModel* runs, variant_of(loaded_, plan.variant));
+  TIDELINE_CHECK_OK(options_.policy.check_plan(plan, cluster_, runs->chain));
   const auto deploy_active = [&] {
     return client.deploy(runs->model, runs->chain, plan, control.cancel, push_progress(control), shares, active.exits,
                          active.caches);
@@ -317,6 +319,7 @@ Result<std::shared_ptr<DeadlineExecutor>> ModelExecutor::deploy_for_deadline(con
   const auto install = [this, installations](const Plan& plan, const Cluster& route,
                                              const CancelToken& cancel) -> Result<std::shared_ptr<Executor>> {
     TIDELINE_TRY(const Chain* chain, chain_to(loaded_, plan.exit.value_or("")));
+    TIDELINE_CHECK_OK(options_.policy.check_plan(plan, cluster_, *chain));
     const auto client = std::make_shared<ClusterClient>(transport_, route, options_.connect_timeout);
     TIDELINE_CHECK_OK(installations->add(
         cancel, [&](const Control& own) { return client->deploy(loaded_.model, *chain, plan, own.cancel, push_progress(own)); }));

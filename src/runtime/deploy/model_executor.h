@@ -19,6 +19,7 @@
 #include "models/load/load.h"
 #include "net/client/client.h"
 #include "planning/choose/plan_answer.h"
+#include "planning/choose/source_policy.h"
 #include "runtime/adapt/deadline_executor.h"
 #include "runtime/adapt/model_replanner.h"
 #include "runtime/executors/executor.h"
@@ -44,6 +45,7 @@ struct ModelExecutorOptions {
   // it to its clients.
   bool keeps_state = true;
   TileSharing tile_sharing = {};  // of a plan with tiles
+  SourcePolicy policy = {};       // checked for every plan before it is installed
 };
 
 struct Adaptation {

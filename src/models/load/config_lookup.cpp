@@ -1,0 +1,188 @@
+#include "models/load/config_lookup.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <filesystem>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "core/base/first_release.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/platform/files.h"
+#include "models/noise/noise_switch.h"
+
+namespace tideline {
+namespace {
+
+enum class StatedNoise : std::uint8_t { kNothing, kOn, kOff };
+
+StatedNoise stated_noise(const std::string& config) {
+  const auto text = read_file(config, limits::kYamlFileBytesMax);
+  if (!text) return StatedNoise::kNothing;
+  if (const auto root = parse_first_yaml(*text, config))
+    if (auto map = root->map()) {
+      const YamlNode noise = map->optional("noise");
+      if (!noise.present()) return StatedNoise::kNothing;
+      return is_noise_off(noise) ? StatedNoise::kOff : StatedNoise::kOn;
+    }
+  // The keys of a file with a syntax error are unknown.
+  return text->find("noise") != std::string::npos ? StatedNoise::kOn : StatedNoise::kNothing;
+}
+
+bool is_present(const std::filesystem::path& path) {
+  std::error_code ignored;
+  return std::filesystem::exists(std::filesystem::symlink_status(path, ignored));
+}
+
+bool is_version_folder(const std::filesystem::path& folder) {
+  const std::string name = folder.filename().string();
+  return !name.empty() && name.find_first_not_of("0123456789") == std::string::npos;
+}
+
+std::vector<std::filesystem::path> visible_entries(const std::filesystem::path& folder) {
+  std::vector<std::filesystem::path> paths;
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(folder.empty() ? "." : folder, error), end; !error && entry != end;
+       entry.increment(error))
+    if (!entry->path().filename().string().starts_with('.')) paths.push_back(folder / entry->path().filename());
+  std::ranges::sort(paths);
+  return paths;
+}
+
+// The model that uses the folder's model.yaml; empty: none does.
+std::filesystem::path owner_of_model_yaml(const std::filesystem::path& folder) {
+  if (is_present(folder / "model.onnx")) return folder / "model.onnx";
+  std::vector<std::filesystem::path> models = visible_entries(folder);
+  std::erase_if(models, [](const std::filesystem::path& path) { return path.extension() != ".onnx"; });
+  if (models.size() != 1 || is_present(std::filesystem::path(models[0]).replace_extension(".yaml"))) return {};
+  return models[0];
+}
+
+// The files that exist and could be meant as the config of a model, the nearest first.
+class ConfigCandidates {
+ public:
+  // `repository`: empty if it is not known.
+  ConfigCandidates(std::filesystem::path model, const std::filesystem::path& repository) {
+    const std::string stem = model.stem().string();
+    add(model.parent_path() / stem, Use::kAlways);
+    // The other files belong to model.onnx. `train` writes its weights a second time, as trained.onnx.
+    if (stem != "model" && stem != "trained" && is_present(model.parent_path() / "model.onnx")) return;
+    // NAME.onnx may be a folder that holds model.onnx and its weights.
+    if (model.parent_path().extension() == ".onnx") {
+      add_folder(model.parent_path(), stem, model.parent_path().stem().string(), Use::kNever);
+      // There, `serve` reads only the files beside the folder.
+      for (Candidate& inside : files_) inside.use = inside.use == Use::kAlways && repository.empty() ? Use::kAlways : Use::kNever;
+      model = model.parent_path();
+      add(model.parent_path() / model.stem(), Use::kInRepository);
+    }
+    add_layout(model, repository);
+  }
+
+  std::string config(bool is_in_repository) const {
+    const auto is_used = [&](const Candidate& file) {
+      return file.use == Use::kAlways || (is_in_repository && file.use == Use::kInRepository);
+    };
+    const auto found = std::ranges::find_if(files_, is_used);
+    return found == files_.end() ? "" : found->path;
+  }
+
+  // The nearest file that says anything about noise, and what.
+  std::pair<std::string, StatedNoise> nearest_statement() const {
+    for (const Candidate& file : files_) {
+      const StatedNoise noise = stated_noise(file.path);
+      if (noise == StatedNoise::kOn || (noise == StatedNoise::kOff && file.use != Use::kOfOtherVersion))
+        return {file.path, noise};
+    }
+    return {"", StatedNoise::kNothing};
+  }
+
+ private:
+  enum class Use : std::uint8_t { kAlways, kInRepository, kNever, kOfOtherVersion };
+  struct Candidate {
+    std::string path;
+    Use use = Use::kNever;
+  };
+
+  // `name` has no extension.
+  void add(const std::filesystem::path& name, Use use) {
+    if (std::string file = name.string() + ".yaml"; is_present(file)) files_.push_back({std::move(file), use});
+    if (std::string file = name.string() + ".yml"; is_present(file))
+      files_.push_back({std::move(file), std::max(use, Use::kNever)});
+  }
+
+  void add_folder(const std::filesystem::path& folder, const std::string& stem, const std::string& name, Use use) {
+    for (const std::string& file : {std::string("model"), stem, name}) add(folder / file, use);
+  }
+
+  void add_layout(const std::filesystem::path& model, const std::filesystem::path& repository) {
+    const std::string stem = model.stem().string();
+    const std::filesystem::path own = model.parent_path();
+    const auto is_repository = [&](const std::filesystem::path& folder) {
+      return !repository.empty() && folder / "" == repository / "";
+    };
+    const bool is_version = !is_repository(own) && is_version_folder(own) && !is_repository(own.parent_path());
+    const std::filesystem::path folder = is_version ? own.parent_path() : own;
+    const std::string name = folder.filename().string();
+    add(own / "model", owner_of_model_yaml(own) == model ? Use::kInRepository : Use::kNever);
+    const Use of_folder = is_repository(own) ? Use::kNever : Use::kInRepository;
+    add(folder / "model", of_folder);
+    add(folder / name, of_folder);
+    if (!name.empty() && !is_present(folder.string() + ".onnx")) add(folder, of_folder);
+    add_folder(folder, stem, name, Use::kNever);
+    add_folder(own, stem, name, Use::kNever);
+    // A model.yaml at the top of a repository applies to no folder, but is easily taken for a default.
+    const bool has_top = is_version || (!repository.empty() && !is_repository(own));
+    if (has_top && owner_of_model_yaml(folder.parent_path()).empty()) add(folder.parent_path() / "model", Use::kNever);
+    if (!is_version) return;
+    // A new version must not silently lose the noise of another one.
+    for (const std::filesystem::path& version : visible_entries(folder))
+      if (is_version_folder(version)) add_folder(version, stem, name, Use::kOfOtherVersion);
+  }
+
+  std::vector<Candidate> files_;
+};
+
+// `used`: empty if the model runs without a config.
+Status check_candidates(const ConfigCandidates& candidates, const std::string& model, const std::string& used) {
+  if (!used.empty() && stated_noise(used) != StatedNoise::kNothing) return {};
+  auto [file, noise] = candidates.nearest_statement();
+  // The model may be a link, or its path may not name its folders.
+  std::error_code error;
+  if (const auto target = std::filesystem::canonical(model, error); noise == StatedNoise::kNothing && !error)
+    std::tie(file, noise) = ConfigCandidates(target, {}).nearest_statement();
+  if (noise != StatedNoise::kOn) return {};
+  const std::string other = used.empty() ? candidates.config(false) : used;
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("no noise is added: {} has a `noise` section, but is not the model's config; {}", printable(file, 400),
+                           other.empty() || other == file
+                               ? "give it, or another model.yaml with `noise: off` to run without noise"
+                               : fmt::format("copy the section to {}, or write `noise: off` there", printable(other, 400)))};
+}
+
+}  // namespace
+
+ConfigLookup find_config(const std::string& model, const std::string& given) {
+  if (!given.empty() || model.empty()) return {.file = given, .noise = {}};
+  const ConfigCandidates candidates(model, {});
+  const std::string file = candidates.config(false);
+  return {.file = file, .noise = check_candidates(candidates, model, file)};
+}
+
+ConfigLookup find_repository_config(const std::string& repository, const std::string& model) {
+  const ConfigCandidates candidates(model, repository);
+  const std::string file = candidates.config(true);
+  return {.file = file, .noise = check_candidates(candidates, model, file)};
+}
+
+Status check_noise_is_used(const std::string& model, const std::string& given) {
+  if (!given.empty() || model.empty()) return {};
+  return check_candidates(ConfigCandidates(model, {}), model, "");
+}
+
+bool configures_noise(const std::string& config) { return stated_noise(config) == StatedNoise::kOn; }
+
+}  // namespace tideline

@@ -1,0 +1,43 @@
+// SourcePolicy: what may leave the source of a model's requests. A value.
+//
+// `--keep-on-source`, `--limit leakage` and `noise` all become a number of leading blocks that run on the source. Planners use
+// that number to avoid plans. Whoever sends bytes checks it again: before a plan is installed, standby plans included, and before
+// a node gets a profiling sample. docs/internals/source-policy.md lists the senders.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "core/base/result.h"
+#include "models/load/load.h"
+#include "planning/cluster/cluster.h"
+#include "planning/plan/plan.h"
+
+namespace tideline {
+
+struct SourcePolicy {
+  std::uint32_t kept_blocks = 0;          // 0: the input may leave, unless the model has noise. 1 while the number is not known
+  std::vector<std::size_t> sources = {};  // nodes of the cluster that see the input anyway
+
+  // Whether that node of the cluster may get the user's sample. The others get a synthetic one.
+  bool allows_sample(const Chain& chain, std::size_t node) const;
+  // kInvalidArgument if anything leaves the cluster's source before the kept blocks have run. `chain`: what the plan runs.
+  // An exit that branches off earlier runs its head on the source, and a variant with fewer blocks stays there whole.
+  Status check_plan(const Plan& plan, const Cluster& cluster, const Chain& chain) const;
+};
+
+// kInvalidArgument if the source is of tier cloud only because the file lists that node first. For a model whose input must stay
+// on the source.
+Status check_source_is_meant(const Cluster& cluster);
+
+struct KeptInputs {
+  std::uint32_t blocks = 0;  // at least those that were asked for
+  std::string input;         // that would have crossed the cut behind those unchanged; empty: none
+};
+// The blocks to keep so that no input of the model crosses a link as it is. Exempt are the `constants` and the `state` of
+// `config` (which may be empty), and the image or signal if `asked` ends within the steps of the input section.
+Result<KeptInputs> keep_inputs(const Chain& chain, const std::string& config, std::uint32_t asked);
+
+}  // namespace tideline
