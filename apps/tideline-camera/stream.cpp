@@ -197,7 +197,7 @@ class Stream {
     }
     if (!is_live_) play(time);
     const bool is_due = may_be_due && pace_.wants(time);
-    session_.teller().video(*piece, is_due, is_due ? clock_.taken_ms(time, wall_ms()) : 0);
+    session_.teller().video(*piece, is_due, is_due ? taken_ms(time) : 0);
     if (is_due) session_.delivered();
     if (may_be_due && (packet.flags & AV_PKT_FLAG_KEY) != 0)
       check_stillness({reinterpret_cast<const char*>(packet.data), static_cast<std::size_t>(packet.size)});
@@ -241,8 +241,17 @@ class Stream {
   void deliver(const Pictures& pictures, double time) {
     (void)pace_.wants(time);
     if (!is_live_) play(time);
-    session_.teller().frame(pictures, clock_.taken_ms(time, wall_ms()));
+    session_.teller().frame(pictures, taken_ms(time));
     session_.delivered();
+  }
+
+  // Speeds and durations in a file that is not played in real time must not depend on how fast it is read.
+  std::int64_t taken_ms(double time) {
+    if (session_.settings().real_time) return clock_.taken_ms(time, wall_ms());
+    if (!recorded_) recorded_ = {time, static_cast<double>(wall_ms())};
+    const double step = time - recorded_->first;
+    recorded_ = {time, recorded_->second + 1e3 * (std::abs(step) > kCutSeconds ? frame_seconds_ : step)};
+    return std::llround(recorded_->second);
   }
 
   void check_stillness(std::string_view picture) {
@@ -251,7 +260,7 @@ class Stream {
 
   // Files come as fast as they were recorded, and not as fast as they can be read.
   void play(double time) {
-    if (is_sampled_) return;
+    if (is_sampled_ || !session_.settings().real_time) return;
     const SteadyTime now = std::chrono::steady_clock::now();
     const auto after = [&](double since) {
       return std::chrono::duration_cast<SteadyTime::duration>(std::chrono::duration<double>(since));
@@ -293,6 +302,7 @@ class Stream {
   bool has_packets_ = false;
   bool is_still_ = false;
   std::optional<std::pair<double, SteadyTime>> played_;  // of a file: the last frame's time, and when it was due
+  std::optional<std::pair<double, double>> recorded_;    // the same, and its time in ms since 1970
 };
 
 }  // namespace

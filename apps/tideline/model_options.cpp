@@ -189,9 +189,8 @@ void add_source_options(CLI::App& command, RunArguments& arguments) {
   command
       .add_option("--drop", arguments.drop,
                   "Which frames to drop when the source is too fast: none (frames wait), oldest (keep the latest) or newest "
-                  "(keep the queue)")
+                  "(keep the queue). Default: frames wait, but a video file plays in real time; `none` reads all of its frames")
       ->check(CLI::IsMember({"none", "oldest", "newest"}))
-      ->capture_default_str()
       ->type_name("RULE");
 }
 
@@ -346,7 +345,8 @@ Result<std::unique_ptr<LiveInput>> open_live_input(RunArguments& arguments, cons
   if (is_sound && config.empty())
     return Error{ErrorCode::kInvalidArgument,
                  "--input is sound: give --config a model.yaml with `input: {type: sound, ...}` (docs/guides/sound.md)"};
-  TIDELINE_TRY(auto live, is_sound ? open_sound_input(camera, control) : LiveInput::open(camera, control));
+  const camera::CameraSettings video = arguments.drop == "none" ? camera::with_every_frame(camera) : camera;
+  TIDELINE_TRY(auto live, is_sound ? open_sound_input(camera, control) : LiveInput::open(video, control));
   input = live->first();
   return live;
 }
@@ -373,7 +373,7 @@ Result<RunSettings> settings_of(const RunArguments& arguments) {
     TIDELINE_CHECK_OK(adapt::check_switch_interval(settings.switch_interval));
   }
   if (arguments.tolerance >= 0) settings.tolerance = arguments.tolerance;
-  TIDELINE_TRY(settings.drop, drop_rule_from(arguments.drop));
+  TIDELINE_TRY(settings.drop, drop_rule_from(arguments.drop.empty() ? "none" : arguments.drop));
   if (!arguments.duration.empty()) {
     TIDELINE_TRY(settings.duration, parse_duration(arguments.duration));
     if (settings.duration.count() <= 0) return Error{ErrorCode::kInvalidArgument, "--duration must be above 0"};

@@ -66,7 +66,7 @@ struct RunArguments {
   std::string duration;
   std::string deadline;
   std::string switch_interval;
-  std::string drop = "none";
+  std::string drop;            // empty: as "none", but a video file plays in real time
   double tolerance = -1;       // negative: not given
   std::string corrected_plan;  // where the plan goes that the measured times would have given
   std::string report;          // where the page of the run goes

@@ -422,7 +422,7 @@ void print_stream(const RunReport& report) {
              report.throughput_per_s, report.settings.in_flight, report.bottleneck.what, format_millis(report.bottleneck.time),
              std::min(100.0, report.throughput_per_s * report.bottleneck.time.count() / 10));
   const std::uint64_t frames = report.answered + report.dropped;
-  if (report.settings.drop != DropRule::kNone || (report.readings && report.dropped > 0))
+  if (report.settings.drop != DropRule::kNone || report.dropped > 0)
     fmt::print("dropped {} of {} frames ({:.0f} %)\n", report.dropped, frames,
                100 * static_cast<double>(report.dropped) / static_cast<double>(frames));
 }
@@ -505,7 +505,7 @@ void print_run(const Context& context, const RunReport& report, const std::strin
   print_table(context, time_table(report, is_csv(context)), "  ");
   if (is_csv(context)) return;
   if (context.output == Output::kMarkdown) fmt::print("\n");
-  if (report.settings.is_stream() || report.readings) print_stream(report);
+  if (report.settings.is_stream() || report.readings || report.dropped > 0) print_stream(report);
   if (report.readings) fmt::print("{}\n", series::describe(*report.readings));
   print_gates(report);
   if (report.two_party) fmt::print("{}", private_text(*report.two_party));

@@ -2,3 +2,6 @@
 if(TIDELINE_TRAIN)
   tideline_python_test(noise_cut_test noise_test.py)
 endif()
+if(TIDELINE_CAMERAS)
+  tideline_python_test(source_policy_test source_policy_test.py)
+endif()

@@ -27,6 +27,7 @@ bool needs_more_servers(const Fleet& site, const FleetProfiles& profiles, FleetT
 // Whether frames can be left out: not those that a sender waits for, nor those of standard input, of video or of a group.
 bool can_lower_rate(const FleetTask& task, const Fleet& fleet) {
   if (task.frames.kind == FrameOrigin::Kind::kReadings && task.drop == "none") return false;
+  if (reads_whole_video(task)) return false;
   return !task.frames.is_submitted() && !fleet.models[task.model].is_live && task.devices.empty() &&
          task.frames.video_bytes_per_s == 0 && task.frames.key_frame_bytes == 0;
 }

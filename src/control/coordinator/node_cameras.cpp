@@ -13,6 +13,7 @@
 #include "core/platform/wall_time.h"
 #include "models/load/variants.h"
 #include "net/client/stage_cache.h"
+#include "planning/choose/source_policy.h"
 #include "runtime/events/event_publisher.h"
 #include "runtime/events/stream_format.h"
 #include "runtime/gating/cache_placement.h"
@@ -63,8 +64,9 @@ class NodeCameras::Source final : public SiteStreams::Listener {
             event_source_of(cameras.setup_.task, cameras.setup_.cluster.nodes[node_].name, *format_, format_->with_pictures)) {}
 
   std::size_t node() const { return node_; }
-  Sha256 id;                                // set by make()
-  std::atomic<bool> knows_variants = true;  // its node, when it was last asked
+  Sha256 id;                                   // set by make()
+  std::atomic<bool> knows_variants = true;     // its node, when it was last asked
+  std::atomic<bool> knows_every_frame = true;  // the same
 
   CameraGates* gates() const { return gates_.get(); }  // null: there are none
 
@@ -243,6 +245,9 @@ Status NodeCameras::deploy(std::size_t source, const Plan& plan, const NodeShare
       if (setup_.task.min_accuracy && !sources_[source]->knows_variants)
         notes.push_back(fmt::format("its variants are not used: node '{}' is too old to name them in results; update it",
                                     cluster.nodes[sources_[source]->node()].name));
+      if (setup_.task.frames.every_frame && !sources_[source]->knows_every_frame)
+        notes.push_back(fmt::format("`drop: none` is not used: node '{}' is too old to read every frame of a video; update it",
+                                    cluster.nodes[sources_[source]->node()].name));
       sources_[source]->set_notes(std::move(notes));
     }
     if (started) return started;
@@ -265,6 +270,7 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   ClusterClient client(setup_.transport, seen);
   const auto push = [&](const Plan& wanted, const NodeShares& reserved) -> Result<PlanParts> {
     TIDELINE_TRY(const LoadedModel* runs, variant_of(setup_.loaded, wanted.variant));
+    TIDELINE_CHECK_OK(SourcePolicy{.kept_blocks = task.keep_on_source}.check_plan(wanted, seen, runs->chain));
     return client.push(runs->model, runs->chain, wanted, cancel, reserved, exits,
                        standby_caches(caches, runs->chain, wanted, plan, seen));
   };
@@ -312,6 +318,8 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
       log(LogLevel::kWarning, fmt::format("task '{}' starts without a fall-back plan: {}", task.name, pushed.error().message));
     }
   }
+  own.knows_every_frame = peer->knows(wire::kCapStreamEveryFrame);
+  stream.every_frame = task.frames.every_frame && own.knows_every_frame;
   if (peer->knows(wire::kCapStreamScale)) stream.frame_scale = frame_scale(setup_.loaded);
   stream.takes_pixels = !stream.frame_scale.empty() && takes_pixels_at_source(setup_.loaded, plan, seen);
   stream.parts = std::move(parts.parts);

@@ -20,10 +20,14 @@ bool is_shared(const FrameOrigin& origin) {
 
 }  // namespace
 
+bool reads_whole_video(const FleetTask& task) {
+  return task.frames.every_frame && task.frames.kind == FrameOrigin::Kind::kAddress && camera::is_video_file(task.frames.text);
+}
+
 void TaskFeeds::set_tasks(const std::vector<FleetTask>& tasks) {
   const std::map<Key, Demand> before = std::exchange(demands_, {});
   for (const FleetTask& task : tasks)
-    if (is_shared(task.frames)) add_demand(task);
+    if (is_shared(task.frames) && !reads_whole_video(task)) add_demand(task);
   // A connection keeps its decoder and its timeout, so other ones need a new connection.
   for (const auto& [key, was] : before) {
     const auto now = demands_.find(key);
@@ -85,17 +89,30 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
                  fmt::format("{}: a camera sends images, and its model takes arrays: give the model a `config` with an input "
                              "section (docs/formats/model.md)",
                              context())};
+  const auto wanted = [scale = frame_scale(*inputs.loaded), publisher = inputs.publisher, crops = task.then.has_value(),
+                       sinks = task.answers, name = task.name, has_zones = !task.zones.empty()] {
+    return camera::demand_for(scale, crops || (publisher && (publisher->wants_pictures(sinks.items()) ||
+                                                             publisher->wants_snapshots(name, sinks.items(), has_zones))));
+  };
+  const auto decode = [loaded = inputs.loaded](std::string_view bytes) { return read_frame(*loaded, bytes); };
+  const std::size_t image = picture_tensor(inputs.loaded->chain).value_or(0);
+  // It goes at this task's pace, so no other task shares it.
+  if (reads_whole_video(task)) {
+    auto video = camera::Camera::open(camera::with_every_frame({.address = task.frames.text,
+                                                                .timeout = task.frames.timeout,
+                                                                .logs = false,
+                                                                .hwaccel = task.frames.hwaccel,
+                                                                .demand = wanted()}));
+    if (!video) return with_context(std::move(video).error(), context());
+    return std::shared_ptr<FrameFeed>(std::make_shared<CameraFeed>(
+        std::move(*video), decode, camera::frame_gap_max(task.frames.timeout, task.rate_hz), wanted, image));
+  }
   const Key key{task.frames.kind, task.frames.text};
   const Demand& demand = add_demand(task);
   if (!task.frames.hwaccel.empty() && task.frames.hwaccel != demand.hwaccel)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("{}: another task reads its camera with `hwaccel: {}`, and a camera has one decoder", context(),
                              demand.hwaccel)};
-  const auto wanted = [scale = frame_scale(*inputs.loaded), publisher = inputs.publisher, crops = task.then.has_value(),
-                       sinks = task.answers, name = task.name, has_zones = !task.zones.empty()] {
-    return camera::demand_for(scale, crops || (publisher && (publisher->wants_pictures(sinks.items()) ||
-                                                             publisher->wants_snapshots(name, sinks.items(), has_zones))));
-  };
   const bool takes_images = picture_tensor(inputs.loaded->chain).has_value();
   std::shared_ptr<SharedFrames> frames = open_[key].lock();
   // Those that look at it already keep the one that they have.
@@ -110,10 +127,8 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
     open_[key] = frames;
   }
   if (!takes_images) return std::shared_ptr<FrameFeed>(std::make_shared<ArrayFeed>(frames, *inputs.loaded, task.rate_hz, drop));
-  const auto decode = [loaded = inputs.loaded](std::string_view bytes) { return read_frame(*loaded, bytes); };
-  return std::shared_ptr<FrameFeed>(std::make_shared<CameraFeed>(frames->reader(), decode,
-                                                                 camera::frame_gap_max(frames->timeout(), task.rate_hz), wanted,
-                                                                 picture_tensor(inputs.loaded->chain).value_or(0)));
+  return std::shared_ptr<FrameFeed>(std::make_shared<CameraFeed>(
+      frames->reader(), decode, camera::frame_gap_max(frames->timeout(), task.rate_hz), wanted, image));
 }
 
 }  // namespace tideline::fleet

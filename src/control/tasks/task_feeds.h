@@ -24,6 +24,9 @@
 
 namespace tideline::fleet {
 
+// Whether this process reads every frame of a video file for the task.
+bool reads_whole_video(const FleetTask& task);
+
 class TaskFeeds {
  public:
   // `tasks`: those that are known already, so that a camera is opened once for the one that wants most frames.

@@ -159,10 +159,14 @@ template <class Codec>
 void visit(Codec& codec, Ref<Codec, StartStream> message) {
   visit_stream_settings<Codec>(codec, message);
   const auto has_variant = [&] { return !message.variant.empty() || !message.fallback_variant.empty(); };
-  if (!has_trailer(codec, has_variant())) return;
+  if (!has_trailer(codec, has_variant() || message.every_frame)) return;
   visit_variant<Codec>(codec, message.variant);
   visit_variant<Codec>(codec, message.fallback_variant);
-  codec.require(has_variant(), "has only empty variants");
+  if (has_trailer(codec, message.every_frame)) {
+    codec.flag(message.every_frame);
+    codec.require(message.every_frame, "has an unset flag at its end");
+  }
+  codec.require(has_variant() || message.every_frame, "has only empty variants");
   codec.require(message.fallback_variant.empty() || !message.fallback_parts.empty(), "has a fall-back variant without a plan");
 }
 

@@ -29,6 +29,8 @@ inline constexpr std::uint64_t kCapCameraLoads = 1U << 28U;
 inline constexpr std::uint64_t kCapStreamVariants = 1U << 29U;
 // Only a node that keeps streams: it reads zones and visit filters from a stream's result format.
 inline constexpr std::uint64_t kCapStreamVisits = std::uint64_t{1} << 40U;
+// StartStream::every_frame.
+inline constexpr std::uint64_t kCapStreamEveryFrame = std::uint64_t{1} << 47U;
 
 // A coordinator's claim to lead its fleet. A node accepts it if it is from the present holder, or has a higher term.
 struct FleetClaim {
@@ -114,6 +116,8 @@ struct StartStream {
   static constexpr std::size_t kFrameScaleBytesMax = 512;
   std::string frame_scale = {};
   bool takes_pixels = false;  // with a scale: frames are sent as uncompressed PNGs, not as JPEGs
+  // Only to a peer with kCapStreamEveryFrame: a video file waits for the stream, so that none of its frames is skipped.
+  bool every_frame = false;
   // Only to a peer with kCapStreamVariants: the variants that the two plans run. Empty: the full model.
   std::string variant = {};
   std::string fallback_variant = {};

@@ -142,7 +142,7 @@ Status NodeConnection::greet() {
   ours.capabilities |= wire::kCapPrivate | (core_.options.is_dealer ? wire::kCapDealer : 0);
   if (core_.options.streams != nullptr)
     ours.capabilities |= wire::kCapStreamCursor | wire::kCapStreamSinks | wire::kCapStreamScale | wire::kCapCameraLoads |
-                         wire::kCapStreamFallback | wire::kCapStreamVisits;
+                         wire::kCapStreamFallback | wire::kCapStreamVisits | wire::kCapStreamEveryFrame;
   ours.role = wire::Role::kNode;
   ours.kind = hello_.kind;
   ours.session = hello_.session;

@@ -146,7 +146,8 @@ class CameraStream::Current final : public Source, public Executor {
     gates_ = stream_.gates_;
     const bool wanted_images = std::exchange(wants_images_, needs_images(now_->request, stream_.publisher_.get()));
     executor_ = stream_.plans_.executor();
-    if (camera_ == stream_.camera_ && wanted_images == wants_images_) return;
+    const std::uint64_t interval_us = std::exchange(interval_us_, now_->request.interval_us);
+    if (camera_ == stream_.camera_ && wanted_images == wants_images_ && interval_us == interval_us_) return;
     const auto previous = std::exchange(camera_, stream_.camera_);
     lock.unlock();
     source_ = std::make_unique<LiveSource>(
@@ -181,6 +182,7 @@ class CameraStream::Current final : public Source, public Executor {
   Begun now_;
   std::shared_ptr<camera::FrameReader> camera_;
   bool wants_images_ = false;
+  std::uint64_t interval_us_ = 0;
   std::unique_ptr<LiveSource> source_;
   std::shared_ptr<SourceGates> gates_;
   std::shared_ptr<Executor> executor_;  // between poll() and start()
@@ -292,7 +294,9 @@ Status CameraStream::try_change(const Begun& next, Start start) {
     // Whoever has lost sight of it asks for the same again.
     const bool is_same = request == now_->request && next->inputs == now_->inputs && next->owner == now_->owner;
     if (plans_.first && camera_ && !lacks_segment() && is_same) return {};
-    if (request.camera == now_->request.camera && request.interval_us == now_->request.interval_us &&
+    // A file that is read in full has no rate of its own, and would begin again.
+    const bool keeps_rate = request.interval_us == now_->request.interval_us || (camera_ && camera_->is_lossless());
+    if (request.camera == now_->request.camera && keeps_rate && request.every_frame == now_->request.every_frame &&
         codec_of(request) == codec_of(now_->request))
       camera = camera_;
     // Its filters keep their state across a change of the plan.
@@ -350,6 +354,7 @@ Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::Star
   settings.video = is_video(codec) && !request.wants_pictures;
   settings.key_frames = settings.key_frames || codec == kKeyFrames;
   settings.demand = demand;
+  if (request.every_frame) settings = camera::with_every_frame(std::move(settings));
   return place_.open(settings);
 }
 

@@ -459,6 +459,8 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet, const FleetTa
   if (const YamlNode drop = map.optional("drop"); drop.present()) {
     TIDELINE_TRY(const std::size_t rule, one_of(drop, kDropNames));
     task.drop = kDropNames[rule];
+    const FrameOrigin::Kind kind = task.frames.kind;
+    task.frames.every_frame = task.drop == "none" && (kind == FrameOrigin::Kind::kAddress || kind == FrameOrigin::Kind::kCamera);
   }
   TIDELINE_CHECK_OK(read_codec(map, task));
   TIDELINE_CHECK_OK(read_min_accuracy(map.optional("min_accuracy"), task));

@@ -36,6 +36,7 @@ struct FrameOrigin {
   std::chrono::milliseconds timeout = camera::kDefaultTimeout;
   std::string hwaccel = {};             // of kAddress (core/endpoints/hwaccel.h); empty: software decoding
   series::ReadingSource readings = {};  // of kReadings
+  bool every_frame = false;  // the task says `drop: none`: a video file is then read in full, and not played in real time
   // Others bring its frames when they have some, and wait for the results.
   bool is_submitted() const { return kind == Kind::kListen || kind == Kind::kCrops; }
   // It has an HTTP server at `text`.

@@ -105,6 +105,19 @@ Nanos frame_gap_max(const CameraSettings& settings) {
   return frame_gap_max(settings.timeout, settings.rate_hz) + (settings.key_frames ? kKeyFrameGapMax : std::chrono::seconds(0));
 }
 
+bool is_video_file(std::string_view address) {
+  const auto path = with_environment(std::string(address));
+  std::error_code missing;
+  return path && address_kind(*path) != AddressKind::kDevice && std::filesystem::is_regular_file(*path, missing);
+}
+
+CameraSettings with_every_frame(CameraSettings settings) {
+  if (!is_video_file(settings.address)) return settings;
+  settings.real_time = false;
+  settings.rate_hz = 0;
+  return settings;
+}
+
 // One thread reads what the program says; callers take the newest.
 class Camera::Reader {
  public:
@@ -159,6 +172,8 @@ class Camera::Reader {
     return state;
   }
 
+  bool is_lossless() const { return !settings_.real_time; }
+
   void begin_anew() {
     const std::lock_guard lock(mutex_);
     video_.begin_anew();
@@ -181,8 +196,17 @@ class Camera::Reader {
   // With the mutex. A camera sends one or the other.
   std::optional<Frame> take_newest() {
     std::optional<Frame> frame = newest_ ? std::exchange(newest_, std::nullopt) : video_.take();
-    if (frame) frame->arrived = arrived_;
+    if (!frame) return frame;
+    // A frame that was read ahead has not waited for anybody.
+    frame->arrived = is_lossless() ? std::chrono::steady_clock::now() : arrived_;
+    if (is_lossless()) ::eventfd_write(wake_.get(), 1);
     return frame;
+  }
+
+  // The pipe then fills, which stops the program.
+  bool must_wait_for_taker() const {
+    const std::lock_guard lock(mutex_);
+    return is_lossless() && (newest_ || video_.has_picture());
   }
 
   void run() {
@@ -226,6 +250,11 @@ class Camera::Reader {
     MessageReader reader;
     for (SteadyTime heard = std::chrono::steady_clock::now(); !has_stopped_; log_change()) {
       send_demand(child->input());
+      if (must_wait_for_taker()) {
+        (void)is_readable(-1, kHealthCheckMs);
+        heard = std::chrono::steady_clock::now();
+        continue;
+      }
       if (!is_readable(child->output(), kHealthCheckMs)) {
         if (std::chrono::steady_clock::now() - heard > kProgramSilenceMax) return fail("the camera process hangs");
         continue;
@@ -240,10 +269,10 @@ class Camera::Reader {
           fail(kNeedsLibraries);
         else if (!has_ended())
           fail(fmt::format("the camera process ended with {}", to_string(end)));
-        // Starting again would repeat the sound that was already delivered.
+        // Starting again would repeat what was already delivered.
         if (!settings_.real_time && !has_ended()) {
           take_in({.kind = Message::Kind::kEnd});
-          listener_->end();
+          if (listener_ != nullptr) listener_->end();
         }
         return;
       }
@@ -420,13 +449,14 @@ Camera::Camera(std::unique_ptr<Reader> reader) : reader_(std::move(reader)) {}
 Camera::~Camera() = default;
 
 Result<std::unique_ptr<Camera>> Camera::open(CameraSettings settings, SoundListener* listener) {
-  TIDELINE_CHECK(settings.sound == (listener != nullptr) && (settings.sound || settings.real_time));
+  TIDELINE_CHECK(settings.sound == (listener != nullptr));
   TIDELINE_TRY(auto reader, Reader::start(std::move(settings), listener));
   return std::unique_ptr<Camera>(new Camera(std::move(reader)));
 }
 std::optional<Frame> Camera::take() { return reader_->take(); }
 std::optional<Frame> Camera::wait(SteadyTime deadline, const CancelToken& cancel) { return reader_->wait(deadline, cancel); }
 CameraState Camera::state() const { return reader_->state(); }
+bool Camera::is_lossless() const { return reader_->is_lossless(); }
 void Camera::begin_anew() { reader_->begin_anew(); }
 void Camera::want(const FrameDemand& demand) { reader_->want(demand); }
 

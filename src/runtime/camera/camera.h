@@ -34,8 +34,14 @@ struct CameraSettings {
   std::string hwaccel = {};  // core/endpoints/hwaccel.h; empty: software decoding
   FrameDemand demand = {};   // until want() replaces it
   bool sound = false;        // the audio track instead of pictures; the address may then be alsa:DEVICE or an audio file too
-  bool real_time = true;     // false: the sound of a file is read as fast as the listener takes it
+  bool real_time = true;     // false: a file is read as fast as its frames or its sound are taken, and nothing is skipped
 };
+
+// `address`: as written, with ${NAME}.
+bool is_video_file(std::string_view address);
+// For `drop: none`: the settings with which a video file delivers every frame, with the times of the recording. Those of a camera
+// are returned as they are.
+CameraSettings with_every_frame(CameraSettings settings);
 
 // The longest time that a healthy camera with these settings takes for a frame.
 Nanos frame_gap_max(const CameraSettings& settings);
@@ -55,6 +61,7 @@ class Camera final : public FrameReader {
   std::optional<Frame> take();
   std::optional<Frame> wait(SteadyTime deadline, const CancelToken& cancel) override;
   CameraState state() const override;
+  bool is_lossless() const override;
   void begin_anew() override;
   void want(const FrameDemand& demand) override;
 

@@ -37,10 +37,11 @@ std::uint64_t bytes_max(Message::Kind kind) {
 }
 
 // The third number of the settings.
-enum Content : int { kPictures, kVideoPieces, kSoundInRealTime, kSoundAtOnce };
+enum Content : int { kPictures, kVideoPieces, kSoundInRealTime, kSoundAtOnce, kPicturesAtOnce, kVideoPiecesAtOnce };
 
 int content_of(const CameraSettings& settings) {
   if (settings.sound) return settings.real_time ? kSoundInRealTime : kSoundAtOnce;
+  if (!settings.real_time) return settings.video ? kVideoPiecesAtOnce : kPicturesAtOnce;
   return settings.video ? kVideoPieces : kPictures;
 }
 
@@ -74,9 +75,9 @@ Result<CameraSettings> parse_settings(std::string_view text) {
                        std::chrono::milliseconds(timeout_ms) <= limits::kSourceTimeoutMax;
   if (!is_good) return Error{ErrorCode::kInvalidArgument, "[camera] expected settings as `tideline` writes them"};
   settings.key_frames = key_frames != 0;
-  settings.video = content == kVideoPieces;
+  settings.video = content == kVideoPieces || content == kVideoPiecesAtOnce;
   settings.sound = content == kSoundInRealTime || content == kSoundAtOnce;
-  settings.real_time = content != kSoundAtOnce;
+  settings.real_time = content != kSoundAtOnce && content != kPicturesAtOnce && content != kVideoPiecesAtOnce;
   settings.timeout = std::chrono::milliseconds(timeout_ms);
   settings.hwaccel = line;
   settings.address = text.substr(end + 1);

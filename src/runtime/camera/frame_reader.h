@@ -58,6 +58,8 @@ class FrameReader {
   // frame of a file has been taken.
   virtual std::optional<Frame> wait(SteadyTime deadline, const CancelToken& cancel) = 0;
   virtual CameraState state() const = 0;
+  // Whether the source waits until each frame is taken, instead of replacing it.
+  virtual bool is_lossless() const { return false; }
   // Of video: what was taken is lost, and the next piece begins with a key frame.
   virtual void begin_anew() {}
   // Replaces the demand. Frames that are under way may still follow the previous one.

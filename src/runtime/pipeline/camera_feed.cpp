@@ -27,11 +27,13 @@ camera::FrameDemand CameraFeed::renew_demand() {
 
 std::optional<FedFrame> CameraFeed::wait(SteadyTime deadline, const CancelToken& cancel) {
   const camera::FrameDemand demand = renew_demand();
+  const bool is_lossless = reader_->is_lossless();
+  const FedFrame::Kind image_kind = is_lossless ? FedFrame::Kind::kThrottled : FedFrame::Kind::kReplaceable;
   while (auto frame = reader_->wait(deadline, cancel)) {
     const auto scaled = std::ranges::find_first_of(frame->scaled, demand.scales, {}, &camera::ScaledFrame::scale);
     const bool is_scaled = scaled != frame->scaled.end();
     // It was made before the camera had this demand. Later on, a result without its image is better than none.
-    if (!frame->is_whole && (!is_scaled || (demand.whole && !has_delivered_))) continue;
+    if (!frame->is_whole && (!is_scaled || (demand.whole && !has_delivered_ && !is_lossless))) continue;
     has_delivered_ = true;
     const SteadyTime now = std::chrono::steady_clock::now();
     const camera::CameraState state = reader_->state();
@@ -45,10 +47,11 @@ std::optional<FedFrame> CameraFeed::wait(SteadyTime deadline, const CancelToken&
       return FedFrame{.values = std::move(*values),
                       .taken_ms = frame->taken_ms,
                       .arrived = frame->arrived == SteadyTime{} ? now : frame->arrived,
-                      .kind = camera::parse_video_piece(frame->bytes) ? FedFrame::Kind::kVideo : FedFrame::Kind::kReplaceable,
-                      .replaced = frames_ - before - 1,
+                      .kind = camera::parse_video_piece(frame->bytes) ? FedFrame::Kind::kVideo : image_kind,
+                      .replaced = is_lossless ? 0 : frames_ - before - 1,
                       .snapshot = is_scaled ? std::make_shared<const std::string>(std::move(frame->bytes)) : nullptr,
-                      .scaled_value = image_value_};
+                      .scaled_value = image_value_,
+                      .has_own_time = is_lossless};
     }
     ++bad_;
     why_ = std::move(values).error().message;

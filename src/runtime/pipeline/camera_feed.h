@@ -31,6 +31,7 @@ class CameraFeed final : public FrameFeed {
 
   std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override;
   FrameCounts counts() const override;
+  bool counts_every_frame() const override { return reader_->is_lossless(); }
 
  private:
   // Passes the current demand on to the reader.

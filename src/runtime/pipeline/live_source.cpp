@@ -60,6 +60,8 @@ Source::Poll LiveSource::poll(const CancelToken& stop) {
   now = std::chrono::steady_clock::now();
   Poll poll{.again = now, .dropped = feed_->take_dropped()};
   if (held_ && (held_->kind != FedFrame::Kind::kReplaceable || held_->arrived >= opens_ || now >= held_until() || is_over)) {
+    // Without a rate every frame was due. These take no number, so that a limit on the frames is one on the requests.
+    if (period() == Nanos(0)) poll.dropped += replaced_;
     poll.frame = release(now);
     poll.dropped += poll.frame->info.dropped;
   }

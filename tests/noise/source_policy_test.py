@@ -1,0 +1,203 @@
+"""What may leave a source, judged by the bytes that a server receives; and recordings that are analysed in full."""
+import json
+import shutil
+import signal
+import subprocess
+import unittest
+import urllib.error
+import urllib.request
+
+import numpy
+import onnx
+from noise_test import NOISE, RANDOM, SECRET, Case, write_model
+from onnx import helper
+from PIL import Image
+
+FRAMES = 24
+QUICK = "--profile-time 0.1"
+
+
+class Site(Case):
+    def setUp(self):
+        super().setUp()
+        self.start_site(["camera"], ["server"], slowdown=1)
+        self.site = json.loads((self.folder / "site.yaml").read_text())
+
+    def make_the_server_profile(self):
+        """Nodes of one kind share a profile if they have the same host name."""
+        self.site["nodes"][0]["address"] = self.site["nodes"][0]["address"].replace("127.0.0.1", "localhost")
+        self.write("site.yaml", self.site)
+
+    def events(self):
+        path = self.folder / "events.jsonl"
+        return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []
+
+    def write_fleet(self, model, **task):
+        self.write("fleet.yaml", {
+            "version": 1, "cluster": "site.yaml", "models": [{"name": "m", "file": "m.onnx", **model}],
+            "events": [{"file": "events.jsonl"}],
+            "tasks": [{"name": "door", "model": "m", "source": "camera", "rate": "20/s", "deadline": "60s", **task}]})
+
+
+class Arrays(Site):
+    def setUp(self):
+        super().setUp()
+        write_model(self.folder / "m.onnx", [("Sin", ["x"], "front"), ("Cos", ["front"], "mid"), ("Neg", ["mid"], "y")],
+                    [1, 64], {})
+        numpy.save(self.folder / "x.npy", SECRET)
+
+    def has_leaked(self):
+        return self.relays["server"].has_seen(SECRET[0, :4].tobytes())
+
+    def test_no_command_sends_the_sample_of_a_kept_input(self):
+        self.make_the_server_profile()
+        model = "m.onnx --input x.npy --cluster site.yaml"
+        self.write_fleet({"input": "x.npy"}, keep_on_source=1)
+        for command in (f"run {model} {QUICK} -n 1 --split --keep-on-source 1", f"plan {model} {QUICK} --keep-on-source front",
+                        f"profile {model} --time 0.1s --keep-on-source input", f"fleet plan fleet.yaml {QUICK}"):
+            self.relays["server"].streams.clear()
+            shutil.rmtree(self.folder / "site.yaml.profiles", ignore_errors=True)
+            self.tideline(command)
+            self.assertTrue(list(self.folder.glob("site.yaml.profiles/*-server-*")), command)
+            self.assertFalse(self.has_leaked(), command)
+        self.tideline(f"profile {model} --time 0.1s")
+        self.assertTrue(self.has_leaked(), "the relay would not notice a leak")
+
+    def test_a_synthetic_sample_may_give_results_of_another_size(self):
+        self.make_the_server_profile()
+        write_model(self.folder / "m.onnx", [("Floor", ["x"], "front"), ("NonZero", ["front"], "places"),
+                                             ("Cast", ["places"], "y", {"to": onnx.TensorProto.FLOAT})], [1, 64], {})
+        self.tideline("profile m.onnx --input x.npy --cluster site.yaml --time 0.1s --keep-on-source 1")
+        self.assertFalse(self.has_leaked())
+
+    def test_a_second_input_stays_until_a_block_has_read_it(self):
+        write_model(self.folder / "m.onnx", [("Sin", ["x"], "front"), ("Cos", ["front"], "mid"), ("Mul", ["mid", "z"], "both"),
+                                             ("Neg", ["both"], "y")], [1, 64], {})
+        model = onnx.load(self.folder / "m.onnx")
+        model.graph.input.append(helper.make_tensor_value_info("z", onnx.TensorProto.FLOAT, [1, 64]))
+        onnx.save(model, self.folder / "m.onnx")
+        options = f"m.onnx --cut-width 2 --input z=x.npy --cluster site.yaml {QUICK} --keep-on-source 1"
+        for command in (f"run {options} -n 1 --split", f"plan {options}"):
+            done = self.tideline(command)
+            self.assertIn("the input 'z' would cross cut 1 unchanged, so 3 blocks stay", done.stdout + done.stderr)
+        self.tideline("profile m.onnx --cut-width 2 --time 0.1s --codecs none --out p.json")
+        self.write_fleet({"profiles": "p.json"}, keep_on_source=1)
+        self.refused("fleet up fleet.yaml", "set `keep_on_source: 3`")
+        self.assertFalse(self.has_leaked())
+        self.write("constant.yaml", {"constants": {"z": 1}})
+        done = self.tideline(f"plan {options.replace('--input z=x.npy', '--config constant.yaml')}")
+        self.assertNotIn("unchanged", done.stdout + done.stderr)
+
+    def test_a_cloud_is_the_source_only_by_name(self):
+        self.write("noise.yaml", {"noise": NOISE})
+        cloud_first = {"version": 2, "nodes": self.site["nodes"][::-1], "links": self.site["links"]}
+        self.write("site.yaml", cloud_first)
+        run = f"run m.onnx --input x.npy --cluster site.yaml {QUICK} -n 1"
+        for options in ("--config noise.yaml", "--config noise.yaml --cuts 4", "--keep-on-source 1"):
+            self.refused(f"{run} {options}", "names no `source`")
+        self.assertFalse(self.has_leaked())
+        self.write("site.yaml", {**cloud_first, "source": "server"})
+        self.tideline(f"{run} --config noise.yaml")
+
+    def test_files_that_disagree_about_noise_are_refused(self):
+        noisy, plain, off = {"noise": NOISE}, {"version": 1}, {"noise": "off"}
+        models = ["flat.onnx", "top/1/model.onnx", "own/1/model.onnx", "other/1/model.onnx", "other/2/model.onnx",
+                  "off/1/model.onnx", "all/1/model.onnx"]
+        configs = {"model.yaml": noisy, "flat.yaml": plain, "own/model.yaml": noisy, "own/1/model.yaml": plain,
+                   "other/1/model.yaml": noisy, "other/2/model.yaml": plain, "off/model.yaml": noisy, "off/1/model.yaml": off,
+                   "all/model.yaml": noisy}
+        for model in models:
+            (self.folder / "models" / model).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(self.folder / "m.onnx", self.folder / "models" / model)
+        for name, config in configs.items():
+            self.write(f"models/{name}", config)
+        for model in ("flat.onnx", "top/1/model.onnx", "own/1/model.onnx", "other/2/model.onnx"):
+            self.refused(f"run models/{model} --cluster site.yaml --input x.npy --cuts 0", "`noise: off`")
+        self.assertFalse(self.has_leaked())
+        self.tideline("run models/off/1/model.onnx --cluster site.yaml --cuts 0 -n 1")
+        server = self.spawn("serve --models models --cluster site.yaml --listen 127.0.0.1:0 --profile-time 0.1s", "run.log")
+        address = server.stdout.readline().split()[-1].removeprefix("http://")
+
+        def reply(model):
+            tensor = {"inputs": [{"name": "x", "shape": [1, 64], "datatype": "FP32", "data": [0] * 64}]}
+            request = urllib.request.Request(f"http://{address}/v2/models/{model}/infer", json.dumps(tensor).encode())
+            try:
+                with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60):
+                    return "served"
+            except urllib.error.HTTPError as error:
+                with error:
+                    text = error.read().decode()
+                return None if "is loading" in text else "refused"
+
+        expected = {"flat": "refused", "top": "refused", "own": "refused", "other/versions/2": "refused",
+                    "other/versions/1": "served", "off": "served", "all": "served"}
+        self.assertEqual({model: self.wait_for(server, lambda model=model: reply(model)) for model in expected}, expected)
+        self.assertEqual((self.folder / "run.log").read_text().count("no noise is added"), 4)
+
+
+class Recordings(Site):
+    """Frame k is a texture around the grey level 40 + 7k, and the model's result gives that level."""
+
+    def setUp(self):
+        super().setUp()
+        write_model(self.folder / "m.onnx", [("GlobalAveragePool", ["x"], "front"), ("Flatten", ["front"], "flat"),
+                                             ("Abs", ["flat"], "y")], [1, 1, 32, 32], {})
+        self.write("m.yaml", {"input": {"size": [32, 32], "channels": "grey"}})
+        texture = RANDOM.integers(-20, 21, (48, 64))
+        for k in range(FRAMES):
+            Image.fromarray((texture + 40 + 7 * k).astype(numpy.uint8)).save(self.folder / f"{k:02}.png")
+        # No node keeps up with 1,000 frames a second.
+        subprocess.run("ffmpeg -v error -framerate 1000 -i %02d.png -pix_fmt yuv420p -c:v mpeg4 -q 2 -bf 2 clip.mp4".split(),
+                       cwd=self.folder, check=True, stdin=subprocess.DEVNULL)
+
+    def assert_every_frame_in_order(self):
+        events = self.events()
+        levels = [255 * numpy.ravel(event["answer"]["outputs"][0]["values"])[0] for event in events]
+        self.assertEqual([round((level - 40) / 7) for level in levels], list(range(FRAMES)))
+
+    def test_a_split_run_has_every_frame_and_the_server_sees_none(self):
+        self.make_the_server_profile()
+        report = json.loads(self.tideline(
+            f"run m.onnx --config m.yaml --cluster site.yaml --input clip.mp4 {QUICK} --keep-on-source front --split --drop none "
+            "--in-flight 2 --verify --events events.jsonl -o json").stdout)
+        self.assertEqual((report["requests"], report["dropped"]), (FRAMES, 0))
+        self.assertEqual({tuple(event["nodes"]) for event in self.events()}, {("camera", "server")})
+        self.assert_every_frame_in_order()
+        # The only image that the server has is the synthetic sample, which is the same for any video.
+        subprocess.run("ffmpeg -v error -i clip.mp4 -vf negate other.mp4".split(), cwd=self.folder, check=True,
+                       stdin=subprocess.DEVNULL)
+        self.assertEqual(self.images_sent(), 1)
+        shutil.rmtree(self.folder / "site.yaml.profiles")
+        self.tideline(f"run m.onnx --config m.yaml --cluster site.yaml --input other.mp4 {QUICK} --keep-on-source front -n 1")
+        self.assertEqual(self.images_sent(), 1)
+
+    def images_sent(self):
+        return sum(stream.count(start) for stream in self.relays["server"].streams
+                   for start in (b"\xff\xd8\xff\xe0", b"\xff\xd8\xff\xdb", b"\xff\xd8\xff\xfe", b"\x89PNG"))
+
+    def test_frames_that_real_time_skips_are_counted(self):
+        report = json.loads(self.tideline("run m.onnx --config m.yaml --cluster site.yaml --input clip.mp4 --cuts 4 -o json").stdout)
+        # A frame that arrives while the previous one is being counted may be counted too.
+        self.assertIn(report["requests"] + report["dropped"], (FRAMES, FRAMES + 1))
+
+    def run_fleet(self, frames):
+        self.write_fleet({"config": "m.yaml"}, frames=frames, drop="none", keep_on_source=4)
+        fleet = self.spawn(f"fleet up fleet.yaml {QUICK}", "run.log")
+        self.wait_for(fleet, lambda: len(self.events()) >= FRAMES)
+        fleet.send_signal(signal.SIGINT)
+        fleet.wait()
+        self.assert_every_frame_in_order()
+
+    def test_a_coordinator_reads_every_frame(self):
+        self.run_fleet("clip.mp4")
+
+    def test_a_node_reads_every_frame(self):
+        self.write("cameras.yaml", {"door": "clip.mp4"})
+        node = self.spawn("node --name camera --listen 127.0.0.1:0 --store reader --cameras cameras.yaml", "reader.log")
+        self.site["nodes"][0]["address"] = node.stdout.readline().split()[-1]
+        self.write("site.yaml", self.site)
+        self.run_fleet({"camera": "door"})
+
+
+if __name__ == "__main__":
+    unittest.main()
