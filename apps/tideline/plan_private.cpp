@@ -12,7 +12,6 @@
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
 #include "model_options.h"
-#include "models/twoparty/range.h"
 #include "planning/choose/read_inputs.h"
 #include "private_report.h"
 
@@ -71,17 +70,10 @@ struct PrivatePrediction {
   PrivateTimes times;
 };
 
-// The parties cannot notice an overflow.
-std::string describe_safe_magnitude(double magnitude) {
-  constexpr std::string_view kAdvice = "with `run --private --verify`";
-  if (magnitude == 0) return fmt::format("an overflow is not ruled out: check typical inputs {}", kAdvice);
-  return fmt::format("no overflow while values at the cut are within +-{}; check larger ones {}", magnitude, kAdvice);
-}
-
 void print_private_plan(const Context& context, const PrivateModel& parts, const std::optional<PrivatePrediction>& prediction) {
   const PublicModel& model = parts.device;
   std::optional<double> safe;
-  if (parts.server) safe = twoparty::safe_magnitude(parts.server->circuit, parts.server->weights);
+  if (model.scales) safe = twoparty::input_limit(*model.scales);
   const twoparty::Cost cost = twoparty::cost_of(model.circuit);
   const PrivateTraffic traffic = traffic_of(cost);
   std::vector<std::string> cut;
@@ -99,7 +91,8 @@ void print_private_plan(const Context& context, const PrivateModel& parts, const
   if (is_prose(context))
     fmt::print("private from '{}' on, with {} hidden weights; the device has {}\n{}\n", fmt::join(cut, "', '"), cost.weights,
                model.head.empty() ? "no layers" : "the layers before it", describe(traffic));
-  if (is_prose(context) && safe) fmt::print("{}\n", describe_safe_magnitude(*safe));
+  if (is_prose(context) && safe)
+    fmt::print("values at the cut may be within +-{}; a request that would overflow is refused\n", *safe);
   if (!prediction) return;
   const PrivateRoles& roles = prediction->roles;
   report::Table table({{"one request", "what", report::Table::kLeft}, {"predicted", "predicted_ms"}});

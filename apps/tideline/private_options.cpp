@@ -96,6 +96,10 @@ Result<LoadedPrivateModel> load_private_model(const Context& context, ModelArgum
                header ? load_public_file(context, model)
                       : load_and_split(context, model, cuts.empty() ? std::nullopt : std::optional(cuts.front())));
   for (const std::string& approximation : result.parts.device.approximations) print_note(context, approximation);
+  if (!result.parts.device.scales)
+    print_note(context,
+               "this public file has no range checks, so very small or large values give wrong results without an error: "
+               "ask the model's owner for new files from `tideline plan --private`");
   if (!result.loaded.variants.empty()) print_note(context, "--private runs the full model, and none of its variants");
   return result;
 }

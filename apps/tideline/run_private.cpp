@@ -79,8 +79,11 @@ Status run_privately(RunArguments arguments, const PrivateArguments& privately, 
   TIDELINE_TRY(const auto live, open_live_input(arguments, settings, StepBar(context).control()));
   TIDELINE_TRY(LoadedPrivateModel split, load_private_model(context, model, arguments.choice.cuts));
   LoadedModel& loaded = split.loaded;
-  // Only the warm-up has a synthetic window.
-  if (live && loaded.chain.signal) std::erase(loaded.made_up_inputs, loaded.chain.signal->tensor);
+  if (live && loaded.chain.signal) {
+    // The warm-up would have a synthetic window, which need not be in the model's range.
+    settings.warmup = 0;
+    std::erase(loaded.made_up_inputs, loaded.chain.signal->tensor);
+  }
   note_made_up(context, loaded.made_up_inputs);
   note_left_out(context, loaded, model.input, settings.requests);
   run->model = std::move(split.parts);

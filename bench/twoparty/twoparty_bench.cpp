@@ -87,8 +87,12 @@ Status measure(const char* model_path, const char* inputs_path) {
   for (auto first = numbers.begin(); first != numbers.end(); first += static_cast<std::ptrdiff_t>(size), ++runs) {
     const Tensor x = fixture::tensor_of(model.circuit.inputs[0], {first, first + static_cast<std::ptrdiff_t>(size)});
     const std::array inputs{view(x)};
-    TIDELINE_TRY(const std::vector<Tensor> outputs, run_timed(model, inputs, ms));
-    TIDELINE_TRY(const std::vector<Tensor> plain, evaluate_plain(model.circuit, model.weights, inputs));
+    TIDELINE_TRY(const std::vector<Tensor> outputs,
+                 fixture::with_scales(model.circuit, model.scales, inputs,
+                                      [&](const auto& scaled) { return run_timed(model, scaled, ms); }));
+    TIDELINE_TRY(const std::vector<Tensor> plain,
+                 fixture::with_scales(model.circuit, model.scales, inputs,
+                                      [&](const auto& scaled) { return evaluate_plain(model.circuit, model.weights, scaled); }));
     std::vector<RunOutput> reference(outputs.size());
     TIDELINE_CHECK_OK(session->run(inputs, reference, {}));
     const std::vector<float> got = fixture::floats_of(outputs[0].data.span());

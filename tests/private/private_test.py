@@ -291,11 +291,11 @@ class Private(unittest.TestCase):
         self.assertIn(len(self.taps["server"].attempts()), range(INPUTS, INPUTS + retries + 1))
 
     def test_sensor_readings(self):
-        weights = np.arange(1, 5, dtype=np.float32).reshape(4, 1)
+        weights = np.arange(1, 5, dtype=np.float32).reshape(4, 1) * np.float32(2**24)
         save_model(self.folder / "sum.onnx", [helper.make_node("Flatten", ["x"], ["f"]), helper.make_node("MatMul", ["f", "w"], ["y"])],
                    {"w": weights}, [1, 4, 1], [1, 1])
         write_json(self.folder / "sum.yaml", {"input": {"window": {"length": 4, "hop": 4}, "fields": ["a"]}, "values": [{"name": "sum"}]})
-        (self.folder / "readings.csv").write_text("a\n" + "".join(f"{i}\n" for i in range(8)))
+        (self.folder / "readings.csv").write_text("a\n" + "".join(f"{i / 2**24}\n" for i in range(8)))
         self.export("sum", "sum.onnx", "--config", "sum.yaml")
         done = self.tideline("run", "sum.public", "--private", "--cluster", "site.yaml", "--config", "sum.yaml", "--input",
                              "readings.csv", "--events", "-")
@@ -372,11 +372,42 @@ class Private(unittest.TestCase):
         self.assertFalse(list(self.folder.glob("new.*")))
 
     def test_plan_states_the_inputs_that_cannot_overflow(self):
-        gain = np.prod([np.abs(WEIGHTS["conv"]).sum((1, 2, 3)).max(),
-                        *(np.abs(WEIGHTS[name]).sum(0).max() for name in ("hidden", "last"))])
+        gain = max(np.abs(WEIGHTS["conv"]).sum((1, 2, 3)).max(), *(np.abs(WEIGHTS[name]).sum(0).max() for name in ("hidden", "last")))
         self.assertEqual(self.plan["safe_magnitude"], 2 ** np.floor(np.log2(2**22 / gain)))
-        self.assertIn(f"within +-{self.plan['safe_magnitude']:.0f};", self.tideline("plan", "net.onnx", "--private").stdout)
-        self.assertNotIn("overflow", self.tideline("plan", "net.public", "--private").stdout)
+        for model in ("net.onnx", "net.public"):
+            self.assertIn(f"within +-{self.plan['safe_magnitude']:.0f};", self.tideline("plan", model, "--private").stdout)
+        for factor, text in ((2, "has an element that is not finite or too large"), (1, "a hidden value of this request")):
+            np.save(self.folder / "large.npy", (factor * self.plan["safe_magnitude"] * np.sign(SAMPLES[:1, None] - 0.5)).astype("f"))
+            self.refused(text, *self.run_arguments(inputs="large.npy"))
+
+    def test_small_readings_that_the_graph_standardises(self):
+        node, unit = helper.make_node, np.float32(2e-6)
+        save_model(self.folder / "small.onnx",
+                   [node("Div", ["x", "unit"], ["s"]), node("MatMul", ["s", "last"], ["l"]), node("Sigmoid", ["l"], ["y"])],
+                   {"unit": np.array(unit), "last": 10 * WEIGHTS["last"]}, [1, 16], [1, 5])
+        self.assertEqual(self.export("small", "small.onnx")["approximations"], [])
+        readings = SAMPLES[0, :2].reshape(1, 16)
+        np.save(self.folder / "small.npy", unit * readings)
+        self.run_private(model="small.public", inputs="small.npy")
+        np.testing.assert_allclose(np.load(self.folder / "out/output0.npy"), 1 / (1 + np.exp(-10 * readings @ WEIGHTS["last"])), rtol=1e-3)
+        np.save(self.folder / "small.npy", 1e-6 * unit * readings)
+        self.refused("too small for fixed point", *self.run_arguments("small.public", inputs="small.npy"))
+
+    def test_verify_judges_by_the_float_model(self):
+        # The approximation of Tanh is off by 2 % near zero.
+        save_model(self.folder / "tanh.onnx", [helper.make_node("Tanh", ["x"], ["t"]), helper.make_node("Mul", ["t", "two"], ["y"])],
+                   {"two": np.array(2, np.float32)}, [1, 1], [1, 1])
+        np.save(self.folder / "near.npy", np.full((1, 1), 0.02, np.float32))
+        report = json.loads(self.tideline(*self.run_arguments("tanh.onnx", inputs="near.npy"), "--verify", code=8).stdout)
+        self.assertEqual((report["verified"], report["tolerance"], report["private"]["fixed_point_identical"]), (False, 0.01, True))
+
+    def test_stored_files_of_each_version(self):
+        stored = pathlib.Path(__file__).resolve().parent.parent / "stored"
+        for version in (1, 2):
+            shutil.copy(stored / f"private-{version}/net.weights", self.folder / f"weights/stored{version}.weights")
+            done = self.tideline(*self.run_arguments(str(stored / f"private-{version}/net.public")))
+            self.check_results()
+            self.assertEqual("has no range checks" in done.stderr, version == 1)
 
     def test_exporters_layouts_and_computed_weights(self):
         node = helper.make_node

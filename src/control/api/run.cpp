@@ -431,6 +431,7 @@ Result<RunReport> run_requests(const RunSettings& settings, const std::string& i
   if (settings.two_party) report.verification.lossy_codecs = {"fixed-point arithmetic"};
   report.verification.allowed = settings.tolerance;
   if (!settings.tolerance && !report.verification.lossy_codecs.empty()) report.verification.allowed = chosen.plan.tolerance;
+  if (settings.two_party) report.verification.allowed = settings.tolerance.value_or(kPrivateTolerance);
   if (settings.verify && loaded.chain.noise)
     return Error{ErrorCode::kUnsupported,
                  "--verify compares two runs, and `noise` in model.yaml makes them differ: measure the accuracy with `tideline "

@@ -22,7 +22,7 @@ constexpr std::string_view kZip = "PK\x03\x04";
 constexpr std::string_view kUnpack = "a compressed file: unpack it first";
 constexpr std::string_view kPicture = "an image";
 
-constexpr std::array<Content, 27> kContents{
+constexpr std::array<Content, 28> kContents{
     {{0, "version https://git-lfs.github.com/spec/", "a Git LFS pointer: run `git lfs pull`"},
      {0, "\x1f\x8b"sv, "a gzip file: unpack it with gunzip"},
      {0, "\x28\xb5\x2f\xfd"sv, kUnpack},
@@ -45,6 +45,7 @@ constexpr std::array<Content, 27> kContents{
      {0, "\x89HDF\r\n\x1a\n"sv, "an HDF5 file, such as Keras saves: convert the model to ONNX"},
      {4, "TFL3"sv, "a TensorFlow Lite model: convert it to ONNX"},
      {0, "TLPM\x01\0"sv, "a public file without weights, which only `run --private` and `plan --private` take"},
+     {0, "TLPM\x02\0"sv, "a public file without weights, which only `run --private` and `plan --private` take"},
      {0, "TLPW\x01\0"sv, "a weights file for `tideline node --private-models`"},
      {0, "GGUF"sv, "a GGUF model"},
      {0, "SQLite format 3"sv, "an SQLite database"},

@@ -11,6 +11,7 @@
 #include "core/base/result.h"
 #include "core/base/units.h"
 #include "models/twoparty/circuit.h"
+#include "models/twoparty/scales.h"
 
 namespace tideline {
 
@@ -22,6 +23,7 @@ struct PublicModel {
   std::string stand_in;
   std::string head;  // ONNX of the layers before the cut; empty: there are none
   std::vector<std::string> approximations;
+  std::optional<twoparty::Scales> scales = {};  // absent in a file of version 1
 };
 
 // All that the server has.

@@ -52,6 +52,18 @@ Result<double> clip_bound(const Lowering& g, const Node& node, int index, std::s
   return bound.numbers[0];
 }
 
+// Whether only outputs of the graph read the tensor, directly or in another shape. Exporters add a few views at most.
+bool is_final(Lowering& g, const std::string& name, int views_max = 8) {
+  constexpr std::array<std::string_view, 7> kViews{"Cast", "Dropout", "Flatten", "Identity", "Reshape", "Squeeze", "Unsqueeze"};
+  const std::vector<const Node*>& readers = g.readers[name];
+  const auto passes_on = [&](const Node* reader) {
+    return std::ranges::count(kViews, reader->op_type()) > 0 && reader->output_size() > 0 && views_max > 0 &&
+           is_final(g, reader->output(0), views_max - 1);
+  };
+  const auto nodes = std::ranges::count_if(readers, [](const Node* reader) { return reader != nullptr; });
+  return nodes <= 1 && std::ranges::all_of(readers, [&](const Node* reader) { return reader == nullptr || passes_on(reader); });
+}
+
 // Over the axes [first, end) of x.
 Operand reduce(Lowering& g, const Operand& x, std::size_t first, std::size_t end, bool maximum, bool keep_axes) {
   const std::uint32_t count = extent(x.shape, first, end);
@@ -88,7 +100,7 @@ Result<Operand> lower_clip(Lowering& g, const Node& node) {
 }
 
 Result<Operand> lower_activation(Lowering& g, const Node& node) {
-  TIDELINE_TRY(const Operand x, g.shared_input(node, 0));
+  TIDELINE_TRY(Operand x, g.shared_input(node, 0));
   Polyline line;
   if (node.op_type() == "LeakyRelu") {
     line = {{{0, 0}}, real_attribute(node, "alpha", 0.01), 1};
@@ -101,6 +113,10 @@ Result<Operand> lower_activation(Lowering& g, const Node& node) {
     line.points = {{-beta / alpha, 0}, {(1 - beta) / alpha, 1}};
   } else {
     const bool is_tanh = node.op_type() == "Tanh";
+    if (is_final(g, node.output(0))) {
+      x.activation = is_tanh ? Activation::kTanh : Activation::kSigmoid;
+      return x;
+    }
     line = is_tanh ? tanh_line() : sigmoid_line();
     g.approximations.insert(fmt::format("{} is approximated by a piecewise-linear function, with an error of at most {}",
                                         node.op_type(), is_tanh ? 0.002 : 0.001));

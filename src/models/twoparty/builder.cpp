@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <limits>
 
 #include <fmt/format.h>
 
@@ -15,6 +16,10 @@ namespace {
 // Of slopes that are not whole. With 20, a pool over 2 x 2 can follow without a truncation in between.
 constexpr std::uint32_t kSlopeFraction = 20;
 
+// A value without negative elements is checked by the means of blocks, which need no messages: a block costs one comparison, and
+// takes its length from the range. Small values are checked element by element.
+constexpr std::uint32_t kCheckedBlockMax = 32, kCheckedBlocksMin = 64;
+
 // A size above the limit stays above it, for validate() to report.
 std::uint32_t narrow_size(std::uint64_t size) { return static_cast<std::uint32_t>(std::min<std::uint64_t>(size, UINT32_MAX)); }
 
@@ -22,7 +27,8 @@ std::uint32_t narrow_size(std::uint64_t size) { return static_cast<std::uint32_t
 
 GateId CircuitBuilder::append(Gate gate, std::vector<double> secrets) {
   secret_total_ += secrets.size();
-  secrets_.push_back({std::move(secrets), origin_, origin_});
+  numbers_.push_back(std::move(secrets));
+  origins_.push_back({origin_, origin_});
   circuit_.gates.push_back(std::move(gate));
   return static_cast<GateId>(circuit_.gates.size() - 1);
 }
@@ -77,13 +83,13 @@ GateId CircuitBuilder::scale(GateId x, const ChannelConstant& factors, bool excl
   }
   const Gate& gate = circuit_.gates[x];
   const std::size_t length = filter_size(gate);
-  std::vector<double>& numbers = secrets_[x].numbers;
+  std::vector<double>& numbers = numbers_[x];
   for (std::size_t filter = 0; filter < gate.filters; ++filter) {
     const double factor = factors.numbers[filter % factors.numbers.size()];
     for (std::size_t i = 0; i < length; ++i) numbers[filter * length + i] *= factor;
     numbers[gate.filters * length + filter] *= factor;
   }
-  secrets_[x].folded = origin_;
+  origins_[x].folded = origin_;
   return x;
 }
 
@@ -93,9 +99,9 @@ GateId CircuitBuilder::add_constant(GateId x, const ChannelConstant& terms, bool
     gate.window = channel_window(x, terms);
     return append(std::move(gate), terms.numbers);
   }
-  const std::span<double> bias = std::span(secrets_[x].numbers).last(circuit_.gates[x].filters);
+  const std::span<double> bias = std::span(numbers_[x]).last(circuit_.gates[x].filters);
   for (std::size_t filter = 0; filter < bias.size(); ++filter) bias[filter] += terms.numbers[filter % terms.numbers.size()];
-  secrets_[x].folded = origin_;
+  origins_[x].folded = origin_;
   return x;
 }
 
@@ -164,22 +170,78 @@ GateId CircuitBuilder::average_pool(GateId x, const Window& window, bool count_p
   return append(std::move(gate));
 }
 
+void CircuitBuilder::output(Output output, Activation activation) {
+  circuit_.outputs.push_back(std::move(output));
+  activations_.push_back(activation);
+}
+
+void CircuitBuilder::add_range_check(std::span<const CheckedValue> checked, int exponent) {
+  const auto means_of = [&](GateId x, std::uint32_t block) {
+    const std::uint32_t size = circuit_.gates[x].size;
+    const Window window{.columns = {.input = size, .output = (size + block - 1) / block, .kernel = block, .stride = block}};
+    return block == 1 ? x : average_pool(x, window, true);
+  };
+  // Positive where an element is too large. The limit depends on the weights, so it is one of them.
+  std::vector<GateId> excesses;
+  for (const CheckedValue& value : checked) {
+    const std::uint32_t size = circuit_.gates[value.gate].size;
+    const std::uint32_t block = value.is_signed ? 1 : std::clamp(std::bit_floor(size / kCheckedBlocksMin), 1U, kCheckedBlockMax);
+    const GateId x = means_of(value.gate, block);
+    const GateId above = add_constant(x, {{-std::ldexp(1.0, exponent) / block}}, false);
+    excesses.push_back(above);
+    if (value.is_signed) excesses.push_back(add(add(above, x, true), x, true));
+  }
+  // A step that is one bit wide, so that the device learns how many elements are too large, and not their values. It is high
+  // enough that the mean of any number of them is not rounded to zero.
+  constexpr double kStepHeight = 1024;
+  const Polyline step{.points = {{0, 0}, {std::ldexp(1.0, -static_cast<int>(kValueFraction)), kStepHeight}}};
+  const GateId steps = piecewise(concat(excesses, 1), step);
+  Output output{.gate = means_of(steps, std::bit_ceil(std::min<std::uint32_t>(circuit_.gates[steps].size, kElementsMax)))};
+  output.spec = {"tideline.range_check", DType::kFloat32, {1}};
+  circuit_.outputs.push_back(std::move(output));
+}
+
+Status CircuitBuilder::quantise(Weights& weights) const {
+  for (std::size_t index = weights.of_gate.size(); index < circuit_.gates.size(); ++index) {
+    const Gate& gate = circuit_.gates[index];
+    const std::vector<double>& numbers = numbers_[index];
+    const std::size_t factors = gate.kind == GateKind::kLinear ? weight_count(gate) : 0;
+    Words& words = weights.of_gate.emplace_back(numbers.size());
+    for (std::size_t i = 0; i < words.size(); ++i) {
+      if (!in_range(numbers[i])) return weight_error(index, "too large beside the others for fixed point");
+      words[i] = static_cast<Word>(to_fixed(numbers[i], i < factors ? kWeightFraction : gate.fraction));
+    }
+  }
+  return {};
+}
+
+Error CircuitBuilder::weight_error(std::size_t gate, std::string_view problem) const {
+  const Origin& origin = origins_[gate];
+  return {ErrorCode::kInvalidArgument,
+          fmt::format("[two-party] {}{} has a weight that is {}", origin.first,
+                      origin.folded == origin.first ? "" : ", merged with " + origin.folded + ",", problem)};
+}
+
 Result<Lowered> CircuitBuilder::finish() && {
   TIDELINE_CHECK_OK(validate(circuit_));
+  for (std::size_t index = 0; index < numbers_.size(); ++index)
+    if (!std::ranges::all_of(numbers_[index],
+                             [](double number) { return std::abs(number) <= std::numeric_limits<float>::max(); }))
+      return weight_error(index, "not finite");
   Lowered lowered;
-  for (std::size_t index = 0; index < circuit_.gates.size(); ++index) {
-    const Gate& gate = circuit_.gates[index];
-    const Secrets secrets = std::move(secrets_[index]);
-    const std::string origin = secrets.origin + (secrets.folded == secrets.origin ? "" : ", merged with " + secrets.folded + ",");
-    const std::size_t factors = gate.kind == GateKind::kLinear ? weight_count(gate) : 0;
-    Words& words = lowered.weights.of_gate.emplace_back(secrets.numbers.size());
-    for (std::size_t i = 0; i < words.size(); ++i) {
-      if (!in_range(secrets.numbers[i]))
-        return Error{
-            ErrorCode::kInvalidArgument,
-            fmt::format("[two-party] {} has a weight that is not finite or not below {} in magnitude", origin, kMagnitudeLimit)};
-      words[i] = static_cast<Word>(to_fixed(secrets.numbers[i], i < factors ? kWeightFraction : gate.fraction));
-    }
+  lowered.scales = apply_scales(circuit_, activations_, numbers_);
+  TIDELINE_CHECK_OK(quantise(lowered.weights));
+  TIDELINE_CHECK_OK(estimate_rounding(circuit_, numbers_, lowered.scales));
+  const std::vector<CheckedValue> checked = values_to_check(circuit_);
+  const std::optional<int> exponent = safe_exponent(circuit_, lowered.weights, checked);
+  lowered.scales.limit = exponent.value_or(0);
+  // The decoder refuses exponents that no float32 needs.
+  if (!exponent || !decode_scales(encode_scales(lowered.scales), circuit_))
+    return Error{ErrorCode::kUnsupported, "[two-party] no scales keep the values of these layers within the fixed-point range"};
+  if (!checked.empty()) {
+    add_range_check(checked, *exponent);
+    TIDELINE_CHECK_OK(validate(circuit_));
+    TIDELINE_CHECK_OK(quantise(lowered.weights));
   }
   lowered.circuit = std::move(circuit_);
   return lowered;

@@ -1,4 +1,5 @@
-// Builds a circuit from real-valued layers: it tracks fractions, inserts truncations, and quantises the weights at the end.
+// Builds a circuit from real-valued layers: it tracks fractions, inserts truncations, and at the end scales and quantises
+// the weights and adds the range check.
 // Internal to twoparty/. Not thread-safe. Sizes are not checked before finish().
 #pragma once
 
@@ -9,6 +10,8 @@
 #include <vector>
 
 #include "models/twoparty/lower.h"
+#include "models/twoparty/range.h"
+#include "models/twoparty/scaling.h"
 
 namespace tideline::twoparty {
 
@@ -47,15 +50,14 @@ class CircuitBuilder {
   GateId piecewise(GateId x, const Polyline& line);
   GateId max_pool(GateId x, const Window& window);
   GateId average_pool(GateId x, const Window& window, bool count_padding);
-  void output(Output output) { circuit_.outputs.push_back(std::move(output)); }
+  void output(Output output, Activation activation);
 
   Result<Lowered> finish() &&;
 
  private:
-  struct Secrets {
-    std::vector<double> numbers;  // laid out as in Weights
-    std::string origin;
-    std::string folded;  // the last origin that changed them
+  struct Origin {
+    std::string first;   // of a gate's weights
+    std::string folded;  // the last one that changed them
   };
 
   GateId append(Gate gate, std::vector<double> secrets = {});
@@ -64,9 +66,16 @@ class CircuitBuilder {
   GateId with_room(GateId x, std::uint32_t bits);
   bool can_fold(GateId x, const ChannelConstant& constant) const;
   Window channel_window(GateId x, const ChannelConstant& constant) const;
+  // Appends the gates and the output that show whether a checked value exceeds 2^exponent.
+  void add_range_check(std::span<const CheckedValue> checked, int exponent);
+  // Of the gates that `weights` does not have yet.
+  Status quantise(Weights& weights) const;
+  Error weight_error(std::size_t gate, std::string_view problem) const;
 
   Circuit circuit_;
-  std::vector<Secrets> secrets_;
+  std::vector<Activation> activations_;  // of each output
+  RealWeights numbers_;
+  std::vector<Origin> origins_;
   std::map<GateId, GateId> truncated_;
   std::uint64_t secret_total_ = 0;
   std::string origin_;

@@ -11,6 +11,10 @@
 namespace tideline::twoparty {
 namespace {
 
+Error invalid_input(const TensorSpec& spec, std::string_view problem) {
+  return {ErrorCode::kInvalidArgument, fmt::format("[two-party] input '{}' {}", printable(spec.name), problem)};
+}
+
 void normalise(const Output& output, std::vector<double>& numbers) {
   const std::size_t block = std::size_t{output.length} * output.stride;
   for (std::size_t base = 0; base < numbers.size(); base += block)
@@ -27,25 +31,27 @@ void normalise(const Output& output, std::vector<double>& numbers) {
 
 }  // namespace
 
+Result<TensorView> find_input(const TensorSpec& spec, std::span<const TensorView> inputs) {
+  const auto found = std::ranges::find_if(inputs, [&](const TensorView& input) { return input.spec->name == spec.name; });
+  if (found == inputs.end()) return invalid_input(spec, "is missing");
+  if (*found->spec != spec || found->bytes.size() != element_count(spec.shape) * sizeof(float))
+    return invalid_input(
+        spec, fmt::format("must be {}, but is {} in {} bytes", describe(spec), describe(*found->spec), found->bytes.size()));
+  return *found;
+}
+
 Result<std::vector<Words>> encode_inputs(const Circuit& circuit, std::span<const TensorView> inputs) {
   std::vector<Words> encoded;
   for (const TensorSpec& spec : circuit.inputs) {
-    const auto invalid = [&](const std::string& problem) {
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[two-party] input '{}' {}", printable(spec.name), problem)};
-    };
-    const auto found = std::ranges::find_if(inputs, [&](const TensorView& input) { return input.spec->name == spec.name; });
-    if (found == inputs.end()) return invalid("is missing");
+    TIDELINE_TRY(const TensorView input, find_input(spec, inputs));
     Words& words = encoded.emplace_back(element_count(spec.shape));
-    if (*found->spec != spec || found->bytes.size() != words.size() * sizeof(float))
-      return invalid(
-          fmt::format("must be {}, but is {} in {} bytes", describe(spec), describe(*found->spec), found->bytes.size()));
     for (std::size_t i = 0; i < words.size(); ++i) {
       float number = 0;
-      std::memcpy(&number, &found->bytes[i * sizeof number], sizeof number);
+      std::memcpy(&number, &input.bytes[i * sizeof number], sizeof number);
       // Neither the element nor its index is quoted: errors reach logs and other hosts.
       if (!in_range(number))
-        return invalid(
-            fmt::format("has an element that is not finite or not below {} in magnitude; scale the input", kMagnitudeLimit));
+        return invalid_input(spec, fmt::format("has an element that is not finite or not below {} in magnitude; scale the input",
+                                               kMagnitudeLimit));
       words[i] = static_cast<Word>(to_fixed(number, kValueFraction));
     }
   }

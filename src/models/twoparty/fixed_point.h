@@ -18,6 +18,8 @@ inline std::int64_t to_fixed(double number, std::uint32_t fraction) {
   return std::llround(number * static_cast<double>(Word{1} << fraction));
 }
 
+// The one of `inputs` that has the name, type and shape of `spec`, or kInvalidArgument.
+Result<TensorView> find_input(const TensorSpec& spec, std::span<const TensorView> inputs);
 // In the order of Circuit::inputs. Errors as DeviceParty::start().
 Result<std::vector<Words>> encode_inputs(const Circuit& circuit, std::span<const TensorView> inputs);
 // `value` is that of the output's gate. Applies Output::finish.

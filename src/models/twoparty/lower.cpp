@@ -140,7 +140,7 @@ class GraphWalk {
     if (operand.transposition) return refusal(*operand.transposition->node, unsupported(std::string(kTransposeRule)));
     Output output{.gate = *operand.gate, .finish = operand.finish, .length = operand.length, .stride = operand.stride};
     output.spec = {name, DType::kFloat32, operand.shape};
-    g_.builder.output(std::move(output));
+    g_.builder.output(std::move(output), operand.activation);
     return {};
   }
 

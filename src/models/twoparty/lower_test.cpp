@@ -15,7 +15,6 @@
 #include "models/twoparty/geometry.h"
 #include "models/twoparty/onnx_operands.h"
 #include "models/twoparty/plain.h"
-#include "models/twoparty/range.h"
 #include "models/twoparty/run_fixture.h"
 #include "models/zoo/zoo.h"
 
@@ -222,12 +221,15 @@ void expect_agreement(Engine& engine, const std::string& onnx, const std::vector
   ASSERT_TRUE(circuit == lowered->circuit);
   const Tensor x = tensor_of(circuit.inputs[0], input);
   const std::array inputs{view(x)};
+  const std::vector<Tensor> scaled = scale_inputs(circuit, lowered->scales, inputs).value();
+  const std::array secret{view(scaled[0])};
+  ASSERT_TRUE(decode_scales(encode_scales(lowered->scales), circuit).value() == lowered->scales);
 
   const Cost cost = cost_of(circuit);
   Deal dealt = deal(circuit).value();
   EXPECT_EQ(dealt.device.bytes().size(), cost.device_material);
   EXPECT_EQ(dealt.server.bytes().size(), cost.server_material);
-  const auto run = run_parties(circuit, lowered->weights, std::move(dealt), inputs);
+  const auto run = run_parties(circuit, lowered->weights, std::move(dealt), secret);
   ASSERT_TRUE(run) << run.error().message;
   std::vector<Round> rounds;
   Round total;
@@ -237,16 +239,18 @@ void expect_agreement(Engine& engine, const std::string& onnx, const std::vector
   }
   EXPECT_TRUE(rounds == cost.rounds);
   EXPECT_TRUE(total == (Round{cost.request_bytes, cost.response_bytes}));
-  EXPECT_TRUE(identical(run->outputs, evaluate_plain(circuit, lowered->weights, inputs).value()));
+  EXPECT_TRUE(identical(run->outputs, evaluate_plain(circuit, lowered->weights, secret).value()));
+  const auto outputs = unscale_outputs(circuit, lowered->scales, scaled, run->outputs);
+  ASSERT_TRUE(outputs) << outputs.error().message;
 
   const auto session = engine.load_onnx(onnx, {.optimize = false});
   ASSERT_TRUE(session) << session.error().message;
-  std::vector<RunOutput> expected(run->outputs.size());
+  std::vector<RunOutput> expected(outputs->size());
   const Status ran = (*session)->run(inputs, expected, {});
   ASSERT_TRUE(ran) << ran.error().message;
   for (std::size_t i = 0; i < expected.size(); ++i) {
-    ASSERT_EQ(describe(run->outputs[i].spec), describe(expected[i].spec));
-    const std::vector<float> got = floats_of(run->outputs[i].data.span());
+    ASSERT_EQ(describe((*outputs)[i].spec), describe(expected[i].spec));
+    const std::vector<float> got = floats_of((*outputs)[i].data.span());
     const std::vector<float> wanted = floats_of(expected[i].bytes);
     for (std::size_t at = 0; at < got.size(); ++at) ASSERT_NEAR(got[at], wanted[at], tolerance) << "output " << i << " at " << at;
   }
@@ -268,13 +272,26 @@ TEST(TwoPartyLowering, RandomGraphsAgreeWithPlainFixedPointAndOnnxRuntime) {
 
 TEST(TwoPartyLowering, TanhAndSigmoidStayWithinTheirStatedErrors) {
   const auto engine = make_engine({}).value();
-  std::vector<float> input{-4e6F, -100, 100, 4e6F};
+  std::vector<float> input{-2e6F, -100, 100, 2e6F};
   for (int i = -2048; i <= 2048; ++i) input.push_back(static_cast<float>(i) / 256);
   for (const auto& [type, error] : {std::pair{"Tanh", 0.002}, std::pair{"Sigmoid", 0.001}}) {
     TestGraph g({static_cast<std::int64_t>(input.size())});
     g.then(type);
+    g.then("Add", {g.stored(std::vector{0.0F}, {})});
     expect_agreement(*engine, g.bytes(), input, error);
     EXPECT_THAT(lower(g.bytes())->approximations.at(0), HasSubstr(type));
+  }
+}
+
+TEST(TwoPartyLowering, TheDeviceComputesAFinalSigmoidOrTanh) {
+  const auto engine = make_engine({}).value();
+  for (const char* type : {"Sigmoid", "Tanh"}) {
+    TestGraph g({1, 8});
+    g.then("MatMul", {g.weights({8, 20}, -4, 4)});
+    g.then(type);
+    g.then("Flatten");
+    expect_agreement(*engine, g.bytes(), g.numbers(8, -2, 2), 1e-4);
+    EXPECT_TRUE(lower(g.bytes())->approximations.empty());
   }
 }
 
@@ -341,7 +358,84 @@ TEST(TwoPartyLowering, PReluHardSigmoidReduceMaxAndLogOfSoftmax) {
   expect_agreement(*engine, g.bytes(), g.numbers(36, -2, 2), 1e-4);
 }
 
-// Equal weights and equal inputs reach the worst case, so twice the magnitude must overflow.
+// The private result's largest error as a share of the largest magnitude, or why there is none.
+Result<double> private_error(Engine& engine, const std::string& onnx, const std::vector<float>& input) {
+  TIDELINE_TRY(const Lowered model, lower(onnx));
+  const Tensor x = tensor_of(model.circuit.inputs[0], input);
+  const std::array inputs{view(x)};
+  const auto evaluate = [&](std::span<const TensorView> scaled) -> Result<std::vector<Tensor>> {
+    TIDELINE_TRY(Transcript run, run_parties(model.circuit, model.weights, deal(model.circuit).value(), scaled));
+    return std::move(run.outputs);
+  };
+  TIDELINE_TRY(const std::vector<Tensor> outputs, with_scales(model.circuit, model.scales, inputs, evaluate));
+  std::vector<RunOutput> expected(1);
+  const auto session = engine.load_onnx(onnx, {.optimize = false}).value();
+  TIDELINE_CHECK_OK(session->run(inputs, expected, {}));
+  const std::vector<float> got = floats_of(outputs[0].data.span()), wanted = floats_of(expected[0].bytes);
+  double error = 0, largest = 0;
+  for (std::size_t i = 0; i < got.size(); ++i) {
+    error = std::max<double>(error, std::abs(got[i] - wanted[i]));
+    largest = std::max<double>(largest, std::abs(wanted[i]));
+  }
+  return error == 0 ? 0 : error / largest;
+}
+
+std::vector<float> times(std::vector<float> numbers, const std::vector<float>& factors) {
+  for (std::size_t i = 0; i < numbers.size(); ++i) numbers[i] *= factors[i % factors.size()];
+  return numbers;
+}
+
+TEST(TwoPartyScales, InputsAndOutputsMayHaveAnyUnit) {
+  const auto engine = make_engine({}).value();
+  const std::vector<float> units[] = {{2e-6F, 2e-6F, 2e-6F, 2e-6F}, {3e9F, 3e9F, 3e9F, 3e9F}, {1e5F, 1e-7F, 1, 40}};
+  for (const std::vector<float>& unit : units)
+    for (const char* activation : {"Relu", "HardSigmoid"}) {
+      SCOPED_TRACE(std::string(activation) + " " + std::to_string(unit[0]));
+      TestGraph g({1, 4});
+      g.then("Sub", {g.stored(times({3, 3, 3, 3}, unit), {4})});
+      g.then("Div", {g.stored(unit, {4})});
+      g.then("Gemm", {g.weights({4, 16}), g.weights({16})});
+      g.then(activation);
+      g.then("Gemm", {g.weights({16, 4}), g.weights({4})});
+      g.then("Mul", {g.stored(unit, {4})});
+      const Result<double> error = private_error(*engine, g.bytes(), times(g.numbers(4, 1, 5), unit));
+      ASSERT_TRUE(error) << error.error().message;
+      EXPECT_LT(*error, 1e-3);
+    }
+}
+
+// Layers that each gain 8 keep their scale, so that large inputs overflow behind the first of them.
+TEST(TwoPartyScales, ARequestOfAnyMagnitudeIsRightOrRefused) {
+  const auto engine = make_engine({}).value();
+  for (std::uint32_t seed = 0; seed < 12; ++seed) {
+    const std::int64_t width = seed % 4 == 0 ? 128 : 12;
+    const float weight = (seed < 6 ? 14.0F : 1.7F) / std::sqrt(static_cast<float>(width));
+    TestGraph g({1, width}, seed);
+    for (int layer = 0; layer < 4; ++layer) {
+      g.then("MatMul", {g.weights({width, width}, -weight, weight)});
+      if (seed % 2 == 1) g.then("Add", {g.weights({width})});
+      if (layer < 3) g.then(seed % 3 == 1 ? "LeakyRelu" : "Relu");
+    }
+    std::string refusals;
+    for (int exponent = -30; exponent <= 30; exponent += 3) {
+      SCOPED_TRACE("seed " + std::to_string(seed) + ", 2^" + std::to_string(exponent));
+      const std::vector<float> input = times(g.numbers(static_cast<std::size_t>(width), -1, 1), {std::ldexp(1.0F, exponent)});
+      const Result<double> error = private_error(*engine, g.bytes(), input);
+      if (error) {
+        EXPECT_LT(*error, 0.01);
+      } else {
+        EXPECT_GT(std::abs(exponent), 3) << error.error().message;
+        refusals += error.error().message;
+      }
+    }
+    EXPECT_THAT(refusals, HasSubstr("has an element that is not finite or too large"));
+    EXPECT_TRUE(seed >= 6 || refusals.find("a hidden value") != std::string::npos) << "seed " << seed;
+    EXPECT_TRUE(seed % 2 == 1 || refusals.find("too small") != std::string::npos) << "seed " << seed;
+    EXPECT_TRUE(private_error(*engine, g.bytes(), std::vector(static_cast<std::size_t>(width), 0.0F)));
+  }
+}
+
+// Equal weights and equal inputs reach the worst case, so twice the limit must overflow.
 TEST(TwoPartyRange, IsTightForTheWorstCase) {
   using Step = void (*)(TestGraph&);
   const Step steps[] = {[](TestGraph& g) { g.then("Relu"); },
@@ -359,21 +453,19 @@ TEST(TwoPartyRange, IsTightForTheWorstCase) {
     TestGraph g({1, 2, 3});
     g.then("Conv", {g.stored(std::vector{1.0F, 1.0F, 3.0F, 4.0F}, {2, 2, 1})});
     steps[i](g);
-    g.then("Mul", {g.stored(std::vector{1000.0F}, {})});
     const Lowered lowered = lower(g.bytes()).value();
     const auto works = [&](double input) {
       const Tensor x = tensor_of(lowered.circuit.inputs[0], std::vector(6, static_cast<float>(input)));
       return evaluate_plain(lowered.circuit, lowered.weights, std::array{view(x)}).has_value();
     };
-    const double safe = safe_magnitude(lowered.circuit, lowered.weights);
+    const double safe = std::ldexp(1.0, lowered.scales.limit);
     EXPECT_TRUE(works(safe) && works(-safe)) << "step " << i;
     EXPECT_FALSE(works(2 * safe) && works(-2 * safe)) << "step " << i;
   }
   TestGraph g({1});
   g.then("Add", {g.stored(std::vector{3e6F}, {})});
   g.then("Add", {g.last()});
-  const Lowered never = lower(g.bytes()).value();
-  EXPECT_EQ(safe_magnitude(never.circuit, never.weights), 0);
+  EXPECT_THAT(lower(g.bytes()).error().message, HasSubstr("no scales keep the values"));
 }
 
 TEST(TwoPartyLowering, RefusesByOperatorAndNode) {
@@ -417,9 +509,10 @@ TEST(TwoPartyLowering, RefusesByOperatorAndNode) {
                 g.then("Relu");
               }),
               HasSubstr("Softmax (node 'n1'), which is supported only at the end"));
-  for (const float bad : {NAN, 5e6F})
-    EXPECT_THAT(refusal([&](TestGraph& g) { g.then("Mul", {g.stored(std::vector{bad}, {})}); }),
-                HasSubstr("Mul (node 'n1') has a weight that is not finite or not below 4194304"));
+  EXPECT_THAT(refusal([](TestGraph& g) { g.then("Mul", {g.stored(std::vector{NAN}, {})}); }),
+              HasSubstr("Mul (node 'n1') has a weight that is not finite"));
+  EXPECT_THAT(refusal([](TestGraph& g) { g.then("Add", {g.stored(std::vector{5e6F}, {})}); }),
+              HasSubstr("Add (node 'n1') has a weight that is too large"));
   TestGraph large({1, 64, 400, 400});
   large.then("Relu");
   EXPECT_THAT(lower(large.bytes()).error().message, HasSubstr("bytes from the dealer, above the limit"));

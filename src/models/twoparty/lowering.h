@@ -53,6 +53,7 @@ struct Operand {
   Finish finish = Finish::kNone;     // with `length` and `stride` as in Output
   std::uint32_t length = 1;
   std::uint32_t stride = 1;
+  Activation activation = Activation::kNone;   // nothing but outputs of the graph read such an operand
   std::optional<Transposition> transposition;  // `shape` includes these two, and the gate does not
   std::optional<ZeroPadding> padding;
 };

@@ -151,7 +151,7 @@ Lowered small_network(double weight) {
   x = b.max_pool(x, {.channels = 2, .rows = pool, .columns = pool});
   x = b.piecewise(x, {.points = {{0, 0}, {6, 6}}});
   x = b.linear(x, {.channels = 2}, 3, 1, std::vector(6, weight));
-  b.output({.spec = {"y", DType::kFloat32, {3}}, .gate = x});
+  b.output({.spec = {"y", DType::kFloat32, {3}}, .gate = x}, Activation::kNone);
   return std::move(b).finish().value();
 }
 

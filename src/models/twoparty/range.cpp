@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <cmath>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "models/twoparty/geometry.h"
+#include "models/twoparty/scaling.h"
 
 namespace tideline::twoparty {
 namespace {
@@ -72,26 +74,73 @@ double gate_bound(const Circuit& circuit, const Gate& gate, const Growth& growth
   return largest;
 }
 
-bool stays_in_range(const Circuit& circuit, const std::vector<Growth>& growths, double magnitude) {
+bool stays_in_range(const Circuit& circuit, const std::vector<Growth>& growths, const std::vector<bool>& is_checked,
+                    double magnitude) {
   constexpr double kRoundingMargin = 0.999;
   std::vector<double> bounds(circuit.inputs.size(), std::ldexp(magnitude, kValueFraction));
-  for (std::size_t index = bounds.size(); index < circuit.gates.size(); ++index) {
+  for (std::size_t index = bounds.size(); index < growths.size(); ++index) {
     const Gate& gate = circuit.gates[index];
-    bounds.push_back(gate_bound(circuit, gate, growths[index], bounds));
-    if (bounds.back() >= std::ldexp(kRoundingMargin * kMagnitudeLimit, static_cast<int>(gate.fraction))) return false;
+    const auto fraction = static_cast<int>(gate.fraction);
+    const double bound = gate_bound(circuit, gate, growths[index], bounds);
+    if (bound >= std::ldexp(kRoundingMargin * kMagnitudeLimit, fraction)) return false;
+    // A value is checked after its truncation.
+    const double checked = std::ldexp(magnitude + std::ldexp(1.0, -static_cast<int>(kValueFraction)), fraction);
+    bounds.push_back(is_checked[index] ? std::min(bound, checked) : bound);
   }
   return true;
 }
 
+// The slopes behind each knot.
+std::vector<std::int64_t> slopes_of(const Gate& gate) {
+  std::vector<std::int64_t> slopes{gate.slope};
+  for (const Knot& knot : gate.knots) slopes.push_back(slopes.back() + knot.slope);
+  return slopes;
+}
+
 }  // namespace
 
-double safe_magnitude(const Circuit& circuit, const Weights& weights) {
+std::vector<CheckedValue> values_to_check(const Circuit& circuit) {
+  struct Known {
+    bool has_grown = false;
+    bool is_signed = true;
+  };
+  std::vector<Known> known;
+  std::vector<CheckedValue> checked;
+  for (const Gate& gate : circuit.gates) {
+    const auto any = [&](bool Known::*property) {
+      return std::ranges::any_of(gate.inputs, [&](std::uint32_t input) { return known[input].*property; });
+    };
+    Known value{.has_grown = any(&Known::has_grown), .is_signed = any(&Known::is_signed)};
+    if (gate.kind == GateKind::kLinear) {
+      Known& x = known[gate.inputs[0]];
+      if (std::exchange(x.has_grown, false)) checked.push_back({gate.inputs[0], x.is_signed});
+      value = {.has_grown = mixes(gate)};
+    } else if (gate.kind == GateKind::kPiecewise) {
+      const std::vector<std::int64_t> slopes = slopes_of(gate);
+      if (slopes.front() == 0 && slopes.back() == 0) value.has_grown = false;
+      value.is_signed = slopes.front() != 0 || gate.offset < 0 || std::ranges::min(slopes) < 0;
+    } else if (gate.kind == GateKind::kInput || gate.kind == GateKind::kBias || gate.kind == GateKind::kSubtract) {
+      value.is_signed = true;
+    }
+    known.push_back(value);
+  }
+  return checked;
+}
+
+std::optional<int> safe_exponent(const Circuit& circuit, const Weights& weights, std::span<const CheckedValue> checked) {
   std::vector<Growth> growths;
-  for (std::size_t index = 0; index < circuit.gates.size(); ++index)
+  for (std::size_t index = 0; index < weights.of_gate.size(); ++index)
     growths.push_back(growth_by_secrets(circuit.gates[index], weights.of_gate[index]));
-  for (int exponent = std::ilogb(kMagnitudeLimit) - 1; exponent >= -static_cast<int>(kValueFraction); --exponent)
-    if (const double magnitude = std::ldexp(1.0, exponent); stays_in_range(circuit, growths, magnitude)) return magnitude;
-  return 0;
+  std::vector<bool> is_checked(growths.size());
+  for (const CheckedValue& value : checked) {
+    const Gate& gate = circuit.gates[value.gate];
+    is_checked[value.gate] = true;
+    if (gate.kind == GateKind::kTruncate) is_checked[gate.inputs[0]] = true;
+  }
+  // Below 1, no model has room for its values.
+  for (int exponent = std::ilogb(kMagnitudeLimit) - 1; exponent >= 0; --exponent)
+    if (stays_in_range(circuit, growths, is_checked, std::ldexp(1.0, exponent))) return exponent;
+  return std::nullopt;
 }
 
 }  // namespace tideline::twoparty

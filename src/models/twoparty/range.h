@@ -1,12 +1,26 @@
-// For which inputs a circuit cannot overflow, from its weights alone. A function without state.
+// Rules out an overflow: which values the parties check during a request, and against which limit. Internal to twoparty/.
+// Functions without state.
 #pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
 
 #include "models/twoparty/circuit.h"
 
 namespace tideline::twoparty {
 
-// The largest power of two such that no value reaches kMagnitudeLimit while all inputs are at most that in magnitude; 0 if there
-// is none. It takes the worst case of every gate, so larger inputs usually work too. REQUIRES: the weights are the circuit's.
-double safe_magnitude(const Circuit& circuit, const Weights& weights);
+struct CheckedValue {
+  std::uint32_t gate = 0;
+  bool is_signed = true;  // false: no element is negative
+};
+
+// The inputs of linear gates that have passed a weighted sum since they were last bounded. Depends on no weight.
+std::vector<CheckedValue> values_to_check(const Circuit& circuit);
+
+// The largest e such that no value reaches kMagnitudeLimit while the inputs and the checked values are at most 2^e in magnitude.
+// It takes the worst case of every gate. REQUIRES: the weights are the circuit's.
+std::optional<int> safe_exponent(const Circuit& circuit, const Weights& weights, std::span<const CheckedValue> checked);
 
 }  // namespace tideline::twoparty

@@ -9,6 +9,7 @@
 
 #include "models/twoparty/cost.h"
 #include "models/twoparty/party.h"
+#include "models/twoparty/scales.h"
 
 namespace tideline::twoparty::fixture {
 
@@ -32,6 +33,17 @@ inline Result<Transcript> run_parties(const Circuit& circuit, const Weights& wei
   if (!server.done()) return Error{ErrorCode::kInternal, "the server expects more rounds than the device"};
   transcript.outputs = device.outputs();
   return transcript;
+}
+
+// What the device does around the protocol, from the model's inputs to its outputs. `evaluate` runs the circuit.
+template <class Evaluate>
+Result<std::vector<Tensor>> with_scales(const Circuit& circuit, const Scales& scales, std::span<const TensorView> inputs,
+                                        const Evaluate& evaluate) {
+  TIDELINE_TRY(const std::vector<Tensor> scaled, scale_inputs(circuit, scales, inputs));
+  std::vector<TensorView> views;
+  for (const Tensor& tensor : scaled) views.push_back(view(tensor));
+  TIDELINE_TRY(const std::vector<Tensor> outputs, evaluate(views));
+  return unscale_outputs(circuit, scales, scaled, outputs);
 }
 
 inline Tensor tensor_of(const TensorSpec& spec, const std::vector<float>& numbers) {

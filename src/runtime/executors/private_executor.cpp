@@ -89,6 +89,7 @@ PrivateExecutor::PrivateExecutor(const LoadedModel& loaded, std::shared_ptr<cons
     : loaded_(loaded),
       run_(std::move(run)),
       cost_(twoparty::cost_of(run_->model.device.circuit)),
+      scales_(run_->model.device.scales.value_or(twoparty::unit_scales(run_->model.device.circuit))),
       timeout_ms_(static_cast<std::uint32_t>(std::clamp<std::int64_t>(
           std::chrono::ceil<std::chrono::milliseconds>(timeout).count(), 1, wire::kPrivateTimeoutMsMax))) {
   report_.predicted = traffic_of(cost_);
@@ -273,11 +274,16 @@ Result<InferResponse> PrivateExecutor::execute(const InferRequest& request) {
   for (const auto& session : before_) TIDELINE_CHECK_OK(tensors.run(*session, options));
   Millis in_the_clear = std::chrono::steady_clock::now() - began;
 
-  TIDELINE_TRY(const std::vector<TensorView> secret, tensors.get(run_->model.device.circuit.inputs));
+  const twoparty::Circuit& circuit = run_->model.device.circuit;
+  TIDELINE_TRY(const std::vector<TensorView> at_cut, tensors.get(circuit.inputs));
+  TIDELINE_TRY(const std::vector<Tensor> scaled, twoparty::scale_inputs(circuit, scales_, at_cut));
+  std::vector<TensorView> secret;
+  for (const Tensor& input : scaled) secret.push_back(view(input));
   TIDELINE_TRY(const Outcome outcome, evaluate(secret, deadline, request.cancel));
 
   const SteadyTime revealed = std::chrono::steady_clock::now();
-  for (const Tensor& output : outcome.outputs) tensors.set(output.spec.name, output);
+  TIDELINE_TRY(const std::vector<Tensor> outputs, twoparty::unscale_outputs(circuit, scales_, scaled, outcome.outputs));
+  for (const Tensor& output : outputs) tensors.set(output.spec.name, output);
   if (after_) TIDELINE_CHECK_OK(tensors.run(*after_, options));
   TIDELINE_TRY(const std::vector<TensorView> results, tensors.get(loaded_.chain.cuts.back().tensors));
   InferResponse response;

@@ -18,6 +18,8 @@ namespace tideline {
 
 // Each takes one connection at the server and two at the dealer.
 inline constexpr std::uint32_t kPrivateInFlightMax = 16;
+// The default of --tolerance, as a share of an output's largest magnitude. It leaves room for approximated activations.
+inline constexpr double kPrivateTolerance = 0.01;
 
 struct PrivateRun {
   PrivateModel model;  // with weights it is a trial: they are sent to the server, which keeps them in memory only
@@ -79,6 +81,7 @@ class PrivateExecutor final : public BlockingExecutor {
   const LoadedModel& loaded_;
   const std::shared_ptr<const PrivateRun> run_;
   const twoparty::Cost cost_;
+  const twoparty::Scales scales_;
   const std::uint32_t timeout_ms_;
   std::vector<std::unique_ptr<Session>> before_;  // input steps, then layers
   std::unique_ptr<Session> after_;                // output steps; null: there are none
