@@ -90,6 +90,12 @@ Opened open_container(Session& session) {
   Options options;
   options.set("protocol_whitelist", is_file ? "file" : "http,https,tcp,tls");
   options.set("format_whitelist", session.settings().sound ? kSoundFormats : kFormats);
+  if (session.settings().sound && !is_file) {
+    // Sound that waits while FFmpeg probes loses its time of arrival. By default that is up to 5 s.
+    options.set("max_probe_packets", "4");
+    options.set("max_size", "1024");
+    options.set("analyzeduration", "500000");
+  }
   options.set("user_agent", "Tideline");
   Owned<AVFormatContext> context;
   const int error = open_input(session, is_file ? "file:" + session.settings().address : url_of(session.settings().address),

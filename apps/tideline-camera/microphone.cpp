@@ -1,9 +1,11 @@
 #include "microphone.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 // One of its functions is declared outside its own extern "C".
@@ -24,7 +26,6 @@ constexpr unsigned kCapturePeriodUs = 20'000;
 // The longest stall of this process that loses nothing.
 constexpr unsigned kCaptureBufferUs = 1'000'000;
 constexpr int kCaptureWaitMs = 200;
-constexpr unsigned kCaptureChannelsMax = 256;
 
 struct FreeAlsa {
   void operator()(snd_pcm_t* device) const { snd_pcm_close(device); }
@@ -57,14 +58,14 @@ int configure_capture(snd_pcm_t* device, CaptureFormat& format) {
   const std::unique_ptr<snd_pcm_hw_params_t, FreeAlsa> owner(made);
   if (const int error = snd_pcm_hw_params_any(device, made); error < 0) return error;
   if (const int error = snd_pcm_hw_params_set_access(device, made, SND_PCM_ACCESS_RW_INTERLEAVED); error < 0) return error;
-  format.is_wide = snd_pcm_hw_params_test_format(device, made, SND_PCM_FORMAT_S16) < 0;
+  format.is_wide = snd_pcm_hw_params_test_format(device, made, SND_PCM_FORMAT_S32) >= 0;
   if (const int error = snd_pcm_hw_params_set_format(device, made, format.is_wide ? SND_PCM_FORMAT_S32 : SND_PCM_FORMAT_S16);
       error < 0)
     return error;
   (void)snd_pcm_hw_params_set_rate_resample(device, made, 0);
   if (const int error = snd_pcm_hw_params_set_channels_near(device, made, &format.channels); error < 0) return error;
   if (const int error = snd_pcm_hw_params_set_rate_near(device, made, &format.rate_hz, nullptr); error < 0) return error;
-  if (format.channels > kCaptureChannelsMax || format.rate_hz < kSourceRateMin || format.rate_hz > kSourceRateMax) return -ERANGE;
+  if (format.channels > kSoundChannelsMax || format.rate_hz < kSourceRateMin || format.rate_hz > kSourceRateMax) return -ERANGE;
   // The device's own sizes work too.
   unsigned period_us = kCapturePeriodUs, buffer_us = kCaptureBufferUs;
   (void)snd_pcm_hw_params_set_period_time_near(device, made, &period_us, nullptr);
@@ -76,8 +77,8 @@ template <typename Sample>
 End capture(Session& session, snd_pcm_t* device, const CaptureFormat& format, double full_scale) {
   const std::size_t period = std::uint64_t{format.rate_hz} * kCapturePeriodUs / 1'000'000;
   std::vector<Sample> interleaved(period * format.channels);
-  std::vector<float> mono;
   SoundWriter writer(session);
+  if (std::string why = writer.refusal(format.channels); !why.empty()) return {std::move(why)};
   if (const int error = snd_pcm_start(device); error < 0) return capture_failure(error);
   while (!session.has_timed_out()) {
     const snd_pcm_sframes_t got = snd_pcm_readi(device, interleaved.data(), period);
@@ -92,13 +93,8 @@ End capture(Session& session, snd_pcm_t* device, const CaptureFormat& format, do
     } else if (got < 0) {
       return capture_failure(static_cast<int>(got));
     } else {
-      mono.resize(static_cast<std::size_t>(got));
-      for (std::size_t i = 0; i < mono.size(); ++i) {
-        double sum = 0;
-        for (std::size_t c = 0; c < format.channels; ++c) sum += interleaved[i * format.channels + c];
-        mono[i] = static_cast<float>(sum / format.channels / full_scale);
-      }
-      writer.write(mono, format.rate_hz);
+      writer.write(static_cast<std::size_t>(got), format.channels, format.rate_hz,
+                   [&](std::size_t i, std::size_t c) { return interleaved[i * format.channels + c] / full_scale; });
     }
   }
   return {"the sound device delivers no samples", End::Kind::kTimedOut};
@@ -114,7 +110,7 @@ End read_microphone(Session& session) {
   if (const int error = snd_pcm_open(&opened, name.c_str(), SND_PCM_STREAM_CAPTURE, SND_PCM_NONBLOCK); error < 0)
     return capture_failure(error == -EINVAL ? -ENOENT : error);
   const std::unique_ptr<snd_pcm_t, FreeAlsa> device(opened);
-  CaptureFormat format;
+  CaptureFormat format{.channels = std::max(session.settings().channel, 1U)};
   if (const int error = configure_capture(opened, format); error < 0) return capture_failure(error);
   return format.is_wide ? capture<std::int32_t>(session, opened, format, 0x1p31)
                         : capture<std::int16_t>(session, opened, format, 0x1p15);

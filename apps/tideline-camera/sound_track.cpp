@@ -7,7 +7,6 @@
 #include <span>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include <fmt/format.h>
 
@@ -24,29 +23,26 @@ constexpr int kDamagedPacketsMax = 100;
 constexpr double kStampJitterSeconds = 0.1;
 constexpr std::string_view kDamagedSound = "the sound is damaged";
 
+// FFmpeg's own downmix would weight the channels by position.
 template <typename Sample>
-void mix_channels(const AVFrame& frame, double zero, double full_scale, std::vector<float>& mono) {
+void write_samples(const AVFrame& frame, double zero, double full_scale, SoundWriter& writer) {
   const auto channels = static_cast<std::size_t>(frame.ch_layout.nb_channels);
   const bool is_planar = av_sample_fmt_is_planar(static_cast<AVSampleFormat>(frame.format)) != 0;
   const auto* const* const planes = reinterpret_cast<const Sample* const*>(frame.extended_data);
-  for (std::size_t i = 0; i < mono.size(); ++i) {
-    double sum = 0;
-    for (std::size_t c = 0; c < channels; ++c) sum += static_cast<double>(is_planar ? planes[c][i] : planes[0][i * channels + c]);
-    mono[i] = static_cast<float>((sum / static_cast<double>(channels) - zero) / full_scale);
-  }
+  writer.write(static_cast<std::size_t>(frame.nb_samples), channels, static_cast<std::uint32_t>(frame.sample_rate),
+               [&](std::size_t i, std::size_t c) {
+                 return (static_cast<double>(is_planar ? planes[c][i] : planes[0][i * channels + c]) - zero) / full_scale;
+               });
 }
 
-// The mean of the channels, as librosa and most training code take it. FFmpeg's own downmix weights them by position.
-bool to_mono(const AVFrame& frame, std::vector<float>& mono) {
-  if (frame.ch_layout.nb_channels < 1 || frame.nb_samples < 0) return false;
-  mono.resize(static_cast<std::size_t>(frame.nb_samples));
+bool write_frame(const AVFrame& frame, SoundWriter& writer) {
   switch (av_get_packed_sample_fmt(static_cast<AVSampleFormat>(frame.format))) {
-    case AV_SAMPLE_FMT_U8: mix_channels<std::uint8_t>(frame, 0x1p7, 0x1p7, mono); return true;
-    case AV_SAMPLE_FMT_S16: mix_channels<std::int16_t>(frame, 0, 0x1p15, mono); return true;
-    case AV_SAMPLE_FMT_S32: mix_channels<std::int32_t>(frame, 0, 0x1p31, mono); return true;
-    case AV_SAMPLE_FMT_S64: mix_channels<std::int64_t>(frame, 0, 0x1p63, mono); return true;
-    case AV_SAMPLE_FMT_FLT: mix_channels<float>(frame, 0, 1, mono); return true;
-    case AV_SAMPLE_FMT_DBL: mix_channels<double>(frame, 0, 1, mono); return true;
+    case AV_SAMPLE_FMT_U8: write_samples<std::uint8_t>(frame, 0x1p7, 0x1p7, writer); return true;
+    case AV_SAMPLE_FMT_S16: write_samples<std::int16_t>(frame, 0, 0x1p15, writer); return true;
+    case AV_SAMPLE_FMT_S32: write_samples<std::int32_t>(frame, 0, 0x1p31, writer); return true;
+    case AV_SAMPLE_FMT_S64: write_samples<std::int64_t>(frame, 0, 0x1p63, writer); return true;
+    case AV_SAMPLE_FMT_FLT: write_samples<float>(frame, 0, 1, writer); return true;
+    case AV_SAMPLE_FMT_DBL: write_samples<double>(frame, 0, 1, writer); return true;
     default: return false;
   }
 }
@@ -54,7 +50,9 @@ bool to_mono(const AVFrame& frame, std::vector<float>& mono) {
 class SoundTrack {
  public:
   SoundTrack(Session& session, Owned<AVFormatContext> context)
-      : session_(session), context_(std::move(context)), writer_(session) {}
+      : session_(session),
+        context_(std::move(context)),
+        writer_(session, context_->pb != nullptr && avio_size(context_->pb) > 0) {}
 
   End read() {
     if (const int error = open_decoder(); error < 0) return end_of(session_, error);
@@ -69,9 +67,12 @@ class SoundTrack {
         note_damage(0);
       } else if (error < 0) {
         decode(nullptr);
+        writer_.finish();
+        if (!refusal_.empty()) return failed(refusal_);
         return end_of(session_, error);
       } else if (packet->stream_index == stream_->index) {
         has_packets_ = true;
+        writer_.set_backlog(buffered_seconds());
         decode(packet.get());
         session_.progress();
       }
@@ -130,6 +131,14 @@ class SoundTrack {
     if (expected_) *expected_ += std::max(0.0, seconds);
   }
 
+  // FFmpeg reads 64 kB of a WAV stream before its first packet: 4 s at 8 kHz. 0 if the bytes do not tell.
+  double buffered_seconds() const {
+    const AVIOContext* const input = context_->pb;
+    const std::int64_t bits_per_s = stream_->codecpar->bit_rate;
+    if (input == nullptr || context_->nb_streams != 1 || bits_per_s <= 0) return 0;
+    return 8 * static_cast<double>(input->buf_end - input->buf_ptr) / static_cast<double>(bits_per_s);
+  }
+
   double seconds_of(std::int64_t ticks) const { return static_cast<double>(ticks) * av_q2d(stream_->time_base); }
 
   void take(const AVFrame& frame) {
@@ -138,11 +147,13 @@ class SoundTrack {
       refusal_ = fmt::format("expected {} to {} samples a second, found {}", kSourceRateMin, kSourceRateMax, frame.sample_rate);
       return;
     }
-    if (!to_mono(frame, mono_)) return note_damage(0);
-    damaged_ = 0;
+    if (frame.ch_layout.nb_channels < 1 || frame.nb_samples < 0) return note_damage(0);
+    refusal_ = writer_.refusal(static_cast<std::size_t>(frame.ch_layout.nb_channels));
+    if (!refusal_.empty()) return;
     if (frame.best_effort_timestamp != AV_NOPTS_VALUE) follow_stamp(seconds_of(frame.best_effort_timestamp));
-    if (expected_) *expected_ += static_cast<double>(mono_.size()) / rate_hz;
-    writer_.write(mono_, rate_hz);
+    if (!write_frame(frame, writer_)) return note_damage(0);
+    damaged_ = 0;
+    if (expected_) *expected_ += static_cast<double>(frame.nb_samples) / rate_hz;
   }
 
   // Timestamps that run ahead of the samples show lost packets. Ones that fall back have only been restarted.
@@ -158,7 +169,6 @@ class SoundTrack {
   AVStream* stream_ = nullptr;
   Owned<AVCodecContext> decoder_;
   SoundWriter writer_;
-  std::vector<float> mono_;
   std::optional<double> expected_;  // the next frame's time in the stream, by the samples so far
   int damaged_ = 0;                 // packets in a row
   bool has_packets_ = false;

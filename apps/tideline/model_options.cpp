@@ -323,7 +323,8 @@ void settle_in_flight(const PlanAnswer& chosen, RunSettings& settings) {
 Result<std::unique_ptr<LiveInput>> open_live_input(RunArguments& arguments, const RunSettings& settings, const Control& control) {
   std::string& input = arguments.inputs.model.input;
   const bool has_readings = series::names_readings(input);
-  if (has_readings || !is_live_input(input)) {
+  const bool has_recordings = is_folder_of_recordings(input, arguments.inputs.model.config);
+  if (has_readings || !(has_recordings || is_live_input(input))) {
     if (!arguments.hwaccel.empty()) return Error{ErrorCode::kInvalidArgument, "--hwaccel needs a camera or a video as --input"};
     if (!arguments.camera_timeout.empty())
       return Error{ErrorCode::kInvalidArgument, "--camera-timeout needs a camera or a video as --input"};
@@ -355,7 +356,9 @@ Result<RunSettings> settings_of(const RunArguments& arguments) {
   TIDELINE_CHECK_OK(check_reader(arguments));
   if (arguments.then.model.empty() && arguments.then != ThenArguments{})
     return Error{ErrorCode::kInvalidArgument, "the options --then-... need a second model: give it with --then"};
-  if (is_live_input(arguments.inputs.model.input) && !(arguments.report.empty() && arguments.reader.empty()))
+  const ModelArguments& model = arguments.inputs.model;
+  const bool is_live = is_live_input(model.input) || is_folder_of_recordings(model.input, model.config);
+  if (is_live && !(arguments.report.empty() && arguments.reader.empty()))
     return Error{ErrorCode::kInvalidArgument,
                  "--report and --reader need image files: remove them for a camera, a video, sound or readings"};
   RunSettings settings = arguments.settings;
@@ -379,8 +382,7 @@ Result<RunSettings> settings_of(const RunArguments& arguments) {
     if (settings.duration.count() <= 0) return Error{ErrorCode::kInvalidArgument, "--duration must be above 0"};
   }
   // A camera's pictures come until somebody has seen enough.
-  if (settings.requests == 0 && settings.duration.count() == 0 && !is_live_input(arguments.inputs.model.input))
-    settings.requests = RunSettings{}.requests;
+  if (settings.requests == 0 && settings.duration.count() == 0 && !is_live) settings.requests = RunSettings{}.requests;
   TIDELINE_TRY(settings.zones, parse_zone_options(arguments.zones));
   return settings;
 }

@@ -1,14 +1,17 @@
 """Sound through real nodes, decoders and cameras. Silero VAD is judged by Python's onnxruntime with its makers' framing."""
 import contextlib
 import datetime
+import http.server
 import json
 import os
 import pathlib
 import shutil
 import signal
+import struct
 import subprocess
 import sys
 import tempfile
+import threading
 import unittest
 import wave
 
@@ -203,6 +206,62 @@ class Recordings(Site):
         self.write_wav("fast.wav", np.zeros(1000), 500_000)
         self.assertIn("500000", self.run_model("probe", "narrow", "fast.wav", exit_code=3))
 
+    def windows(self):
+        """As the model got them; events round their numbers."""
+        found = [np.load(self.folder / f"out/frame{i}/output1.npy").ravel() for i in range(len(self.events()))]
+        shutil.rmtree(self.folder / "out")
+        return np.concatenate(found)
+
+    def test_float_and_24_bit_samples_arrive_unchanged(self):
+        tone = np.sin(0.37 * np.arange(800))
+        for file, codec, samples in (("loud.wav", "pcm_f32le", 2.4 * tone), ("quiet.wav", "pcm_f32le", 1e-6 * tone),
+                                     ("quiet.flac", "flac", np.round(100 * tone) / 2**23)):
+            with self.subTest(file):
+                samples.astype("<f4").tofile(self.folder / "samples.raw")
+                self.ffmpeg(f"-f f32le -ar 8000 -i samples.raw -c:a {codec} {file}")
+                self.run_model("probe", "narrow", file, "--profile narrow.json --save-output out")
+                np.testing.assert_array_equal(self.windows(), samples.astype(np.float32))
+
+    def test_a_folder_gives_every_window_of_every_file(self):
+        (self.folder / "card").mkdir()
+        self.write_wav("card/a.wav", np.full(1000, 1024), 8000)
+        (self.folder / "card/b.wav").write_bytes(bytes(5000))
+        self.write_wav("c.wav", np.full(800, 2048), 8000)
+        self.ffmpeg("-i c.wav card/c.flac")
+        expected = [("a.wav", 0, 1), ("a.wav", 50, 2), ("a.wav", 100, 3), ("c.flac", 0, 1), ("c.flac", 50, 2)]
+
+        def found():
+            return [(event["file"], event["position_ms"], *counts_of([event])) for event in self.events()]
+
+        command = "run probe.onnx --config narrow.yaml --profile narrow.json --cluster site.yaml --input card --events events.jsonl"
+        self.assertRegex(self.tideline(f"{command} --save-output out", 3).stderr, "damaged.*b.wav")
+        self.assertEqual(found(), expected)
+        np.testing.assert_array_equal(self.windows(), np.repeat([1 / 32, 0, 1 / 16], [1000, 200, 800]))
+        self.clear_events()
+        self.write_fleet([{"model": "narrow", "rate": "20/s", "frames": "card/"}])
+        fleet = self.start_fleet()
+        self.wait_for("the folder does not end", lambda: len(self.events()) >= len(expected))
+        fleet.close()
+        self.assertEqual(found(), expected)
+        # Clips are one request each, and are repeated.
+        self.clear_events()
+        (self.folder / "card/c.flac").unlink()
+        self.write_wav("card/a.wav", np.zeros(400), 8000)
+        self.assertIn("b.wav is damaged", self.tideline(f"{command} -n 2", 3).stderr)
+        self.assertEqual([place[:2] for place in found()], 2 * [("a.wav", 0)])
+
+    def test_a_channel_can_be_chosen(self):
+        self.ffmpeg(f"-f lavfi -i aevalsrc=0.5*sin(2*PI*{TONE_HZ}*t)|-0.4*sin(2*PI*{TONE_HZ}*t):s=8000:d=0.2 inverted.wav")
+        config = json.loads((self.folder / "narrow.yaml").read_text())
+        for channel in (2, 3):
+            self.write(f"channel{channel}.yaml", config | {"input": config["input"] | {"channel": channel}})
+        command = "run probe.onnx --cuts 1 --cluster site.yaml --input inverted.wav --events events.jsonl --config"
+        self.assertIn("the channels cancel", self.tideline(f"{command} narrow.yaml").stderr)
+        self.clear_events()
+        self.assertNotIn("the channels cancel", self.tideline(f"{command} channel2.yaml").stderr)
+        self.assert_tone(self.events()[1], 8000, 0.4)
+        self.assertIn("has 2 channels", self.tideline(f"{command} channel3.yaml", 3).stderr)
+
     def test_a_gap_is_counted_and_resets_the_state(self):
         self.ffmpeg("-f lavfi -i sine=r=8000:d=2:samples_per_frame=400 -af asetpts=PTS+gte(T\\,1)*0.5/TB -c:a pcm_s16le gap.mka")
         report = self.run_model("probe", "narrow", "gap.mka", "--profile narrow.json --verify")
@@ -272,9 +331,31 @@ class LiveSound(Site):
         self.start_fleet()
         self.wait_for("no reason", lambda: "has no audio track" in ((self.status()["narrow"]["frames"] or {}).get("why") or ""))
 
+    def test_a_streams_backlog_is_dated_by_its_arrival(self):
+        # Twenty seconds of sound at once, and then none until the test ends.
+        is_over, sent = threading.Event(), []
+
+        class Stream(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                sent.append(datetime.datetime.now(datetime.timezone.utc))
+                self.send_response(200)
+                self.end_headers()
+                self.wfile.write(b"RIFF\xff\xff\xff\xffWAVEfmt " + struct.pack("<IHHIIHH", 16, 1, 1, 2000, 4000, 2, 16)
+                                 + b"data\xff\xff\xff\xff" + struct.pack("<h", 1024) * 40000)
+                is_over.wait(TIMEOUT_S)
+
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Stream))
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.shutdown)
+        self.addCleanup(is_over.set)
+        self.run_model("probe", "narrow", f"http://127.0.0.1:{server.server_port}/live.wav",
+                       "--profile narrow.json -n 40 --camera-timeout 10min")
+        self.assertEqual(counts_of(self.events()), list(range(1, 41)))
+        self.assertLess(datetime.datetime.fromisoformat(self.events()[0]["time"]), sent[-1])
+
     def test_an_alsa_device(self):
         tone = 16384 * np.sin(2 * np.pi * TONE_HZ * np.arange(48000 * 60) / 48000)
-        (self.folder / "tone.raw").write_bytes(tone.astype(np.int16).tobytes())
+        (self.folder / "tone.raw").write_bytes((tone.astype(np.int32) << 16).tobytes())
         (self.folder / "alsa.conf").write_text(
             'pcm.tone { type file slave.pcm { type null } file "/dev/null" infile "tone.raw" }')
         self.write_fleet([{"model": "wide", "rate": "10/s", "frames": "alsa:tone"},

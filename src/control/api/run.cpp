@@ -268,6 +268,10 @@ class Run {
     if (settings_.publisher != nullptr) {
       // A repeated result has passed no node.
       if (!response.stages.empty()) events_.source = response.stages.front().node;
+      if (takes_sound(loaded_.chain) && live_ == nullptr && !asked.name.empty()) {
+        done.request.frame.file = asked.name;
+        if (loaded_.chain.signal->crop != ClipCrop::kCentre) done.request.frame.position_ms = 0;
+      }
       settings_.publisher->publish(events_, done);
     }
     for (const MissingNode& missing : response.missing)

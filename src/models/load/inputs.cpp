@@ -286,7 +286,7 @@ Result<StreamFiles> request_files(const std::string& folder, const Graph& graph,
   } else {
     std::copy_if(names.begin(), names.end(), std::back_inserter(found.files), [&](const std::string& name) {
       const std::string path = fmt::format("{}/{}", folder, name);
-      return is_array_file(path) || (is_sound && is_wav_file(path));
+      return is_array_file(path) || (is_sound && (lower_case(name).ends_with(".wav") || is_wav_file(path)));
     });
     if (const std::size_t others = names.size() - found.files.size(); others > 0)
       found.note = fmt::format("{} of {} files in {} {} left out: only {} files are taken", others, names.size(),

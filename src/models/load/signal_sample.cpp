@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/characters.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -69,12 +70,13 @@ Result<SignalSample> sample_from(const SignalSection& section, Tensor request) {
 
 Result<SignalSample> sample_in_file(const SignalSection& section, Tensor request) {
   if (!section.is_sound() || section.crop != ClipCrop::kRefuse) return sample_from(section, std::move(request));
-  TIDELINE_TRY(SoundClip clip, decode_wav(request.data.span()));
+  TIDELINE_TRY(SoundClip clip, decode_wav(request.data.span(), section.channel));
   const auto needed = static_cast<std::size_t>(1.0 * section.samples() * clip.rate / section.rate) + 1;
   if (clip.samples.size() < needed) return sample_from(section, std::move(request));
   clip.samples.resize(needed);
   TIDELINE_TRY(std::vector<float> window, resample_clip(clip.samples, clip.rate, section.sound_rate()));
   window.resize(section.samples());
+  if (fits_16_bits(clip.samples)) round_to_16_bits(window);
   TIDELINE_TRY(request, window_tensor(section, window));
   return sample_from(section, std::move(request));
 }
@@ -109,11 +111,16 @@ Result<SignalSection> fit_to_graph(const SignalSection& section, const Graph& gr
 Result<Tensor> parse_signal_file(const SignalSection& section, std::string_view bytes, const std::string& name) {
   const std::span<const std::byte> file = std::as_bytes(std::span(bytes));
   if (section.is_sound() && is_wav(file)) {
+    // Here the file still has its name.
+    const auto clip = decode_wav(file, section.channel);
+    if (!clip) return with_context(clip.error(), printable(name, 400));
     Tensor request;
     request.spec = {"", DType::kUint8, {std::ssize(file)}};
     request.data = Buffer::copy_of(file);
     return request;
   }
+  if (section.is_sound() && lower_case(name).ends_with(".wav") && !bytes.starts_with("\x93NUMPY"))
+    return Error{ErrorCode::kCorrupt, fmt::format("{} is damaged: it has no WAV header", printable(name, 400))};
   if (!bytes.starts_with("\x93NUMPY"))
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("{} is not {}", printable(name, 400),

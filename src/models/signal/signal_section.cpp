@@ -10,6 +10,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "models/signal/channel_mix.h"
 #include "models/signal/sound_features.h"
 
 namespace tideline {
@@ -209,15 +210,16 @@ Status read_signal_keys(const YamlNode& node, YamlMap& map, SignalSection& secti
   const YamlNode tensor = map.optional("tensor"), rate = map.optional("rate"), window = map.required("window");
   const YamlNode fields = map.optional("fields"), range = map.optional("range");
   const YamlNode features = map.optional("features"), crop = map.optional("crop"), scale = map.optional("scale");
+  const YamlNode channel = map.optional("channel");
   const YamlNode mean = map.optional("mean"), deviation = map.optional("std"), layout = map.optional("layout");
   TIDELINE_CHECK_OK(map.finish());
   TIDELINE_TRY(section.tensor, tensor.text_or(""));
   if (section.tensor.size() > limits::kNameBytesMax || !is_utf8(section.tensor))
     return tensor.error("the tensor's name is too long or not UTF-8");
-  for (const YamlNode* key : {&features, &crop, &scale})
+  for (const YamlNode* key : {&features, &crop, &scale, &channel})
     if (key->present() && !section.is_sound()) return key->error("only sound has this setting: add `type: sound`");
   for (const YamlNode* key : {&fields, &range})
-    if (key->present() && section.is_sound()) return key->error("only a series has this setting; channels of sound are averaged");
+    if (key->present() && section.is_sound()) return key->error("only a series has this setting; sound has `channel`");
   if (section.is_sound()) {
     if (!rate.present()) return node.error("sound needs the model's sample rate, as in rate: 16000");
     TIDELINE_TRY(section.rate, read_between(rate, kSoundRateMin, kSoundRateMax));
@@ -230,6 +232,7 @@ Status read_signal_keys(const YamlNode& node, YamlMap& map, SignalSection& secti
   TIDELINE_CHECK_OK(read_fields(fields, section));
   TIDELINE_CHECK_OK(read_ranges(range, section));
   TIDELINE_CHECK_OK(read_choice(crop, kCrops, section.crop));
+  if (channel.present()) TIDELINE_CHECK_OK(read_count(channel, kSoundChannelsMax, section.channel));
   TIDELINE_CHECK_OK(read_float(scale, 1e-6F, 65536, section.scale));
   if (features.present()) {
     TIDELINE_TRY(section.features, read_features(features, section));
@@ -285,6 +288,7 @@ std::string write_signal_section(const SignalSection& section) {
   if (section.is_sound()) {
     json["crop"] = kCrops[static_cast<std::size_t>(section.crop)];
     json["scale"] = section.scale;
+    if (section.channel > 0) json["channel"] = section.channel;
     if (section.features) json["features"] = features_json(*section.features);
   } else if (!section.field_names.empty()) {
     json["fields"] = section.field_names;

@@ -77,7 +77,8 @@ struct SignalSection {
   std::vector<std::string> field_names;           // empty, or one for each field
   std::vector<std::optional<FieldRange>> ranges;  // empty, one for all fields, or one for each: use range_of()
   ClipCrop crop = ClipCrop::kRefuse;
-  float scale = 1;  // of sound: the value of a full-scale sample
+  std::uint32_t channel = 0;  // of sound, from 1; 0: the mean of all
+  float scale = 1;            // of sound: the value of a full-scale sample
   std::optional<SoundFeatures> features;
   std::vector<float> mean{0};  // one for all columns, or one for each
   std::vector<float> std{1};

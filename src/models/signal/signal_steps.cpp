@@ -58,7 +58,7 @@ Status check_clip_length(const SignalSection& section, std::uint64_t samples) {
 }
 
 Result<Tensor> resample_step(const SignalSection& section, const TensorView& in) {
-  auto clip = decode_wav(in.bytes);
+  auto clip = decode_wav(in.bytes, section.channel);
   if (!clip) return Error{clip.error().code, "[input] " + clip.error().message};
   if (clip->samples.empty()) return step_refusal(InputStep::kResample, "got a WAV file without samples");
   const std::uint64_t samples = clip->samples.size() * std::uint64_t{section.sound_rate()} / clip->rate;
@@ -169,6 +169,7 @@ std::vector<float> synthetic_window(const SignalSection& section) {
                                                       : section.mean[section.mean.size() == 1 ? 0 : field] +
                                                             section.std[section.std.size() == 1 ? 0 : field] * value);
   }
+  if (section.is_sound()) round_to_16_bits(window);
   return window;
 }
 

@@ -15,9 +15,9 @@
 
 namespace tideline {
 
-// What a request carries of one window, without a name: the readings as they are, or a 16-bit WAV file at the model's rate.
-// `window` has section.samples() * section.fields values, oldest first, the fields of a sample together; sound is from -1 to 1.
-// kInvalidArgument for another number of values.
+// What a request carries of one window, without a name: the readings as they are, or encode_wav() at the model's rate.
+// `window` has section.samples() * section.fields values, oldest first, the fields of a sample together; full scale of sound
+// is 1. kInvalidArgument for another number of values.
 Result<Tensor> window_tensor(const SignalSection& section, std::span<const float> window);
 
 // `in` is the result of the step before, from wherever it came. Only the last step names its result. kInvalidArgument when type

@@ -55,14 +55,15 @@ std::vector<float> tone(double hz, std::uint32_t rate, std::size_t count) {
   return samples;
 }
 
-TEST(Wav, KeepsEvery16BitValueAndClipsTheRest) {
+TEST(Wav, KeepsEveryValue) {
   std::vector<float> samples;
   for (int level = -32768; level < 32768; ++level) samples.push_back(static_cast<float>(level) / 32768);
   const SoundClip clip = decode_wav(encode_wav(samples, 22050).span()).value();
   EXPECT_EQ(clip.rate, 22050U);
   EXPECT_EQ(clip.samples, samples);
-  const std::vector<float> odd{2, -2, std::nanf("")};
-  EXPECT_THAT(decode_wav(encode_wav(odd, 8000).span()).value().samples, ElementsAre(32767.0F / 32768, -1, 0));
+  EXPECT_EQ(encode_wav(samples, 22050).size(), kWavHeaderBytes + 2 * samples.size());
+  const std::vector<float> odd{2, -2, 1e-7F, std::nanf("")};
+  EXPECT_THAT(decode_wav(encode_wav(odd, 8000).span()).value().samples, ElementsAre(2, -2, 1e-7F, 0));
 }
 
 TEST(Wav, ReadsDataWhoseSizeWasNeverWritten) {
@@ -149,6 +150,21 @@ TEST(SignalSteps, PadShortClipsAndCropLongOnesOnlyIfAsked) {
   EXPECT_THAT(error_of(window("none", 0)), HasSubstr("without samples"));
   EXPECT_THAT(window("start", 9).value(), ElementsAre(1, 2, 3, 4, 5));
   EXPECT_THAT(window("centre", 9).value(), ElementsAre(3, 4, 5, 6, 7));
+}
+
+TEST(SignalSteps, TakeTheChosenChannel) {
+  Tensor stereo = clip_of({0.5F, -0.5F, 0.25F, -0.25F}, 8000);
+  stereo.data.data()[22] = std::byte{2};  // channels
+  stereo.data.data()[32] = std::byte{4};  // bytes of a block
+  const auto window = [](const std::string& keys, const Tensor& clip) {
+    const SignalSection section = fit("{type: sound, rate: 8000, window: {length: 2}" + keys + "}").value();
+    return prepare(parse_signal_section_json(write_signal_steps(section)).value(), clip);
+  };
+  EXPECT_THAT(window("", stereo).value(), ElementsAre(0, 0));
+  EXPECT_THAT(window(", channel: 2", stereo).value(), ElementsAre(-0.5F, -0.25F));
+  EXPECT_THAT(window(", channel: 2", clip_of({0.5F, 0.25F}, 8000)).value(), ElementsAre(0.5F, 0.25F));
+  EXPECT_THAT(error_of(window(", channel: 3", stereo)), HasSubstr("has 2 channels"));
+  EXPECT_THAT(error_of(parse("{window: {length: 2}, channel: 1}")), HasSubstr("only sound"));
 }
 
 TEST(SignalSection, FitsInputsWithOpenDimensionsAndOnes) {

@@ -9,12 +9,14 @@
 #include <fmt/format.h>
 
 #include "core/base/check.h"
+#include "models/signal/channel_mix.h"
 #include "models/signal/signal_section.h"
 
 namespace tideline {
 namespace {
 
 constexpr std::uint16_t kWavPcm = 1, kWavFloat = 3, kWavALaw = 6, kWavMuLaw = 7, kWavExtensible = 0xfffe;
+constexpr float kFullScale16 = 32768;
 constexpr std::string_view kConvertHint = "convert it, for example with `ffmpeg -i FILE clip.wav`";
 
 struct WavFormat {
@@ -87,23 +89,27 @@ double wav_sample(const WavFormat& format, std::string_view data, std::size_t at
   return static_cast<std::int32_t>(bits) * 0x1p-31;
 }
 
-Result<SoundClip> read_wav_samples(const WavFormat& format, std::string_view data) {
+Result<SoundClip> read_wav_samples(const WavFormat& format, std::string_view data, std::uint32_t channel) {
   // Float files in the range of 32-bit integers exist; anything beyond would overflow the power spectrum.
   constexpr double kSampleMax = 0x1p32;
   const std::size_t count = data.size() / (format.sample_bytes * format.channels);
   if (count > kSignalValuesMax)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("the WAV file has {} samples; one request holds at most {}", count, kSignalValuesMax)};
+  ChannelMix mix(format.channels == 1 ? 0 : channel);
+  if (!mix.accepts(format.channels))
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("the WAV file has {} channels, and model.yaml has `channel: {}`", format.channels, channel)};
   SoundClip clip{format.rate, std::vector<float>(count)};
-  const double weight = 1.0 / format.channels;
-  std::size_t at = 0;
-  for (float& sample : clip.samples) {
-    double sum = 0;
-    for (std::uint16_t channel = 0; channel < format.channels; ++channel, at += format.sample_bytes)
-      sum += wav_sample(format, data, at);
-    if (!(std::abs(sum * weight) <= kSampleMax)) return damaged_wav("a sample is not a finite number of a plausible size");
-    sample = static_cast<float>(sum * weight);
+  for (std::size_t i = 0; i < count; ++i) {
+    const double sample = mix.mix(format.channels, [&](std::size_t c) {
+      return wav_sample(format, data, (i * format.channels + c) * format.sample_bytes);
+    });
+    if (!(std::abs(sample) <= kSampleMax)) return damaged_wav("a sample is not a finite number of a plausible size");
+    clip.samples[i] = static_cast<float>(sample);
   }
+  mix.end_span();
+  clip.channels_cancel = mix.cancels();
   return clip;
 }
 
@@ -116,7 +122,7 @@ bool is_wav(std::span<const std::byte> file) {
   return bytes.size() >= 12 && (bytes.starts_with("RIFF") || bytes.starts_with("RF64")) && bytes.substr(8, 4) == "WAVE";
 }
 
-Result<SoundClip> decode_wav(std::span<const std::byte> file) {
+Result<SoundClip> decode_wav(std::span<const std::byte> file, std::uint32_t channel) {
   if (!is_wav(file)) return Error{ErrorCode::kUnsupported, fmt::format("expected a WAV file: {}", kConvertHint)};
   std::string_view rest = wav_text(file).substr(12);
   std::optional<WavFormat> format;
@@ -127,7 +133,7 @@ Result<SoundClip> decode_wav(std::span<const std::byte> file) {
     if (id == "data") {
       if (!format) return damaged_wav("its samples come before their format");
       // A recorder that was interrupted leaves the size at 0.
-      return read_wav_samples(*format, size == 0 && !rest.starts_with("LIST") ? rest : rest.substr(0, size));
+      return read_wav_samples(*format, size == 0 && !rest.starts_with("LIST") ? rest : rest.substr(0, size), channel);
     }
     if (id == "fmt ") {
       TIDELINE_TRY(format, read_wav_format(rest.substr(0, size)));
@@ -137,30 +143,45 @@ Result<SoundClip> decode_wav(std::span<const std::byte> file) {
   return damaged_wav("it has no data chunk");
 }
 
+bool fits_16_bits(std::span<const float> samples) {
+  return std::ranges::all_of(samples, [](float sample) {
+    const float level = sample * kFullScale16;
+    return level >= -kFullScale16 && level < kFullScale16 && level == std::rint(level);
+  });
+}
+
+void round_to_16_bits(std::span<float> samples) {
+  for (float& sample : samples) sample = std::rint(sample * kFullScale16) / kFullScale16;
+}
+
 Buffer encode_wav(std::span<const float> samples, std::uint32_t rate) {
   TIDELINE_CHECK(samples.size() <= kSignalValuesMax);
-  const auto data_bytes = static_cast<std::uint32_t>(2 * samples.size());
+  const bool is_pcm = fits_16_bits(samples);
+  const std::uint32_t width = is_pcm ? 2 : 4;
+  const auto data_bytes = static_cast<std::uint32_t>(width * samples.size());
   Buffer file(kWavHeaderBytes + data_bytes);
   std::byte* next = file.data();
   const auto text = [&](std::string_view id) { next = std::ranges::copy(std::as_bytes(std::span(id)), next).out; };
-  const auto number = [&](std::uint32_t value, int bytes) {
-    for (int i = 0; i < bytes; ++i) *next++ = static_cast<std::byte>(value >> (8 * i));
+  const auto number = [&](std::uint32_t value, std::uint32_t bytes) {
+    for (std::uint32_t i = 0; i < bytes; ++i) *next++ = static_cast<std::byte>(value >> (8 * i));
   };
   text("RIFF");
   number(data_bytes + 36, 4);
   text("WAVEfmt ");
   number(16, 4);
-  number(kWavPcm, 2);
+  number(is_pcm ? kWavPcm : kWavFloat, 2);
   number(1, 2);  // channels
   number(rate, 4);
-  number(2 * rate, 4);  // bytes a second
-  number(2, 2);         // bytes a sample
-  number(16, 2);        // bits
+  number(width * rate, 4);  // bytes a second
+  number(width, 2);         // bytes a sample
+  number(8 * width, 2);     // bits
   text("data");
   number(data_bytes, 4);
   for (const float sample : samples) {
-    const float level = std::isnan(sample) ? 0 : std::clamp(sample * 32768.0F, -32768.0F, 32767.0F);
-    number(static_cast<std::uint32_t>(std::lrint(level)), 2);
+    if (is_pcm)
+      number(static_cast<std::uint32_t>(std::lrint(sample * kFullScale16)), width);
+    else
+      number(std::bit_cast<std::uint32_t>(std::isnan(sample) ? 0.0F : sample), width);
   }
   return file;
 }

@@ -30,11 +30,12 @@ struct CameraSettings {
   bool video = false;       // frames as the camera sends them, where somebody else can decode them
   // Without a usable frame for this long the camera is away; without any progress it is reconnected.
   std::chrono::milliseconds timeout = kDefaultTimeout;
-  bool logs = true;          // one line when an outage begins and one when it ends; off where the caller reports outages itself
-  std::string hwaccel = {};  // core/endpoints/hwaccel.h; empty: software decoding
-  FrameDemand demand = {};   // until want() replaces it
-  bool sound = false;        // the audio track instead of pictures; the address may then be alsa:DEVICE or an audio file too
-  bool real_time = true;     // false: a file is read as fast as its frames or its sound are taken, and nothing is skipped
+  bool logs = true;           // one line when an outage begins and one when it ends; off where the caller reports outages itself
+  std::string hwaccel = {};   // core/endpoints/hwaccel.h; empty: software decoding
+  FrameDemand demand = {};    // until want() replaces it
+  bool sound = false;         // the audio track instead of pictures; the address may then be alsa:DEVICE or an audio file too
+  bool real_time = true;      // false: a file is read as fast as its frames or its sound are taken, and nothing is skipped
+  std::uint32_t channel = 0;  // of sound, from 1; 0: the mean of all
 };
 
 // `address`: as written, with ${NAME}.

@@ -39,6 +39,8 @@ std::uint64_t bytes_max(Message::Kind kind) {
 // The third number of the settings.
 enum Content : int { kPictures, kVideoPieces, kSoundInRealTime, kSoundAtOnce, kPicturesAtOnce, kVideoPiecesAtOnce };
 
+bool is_sound(int content) { return content == kSoundInRealTime || content == kSoundAtOnce; }
+
 int content_of(const CameraSettings& settings) {
   if (settings.sound) return settings.real_time ? kSoundInRealTime : kSoundAtOnce;
   if (!settings.real_time) return settings.video ? kVideoPiecesAtOnce : kPicturesAtOnce;
@@ -59,8 +61,9 @@ bool take_number(std::string_view& line, T& value) {
 }  // namespace
 
 std::string settings_text(const CameraSettings& settings) {
+  const std::string last = settings.sound && settings.channel > 0 ? std::to_string(settings.channel) : settings.hwaccel;
   return fmt::format("{} {} {} {} {}\n{}", settings.rate_hz, settings.key_frames ? 1 : 0, content_of(settings),
-                     settings.timeout.count(), settings.hwaccel, settings.address);
+                     settings.timeout.count(), last, settings.address);
 }
 
 Result<CameraSettings> parse_settings(std::string_view text) {
@@ -69,14 +72,16 @@ Result<CameraSettings> parse_settings(std::string_view text) {
   std::string_view line = text.substr(0, end);
   int key_frames = 0, content = 0;
   std::int64_t timeout_ms = 0;
-  const bool is_good = end != std::string_view::npos && take_number(line, settings.rate_hz) && take_number(line, key_frames) &&
-                       take_number(line, content) && take_number(line, timeout_ms) && (line.empty() || parse_hwaccel(line)) &&
-                       settings.rate_hz >= 0 && settings.rate_hz <= limits::kCameraRateMax && timeout_ms > 0 &&
-                       std::chrono::milliseconds(timeout_ms) <= limits::kSourceTimeoutMax;
+  const bool is_good =
+      end != std::string_view::npos && take_number(line, settings.rate_hz) && take_number(line, key_frames) &&
+      take_number(line, content) && take_number(line, timeout_ms) &&
+      (line.empty() || parse_hwaccel(line) || (is_sound(content) && take_number(line, settings.channel) && line.empty())) &&
+      settings.rate_hz >= 0 && settings.rate_hz <= limits::kCameraRateMax && timeout_ms > 0 &&
+      std::chrono::milliseconds(timeout_ms) <= limits::kSourceTimeoutMax;
   if (!is_good) return Error{ErrorCode::kInvalidArgument, "[camera] expected settings as `tideline` writes them"};
   settings.key_frames = key_frames != 0;
   settings.video = content == kVideoPieces || content == kVideoPiecesAtOnce;
-  settings.sound = content == kSoundInRealTime || content == kSoundAtOnce;
+  settings.sound = is_sound(content);
   settings.real_time = content != kSoundAtOnce && content != kPicturesAtOnce && content != kVideoPiecesAtOnce;
   settings.timeout = std::chrono::milliseconds(timeout_ms);
   settings.hwaccel = line;

@@ -52,6 +52,8 @@ Result<Frame> first_frame(const CameraSettings& settings, const Control& control
 Status await_sound(CameraSettings settings, const Control& control) {
   settings.sound = true;
   settings.logs = false;
+  // Every source has it, and one channel gives no note on the mean.
+  settings.channel = 1;
   TIDELINE_CHECK_OK(await_first(settings, control));
   return {};
 }

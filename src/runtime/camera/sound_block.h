@@ -42,6 +42,8 @@ class SoundListener {
  public:
   virtual ~SoundListener() = default;
   virtual void take(const SoundBlock& block) = 0;
+  // The following blocks are those of this recording, from its start. Only runtime/sound/shared_sound.h calls it.
+  virtual void begin_file(const std::string& /*name*/) {}
   // A file is over. Called after its last block.
   virtual void end() = 0;
 };

@@ -30,6 +30,8 @@ answers::Event make_event(const EventSource& from, const InferRequest& request, 
   event.taken_ms = frame.taken_ms != 0 ? frame.taken_ms : wall_ms() - static_cast<std::int64_t>(latency.count());
   event.number = frame.number;
   event.sensor = frame.source;
+  event.file = frame.file;
+  event.position_ms = frame.position_ms;
   event.latency = Millis(std::round(latency.count() * 100) / 100);
   for (const StageReport& stage : response.stages)
     if (event.nodes.empty() || event.nodes.back() != stage.node) event.nodes.push_back(stage.node);

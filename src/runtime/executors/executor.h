@@ -47,6 +47,8 @@ struct FrameInfo {
   std::string source = {};
   std::uint64_t sequence = 0;  // 1, 2, ... among the windows of `source`, dropped ones included; 0: the frame is no window
   bool follows_gap = false;    // readings or sound before this window are missing, or it is the first
+  std::string file = {};       // of a recording: its name, without the folder
+  std::optional<double> position_ms = {};  // ... and where in it the window begins
 };
 
 struct InferRequest {

@@ -47,10 +47,11 @@ Result<PictureGates::Cache> picture_cache_rule(const LoadedModel& loaded, const 
 SourceGates::Rules silence_rules(const Chain& chain, const SilenceGate& gate) {
   const auto filter = std::make_shared<SilenceFilter>(gate, Millis(1e3 * chain.signal->hop / chain.signal->rate));
   SourceGates::Rules made;
-  made.decide = [filter, input = *signal_tensor(chain)](const InferRequest& request, SteadyTime now) {
+  made.decide = [filter, input = *signal_tensor(chain), channel = chain.signal->channel](const InferRequest& request,
+                                                                                         SteadyTime now) {
     if (input >= request.inputs->size()) return PictureGates::Decision();
     // Sound that cannot be decoded is sent, and the node refuses it.
-    const auto clip = decode_wav((*request.inputs)[input].data.span());
+    const auto clip = decode_wav((*request.inputs)[input].data.span(), channel);
     return filter->decide(clip ? std::span<const float>(clip->samples) : std::span<const float>(), request.frame, now);
   };
   return made;

@@ -36,6 +36,8 @@ struct FedFrame {
   std::string source = {};
   std::uint64_t sequence = 0;
   bool follows_gap = false;
+  std::string file = {};
+  std::optional<double> position_ms = {};
 };
 
 struct FrameCounts {

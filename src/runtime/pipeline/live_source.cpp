@@ -122,7 +122,9 @@ SourceFrame LiveSource::release(SteadyTime now) {
            .snapshot = frame.snapshot,
            .source = std::move(frame.source),
            .sequence = frame.sequence,
-           .follows_gap = frame.follows_gap}};
+           .follows_gap = frame.follows_gap,
+           .file = std::move(frame.file),
+           .position_ms = frame.position_ms}};
 }
 
 }  // namespace tideline

@@ -36,6 +36,8 @@ std::string event_json(const Event& event) {
     json["source"] = event.source;
   }
   if (!event.sensor.empty()) json["sensor"] = event.sensor;
+  if (!event.file.empty()) json["file"] = event.file;
+  if (event.position_ms) json["position_ms"] = *event.position_ms;
   json["time"] = time_text(event.taken_ms);
   json["number"] = event.number;
   if (event.latency) json["latency_ms"] = event.latency->count();

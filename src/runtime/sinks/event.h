@@ -44,7 +44,9 @@ struct Event {
   // the JSON omits.
   std::vector<ZoneObjects> zones = {};
   bool has_zones = false;
-  std::string sensor = {};  // of a task with several: its topic, or the value of its sensor column
+  std::string sensor = {};                 // of a task with several: its topic, or the value of its sensor column
+  std::string file = {};                   // of a recording of sound: its name
+  std::optional<double> position_ms = {};  // ... and where in it the window begins
 };
 
 // One line of JSON without its newline (docs/formats/event.schema.json). The only writer of events. REQUIRES: event.result.

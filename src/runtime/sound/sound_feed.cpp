@@ -12,6 +12,7 @@
 #include "core/series/windower.h"
 #include "models/load/signal_input.h"
 #include "models/signal/resampler.h"
+#include "models/signal/wav.h"
 #include "runtime/pipeline/queue_feed.h"
 #include "runtime/sound/shared_sound.h"
 
@@ -68,22 +69,48 @@ class SoundFeed final : public QueueFeed, private camera::SoundListener {
  private:
   void take(const camera::SoundBlock& block) override {
     if (block.follows_gap || block.rate_hz != source_rate_hz_) restart(block);
-    // Each block corrects the times of the windows, so that they follow the source's clock.
-    origin_ms_ = static_cast<double>(block.taken_ms) - 1e3 * static_cast<double>(source_samples_) / block.rate_hz;
+    is_wide_ = is_wide_ || !fits_16_bits(block.samples);
+    if (file_.empty())  // each block corrects the times of the windows, so that they follow the source's clock
+      origin_ms_ = static_cast<double>(block.taken_ms) - source_ms();
+    else if (origin_ms_ == 0)
+      origin_ms_ = static_cast<double>(block.taken_ms);
     source_samples_ += block.samples.size();
     if (resampler_) cut(resampler_->process(block.samples, resampled_));
   }
 
+  // The times of a folder's files follow each other, however fast they are read.
+  void begin_file(const std::string& name) override {
+    flush();
+    origin_ms_ += source_ms();
+    file_ = name;
+    position_ms_ = 0;
+    source_rate_hz_ = 0;
+    source_samples_ = 0;
+    is_wide_ = false;
+  }
+
   void end() override {
-    if (resampler_) cut(resampler_->flush(resampled_));
-    windower_.flush(emit_);
+    flush();
     QueueFeed::end();
   }
+
+  void flush() {
+    if (resampler_) cut(resampler_->drain(resampled_));
+    resampler_.reset();
+    windower_.flush(emit_);
+  }
+
+  // Of the sound since the last gap.
+  double source_ms() const { return source_rate_hz_ == 0 ? 0 : 1e3 * static_cast<double>(source_samples_) / source_rate_hz_; }
 
   void restart(const camera::SoundBlock& next) {
     if (resampler_) {
       cut(resampler_->flush(resampled_));
       count_loss(1e3 * static_cast<double>(windower_.restart()) / section_.rate + next.lost_ms);
+    }
+    if (source_rate_hz_ != 0) {
+      position_ms_ += source_ms() + next.lost_ms;
+      origin_ms_ += source_ms() + next.lost_ms;
     }
     source_rate_hz_ = next.rate_hz;
     source_samples_ = 0;
@@ -99,6 +126,7 @@ class SoundFeed final : public QueueFeed, private camera::SoundListener {
 
   void cut(const Status& resampled) {
     if (!resampled) reject(resampled.error());
+    if (!is_wide_) round_to_16_bits(resampled_);
     windower_.add(resampled_, emit_);
     resampled_.clear();
   }
@@ -106,10 +134,13 @@ class SoundFeed final : public QueueFeed, private camera::SoundListener {
   void emit(const series::SampleWindow& window) {
     auto inputs = window_inputs(loaded_, window.values);
     if (!inputs) return reject(inputs.error());
+    const double start_ms = 1e3 * static_cast<double>(window.start) / section_.rate;
     (void)push({.values = std::move(*inputs),
-                .taken_ms = std::llround(origin_ms_ + 1e3 * static_cast<double>(window.start) / section_.rate),
+                .taken_ms = std::llround(origin_ms_ + start_ms),
                 .sequence = window.sequence,
-                .follows_gap = window.follows_gap},
+                .follows_gap = window.follows_gap,
+                .file = file_,
+                .position_ms = file_.empty() ? std::nullopt : std::optional(position_ms_ + start_ms)},
                closing_);
   }
 
@@ -140,6 +171,9 @@ class SoundFeed final : public QueueFeed, private camera::SoundListener {
   std::uint32_t source_rate_hz_ = 0;
   std::uint64_t source_samples_ = 0;  // since the last gap
   double origin_ms_ = 0;              // when the first of them was taken
+  std::string file_;                  // empty: a live source
+  double position_ms_ = 0;            // of the first of them, in the file
+  bool is_wide_ = false;              // the source has more than 16 bits
   mutable std::mutex loss_mutex_;
   // Guarded by loss_mutex_:
   std::uint64_t lost_windows_ = 0;
@@ -156,14 +190,16 @@ Result<std::shared_ptr<FrameFeed>> SoundFeeds::open(const LoadedModel& loaded, c
   const bool is_file = is_recording(source.address);
   source.sound = true;
   source.rate_hz = 0;
+  source.channel = loaded.chain.signal->channel;
   source.real_time = !is_file || drop != DropRule::kNone;
   std::erase_if(live_, [](const auto& entry) { return entry.second.expired(); });
-  const auto known = live_.find(source.address);
+  const std::string key = fmt::format("{} {}", source.channel, source.address);
+  const auto known = live_.find(key);
   std::shared_ptr<SharedSound> sound = known == live_.end() ? nullptr : known->second.lock();
   // A connection keeps its timeout; feeds that exist keep their connection.
   if (!sound || sound->settings().timeout != source.timeout || !source.hwaccel.empty()) {
     TIDELINE_TRY(sound, SharedSound::open(source));
-    if (!is_file) live_[source.address] = sound;
+    if (!is_file) live_[key] = sound;
   }
   return std::shared_ptr<FrameFeed>(std::make_shared<SoundFeed>(loaded, std::move(sound), drop));
 }

@@ -1,5 +1,5 @@
 // Sound as a feed: resampled to a model's rate and cut into its windows (docs/guides/sound.md). A window never spans a gap, and
-// lost sound counts as the windows that it would have filled. The last window of a file is padded with zeros.
+// lost sound counts as the windows that it would have filled. The last window of each file is padded with zeros.
 //
 //   SoundFeeds feeds;
 //   TIDELINE_TRY(const auto feed, feeds.open(loaded, {.address = "alsa:default"}, DropRule::kNone));
@@ -23,8 +23,8 @@ inline bool takes_sound(const Chain& chain) { return chain.signal && chain.signa
 // Windows a second. REQUIRES: takes_sound().
 inline double window_rate_hz(const Chain& chain) { return chain.signal->rate / chain.signal->hop; }
 
-// Feeds of the same live source share one connection. Each feed of a file reads all of it by itself: without a drop rule as fast
-// as its windows are taken, and with one in real time. Not thread-safe; its feeds are, and may outlive it.
+// Feeds of the same live source share one connection. Each feed of a file or a folder reads all of it by itself: without a drop
+// rule as fast as its windows are taken, and with one in real time. Not thread-safe; its feeds are, and may outlive it.
 class SoundFeeds {
  public:
   // Returns at once; the feed begins with the sound that follows its first wait(). Of `source`, the address, the timeout and
@@ -32,7 +32,7 @@ class SoundFeeds {
   Result<std::shared_ptr<FrameFeed>> open(const LoadedModel& loaded, camera::CameraSettings source, DropRule drop);
 
  private:
-  std::map<std::string, std::weak_ptr<SharedSound>> live_;  // by address
+  std::map<std::string, std::weak_ptr<SharedSound>> live_;  // by channel and address
 };
 
 }  // namespace tideline
