@@ -357,7 +357,7 @@ Result<std::optional<Validated>> validate_yaml(const std::string& text, const st
     TIDELINE_TRY(const train::Job job, train::parse_job(text, path));
     return std::optional(Validated{.kind = "job", .config = Json::parse(train::write_job(job))});
   }
-  if (has({"input", "output", "shapes", "exits", "gates"})) {
+  if (has({"input", "output", "shapes", "exits", "gates", "results"})) {
     TIDELINE_TRY(const ModelConfig config, parse_model_config(text, path));
     Validated result{.kind = "model", .config = to_json(config)};
     note_rest(text, path, result);

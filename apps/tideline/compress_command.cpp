@@ -143,10 +143,8 @@ Status run_compress(Context& context, const CompressArguments& arguments, compre
   bar.reset();
   TIDELINE_CHECK_OK(write_file_atomic(arguments.out, outcome.onnx));
   print_compression(context, request, outcome, arguments.out);
-  if (!outcome.is_within_limit) {
-    fmt::print(stderr, "tideline: {}\n", missed_limit_text(request, outcome, arguments.out));
-    context.exit_code = kExitInfeasible;
-  }
+  if (!outcome.is_usable) fmt::print(stderr, "tideline: {}\n", missed_limit_text(request, outcome, arguments.out));
+  if (!outcome.is_within_limit) context.exit_code = kExitInfeasible;
   if (arguments.report.empty()) return {};
   return write_page(context, arguments.report, compression_page(request, outcome, arguments.out));
 }

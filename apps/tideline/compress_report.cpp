@@ -23,14 +23,33 @@ constexpr std::size_t kKeptNamesShown = 6;
 std::string share_text(double share) { return fmt::format("{:.2f} %", 100 * share); }
 std::string mean_bytes_text(double bytes) { return format_bytes(static_cast<Bytes>(std::llround(bytes))); }
 std::string file_name_of(const std::string& path) { return std::filesystem::path(path).filename().string(); }
-std::string_view accuracy_word(const Outcome& outcome) { return outcome.measure == Measure::kLabels ? "accuracy" : "agreement"; }
+std::string_view accuracy_word(const Outcome& outcome) {
+  return outcome.measure() == Measure::kLabels ? "accuracy" : "agreement";
+}
+
+std::string_view meaning_of(Measure measure) {
+  switch (measure) {
+    case Measure::kLabels: return "the share of correct top classes";
+    case Measure::kTopClass: return "the share of top classes that equal the original's";
+    case Measure::kBoxes: return "the share of both models' boxes that match";
+    case Measure::kMasks: return "the mean intersection over union of the masks";
+    case Measure::kCosine: return "the mean cosine of the embeddings";
+    case Measure::kText: return "1 minus the character error rate";
+    case Measure::kOutputs: break;
+  }
+  return "1 minus the relative RMS error of the outputs";
+}
 
 std::string measure_text(const Outcome& outcome) {
-  std::string_view what = "Agreement is 1 minus the relative RMS error of the outputs";
-  if (outcome.measure == Measure::kLabels) what = "Accuracy is the share of correct top classes";
-  if (outcome.measure == Measure::kTopClass) what = "Agreement is the share of top classes that equal the original's";
-  if (outcome.measure == Measure::kBoxes) what = "Agreement is the share of both models' boxes that match";
-  return fmt::format("{}, on {} held-out samples. Time is for one thread of this machine.", what, outcome.held_out_samples);
+  const compression::PartVerdict& worst = outcome.parts.front();
+  const std::string which = outcome.parts.size() > 1
+                                ? fmt::format(" for '{}', the worst of {} outputs", printable(worst.name), outcome.parts.size())
+                                : "";
+  return fmt::format(
+      "{} is {}{}, on {} held-out samples.\nThe 95 % interval of the loss is {:.2f} to {:.2f} points. Time is for one thread of "
+      "this machine.",
+      worst.measure == Measure::kLabels ? "Accuracy" : "Agreement", meaning_of(worst.measure), which, outcome.held_out_samples,
+      100 * worst.least_loss, 100 * worst.most_loss);
 }
 
 report::Table before_and_after(const compression::Request& request, const Outcome& outcome, const std::string& out) {
@@ -89,7 +108,12 @@ nlohmann::json figures_json(const compression::Figures& figures) {
 
 nlohmann::json compression_json(const compression::Request& request, const Outcome& outcome, const std::string& out) {
   using nlohmann::json;
-  json methods = json::array(), trials = json::array(), cut;
+  json methods = json::array(), trials = json::array(), outputs = json::array(), cut;
+  for (const compression::PartVerdict& part : outcome.parts)
+    outputs.push_back({{"name", part.name},
+                       {"measure", to_string(part.measure)},
+                       {"accuracy", part.accuracy},
+                       {"loss_interval", {part.least_loss, part.most_loss}}});
   for (const compression::AppliedMethod& applied : outcome.applied) {
     json kept = json::array();
     for (const compression::KeptLayer& layer : applied.kept) kept.push_back({{"layer", layer.name}, {"reason", layer.reason}});
@@ -106,12 +130,15 @@ nlohmann::json compression_json(const compression::Request& request, const Outco
   if (outcome.cut) cut = {{"tensor", outcome.cut->tensor}, {"codec", outcome.cut->codec}, {"bytes", outcome.cut_bytes}};
   return {{"ok", outcome.is_within_limit},
           {"out", out},
-          {"measure", to_string(outcome.measure)},
+          {"measure", to_string(outcome.measure())},
+          {"usable", outcome.is_usable},
+          {"outputs", outputs},
           {"training_samples", outcome.training_samples},
           {"held_out_samples", outcome.held_out_samples},
           {"before", figures_json(outcome.before)},
           {"after", figures_json(outcome.after)},
           {"loss", outcome.loss()},
+          {"loss_interval", outputs[0]["loss_interval"]},
           {"max_loss", request.max_loss ? json(*request.max_loss) : json()},
           {"variant_accuracy", outcome.variant_accuracy},
           {"cut", cut},
@@ -178,6 +205,9 @@ std::string trial_text(const Trial& trial) {
 }
 
 std::string missed_limit_text(const compression::Request& request, const Outcome& outcome, const std::string& out) {
+  if (!request.max_loss)
+    return fmt::format("{} is unusable: it loses {:.2f} points of {}. Use --max-loss to limit the loss, or to accept it",
+                       printable(out, 400), 100 * outcome.loss(), accuracy_word(outcome));
   return fmt::format("no setting stays within --max-loss {:g}%; {} is the best result found, and loses {:.2f} points",
                      100 * *request.max_loss, printable(out, 400), 100 * outcome.loss());
 }
@@ -193,6 +223,7 @@ void print_compression(const Context& context, const compression::Request& reque
   print_table(context, before_and_after(request, outcome, out));
   if (!is_prose(context)) return;
   fmt::print("\n{}\n{}\n{}\n", summary_text(outcome), measure_text(outcome), fmt::join(method_lines(outcome), "\n"));
+  if (!outcome.is_usable) return;
   std::vector<std::string_view> names;
   for (const compression::AppliedMethod& applied : outcome.applied) names.push_back(applied.method);
   const std::string quoted = nlohmann::json(file_name_of(out)).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
@@ -203,8 +234,9 @@ void print_compression(const Context& context, const compression::Request& reque
 report::Page compression_page(const compression::Request& request, const Outcome& outcome, const std::string& out) {
   report::Page page("Compression of " + file_name_of(request.model.model));
   page.lead(summary_text(outcome));
-  if (!outcome.is_within_limit)
-    page.paragraph("The limit is missed: " + missed_limit_text(request, outcome, file_name_of(out)) + ".");
+  if (!outcome.is_usable)
+    page.paragraph((request.max_loss ? "The limit is missed: " : "") + missed_limit_text(request, outcome, file_name_of(out)) +
+                   ".");
   page.table(before_and_after(request, outcome, out));
   page.paragraph(measure_text(outcome));
   page.list(method_lines(outcome));

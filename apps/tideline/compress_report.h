@@ -10,7 +10,7 @@
 namespace tideline::app {
 
 std::string trial_text(const compression::Trial& trial);
-// REQUIRES: the request has a loss limit.
+// Why the outcome is not usable.
 std::string missed_limit_text(const compression::Request& request, const compression::Outcome& outcome, const std::string& out);
 void print_compression(const Context& context, const compression::Request& request, const compression::Outcome& outcome,
                        const std::string& out);

@@ -20,7 +20,7 @@ std::vector<FeatureKey> correlated_keys(std::size_t count) {
   std::vector<FeatureKey> keys(count);
   // Each bit is set with probability 5/16.
   for (FeatureKey& key : keys)
-    for (std::uint64_t& word : key) {
+    for (std::uint64_t& word : key.bits) {
       const std::array<std::uint64_t, 4> draws{random(), random(), random(), random()};
       word = draws[0] & (draws[1] | (draws[2] & draws[3]));
     }

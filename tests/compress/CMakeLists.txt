@@ -1,8 +1,9 @@
-# With the Python of tools/setup that has onnx and onnxruntime. The fixture's classifier is trained, so all need tideline-train.
-if(NOT TIDELINE_TRAIN)
-  return()
+# With the Python of tools/setup that has onnx and onnxruntime. The classifier of stripes.py is trained by tideline-train.
+set(names compress_results_test)
+if(TIDELINE_TRAIN)
+  list(APPEND names compress_methods_test compress_command_test compress_bottleneck_test)
 endif()
-foreach(name IN ITEMS compress_methods_test compress_command_test compress_bottleneck_test)
+foreach(name IN LISTS names)
   string(REPLACE "compress_" "" script "${name}.py")
   add_test(NAME ${name} COMMAND "${TIDELINE_THIRD_PARTY}/tritonclient/bin/python" -B -u "${CMAKE_CURRENT_SOURCE_DIR}/${script}")
   set_tests_properties(${name} PROPERTIES LABELS e2e TIMEOUT 900 ENVIRONMENT "${tideline_test_environment}")

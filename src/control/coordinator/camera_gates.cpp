@@ -29,7 +29,8 @@ Result<std::unique_ptr<CameraGates>> CameraGates::make(const LoadedModel& loaded
                                    .size = cache.size,
                                    .check = cache.check,
                                    .eviction = cache.eviction,
-                                   .max_age_ms = cache.max_age_ms},
+                                   .max_age_ms = cache.max_age_ms,
+                                   .same = same_rule(loaded.result_parts)},
                                   loaded.chain, loaded.chain.cuts.back(), gates->exits_);
     }
   }

@@ -66,6 +66,7 @@ class LayerFinder {
       if (!kind) {
         if (std::ranges::find(kOtherLayers, node.op_type()) != kOtherLayers.end() || is_embedding(node) || has_inner_layer(node))
           layers.unsupported.push_back({name, fmt::format("{} is not supported", node.op_type())});
+        if (is_embedding(node)) layers.lookups.push_back(i);
         continue;
       }
       // A product of two activations has no weights.

@@ -33,6 +33,7 @@ struct Layers {
   std::vector<Layer> found;  // in the order of the graph
   // Nodes with weights that are not in `found`: other operators and types, shared or computed weights, subgraphs.
   std::vector<KeptLayer> unsupported;
+  std::vector<int> lookups;  // of those, the Gather nodes that read a float32 matrix: embedding tables
 };
 Layers find_layers(const onnx::GraphProto& graph);
 

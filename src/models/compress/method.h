@@ -96,6 +96,8 @@ struct Method {
   bool needs_training = false;
   std::span<const Option> options;
   Result<std::unique_ptr<Compressor>> (*prepare)(const Task& task) = nullptr;
+  // Without a loss limit, its levels are searched for one that adds at most this loss. None: its default level is used.
+  std::optional<double> usual_loss = {};
 };
 
 }  // namespace tideline::compression

@@ -5,6 +5,7 @@
 #include <optional>
 #include <unordered_map>
 
+#include "models/compress/constants.h"
 #include "models/compress/layers.h"
 #include "models/model/node_attributes.h"
 #include "models/model/onnx_nodes.h"
@@ -16,22 +17,74 @@ namespace {
 constexpr std::int64_t kFirstIrWithConstants = 4;
 constexpr float kDefaultEpsilon = 1e-5F;
 
-void make_initializers(onnx::GraphProto& graph) {
-  std::unordered_set<std::string> constants, outputs;
-  for (const onnx::TensorProto& tensor : graph.initializer()) constants.insert(tensor.name());
-  for (const onnx::ValueInfoProto& output : graph.output()) outputs.insert(output.name());
-  for (int i = graph.input_size() - 1; i >= 0; --i)
-    if (constants.contains(graph.input(i).name())) graph.mutable_input()->DeleteSubrange(i, 1);
-  for (onnx::NodeProto& node : *graph.mutable_node()) {
-    if (node.output_size() != 1 || outputs.contains(node.output(0))) continue;
-    const onnx::AttributeProto* value = node.op_type() == "Constant" ? find_attribute(node, "value") : nullptr;
-    const bool is_copy = node.op_type() == "Identity" && node.input_size() == 1 && constants.contains(node.input(0));
-    if (value == nullptr && !is_copy) continue;
-    onnx::TensorProto tensor = is_copy ? *find_initializer(graph, node.input(0)) : value->t();
-    tensor.set_name(node.output(0));
-    constants.insert(tensor.name());
-    *graph.add_initializer() = std::move(tensor);
-    node.Clear();
+float float_attribute(const onnx::NodeProto& node, std::string_view name, float fallback) {
+  const onnx::AttributeProto* found = find_attribute(node, name);
+  return found == nullptr ? fallback : found->f();
+}
+
+void remove_attribute(onnx::NodeProto& node, std::string_view name) {
+  auto& all = *node.mutable_attribute();
+  if (const auto found = std::ranges::find(all, name, &onnx::AttributeProto::name); found != all.end()) all.erase(found);
+}
+
+// Moves a Gemm's factor into its operand, if that is a float32 initialiser of its own.
+void fold_factor(onnx::GraphProto& graph, onnx::NodeProto& node, std::string_view factor, int operand,
+                 const std::map<std::string, std::size_t, std::less<>>& uses) {
+  const float value = float_attribute(node, factor, 1);
+  if (operand >= node.input_size() || node.input(operand).empty()) return remove_attribute(node, factor);
+  const onnx::TensorProto* tensor = find_initializer(graph, node.input(operand));
+  if (value == 1 || tensor == nullptr || tensor->data_type() != onnx::TensorProto::FLOAT || uses.at(tensor->name()) != 1) return;
+  std::vector<float> values = floats_of(*tensor);
+  for (float& each : values) each *= value;
+  set_floats(graph, node.input(operand), dims_of(*tensor), values);
+  remove_attribute(node, factor);
+}
+
+// Leaves y = x W + b of each Gemm with weights.
+void simplify_gemms(onnx::GraphProto& graph) {
+  const auto uses = count_uses(graph);
+  Names names(graph);
+  for (int i = graph.node_size() - 1; i >= 0; --i) {
+    onnx::NodeProto& node = *graph.mutable_node(i);
+    if (node.op_type() != "Gemm" || node.input_size() < 2 || find_initializer(graph, node.input(1)) == nullptr) continue;
+    fold_factor(graph, node, "alpha", 1, uses);
+    fold_factor(graph, node, "beta", 2, uses);
+    if (integer_attribute(node, "transA", 0) == 0) continue;
+    remove_attribute(node, "transA");
+    const std::string transposed = names.fresh(node.input(0) + ".transposed");
+    add_node(graph, "Transpose", {node.input(0)}, transposed);
+    node.set_input(0, transposed);
+  }
+}
+
+// The tensor's value for each channel of the layer's output, to which it is broadcast; nothing if it varies along another axis.
+std::optional<std::vector<float>> broadcast_values(const onnx::GraphProto& graph, const std::string& name, const Layer& layer) {
+  const onnx::TensorProto* tensor = find_initializer(graph, name);
+  if (tensor == nullptr || tensor->data_type() != onnx::TensorProto::FLOAT) return std::nullopt;
+  // The output has the rank of the weights, and its channels in dimension 1.
+  const Dims dims = dims_of(*tensor);
+  const std::size_t from_end = layer.shape.size() - 1;
+  if (dims.size() > layer.shape.size()) return std::nullopt;
+  std::vector<float> values = floats_of(*tensor);
+  if (values.size() == 1) return std::vector<float>(layer.outputs(), values[0]);
+  if (std::ssize(values) != layer.outputs() || dims.size() < from_end || dims[dims.size() - from_end] != layer.outputs())
+    return std::nullopt;
+  return values;
+}
+
+// A Gemm's third input may have any shape that broadcasts, or be an activation. What is no bias becomes an Add behind it.
+void state_biases(onnx::GraphProto& graph) {
+  Names names(graph);
+  for (const Layer& layer : find_layers(graph).found) {
+    onnx::NodeProto& node = *graph.mutable_node(layer.node);
+    if (layer.kind != Layer::Kind::kGemm || !layer.bias.empty() || node.input_size() < 3 || node.input(2).empty()) continue;
+    const std::string addend = node.input(2);
+    node.set_input(2, names.fresh(layer.weight + ".bias"));
+    const std::optional<std::vector<float>> bias = broadcast_values(graph, addend, layer);
+    set_floats(graph, node.input(2), {layer.outputs()}, bias.value_or(std::vector<float>(layer.outputs())));
+    if (bias) continue;
+    node.set_output(0, names.fresh(layer.output + ".product"));
+    add_node(graph, "Add", {node.output(0), addend}, layer.output).set_name(names.fresh(layer.output + "/Add"));
   }
 }
 
@@ -56,26 +109,20 @@ std::optional<Affine> batch_normalisation(const onnx::GraphProto& graph, const o
   const auto mean = channel_values(graph, node.input(3), layer.outputs());
   const auto variance = channel_values(graph, node.input(4), layer.outputs());
   if (!scale || !shift || !mean || !variance) return std::nullopt;
-  const onnx::AttributeProto* epsilon = find_attribute(node, "epsilon");
   Affine affine{*scale, *shift};
   for (std::size_t c = 0; c < affine.scale.size(); ++c) {
-    affine.scale[c] /= std::sqrt((*variance)[c] + (epsilon == nullptr ? kDefaultEpsilon : epsilon->f()));
+    affine.scale[c] /= std::sqrt((*variance)[c] + float_attribute(node, "epsilon", kDefaultEpsilon));
     affine.shift[c] -= affine.scale[c] * (*mean)[c];
   }
   return affine;
 }
 
-// An Add or Mul by one constant for each channel.
+// An Add or Mul by one constant, or by one for each channel.
 std::optional<Affine> channel_arithmetic(const onnx::GraphProto& graph, const onnx::NodeProto& node, const Layer& layer) {
   if (node.input_size() != 2) return std::nullopt;
   const std::string& other = node.input(node.input(0) == layer.output ? 1 : 0);
-  const auto values = channel_values(graph, other, layer.outputs());
+  const auto values = broadcast_values(graph, other, layer);
   if (!values) return std::nullopt;
-  // The output has the rank of the weights, and its channels in dimension 1.
-  const Dims dims = dims_of(*find_initializer(graph, other));
-  const std::size_t from_end = layer.shape.size() - 1;
-  if (dims.size() > layer.shape.size() || dims.size() < from_end || dims[dims.size() - from_end] != layer.outputs())
-    return std::nullopt;
   if (node.op_type() == "Mul") return Affine{*values, std::vector<float>(values->size(), 0)};
   return Affine{std::vector<float>(values->size(), 1), *values};
 }
@@ -135,13 +182,17 @@ void state_kernel_shapes(onnx::GraphProto& graph) {
 
 }  // namespace
 
-void normalise(onnx::ModelProto& model) {
+Status normalise(onnx::ModelProto& model, Engine& engine) {
   model.set_ir_version(std::max(model.ir_version(), kFirstIrWithConstants));
   onnx::GraphProto& graph = *model.mutable_graph();
-  make_initializers(graph);
+  TIDELINE_CHECK_OK(store_constants(model, engine));
+  copy_shared_constants(graph);
+  simplify_gemms(graph);
+  state_biases(graph);
   state_kernel_shapes(graph);
   while (fold_followers(graph)) {
   }
+  return {};
 }
 
 }  // namespace tideline::compression

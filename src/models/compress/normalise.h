@@ -2,11 +2,13 @@
 #pragma once
 
 #include "models/compress/graph_edit.h"
+#include "models/engine/engine.h"
 
 namespace tideline::compression {
 
-// Constant nodes and Identity copies of initialisers become initialisers, initialisers are no longer listed as inputs, and a
-// BatchNormalization, scale or bias behind a Conv or Gemm is folded into it. Call finish() afterwards.
-void normalise(onnx::ModelProto& model);
+// Gives each Conv, Gemm and MatMul its weights as an initialiser of its own, and its bias as one value for each channel, however
+// they are stored (constants.h). Folds a Gemm's factors, and a BatchNormalization, scale or bias behind a Conv or Gemm. Call
+// finish() afterwards. `engine` evaluates constants.
+Status normalise(onnx::ModelProto& model, Engine& engine);
 
 }  // namespace tideline::compression

@@ -46,7 +46,7 @@ class Normalise : public testing::Test {
   // The operators that remain. The result must not change.
   std::vector<std::string> normalised() {
     const std::vector<float> before = result();
-    normalise(model_);
+    EXPECT_TRUE(normalise(model_, *engine_));
     EXPECT_TRUE(finish(model_));
     EXPECT_THAT(result(), testing::Pointwise(testing::FloatNear(1e-4F), before));
     std::vector<std::string> types;
@@ -74,6 +74,19 @@ TEST_F(Normalise, FoldsWhatFollowsALayer) {
   EXPECT_EQ(graph_.initializer_size(), 4);
   ASSERT_EQ(graph_.node(0).attribute_size(), 1);
   EXPECT_THAT(graph_.node(0).attribute(0).ints(), ElementsAre(1, 1));
+}
+
+TEST_F(Normalise, EveryLayerGetsItsOwnWeightsAndBias) {
+  add_node(graph_, "Conv", {"x", weights("shared", {3, 3, 1, 1})}, "a");
+  add_node(graph_, "Add", {"a", weights("scalar", {})}, "b");
+  add_node(graph_, "Conv", {"b", "shared"}, "c");
+  add_node(graph_, "Flatten", {"c"}, "d");
+  add_node(graph_, "Transpose", {weights("stored", {2, 27})}, "w");
+  add_node(graph_, "Gemm", {"d", "w", weights("row", {1, 2})}, "y");
+  EXPECT_THAT(normalised(), ElementsAre("Conv", "Conv", "Flatten", "Gemm"));
+  const Layers layers = find_layers(graph_);
+  ASSERT_EQ(layers.found.size(), 3U);
+  EXPECT_FALSE(layers.found[0].bias.empty() || layers.found[2].bias.empty());
 }
 
 TEST_F(Normalise, KeepsConstantsAlongOtherAxesAndTensorsWithOtherReaders) {

@@ -9,7 +9,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <climits>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -40,7 +39,7 @@ class AnswerCache {
         farthest_(farthest),
         eviction_(eviction),
         max_age_(max_age),
-        index_(sizeof(Key) * CHAR_BIT / 64, farthest, size) {}
+        index_(words_of(Key{}).size(), farthest, size) {}
 
   // The nearest entry that is near enough, of equally near ones the most recently used. A hit counts as a use, and does not make
   // the entry younger.
@@ -121,7 +120,7 @@ class AnswerCache {
     Answer answer{};
   };
   static KeyIndex::Key words_of(const std::uint64_t& key) { return {&key, 1}; }
-  static KeyIndex::Key words_of(const FeatureKey& key) { return key; }
+  static KeyIndex::Key words_of(const FeatureKey& key) { return key.bits; }
   bool is_expired(const Entry& entry, SteadyTime now) const { return now - entry.computed >= max_age_; }
   Worth worth_of(Slot slot) const {
     return {eviction_ == Eviction::kLfu ? entries_[slot].use_count : 0, entries_[slot].last_use, slot};

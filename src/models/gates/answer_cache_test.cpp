@@ -86,7 +86,7 @@ FeatureKey flipped(FeatureKey key, std::uint32_t bits, std::uint32_t stride, std
   // An odd stride visits each of the 256 bits once; 17 spreads them evenly over the parts, which is the index's worst case.
   for (std::uint32_t i = 0; i < bits; ++i) {
     const std::uint32_t bit = (first + i * stride) % kFeatureKeyBits;
-    key[bit / 64] ^= std::uint64_t{1} << (bit % 64);
+    key.bits[bit / 64] ^= std::uint64_t{1} << (bit % 64);
   }
   return key;
 }
@@ -99,7 +99,7 @@ TEST(AnswerCache, ALargeCacheFindsEveryKeyWithinItsDistanceAndNoOther) {
     std::vector<FeatureKey> keys;
     // The first third is evicted, and the second expires.
     for (std::uint32_t i = 0; i < kEntries / 2 * 3; ++i) {
-      keys.push_back({random(), random(), random(), random()});
+      keys.push_back({.bits = {random(), random(), random(), random()}});
       cache.put(keys.back(), 0, at(i < kEntries ? 0 : 5), i);
     }
     for (const int now : {5, 12}) {
@@ -122,9 +122,9 @@ TEST(KeyIndex, ReadsFewOfManyKeys) {
   KeyIndex index(4, 24, kEntries);
   index.reserve(kEntries);
   FeatureKey key{};
-  for (std::uint32_t slot = 0; slot < kEntries; ++slot) index.insert(slot, key = {random(), random(), random(), random()});
+  for (std::uint32_t slot = 0; slot < kEntries; ++slot) index.insert(slot, key.bits = {random(), random(), random(), random()});
   std::vector<std::uint32_t> slots;
-  ASSERT_TRUE(index.candidates(flipped(key, 24, 17, 0), kEntries, slots));
+  ASSERT_TRUE(index.candidates(flipped(key, 24, 17, 0).bits, kEntries, slots));
   EXPECT_GE(std::ranges::count(slots, kEntries - 1), 1);
   EXPECT_LT(slots.size(), kEntries / 200);
 }

@@ -1,7 +1,11 @@
 #include "models/gates/feature_key.h"
 
+#include <algorithm>
 #include <bit>
+#include <cmath>
 #include <cstring>
+#include <limits>
+#include <numbers>
 #include <string_view>
 #include <utility>
 
@@ -13,26 +17,27 @@ namespace {
 
 constexpr std::size_t kBuckets = kFeatureKeyBits;
 
+template <class Element, class Use>
+void each_element(std::span<const std::byte> bytes, Use use) {
+  for (std::size_t at = 0; at + sizeof(Element) <= bytes.size(); at += sizeof(Element)) {
+    Element element{};
+    std::memcpy(&element, bytes.data() + at, sizeof(element));
+    use(element);
+  }
+}
+
 template <class Use>
 void each_number(const TensorView& tensor, Use use) {
-  const std::span<const std::byte> bytes = tensor.bytes;
+  const auto widened = [&](auto element) { use(static_cast<double>(element)); };
   switch (tensor.spec->dtype) {
-    case DType::kFloat32:
-      for (std::size_t at = 0; at + sizeof(float) <= bytes.size(); at += sizeof(float)) {
-        float value = 0;
-        std::memcpy(&value, bytes.data() + at, sizeof(value));
-        use(double{value});
-      }
-      return;
+    case DType::kFloat32: return each_element<float>(tensor.bytes, widened);
+    case DType::kFloat64: return each_element<double>(tensor.bytes, widened);
+    case DType::kInt8: return each_element<std::int8_t>(tensor.bytes, widened);
+    case DType::kInt32: return each_element<std::int32_t>(tensor.bytes, widened);
+    case DType::kInt64: return each_element<std::int64_t>(tensor.bytes, widened);
     case DType::kFloat16:
-      for (std::size_t at = 0; at + sizeof(std::uint16_t) <= bytes.size(); at += sizeof(std::uint16_t)) {
-        std::uint16_t bits = 0;
-        std::memcpy(&bits, bytes.data() + at, sizeof(bits));
-        use(double{float_from_float16(bits)});
-      }
-      return;
-    default:
-      for (const std::byte byte : bytes) use(static_cast<double>(std::to_integer<int>(byte)));
+      return each_element<std::uint16_t>(tensor.bytes, [&](std::uint16_t bits) { widened(float_from_float16(bits)); });
+    default: return each_element<std::uint8_t>(tensor.bytes, widened);
   }
 }
 
@@ -57,7 +62,7 @@ void hadamard(std::array<double, kBuckets>& values) {
 
 [[gnu::always_inline]] inline std::uint32_t differing_bits(const FeatureKey& a, const FeatureKey& b) {
   int bits = 0;
-  for (std::size_t i = 0; i < a.size(); ++i) bits += std::popcount(a[i] ^ b[i]);
+  for (std::size_t i = 0; i < a.bits.size(); ++i) bits += std::popcount(a.bits[i] ^ b.bits[i]);
   return static_cast<std::uint32_t>(bits);
 }
 
@@ -68,13 +73,24 @@ __attribute__((target("popcnt"))) std::uint32_t differing_bits_popcnt(const Feat
 }
 #endif
 
+std::uint32_t magnitude_bits(const FeatureKey& a, const FeatureKey& b) {
+  const double level = double{a.mean} - b.mean, spread = double{a.deviation} - b.deviation;
+  if (level == 0 && spread == 0) return 0;
+  const double share = std::sqrt(level * level + spread * spread) / std::min(a.deviation, b.deviation);
+  return share < std::numbers::pi ? static_cast<std::uint32_t>(share * (kFeatureKeyBits / std::numbers::pi)) + 1
+                                  : kFeatureKeyBits;
+}
+
+// Keys must equal themselves, also of features that are no numbers.
+float finite_float(double value) { return std::abs(value) <= std::numeric_limits<float>::max() ? static_cast<float>(value) : 0; }
+
 }  // namespace
 
 std::uint32_t distance(const FeatureKey& a, const FeatureKey& b) {
 #if defined(__x86_64__)
-  if (__builtin_cpu_supports("popcnt")) return differing_bits_popcnt(a, b);
+  if (__builtin_cpu_supports("popcnt")) return std::max(differing_bits_popcnt(a, b), magnitude_bits(a, b));
 #endif
-  return differing_bits(a, b);
+  return std::max(differing_bits(a, b), magnitude_bits(a, b));
 }
 
 FeatureKey exact_key(std::span<const TensorView> features) {
@@ -86,7 +102,7 @@ FeatureKey exact_key(std::span<const TensorView> features) {
     add(tensor.spec->shape.data(), tensor.spec->shape.size() * sizeof(std::int64_t));
     add(tensor.bytes.data(), tensor.bytes.size());
   }
-  return std::bit_cast<FeatureKey>(hash.finish().bytes);
+  return {.bits = std::bit_cast<decltype(FeatureKey::bits)>(hash.finish().bytes)};
 }
 
 FeatureKey similar_key(std::span<const TensorView> features) {
@@ -100,14 +116,16 @@ FeatureKey similar_key(std::span<const TensorView> features) {
   const double mean = count == 0 ? 0 : sum / static_cast<double>(count);
   std::array<double, kBuckets> buckets{};
   std::uint64_t at = 0;
+  double squares = 0;
   const auto drop = [&](double value) {
     const std::uint64_t place = scatter(at++);
     buckets[place % kBuckets] += (place & kBuckets) != 0 ? value - mean : mean - value;
+    squares += (value - mean) * (value - mean);
   };
   for (const TensorView& tensor : features) each_number(tensor, drop);
   hadamard(buckets);
-  FeatureKey key{};
-  for (std::uint32_t i = 0; i < kFeatureKeyBits; ++i) key[i / 64] |= std::uint64_t{buckets[i] > 0 ? 1U : 0U} << (i % 64);
+  FeatureKey key{.mean = finite_float(mean), .deviation = finite_float(std::sqrt(squares / static_cast<double>(count)))};
+  for (std::uint32_t i = 0; i < kFeatureKeyBits; ++i) key.bits[i / 64] |= std::uint64_t{buckets[i] > 0 ? 1U : 0U} << (i % 64);
   return key;
 }
 

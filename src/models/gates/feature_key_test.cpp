@@ -1,5 +1,5 @@
-// Goal: keys of features are as far apart as the features are, whatever their size, and exact ones tell any two apart. Method:
-// pairs of random features whose correlation is set, against the angle between them.
+// Goal: keys of features are as far apart as the features are, in direction and magnitude, and exact ones tell any two apart.
+// Method: pairs of random features whose correlation is set, against the angle between them.
 #include "models/gates/feature_key.h"
 
 #include <cmath>
@@ -29,13 +29,23 @@ TEST(FeatureKey, DistanceIsTheAngleBetweenTheNumbers) {
       for (std::size_t i = 0; i < a.size(); ++i) {
         a[i] = normal(random);
         b[i] = static_cast<float>(correlation * a[i] + std::sqrt(1 - correlation * correlation) * normal(random));
-        // Neither size nor a level that all numbers have in common counts.
-        b[i] = 20 * b[i] + 7;
+        // A level that both have in common does not count.
+        a[i] += 7;
+        b[i] += 7;
       }
       sum += distance(key_of(a), key_of(b));
     }
     EXPECT_NEAR(sum / kPairs, kFeatureKeyBits * std::acos(correlation) / std::numbers::pi, 4) << correlation;
   }
+}
+
+TEST(FeatureKey, AChangeOfMagnitudeCountsLikeARotationOfTheSameSize) {
+  const auto key_with = [](float gain, float level) { return key_of({level + gain, level - gain, level - gain, level + gain}); };
+  EXPECT_EQ(distance(key_with(1, 0), key_with(1.01F, 0)), 1U);
+  EXPECT_EQ(distance(key_with(1, 0), key_with(1.1F, 0)), 9U);
+  EXPECT_EQ(distance(key_with(1, 0), key_with(1, 0.1F)), 9U);
+  EXPECT_EQ(distance(key_with(1, 1000), key_with(10, 1000)), kFeatureKeyBits);
+  EXPECT_EQ(distance(key_with(0, 1), key_with(0, 2)), kFeatureKeyBits);
 }
 
 TEST(FeatureKey, ExactOnesDifferWithOneBitOfOneNumber) {

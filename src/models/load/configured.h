@@ -29,6 +29,7 @@ struct Configured {
   std::vector<StateSection> state = {};
   std::vector<ConstantSection> constants = {};
   std::optional<NoiseSection> noise = {};
+  std::vector<ResultSection> results = {};
 
   // Outputs that are early ones: `exits`, and those of gates that have no accuracy there.
   std::vector<std::string> exit_names() const;

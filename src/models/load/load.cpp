@@ -23,6 +23,7 @@
 #include "models/load/fixed_inputs.h"
 #include "models/load/inputs.h"
 #include "models/load/multi_view.h"
+#include "models/load/result_parts.h"
 #include "models/load/signal_input.h"
 #include "models/load/signal_sample.h"
 #include "models/model/model_config.h"
@@ -315,6 +316,7 @@ Result<Configured> configure(const ModelArguments& arguments) {
     configured.exits = std::move(config.exits);
     configured.gates = std::move(config.gates);
     configured.named_values = std::move(config.named_values);
+    configured.results = std::move(config.results);
     TIDELINE_CHECK_OK(configure_variants(arguments, std::move(config.variants), configured));
     for (GateSection& gate : configured.gates)
       if (auto* model = std::get_if<ModelGate>(&gate)) {
@@ -459,6 +461,7 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
     TIDELINE_CHECK_OK(settle_characters(model, chain, configured.output->labels));
   TIDELINE_TRY(std::string labels_note, check_labels(chain, configured.output ? configured.output->labels : kNoLabels));
   TIDELINE_CHECK_OK(check_value_sections(configured.named_values, chain.cuts.back().tensors));
+  TIDELINE_TRY(ResultParts result_parts, find_result_parts(model.graph(), chain, configured));
   std::vector<LoadedExit> exits;
   for (const ExitSection& exit : configured.exits) {
     TIDELINE_TRY(Chain exit_chain, make_exit_chain(model.graph(), chain, options, exit.output));
@@ -493,7 +496,8 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
                      std::move(width_note),
                      std::move(variants),
                      arguments.variant,
-                     std::move(configured.named_values)};
+                     std::move(configured.named_values),
+                     std::move(result_parts)};
 }
 
 }  // namespace

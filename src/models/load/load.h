@@ -16,6 +16,7 @@
 #include "models/model/chain.h"
 #include "models/model/gate_section.h"
 #include "models/model/model.h"
+#include "models/output/result_type.h"
 #include "models/output/value_section.h"
 
 namespace tideline {
@@ -88,6 +89,7 @@ struct LoadedModel {
   std::vector<LoadedVariant> variants = {};  // the most accurate first
   std::string variant = {};                  // the name of the variant that this is; empty: the full model
   std::vector<ValueSection> named_values = {};
+  ResultParts result_parts = {};  // how its results are compared
 
   // Of `sample`, as ClusterClient::run takes them.
   std::vector<TensorView> sample_views() const;

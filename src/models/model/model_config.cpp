@@ -178,6 +178,7 @@ Result<ModelConfig> parse_model_config(std::string_view yaml, std::string_view n
   const YamlNode shapes = map.optional("shapes");
   const YamlNode variants = map.optional("variants");
   const YamlNode values = map.optional("values");
+  const YamlNode results = map.optional("results");
   const YamlNode state = map.optional("state");
   const YamlNode constants = map.optional("constants");
   const YamlNode noise = map.optional("noise");
@@ -205,6 +206,12 @@ Result<ModelConfig> parse_model_config(std::string_view yaml, std::string_view n
     if (!has_numeric_result(config))
       return values.error(fmt::format("values name the numbers of a result, but the step '{}' turns them into classes or boxes",
                                       to_string(config.output->steps.back().kind)));
+  }
+  if (results.present()) {
+    TIDELINE_TRY(config.results, read_result_sections(results));
+    if (!has_numeric_result(config))
+      return results.error(fmt::format("the step '{}' already decides the type of the result: remove `results`",
+                                       to_string(config.output->steps.back().kind)));
   }
   if (accuracy.present()) {
     TIDELINE_TRY(config.accuracy, read_accuracy(accuracy));
@@ -291,7 +298,7 @@ std::string without_list(std::string_view yaml, std::string_view name, List Mode
            rest->input == config->input && rest->output == config->output && rest->accuracy == config->accuracy &&
            rest->exits == config->exits && rest->gates.size() == config->gates.size() && rest->shapes == config->shapes &&
            rest->signal == config->signal && rest->state == config->state && rest->constants == config->constants &&
-           rest->noise == config->noise;
+           rest->noise == config->noise && rest->results == config->results;
   };
   // A file of that list alone would become empty.
   if (const std::string nothing = "version: 1\n"; is_the_rest(nothing)) return nothing;
@@ -310,6 +317,8 @@ std::string without_list(std::string_view yaml, std::string_view name, List Mode
 
 std::string without_variants(std::string_view yaml) { return without_list(yaml, "variants", &ModelConfig::variants); }
 
-std::string without_values(std::string_view yaml) { return without_list(yaml, "values", &ModelConfig::named_values); }
+std::string without_values(std::string_view yaml) {
+  return without_list(without_list(yaml, "results", &ModelConfig::results), "values", &ModelConfig::named_values);
+}
 
 }  // namespace tideline

@@ -15,6 +15,7 @@
 #include "models/model/state_section.h"
 #include "models/noise/noise_section.h"
 #include "models/output/output_section.h"
+#include "models/output/result_type.h"
 #include "models/output/value_section.h"
 #include "models/signal/signal_section.h"
 
@@ -53,6 +54,7 @@ struct ModelConfig {
   std::vector<StateSection> state = {};
   std::vector<ConstantSection> constants = {};
   std::optional<NoiseSection> noise = {};
+  std::vector<ResultSection> results = {};
 };
 
 // `name` is what errors call the text. kInvalidArgument with file, line and column.
@@ -66,7 +68,7 @@ bool has_numeric_result(const ModelConfig& config);
 std::string without_gates(std::string_view yaml);
 // The same file without `variants`, which nodes of earlier releases refuse. Any layout; a file without them is returned as it is.
 std::string without_variants(std::string_view yaml);
-// The same for `values`.
+// The same for `values` and `results`.
 std::string without_values(std::string_view yaml);
 
 }  // namespace tideline

@@ -14,4 +14,7 @@ struct BoxMatches {
 };
 BoxMatches match_boxes(const TensorView& reference, const TensorView& result);
 
+// Whether each box has a partner of its class at the same position: an intersection over union of 0.7 or more.
+bool has_same_boxes(const TensorView& a, const TensorView& b);
+
 }  // namespace tideline

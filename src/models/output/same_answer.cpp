@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <cstring>
 #include <utility>
 #include <vector>
 
@@ -13,26 +12,6 @@
 
 namespace tideline {
 namespace {
-
-std::vector<std::ptrdiff_t> best_of_rows(const TensorView& tensor) {
-  std::vector<std::ptrdiff_t> best;
-  const auto floats = Floats::of(tensor);
-  if (!floats || tensor.spec->shape.empty()) return best;
-  const std::span<const float> values = floats->values();
-  const auto width = static_cast<std::size_t>(std::max<std::int64_t>(1, tensor.spec->shape.back()));
-  for (std::size_t at = 0; at + width <= values.size(); at += width) {
-    const auto row = values.subspan(at, width);
-    best.push_back(std::max_element(row.begin(), row.end()) - row.begin());
-  }
-  return best;
-}
-
-std::vector<std::int64_t> first_classes(const TensorView& tensor, std::size_t each) {
-  std::vector<std::int64_t> classes;
-  for (std::size_t i = 0; i + sizeof(std::int64_t) <= tensor.bytes.size(); i += each * sizeof(std::int64_t))
-    std::memcpy(&classes.emplace_back(), tensor.bytes.data() + i, sizeof(std::int64_t));
-  return classes;
-}
 
 // Noise moves a detector's box by a few percent of its size; a box that has moved sideways by 18 % of its width overlaps less.
 constexpr float kSameBoxOverlap = 0.7F;
@@ -129,44 +108,16 @@ double difference_in_image(const std::vector<Box>& boxes, std::vector<Box> free,
   return static_cast<double>(largest);
 }
 
-bool are_near(const TensorView& a, const TensorView& b) {
-  constexpr float kShare = 1e-3F;
-  if (a.spec->dtype != b.spec->dtype || a.spec->shape != b.spec->shape || a.bytes.size() != b.bytes.size()) return false;
-  const auto left = Floats::of(a);
-  const auto right = Floats::of(b);
-  if (!left || !right) return std::equal(a.bytes.begin(), a.bytes.end(), b.bytes.begin());
-  float largest = 0;
-  for (const float value : left->values()) largest = std::max(largest, std::abs(value));
-  return std::equal(left->values().begin(), left->values().end(), right->values().begin(),
-                    [&](float x, float y) { return x == y || std::abs(x - y) <= kShare * largest; });
-}
-
 }  // namespace
 
-SameRule same_rule(std::span<const OutputStep> steps, std::span<const TensorSpec> answer) {
-  if (!steps.empty()) {
-    const OutputStep& last = steps.back();
-    if (last.kind == OutputKind::kTopk && answer.size() == 2) return {SameBy::kFirstClass, last.k};
-    if (last.kind == OutputKind::kBoxes || last.kind == OutputKind::kNms || last.kind == OutputKind::kTextBoxes)
-      return {SameBy::kBoxes};
-  }
-  const bool has_scores = answer.size() == 1 && is_float(answer[0].dtype);
-  return {has_scores && answer[0].shape.size() == 2 && answer[0].shape[1] > 1 ? SameBy::kBestClass : SameBy::kNumbers};
-}
-
-bool says_the_same(const SameRule& rule, std::span<const TensorView> a, std::span<const TensorView> b) {
-  if (a.size() != b.size() || a.empty()) return a.size() == b.size();
-  switch (rule.by) {
-    case SameBy::kBestClass: return a[0].spec->shape == b[0].spec->shape && best_of_rows(a[0]) == best_of_rows(b[0]);
-    case SameBy::kFirstClass: return a.size() == 2 && first_classes(a[1], rule.classes) == first_classes(b[1], rule.classes);
-    case SameBy::kBoxes: return std::ranges::equal(boxes_by_picture(a[0]), boxes_by_picture(b[0]), are_at_same_positions);
-    case SameBy::kNumbers: break;
-  }
-  return std::equal(a.begin(), a.end(), b.begin(), are_near);
+bool has_same_boxes(const TensorView& a, const TensorView& b) {
+  return std::ranges::equal(boxes_by_picture(a), boxes_by_picture(b), are_at_same_positions);
 }
 
 std::optional<double> box_threshold(std::span<const OutputStep> steps) {
-  if (same_rule(steps, {}).by != SameBy::kBoxes) return std::nullopt;
+  if (steps.empty()) return std::nullopt;
+  const OutputKind last = steps.back().kind;
+  if (last != OutputKind::kBoxes && last != OutputKind::kNms && last != OutputKind::kTextBoxes) return std::nullopt;
   for (const OutputStep& step : steps)
     if (step.kind == OutputKind::kBoxes || step.kind == OutputKind::kTextBoxes) return step.score;
   return std::nullopt;

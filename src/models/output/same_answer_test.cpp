@@ -5,6 +5,8 @@
 
 #include <gtest/gtest.h>
 
+#include "models/output/box_matches.h"
+
 namespace tideline {
 namespace {
 
@@ -31,9 +33,7 @@ auto compare_lists(const Rows& a, const Rows& b, std::int64_t pictures, const Co
 }
 
 bool same_boxes(const Rows& a, const Rows& b, std::int64_t pictures = 0) {
-  return compare_lists(a, b, pictures, [](const TensorView& one, const TensorView& other) {
-    return says_the_same({SameBy::kBoxes}, {&one, 1}, {&other, 1});
-  });
+  return compare_lists(a, b, pictures, [](const TensorView& one, const TensorView& other) { return has_same_boxes(one, other); });
 }
 
 TEST(BoxDifference, PairsBoxesWhateverTheirOrderAndCount) {
@@ -68,9 +68,6 @@ TEST(SameBoxes, PositionsAndClassesCountButOrderAndScoresDoNot) {
 }
 
 TEST(SameBoxes, TextBoxesAreComparedByTheirCorners) {
-  const OutputStep step{.kind = OutputKind::kTextBoxes};
-  const TensorSpec spec{"text_boxes", DType::kFloat32, {1, 9}};
-  EXPECT_EQ(same_rule({&step, 1}, {&spec, 1}).by, SameBy::kBoxes);
   const std::vector<float> line{0, 0, 100, 0, 100, 20, 0, 20, 0.9F};
   EXPECT_TRUE(same_boxes({line}, {{1, 0, 101, 1, 100, 21, 0, 20, 0.8F}}));
   EXPECT_FALSE(same_boxes({line}, {{0, 15, 100, 15, 100, 35, 0, 35, 0.9F}}));

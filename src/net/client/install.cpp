@@ -7,6 +7,7 @@
 #include "core/base/log.h"
 #include "net/client/reach.h"
 #include "net/client/stage_cache.h"
+#include "net/wire/cache_rule.h"
 
 namespace tideline {
 namespace {
@@ -154,6 +155,7 @@ Status ClusterClient::install_part(const Peer::Path& via, Peer& target, const De
     if (!target.knows_caches() && any(has_caches)) return no_caches;
     if (!target.knows(wire::kCapSharedCaches) && any(needs_sharing)) return no_sharing;
     if (!target.knows(wire::kCapExpiry) && any(needs_expiry)) return no_expiry;
+    if (!target.knows(wire::kCapResultTypes) && needs_result_types(part.stages)) return too_old("for this cache; update it");
     if (!target.recalls() && any(recalls)) return no_recalls;
     if (!target.asks_others() && any(asks_others)) return too_old("to query several nodes at once; update it");
   }
@@ -186,9 +188,15 @@ Status ClusterClient::install(const Deployed& deployed, const Patience& patience
     if (patience.cancelled()) return Error{ErrorCode::kCancelled, "[client] interrupted"};
     Patience loaded = patience;
     loaded.deadline = std::min(patience.deadline, deadline_in(limits::kInstallTimeout));
-    TIDELINE_CHECK_OK(reach(part->way, patience, [&](Peer& target, const Peer::Path& via) {
-      return install_part(via, target, deployed, *part, loaded);
-    }));
+    const auto send = [&](const Deployed::Part& sent) {
+      return reach(sent.way, patience,
+                   [&](Peer& target, const Peer::Path& via) { return install_part(via, target, deployed, sent, loaded); });
+    };
+    Status installed = send(*part);
+    // Only its refusal shows that a node behind others lacks the capability.
+    if (!installed && installed.error().code == ErrorCode::kUnsupported && needs_result_types(part->stages))
+      installed = send({part->way, without_result_types(part->stages, cluster_.nodes[part->way.destination()].name)});
+    TIDELINE_CHECK_OK(installed);
   }
   return {};
 }

@@ -15,6 +15,7 @@
 #include "net/client/stage_cache.h"
 #include "net/transport/silence.h"
 #include "net/trust/names.h"
+#include "net/wire/cache_rule.h"
 #include "net/wire/denials.h"
 
 namespace tideline {
@@ -428,6 +429,8 @@ Status Peer::start_stream(const wire::StartStream& stream, ConstPieces inputs, c
   if (!(stream.variant.empty() && stream.fallback_variant.empty()) && !knows(wire::kCapStreamVariants))
     return Error{ErrorCode::kUnsupported,
                  fmt::format("[peer] node '{}' is too old to run a variant on its cameras; update it", name_)};
+  if (needs_result_types(stream) && !knows(wire::kCapResultTypes))
+    return start_stream(without_result_types(stream, name_), inputs, patience);
   const auto started = ask<wire::StreamNews>(stream, inputs, patience, {});
   return started ? Status() : started.error();
 }

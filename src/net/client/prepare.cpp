@@ -9,6 +9,7 @@
 #include "net/client/client.h"
 #include "net/client/shared_results.h"
 #include "net/client/stage_cache.h"
+#include "net/wire/cache_rule.h"
 #include "planning/plan/program.h"
 
 namespace tideline {
@@ -165,6 +166,7 @@ class ClusterClient::Preparation {
         TIDELINE_CHECK_OK(up_to(caches_[*cache].after, gate.before));
         gate.tensors = names_of(chain_.cuts[caches_[*cache].after]);
         gate.cache = stage_cache_of(caches_[*cache], chain_, chain_.cuts[answered], exits_);
+        if (gate.cache->distance > 0) gate.cache->same_by |= wire::kNeedsMagnitude;
         gate.cache->number = static_cast<std::uint8_t>(*cache);
         if (const GatedCache& own = caches_[*cache]; !own.shared.empty())
           gate.cache->shared = wire::SharedCache{own.shared, shared_results_id(program, shape_, stage, *cache), own.member};

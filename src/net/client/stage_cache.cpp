@@ -2,11 +2,32 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
 #include "core/base/limits.h"
+#include "core/base/log.h"
 #include "models/gates/picture_look.h"
-#include "models/output/same_answer.h"
+#include "net/wire/cache_rule.h"
 
 namespace tideline {
+namespace {
+
+bool has_newer_rule(const std::optional<wire::StageCache>& cache) { return cache && cache->same_by > wire::kFirstRulesMax; }
+
+void use_first_rules(std::optional<wire::StageCache>& cache, std::string_view node) {
+  if (!cache) return;
+  if ((cache->same_by & wire::kNeedsMagnitude) != 0) {
+    cache->distance = 0;
+    log(LogLevel::kWarning,
+        fmt::format("a feature cache matches identical features only, without `distance`: node '{}' is too old to compare their "
+                    "magnitude; update it",
+                    node));
+  }
+  cache->same_by = wire::rule_in(cache->same_by);
+  if (has_newer_rule(cache)) cache->same_by = static_cast<std::uint8_t>(SameBy::kNumbers);
+}
+
+}  // namespace
 
 wire::StageCache stage_cache_of(const GatedCache& cache, const Chain& chain, const Cut& answer,
                                 const std::vector<GatedExit>& exits) {
@@ -18,9 +39,8 @@ wire::StageCache stage_cache_of(const GatedCache& cache, const Chain& chain, con
   told.distance = static_cast<std::uint16_t>(cache.distance);
   told.check = cache.check;
   told.eviction = static_cast<std::uint8_t>(cache.eviction);
-  const bool is_whole = &answer == &chain.cuts.back();
-  const SameRule same = same_rule(is_whole ? std::span(chain.output_steps) : std::span<const OutputStep>(), answer.tensors);
-  told.same_by = static_cast<std::uint8_t>(is_whole ? same.by : SameBy::kNumbers);
+  const SameRule same = &answer == &chain.cuts.back() ? cache.same : SameRule();
+  told.same_by = static_cast<std::uint8_t>(same.by);
   told.classes = std::max(1U, same.classes);
   told.max_age_ms = cache.max_age_ms;
   return told;
@@ -50,6 +70,32 @@ bool needs_sharing(const wire::StartStream& stream) {
       for (const wire::ProgramStage& stage : part.program.stages)
         if (needs_sharing(stage)) return true;
   return false;
+}
+
+bool needs_result_types(const std::vector<wire::ProgramStage>& stages) {
+  return std::ranges::any_of(stages, [](const wire::ProgramStage& stage) {
+    return std::ranges::any_of(stage.gates, has_newer_rule, &wire::StageGate::cache);
+  });
+}
+
+bool needs_result_types(const wire::StartStream& stream) {
+  for (const auto* parts : {&stream.parts, &stream.fallback_parts})
+    for (const wire::StartStream::Part& part : *parts)
+      if (needs_result_types(part.program.stages)) return true;
+  return std::ranges::any_of(stream.gates, has_newer_rule, &wire::PictureGate::cache);
+}
+
+std::vector<wire::ProgramStage> without_result_types(std::vector<wire::ProgramStage> stages, std::string_view node) {
+  for (wire::ProgramStage& stage : stages)
+    for (wire::StageGate& gate : stage.gates) use_first_rules(gate.cache, node);
+  return stages;
+}
+
+wire::StartStream without_result_types(wire::StartStream stream, std::string_view node) {
+  for (auto* parts : {&stream.parts, &stream.fallback_parts})
+    for (wire::StartStream::Part& part : *parts) part.program.stages = without_result_types(std::move(part.program.stages), node);
+  for (wire::PictureGate& gate : stream.gates) use_first_rules(gate.cache, node);
+  return stream;
 }
 
 bool has_shared(const std::vector<GatedCache>& caches) {

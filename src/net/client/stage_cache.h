@@ -3,6 +3,7 @@
 
 #include <optional>
 #include <span>
+#include <string_view>
 #include <vector>
 
 #include "models/model/chain.h"
@@ -23,6 +24,14 @@ bool needs_expiry(const wire::StartStream& stream);
 // Whether the stage has a shared cache, or calls a stage that leads to one: its node needs wire::kCapSharedCaches.
 bool needs_sharing(const wire::ProgramStage& stage);
 bool needs_sharing(const wire::StartStream& stream);
+
+// Whether one of the caches needs wire::kCapResultTypes.
+bool needs_result_types(const std::vector<wire::ProgramStage>& stages);
+bool needs_result_types(const wire::StartStream& stream);
+// The same for the named node, which lacks it: feature caches match identical features only, which is logged, and results of
+// the newer types are compared as numbers.
+std::vector<wire::ProgramStage> without_result_types(std::vector<wire::ProgramStage> stages, std::string_view node);
+wire::StartStream without_result_types(wire::StartStream stream, std::string_view node);
 
 bool has_shared(const std::vector<GatedCache>& caches);
 // The same caches, each private.

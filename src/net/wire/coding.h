@@ -7,6 +7,7 @@
 #include <type_traits>
 
 #include "core/base/cache_rules.h"
+#include "net/wire/cache_rule.h"
 #include "net/wire/codec.h"
 #include "net/wire/messages.h"
 
@@ -99,8 +100,9 @@ void visit_cache(Codec& codec, Ref<Codec, StageCache> cache) {
   if constexpr (Codec::kReading) cache.eviction = static_cast<std::uint8_t>(eviction & ~(kAgeFollows | kIsShared));
   codec.number(cache.same_by);
   codec.number(cache.classes);
-  codec.require(cache.eviction <= 1 && cache.same_by <= 3 && cache.classes >= 1 && cache.classes <= limits::kBoxClassesMax,
-                "has a cache with an unknown rule");
+  codec.require(
+      cache.eviction <= 1 && rule_in(cache.same_by) <= kRulesMax && cache.classes >= 1 && cache.classes <= limits::kBoxClassesMax,
+      "has a cache with an unknown rule");
   if ((eviction & kAgeFollows) != 0) visit_max_age<Codec>(codec, cache.max_age_ms);
   if ((eviction & kIsShared) == 0) return;
   codec.require(cache.max_age_ms > 0, "has a shared cache without a maximum age");

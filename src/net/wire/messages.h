@@ -319,7 +319,7 @@ struct StageCache {
   std::uint16_t distance = 0;  // the most bits in which keys may differ, to kFeatureKeyBits
   double check = 0;            // the share of hits that are computed all the same
   std::uint8_t eviction = 0;   // Eviction of core/base/cache_rules.h
-  std::uint8_t same_by = 0;    // SameBy of models/output/same_answer.h: whether a hit was right
+  std::uint8_t same_by = 0;    // SameBy of models/output/result_type.h: whether a hit was right
   std::uint32_t classes = 1;   // of that rule
   // Up to kMaxAgeLimitMs; only to a peer with kCapExpiry. 0: the node applies its default, and hits do not report their age.
   std::uint32_t max_age_ms = 0;

@@ -406,7 +406,7 @@ TEST(InstallProgram, CachesHaveLimits) {
   EXPECT_TRUE(refused([](StageCache& c) { c.distance = 257; }));
   EXPECT_TRUE(refused([](StageCache& c) { c.check = std::nan(""); }));
   EXPECT_TRUE(refused([](StageCache& c) { c.eviction = 2; }));
-  EXPECT_TRUE(refused([](StageCache& c) { c.same_by = 4; }));
+  EXPECT_TRUE(refused([](StageCache& c) { c.same_by = 7; }));
   EXPECT_TRUE(refused([](StageCache& c) { c.classes = 0; }));
   // Whoever calls nobody hears of none.
   ProgramStage last = cached;

@@ -1,4 +1,5 @@
 #include "node/daemon/connection.h"
+#include "net/wire/cache_rule.h"
 
 #include <algorithm>
 #include <optional>
@@ -143,6 +144,7 @@ Status NodeConnection::greet() {
   if (core_.options.streams != nullptr)
     ours.capabilities |= wire::kCapStreamCursor | wire::kCapStreamSinks | wire::kCapStreamScale | wire::kCapCameraLoads |
                          wire::kCapStreamFallback | wire::kCapStreamVisits | wire::kCapStreamEveryFrame;
+  ours.capabilities |= wire::kCapResultTypes;
   ours.role = wire::Role::kNode;
   ours.kind = hello_.kind;
   ours.session = hello_.session;

@@ -5,6 +5,8 @@
 #include "core/codec/codec.h"
 #include "models/gates/checked_share.h"
 #include "models/gates/result_age.h"
+#include "models/output/agreement.h"
+#include "net/wire/cache_rule.h"
 
 namespace tideline {
 namespace {
@@ -17,6 +19,8 @@ std::vector<TensorView> views_of(const TensorSet& tensors) {
   for (std::size_t i = 0; i < tensors.size(); ++i) views.push_back({&tensors.about[i].spec, tensors.bytes[i]});
   return views;
 }
+
+SameRule rule_of(const wire::StageCache& told) { return {static_cast<SameBy>(wire::rule_in(told.same_by)), told.classes}; }
 
 // Similar features say nothing about the frame's size, nor about their own shapes where the model leaves those open.
 std::uint64_t scope_of(const std::vector<TensorView>& features, std::uint64_t geometry) {
@@ -66,7 +70,7 @@ FeatureCache::Visit FeatureCache::find(const std::shared_ptr<FeatureCache>& cach
   const std::vector<TensorView> views = views_of(features);
   const bool is_exact = cache->told_.distance == 0;
   Visit visit{.cache = cache, .key = is_exact ? exact_key(views) : similar_key(views), .time = now};
-  const bool has_positions = !is_classification(static_cast<SameBy>(cache->told_.same_by));
+  const bool has_positions = !is_classification(rule_of(cache->told_).by);
   // Members of a shared cache may differ in the shapes that the model leaves open, such as the size of a batch.
   if (!is_exact && (has_positions || cache->told_.shared)) visit.scope = scope_of(views, has_positions ? geometry : 0);
   Store& store = *cache->store_;
@@ -142,7 +146,7 @@ bool FeatureCache::is_right(const Known& known, const Known& found) const {
   std::vector<TensorView> right;
   for (const Tensor& tensor : a) left.push_back(view(tensor));
   for (const Tensor& tensor : b) right.push_back(view(tensor));
-  return says_the_same({static_cast<SameBy>(told_.same_by), told_.classes}, left, right);
+  return says_the_same(parts_of(rule_of(told_), left.size()), left, right);
 }
 
 }  // namespace tideline

@@ -17,7 +17,6 @@
 #include "core/base/mutex.h"
 #include "models/gates/answer_cache.h"
 #include "models/gates/feature_key.h"
-#include "models/output/same_answer.h"
 #include "net/wire/messages.h"
 #include "node/daemon/stage.h"
 

@@ -9,6 +9,8 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "net/client/stage_cache.h"
+#include "net/wire/cache_rule.h"
 #include "node/daemon/nodes_fixture.h"
 
 namespace tideline {
@@ -103,6 +105,31 @@ TEST_F(FeatureCacheTest, WhatIsAlikeIsNearEnoughAndCheckedAsOftenAsItIsSaid) {
   EXPECT_EQ(answered + checked, 20);
   EXPECT_NEAR(checked, 10, 2);
   EXPECT_TRUE(ask(client, input(2)).caches.empty());
+}
+
+TEST_F(FeatureCacheTest, LouderFeaturesAreNoHitAndDisplaceNone) {
+  std::vector<Tensor> loud = input(1);
+  for (float& number : std::span(reinterpret_cast<float*>(loud[0].data.data()), loud[0].data.size() / sizeof(float)))
+    number *= 10;
+  for (const char* shared : {"", "pumps"}) {
+    ClusterClient client(*transport_, cluster_);
+    ASSERT_TRUE(deploy_cached(client, plan(), {{.after = 1, .distance = 24, .size = 10, .shared = shared}}));
+    for (const bool is_known : {false, true}) {
+      EXPECT_EQ(is_hit_of_first_cache(ask(client, input(1))), is_known);
+      EXPECT_EQ(is_hit_of_first_cache(ask(client, loud)), is_known);
+    }
+  }
+}
+
+TEST(FeatureCache, ANodeThatIgnoresMagnitudeMatchesIdenticalFeaturesOnly) {
+  wire::StartStream stream;
+  stream.gates.emplace_back().cache = {.distance = 4, .same_by = static_cast<std::uint8_t>(SameBy::kText)};
+  stream.parts.emplace_back().program.stages.emplace_back().gates.emplace_back().cache = {
+      .distance = 8, .same_by = wire::kNeedsMagnitude | static_cast<std::uint8_t>(SameBy::kBoxes)};
+  EXPECT_TRUE(needs_result_types(stream));
+  const wire::StartStream older = without_result_types(stream, "old");
+  EXPECT_EQ(older.gates[0].cache, wire::StageCache{.distance = 4});
+  EXPECT_EQ(older.parts[0].program.stages[0].gates[0].cache, wire::StageCache{.same_by = 3});
 }
 
 TEST_F(FeatureCacheTest, AHitIsAnsweredWhileTheServerIsGone) {

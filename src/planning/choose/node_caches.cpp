@@ -69,7 +69,8 @@ Result<std::vector<GatedCache>> gated_caches(const LoadedModel& loaded) {
                       .size = section->size,
                       .check = section->check,
                       .eviction = section->eviction,
-                      .max_age_ms = section->max_age_ms});
+                      .max_age_ms = section->max_age_ms,
+                      .same = same_rule(loaded.result_parts)});
     if (!section->shared.empty()) TIDELINE_CHECK_OK(share_cache(loaded, *section, caches.back()));
   }
   return caches;

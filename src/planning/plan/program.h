@@ -24,6 +24,7 @@
 #include "core/base/result.h"
 #include "models/model/chain.h"
 #include "models/model/exit_rule.h"
+#include "models/output/result_type.h"
 #include "planning/cluster/cluster.h"
 #include "planning/plan/plan.h"
 
@@ -50,6 +51,7 @@ struct GatedCache {
   std::string shared = {};
   Sha256 named_inputs = {};  // of a shared cache: the values that are the same in every request
   std::uint64_t member = 0;  // as in wire::SharedCache
+  SameRule same = {};        // how checked hits of whole results are compared
 };
 
 struct ProgramGate {

@@ -10,8 +10,15 @@
 
 #include "core/base/text.h"
 #include "core/base/units.h"
+#include "models/output/agreement.h"
 
 namespace tideline {
+namespace {
+
+// From here on the interval of an error rate is at most 3 points to either side.
+constexpr std::uint64_t kFewChecks = 1000;
+
+}  // namespace
 
 GateCounts::GateCounts(const LoadedModel& loaded, const std::vector<GatedExit>& exits, const std::vector<GatedCache>& caches,
                        const Program& program) {
@@ -144,6 +151,11 @@ std::string gate_text(const GateCount& gate) {
                                  gate.answered == 1 ? "" : "s", gate.seen, gate.seen == 1 ? "" : "s");
   if (gate.shared_hits) text += fmt::format(" ({} own, {} shared)", gate.answered - *gate.shared_hits, *gate.shared_hits);
   if (gate.checked > 0) text += fmt::format(", {} of {} wrong", gate.wrong, gate.checked);
+  if (gate.checked > 0 && gate.checked < kFewChecks) {
+    const auto checked = static_cast<double>(gate.checked);
+    const EstimatedShare wrong = estimate_share(static_cast<double>(gate.wrong) / checked, checked);
+    text += fmt::format(" (95 % interval: {:.0f} to {:.0f} %)", 100 * wrong.low, 100 * wrong.high);
+  }
   if (gate.missed > 0) text += fmt::format(", {} of them missed", gate.missed);
   std::vector<std::string> saved;
   if (gate.bytes_saved > 0) saved.push_back(format_bytes(gate.bytes_saved));

@@ -7,9 +7,9 @@
 #include <numbers>
 
 #include "core/tensor/half.h"
-#include "models/load/compare.h"
+#include "core/tensor/lists.h"
 #include "models/load/inputs.h"
-#include "models/output/same_answer.h"
+#include "models/output/agreement.h"
 #include "runtime/gating/filter_model.h"
 
 namespace tideline {
@@ -164,18 +164,9 @@ EarlyVerdict judge_early(const LoadedModel& loaded, const GateSection& gate, con
               return value.is_alert(value_in(value, views_of(early))) != value.is_alert(value_in(value, views_of(whole)));
             })};
   const auto* model = std::get_if<ModelGate>(&gate);
-  if (model == nullptr) return {.is_wrong = !says_the_same(loaded, early, whole)};
+  if (model == nullptr) return {.is_wrong = !says_the_same(loaded.result_parts, views_of(early), views_of(whole))};
   const bool is_found = finds(loaded, *model, whole);
   return {.is_wrong = is_found != finds(loaded, *model, early), .is_missed = is_found && !finds(loaded, *model, early)};
-}
-
-bool says_the_same(const LoadedModel& loaded, const std::vector<Tensor>& a, const std::vector<Tensor>& b) {
-  std::vector<TensorSpec> specs;
-  for (const Tensor& tensor : a) specs.push_back(tensor.spec);
-  const SameRule rule = same_rule(loaded.chain.output_steps, specs);
-  if (rule.by != SameBy::kNumbers) return says_the_same(rule, views_of(a), views_of(b));
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [](const Tensor& x, const Tensor& y) { return compare(x, y).is_within_tolerance; });
 }
 
 }  // namespace tideline

@@ -72,8 +72,4 @@ struct EarlyVerdict {
 EarlyVerdict judge_early(const LoadedModel& loaded, const GateSection& gate, const std::vector<Tensor>& early,
                          const std::vector<Tensor>& whole);
 
-// Whether two answers of a model say the same to its user: the same best class, boxes at the same positions, or else the same
-// numbers as far as rounding goes.
-bool says_the_same(const LoadedModel& loaded, const std::vector<Tensor>& a, const std::vector<Tensor>& b);
-
 }  // namespace tideline

@@ -11,8 +11,9 @@
 #include "core/tensor/lists.h"
 #include "models/gates/result_age.h"
 #include "models/load/signal_input.h"
-#include "models/output/same_answer.h"
+#include "models/output/agreement.h"
 #include "models/signal/wav.h"
+#include "net/wire/cache_rule.h"
 #include "runtime/gating/filter_model.h"
 #include "runtime/gating/gated_reference.h"
 #include "runtime/gating/silence_filter.h"
@@ -40,7 +41,7 @@ Result<PictureGates::Cache> picture_cache_rule(const LoadedModel& loaded, const 
                              .eviction = cache.eviction,
                              .check = cache.check,
                              .max_age = std::chrono::milliseconds(cache.max_age_ms),
-                             .is_classification = is_classification(same_rule(loaded.chain.output_steps, outputs).by)};
+                             .is_classification = is_classification(same_rule(loaded.result_parts).by)};
 }
 
 // model.yaml allows it only for sound, and then no other gate at the source.
@@ -115,7 +116,7 @@ Result<std::shared_ptr<SourceGates>> make_source_gates(const wire::StartStream& 
     }
     const wire::StageCache& cache = *gate.cache;
     TIDELINE_CHECK_OK(check_cache_fits(cache.size, cache.answer_bytes));
-    const SameRule same{static_cast<SameBy>(cache.same_by), cache.classes};
+    const SameRule same{static_cast<SameBy>(wire::rule_in(cache.same_by)), cache.classes};
     made.rules.emplace_back(PictureGates::Cache{.size = cache.size,
                                                 .distance = cache.distance,
                                                 .eviction = static_cast<Eviction>(cache.eviction),
@@ -123,7 +124,7 @@ Result<std::shared_ptr<SourceGates>> make_source_gates(const wire::StartStream& 
                                                 .max_age = max_age_or_default(cache.max_age_ms),
                                                 .is_classification = is_classification(same.by)});
     made.judge = [same](const std::vector<Tensor>& known, const std::vector<Tensor>& computed, SourceGateOutcome& outcome) {
-      outcome.is_wrong = !says_the_same(same, views_of(known), views_of(computed));
+      outcome.is_wrong = !says_the_same(parts_of(same, known.size()), views_of(known), views_of(computed));
     };
     // The memory was checked for results of the size that the request states.
     made.may_keep = [bytes_max = cache.answer_bytes](const std::vector<Tensor>& outputs) {

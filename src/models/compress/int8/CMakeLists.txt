@@ -1,5 +1,5 @@
 tideline_library(compress_int8 LOOPS
-  SOURCES computed_weights.cpp coverage.cpp grid.cpp int8.cpp integer_weights.cpp qdq.cpp sensitivity.cpp statistics.cpp
+  SOURCES computed_weights.cpp coverage.cpp grid.cpp int8.cpp integer_weights.cpp qdq.cpp sensitivity.cpp statistics.cpp tables.cpp
   DEPENDS tideline_compress
   PRIVATE fmt::fmt)
 if(TIDELINE_TESTS)

@@ -1,4 +1,4 @@
-// Weights that the graph computes from constants: those of a pruned model in its sparse form, or an export's Transpose or Cast.
+// Weights that the graph computes from constants: those of a pruned model in its sparse form, or normalised ones.
 #pragma once
 
 #include <cstddef>

@@ -112,8 +112,7 @@ class CoverageFinder {
     if (touches(quantised_)) return "its input or output is already quantised";
     const onnx::NodeProto& node = graph_.node(op.node);
     if (!op.layer) return op.results.size() == 1 && node.output_size() > 1 && uses_.contains(node.output(1)) ? "two outputs" : "";
-    if (op.layer->bias.empty() && node.input_size() > 2 && !node.input(2).empty())
-      return "its bias is shared, computed or not one value for each channel";
+    if (op.layer->bias.empty() && node.input_size() > 2 && !node.input(2).empty()) return "its bias is computed";
     return is_finite(op.layer->weight) && is_finite(op.layer->bias) ? "" : "its weights are not finite";
   }
 

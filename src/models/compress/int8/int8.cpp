@@ -10,6 +10,7 @@
 #include "core/base/text.h"
 #include "models/compress/int8/computed_weights.h"
 #include "models/compress/int8/sensitivity.h"
+#include "models/compress/int8/tables.h"
 #include "models/compress/observe.h"
 #include "models/compress/opset.h"
 
@@ -18,6 +19,8 @@ namespace {
 
 // Bounds the time when the samples are a whole training set.
 constexpr std::size_t kCalibrationSamplesMax = 256;
+// Boxes near their threshold and near ties of classes cost a sound quantisation a few points of agreement.
+constexpr double kUsualInt8Loss = 0.05;
 
 constexpr std::array kInt8Options{
     Option{.name = "calibration",
@@ -25,7 +28,7 @@ constexpr std::array kInt8Options{
            .kind = Option::Kind::kText,
            .choices = "auto|min-max|percentile|mse"},
     Option{.name = "float-layers",
-           .help = "how many of the most sensitive layers stay in float (default: 0, or as --max-loss needs)",
+           .help = "how many of the most sensitive layers stay in float (default: as many as --max-loss, or 5%, needs)",
            .kind = Option::Kind::kInteger,
            .most = 1e6},
     Option{.name = "keep", .help = "names of layers that stay in float, separated by commas", .kind = Option::Kind::kText},
@@ -56,15 +59,18 @@ class Int8Compressor final : public Compressor {
     if (computed > 0)
       notes_.push_back(
           fmt::format("the computed or sparse weights of {} layer{} are now stored densely", computed, computed == 1 ? "" : "s"));
+    // The nodes that made those weights may read tables.
+    TIDELINE_CHECK_OK(finish(model_));
     TIDELINE_CHECK_OK(cover({}));
     TIDELINE_CHECK_OK(plan_levels());
+    if (layers_.empty()) return {};
     const std::vector<const Sample*> samples = spread(task_.samples, kCalibrationSamplesMax);
     TIDELINE_TRY(statistics_, collect_statistics(engine_, model_, coverage_, samples, task_.control));
     if (const TensorNames excluded = statistics_.not_finite(); !excluded.empty()) {
       TIDELINE_CHECK_OK(cover(excluded));
       TIDELINE_CHECK_OK(plan_levels());
     }
-    return choose_calibration();
+    return layers_.empty() ? Status() : choose_calibration();
   }
 
   std::size_t levels() const override { return float_counts_.size(); }
@@ -77,7 +83,7 @@ class Int8Compressor final : public Compressor {
     }
     Candidate candidate{.setting = count == 0 ? "no sensitive layer in float"
                                               : fmt::format("{} sensitive layer{} in float", count, count == 1 ? "" : "s"),
-                        .changed_layers = layers_.size() - count,
+                        .changed_layers = layers_.size() - count + tables_.size(),
                         .kept = coverage_.kept,
                         .notes = notes_};
     std::set<int> float_nodes;
@@ -87,7 +93,8 @@ class Int8Compressor final : public Compressor {
           {layer.op->layer->name, fmt::format("it is sensitive: a signal-to-noise ratio of {:.1f} dB", decibels(layer.error))});
     }
     TIDELINE_CHECK_OK(task_.control.check());
-    onnx::ModelProto model = write_qdq(*quantisation_, select_integer_ops(coverage_, float_nodes));
+    onnx::ModelProto model = quantisation_ ? write_qdq(*quantisation_, select_integer_ops(coverage_, float_nodes)) : model_;
+    for (const EmbeddingTable& table : tables_) quantise_table(*model.mutable_graph(), table);
     TIDELINE_TRY(candidate.onnx, finish(model));
     return candidate;
   }
@@ -95,12 +102,14 @@ class Int8Compressor final : public Compressor {
  private:
   Status cover(const TensorNames& excluded) {
     coverage_ = find_coverage(model_.graph(), excluded);
+    tables_ = find_tables(model_.graph());
     if (const auto names = task_.settings.text("keep"))
       for (const std::string& name : split(*names, ',')) TIDELINE_CHECK_OK(keep(name));
+    std::erase_if(coverage_.kept, [&](const KeptLayer& layer) { return table_of(layer.name) != tables_.end(); });
     layers_.clear();
     for (const IntegerOp& op : coverage_.ops)
       if (op.layer) layers_.push_back(&op);
-    if (!layers_.empty()) return {};
+    if (!layers_.empty() || !tables_.empty()) return {};
     std::map<std::string, std::string> by_reason;
     for (const KeptLayer& layer : coverage_.kept)
       by_reason.emplace(layer.reason, fmt::format("'{}' is kept because {}", printable(layer.name), layer.reason));
@@ -110,28 +119,39 @@ class Int8Compressor final : public Compressor {
                                               (why.empty() ? "the model has no Conv, Gemm or MatMul with weights" : why)};
   }
 
+  std::vector<EmbeddingTable>::const_iterator table_of(const std::string& lookup) const {
+    return std::ranges::find_if(tables_,
+                                [&](const EmbeddingTable& table) { return std::ranges::count(table.lookups, lookup) > 0; });
+  }
+
   Status keep(const std::string& name) {
+    if (const auto table = table_of(name); table != tables_.end()) {
+      for (KeptLayer& layer : coverage_.kept)
+        if (std::ranges::count(table->lookups, layer.name) > 0) layer.reason = "int8.keep names it";
+      tables_.erase(table);
+    }
     if (std::erase_if(coverage_.ops, [&](const IntegerOp& op) { return op.layer && op.layer->name == name; }) > 0)
       coverage_.kept.push_back({name, "int8.keep names it"});
     if (std::ranges::find(coverage_.kept, name, &KeptLayer::name) != coverage_.kept.end()) return {};
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[compress] int8.keep names '{}', but no Conv, Gemm or MatMul node has that name", printable(name))};
+    return Error{
+        ErrorCode::kInvalidArgument,
+        fmt::format("[compress] int8.keep names '{}', but no Conv, Gemm, MatMul or Gather node has that name", printable(name))};
   }
 
-  // 0, 1, 2, 3, 4, 6, 9, 13, ... layers in float, up to all but one.
+  // 0, 1, 2, 3, 4, 6, 9, 13, ... layers in float, up to all but one, or all where there are tables.
   Status plan_levels() {
     float_counts_.clear();
+    const std::size_t most = layers_.size() - (tables_.empty() ? 1 : 0);
     if (const auto count = task_.settings.number("float-layers")) {
       float_counts_.push_back(static_cast<std::size_t>(*count));
-      if (float_counts_[0] < layers_.size()) return {};
+      if (float_counts_[0] <= most) return {};
       return Error{
           ErrorCode::kInvalidArgument,
           fmt::format("[compress] int8.float-layers is {}; it must be below {}, the number of layers that int8 can change",
-                      float_counts_[0], layers_.size())};
+                      float_counts_[0], most + 1)};
     }
-    for (std::size_t count = 0; count + 1 < layers_.size(); count += std::max<std::size_t>(1, count / 2))
-      float_counts_.push_back(count);
-    float_counts_.push_back(layers_.size() - 1);
+    for (std::size_t count = 0; count < most; count += std::max<std::size_t>(1, count / 2)) float_counts_.push_back(count);
+    float_counts_.push_back(most);
     std::ranges::reverse(float_counts_);
     return {};
   }
@@ -162,6 +182,7 @@ class Int8Compressor final : public Compressor {
   Engine& engine_;
   onnx::ModelProto model_;
   Coverage coverage_;
+  std::vector<EmbeddingTable> tables_;
   std::vector<const IntegerOp*> layers_;   // of coverage_
   std::vector<std::size_t> float_counts_;  // by level
   ActivationStatistics statistics_;
@@ -182,7 +203,8 @@ Method int8_method() {
   return {.name = "int8",
           .summary = "8-bit weights and activations: a quarter of the size, faster, and smaller cuts",
           .options = kInt8Options,
-          .prepare = prepare_int8};
+          .prepare = prepare_int8,
+          .usual_loss = kUsualInt8Loss};
 }
 
 }  // namespace tideline::compression

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <filesystem>
+#include <iterator>
 #include <numeric>
 
 #include <fmt/format.h>
@@ -11,6 +12,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/linked_file.h"
+#include "models/compress/constants.h"
 #include "models/compress/layers.h"
 #include "models/compress/normalise.h"
 #include "models/compress/run/level_search.h"
@@ -21,6 +23,18 @@ namespace {
 
 // Differences of counted shares are rounded: 3 of 300 must be within 1 %.
 constexpr double kLossRounding = 1e-9;
+// Without a limit from the user, a result that loses more is not offered as a variant.
+constexpr double kUnusableLoss = 0.1;
+// A cosine falls slowly: 0.98 is already an error of a fifth of the vector's length.
+constexpr double kCosineWeight = 2.5;
+
+// The loss that the default limits apply to.
+double weighted_loss(const std::vector<PartVerdict>& parts, double original_accuracy) {
+  double worst = -1;
+  for (const PartVerdict& part : parts)
+    worst = std::max(worst, (original_accuracy - part.accuracy) * (part.measure == Measure::kCosine ? kCosineWeight : 1));
+  return worst;
+}
 
 // The file as it is, with its open dimensions and all its outputs; external data is read in.
 Result<onnx::ModelProto> read_whole(const std::string& path, Bytes& file_bytes) {
@@ -33,9 +47,9 @@ Result<onnx::ModelProto> read_whole(const std::string& path, Bytes& file_bytes) 
   return model;
 }
 
-Status check_has_layers(const onnx::ModelProto& model) {
+Status check_has_layers(const onnx::ModelProto& model, const Method& first) {
   const Layers layers = find_layers(model.graph());
-  if (!layers.found.empty()) return {};
+  if (!layers.found.empty() || (!layers.lookups.empty() && first.name == "int8")) return {};
   const std::string example = layers.unsupported.empty() ? ""
                                                          : fmt::format(" ('{}': {})", printable(layers.unsupported[0].name),
                                                                        layers.unsupported[0].reason);
@@ -50,6 +64,7 @@ std::uint64_t flops_of(const LoadedModel& loaded) {
 // The best candidate of one method so far.
 struct Choice {
   Candidate candidate;
+  std::string file;  // its ONNX with equal weights stored once
   std::size_t level = 0;
   std::size_t trial = 0;  // in Outcome::trials
   double loss = 0;
@@ -84,9 +99,9 @@ class Compression {
                    "model.yaml, and add the section afterwards"};
     TIDELINE_TRY(const onnx::ModelProto original, read_whole(arguments_.model, outcome_.before.file_bytes));
     onnx::ModelProto model = original;
-    normalise(model);
+    TIDELINE_CHECK_OK(normalise(model, *loaded.engine));
     TIDELINE_TRY(teacher_, finish(model));
-    TIDELINE_CHECK_OK(check_has_layers(model));
+    TIDELINE_CHECK_OK(check_has_layers(model, *request_.recipe.front().method));
     TIDELINE_TRY(samples_, read_samples(loaded, request_.sources, control_));
     TIDELINE_TRY(judge_, Judge::make(loaded, original, samples_.held_out, control_));
     describe_samples(loaded);
@@ -101,8 +116,8 @@ class Compression {
           error.message += fmt::format(". It may apply if --method lists it before {}", outcome_.applied.back().method);
         return with_context(std::move(error), std::string(stage.method->name));
       }
-      if (outcome_.onnx.empty()) continue;
-      TIDELINE_TRY(model, parse_onnx(outcome_.onnx));
+      if (compressed_.empty()) continue;
+      TIDELINE_TRY(model, parse_onnx(compressed_));
     }
 
     TIDELINE_TRY(const LoadedModel result, load(outcome_.onnx));
@@ -111,6 +126,8 @@ class Compression {
     outcome_.after = {outcome_.onnx.size(), flops_of(result), times[1], outcome_.after.accuracy};
     const double kept = outcome_.loss() > 0 ? outcome_.after.accuracy / outcome_.before.accuracy : 1;
     outcome_.variant_accuracy = loaded.accuracy.value_or(1) * kept;
+    outcome_.is_usable = request_.max_loss ? outcome_.is_within_limit : loss_so_far() <= kUnusableLoss + kLossRounding;
+    note_uncertainty();
     return std::move(outcome_);
   }
 
@@ -120,33 +137,40 @@ class Compression {
   }
 
   void describe_samples(const LoadedModel& loaded) {
-    outcome_.measure = judge_->measure();
     outcome_.training_samples = samples_.training.size();
     outcome_.held_out_samples = samples_.held_out.size();
     outcome_.input_bytes = samples_.file_bytes;
     outcome_.notes = samples_.notes;
-    if (!judge_->warning().empty()) outcome_.notes.push_back(judge_->warning());
-    const bool counts_samples = outcome_.measure == Measure::kLabels || outcome_.measure == Measure::kTopClass;
-    const double step = 1 / static_cast<double>(outcome_.held_out_samples);
-    if (counts_samples && request_.max_loss && step > *request_.max_loss + kLossRounding)
-      outcome_.notes.push_back(
-          fmt::format("one held-out sample is {:.3g} %, more than --max-loss: the loss on other inputs may "
-                      "exceed the limit",
-                      100 * step));
+    std::ranges::copy(judge_->warnings(), std::back_inserter(outcome_.notes));
     if (!loaded.exits.empty() || !loaded.exit_gates.empty())
       outcome_.notes.emplace_back(
           "accuracy is that of the final output; measure the exits again with `tideline evaluate --exits`");
   }
 
+  double loss_so_far() const { return outcome_.parts.empty() ? 0 : weighted_loss(outcome_.parts, judge_->original_accuracy()); }
+
+  void note_uncertainty() {
+    const PartVerdict& part = *std::ranges::max_element(outcome_.parts, {}, &PartVerdict::most_loss);
+    if (!outcome_.is_usable || part.most_loss <= request_.max_loss.value_or(kUnusableLoss) + kLossRounding) return;
+    outcome_.notes.push_back(
+        fmt::format("{} held-out samples are too few to be sure: on other inputs '{}' may lose up to {:.2f} points{}",
+                    outcome_.held_out_samples, printable(part.name), 100 * part.most_loss,
+                    request_.max_loss ? ", more than --max-loss" : ""));
+  }
+
   Result<Choice> try_level(const Method& method, Compressor& compressor, std::size_t level, std::optional<double> limit) {
     TIDELINE_TRY(Candidate candidate, compressor.make(level));
-    TIDELINE_TRY(const onnx::ModelProto model, parse_onnx(candidate.onnx));
+    TIDELINE_TRY(onnx::ModelProto model, parse_onnx(candidate.onnx));
+    TIDELINE_TRY(std::string file,
+                 merge_equal_constants(*model.mutable_graph()) ? finish(model) : Result<std::string>(candidate.onnx));
     if (!candidate.cut && outcome_.cut && count_uses(model.graph()).contains(outcome_.cut->tensor)) candidate.cut = outcome_.cut;
     TIDELINE_TRY(const Verdict verdict, judge_->judge(model, candidate.cut, control_));
-    outcome_.trials.push_back({std::string(method.name), candidate.setting, candidate.onnx.size(), verdict});
+    outcome_.trials.push_back({std::string(method.name), candidate.setting, file.size(), verdict});
     if (on_trial_) on_trial_(outcome_.trials.back());
-    const double loss = judge_->original_accuracy() - verdict.accuracy;
-    return Choice{std::move(candidate), level, outcome_.trials.size() - 1, loss, !limit || loss <= *limit + kLossRounding};
+    const double original = judge_->original_accuracy();
+    const double loss = request_.max_loss ? original - verdict.accuracy : weighted_loss(verdict.parts, original);
+    return Choice{
+        std::move(candidate), std::move(file), level, outcome_.trials.size() - 1, loss, !limit || loss <= *limit + kLossRounding};
   }
 
   Result<Choice> choose(const Method& method, Compressor& compressor, std::optional<double> limit) {
@@ -171,14 +195,15 @@ class Compression {
   // `model`: the result so far.
   Status apply(const Stage& stage, const onnx::ModelProto& model, std::optional<double> limit) {
     if (stage.needs_training() && trainer_ == nullptr) return Error{ErrorCode::kUnsupported, "it needs tideline-train"};
-    TIDELINE_TRY(const LoadedModel loaded, load(outcome_.onnx.empty() ? teacher_ : outcome_.onnx));
+    TIDELINE_TRY(const LoadedModel loaded, load(compressed_.empty() ? teacher_ : compressed_));
     const Task task{
         model,         loaded,  teacher_, samples_.training, stage.settings, stage.needs_training() ? trainer_ : nullptr,
         request_.seed, control_};
     TIDELINE_TRY(const std::unique_ptr<Compressor> compressor, stage.method->prepare(task));
+    if (!limit && stage.method->usual_loss) limit = std::max(loss_so_far(), 0.0) + *stage.method->usual_loss;
     TIDELINE_TRY(Choice choice, choose(*stage.method, *compressor, limit));
     const bool is_last_chance = outcome_.applied.empty() && &stage == &request_.recipe.back();
-    if (!choice.is_within_limit && !is_last_chance) {
+    if (request_.max_loss && !choice.is_within_limit && !is_last_chance) {
       outcome_.notes.push_back(
           fmt::format("{} is left out: its best setting loses {:.2f} points, and its share of --max-loss is {:.2f}",
                       stage.method->name, 100 * choice.loss, 100 * *limit));
@@ -189,9 +214,14 @@ class Compression {
     Candidate& chosen = choice.candidate;
     outcome_.applied.push_back({trial.method, trial.setting, chosen.changed_layers, std::move(chosen.kept)});
     for (const std::string& note : chosen.notes) outcome_.notes.push_back(fmt::format("{}: {}", trial.method, note));
-    outcome_.onnx = std::move(chosen.onnx);
+    if (!request_.max_loss && choice.level != compressor->default_level())
+      outcome_.notes.push_back(
+          fmt::format("{}: its strongest setting loses too much; --max-loss sets how much may be lost", trial.method));
+    compressed_ = std::move(chosen.onnx);
+    outcome_.onnx = std::move(choice.file);
+    outcome_.parts = trial.verdict.parts;
     outcome_.after.accuracy = trial.verdict.accuracy;
-    outcome_.is_within_limit = choice.is_within_limit;
+    outcome_.is_within_limit = choice.is_within_limit || !request_.max_loss;
     outcome_.cut = std::move(chosen.cut);
     outcome_.cut_bytes = trial.verdict.cut_bytes.value_or(0);
     return {};
@@ -203,6 +233,7 @@ class Compression {
   const Control& control_;
   const std::function<void(const Trial&)>& on_trial_;
   std::string teacher_;
+  std::string compressed_;  // the result so far, in which each layer has its own weights
   SampleSet samples_;
   std::optional<Judge> judge_;
   Outcome outcome_;

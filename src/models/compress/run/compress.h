@@ -1,7 +1,8 @@
 // compress(): applies a recipe to a model, and measures size, speed and accuracy before and after.
 //
 // The methods run in their order, each on the result of the one before. With a loss limit, the k-th of n methods searches its
-// levels for the strongest one whose loss against the original is within k / n of the limit.
+// levels for the strongest one whose loss against the original is within k / n of the limit. Without one, a
+// method searches only if it has a Method::usual_loss.
 #pragma once
 
 #include <functional>
@@ -48,11 +49,12 @@ struct AppliedMethod {
 
 struct Outcome {
   std::string onnx;
-  Measure measure = Measure::kOutputs;
+  std::vector<PartVerdict> parts;  // of the result, the worst first
   std::size_t training_samples = 0;
   std::size_t held_out_samples = 0;
   Figures before = {}, after = {};
   bool is_within_limit = true;  // false: `onnx` is the most accurate result found
+  bool is_usable = true;        // within the limit; without one, false for a loss that no application would accept
   std::vector<AppliedMethod> applied = {};
   std::vector<Trial> trials = {};
   std::optional<CodedCut> cut = {};
@@ -61,6 +63,7 @@ struct Outcome {
   double variant_accuracy = 0;  // for `variants` in model.yaml
   std::vector<std::string> notes = {};
 
+  Measure measure() const { return parts.front().measure; }
   double loss() const { return before.accuracy - after.accuracy; }
 };
 

@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/text.h"
 #include "core/codec/codec.h"
 #include "core/platform/host.h"
 #include "models/data/numbers.h"
-#include "models/output/box_matches.h"
 #include "models/output/output_steps.h"
 
 namespace tideline::compression {
@@ -37,29 +37,17 @@ Result<bool> has_label(const Tensor& output, std::int32_t label) {
   return std::ranges::max_element(scores) - scores.begin() == label && std::isfinite(scores[label]);
 }
 
-// Sums of squares over the outputs of all samples.
-struct OutputError {
-  double error = 0;
-  double signal = 0;
-
-  Status add(const Tensor& reference, const Tensor& result) {
-    TIDELINE_TRY(const Tensor left, train::to_float32(view(reference)));
-    TIDELINE_TRY(const Tensor right, train::to_float32(view(result)));
-    const std::span<const float> expected = floats_of(left), found = floats_of(right);
-    for (std::size_t i = 0; i < std::max(expected.size(), found.size()); ++i) {
-      const double wanted = i < expected.size() ? expected[i] : 0, got = i < found.size() ? found[i] : 0;
-      // Masks hold infinities by design.
-      if (!std::isfinite(wanted)) continue;
-      signal += wanted * wanted;
-      error += (wanted - got) * (wanted - got);
-    }
-    return {};
+Measure measure_of(ResultType type) {
+  switch (type) {
+    case ResultType::kClasses: return Measure::kTopClass;
+    case ResultType::kBoxes: return Measure::kBoxes;
+    case ResultType::kMasks: return Measure::kMasks;
+    case ResultType::kEmbeddings: return Measure::kCosine;
+    case ResultType::kText: return Measure::kText;
+    case ResultType::kValues: break;
   }
-  double accuracy() const {
-    if (error == 0) return 1;
-    return error < signal ? 1 - std::sqrt(error / signal) : 0;
-  }
-};
+  return Measure::kOutputs;
+}
 
 }  // namespace
 
@@ -68,20 +56,16 @@ std::string_view to_string(Measure measure) {
     case Measure::kLabels: return "labels";
     case Measure::kTopClass: return "top_class";
     case Measure::kBoxes: return "boxes";
+    case Measure::kMasks: return "masks";
+    case Measure::kCosine: return "cosine";
+    case Measure::kText: return "text";
     case Measure::kOutputs: break;
   }
   return "outputs";
 }
 
-Judge::Judge(const LoadedModel& loaded, Samples held_out)
-    : loaded_(&loaded), held_out_(held_out), rule_(same_rule(loaded.chain.output_steps, loaded.chain.cuts.back().tensors)) {
+Judge::Judge(const LoadedModel& loaded, Samples held_out) : loaded_(&loaded), held_out_(held_out) {
   for (const TensorSpec& spec : loaded.chain.cuts[loaded.chain.output_cut()].tensors) outputs_.push_back(spec.name);
-  if (held_out.front().label != kNoLabel)
-    measure_ = Measure::kLabels;
-  else if (is_classification(rule_.by))
-    measure_ = Measure::kTopClass;
-  else if (rule_.by == SameBy::kBoxes)
-    measure_ = Measure::kBoxes;
 }
 
 Result<Judge> Judge::make(const LoadedModel& loaded, const onnx::ModelProto& original, Samples held_out, const Control& control) {
@@ -89,24 +73,37 @@ Result<Judge> Judge::make(const LoadedModel& loaded, const onnx::ModelProto& ori
   Bytes unused = 0;
   TIDELINE_TRY(judge.reference_, judge.run(original, std::nullopt, unused, control));
   TIDELINE_CHECK_OK(judge.check_reference());
-  TIDELINE_TRY(judge.original_accuracy_, judge.accuracy_of(judge.reference_));
   return judge;
 }
 
 Status Judge::check_reference() {
-  const auto has_boxes = [](const std::vector<Tensor>& result) {
-    return match_boxes(view(result[0]), view(result[0])).boxes > 0;
-  };
-  if (measure_ == Measure::kBoxes && std::ranges::none_of(reference_, has_boxes))
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("the model detects nothing in the {} held-out inputs, so agreement cannot be measured: give inputs "
-                             "that show its objects",
-                             reference_.size())};
-  const auto is_like_first = [&](const std::vector<Tensor>& result) {
-    return says_the_same(rule_, views_of(reference_.front()), views_of(result));
-  };
-  if (measure_ == Measure::kTopClass && std::ranges::all_of(reference_, is_like_first))
-    warning_ = "the model gives all held-out inputs the same class, so agreement says little about other inputs";
+  if (has_labels()) {
+    TIDELINE_TRY(const PartVerdict original, judge_by_labels(reference_));
+    original_accuracy_ = original.accuracy;
+    return {};
+  }
+  for (const ResultPart& part : loaded_->result_parts) {
+    const std::string name = printable(part.name);
+    if (part.type == ResultType::kBoxes && agreement_of(part, reference_).is_empty())
+      return Error{
+          ErrorCode::kInvalidArgument,
+          fmt::format("the model detects nothing in the {} held-out inputs, so agreement cannot be measured: give inputs "
+                      "that show its objects",
+                      reference_.size())};
+    const auto is_like_first = [&](const std::vector<Tensor>& result) {
+      return says_the_same({part}, views_of(reference_.front()), views_of(result));
+    };
+    if (part.type != ResultType::kValues && std::ranges::all_of(reference_, is_like_first))
+      warnings_.push_back(
+          fmt::format("the model gives all held-out inputs the same {} in '{}', so agreement says little about "
+                      "other inputs",
+                      part.type == ResultType::kClasses ? "class" : to_string(part.type), name));
+    if (part.is_assumed)
+      warnings_.push_back(
+          fmt::format("'{0}' is compared as numbers, because nothing tells its type. If it holds classes, masks, embeddings or "
+                      "text, say so in model.yaml, as in results: [{{tensor: {0}, type: classes}}]",
+                      name));
+  }
   return {};
 }
 
@@ -128,7 +125,7 @@ Result<Judge::Results> Judge::run(const onnx::ModelProto& model, const std::opti
       coded += encoded.size();
       result.pop_back();
     }
-    if (measure_ != Measure::kLabels)
+    if (!has_labels())
       for (const OutputStep& step : loaded_->chain.output_steps) {
         TIDELINE_TRY(result, run_output_step(step, views_of(result)));
       }
@@ -137,31 +134,43 @@ Result<Judge::Results> Judge::run(const onnx::ModelProto& model, const std::opti
   return results;
 }
 
-Result<double> Judge::accuracy_of(const Results& results) const {
-  std::size_t right = 0, all = measure_ == Measure::kBoxes ? 0 : results.size();
-  OutputError outputs;
+Result<PartVerdict> Judge::judge_by_labels(const Results& results) const {
+  double right = 0, lost = 0, gained = 0;
   for (std::size_t i = 0; i < results.size(); ++i) {
-    if (measure_ == Measure::kLabels) {
-      TIDELINE_TRY(const bool is_right, has_label(results[i][0], held_out_[i].label));
-      right += is_right ? 1 : 0;
-    } else if (measure_ == Measure::kTopClass) {
-      right += says_the_same(rule_, views_of(reference_[i]), views_of(results[i])) ? 1 : 0;
-    } else if (measure_ == Measure::kBoxes) {
-      const BoxMatches matches = match_boxes(view(reference_[i][0]), view(results[i][0]));
-      right += matches.matched;
-      all += matches.boxes;
-    } else {
-      for (std::size_t k = 0; k < results[i].size(); ++k) TIDELINE_CHECK_OK(outputs.add(reference_[i][k], results[i][k]));
-    }
+    TIDELINE_TRY(const bool was_right, has_label(reference_[i][0], held_out_[i].label));
+    TIDELINE_TRY(const bool is_right, has_label(results[i][0], held_out_[i].label));
+    right += is_right ? 1 : 0;
+    if (is_right != was_right) ++(is_right ? gained : lost);
   }
-  return measure_ == Measure::kOutputs ? outputs.accuracy() : static_cast<double>(right) / static_cast<double>(all);
+  // Both versions see the same samples, so only those that change are uncertain; the two margins add as deviations do.
+  const auto count = static_cast<double>(results.size());
+  const EstimatedShare losses = estimate_share(lost / count, count), gains = estimate_share(gained / count, count);
+  const double loss = losses.value - gains.value;
+  return PartVerdict{outputs_.front(), Measure::kLabels, right / count,
+                     loss - std::hypot(losses.value - losses.low, gains.high - gains.value),
+                     loss + std::hypot(losses.high - losses.value, gains.value - gains.low)};
+}
+
+Agreement Judge::agreement_of(const ResultPart& part, const Results& results) const {
+  Agreement agreement(part);
+  for (std::size_t i = 0; i < results.size(); ++i) agreement.add(views_of(reference_[i]), views_of(results[i]));
+  return agreement;
 }
 
 Result<Verdict> Judge::judge(const onnx::ModelProto& model, const std::optional<CodedCut>& cut, const Control& control) const {
   Bytes coded = 0;
   TIDELINE_TRY(const Results results, run(model, cut, coded, control));
   Verdict verdict;
-  TIDELINE_TRY(verdict.accuracy, accuracy_of(results));
+  if (has_labels()) {
+    TIDELINE_TRY(verdict.parts.emplace_back(), judge_by_labels(results));
+  } else {
+    for (const ResultPart& part : loaded_->result_parts) {
+      const EstimatedShare agreement = agreement_of(part, results).estimate();
+      verdict.parts.push_back({part.name, measure_of(part.type), agreement.value, 1 - agreement.high, 1 - agreement.low});
+    }
+  }
+  std::ranges::stable_sort(verdict.parts, {}, &PartVerdict::accuracy);
+  verdict.accuracy = verdict.parts.front().accuracy;
   if (cut) verdict.cut_bytes = static_cast<double>(coded) / static_cast<double>(results.size());
   return verdict;
 }

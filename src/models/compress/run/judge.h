@@ -6,20 +6,28 @@
 #include <vector>
 
 #include "models/compress/observe.h"
-#include "models/output/same_answer.h"
+#include "models/output/agreement.h"
 
 namespace tideline::compression {
 
-enum class Measure : std::uint8_t {
-  kLabels,    // share of samples whose top class is their label
-  kTopClass,  // share of samples whose top class is the original's
-  kBoxes,     // 2 x matched boxes / (the original's boxes + this version's); a match has one class and an overlap of half
-  kOutputs,   // 1 - RMS error of the outputs / their RMS
-};
+// Labels: the share of samples whose top class is their label. The others: agreement with the original, by the type of the
+// result (models/output/agreement.h).
+enum class Measure : std::uint8_t { kLabels, kTopClass, kBoxes, kOutputs, kMasks, kCosine, kText };
 std::string_view to_string(Measure measure);
 
-struct Verdict {
+// Of one part of the result.
+struct PartVerdict {
+  std::string name;
+  Measure measure = Measure::kOutputs;
   double accuracy = 0;
+  // The 95 % confidence interval of the loss against the original.
+  double least_loss = 0;
+  double most_loss = 0;
+};
+
+struct Verdict {
+  double accuracy = 0;                   // of the worst part
+  std::vector<PartVerdict> parts = {};   // the worst first; at least one
   std::optional<double> cut_bytes = {};  // mean coded size of the tensor at a CodedCut
 };
 
@@ -30,10 +38,9 @@ class Judge {
   static Result<Judge> make(const LoadedModel& loaded, const onnx::ModelProto& original, Samples held_out,
                             const Control& control);
 
-  Measure measure() const { return measure_; }
   double original_accuracy() const { return original_accuracy_; }
-  // Why the measure says little; empty: no reason is known.
-  const std::string& warning() const { return warning_; }
+  // Why a measure may say little.
+  const std::vector<std::string>& warnings() const { return warnings_; }
   Result<Verdict> judge(const onnx::ModelProto& model, const std::optional<CodedCut>& cut, const Control& control) const;
   // Median processor time of one run of each model's graph, measured in turns.
   Result<std::vector<Millis>> times(std::span<const onnx::ModelProto* const> models, const Control& control) const;
@@ -43,17 +50,17 @@ class Judge {
   Judge(const LoadedModel& loaded, Samples held_out);
   Result<Results> run(const onnx::ModelProto& model, const std::optional<CodedCut>& cut, Bytes& coded,
                       const Control& control) const;
-  Result<double> accuracy_of(const Results& results) const;
+  bool has_labels() const { return held_out_.front().label != kNoLabel; }
+  Result<PartVerdict> judge_by_labels(const Results& results) const;
+  Agreement agreement_of(const ResultPart& part, const Results& results) const;
   Status check_reference();
 
   const LoadedModel* loaded_;
   Samples held_out_;
   std::vector<std::string> outputs_;
-  SameRule rule_;
-  Measure measure_ = Measure::kOutputs;
   Results reference_;
   double original_accuracy_ = 1;
-  std::string warning_;
+  std::vector<std::string> warnings_;
 };
 
 }  // namespace tideline::compression
