@@ -201,6 +201,8 @@ Validated validated(const fleet::Fleet& fleet) {
                      {"tolerance", task.tolerance},
                      {"drop", task.drop}});
     for (const Zone& zone : task.zones) tasks.back()["zones"][zone.name] = zone.points;
+    for (const Zone& zone : task.zones)
+      if (zone.min_stay_ms > 0) tasks.back()["min_stay_ms"][zone.name] = zone.min_stay_ms;
     if (task.then)
       tasks.back()["then"] = {{"classes", task.then->crops.classes},
                               {"score", task.then->crops.score},

@@ -38,7 +38,7 @@ void add_zone_option(CLI::App& command, std::vector<std::string>& zones) {
   command
       .add_option("--zone", zones,
                   "A polygon in the image, with coordinates from 0 to 1 (repeatable): drive=0,0.5,1,0.5,1,1. Sinks with "
-                  "`visits: true` get an event when an object enters or leaves it")
+                  "`visits: true` get an event when an object enters or leaves it. Append ,min_stay=5s to ignore shorter stays")
       ->type_name("NAME=X,Y,..")
       ->further([](const std::string&) { return false; })
       ->take_all();

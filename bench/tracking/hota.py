@@ -21,7 +21,7 @@ Tracker = Callable[[Rows, range], Rows]
 
 SEQUENCES = ("TUD-Campus", "TUD-Stadtmitte")
 FPS = 25
-STEPS = (1, 5, 25)
+STEPS = (1, 5, 12, 25)
 
 
 def corners(rows: Rows) -> Rows:
@@ -31,7 +31,8 @@ def corners(rows: Rows) -> Rows:
 def ours(program: str, only_confirmed: bool) -> Tracker:
     def track(detections: Rows, frames: range) -> Rows:
         boxes = [detections[detections[:, 0] == frame] for frame in frames]
-        text = "".join(f"{frame * 1000 // FPS} {len(rows)} {' '.join(map(str, numpy.c_[corners(rows), rows[:, 6]].ravel()))}\n"
+        text = "".join(f"{frame * 1000 // FPS} {len(rows)} "
+                       + "".join(f"{' '.join(map(str, box))} 0 " for box in numpy.c_[corners(rows), rows[:, 6]])
                        for frame, rows in zip(frames, boxes, strict=True))
         output = subprocess.run([program, "ids"], input=text, capture_output=True, text=True, check=True).stdout
         ids = numpy.array(output.split(), int).reshape(-1, 2)

@@ -1,5 +1,7 @@
-// tracking_bench ids: reads frames of 640 x 480 pixels as "MILLISECONDS COUNT" and "X1 Y1 X2 Y2 SCORE" for each box. Prints each
-// box's track, or 0, and whether that track is confirmed. tracking_bench cost: the processor time of the tracker for one frame.
+// Frames have 640 x 480 pixels, and are read as "MILLISECONDS COUNT" and "X1 Y1 X2 Y2 SCORE CLASS" for each box.
+// tracking_bench ids: prints each box's track, or 0, and whether that track is confirmed.
+// tracking_bench visits ZONE: prints for each box whether a visit of the zone, given as for --zone, starts with it.
+// tracking_bench cost: the processor time of the tracker for one frame.
 #include <algorithm>
 #include <cmath>
 #include <ctime>
@@ -10,7 +12,7 @@
 
 #include <fmt/format.h>
 
-#include "runtime/tracking/tracker.h"
+#include "runtime/tracking/scene.h"
 
 namespace {
 
@@ -18,14 +20,40 @@ using tideline::Detection;
 using tideline::tracking::Track;
 using tideline::tracking::Tracker;
 
+constexpr tideline::Detections::Size kImageSize{640, 480};
+
+bool read_frame(std::int64_t& time_ms, std::vector<Detection>& boxes) {
+  std::size_t count = 0;
+  if (!(std::cin >> time_ms >> count)) return false;
+  boxes.assign(count, {});
+  for (Detection& box : boxes)
+    std::cin >> box.x1 >> box.y1 >> box.x2 >> box.y2 >> box.prediction.score.emplace() >> box.prediction.class_id.emplace();
+  return true;
+}
+
+void print_visits(const std::vector<tideline::Zone>& zones) {
+  tideline::tracking::Scene scene;
+  std::int64_t time_ms = 0;
+  for (std::vector<Detection> boxes; read_frame(time_ms, boxes);) {
+    const tideline::Detections result{.frames = {{.size = kImageSize, .boxes = boxes}}, .is_in_image = true};
+    tideline::answers::Event frame{
+        .taken_ms = time_ms, .id = std::to_string(time_ms), .result = std::make_shared<const tideline::ModelResult>(result)};
+    const auto events = scene.see(frame, zones, tideline::SteadyTime(std::chrono::milliseconds(time_ms)));
+    for (const Detection& box : *tideline::boxes_of(*frame.result))
+      fmt::print("{:d}\n", std::ranges::any_of(events, [&](const tideline::answers::Event& event) {
+                   const tideline::answers::Visit& visit = *event.visit;
+                   return visit.track == box.track && visit.type == tideline::answers::Visit::Type::kEnter &&
+                          visit.earlier.empty();
+                 }));
+  }
+}
+
 void print_ids() {
   Tracker tracker;
   std::int64_t time_ms = 0;
-  for (std::size_t count = 0; std::cin >> time_ms >> count;) {
-    std::vector<Detection> boxes(count);
-    for (Detection& box : boxes) std::cin >> box.x1 >> box.y1 >> box.x2 >> box.y2 >> box.prediction.score.emplace();
-    tracker.update({.boxes = boxes, .time_ms = time_ms, .size = tideline::Detections::Size{640, 480}});
-    std::vector<const Track*> tracks(count);
+  for (std::vector<Detection> boxes; read_frame(time_ms, boxes);) {
+    tracker.update({.boxes = boxes, .time_ms = time_ms, .size = kImageSize});
+    std::vector<const Track*> tracks(boxes.size());
     for (const Track& track : tracker.tracks())
       if (track.box) tracks[*track.box] = &track;
     for (const Track* track : tracks)
@@ -69,9 +97,13 @@ void print_cost() {
 }  // namespace
 
 int main(int argc, char** argv) {
-  const std::string_view mode = argc == 2 ? argv[1] : "";
+  const std::string_view mode = argc >= 2 ? argv[1] : "";
+  if (const auto zones = tideline::parse_zone_options({argc == 3 ? argv[2] : ""}); mode == "visits" && zones) {
+    print_visits(*zones);
+    return 0;
+  }
   if (mode != "ids" && mode != "cost") {
-    fmt::print(stderr, "usage: tracking_bench ids|cost\n");
+    fmt::print(stderr, "usage: tracking_bench ids | visits ZONE | cost\n");
     return 2;
   }
   (mode == "ids" ? print_ids : print_cost)();

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """Visits through real nodes, a coordinator and mosquitto. The scene has a person who stays, and a car that the test parks."""
+import datetime
 import json
 import os
 import pathlib
@@ -78,7 +79,7 @@ class Visits(unittest.TestCase):
         gateway, server, coordinator = (site.services[name] for name in ("gateway", "server", "coordinator"))
         door, hall = self.fleet["tasks"]
         file = {**site.sink("file"), "visits": True}
-        door.update(zones={"drive": DRIVE, "yard": YARD}, answers=[file, {"node_sink": "hook", "visits": True}])
+        door.update(zones={"drive": DRIVE, "yard": {"points": YARD, "min_stay": "1s"}}, answers=[file, {"node_sink": "hook", "visits": True}])
         hall.update(zones=door["zones"], answers=[file, {"pictures": "cars", "visits": True, "zones": ["drive"]},
                                                   {**site.sink("mqtt-a"), "home_assistant": True, "classes": ["car"]},
                                                   {**site.sink("http-a"), "visits": True}])
@@ -90,6 +91,10 @@ class Visits(unittest.TestCase):
         gateway.start("--sinks", "sinks.yaml")
         coordinator.start()
         self.expect_everywhere("person", "enter yard")
+        for path in PATHS:
+            enter = self.events(*path)[0]
+            seen, start = (datetime.datetime.fromisoformat(time) for time in (enter["time"], enter["visit"]["start"]))
+            self.assertGreaterEqual(seen - start, datetime.timedelta(seconds=1), path)
         self.expect_cars(0)
         self.has_car = True
         self.expect_everywhere("car", "enter drive")

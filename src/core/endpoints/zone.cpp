@@ -16,6 +16,7 @@ namespace {
 
 // About one pixel of a camera's image.
 constexpr double kZoneAreaMin = 1e-6;
+constexpr std::chrono::hours kMinStayMax{24 * 30};
 
 // Positive if `c` is on one side of the line through `a` and `b`, negative on the other.
 double side_of(const Zone::Point& a, const Zone::Point& b, const Zone::Point& c) {
@@ -53,13 +54,47 @@ Result<Zone::Point> read_zone_point(const YamlNode& node) {
   return point;
 }
 
+Result<std::vector<Zone::Point>> read_polygon(const YamlNode& node) {
+  const auto list = node.list();
+  if (!list || list->size() < 3 || list->size() > kZonePointsMax)
+    return node.error(fmt::format("expected 3 to {} points, such as [[0, 0.5], [1, 0.5], [1, 1]]", kZonePointsMax));
+  std::vector<Zone::Point> points;
+  for (const YamlNode& point : *list) {
+    TIDELINE_TRY(points.emplace_back(), read_zone_point(point));
+  }
+  TIDELINE_CHECK_OK(check_polygon(node, points));
+  return points;
+}
+
+Result<Zone> read_zone(const std::string& name, const YamlNode& node) {
+  Zone zone{.name = name};
+  auto map = node.map();
+  TIDELINE_TRY(zone.points, read_polygon(map ? map->required("points") : node));
+  if (!map) return zone;
+  const YamlNode min_stay = map->optional("min_stay");
+  TIDELINE_TRY(const Millis stay, min_stay.duration_or(Millis(0)));
+  if (stay.count() < 0 || stay > kMinStayMax) return min_stay.error("expected a duration of at most 30 days, such as 5s");
+  zone.min_stay_ms = std::llround(stay.count());
+  TIDELINE_CHECK_OK(map->finish());
+  return zone;
+}
+
 // "drive=0,0.5,1,0.5,1,1" as an entry of `zones:`.
 Result<std::string> zone_entry(const std::string& option) {
   const std::size_t equals = option.find('=');
   if (equals == std::string::npos && option.find(':') != std::string::npos)
     return option.starts_with('{') ? option : "{" + option + "}";
-  const std::string name = option.substr(0, equals), list = equals == std::string::npos ? "" : option.substr(equals + 1);
-  if (is_name(name) && list.starts_with("[[")) return fmt::format("{{\"{}\": {}}}", name, list);
+  const std::string name = option.substr(0, equals);
+  std::string list = equals == std::string::npos ? "" : option.substr(equals + 1), setting;
+  if (const std::size_t value = list.find('='), comma = list.rfind(',', value);
+      value != std::string::npos && comma != std::string::npos) {
+    setting = fmt::format(", {}: {}", list.substr(comma + 1, value - comma - 1), list.substr(value + 1));
+    list.erase(comma);
+  }
+  const auto entry = [&](const std::string& points) {
+    return fmt::format("{{\"{}\": {}}}", name, setting.empty() ? points : fmt::format("{{points: {}{}}}", points, setting));
+  };
+  if (is_name(name) && list.starts_with("[[")) return entry(list);
   const std::vector<std::string> numbers = split(list, ',');
   if (!is_name(name) || list.empty() || numbers.size() % 2 != 0)
     return Error{
@@ -68,7 +103,7 @@ Result<std::string> zone_entry(const std::string& option) {
                     printable(option))};
   std::vector<std::string> points;
   for (std::size_t i = 0; i < numbers.size(); i += 2) points.push_back(fmt::format("[{}, {}]", numbers[i], numbers[i + 1]));
-  return fmt::format("{{\"{}\": [{}]}}", name, fmt::join(points, ", "));
+  return entry(fmt::format("[{}]", fmt::join(points, ", ")));
 }
 
 }  // namespace
@@ -82,14 +117,7 @@ Result<std::vector<Zone>> read_zones(const YamlNode& node) {
   for (const auto& [name, polygon] : entries) {
     if (!is_name(name)) return polygon.error(fmt::format("a zone's name must be {}, found '{}'", kNameRule, printable(name)));
     if (name == kWholeFrameZone) return polygon.error("the name 'frame' stands for a task without zones: choose another");
-    const auto points = polygon.list();
-    if (!points || points->size() < 3 || points->size() > kZonePointsMax)
-      return polygon.error(fmt::format("expected 3 to {} points, such as [[0, 0.5], [1, 0.5], [1, 1]]", kZonePointsMax));
-    Zone zone{.name = name};
-    for (const YamlNode& point : *points) {
-      TIDELINE_TRY(zone.points.emplace_back(), read_zone_point(point));
-    }
-    TIDELINE_CHECK_OK(check_polygon(polygon, zone.points));
+    TIDELINE_TRY(Zone zone, read_zone(name, polygon));
     zones.push_back(std::move(zone));
   }
   return zones;
@@ -117,7 +145,9 @@ std::string write_zones(const std::vector<Zone>& zones) {
     std::vector<std::string> points;
     points.reserve(zone.points.size());
     for (const auto& [x, y] : zone.points) points.push_back(fmt::format("[{}, {}]", x, y));
-    entries.push_back(fmt::format("\"{}\": [{}]", zone.name, fmt::join(points, ", ")));
+    std::string value = fmt::format("[{}]", fmt::join(points, ", "));
+    if (zone.min_stay_ms > 0) value = fmt::format(R"({{"points": {}, "min_stay": "{}ms"}})", value, zone.min_stay_ms);
+    entries.push_back(fmt::format("\"{}\": {}", zone.name, value));
   }
   return fmt::format("{{{}}}", fmt::join(entries, ", "));
 }

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,12 +24,15 @@ struct Zone {
   using Point = std::array<double, 2>;  // x and y from 0 to 1; the origin is the top left corner of the oriented image
   std::string name = {};                // as in core/base/name.h
   std::vector<Point> points = {};       // at least three; the edges do not cross
+  std::int64_t min_stay_ms = 0;         // an object is a visitor once it has been inside for this long
   bool operator==(const Zone&) const = default;
 };
 
-// {drive: [[0, 0.5], [1, 0.5], [1, 1]], ...}, in the order of the file. Errors name the line and the cause.
+// {drive: [[0, 0.5], [1, 0.5], [1, 1]], porch: {points: [...], min_stay: 5s}}, in the order of the file. Errors
+// name the line and the cause.
 Result<std::vector<Zone>> read_zones(const YamlNode& node);
-// The values of `--zone`: "drive=0,0.5,1,0.5,1,1", or "drive: [[0, 0.5], [1, 0.5], [1, 1]]" as in a file.
+// The values of `--zone`: "drive=0,0.5,1,0.5,1,1" with an optional ",min_stay=5s", or "drive: [[0, 0.5], [1, 0.5], [1, 1]]" as in
+// a file.
 Result<std::vector<Zone>> parse_zone_options(const std::vector<std::string>& options);
 // What read_zones() reads, on one line. It is JSON too.
 std::string write_zones(const std::vector<Zone>& zones);

@@ -63,7 +63,15 @@ std::int64_t FrameClock::advance(std::int64_t taken_ms, SteadyTime arrived) {
     const std::int64_t waited = std::chrono::duration_cast<std::chrono::milliseconds>(arrived - arrived_).count();
     // Results may overtake each other by a little.
     if (step < 0 && step > -kGoneAfterMs && waited < kGoneAfterMs) return now_ms_;
-    now_ms_ += step > 0 ? step : std::max<std::int64_t>(waited, 0);
+    // No frame arrives before it is taken. In a burst of older frames, arrivals say nothing about a gap between two of them.
+    constexpr std::int64_t kJitterMs = 1'000;
+    const bool is_clock_step = step_ms_ && lag_ms_ > -2 * kJitterMs && step > *step_ms_ + kJitterMs &&
+                               step > waited + std::max<std::int64_t>(lag_ms_, 0) + kJitterMs;
+    step_ms_ = step > 0 && !is_clock_step ? step : std::max<std::int64_t>(waited, 0);
+    now_ms_ += *step_ms_;
+    lag_ms_ += waited - *step_ms_;
+    // A burst is forgotten after some seconds at the source's own pace.
+    if (lag_ms_ < 0) lag_ms_ = std::clamp<std::int64_t>(lag_ms_ + waited / 2, -4 * kJitterMs, 0);
   }
   taken_ms_ = taken_ms;
   arrived_ = arrived;

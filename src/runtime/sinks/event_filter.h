@@ -21,7 +21,8 @@ namespace tideline::answers {
 using Counts = std::map<std::string, std::size_t>;
 
 // A monotonic time for the frames of one source. It advances with their capture times, so a backlog that arrives in a burst keeps
-// its durations. Where the source's clock stands still or is set back, it advances with the time between arrivals.
+// its durations. Where the source's clock stands still, is set back, or jumps further than the arrivals allow, it advances
+// with the time between arrivals.
 class FrameClock {
  public:
   // In milliseconds since the first frame.
@@ -31,6 +32,8 @@ class FrameClock {
   std::int64_t now_ms_ = 0;
   std::optional<std::int64_t> taken_ms_;  // of the frame that set now_ms_
   SteadyTime arrived_;
+  std::optional<std::int64_t> step_ms_;  // the last advance
+  std::int64_t lag_ms_ = 0;  // how far the arrivals have fallen behind; negative while frames arrive faster than they were taken
 };
 
 // What one source of one task shows over time. A class that the model misses in single frames has not gone.

@@ -14,7 +14,8 @@ using answers::Visit;
 // A visitor is outside only beyond this distance from the zone, in heights of its box. Boxes jitter by less.
 constexpr double kZoneMargin = 0.15;
 // Where frames are this far apart, one sighting in a zone is all that a passer-by gives.
-constexpr std::int64_t kRareFramesMs = 450;
+constexpr std::int64_t kRareFramesMs = 900;
+constexpr double kPassingOverlap = 0.2, kPassingGrowth = 1.15;
 // A box that touches the image's edge shows a part of its object.
 constexpr double kCutOffQuality = 0.5, kEdgeShare = 0.005;
 constexpr std::size_t kVisitLabelsMax = 8;
@@ -27,6 +28,11 @@ double distance_of(const Detection& box, const Zone& zone, const std::optional<D
   if (!std::isfinite(foot[0]) || !std::isfinite(foot[1])) return HUGE_VAL;
   const double distance = distance_to_zone(zone, foot, width / height);
   return distance == 0 ? 0 : distance * height / std::max(box.y2 - box.y1, 1.0);
+}
+
+// Its box has moved and kept its height, unlike one that reaches into a zone because it is too large in a single frame.
+bool is_passing_by(const Track& track) {
+  return overlap(track.previous, track.last) < kPassingOverlap && track.last.height < kPassingGrowth * track.previous.height;
 }
 
 double snapshot_quality(const Detection& box, const std::optional<Detections::Size>& size) {
@@ -55,6 +61,7 @@ struct Scene::Step {
   const Event& frame;
   const std::vector<Zone>& zones;
   const Detections& result;
+  double start_score = 0;
   bool is_rare = false;
   std::optional<bool> may_keep_picture = {};
   std::vector<Event> events = {};
@@ -65,7 +72,8 @@ struct Scene::Step {
 std::vector<Event> Scene::see(Event& frame, const std::vector<Zone>& zones, SteadyTime arrived, double start_score) {
   Detections result = std::get<Detections>(*frame.result);
   Detections::Frame& image = result.frames.front();
-  const std::int64_t before_ms = std::exchange(time_ms_, clock_.advance(frame.taken_ms, arrived));
+  const SteadyTime taken = arrived - std::chrono::duration_cast<Nanos>(frame.latency.value_or(Millis(0)));
+  const std::int64_t before_ms = std::exchange(time_ms_, clock_.advance(frame.taken_ms, taken));
   // Gateways that share a camera differ in latency. The frames of the slower one would drag the tracks back.
   const bool is_overtaken = time_ms_ == before_ms && frame.taken_ms < taken_ms_ && frame.source != source_;
   add_tracks(image, frame, start_score, is_overtaken);
@@ -73,7 +81,11 @@ std::vector<Event> Scene::see(Event& frame, const std::vector<Zone>& zones, Stea
     for (const Zone& zone : zones)
       if (distance_of(box, zone, image.size) == 0) box.zones.push_back(zone.name);
 
-  Step step{.frame = frame, .zones = zones, .result = result, .is_rare = time_ms_ - before_ms >= kRareFramesMs};
+  Step step{.frame = frame,
+            .zones = zones,
+            .result = result,
+            .start_score = start_score,
+            .is_rare = time_ms_ - before_ms >= kRareFramesMs};
   const std::size_t zone_count = std::max<std::size_t>(zones.size(), 1);
   close_ended(step);
   for (const Track& track : tracker_.tracks())
@@ -108,8 +120,23 @@ void Scene::add_tracks(Detections::Frame& image, const Event& frame, double star
   source_ = frame.source;
   taken_ms_ = frame.taken_ms;
   tracker_.update(seen);
-  for (const Track& track : tracker_.tracks())
+  for (const Track& track : tracker_.tracks()) {
     if (track.box) image.boxes[*track.box].track = track.id;
+    if (track.split_from != 0) move_stays_to(track);
+  }
+}
+
+// The stays that began while the other track followed this object are this object's.
+void Scene::move_stays_to(const Track& track) {
+  for (auto entry = stays_.lower_bound({track.split_from, ""});
+       entry != stays_.end() && entry->first.first == track.split_from;) {
+    const auto stay = entry++;
+    if (stay->second.first_ms < track.first_ms) continue;
+    if (!stay->second.is_open()) stay->second.visit.track = track.id;
+    auto moved = stays_.extract(stay);
+    moved.key().first = track.id;
+    stays_.insert(std::move(moved));
+  }
 }
 
 void Scene::close_ended(Step& step) {
@@ -137,23 +164,28 @@ void Scene::follow(const Track& track, std::size_t zone, Step& step) {
     entry = stays_.try_emplace(key).first;
     entry->second.visit = {.zone = key.second, .track = track.id, .start_ms = step.frame.taken_ms};
     entry->second.source = step.frame.source;
+    entry->second.first_ms = time_ms_;
   }
   Stay& stay = entry->second;
-  if (!is_inside && (!stay.is_open() || distance_of(box, step.zones[zone], image.size) > kZoneMargin)) {
+  if (!is_inside && (!stay.is_certain || distance_of(box, step.zones[zone], image.size) > kZoneMargin)) {
     stay.outside_since_ms = stay.outside_since_ms.value_or(time_ms_);
-    if (stay.is_open() && time_ms_ - *stay.outside_since_ms < kHoldMs) return;
+    if (stay.is_certain && time_ms_ - *stay.outside_since_ms < kHoldMs) return;
     if (stay.is_open()) step.events.push_back(leave_of(stay, "left", step.frame));
     stays_.erase(entry);
     return;
   }
   stay.outside_since_ms.reset();
-  stay.sightings = std::min(stay.sightings + 1, 2);
+  // A missing track may have taken a false box somewhere else.
+  const bool is_continued = !track.was_missing || overlap(track.previous, track.last) > 0;
+  const bool is_passing = step.is_rare && box.prediction.score.value_or(1) >= step.start_score && is_passing_by(track);
+  stay.is_certain = stay.is_certain || (track.is_confirmed && is_continued && (stay.was_seen || is_passing));
+  stay.was_seen = true;
   stay.label = track.label();
   Visit& visit = stay.visit;
-  visit.end_ms = std::max(visit.start_ms, step.frame.taken_ms);
+  visit.end_ms = visit.start_ms + (time_ms_ - stay.first_ms);
   keep_if_best(stay, box, step);
   if (!stay.is_open()) {
-    if (!track.is_confirmed || (stay.sightings < 2 && !step.is_rare)) return;
+    if (!stay.is_certain || (!step.zones.empty() && time_ms_ - stay.first_ms < step.zones[zone].min_stay_ms)) return;
     // A node and the coordinator that fetches its results arrive at the same id.
     visit.id = fmt::format("{}-{:x}-{:x}", step.frame.id, *track.box, zone);
     visit.label = stay.label.name();

@@ -26,7 +26,7 @@ inline constexpr Bytes kSnapshotBytesMax = 32'000'000;
 class Scene {
  public:
   // Adds tracks, zones and counts to the event of a frame, and returns the enters and leaves that it causes. `zones` may differ
-  // from call to call. `arrived` is used only where the source's clock stands still or is set back.
+  // from call to call. `arrived` is used only where the source's clock stands still or is stepped.
   // REQUIRES: boxes_of(*frame.result), and frame.id is unique.
   std::vector<answers::Event> see(answers::Event& frame, const std::vector<Zone>& zones, SteadyTime arrived,
                                   double start_score = answers::kVisitScore);
@@ -41,8 +41,10 @@ class Scene {
   // An object in a zone; a visit once it has an id.
   struct Stay {
     answers::Visit visit;
-    std::string source;  // of its first frame, so that the enter and the leave have one topic
-    int sightings = 0;
+    std::string source;         // of its first frame, so that the enter and the leave have one topic
+    std::int64_t first_ms = 0;  // on the scene's clock
+    bool was_seen = false;      // in an earlier frame
+    bool is_certain = false;    // seen often enough for a visit, which may still wait for the zone's minimum stay
     std::optional<std::int64_t> outside_since_ms;
     ScoredClass label;  // the track's
     // The best frame:
@@ -57,6 +59,7 @@ class Scene {
   struct Step;
 
   void add_tracks(Detections::Frame& image, const answers::Event& frame, double start_score, bool is_overtaken);
+  void move_stays_to(const Track& track);
   void follow(const Track& track, std::size_t zone, Step& step);
   void keep_if_best(Stay& stay, const Detection& box, Step& step) const;
   bool has_room_for(const std::string& picture) const;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <functional>
+#include <utility>
 
 #include "runtime/tracking/assignment.h"
 
@@ -17,6 +18,9 @@ constexpr double kFirstPassMin = 0.2, kSecondPassMin = 0.5, kUnconfirmedMin = 0.
 // The pass by distance: the 99 % quantile of chi-squared with two degrees of freedom, the longest jump in sizes of the box, and
 // the largest ratio of heights.
 constexpr double kSurpriseMax = 9.21, kJumpMax = 3, kGrowthMax = 1.5;
+// An object may have turned while it was missed once, if its last box is no older than this.
+constexpr std::int64_t kTurnMsMax = 1'000;
+constexpr double kUntrackedOverlap = 0.1;
 // Labels flicker, so another label only makes a match less attractive.
 constexpr double kOtherLabelFactor = 0.5;
 // A label replaces the present one when it has this many times its votes.
@@ -31,6 +35,9 @@ constexpr std::int64_t kUnconfirmedHoldMs = 400;
 // An object that vanishes where it has long stood is probably hidden. It is held for a part of that time, up to a limit.
 constexpr std::int64_t kRestPerHold = 4, kHoldMsMax = 30'000;
 constexpr double kRestOverlap = 0.5;
+// An object that has stood this long has rested. It sets off at no more than this many heights of its box per second.
+constexpr std::int64_t kRestedMs = 1'000;
+constexpr double kStartSpeedMax = 1.5;
 // A velocity says nothing about the time beyond this.
 constexpr std::int64_t kPredictionMsMax = 3'000;
 // Keeps squares of coordinates and sizes within the range of a double.
@@ -42,6 +49,7 @@ struct Candidate {
   double score = 0;
   const ScoredClass* prediction = nullptr;
   bool is_taken = false;
+  bool is_untracked_object = false;  // it continues a box that had no track
 };
 
 // The best first.
@@ -84,18 +92,25 @@ void add_vote(Track& track, const Candidate& box) {
   if (vote->weight > (track.is_confirmed ? kLabelLead : 1) * votes.front().weight) std::swap(*vote, votes.front());
 }
 
+bool has_rested(const Track& track) { return track.last_ms - track.rest.since_ms >= kRestedMs; }
+
 void take_box(Track& track, Candidate& box, std::int64_t now_ms) {
   box.is_taken = true;
   track.box = box.index;
   track.restart = BoxMotion(box.rect);
+  track.was_missing = track.missing_since_ms.has_value();
   track.missing_since_ms.reset();
   track.misses = 0;
   add_vote(track, box);
   track.is_confirmed = track.is_confirmed || now_ms - track.first_ms >= kConfirmMs;
-  if (overlap(track.rest, box.rect) < kRestOverlap) {
-    track.rest = box.rect;
-    track.rest_since_ms = now_ms;
+  if (overlap(track.rest.place, box.rect) < kRestOverlap) {
+    if (has_rested(track)) track.departure = {track.rest, now_ms};
+    track.rest = {box.rect, now_ms};
   }
+  if (track.departure && overlap(track.departure->from.place, box.rect) > kDuplicateOverlap)
+    track.rest = std::exchange(track.departure, std::nullopt)->from;
+  track.previous = std::exchange(track.last, box.rect);
+  track.last_ms = now_ms;
 }
 
 // Matches the remaining tracks and boxes. `gain` is above 0 for a possible pair. A matched track continues with `motion`.
@@ -121,7 +136,9 @@ void match_pass(std::vector<Track>& tracks, std::vector<Candidate>& boxes, std::
 }
 
 // At low rates, and after a gap, an object's boxes no longer overlap.
-double gain_by_distance(const Track& track, const BoxMotion& motion, const Candidate& box) {
+double gain_by_distance(const Track& track, const BoxMotion& motion, const Candidate& box, std::int64_t now_ms) {
+  const double reach = kStartSpeedMax * track.last.height * static_cast<double>(now_ms - track.last_ms) / 1e3;
+  if (has_rested(track) && std::hypot(box.rect.x - track.last.x, box.rect.y - track.last.y) > reach) return 0;
   const Rect expected = motion.estimate();
   const double jump = kJumpMax * std::max(expected.width, expected.height);
   if (std::abs(box.rect.x - expected.x) > jump || std::abs(box.rect.y - expected.y) > jump) return 0;
@@ -143,6 +160,31 @@ void drop_duplicates(std::vector<Candidate>& boxes, const Candidate& tracked) {
       box.is_taken = true;
 }
 
+// A box that no track has taken, at the place that a track has just left: the object never left. Its track returns, and whatever
+// the track has followed meanwhile gets a track of its own.
+void undo_departures(std::vector<Track>& tracks, std::vector<Candidate>& boxes, std::int64_t now_ms, std::uint64_t& last_id) {
+  for (std::size_t i = 0, count = tracks.size(); i < count; ++i) {
+    Track& track = tracks[i];
+    if (!track.departure) continue;
+    const auto box = std::ranges::find_if(boxes, [&](const Candidate& one) {
+      return !one.is_taken && overlap(track.departure->from.place, one.rect) > kRestOverlap &&
+             is_same_label(track.label(), *one.prediction);
+    });
+    if (box == boxes.end()) continue;
+    Track other = track;
+    track.motion = BoxMotion(box->rect);
+    track.rest = track.departure->from;
+    track.last = track.rest.place;
+    track.departure.reset();
+    take_box(track, *box, now_ms);
+    if (!other.box) continue;
+    other.split_from = std::exchange(other.id, ++last_id);
+    other.first_ms = std::exchange(other.departure, std::nullopt)->time_ms;
+    other.is_confirmed = now_ms - other.first_ms >= kConfirmMs;
+    tracks.push_back(std::move(other));
+  }
+}
+
 // Time counts from the first frame without the object, so a gap between frames ends no track.
 bool has_ended(const Track& track, std::int64_t now_ms) {
   if (!track.missing_since_ms) return false;
@@ -150,7 +192,7 @@ bool has_ended(const Track& track, std::int64_t now_ms) {
   if (!track.is_confirmed) return missing_ms >= kUnconfirmedHoldMs;
   // A gate may repeat a single missed detection for a long time.
   if (track.misses < 2) return missing_ms >= kHoldMsMax;
-  return missing_ms >= std::clamp((*track.missing_since_ms - track.rest_since_ms) / kRestPerHold, kHoldMs, kHoldMsMax);
+  return missing_ms >= std::clamp((*track.missing_since_ms - track.rest.since_ms) / kRestPerHold, kHoldMs, kHoldMsMax);
 }
 
 }  // namespace
@@ -158,13 +200,15 @@ bool has_ended(const Track& track, std::int64_t now_ms) {
 void Tracker::update(const Frame& frame) {
   const std::int64_t now = frame.time_ms;
   const double seconds = static_cast<double>(std::clamp<std::int64_t>(now - time_ms_, 0, kPredictionMsMax)) / 1e3;
-  time_ms_ = now;
   for (Track& track : tracks_) {
     track.box.reset();
+    track.split_from = 0;
+    if (track.departure && time_ms_ - track.departure->time_ms >= kHoldMs) track.departure.reset();
     if (track.missing_since_ms && now - *track.missing_since_ms > kPredictionMsMax) continue;
     track.motion.predict(seconds);
     track.restart.predict(seconds);
   }
+  time_ms_ = now;
   std::vector<Candidate> boxes = candidates_of(frame);
   const auto is_high = [&](const Candidate& box) { return box.score >= frame.start_score; };
   match_pass(tracks_, boxes, now, [&](const Track& track, const Rect& expected, const Candidate& box) {
@@ -182,14 +226,29 @@ void Tracker::update(const Frame& frame) {
   const std::vector<Candidate> matched = boxes;
   for (const Candidate& box : matched)
     if (box.is_taken) drop_duplicates(boxes, box);
-  match_pass(tracks_, boxes, now, [&](const Track& track, const Rect& expected, const Candidate& box) {
-    return is_high(box) && !has_left_image(track, expected, frame.size) ? gain_by_distance(track, track.motion, box) : 0;
-  });
-  // An object that starts, stops or turns is not where its velocity says, but still near its last box.
-  const auto gain_after_turn = [&](const Track& track, const Rect& /*expected*/, const Candidate& box) {
-    return is_high(box) && !track.missing_since_ms ? gain_by_distance(track, track.restart, box) : 0;
-  };
-  match_pass(tracks_, boxes, now, gain_after_turn, &Track::restart);
+  // An object whose scores have been too low for a track is not one that is missing elsewhere.
+  for (Candidate& box : boxes)
+    box.is_untracked_object = !box.is_taken && std::ranges::any_of(untracked_, [&](const std::vector<Rect>& earlier) {
+      return std::ranges::any_of(earlier, [&](const Rect& rect) { return overlap(rect, box.rect) > kUntrackedOverlap; });
+    });
+  for (const bool takes_high : {true, false}) {
+    // Low scores are often false, so they continue only tracks that were seen a moment ago.
+    const auto may_take = [&](const Track& track, const Candidate& box) {
+      if (box.is_untracked_object && track.is_confirmed && overlap(track.last, box.rect) == 0) return false;
+      return is_high(box) == takes_high && (takes_high || track.misses < 2);
+    };
+    match_pass(tracks_, boxes, now, [&](const Track& track, const Rect& expected, const Candidate& box) {
+      const bool is_possible = may_take(track, box) && !has_left_image(track, expected, frame.size);
+      return is_possible ? gain_by_distance(track, track.motion, box, now) : 0;
+    });
+    // An object that starts, stops or turns is not where its velocity says, but still near its last box.
+    const auto gain_after_turn = [&](const Track& track, const Rect& /*expected*/, const Candidate& box) {
+      const bool is_recent = !track.missing_since_ms || (track.misses < 2 && now - track.last_ms <= kTurnMsMax);
+      return may_take(track, box) && is_recent ? gain_by_distance(track, track.restart, box, now) : 0;
+    };
+    match_pass(tracks_, boxes, now, gain_after_turn, &Track::restart);
+  }
+  undo_departures(tracks_, boxes, now, last_id_);
 
   for (Track& track : tracks_) {
     if (track.box) continue;
@@ -202,6 +261,9 @@ void Tracker::update(const Frame& frame) {
     take_box(tracks_.emplace_back(++last_id_, box.rect, now), box, now);
     drop_duplicates(boxes, box);
   }
+  untracked_[1] = std::exchange(untracked_[0], {});
+  for (const Candidate& box : boxes)
+    if (!box.is_taken) untracked_[0].push_back(box.rect);
   if (tracks_.size() <= kTracksMax) return;
   std::ranges::stable_sort(tracks_, std::greater{}, [&](const Track& track) {
     return std::pair(track.box || track.is_confirmed, track.missing_since_ms.value_or(now + 1));

@@ -4,6 +4,7 @@
 // Deterministic. Not thread-safe.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -25,7 +26,14 @@ inline constexpr std::int64_t kHoldMs = 3'000;
 
 struct Track {
   Track(std::uint64_t number, const Rect& first, std::int64_t now_ms)
-      : id(number), motion(first), restart(first), first_ms(now_ms), rest(first), rest_since_ms(now_ms) {}
+      : id(number),
+        motion(first),
+        restart(first),
+        first_ms(now_ms),
+        last(first),
+        last_ms(now_ms),
+        previous(first),
+        rest{first, now_ms} {}
 
   std::uint64_t id;                // from 1
   std::optional<std::size_t> box;  // its index in the last frame; none: it was missing
@@ -43,8 +51,24 @@ struct Track {
   std::int64_t first_ms;
   std::optional<std::int64_t> missing_since_ms;
   int misses = 0;  // in a row, without repeated results
-  Rect rest;       // where it has stood since `rest_since_ms`
-  std::int64_t rest_since_ms;
+  Rect last;       // its last box
+  std::int64_t last_ms;
+  Rect previous;             // the box before that, if there is one
+  bool was_missing = false;  // between the two
+
+  struct Rest {
+    Rect place;
+    std::int64_t since_ms;
+  };
+  Rest rest;
+  // It has just left a place where it had rested. That may be wrong: the detector may have missed it while another came near.
+  struct Departure {
+    Rest from;
+    std::int64_t time_ms;
+  };
+  std::optional<Departure> departure;
+  // In the frame that proves a departure wrong: the track that had taken this object's boxes since `first_ms`. Otherwise 0.
+  std::uint64_t split_from = 0;
 };
 
 class Tracker {
@@ -67,6 +91,7 @@ class Tracker {
 
  private:
   std::vector<Track> tracks_;
+  std::array<std::vector<Rect>, 2> untracked_;  // the boxes that got no track in the last two frames
   std::uint64_t last_id_ = 0;
   std::int64_t time_ms_ = 0;
 };

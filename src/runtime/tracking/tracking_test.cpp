@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <cmath>
 #include <filesystem>
+#include <functional>
 #include <map>
 #include <random>
 
@@ -137,6 +138,17 @@ TEST(ZoneTest, EverySpellingGivesTheSameZone) {
   }
 }
 
+TEST(ZoneTest, EverySpellingGivesTheSameMinimumStay) {
+  const std::vector<Zone> wanted{{"a", {{0, 0}, {1, 0}, {1, 1}}, 1'500}};
+  for (const std::string& option :
+       {std::string("a=0,0,1,0,1,1,min_stay=1.5s"), std::string("a=[[0,0],[1,0],[1,1]], min_stay=1500ms"),
+        std::string("a: {points: [[0, 0], [1, 0], [1, 1]], min_stay: 1.5s}"), write_zones(wanted)}) {
+    const auto zones = parse_zone_options({option});
+    ASSERT_TRUE(zones) << zones.error().message;
+    EXPECT_EQ(*zones, wanted) << option;
+  }
+}
+
 TEST(ZoneTest, ErrorsNameTheCause) {
   for (const auto& [option, cause] :
        std::map<std::string, std::string>{{"a=0,0,640,0,640,480", "divide pixels by the image's width"},
@@ -144,6 +156,9 @@ TEST(ZoneTest, ErrorsNameTheCause) {
                                           {"a=0,0,0.5,0.5,1,1", "no area"},
                                           {"a=0,0,1,1", "3 to 64 points"},
                                           {"a=0,0,1,0,1", "NAME=X,Y"},
+                                          {"a=0,0,1,0,1,1,min_stai=1s", "min_stai"},
+                                          {"a=0,0,1,0,1,1,min_stay=soon", "min_stay"},
+                                          {"a: {min_stay: 1s}", "points"},
                                           {"a/b: [[0,0],[1,0],[1,1]]", "name must be"},
                                           {"frame=0,0,1,0,1,1", "choose another"}}) {
     const auto zones = parse_zone_options({option});
@@ -206,6 +221,89 @@ TEST_F(SceneTest, LowScoresContinueATrackAndStartNone) {
   EXPECT_EQ(track(0), 1U);
   EXPECT_EQ(track(1), 0U);
   EXPECT_THAT(visits(), ElementsAre("enter person drive"));
+}
+
+TEST_F(SceneTest, OneHighScoreSufficesForAWalkerWhoTurns) {
+  for (const std::int64_t period : {200, 500, 1'000}) {
+    period_ms = period;
+    events.clear();
+    double x = 50;
+    show({person_at(x, 0.8)});
+    for (const double pixels_per_ms : {0.1, -0.1, 0.0, 0.1})
+      for (std::int64_t ms = 0; ms < 3'000; ms += period)
+        show({person_at(x += pixels_per_ms * static_cast<double>(period), 0.4)});
+    show({}, static_cast<int>(6'000 / period));
+    EXPECT_THAT(visits(), ElementsAre("enter person drive", "leave person drive lost")) << period;
+  }
+}
+
+TEST_F(SceneTest, AMissedObjectKeepsItsVisitWhileAnotherPasses) {
+  for (const std::int64_t period : {200, 500, 1'000})
+    for (const double appears_at : {490.0, 530.0, 560.0, 640.0}) {
+      SCOPED_TRACE(testing::Message() << period << " ms, at " << appears_at);
+      period_ms = period;
+      zones = {kDrive[0], {"street", {{0.52, 0}, {1, 0}, {1, 1}, {0.52, 1}}}};
+      show({person_at(480)}, static_cast<int>(5'000 / period));
+      const std::uint64_t resting = track();
+      events.clear();
+      for (std::int64_t ms = 0; ms < 5'000; ms += period) {
+        const Detection passing = person_at(appears_at + 0.07 * static_cast<double>(ms));
+        show(ms < 2'000 ? std::vector{passing} : std::vector{passing, person_at(480)});
+      }
+      EXPECT_EQ(track(1), resting);
+      EXPECT_THAT(visits(), ElementsAre("enter person street"));
+      scene.end("stopped", now_ms);
+    }
+}
+
+TEST_F(SceneTest, ABoxThatReachesIntoAZoneInSingleFramesIsNoVisit) {
+  zones = {{"drive", {{0, 0.62}, {1, 0.62}, {1, 1}, {0, 1}}}};
+  for (const std::int64_t period : {200, 500, 1'000})
+    for (const double pixels_per_ms : {0.0, 0.06}) {
+      period_ms = period;
+      for (std::int64_t i = 0; i < 15; ++i) {
+        Detection box = person_at(50 + pixels_per_ms * static_cast<double>(i * period));
+        if (i % 5 == 4) box.y2 += 25;
+        show({box});
+      }
+      EXPECT_THAT(scene.end("stopped", now_ms), IsEmpty());
+      EXPECT_THAT(events, IsEmpty()) << period << " ms, " << pixels_per_ms;
+    }
+}
+
+TEST_F(SceneTest, AVisitStartsAfterTheMinimumStay) {
+  zones[0].min_stay_ms = 4'000;
+  show({person_at(495)}, 20);
+  show({}, 30);
+  EXPECT_THAT(events, IsEmpty());
+  const std::int64_t first_ms = now_ms + period_ms;
+  // Neither misses nor jitter at the border restart the time.
+  show({person_at(495)}, 8);
+  show({person_at(508)}, 8);
+  show({}, 4);
+  EXPECT_THAT(events, IsEmpty());
+  EXPECT_THAT(last.line, HasSubstr(R"("zones":{"drive":{}})"));
+  show({person_at(495)});
+  ASSERT_THAT(visits(), ElementsAre("enter person drive"));
+  EXPECT_EQ(events[0].visit->start_ms, first_ms);
+}
+
+TEST(FrameClockTest, DurationsIgnoreClockStepsAndKeepTheGapsOfABacklog) {
+  // 40 frames, 500 ms apart; the capture times jump after the 20th.
+  const auto duration_ms = [](std::int64_t jump_ms, const std::function<std::int64_t(std::int64_t)>& arrival_ms) {
+    Scene scene;
+    for (std::int64_t i = 0; i < 40; ++i) {
+      Event frame = frame_at(10'000'000 + 500 * i + (i >= 20 ? jump_ms : 0), {person_at(100)});
+      scene.see(frame, kDrive, SteadyTime(std::chrono::milliseconds(arrival_ms(i))));
+    }
+    return nlohmann::json::parse(scene.end("stopped", 0).at(0).line)["visit"]["duration_ms"].get<std::int64_t>();
+  };
+  for (const std::int64_t step_ms : {0, 5'000, 3'600'000, -3'600'000})
+    EXPECT_EQ(duration_ms(step_ms, [](std::int64_t i) { return 500 * i; }), 19'500) << step_ms;
+  // The camera was down for 10 s: live, in a backlog from the start, and in one after an outage of the link.
+  EXPECT_EQ(duration_ms(10'000, [](std::int64_t i) { return 500 * i + (i >= 20 ? 10'000 : 0); }), 29'500);
+  EXPECT_EQ(duration_ms(10'000, [](std::int64_t i) { return i; }), 29'500);
+  EXPECT_EQ(duration_ms(10'000, [](std::int64_t i) { return i < 19 ? 500 * i : 29'500; }), 29'500);
 }
 
 TEST_F(SceneTest, AFalseDetectionInOneFrameIsNoVisit) {

@@ -151,17 +151,8 @@ spec:
                 maxProperties: 32
                 type: object
                 additionalProperties:
-                  minItems: 3
-                  maxItems: 64
-                  type: array
-                  items:
-                    minItems: 2
-                    maxItems: 2
-                    type: array
-                    items:
-                      minimum: 0
-                      maximum: 1
-                      type: number
+                  description: The points, or a map of points and min_stay.
+                  x-kubernetes-preserve-unknown-fields: true
               then:
                 description: A second model on the crops of this task's boxes; it becomes the task NAME.then.
                 required:
