@@ -8,6 +8,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "core/tensor/strings.h"
 #include "net/kserve/content_encoding.h"
 #include "net/kserve/responses.h"
 #include "net/kserve/route.h"
@@ -18,8 +19,7 @@ namespace {
 
 void check_responses(const std::vector<Tensor>& tensors) {
   std::vector<kserve::SelectedOutput> selected;
-  for (std::size_t i = 0; i < tensors.size(); ++i)
-    if (tensors[i].spec.dtype != DType::kString) selected.push_back({i, false});
+  for (std::size_t i = 0; i < tensors.size(); ++i) selected.push_back({i, false});
   if (selected.empty()) return;
   const nlohmann::ordered_json head{{"id", ""}};
   if (!nlohmann::json::accept(kserve::infer_response(head, tensors, selected).body)) std::abort();
@@ -59,8 +59,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   std::size_t bytes = 0;
   for (const Tensor& input : request->inputs) {
     bytes += input.data.size();
-    if (input.spec.dtype != DType::kString && byte_size(input.spec.dtype, input.spec.shape).value() != input.data.size())
-      std::abort();
+    if (!check_tensor_data(view(input))) std::abort();
+    if (input.spec.dtype == DType::kString) (void)kserve::file_in(input, true);
   }
   if (bytes > 4 * body.size()) std::abort();
   check_responses(request->inputs);

@@ -20,6 +20,7 @@
 
 #include "control/api/deployment.h"
 #include "core/base/limits.h"
+#include "core/tensor/strings.h"
 #include "core/version/version.h"
 #include "models/hub/resolve.h"
 #include "models/load/load.h"
@@ -162,12 +163,10 @@ Result<std::vector<Tensor>> tensors_of(const std::vector<Input>& inputs) {
   std::vector<Tensor> tensors;
   for (const auto& [name, type, shape, bytes] : inputs) {
     TensorSpec spec{name, dtype_from(type), shape};
-    const auto size = byte_size(spec.dtype, shape);
-    if (!size) return with_context(size.error(), fmt::format("input '{}'", name));
-    if (*size != bytes.size())
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("input '{}': {} bytes are no {}", name, bytes.size(), describe(spec))};
-    Buffer data = Buffer::copy_of(std::as_bytes(std::span(bytes.data(), bytes.size())));
+    const std::span<const std::byte> given = std::as_bytes(std::span(bytes.data(), bytes.size()));
+    if (const Status valid = check_tensor_data({&spec, given}); !valid)
+      return with_context(valid.error(), fmt::format("input '{}'", name));
+    Buffer data = Buffer::copy_of(given);
     tensors.push_back({std::move(spec), std::move(data)});
   }
   return tensors;

@@ -39,9 +39,30 @@ def array_of(spec: Spec, value: object) -> NDArray[Any]:
     raise InvalidArgumentError(f"input '{spec.name}': expected an array or a list, got {type(value).__name__}")
 
 
+def packed_strings(name: str, array: NDArray[Any]) -> NDArray[np.uint8]:
+    """Each element as a 32-bit length and its bytes."""
+    data = bytearray()
+    for element in array.flat:
+        if not isinstance(element, (str, bytes)):
+            raise InvalidArgumentError(f"input '{name}': expected strings, got {type(element).__name__}")
+        encoded = element.encode(errors="surrogateescape") if isinstance(element, str) else element
+        data += len(encoded).to_bytes(4, "little") + encoded
+    return np.frombuffer(data, np.uint8)
+
+
+def unpacked_strings(data: NDArray[np.uint8]) -> NDArray[Any]:
+    packed, strings, end = data.tobytes(), [], 0
+    while end < len(packed):
+        start = end + 4
+        end = start + int.from_bytes(packed[end:start], "little")
+        strings.append(packed[start:end].decode(errors="surrogateescape"))
+    return np.array(strings, object)
+
+
 def tensor_of(spec: Spec, value: object) -> Tensor:
-    array = array_of(spec, value)
-    if array.dtype.name != spec.dtype:
+    is_text = spec.dtype == "string"
+    array = np.asarray(value, object) if is_text else array_of(spec, value)
+    if not is_text and array.dtype.name != spec.dtype:
         raise InvalidArgumentError(f"input '{spec.name}': expected {spec.dtype}, got {array.dtype.name}")
     if spec.is_rank_assumed and array.ndim != 1:
         remedy = f"shapes={ {spec.name: [None] * array.ndim} }" if array.ndim else "a model that declares it as a scalar"
@@ -51,6 +72,8 @@ def tensor_of(spec: Spec, value: object) -> Tensor:
                                    or any(0 <= wanted != given for wanted, given in zip(spec.shape, array.shape))):
         wanted_shape = ", ".join("?" if size < 0 else str(size) for size in spec.shape)
         raise InvalidArgumentError(f"input '{spec.name}': expected the shape [{wanted_shape}], got {list(array.shape)}")
+    if is_text:
+        return spec.name, spec.dtype, list(array.shape), packed_strings(spec.name, array)
     flat = np.ascontiguousarray(array, array.dtype.newbyteorder("=")).reshape(-1)
     return spec.name, spec.dtype, list(array.shape), flat.view(np.uint8)
 
@@ -68,4 +91,5 @@ def tensors_of(specs: Sequence[Spec], feed: Mapping[str, object]) -> list[Tensor
 
 def arrays_of(tensors: Sequence[Tensor], positions: Sequence[int]) -> list[NDArray[Any]]:
     chosen = (tensors[position] for position in positions)
-    return [data.view(numpy_type(name, dtype)).reshape(shape) for name, dtype, shape, data in chosen]
+    return [(unpacked_strings(data) if dtype == "string" else data.view(numpy_type(name, dtype))).reshape(shape)
+            for name, dtype, shape, data in chosen]

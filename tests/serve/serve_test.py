@@ -32,7 +32,7 @@ IMAGE_CONFIG = "input: {size: [64, 48]}\noutput: {steps: [softmax, {topk: {k: 2}
 
 
 def save(path, graph, **weights):
-    model = onnx.parser.parse_model(f'<ir_version: 8, opset_import: ["" : 17]> graph {graph}')
+    model = onnx.parser.parse_model(f'<ir_version: 8, opset_import: ["" : 17, "ai.onnx.ml" : 1]> graph {graph}')
     for name, shape in weights.items():
         model.graph.initializer.append(onnx.numpy_helper.from_array(floats(*shape) / 8, name))
     path.parent.mkdir(parents=True, exist_ok=True)
@@ -56,6 +56,20 @@ def save_text_model(path):
     save(path, """(int64[B,L] ids, float[B,L] mask) => (float[B,4] pooled, int64[2,K] found) {
         rows = Gather(table, ids)  axis = Constant<value = int64[1] {1}>()  wide = Unsqueeze(mask, axis)
         sum = MatMul(wide, rows)  pooled = Squeeze(sum, axis)  found = NonZero(ids) }""", table=(10, 4))
+
+
+def save_pipeline(path):
+    """As scikit-learn's: a categorical column that rejects unknown values, and classes with names."""
+    save(path, """(string[N] kind, float[N,2] x) => (string[N] label, float[N,3] p) {
+        hot = ai.onnx.ml.OneHotEncoder<cats_strings = ["fan", "pump"], zeros = 0>(kind)
+        all = Concat<axis = 1>(hot, x)  a = MatMul(all, w)  b = Tanh(a)
+        label, p = ai.onnx.ml.LinearClassifier<classlabels_strings = ["idle", "worn", "out of order"],
+            coefficients = [9.0, 0.0, 0.0, 9.0, -9.0, -9.0], intercepts = [0.0, 0.0, 0.0], post_transform = "SOFTMAX">(b) }""",
+         w=(4, 2))
+
+
+def pipeline_inputs(rows):
+    return {"kind": RANDOM.choice(["fan", "pump"], rows).astype(object), "x": floats(rows, 2)}
 
 
 def text_inputs(batch, length):
@@ -96,7 +110,10 @@ class Case(unittest.TestCase):
         outputs = None if binary else [triton.InferRequestedOutput(name, binary_data=False) for name in names]
         result = client.infer(model, inputs_of(arrays, binary), outputs=outputs, **options)
         for name, expected in zip(names, session.run(None, arrays)):
-            np.testing.assert_allclose(result.as_numpy(name), expected, rtol=1e-4, atol=1e-5, strict=True)
+            if expected.dtype == object:
+                self.assertEqual(result.as_numpy(name).astype(str).tolist(), expected.tolist())
+            else:
+                np.testing.assert_allclose(result.as_numpy(name), expected, rtol=1e-4, atol=1e-5, strict=True)
 
     def check_open_shapes(self, client):
         for shape in ((1, 3, 24, 16), (3, 3, 9, 31)):
@@ -118,7 +135,10 @@ class Local(Case):
             save(cls.models / f"pair/{version}/model.onnx", f"(float[N,2] x) => (float[N,2] y) {{ y = {op}(x) }}")
         (cls.models / "pair/config.pbtxt").write_text('name: "pair"\n')
         (cls.models / "broken.onnx").write_bytes(b"no model")
-        save(cls.models / "words.onnx", "(string[1] x) => (string[1] y) { y = Identity(x) }")
+        save(cls.models / "words.onnx", "(string[?] x) => (string[?] y) { y = Identity(x) }")
+        save(cls.models / "list.onnx", "(float[1] x) => (seq(float[1]) y) { y = SequenceConstruct(x) }")
+        save_pipeline(cls.models / "pipeline.onnx")
+        save(cls.models / "lower.onnx", '(string[?] x) => (string[?] y) { y = StringNormalizer<case_change_action = "LOWER">(x) }')
         save(cls.folder / "slow/loop.onnx", """(int64 n) => (float y) {
             one = Constant<value = float {1}>()  yes = Constant<value = bool {1}>()
             y = Loop(n, yes, one) <body = step (int64 i, bool go, float a) => (bool on, float b) {
@@ -142,11 +162,11 @@ class Local(Case):
             result = self.client.infer("pair", inputs_of({"x": np.float32([[1, -2]])}), asked, request_id='a"\u00e9')
             self.assertEqual(result.as_numpy("y").tolist(), expected)
             self.assertEqual((result.get_response()["model_version"], result.get_response()["id"]), (version, 'a"\u00e9'))
-        ready = {name: self.client.is_model_ready(name) for name in ("pair", "all types", "broken", "words", "absent")}
-        self.assertEqual(ready, {"pair": True, "all types": True, "broken": False, "words": False, "absent": False})
+        ready = {name: self.client.is_model_ready(name) for name in ("pair", "all types", "broken", "list", "absent")}
+        self.assertEqual(ready, {"pair": True, "all types": True, "broken": False, "list": False, "absent": False})
         self.assertFalse(self.client.is_model_ready("pair", "3"))
         reasons = {model["name"]: model["reason"] for model in self.client.get_model_repository_index()}
-        self.assertIn("string", reasons["words"])
+        self.assertIn("output 'y'", reasons["list"])
         with self.assertRaisesRegex(InferenceServerException, "failed to load"):
             self.client.infer("broken", inputs_of({"x": floats(1, 2)}))
         self.assertTrue(any("config.pbtxt is not read" in line for line in self.server.lines))
@@ -238,6 +258,40 @@ class Local(Case):
                               {"Inference-Header-Content-Length": "0"})
         self.assertEqual(raw.body[int(raw.headers["Inference-Header-Content-Length"]):], np.float32([1, 2, 3, 4]).tobytes())
 
+    def test_null_is_nan_and_replaced_values_are_counted(self):
+        reply = self.server.ask("/v2/models/pair/infer", {"inputs": [tensor(shape=[2, 2], data=[None, 1, float("inf"), 2])]})
+        output, = reply.json()["outputs"]
+        self.assertEqual((output["data"], output["parameters"]), ([None, 1, None, 2], {"replaced_values": 2}))
+        self.assertNotIn("parameters", self.server.ask("/v2/models/pair/infer", {"inputs": [tensor()]}).json()["outputs"][0])
+        result = self.client.infer("words", inputs_of({"x": np.array([b"a\xff", b"b"], object)}),
+                                   outputs=[triton.InferRequestedOutput("y", binary_data=False)])
+        self.assertEqual(result.as_numpy("y").tolist(), ["a\ufffd", "b"])
+        self.assertEqual(result.get_output("y")["parameters"], {"replaced_values": 1})
+
+    def test_strings(self):
+        self.assertEqual(self.client.get_model_metadata("pipeline")["outputs"][0]["datatype"], "BYTES")
+        for binary in (True, False):
+            self.check(self.client, "pipeline", pipeline_inputs(9), binary)
+        for words in ([], [b""], [b"a\0b", b"", b"\xff" * 70_000]):
+            self.assertEqual(self.client.infer("words", inputs_of({"x": np.array(words, object)})).as_numpy("y").tolist(), words)
+        lower = self.client.infer("lower", inputs_of({"x": np.array(["\u00c4B"], object)}))
+        self.assertEqual(lower.as_numpy("y")[0].decode(), "\u00e4b")
+        path, words = "/v2/models/words/infer", ["", 'a "b"\n\0', "\u00e4\U0001f600", "YWJj"]
+        reply = self.server.ask(path, {"inputs": [tensor("x", "BYTES", [4], data=words)]})
+        self.assertEqual(reply.json()["outputs"][0]["data"], words)
+        self.assertTrue(self.server.ask(path, b"raw", {"Inference-Header-Content-Length": "0"}).body.endswith(b"\3\0\0\0raw"))
+        for text, shape, data in (("a string", [1], [1]), ("a string", [1], [None]), ("data has 2", [1], ["a", "b"]),
+                                  ("has fewer", [10**6], []), ("above the limit", [10**7], []),
+                                  ("within element 1", [2], bytes(4)), ("within element 0", [1], b"\xff" * 8),
+                                  ("after its last", [1], bytes(5))):
+            if isinstance(data, bytes):
+                head = json.dumps({"inputs": [tensor("x", "BYTES", shape, parameters={"binary_data_size": len(data)})]}).encode()
+                reply = self.server.ask(path, head + data, {"Inference-Header-Content-Length": str(len(head))})
+            else:
+                reply = self.server.ask(path, {"inputs": [tensor("x", "BYTES", shape, data=data)]})
+            self.assertEqual(reply.status, 400)
+            self.assertIn(text, reply.json()["error"])
+
     def test_images(self):
         photo, path = PHOTO.read_bytes(), "/v2/models/net/infer"
         posted = self.server.ask(path, photo, {"Content-Type": "image/jpeg"}).json()
@@ -271,7 +325,7 @@ class Local(Case):
             (400, "has fewer", one(shape=[10**9, 2])), (400, "input 'x'", one(shape=[2**62, 2**62])),
             (400, "data has 3", one(data=[1, 2, 3])), (400, "ragged", one(shape=[2, 2], data=[[1, 2, 3], [4]])),
             (400, "nested as", one(shape=[3, 2], data=[[1, 2, 3], [4, 5, 6]])), (400, "type FP32", one(data=[1, "2"])),
-            (400, "type FP32", one(data=[1, None])), (400, "type FP32", one(data=[1, 1e39])),
+            (400, "type INT8", one("x", "INT8", data=[1, None])), (400, "type FP32", one(data=[1, 1e39])),
             (400, "type UINT8", one("x", "UINT8", data=[1, 256])), (400, "type INT8", one("x", "INT8", data=[1, 1.5])),
             (400, "no output 'q'", {**one(), "outputs": [{"name": "q"}]}),
             (400, "'classification'", {**one(), "outputs": [{"name": "y", "parameters": {"classification": 1}}]}),
@@ -365,6 +419,28 @@ class Split(Case):
     def start_node(self, name, address, *options):
         return self.started(Program(self.folder, "listening on", "node", "--name", name, "--listen", address, "--store", name,
                                     "--trust", f"{name}.trust", *options))
+
+    def test_strings_enter_and_leave_a_split(self):
+        save_pipeline(self.folder / "tables/pipeline.onnx")
+        nodes = [{"name": name, "tier": tier, "address": self.started(
+            Program(self.folder, "listening on", "node", "--name", name, "--listen", "127.0.0.1:0", "--store", name)).address}
+            for name, tier in (("near", "edge"), ("far", "cloud"))]
+        links = [{"from": "near", "to": "far", "bandwidth": "1Gbit/s", "rtt": "1ms"}]
+        (self.folder / "pair.yaml").write_text(json.dumps({"nodes": nodes, "links": links}))
+        self.models = self.folder / "tables"
+        server = self.started(Server(self.folder, *"--models tables --cluster pair.yaml --profile-time 0.1s".split()))
+        for binary in (True, False):
+            self.check(self.client_of(server), "pipeline", pipeline_inputs(9), binary)
+        arrays = pipeline_inputs(5)
+        np.save(self.folder / "kind.npy", arrays["kind"].astype(str))
+        np.save(self.folder / "x.npy", arrays["x"])
+        labels = onnxruntime.InferenceSession(self.models / "pipeline.onnx").run(None, arrays)[0].tolist()
+        for cut in ("0", "2"):
+            done = self.tideline(*f"run tables/pipeline.onnx --cluster pair.yaml --input kind=kind.npy --input x=x.npy -n 1 "
+                                 f"--cuts {cut} --codec raw+zstd --verify --save-output out{cut} --events -".split())
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertEqual(np.load(next((self.folder / f"out{cut}").rglob("output0.npy"))).tolist(), labels)
+            self.assertEqual(json.loads(done.stdout)["answer"]["outputs"][0]["values"], labels)
 
     def test_a_split_over_tls_outlasts_a_killed_node(self):
         self.tideline("trust", "init", "ca").check_returncode()

@@ -11,6 +11,7 @@
 #include "core/image/stored_png.h"
 #include "core/platform/files.h"
 #include "core/tensor/npy.h"
+#include "core/tensor/strings.h"
 #include "models/input/picture_batch.h"
 #include "models/load/inputs.h"
 #include "models/load/sample_picture.h"
@@ -122,6 +123,7 @@ class Collecting {
       }
       if (signal_tensor(loaded_.chain) == i || std::ranges::count(loaded_.made_up_inputs, value.spec.name) > 0) continue;
       Buffer data = Buffer::copy_of(value.data.span());
+      if (value.spec.dtype == DType::kString) data = Buffer(least_byte_size(value.spec.dtype, value.spec.shape).value());
       if (std::ranges::count(constants_, value.spec.name, &ConstantSection::input) == 0) overwrite_values(value.spec.dtype, data);
       TIDELINE_TRY(std::string npy, write_npy({&value.spec, data.span()}));
       add(FileKind::kValue, value.spec.name, std::move(npy));

@@ -10,6 +10,7 @@
 #include "core/platform/files.h"
 #include "core/platform/host.h"
 #include "core/tensor/npy.h"
+#include "core/tensor/strings.h"
 #include "models/engine/probe.h"
 #include "models/load/configured.h"
 #include "models/load/inputs.h"
@@ -170,7 +171,7 @@ Result<RequestModel> load_uncut_model(const ModelArguments& arguments) {
     Tensor zeros{chain.cuts[0].tensors[i], {}};
     if (!is_open(zeros.spec)) continue;
     for (std::int64_t& dim : zeros.spec.shape) dim = dim < 0 ? 1 : dim;
-    TIDELINE_TRY(const Bytes bytes, byte_size(zeros.spec.dtype, zeros.spec.shape));
+    TIDELINE_TRY(const Bytes bytes, least_byte_size(zeros.spec.dtype, zeros.spec.shape));
     if (bytes > memory_share_bytes())
       return Error{ErrorCode::kOverloaded, fmt::format("the input {} does not fit into memory", describe(zeros.spec))};
     zeros.data = Buffer(bytes);

@@ -13,6 +13,8 @@
 #include "core/platform/wall_time.h"
 #include "models/load/variants.h"
 #include "net/client/stage_cache.h"
+#include "net/wire/string_tensors.h"
+#include "net/wire/zone_stays.h"
 #include "planning/choose/source_policy.h"
 #include "runtime/events/event_publisher.h"
 #include "runtime/events/stream_format.h"
@@ -287,7 +289,7 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   for (std::size_t i = 0; i < setup_.loaded.sample.size(); ++i) {
     if (i == picture_) continue;
     const Tensor& value = setup_.loaded.sample[i];
-    TIDELINE_TRY(auto tensor, wire::wire_tensor(static_cast<std::uint16_t>(i), value.spec.dtype, value.spec.shape));
+    TIDELINE_TRY(auto tensor, wire::raw_tensor(static_cast<std::uint16_t>(i), view(value)));
     stream.tensors.push_back(std::move(tensor));
     inputs.push_back(value.data.span());
   }
@@ -306,6 +308,11 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   if (node_tracks && !peer->knows(wire::kCapStreamVisits))
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[fleet] node '{}' is too old for `zones` and `visits` with a `node_sink`: update it",
+                             seen.nodes[own.node()].name)};
+  if (node_tracks && !peer->knows(wire::kCapZoneStays) &&
+      std::ranges::any_of(task.zones.items(), [](const Zone& zone) { return zone.min_stay_ms > 0; }))
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("[fleet] node '{}' is too old for a zone's `min_stay` with a `node_sink`: update it",
                              seen.nodes[own.node()].name)};
   own.knows_variants = peer->knows(wire::kCapStreamVariants);
   if (const auto fallback = setup_.fallback(plan, seen, own.knows_variants); fallback && peer->knows(wire::kCapStreamFallback)) {

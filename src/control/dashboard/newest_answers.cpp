@@ -36,6 +36,7 @@ Json shortened_json(ModelResult result) {
     for (OutputArrays::Array& array : outputs->arrays) {
       shorten(std::get_if<std::vector<float>>(&array.values));
       shorten(std::get_if<std::vector<std::int64_t>>(&array.values));
+      shorten(array.strings ? &*array.strings : nullptr);
     }
   Json json = result_json(result);
   if (more > 0) json["more"] = more;

@@ -10,6 +10,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/image/image.h"
+#include "core/tensor/strings.h"
 #include "models/load/configured.h"
 #include "models/load/inputs.h"
 #include "models/signal/wav.h"
@@ -57,6 +58,12 @@ Result<std::optional<std::string_view>> posted_image(const http::Request& reques
                                                                                                    : std::nullopt;
 }
 
+// Any other BYTES input is a file.
+bool takes_strings(const Deployment& deployment, const std::string& input) {
+  return std::ranges::any_of(deployment.inputs(),
+                             [&](const TensorSpec& spec) { return spec.name == input && spec.dtype == DType::kString; });
+}
+
 std::string placement_text(const Deployment& deployment) {
   std::vector<std::string> parts;
   for (const Deployment::Placed& placed : deployment.placed())
@@ -81,7 +88,7 @@ Result<ServedModel::Entrance> ServedModel::open_entrance(const std::string& conf
   TIDELINE_TRY(Deployment deployment, Deployment::open(options, control));
   for (const std::vector<TensorSpec>* specs : {&deployment.inputs(), &deployment.outputs()})
     for (const TensorSpec& spec : *specs)
-      if (kserve::datatype_name(spec.dtype).empty() || spec.dtype == DType::kString)
+      if (kserve::datatype_name(spec.dtype).empty())
         return Error{ErrorCode::kUnsupported, fmt::format("the tensor '{}' has the type {}, which cannot be served",
                                                           printable(spec.name), to_string(spec.dtype))};
   std::vector<TensorSpec> inputs = deployment.inputs();
@@ -234,7 +241,8 @@ Result<kserve::InferRequest> ServedModel::decode(const http::Request& request, s
     return bad_request(
         "the model takes tensors; images and sound need a model.yaml with an input section, which `tideline init` writes");
   kserve::InferRequest decoded;
-  decoded.inputs.push_back({images_->inputs[*images_->file_input], Buffer::copy_of(std::as_bytes(std::span(*image)))});
+  TIDELINE_TRY(Buffer file, pack_strings({&*image, 1}));
+  decoded.inputs.push_back({images_->inputs[*images_->file_input], std::move(file)});
   // A file alone starts from the initial state.
   for (const Tensor& value : images_->deployment.sample())
     if (std::ranges::count(model_state_, value.spec.name, &StateSection::input) > 0)
@@ -244,12 +252,13 @@ Result<kserve::InferRequest> ServedModel::decode(const http::Request& request, s
 
 Result<http::Response> ServedModel::run(kserve::InferRequest request, SteadyTime arrived) {
   bool has_image = false;
-  for (Tensor& input : request.inputs)
-    if (input.spec.dtype == DType::kString) {
-      has_image = true;
-      input.spec.shape = {1};
-    }
-  const Entrance& entrance = has_image && images_ ? *images_ : default_entrance();
+  for (Tensor& input : request.inputs) {
+    if (!images_ || input.spec.dtype != DType::kString || takes_strings(images_->deployment, input.spec.name)) continue;
+    TIDELINE_TRY(input.data, kserve::file_in(input, std::ranges::count(request.json_inputs, input.spec.name) > 0));
+    input.spec.shape = {1};
+    has_image = true;
+  }
+  const Entrance& entrance = has_image ? *images_ : default_entrance();
   const Deployment& deployment = entrance.deployment;
   TIDELINE_TRY(std::vector<Tensor> inputs, kserve::arrange_inputs(std::move(request.inputs), entrance.inputs));
   TIDELINE_TRY(const std::vector<kserve::SelectedOutput> selected, kserve::select_outputs(request, deployment.outputs()));

@@ -11,6 +11,8 @@
 #include "core/base/file_text.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/tensor/npy_strings.h"
+#include "core/tensor/strings.h"
 
 namespace tideline {
 
@@ -136,9 +138,11 @@ Result<Header> parse_header(std::string_view text) {
 struct Elements {
   DType dtype = DType::kUndefined;
   bool big_endian = false;
+  std::optional<NpyText> text = {};
 };
 
 Result<Elements> elements_of(std::string_view descr) {
+  if (const auto text = npy_text_type(descr)) return Elements{DType::kString, descr.starts_with('>'), text};
   for (const NumpyType& type : kNumpyTypes) {
     if (type.descr == descr) return Elements{type.dtype, false};
     if (descr.starts_with('>') && type.descr[0] == '<' && descr.substr(1) == type.descr.substr(1))
@@ -147,8 +151,8 @@ Result<Elements> elements_of(std::string_view descr) {
     if (type.descr[0] == '|' && descr.size() == 3 && descr.substr(1) == type.descr.substr(1)) return Elements{type.dtype, false};
   }
   return Error{ErrorCode::kUnsupported,
-               fmt::format("[npy] elements of type '{}' are not supported; save numbers or booleans: numpy.save(FILE, "
-                           "x.astype('float32'))",
+               fmt::format("[npy] elements of type '{}' are not supported; save numbers, booleans or text: "
+                           "numpy.save(FILE, x.astype('float32')), or x.astype(str)",
                            printable(descr))};
 }
 
@@ -159,6 +163,7 @@ struct NpyStart {
   Bytes data_bytes = 0;
   bool big_endian = false;
   bool fortran_order = false;  // the first dimension counts fastest
+  std::optional<NpyText> text = {};
 };
 
 // The two halves of a complex number are numbers of their own.
@@ -220,8 +225,32 @@ Result<std::optional<NpyStart>> parse_start(std::string_view bytes) {
   found.big_endian = elements.big_endian;
   found.spec.shape = std::move(*header.shape);
   found.fortran_order = *header.fortran_order && found.spec.shape.size() > 1;
-  TIDELINE_TRY(found.data_bytes, byte_size(found.spec.dtype, found.spec.shape));
+  found.text = elements.text;
+  if (found.text) {
+    TIDELINE_TRY(const std::size_t count, string_count(found.spec.shape));
+    found.data_bytes = count * found.text->width();
+  } else {
+    TIDELINE_TRY(found.data_bytes, byte_size(found.spec.dtype, found.spec.shape));
+  }
   return std::optional(std::move(found));
+}
+
+std::string npy_file(std::string_view descr, const std::vector<std::int64_t>& dims, std::span<const std::byte> data) {
+  std::string shape;
+  for (const std::int64_t dim : dims) shape += fmt::format("{},", dim);
+  std::string header = fmt::format("{{'descr': '{}', 'fortran_order': False, 'shape': ({}), }}", descr, shape);
+  // The numbers start at a multiple of 64, and the header ends in a new line.
+  const std::size_t unpadded = kMagic.size() + 4 + header.size() + 1;
+  header.append((64 - unpadded % 64) % 64, ' ');
+  header += '\n';
+  std::string out(kMagic);
+  out += '\x01';
+  out += '\x00';
+  out += static_cast<char>(header.size() & 0xff);
+  out += static_cast<char>(header.size() >> 8);
+  out += header;
+  out.append(reinterpret_cast<const char*>(data.data()), data.size());
+  return out;
 }
 
 }  // namespace
@@ -236,8 +265,13 @@ Result<Tensor> parse_npy(std::string_view bytes, std::string_view tensor_name) {
   if (data.size() != start->data_bytes)
     return corrupt(fmt::format("{} needs {} bytes, the file holds {}", describe(tensor.spec), start->data_bytes, data.size()));
   tensor.data = Buffer::copy_of(std::as_bytes(std::span(data)));
-  if (start->big_endian) swap_bytes(tensor.data, number_bytes(tensor.spec.dtype));
-  if (start->fortran_order) tensor.data = in_c_order(tensor.data, tensor.spec.shape, element_bytes(tensor.spec.dtype));
+  const std::optional<NpyText>& text = start->text;
+  if (start->big_endian) swap_bytes(tensor.data, text ? text->unit_bytes : number_bytes(tensor.spec.dtype));
+  if (start->fortran_order)
+    tensor.data = in_c_order(tensor.data, tensor.spec.shape, text ? text->width() : element_bytes(tensor.spec.dtype));
+  if (text) {
+    TIDELINE_TRY(tensor.data, strings_from_npy(tensor.data.span(), *text));
+  }
   return tensor;
 }
 
@@ -254,6 +288,10 @@ Result<std::optional<TensorSpec>> npy_spec(std::string_view bytes) {
 }
 
 Result<std::string> write_npy(const TensorView& tensor) {
+  if (tensor.spec->dtype == DType::kString) {
+    TIDELINE_TRY(const NpyStrings strings, strings_to_npy(tensor));
+    return npy_file(strings.descr, tensor.spec->shape, std::as_bytes(std::span(strings.data)));
+  }
   std::string_view descr;
   for (const NumpyType& type : kNumpyTypes)
     if (type.dtype == tensor.spec->dtype) descr = type.descr;
@@ -263,21 +301,7 @@ Result<std::string> write_npy(const TensorView& tensor) {
   if (expected != tensor.bytes.size())
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[npy] {} needs {} bytes, got {}", describe(*tensor.spec), expected, tensor.bytes.size())};
-  std::string shape;
-  for (const std::int64_t dim : tensor.spec->shape) shape += fmt::format("{},", dim);
-  std::string header = fmt::format("{{'descr': '{}', 'fortran_order': False, 'shape': ({}), }}", descr, shape);
-  // The numbers start at a multiple of 64, and the header ends in a new line.
-  const std::size_t unpadded = kMagic.size() + 4 + header.size() + 1;
-  header.append((64 - unpadded % 64) % 64, ' ');
-  header += '\n';
-  std::string out(kMagic);
-  out += '\x01';
-  out += '\x00';
-  out += static_cast<char>(header.size() & 0xff);
-  out += static_cast<char>(header.size() >> 8);
-  out += header;
-  out.append(reinterpret_cast<const char*>(tensor.bytes.data()), tensor.bytes.size());
-  return out;
+  return npy_file(descr, tensor.spec->shape, tensor.bytes);
 }
 
 }  // namespace tideline

@@ -78,7 +78,7 @@ TEST(Npy, WhatIsNotSupportedSaysWhatToDo) {
     return tensor.error().message;
   };
   EXPECT_NE(message("'|O'", "False", "12345678").find("numbers"), std::string::npos);
-  EXPECT_NE(message("'<U4'", "False", "12345678").find("numbers"), std::string::npos);
+  EXPECT_NE(message("'<U0'", "False", "12345678").find("numbers"), std::string::npos);
   EXPECT_NE(message("[('a', '<f4')]", "False", "12345678").find("plain array"), std::string::npos);
   const TensorSpec bfloat{"x", DType::kBfloat16, {0}};
   EXPECT_FALSE(write_npy({&bfloat, {}}));

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "core/base/text.h"
+#include "core/tensor/strings.h"
 
 namespace tideline {
 namespace {
@@ -59,12 +60,8 @@ Status check_run_inputs(const Session& session, std::span<const TensorView> inpu
                    "[engine] input " + printable(declared[i].name) + " must be " + describe(declared[i]) + ", not " +
                        (inputs[i].spec == nullptr ? std::string("missing") : describe(*inputs[i].spec))};
     }
-    TIDELINE_TRY(const Bytes expected, byte_size(inputs[i].spec->dtype, inputs[i].spec->shape));
-    if (expected != inputs[i].bytes.size()) {
-      return Error{ErrorCode::kInvalidArgument, "[engine] input " + printable(declared[i].name) + " has " +
-                                                    std::to_string(inputs[i].bytes.size()) + " bytes, its shape needs " +
-                                                    std::to_string(expected)};
-    }
+    if (Status data = check_tensor_data(inputs[i]); !data)
+      return with_context(std::move(data).error(), "input " + printable(declared[i].name));
   }
   return {};
 }

@@ -7,6 +7,8 @@
 
 #include "core/base/text.h"
 #include "core/platform/host.h"
+#include "core/tensor/strings.h"
+#include "models/engine/sample_string.h"
 
 namespace tideline {
 namespace {
@@ -80,7 +82,7 @@ Result<std::vector<Model::KnownShape>> run_all(Engine& engine, const Model& mode
   TIDELINE_CHECK_OK(session->run(views, outputs, options));
   for (std::size_t i = 0; i < outputs.size(); ++i) {
     const RunOutput& output = outputs[i];
-    // Sequences, optionals and strings have no place in a cut: they stay without a shape.
+    // Sequences and optionals have no place in a cut: they stay without a shape.
     if (output.owner == nullptr) continue;
     shapes.push_back({output.spec.name, output.spec.dtype, session->outputs()[i].shape, output.spec.shape});
   }
@@ -103,13 +105,11 @@ std::string shape_option(const TensorSpec& spec) {
 Status check_input_types(const Model& model) {
   for (const TensorId id : model.graph().inputs) {
     const TensorSpec& spec = model.graph().tensor(id).spec;
-    if (element_bytes(spec.dtype) > 0) continue;
+    if (is_tensor_type(spec.dtype)) continue;
     return Error{ErrorCode::kUnsupported,
-                 "[engine] the model's input '" + printable(spec.name) + "' " +
-                     (spec.dtype == DType::kUndefined
-                          ? "is a sequence, a map, an optional value or a tensor of an unsupported type; only numeric and "
-                            "boolean tensors can be given"
-                          : "holds elements of type " + std::string(to_string(spec.dtype)) + ", which have no fixed size")};
+                 "[engine] the model's input '" + printable(spec.name) +
+                     "' is a sequence, a map, an optional value or a tensor of an unsupported type; only numeric, boolean and "
+                     "string tensors can be given"};
   }
   return {};
 }
@@ -137,6 +137,13 @@ Result<std::vector<Tensor>> seeded_inputs(const Model& model, std::uint64_t seed
     tensor.spec = model.graph().tensor(id).spec;
     if (is_left_out(tensor.spec.name)) {
       ++seed;
+      continue;
+    }
+    if (tensor.spec.dtype == DType::kString) {
+      TIDELINE_TRY(const std::size_t count, string_count(tensor.spec.shape));
+      const std::string sample = sample_string(model, id);
+      TIDELINE_TRY(tensor.data, pack_strings(std::vector<std::string_view>(count, sample)));
+      inputs.push_back(std::move(tensor));
       continue;
     }
     TIDELINE_TRY(const Bytes bytes, byte_size(tensor.spec.dtype, tensor.spec.shape));

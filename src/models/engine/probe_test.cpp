@@ -56,12 +56,11 @@ TEST(Probe, InputsThatNobodyCanGiveAreNamed) {
   test::add_value(graph->add_output(), "y", onnx::TensorProto::STRING, {2});
   test::add_node(graph, "Identity", {"words\x1b[31m"}, {"y"});
   Model strings = parse(proto.SerializeAsString());
-  EXPECT_EQ(probe_shapes(**engine, strings).error().message,
-            "[engine] the model's input 'words?[31m' holds elements of type string, which have no fixed size");
+  EXPECT_TRUE(probe_shapes(**engine, strings));
   auto* type = graph->mutable_input(0)->mutable_type()->mutable_sequence_type()->mutable_elem_type()->mutable_tensor_type();
   type->set_elem_type(onnx::TensorProto::FLOAT);
   Model sequence = parse(proto.SerializeAsString());
-  EXPECT_NE(probe_shapes(**engine, sequence).error().message.find("is a sequence"), std::string::npos);
+  EXPECT_NE(probe_shapes(**engine, sequence).error().message.find("'words?[31m' is a sequence"), std::string::npos);
 }
 
 // The branches of an If give tensors of other ranks: what one run measured must not bind the next one.

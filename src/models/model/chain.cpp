@@ -60,15 +60,10 @@ Status check_ends(const Graph& graph) {
   const auto check = [&](const std::vector<TensorId>& ids, std::string_view what) -> Status {
     for (const TensorId id : ids) {
       const GraphTensor& tensor = graph.tensor(id);
-      // Before its shape: what is no tensor of ours is not measured either.
-      if (tensor.spec.dtype != DType::kUndefined && element_bytes(tensor.spec.dtype) == 0)
-        return chain_error(ErrorCode::kUnsupported, fmt::format("{} '{}' holds elements of type {}, which have no fixed size{}",
-                                                                what, printable(tensor.spec.name), to_string(tensor.spec.dtype),
-                                                                ids.size() > 1 && what == kOutput ? kNameAnother : ""));
       if (!tensor.is_measured)
         return chain_error(ErrorCode::kUnsupported,
                            fmt::format("{} '{}' is a sequence, a map, an optional value or a tensor of an unsupported type; only "
-                                       "numeric and boolean tensors can be sent between nodes{}",
+                                       "numeric, boolean and string tensors can be sent between nodes{}",
                                        what, printable(tensor.spec.name), ids.size() > 1 && what == kOutput ? kNameAnother : ""));
     }
     return {};

@@ -270,20 +270,6 @@ TEST(Chain, SaysWhenWiderCutsGiveManyMoreBlocks) {
   EXPECT_FALSE(wider_cuts(diamond.model.graph(), diamond.chain, {.cut_width = 1}));
 }
 
-TEST(Chain, SaysThatStringsCannotTravel) {
-  onnx::ModelProto proto = empty_model();
-  add_input(proto, "x");
-  add_node(proto, "Relu", {"x"}, {"label"});
-  add_output(proto, "label", {1, 1}, onnx::TensorProto::STRING);
-  Model model = parse(proto).value();
-  // The engine's strings are not measured, as the probe does it.
-  ASSERT_TRUE(model.set_shapes({{"x", DType::kFloat32, {1, 4}, {1, 4}}}));
-  const auto chain = make_chain(model.graph(), model.sha256(), {});
-  ASSERT_FALSE(chain);
-  EXPECT_NE(chain.error().message.find("output 'label' holds elements of type string"), std::string::npos)
-      << chain.error().message;
-}
-
 TEST(Chain, ActivationsAreWhatIsAliveAtOnce) {
   const Cutting cutting = cut(diamond_model());
   EXPECT_EQ(cutting.chain.blocks[0].activation_bytes, 32u);

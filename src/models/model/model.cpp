@@ -10,6 +10,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/linked_file.h"
+#include "core/tensor/strings.h"
 #include "models/model/find_label.h"
 #include "models/model/fix_inputs.h"
 #include "models/model/flops.h"
@@ -162,6 +163,11 @@ Status apply_shapes(Model::Impl& impl, const std::vector<Model::KnownShape>& sha
     Bytes bytes = 0;
     if (element_bytes(shape.dtype) > 0) {
       TIDELINE_TRY(bytes, byte_size(shape.dtype, shape.measured));
+    } else if (shape.dtype == DType::kString) {
+      // Each request has its own lengths; plans count a word or a label.
+      constexpr Bytes kPlannedStringBytes = 32;
+      TIDELINE_TRY(const std::size_t count, string_count(shape.measured));
+      bytes = count * kPlannedStringBytes;
     }
     tensor.spec.dtype = shape.dtype;
     tensor.spec.shape = shape.declared;

@@ -8,6 +8,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/tensor/strings.h"
 #include "models/model/layout_anchor.h"
 #include "models/model/model_impl.h"
 #include "models/model/onnx_write.h"
@@ -333,7 +334,7 @@ Result<OnnxParts> onnx_parts(const Model& model, const Contents& contents, const
   const auto add_values = [&](const std::vector<TensorId>& ids, auto add) -> Status {
     for (const TensorId id : ids) {
       const TensorSpec& spec = source.tensor(id).spec;
-      if (element_bytes(spec.dtype) == 0)
+      if (!is_tensor_type(spec.dtype))
         return segment_error(ErrorCode::kUnsupported,
                              fmt::format("tensor '{}' holds elements of type {}, which have no fixed size", printable(spec.name),
                                          to_string(spec.dtype)));

@@ -5,6 +5,7 @@
 
 #include "core/base/json.h"
 #include "core/base/limits.h"
+#include "core/tensor/strings.h"
 
 namespace tideline {
 namespace {
@@ -46,7 +47,7 @@ Result<TensorSpec> read_spec(const json& value, const std::string& path) {
     return map.error("name", "is too long or has a NUL in it");
   TIDELINE_TRY(const std::string dtype, map.text("dtype"));
   spec.dtype = dtype_from(dtype);
-  if (element_bytes(spec.dtype) == 0) return map.error("dtype", "is not a type with elements of a fixed size");
+  if (!is_tensor_type(spec.dtype)) return map.error("dtype", "is not a type of tensor elements");
   TIDELINE_TRY(const json* shape, map.array("shape"));
   if (shape->size() > limits::kTensorRankMax) return map.error("shape", "has too many dimensions");
   if (*shape == json::array({kUnknownRank})) {

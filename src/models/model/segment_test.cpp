@@ -348,7 +348,7 @@ TEST(SegmentPackage, RefusesEveryDamage) {
            with("\"steps\":[]", "\"steps\":[7]"),
            with("\"steps\":[]", "\"stepz\":[]"),
            with("float32", "float33"),
-           with("float32", "string"),
+           with("float32", "undefined"),
            with("[1,-1]", "[1,-2]"),
            with("[1,-1]", "[18446744073709551615]"),
            with("[1,-1]", "[1.5]"),

@@ -10,6 +10,7 @@
 #include "core/base/limits.h"
 #include "models/output/output_steps.h"
 #include "net/client/stage_cache.h"
+#include "net/wire/string_tensors.h"
 
 namespace tideline {
 namespace {
@@ -32,6 +33,8 @@ bool fits(const TensorSpec& found, const TensorSpec& expected) {
 
 // Nodes of an earlier version answer what newer ones refuse.
 Status check_outputs(const std::optional<OutputKind>& answers, const std::vector<Tensor>& outputs) {
+  for (const Tensor& tensor : outputs)
+    if (const Status valid = check_tensor_data(view(tensor)); !valid) return Error{ErrorCode::kCorrupt, valid.error().message};
   if (!answers) return {};
   std::vector<TensorView> views;
   for (const Tensor& tensor : outputs) views.push_back(view(tensor));
@@ -112,9 +115,7 @@ Result<std::unique_ptr<ClusterClient::Ticket>> ClusterClient::start(const std::v
   if (plan.has_expiring_caches()) run.geometry = request.geometry != 0 ? request.geometry : geometry_among(inputs);
   std::vector<std::span<const std::byte>> payload;
   for (std::size_t i = 0; i < inputs.size(); ++i) {
-    TIDELINE_TRY(auto tensor, wire::wire_tensor(static_cast<std::uint16_t>(i), inputs[i].spec->dtype, inputs[i].spec->shape));
-    if (tensor.bytes != inputs[i].bytes.size())
-      return Error{ErrorCode::kInvalidArgument, "[client] an input's bytes do not fit its shape"};
+    TIDELINE_TRY(auto tensor, wire::raw_tensor(static_cast<std::uint16_t>(i), inputs[i]));
     run.tensors.push_back(std::move(tensor));
     payload.push_back(inputs[i].bytes);
   }

@@ -98,6 +98,10 @@ Error explain_old_steps(Error error) {
   if (error.message.find(fmt::format("{}:{}", kNoiseDomain, kNoiseOpType)) != std::string::npos &&
       error.message.find("not a registered") != std::string::npos)
     error.message += "; that node is too old for `noise` in model.yaml: update it";
+  if (error.message.find("is not a type with elements of a fixed size") != std::string::npos)
+    error.message += "; that node is too old for a model with string inputs or outputs: update it";
+  if (error.message.find("has a tensor whose size is not what its type and shape say") != std::string::npos)
+    error.message += "; if the model has string inputs or outputs, a node on its route is too old for them: update it";
   const bool is_about_steps =
       error.message.find("output steps:") != std::string::npos ||
       (error.message.find("[output] ") != std::string::npos && error.message.find(" read from ") != std::string::npos);

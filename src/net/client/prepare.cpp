@@ -7,9 +7,11 @@
 #include "core/codec/video.h"
 #include "models/model/segment.h"
 #include "net/client/client.h"
+#include "net/client/reach.h"
 #include "net/client/shared_results.h"
 #include "net/client/stage_cache.h"
 #include "net/wire/cache_rule.h"
+#include "net/wire/string_tensors.h"
 #include "planning/plan/program.h"
 
 namespace tideline {
@@ -77,6 +79,7 @@ class ClusterClient::Preparation {
     for (const GatedExit& exit : exits_) next_->endings.push_back(exit.chain->cuts.back().tensors);
     std::map<std::string, std::size_t> parts;
     const std::vector<Way> ways = ways_of(program);
+    TIDELINE_CHECK_OK(check_string_support(ways));
     for (const ProgramStage& stage : program.stages) {
       next_->roots.push_back(stage.from == ProgramStage::From::kAnswer ? next_->roots[stage.after] : stage.id);
       // lower() knows them all.
@@ -146,6 +149,22 @@ class ClusterClient::Preparation {
     for (Way& way : ways)
       if (way.via.size() > limits::kForwardHopsMax) way = client_.ways_[way.destination()];
     return ways;
+  }
+
+  // A node behind others does not show its capabilities; explain_old_steps() explains its refusal.
+  Status check_string_support(const std::vector<Way>& ways) {
+    const auto has_strings = [](const Cut& cut) {
+      return std::ranges::count(cut.tensors, DType::kString, &TensorSpec::dtype) > 0;
+    };
+    if (!has_strings(chain_.cuts.front()) && !has_strings(chain_.cuts.back())) return {};
+    for (const Way& way : ways)
+      TIDELINE_CHECK_OK(client_.reach(way, {kNoDeadline, cancel_}, [&](Peer& target, const Peer::Path& via) -> Status {
+        if (!via.empty() || target.knows(wire::kCapStrings)) return {};
+        return Error{ErrorCode::kUnsupported,
+                     fmt::format("[client] node '{}' is too old for a model with string inputs or outputs; update it",
+                                 client_.cluster_.nodes[way.destination()].name)};
+      }));
+    return {};
   }
 
   // Between the gates and behind the last of them.

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <cstring>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/tensor/strings.h"
 #include "net/kserve/datatype.h"
 #include "net/kserve/json_reader.h"
 #include "net/kserve/tensor_json.h"
@@ -60,7 +60,7 @@ Result<Buffer> decode_base64(std::string_view text) {
   std::uint32_t bits = 0, count = 0;
   for (const char c : text) {
     const std::size_t value = kAlphabet.find(c);
-    if (value == std::string_view::npos) return invalid("BYTES data in JSON must be base64");
+    if (value == std::string_view::npos) return invalid("a file in JSON must be base64");
     bits = bits << 6 | static_cast<std::uint32_t>(value);
     count += 6;
     if (count < 8) continue;
@@ -70,29 +70,10 @@ Result<Buffer> decode_base64(std::string_view text) {
   return bytes;
 }
 
-Status check_single_element(const TensorSpec& spec) {
-  if (std::ranges::all_of(spec.shape, [](std::int64_t dim) { return dim == 1; })) return {};
-  return invalid("a BYTES input must have exactly one element, an image file");
-}
-
-Result<Buffer> read_json_data(JsonReader& reader, const TensorSpec& spec) {
-  if (spec.dtype != DType::kString) return read_tensor_data(reader, spec);
-  TIDELINE_CHECK_OK(check_single_element(spec));
-  std::size_t depth = 0;
-  while (reader.take('[')) ++depth;
-  TIDELINE_TRY(const std::string text, reader.string());
-  for (; depth > 0; --depth)
-    if (!reader.take(']')) return reader.expected("']' after the only element");
-  return decode_base64(text);
-}
-
 Result<Buffer> read_binary_data(std::string_view bytes, const TensorSpec& spec) {
   if (spec.dtype == DType::kString) {
-    TIDELINE_CHECK_OK(check_single_element(spec));
-    std::uint32_t length = 0;
-    if (bytes.size() >= sizeof length) std::memcpy(&length, bytes.data(), sizeof length);
-    if (bytes.size() != sizeof length + length) return invalid("a BYTES element is a 4-byte length and exactly that many bytes");
-    return Buffer::copy_of(std::as_bytes(std::span(bytes.substr(sizeof length))));
+    TIDELINE_CHECK_OK(check_tensor_data({&spec, std::as_bytes(std::span(bytes))}));
+    return Buffer::copy_of(std::as_bytes(std::span(bytes)));
   }
   TIDELINE_TRY(const Bytes wanted, byte_size(spec.dtype, spec.shape));
   if (wanted != bytes.size())
@@ -106,8 +87,9 @@ Result<Buffer> read_binary_data(std::string_view bytes, const TensorSpec& spec) 
 // Reads one element of "inputs", whose keys may come in any order.
 class InputReader {
  public:
-  // Consumes its part of `binary`.
-  InputReader(JsonReader& reader, std::string_view& binary) : reader_(reader), binary_(binary) {}
+  // Consumes its part of `binary`, or adds its name to `json_inputs`.
+  InputReader(JsonReader& reader, std::string_view& binary, std::vector<std::string>& json_inputs)
+      : reader_(reader), binary_(binary), json_inputs_(json_inputs) {}
 
   Result<Tensor> read() {
     Status status = read_members(reader_, {"name", "shape", "datatype", "parameters", "data"},
@@ -140,7 +122,7 @@ class InputReader {
       });
     } else if (has_shape_ && spec.dtype != DType::kUndefined) {
       has_data_ = true;
-      TIDELINE_TRY(tensor_.data, read_json_data(reader_, spec));
+      TIDELINE_TRY(tensor_.data, read_tensor_data(reader_, spec));
     } else {
       has_data_ = true;
       deferred_data_ = reader_;
@@ -165,9 +147,12 @@ class InputReader {
     if (has_data_ && binary_size_) return invalid("it has both 'data' and 'binary_data_size'");
     if (!has_data_ && !binary_size_) return invalid("'data' is missing");
     if (deferred_data_) {
-      TIDELINE_TRY(tensor_.data, read_json_data(*deferred_data_, tensor_.spec));
+      TIDELINE_TRY(tensor_.data, read_tensor_data(*deferred_data_, tensor_.spec));
     }
-    if (!binary_size_) return {};
+    if (!binary_size_) {
+      json_inputs_.push_back(tensor_.spec.name);
+      return {};
+    }
     const auto size = static_cast<std::uint64_t>(*binary_size_);
     if (size > binary_.size())
       return invalid(fmt::format("binary_data_size is {}, but {} bytes are left after the JSON, whose length {} gives",
@@ -179,6 +164,7 @@ class InputReader {
 
   JsonReader& reader_;
   std::string_view& binary_;
+  std::vector<std::string>& json_inputs_;
   Tensor tensor_;
   bool has_name_ = false, has_shape_ = false, has_data_ = false;
   std::optional<JsonReader> deferred_data_;  // at data that came before its shape or type
@@ -266,7 +252,7 @@ Result<InferRequest> parse_infer_request(std::string_view body, std::string_view
       return {};
     }
     has_inputs = true;
-    return read_list(reader, key, request.inputs, [&] { return InputReader(reader, binary).read(); });
+    return read_list(reader, key, request.inputs, [&] { return InputReader(reader, binary, request.json_inputs).read(); });
   }));
   reader.peek();
   if (reader.remaining() > 0) return reader.expected("nothing more");
@@ -284,11 +270,24 @@ Result<InferRequest> raw_infer_request(std::string_view body, const std::vector<
     if (const auto step = byte_size(spec.dtype, spec.shape); step && *step > 0)
       *open = static_cast<std::int64_t>(body.size() / *step);
   }
-  Result<Buffer> data = read_binary_data(body, spec);
+  // As in Triton, the body is one string without its length.
+  if (spec.dtype == DType::kString) {
+    std::ranges::replace(spec.shape, kUnknownDim, 1);
+    if (std::ranges::count(spec.shape, 1) != std::ssize(spec.shape))
+      return invalid("a raw binary request needs a BYTES input of one element");
+  }
+  Result<Buffer> data = spec.dtype == DType::kString ? pack_strings({&body, 1}) : read_binary_data(body, spec);
   if (!data) return invalid(data.error().message);
   InferRequest request{.has_binary_outputs = true};
   request.inputs.push_back({std::move(spec), std::move(*data)});
   return request;
+}
+
+Result<Buffer> file_in(const Tensor& input, bool is_json) {
+  TIDELINE_TRY(const std::vector<std::string_view> elements, strings_of(view(input)));
+  if (elements.size() != 1)
+    return invalid(fmt::format("input '{}' must have exactly one element, an image or a WAV file", printable(input.spec.name)));
+  return is_json ? decode_base64(elements[0]) : Buffer::copy_of(std::as_bytes(std::span(elements[0])));
 }
 
 Result<std::vector<Tensor>> arrange_inputs(std::vector<Tensor> given, const std::vector<TensorSpec>& declared) {

@@ -25,8 +25,8 @@ struct RequestedOutput {
 
 struct InferRequest {
   std::optional<std::string> id = {};
-  // A BYTES input has DType::kString and exactly one element, whose bytes are its data. In JSON that element is base64.
-  std::vector<Tensor> inputs = {};
+  std::vector<Tensor> inputs = {};            // BYTES is DType::kString
+  std::vector<std::string> json_inputs = {};  // the names of those whose data came as JSON
   std::vector<RequestedOutput> outputs = {};  // empty: all
   bool has_binary_outputs = false;
   std::optional<Millis> timeout = {};
@@ -39,6 +39,9 @@ Result<InferRequest> parse_infer_request(std::string_view body, std::string_view
 
 // Triton's raw binary request, which has a header length of 0: the body is the only input, and all outputs are binary.
 Result<InferRequest> raw_infer_request(std::string_view body, const std::vector<TensorSpec>& declared);
+
+// The file in a BYTES input of one element, which is base64 if it came as JSON. kInvalidArgument for anything else.
+Result<Buffer> file_in(const Tensor& input, bool is_json);
 
 // `given` in the order of `declared`. kInvalidArgument names an input that is unknown, missing, or of another type or shape.
 Result<std::vector<Tensor>> arrange_inputs(std::vector<Tensor> given, const std::vector<TensorSpec>& declared);

@@ -79,7 +79,8 @@ http::Response infer_response(const Json& head, const std::vector<Tensor>& outpu
       binary_bytes = binary_bytes.value_or(0) + tensor.data.size();
     } else {
       body += R"("data":)";
-      append_tensor_data(view(tensor), body);
+      if (const std::size_t replaced = append_tensor_data(view(tensor), body); replaced > 0)
+        fmt::format_to(std::back_inserter(body), R"(,"parameters":{{"replaced_values":{}}})", replaced);
     }
     body += '}';
   }

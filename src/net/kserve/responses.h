@@ -29,8 +29,8 @@ http::Response model_metadata(const ModelDescription& model);
 // The same in the form of Triton's model configuration, which many of its clients read first.
 http::Response model_config(const ModelDescription& model);
 
-// `head`: the members in front of "outputs"; not empty. REQUIRES: the selected outputs have numeric or boolean types of the
-// protocol.
+// `head`: the members in front of "outputs"; not empty. REQUIRES: the selected outputs have types of the protocol, and
+// valid data.
 http::Response infer_response(const nlohmann::ordered_json& head, const std::vector<Tensor>& outputs,
                               const std::vector<SelectedOutput>& selected);
 

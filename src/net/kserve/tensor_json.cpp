@@ -9,12 +9,14 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <nlohmann/json.hpp>
 
 #include "core/base/check.h"
 #include "core/base/limits.h"
 #include "core/base/number.h"
 #include "core/base/text.h"
 #include "core/tensor/half.h"
+#include "core/tensor/strings.h"
 #include "net/kserve/datatype.h"
 
 namespace tideline::kserve {
@@ -100,23 +102,43 @@ bool parse_element(std::string_view token, T& value) {
   return true;
 }
 
-// Reads nested arrays into a buffer, and learns their dimensions.
-class DataReader {
+// Reads numbers or booleans into a buffer.
+class NumberReader {
  public:
-  DataReader(JsonReader& reader, const TensorSpec& spec, Buffer& data)
-      : reader_(reader),
-        spec_(spec),
-        next_(data.data()),
-        element_bytes_(element_bytes(spec.dtype)),
-        wanted_(data.size() / element_bytes_),
-        parse_(with_element_type(spec.dtype, []<typename T>(T) -> Parse {
+  NumberReader(DType dtype, Buffer& data)
+      : dtype_(dtype),
+        data_(data.data()),
+        element_bytes_(element_bytes(dtype)),
+        parse_(with_element_type(dtype, []<typename T>(T) -> Parse {
           return [](std::string_view token, std::byte* out) {
             T value{};
-            if (!parse_element(token, value)) return false;
+            // Only floats take NaN.
+            if (!parse_element(token, value) && !(token == "null" && parse_element("NaN", value))) return false;
             std::memcpy(out, &value, sizeof value);
             return true;
           };
         })) {}
+
+  Status operator()(JsonReader& reader, std::size_t index) const {
+    const JsonReader before = reader;
+    if (parse_(reader.token(), data_ + index * element_bytes_)) return {};
+    return before.expected(fmt::format("a value of type {}", datatype_name(dtype_)));
+  }
+
+ private:
+  using Parse = bool (*)(std::string_view token, std::byte* out);
+  const DType dtype_;
+  std::byte* const data_;
+  const std::size_t element_bytes_;
+  const Parse parse_;
+};
+
+// Reads nested arrays, and learns their dimensions. `read_element` takes the reader and the element's index.
+template <typename ReadElement>
+class DataReader {
+ public:
+  DataReader(JsonReader& reader, const TensorSpec& spec, std::size_t wanted, ReadElement read_element)
+      : reader_(reader), spec_(spec), wanted_(wanted), read_element_(std::move(read_element)) {}
 
   Status read() {
     TIDELINE_CHECK_OK(reader_.peek() == '[' || !spec_.shape.empty() ? read_array(0) : read_value());
@@ -132,10 +154,8 @@ class DataReader {
   }
 
  private:
-  using Parse = bool (*)(std::string_view token, std::byte* out);
-
   Status read_array(std::size_t depth) {
-    if (depth == limits::kTensorRankMax) return reader_.expected("a number, since a tensor has no more dimensions");
+    if (depth == limits::kTensorRankMax) return reader_.expected("a value, since a tensor has no more dimensions");
     if (!reader_.take('[')) return reader_.expected("an array");
     if (depth == dims_.size()) dims_.push_back(kUnknownDim);
     // The first array at each depth decides whether it holds values or arrays.
@@ -154,33 +174,27 @@ class DataReader {
     return {};
   }
 
-  Status read_value() {
-    const JsonReader before = reader_;
-    const std::string_view token = reader_.token();
-    // Surplus values are only counted.
-    const bool is_valid = count_ < wanted_ ? parse_(token, next_ + count_ * element_bytes_) : !token.empty();
-    ++count_;
-    return is_valid ? Status() : before.expected(fmt::format("a value of type {}", datatype_name(spec_.dtype)));
-  }
+  // Surplus values are only counted.
+  Status read_value() { return count_++ < wanted_ ? read_element_(reader_, count_ - 1) : reader_.skip(); }
 
   JsonReader& reader_;
   const TensorSpec& spec_;
-  std::byte* const next_;
-  const std::size_t element_bytes_;
   const std::size_t wanted_;
-  const Parse parse_;
+  const ReadElement read_element_;
   std::size_t count_ = 0;
   std::vector<std::int64_t> dims_;  // by depth; kUnknownDim until the first array at that depth has ended
 };
 
+// False if the value was replaced.
 template <typename T>
-void append_element(T value, std::string& out) {
+bool append_element(T value, std::string& out) {
   if constexpr (std::is_same_v<T, Bool>) {
     out += value == Bool{0} ? "false" : "true";
+    return true;
   } else if constexpr (std::is_same_v<T, Float16>) {
-    append_element(float_from_float16(static_cast<std::uint16_t>(value)), out);
+    return append_element(float_from_float16(static_cast<std::uint16_t>(value)), out);
   } else if constexpr (std::is_same_v<T, Bfloat16>) {
-    append_element(float_from_bfloat16(static_cast<std::uint16_t>(value)), out);
+    return append_element(float_from_bfloat16(static_cast<std::uint16_t>(value)), out);
   } else {
     std::array<char, 32> digits{};
     const std::string_view text(digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), value).ptr);
@@ -188,8 +202,10 @@ void append_element(T value, std::string& out) {
       out += std::isfinite(value) ? text : "null";
       // Clients would read an integer, which has no negative zero and may overflow.
       if (std::isfinite(value) && text.find_first_of(".e") == std::string_view::npos) out += ".0";
+      return std::isfinite(value);
     } else {
       out += text;
+      return true;
     }
   }
 }
@@ -197,26 +213,50 @@ void append_element(T value, std::string& out) {
 }  // namespace
 
 Result<Buffer> read_tensor_data(JsonReader& reader, const TensorSpec& spec) {
-  TIDELINE_TRY(const Bytes bytes, byte_size(spec.dtype, spec.shape));
+  const bool is_text = spec.dtype == DType::kString;
+  TIDELINE_TRY(const Bytes bytes, least_byte_size(spec.dtype, spec.shape));
+  const std::size_t count = bytes / (is_text ? kStringLengthBytes : element_bytes(spec.dtype));
   // A value takes at least a digit and a separator.
-  if (const Bytes count = bytes / element_bytes(spec.dtype); count > reader.remaining() / 2)
+  if (count > reader.remaining() / 2)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("shape [{}] needs {} values, but data has fewer", fmt::join(spec.shape, ","), count)};
+  if (is_text) {
+    std::string strings;
+    const auto read_string = [&strings](JsonReader& from, std::size_t /*index*/) -> Status {
+      TIDELINE_TRY(const std::string element, from.string());
+      return append_string(strings, element);
+    };
+    TIDELINE_CHECK_OK(DataReader(reader, spec, count, read_string).read());
+    return Buffer::copy_of(std::as_bytes(std::span(strings)));
+  }
   Buffer data(bytes);
-  TIDELINE_CHECK_OK(DataReader(reader, spec, data).read());
+  TIDELINE_CHECK_OK(DataReader(reader, spec, count, NumberReader(spec.dtype, data)).read());
   return data;
 }
 
-void append_tensor_data(const TensorView& tensor, std::string& out) {
+std::size_t append_tensor_data(const TensorView& tensor, std::string& out) {
+  std::size_t replaced = 0;
+  if (tensor.spec->dtype == DType::kString) {
+    const std::vector<std::string_view> strings = strings_of(tensor).value();
+    out += '[';
+    for (const std::string_view& element : strings) {
+      if (&element != strings.data()) out += ',';
+      if (!is_utf8(element)) ++replaced;
+      out += nlohmann::json(valid_utf8(element)).dump();
+    }
+    out += ']';
+    return replaced;
+  }
   out += '[';
   with_element_type(tensor.spec->dtype, [&]<typename T>(T value) {
     for (std::size_t at = 0; at + sizeof value <= tensor.bytes.size(); at += sizeof value) {
       if (at > 0) out += ',';
       std::memcpy(&value, tensor.bytes.data() + at, sizeof value);
-      append_element(value, out);
+      if (!append_element(value, out)) ++replaced;
     }
   });
   out += ']';
+  return replaced;
 }
 
 }  // namespace tideline::kserve

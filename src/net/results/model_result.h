@@ -73,6 +73,7 @@ struct OutputArrays {
   struct Array {
     TensorSpec spec = {};
     std::variant<std::monostate, std::vector<float>, std::vector<std::int64_t>> values = {};  // of small arrays only
+    std::optional<std::vector<std::string>> strings = {};  // the same, of a string tensor; UTF-8
   };
   std::vector<Array> arrays = {};
   std::vector<NamedValue> named = {};

@@ -78,8 +78,9 @@ Json json_of(const Classes& classes) {
 Json json_of(const OutputArrays& outputs) {
   Json json = Json::object();
   Json& list = json["outputs"] = Json::array();
-  for (const auto& [spec, values] : outputs.arrays) {
+  for (const auto& [spec, values, strings] : outputs.arrays) {
     Json& output = list.emplace_back(Json{{"name", spec.name}, {"type", to_string(spec.dtype)}, {"shape", spec.shape}});
+    if (strings) output["values"] = *strings;
     if (const auto* integers = std::get_if<std::vector<std::int64_t>>(&values)) output["values"] = *integers;
     if (const auto* floats = std::get_if<std::vector<float>>(&values)) {
       Json& numbers = output["values"] = Json::array();

@@ -7,6 +7,7 @@
 #include <type_traits>
 
 #include "core/base/cache_rules.h"
+#include "core/tensor/strings.h"
 #include "net/wire/cache_rule.h"
 #include "net/wire/codec.h"
 #include "net/wire/messages.h"
@@ -333,6 +334,13 @@ void visit_tensors(Codec& codec, Ref<Codec, std::vector<WireTensor>> tensors) {
     if constexpr (Codec::kReading) tensor.shape.resize(rank <= limits::kTensorRankMax ? rank : 0);
     for (auto& dimension : tensor.shape) c.number(dimension);
     c.number(tensor.bytes);
+    if (tensor.dtype == DType::kString) {
+      const auto least = least_byte_size(tensor.dtype, tensor.shape);
+      c.require(
+          least && *least <= tensor.bytes && tensor.bytes <= limits::kFramePayloadBytesMax && tensor.encoding == Encoding::kRaw,
+          "has strings that are encoded, or whose size does not fit their shape");
+      return;
+    }
     const auto expected = byte_size(tensor.dtype, tensor.shape);
     const bool fits =
         expected && (tensor.encoding == Encoding::kRaw ? *expected == tensor.bytes

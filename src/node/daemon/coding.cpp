@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "net/wire/string_tensors.h"
+
 namespace tideline {
 namespace {
 
@@ -52,7 +54,8 @@ Status decode_tensors(const Codec& codec, const std::vector<bool>& which, Buffer
 
 Status encode_tensors(const Codec& codec, BufferPool& buffers, TensorSet& tensors) {
   for (std::size_t i = 0; i < tensors.size(); ++i)
-    if (tensors.about[i].encoding == wire::Encoding::kRaw) TIDELINE_CHECK_OK(encode_one(codec, buffers, tensors, i));
+    if (tensors.about[i].encoding == wire::Encoding::kRaw && tensors.about[i].spec.dtype != DType::kString)
+      TIDELINE_CHECK_OK(encode_one(codec, buffers, tensors, i));
   return {};
 }
 
@@ -62,7 +65,7 @@ Result<std::vector<wire::WireTensor>> announce(const TensorSet& tensors) {
     const TensorSpec& spec = tensors.about[i].spec;
     const auto index = static_cast<std::uint16_t>(i);
     TIDELINE_TRY(auto tensor, tensors.about[i].encoding == wire::Encoding::kRaw
-                                  ? wire::wire_tensor(index, spec.dtype, spec.shape)
+                                  ? wire::raw_tensor(index, {&spec, tensors.bytes[i]})
                                   : wire::coded_tensor(index, spec.dtype, spec.shape, tensors.bytes[i].size()));
     list.push_back(std::move(tensor));
   }
@@ -72,8 +75,10 @@ Result<std::vector<wire::WireTensor>> announce(const TensorSet& tensors) {
 std::uint64_t decoded_bytes(const std::vector<wire::WireTensor>& tensors) {
   std::uint64_t sum = 0;
   // Each was checked when the frame was decoded.
-  for (const wire::WireTensor& tensor : tensors)
-    if (const auto bytes = byte_size(tensor.dtype, tensor.shape)) sum += *bytes;
+  for (const wire::WireTensor& tensor : tensors) {
+    const auto bytes = byte_size(tensor.dtype, tensor.shape);
+    sum += bytes ? *bytes : tensor.bytes;
+  }
   return sum;
 }
 

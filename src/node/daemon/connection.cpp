@@ -16,6 +16,8 @@
 #include "net/transport/silence.h"
 #include "net/trust/names.h"
 #include "net/wire/stream_cursor.h"
+#include "net/wire/string_tensors.h"
+#include "net/wire/zone_stays.h"
 #include "node/daemon/coding.h"
 #include "node/daemon/host_health.h"
 
@@ -146,6 +148,7 @@ Status NodeConnection::greet() {
                          wire::kCapStreamFallback | wire::kCapStreamVisits | wire::kCapStreamEveryFrame;
   ours.capabilities |= wire::kCapResultTypes;
   ours.role = wire::Role::kNode;
+  ours.capabilities |= wire::kCapStrings | (core_.options.streams != nullptr ? wire::kCapZoneStays : 0);
   ours.kind = hello_.kind;
   ours.session = hello_.session;
   ours.name = core_.options.name;

@@ -80,7 +80,8 @@ std::shared_ptr<Stage> Stage::make_gated(const wire::ProgramStage& program, std:
 Status Stage::accepts(const wire::WireTensor& tensor) const {
   if (tensor.index >= program_.inputs.size())
     return Error{ErrorCode::kCorrupt, "[node] a request names a tensor that its stage does not have"};
-  const auto expected = program_.codec_in.is_raw() ? wire::Encoding::kRaw : wire::Encoding::kCoded;
+  const auto expected =
+      program_.codec_in.is_raw() || tensor.dtype == DType::kString ? wire::Encoding::kRaw : wire::Encoding::kCoded;
   if (tensor.encoding != expected)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[node] a tensor arrived {}, but the plan expects {}",

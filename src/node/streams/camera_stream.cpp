@@ -13,6 +13,7 @@
 #include "core/codec/video.h"
 #include "core/endpoints/camera_limits.h"
 #include "core/tensor/lists.h"
+#include "net/wire/string_tensors.h"
 #include "node/daemon/streams.h"
 #include "node/streams/moment_source.h"
 #include "runtime/camera/picture_head.h"
@@ -92,7 +93,7 @@ Result<KeptAnswer> keep(const RunAnswer& result, const std::string& picture, wir
   payload.reserve(bytes);
   for (const Tensor& output : result.outputs) {
     const auto index = static_cast<std::uint16_t>(answer.tensors.size());
-    TIDELINE_TRY(wire::WireTensor tensor, wire::wire_tensor(index, output.spec.dtype, output.spec.shape));
+    TIDELINE_TRY(wire::WireTensor tensor, wire::raw_tensor(index, view(output)));
     answer.tensors.push_back(std::move(tensor));
     payload.append(reinterpret_cast<const char*>(output.data.data()), output.data.size());
   }

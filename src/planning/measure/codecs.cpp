@@ -130,6 +130,12 @@ Result<Millis> time_of(bool of_processor, Work work) {
 Result<Coded> code(const Codec& codec, const std::vector<const Tensor*>& tensors, bool of_processor) {
   Coded coded;
   for (const Tensor* tensor : tensors) {
+    // Strings travel raw.
+    if (tensor->spec.dtype == DType::kString) {
+      coded.bytes += tensor->data.size();
+      coded.tensors.push_back({tensor->spec, Buffer::copy_of(tensor->data.span())});
+      continue;
+    }
     TIDELINE_TRY(const std::size_t room, encoded_bytes_max(tensor->spec.dtype, tensor->spec.shape));
     TIDELINE_TRY(const std::size_t scratch_size, scratch_bytes(codec, tensor->spec.dtype, tensor->spec.shape));
     Buffer encoded(room);
@@ -284,7 +290,7 @@ class Measurement {
     if (codec.scheme != Scheme::kFloat16 && carries_class_ids(cut)) return kUnusable;
     std::vector<Tensor> coded;
     for (const Tensor* tensor : tensors) {
-      TIDELINE_TRY(Tensor decoded, round_trip(codec, view(*tensor)));
+      TIDELINE_TRY(Tensor decoded, tensor->spec.dtype == DType::kString ? copy_of(*tensor) : round_trip(codec, view(*tensor)));
       coded.push_back(std::move(decoded));
     }
     const auto is_empty = [](const Tensor* tensor) { return tensor->spec.dtype == DType::kFloat32 && tensor->data.empty(); };
@@ -363,6 +369,7 @@ double AnswerDifference::rms() const {
 
 AnswerDifference answer_difference(const Tensor& reference, const Tensor& answer) {
   if (reference.spec.dtype != answer.spec.dtype || reference.spec.shape != answer.spec.shape) return kUnusable;
+  if (reference.spec.dtype == DType::kString && !std::ranges::equal(reference.data.span(), answer.data.span())) return kUnusable;
   const std::size_t element = element_bytes(reference.spec.dtype);
   const std::size_t count = element == 0 ? 0 : reference.data.size() / element;
   AnswerDifference difference;

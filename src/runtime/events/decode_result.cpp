@@ -7,6 +7,7 @@
 
 #include "core/base/limits.h"
 #include "core/image/image.h"
+#include "core/tensor/strings.h"
 #include "models/input/picture_batch.h"
 #include "models/output/boxes.h"
 #include "models/output/output_steps.h"
@@ -23,6 +24,16 @@ std::vector<T> values_of(const TensorView& tensor) {
   std::vector<T> values(tensor.bytes.size() / sizeof(T));
   if (!values.empty()) std::memcpy(static_cast<void*>(values.data()), tensor.bytes.data(), values.size() * sizeof(T));
   return values;
+}
+
+std::optional<std::vector<std::string>> few_strings_of(const TensorView& tensor) {
+  constexpr std::size_t kStringBytesMax = 64'000;
+  if (tensor.bytes.size() > kStringBytesMax) return std::nullopt;
+  const auto elements = strings_of(tensor);
+  if (!elements || elements->size() > kArrayValuesMax) return std::nullopt;
+  std::vector<std::string> strings;
+  for (const std::string_view element : *elements) strings.push_back(valid_utf8(element));
+  return strings;
 }
 
 // In the image and not beyond its edges; unchanged where there is no image.
@@ -175,6 +186,7 @@ class ResultDecoder {
     for (const TensorView& output : outputs_) {
       OutputArrays::Array& array = result.arrays.emplace_back();
       array.spec = *output.spec;
+      if (array.spec.dtype == DType::kString) array.strings = few_strings_of(output);
       if (array.spec.dtype == DType::kFloat32 && output.bytes.size() <= kArrayValuesMax * sizeof(float))
         array.values = values_of<float>(output);
       if (array.spec.dtype == DType::kInt64 && output.bytes.size() <= kArrayValuesMax * sizeof(std::int64_t))

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
+#include "core/tensor/strings.h"
 #include "models/model/segment.h"
 
 namespace tideline {
@@ -44,11 +45,12 @@ class LocalExecutor final : public BlockingExecutor {
     for (const TensorSpec& spec : outputs) {
       const auto made = position_by_name(session_->outputs(), spec.name);
       const auto position = made ? made : position_by_name(inputs, spec.name);
-      if (!position || (made && element_bytes(session_->outputs()[*made].dtype) == 0))
-        return Error{ErrorCode::kUnsupported,
-                     fmt::format("[runtime] the model's output '{}' is not a numeric or boolean tensor; select the others with "
-                                 "output.tensors in model.yaml",
-                                 printable(spec.name))};
+      if (!position || (made && !is_tensor_type(session_->outputs()[*made].dtype)))
+        return Error{
+            ErrorCode::kUnsupported,
+            fmt::format("[runtime] the model's output '{}' is not a numeric, boolean or string tensor; select the others "
+                        "with output.tensors in model.yaml",
+                        printable(spec.name))};
       results_.push_back({spec.name, made.has_value(), *position});
     }
     return {};

@@ -44,7 +44,8 @@ function linesOf(answer) {
   const found = seen.boxes ?? seen.pictures?.flatMap((picture) => picture.boxes) ?? seen.classes ?? seen.rows?.flat();
   if (!found)
     return (seen.outputs ?? []).map((output) => {
-      const values = output.values?.map((value) => (value === null ? 'none' : Number(value.toPrecision(3)))).join(', ');
+      const values = output.values?.map((value) => (typeof value === 'number' ? Number(value.toPrecision(3)) : (value ?? 'none')))
+        .join(', ');
       return `${output.name}: ${values ?? `${output.type} ${output.shape.join(' x ')}`}`;
     });
   if (found.length === 0) return ['nothing'];

@@ -35,7 +35,7 @@
  * @typedef {{time_ms: number, text: string}} SiteEvent
  * @typedef {{label?: string, class?: number, score?: number | null, x1?: number | null, y1?: number | null, x2?: number | null,
  *   y2?: number | null, corners?: [number | null, number | null][], text?: string, zones?: string[], then?: Seen}} Found
- * @typedef {{name: string, type: string, shape: number[], values?: (number | null)[]}} Output
+ * @typedef {{name: string, type: string, shape: number[], values?: (number | string | null)[]}} Output
  * @typedef {object} Seen
  * @property {Found[]} [boxes]
  * @property {Found[]} [classes]

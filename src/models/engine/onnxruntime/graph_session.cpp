@@ -5,7 +5,9 @@
 
 #include "core/base/guard.h"
 #include "core/base/limits.h"
+#include "core/tensor/strings.h"
 #include "models/engine/binary/rewrite.h"
+#include "models/engine/onnxruntime/default_locale.h"
 #include "models/engine/onnxruntime/kernel_profile.h"
 #include "models/engine/onnxruntime/noise_operator.h"
 #include "models/engine/onnxruntime/safe_names.h"
@@ -67,6 +69,26 @@ bool overlap(std::span<const std::byte> a, std::span<const std::byte> b) {
   return !a.empty() && !b.empty() && before(a.data(), b.data() + b.size()) && before(b.data(), a.data() + a.size());
 }
 
+// REQUIRES: check_run_inputs() has passed.
+Ort::Value string_value(const TensorView& input) {
+  const Ort::AllocatorWithDefaultOptions allocator;
+  Ort::Value value = Ort::Value::CreateTensor(allocator, input.spec->shape.data(), input.spec->shape.size(),
+                                              ONNX_TENSOR_ELEMENT_DATA_TYPE_STRING);
+  const std::vector<std::string_view> strings = strings_of(input).value();
+  for (std::size_t i = 0; i < strings.size(); ++i)
+    std::ranges::copy(strings[i], value.GetResizedStringTensorElementBuffer(i, strings[i].size()));
+  return value;
+}
+
+Status take_strings(const Ort::Value& made, RunOutput& output) {
+  TIDELINE_TRY(const std::size_t count, string_count(output.spec.shape));
+  auto data = std::make_shared<std::string>();
+  for (std::size_t i = 0; i < count; ++i) TIDELINE_CHECK_OK(append_string(*data, made.GetStringTensorElement(i)));
+  output.bytes = std::as_bytes(std::span(*data));
+  output.owner = std::move(data);
+  return {};
+}
+
 }  // namespace
 
 GraphSession::~GraphSession() {
@@ -116,6 +138,8 @@ Result<std::unique_ptr<GraphSession>> GraphSession::load(std::shared_ptr<Environ
 }
 
 void GraphSession::create(std::string_view onnx, const Ort::SessionOptions& ort_options) {
+  const std::optional<std::string> localized = with_available_locale(onnx);
+  if (localized) onnx = *localized;
   std::string renamed;
   if (onnx::ModelProto model;
       profile_folder_ && model.ParseFromArray(onnx.data(), static_cast<int>(onnx.size())) && has_unsafe_names(model)) {
@@ -173,10 +197,7 @@ Status GraphSession::run(std::span<const TensorView> inputs, std::span<RunOutput
         report_exception("cancelling the engine");
       }
     });
-    const Status status = guard("running", [&]() -> Status {
-      run_checked(inputs, outputs, run_options);
-      return {};
-    });
+    const Status status = guard("running", [&] { return run_checked(inputs, outputs, run_options); });
     reason = watch.finish();
     return status;
   });
@@ -185,11 +206,15 @@ Status GraphSession::run(std::span<const TensorView> inputs, std::span<RunOutput
   return done;
 }
 
-void GraphSession::run_checked(std::span<const TensorView> inputs, std::span<RunOutput> outputs,
-                               const Ort::RunOptions& run_options) {
+Status GraphSession::run_checked(std::span<const TensorView> inputs, std::span<RunOutput> outputs,
+                                 const Ort::RunOptions& run_options) {
   std::vector<Ort::Value> values;
   values.reserve(inputs.size());
   for (const TensorView& input : inputs) {
+    if (input.spec->dtype == DType::kString) {
+      values.push_back(string_value(input));
+      continue;
+    }
     // The engine only reads its inputs; its interface does not say so. Empty tensors need an address all the same.
     static std::byte nothing{};
     std::byte* data = input.bytes.empty() ? &nothing : const_cast<std::byte*>(input.bytes.data());
@@ -228,28 +253,33 @@ void GraphSession::run_checked(std::span<const TensorView> inputs, std::span<Run
       // What was made in the place that was given has its type and shape, or the run has failed.
       output.bytes = output.buffer;
     } else if (output_is_tensor_[i]) {
-      take(inputs, std::move(results[source.index]), output);
+      TIDELINE_CHECK_OK(take(inputs, std::move(results[source.index]), output));
     }
   }
+  return {};
 }
 
-void GraphSession::take(std::span<const TensorView> inputs, Ort::Value made, RunOutput& output) const {
-  if (!made.IsTensor() || spec_of({}, made.GetTypeInfo()).dtype == DType::kString) return;
+Status GraphSession::take(std::span<const TensorView> inputs, Ort::Value made, RunOutput& output) const {
+  if (!made.IsTensor()) return {};
   const auto info = made.GetTensorTypeAndShapeInfo();
   output.spec.dtype = dtype_of(info.GetElementType());
   output.spec.shape = info.GetShape();
+  if (output.spec.dtype == DType::kString) return take_strings(made, output);
   const auto bytes = byte_size(output.spec.dtype, output.spec.shape);
-  if (!bytes) return;
+  if (!bytes) return {};
   const std::span<const std::byte> data(static_cast<const std::byte*>(made.GetTensorRawData()), *bytes);
   // A view of an input lasts as long as the caller's memory, and the answer must last longer.
-  if (std::any_of(inputs.begin(), inputs.end(), [&](const TensorView& input) { return overlap(data, input.bytes); }))
-    return copy_to(output, data);
+  if (std::any_of(inputs.begin(), inputs.end(), [&](const TensorView& input) { return overlap(data, input.bytes); })) {
+    copy_to(output, data);
+    return {};
+  }
   struct Lent {
     std::shared_ptr<Environment> environment;
     Ort::Value value;
   };
   output.bytes = data;
   output.owner = std::make_shared<Lent>(Lent{environment_, std::move(made)});
+  return {};
 }
 
 Result<std::vector<KernelTime>> GraphSession::kernel_times() {

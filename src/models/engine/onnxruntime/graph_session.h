@@ -32,9 +32,9 @@ class GraphSession final : public Session {
   }
   void create(std::string_view onnx, const Ort::SessionOptions& ort_options);
   void read_specs();
-  void run_checked(std::span<const TensorView> inputs, std::span<RunOutput> outputs, const Ort::RunOptions& run_options);
+  Status run_checked(std::span<const TensorView> inputs, std::span<RunOutput> outputs, const Ort::RunOptions& run_options);
   // Gives `output` what the engine has made in memory of its own.
-  void take(std::span<const TensorView> inputs, Ort::Value made, RunOutput& output) const;
+  Status take(std::span<const TensorView> inputs, Ort::Value made, RunOutput& output) const;
 
   std::shared_ptr<Environment> environment_;
   std::vector<TensorSpec> inputs_;
