@@ -10,8 +10,8 @@
 
 #include "../tideline/output.h"
 #include "../tideline/signals.h"
-#include "core/version/version.h"
 #include "core/platform/open_files.h"
+#include "core/version/version.h"
 #include "train_commands.h"
 
 namespace tideline::app {

@@ -7,8 +7,8 @@
 
 #include "commands.h"
 #include "completion.h"
-#include "core/version/version.h"
 #include "core/platform/open_files.h"
+#include "core/version/version.h"
 #include "output.h"
 #include "signals.h"
 #include "usage_secrets.h"

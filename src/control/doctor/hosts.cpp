@@ -10,9 +10,12 @@
 #include "control/doctor/checks.h"
 #include "core/base/text.h"
 #include "core/version/version.h"
+#include "net/wire/cache_rule.h"
 #include "net/wire/private_messages.h"
 #include "net/wire/stream_cursor.h"
 #include "net/wire/stream_messages.h"
+#include "net/wire/string_tensors.h"
+#include "net/wire/zone_stays.h"
 
 namespace tideline::doctor {
 namespace {
@@ -29,7 +32,11 @@ struct Feature {
   bool is_of_cameras = false;  // only a node that keeps streams announces it
 };
 // One capability stands for all that came with it. The newest first.
-constexpr auto kFeatures = std::to_array<Feature>({{wire::kCapPrivate, "noise and private inference"},
+constexpr auto kFeatures = std::to_array<Feature>({{wire::kCapStrings, "string tensors"},
+                                                   {wire::kCapResultTypes, "caches that compare magnitudes"},
+                                                   {wire::kCapZoneStays, "a minimum stay in zones", true},
+                                                   {wire::kCapStreamEveryFrame, "`drop: none` for video files", true},
+                                                   {wire::kCapPrivate, "noise and private inference"},
                                                    {wire::kCapSharedCaches, "shared caches"},
                                                    {wire::kCapStreamVisits, "zones, series and sound", true},
                                                    {wire::kCapStreamVariants, "variants on its cameras"},

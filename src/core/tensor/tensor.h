@@ -25,7 +25,7 @@ enum class DType : std::uint8_t {
   kInt16 = 5,
   kInt32 = 6,
   kInt64 = 7,
-  kString = 8,  // has no fixed size: cannot cross a cut
+  kString = 8,  // has no fixed size (strings.h): only at the inputs and outputs of a model
   kBool = 9,
   kFloat16 = 10,
   kFloat64 = 11,
@@ -66,7 +66,7 @@ Result<Bytes> byte_size(DType dtype, std::span<const std::int64_t> shape);
 
 struct Tensor {
   TensorSpec spec;
-  Buffer data;  // byte_size(spec) bytes
+  Buffer data;  // byte_size(spec) bytes; strings: see strings.h
 };
 
 // What somebody else owns.

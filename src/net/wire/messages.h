@@ -461,6 +461,7 @@ struct WireTensor {
   Encoding encoding = Encoding::kRaw;
   std::vector<std::int64_t> shape;  // no unknown dimension
   // Of its payload; for kRaw what byte_size() says, for kCoded at most that and the encoded form's head.
+  // Strings have their own length.
   std::uint64_t bytes = 0;
   bool operator==(const WireTensor&) const = default;
 };
