@@ -11,6 +11,7 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -111,6 +112,17 @@ TEST(Process, LinesEndsAndErrors) {
   EXPECT_EQ(started->read_line(soon(), never).error().code, ErrorCode::kDisconnected);
   EXPECT_EQ(to_string(started->wait(soon()).value()), "exit code 3");
   EXPECT_EQ(Process::start({.words = {"no-such-program-here"}}).error().code, ErrorCode::kNotFound);
+}
+
+TEST(Process, InheritsFilesButNoSockets) {
+  const Descriptor file(::open("/dev/null", O_RDONLY)), socket(::socket(AF_UNIX, SOCK_STREAM, 0));
+  ASSERT_TRUE(file && socket);
+  const auto inherits = [](const Descriptor& descriptor) {
+    auto test = Process::start({.words = {"test", "-e", "/proc/self/fd/" + std::to_string(descriptor.get())}});
+    return test->wait(soon()).value().exit_code == 0;
+  };
+  EXPECT_TRUE(inherits(file));
+  EXPECT_FALSE(inherits(socket));
 }
 
 TEST(Process, ReadsWhatItIsHanded) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <charconv>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
@@ -16,6 +17,7 @@
 #include <poll.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -129,6 +131,23 @@ void close_from(int first) {
     if (each >= first) ::close(each);
 }
 
+// In the child, without allocating. Libraries such as libmosquitto open sockets without close-on-exec, and a child that outlives
+// its parent would keep their connections open. Inherited files and pipes stay, since an argument may name one as /dev/fd/N.
+void close_sockets_on_exec() {
+  const Descriptor folder(::open("/proc/self/fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  alignas(dirent64) std::array<char, 4096> entries{};
+  for (ssize_t size = 0; (size = ::getdents64(folder.get(), entries.data(), entries.size() - sizeof(dirent64))) > 0;) {
+    for (const char* at = entries.data(); at < entries.data() + size;) {
+      const auto* const entry = reinterpret_cast<const dirent64*>(at);
+      at += entry->d_reclen;
+      int each = 0;
+      (void)std::from_chars(entry->d_name, at, each);
+      struct stat facts {};
+      if (each > STDERR_FILENO && ::fstat(each, &facts) == 0 && S_ISSOCK(facts.st_mode)) ::fcntl(each, F_SETFD, FD_CLOEXEC);
+    }
+  }
+}
+
 int poll_ms(SteadyTime deadline) {
   const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
   return static_cast<int>(std::clamp<std::int64_t>(left.count(), 0, kTick.count()));
@@ -173,6 +192,7 @@ Result<std::pair<pid_t, Pipe>> start_with(const std::vector<std::string>& words,
   const Place place{input.get(), output.write.get(), join_errors ? output.write.get() : errors.get(), own_group, ::getpid()};
   TIDELINE_TRY(const pid_t child, fork_into([&] {
                  if (!settle(place)) return;
+                 close_sockets_on_exec();
                  ::execvp(arguments[0], arguments.data());
                  const int reason = errno;
                  (void)!::write(report.write.get(), &reason, sizeof reason);
