@@ -25,6 +25,7 @@ std::vector<std::string> relative_words(std::string_view command) {
   bool is_program = true;
   bool is_output = false;
   bool follows_cd = false;
+  bool is_module = false;  // as in `python3 -m grab`
   for (std::size_t at = 0; at < command.size();) {
     const char first = command[at];
     const bool is_quoted = first == '\'' || first == '"';
@@ -40,11 +41,14 @@ std::vector<std::string> relative_words(std::string_view command) {
     }
     if (!is_output && !word.starts_with('/') && (!is_program || word.find('/') != std::string_view::npos)) {
       words.emplace_back(word);
+      if (word.starts_with("$PWD/") || word.starts_with("${PWD}/")) words.back() = word.substr(word.find('/') + 1);
+      if (is_module) words.push_back(fmt::format("{}.py", word));
       if (is_quoted)
         for (std::string& inner : relative_words(word)) words.push_back(std::move(inner));
     }
     if (follows_cd) break;  // later words are relative to that folder
     follows_cd = is_program && word == "cd";
+    is_module = word == "-m";
     is_program = is_output = false;
   }
   return words;

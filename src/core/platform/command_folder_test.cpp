@@ -18,7 +18,7 @@ class CommandFolder : public testing::Test {
     ASSERT_TRUE(make_folders(site_));
     ASSERT_TRUE(make_folders(work_ + "/frames"));
     for (const std::string& file : {site_ + "/beside", site_ + "/both", work_ + "/both", work_ + "/here", work_ + "/cat",
-                                    work_ + "/two words", work_ + "/frames/1.jpg"})
+                                    work_ + "/two words", work_ + "/frames/1.jpg", work_ + "/grab.py"})
       ASSERT_TRUE(write_file_atomic(file, "x"));
     std::filesystem::current_path(work_);
   }
@@ -40,8 +40,9 @@ TEST_F(CommandFolder, IsThatOfTheFile) {
 }
 
 TEST_F(CommandFolder, IsTheWorkingDirectoryIfOnlyThatHasTheFile) {
-  for (const char* command : {"./here", "./here both", "python3 -u here", "cat 'two words'", "cat frames/*.jpg", "cat <here",
-                              "grab --config=here", "sh -c 'exec ./here'", "true;./here", "cd frames && cat 1.jpg"})
+  for (const char* command :
+       {"./here", "./here both", "python3 -u here", "cat 'two words'", "cat frames/*.jpg", "cat <here", "grab --config=here",
+        "sh -c 'exec ./here'", "true;./here", "cd frames && cat 1.jpg", "$PWD/here", "\"${PWD}/here\"", "python3 -m grab"})
     EXPECT_EQ(command_folder(command, site_), ".") << command;
 }
 
