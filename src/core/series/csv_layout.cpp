@@ -181,6 +181,25 @@ bool varies(const std::vector<Cells>& data, std::size_t column) {
   return false;
 }
 
+// Whether both columns advance alike, as the start and the end of an interval do, or UTC and local time.
+bool keep_pace(const std::vector<Cells>& data, std::size_t one, std::size_t other) {
+  std::vector<std::pair<TimeCell, TimeCell>> rows;
+  for (const Cells& cells : data) {
+    if (std::max(one, other) >= cells.size()) continue;
+    const auto left = parse_time_cell(cells[one], DateOrder::kUnknown),
+               right = parse_time_cell(cells[other], DateOrder::kUnknown);
+    if (left && right) rows.emplace_back(*left, *right);
+  }
+  for (std::size_t order = 0; !rows.empty() && order < rows[0].first.ms.size(); ++order) {
+    const auto span = [&](const TimeCell& from, const TimeCell& to) {
+      return from.ms[order] && to.ms[order] ? *to.ms[order] - *from.ms[order] : 0;
+    };
+    const double left = span(rows.front().first, rows.back().first), right = span(rows.front().second, rows.back().second);
+    if (left != 0 && right / left >= 0.5 && right / left <= 2) return true;
+  }
+  return false;
+}
+
 Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout) {
   const auto is_free = [&](std::size_t column) {
     return std::ranges::count(layout.fields, column) + std::ranges::count(layout.labels, column) == 0 && layout.sensor != column;
@@ -192,8 +211,13 @@ Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, Cs
     if (!is_free(column)) continue;
     const bool is_dated = is_column_of(data, column, is_time_cell);
     if (is_dated || is_time_name(layout.columns[column])) candidates.push_back(column);
-    if (is_dated && !is_column_of(data, column, has_colon)) days.push_back(column);
-    if (is_dated && is_column_of(data, column, is_time_of_day)) times_of_day.push_back(column);
+    // "10.10.10" is also a date.
+    if (!days.empty() && lower_case(layout.columns[column]) == "time" && is_column_of(data, column, is_dotted_time_cell))
+      times_of_day.push_back(column);
+    else if (is_dated && !is_column_of(data, column, has_colon) && !is_column_of(data, column, is_unix_time_cell))
+      days.push_back(column);
+    else if (is_dated && is_column_of(data, column, is_time_of_day))
+      times_of_day.push_back(column);
   }
   // Dates in one column, and times of day in another.
   const bool has_pair = !days.empty() && !times_of_day.empty();
@@ -206,9 +230,21 @@ Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, Cs
     if (has_pair) std::erase(candidates, days[0]);
     // The range of a query, or the date of an export, is the same in every row.
     prefer([&](std::size_t column) { return varies(data, column); });
+    // A day that several rows share says less than their full times.
+    const auto is_shared_day = [&](std::size_t column) {
+      const auto is_same = [&](const Cells& one, const Cells& next) {
+        return column < std::min(one.size(), next.size()) && one[column] == next[column];
+      };
+      return std::ranges::count(days, column) > 0 && std::ranges::adjacent_find(data, is_same) != data.end();
+    };
+    const auto is_full_time = [&](std::size_t column) {
+      return is_column_of(data, column, has_colon) || is_column_of(data, column, is_unix_time_cell);
+    };
+    if (std::ranges::any_of(candidates, is_full_time)) std::erase_if(candidates, is_shared_day);
     prefer(is_named);
-    const auto other =
-        std::ranges::find_if(candidates, [&](std::size_t column) { return !have_same_cells(data, candidates[0], column); });
+    const auto other = std::ranges::find_if(candidates, [&](std::size_t column) {
+      return !have_same_cells(data, candidates[0], column) && !keep_pace(data, candidates[0], column);
+    });
     // A caller that expects no fields only asks for their names.
     if (other != candidates.end() && !is_named(candidates[0]) && wanted > 0)
       return layout_error(fmt::format("the columns '{0}' and '{1}' both have times: set `time: {0}` or `time: {1}`",
@@ -276,6 +312,12 @@ bool split_cells(std::string_view row, char delimiter, std::vector<std::string>&
 
 bool is_unix_time_cell(std::string_view cell) {
   return is_number_cell(cell) && cell.find_first_of(".,") >= 10 && cell.size() >= 10;
+}
+
+bool is_dotted_time_cell(std::string_view cell) {
+  const std::size_t size = cell.size();
+  return (size == 7 || size == 8) && cell[size - 3] == '.' && cell[size - 6] == '.' && std::ranges::count(cell, '.') == 2 &&
+         cell.find_first_not_of("0123456789.") == std::string_view::npos;
 }
 
 bool is_data_row(std::string_view row) {

@@ -1,6 +1,7 @@
 #include "core/series/csv_readings.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include <fmt/format.h>
@@ -15,6 +16,21 @@ namespace {
 constexpr double kDayNumberMin = 36'526;
 constexpr double kDayNumberMax = 54'789;
 
+bool is_digits(std::string_view text) { return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos; }
+
+bool is_number_time(std::string_view text) { return is_digits(text) || (is_number_cell(text) && !is_time_cell(text)); }
+
+// YYYYMMDD, perhaps with the hour, the minute and the second, in a spelling that is no number.
+std::optional<std::string> compact_date(const std::string& text) {
+  constexpr std::size_t kDayDigits = 8, kSecondDigits = 14;
+  if (!is_digits(text) || text.size() < kDayDigits || text.size() > kSecondDigits || text.size() % 2 != 0 ||
+      !(text.starts_with("19") || text.starts_with("20")))
+    return std::nullopt;
+  std::string date = text.size() == kDayDigits ? std::string(text).insert(6, "-").insert(4, "-")
+                                               : (text + std::string(kSecondDigits - text.size(), '0')).insert(kDayDigits, "T");
+  return is_time_cell(date) ? std::optional(std::move(date)) : std::nullopt;
+}
+
 }  // namespace
 
 // Semicolons are the delimiter of countries with a decimal comma, where "1.234" may be above a thousand.
@@ -22,14 +38,18 @@ CsvReadings::CsvReadings(CsvLayout layout, const ReadingFormat& format)
     : first_layout_(layout),
       layout_(std::move(layout)),
       numbers_(format.decimal, layout_.delimiter == ';' ? '\0' : '.'),
-      may_have_day_numbers_(format.time.empty() && format.clock == ClockKind::kUnknown && format.time_unit_ms == 0) {}
+      may_have_day_numbers_(format.time.empty() && format.clock == ClockKind::kUnknown && format.time_unit_ms == 0),
+      may_have_compact_dates_(format.clock == ClockKind::kUnknown && format.time_unit_ms == 0) {}
 
 std::string_view CsvReadings::cell(std::size_t column) const {
   return column < cells_.size() ? std::string_view(cells_[column]) : std::string_view();
 }
 
 std::string CsvReadings::time_text() const {
-  return layout_.date ? fmt::format("{} {}", cell(*layout_.date), cell(*layout_.time)) : std::string(cell(*layout_.time));
+  std::string time(cell(*layout_.time));
+  if (!layout_.date) return time;
+  if (is_dotted_time_cell(time)) std::ranges::replace(time, '.', ':');
+  return fmt::format("{} {}", cell(*layout_.date), time);
 }
 
 void CsvReadings::survey(std::string_view row) {
@@ -38,14 +58,22 @@ void CsvReadings::survey(std::string_view row) {
   for (const std::size_t column : layout_.fields) numbers_.survey(cell(column));
   if (!layout_.time) return;
   const std::string text = time_text();
-  if (is_number_cell(text) && !is_time_cell(text)) numbers_.survey(text);
+  if (!is_number_time(text)) return;
+  numbers_.survey(text);
+  ++(compact_date(text) ? compact_dates_ : other_numbers_);
 }
 
 Status CsvReadings::read_time(Reading& reading) {
   WrittenTime& time = reading.written.emplace(WrittenTime{.text = time_text()});
   const std::string& text = time.text;
-  if (is_number_cell(text) && !is_time_cell(text)) {
+  if (is_number_time(text)) {
     time.unit_ms = unit_ms_of_name(layout_.columns[*layout_.time]);
+    // The column decides, since a counter spells a date now and then.
+    const bool has_dates = may_have_compact_dates_ && time.unit_ms == 0 && compact_dates_ >= 10 * other_numbers_;
+    if (auto date = has_dates ? compact_date(text) : std::nullopt) {
+      time.text = std::move(*date);
+      return {};
+    }
     TIDELINE_TRY(const CellValue number, numbers_.read(text));
     if (std::exchange(may_have_day_numbers_, false) && time.unit_ms == 0 && number.number >= kDayNumberMin &&
         number.number < kDayNumberMax)

@@ -114,6 +114,36 @@ TEST_F(SourceTimes, OrderResolvesSummerTime) {
     EXPECT_EQ(times_of_file(local_texts(moments)).seconds, moments);
 }
 
+TEST_F(SourceTimes, SpacingResolvesASingleReadingOfTheRepeatedHour) {
+  for (const double step : {7200, 10'800, 21'600})
+    for (const double within : {kAutumn - 3600, kAutumn - 1800, kAutumn, kAutumn + 1800}) {
+      const Seconds moments = every(step, within - 2 * step, within + 2 * step);
+      EXPECT_EQ(times_of_file(local_texts(moments)).seconds, moments) << step;
+      EXPECT_EQ(times_of_file(backwards(local_texts(moments))).seconds, moments) << step;
+    }
+}
+
+TEST_F(SourceTimes, AColumnOfDigitsIsDatesOrNumbersThroughout) {
+  const Seconds hours = every(3600, kWinter - 7200, kWinter + 7200), days = every(86'400, kWinter - 172'800, kWinter);
+  for (const char* format : {"%Y%m%d%H", "%Y%m%d%H%M", "%Y%m%d%H%M%S"})
+    EXPECT_EQ(times_of_file(local_texts(hours, format)).seconds, hours) << format;
+  EXPECT_EQ(times_of_file(local_texts(days, "%Y%m%d")).seconds, days);
+  EXPECT_EQ(times_of_file({"20240131", "20240141", "20240151"}).dated, "uuu");
+  EXPECT_EQ(times_of_file({"20240131100000", "20240181100000", "20240231100000"}).dated, "uuu");
+  EXPECT_EQ(times_of_file({"2024013110"}, {.clock = ClockKind::kUnix}).seconds, Seconds{2'024'013'110});
+}
+
+TEST_F(SourceTimes, OfSeveralColumnsTheFullTimeOrTheFirstIsTaken) {
+  const Seconds hours = every(3600, kWinter - 7200, kWinter + 7200);
+  for (const auto& [header, format] : {std::pair{"date,datetime", "%F,%F %T"},
+                                       {"date,recorded", "%F,%F %T"},
+                                       {"date,timestamp", "%F,%s"},
+                                       {"start,end", "%F %T,%F %H:59:59"},
+                                       {"Date,Time", "%d/%m/%Y,%H.%M.%S"},
+                                       {"@timestamp", "\"%b %d, %Y @ %T\""}})
+    EXPECT_EQ(times_of_file(local_texts(hours, format), {.fields = {"x"}}, header).seconds, hours) << header;
+}
+
 TEST_F(SourceTimes, AnHourThatOrderCannotResolveNeedsASettingOrItsArrival) {
   const Seconds moments = every(300, kAutumn + 300, kAutumn + 1500);
   const Texts texts = local_texts(moments);

@@ -119,15 +119,15 @@ TimeCell dates_in(std::string_view text, DateOrder stated) {
       if (const auto* found = std::ranges::find_if(kMonths, is_named); found != kMonths.end()) {
         month = static_cast<int>(found - kMonths.begin()) + 1;
         is_month_first = numbers.empty();
-      } else if (std::ranges::none_of(kWeekdays, is_named) && word != "t" && word != "st" && word != "nd" && word != "rd" &&
-                 word != "th") {
+      } else if (std::ranges::none_of(kWeekdays, is_named) && word != "t" && word != "at" && word != "st" && word != "nd" &&
+                 word != "rd" && word != "th") {
         return {};
       }
       text.remove_prefix(letters);
     } else if (const auto number = take_digits(text, 4)) {
       digits.push_back(before - text.size());
       numbers.push_back(*number);
-    } else if (std::string_view(" ,./-_").find(text.front()) != std::string_view::npos) {
+    } else if (std::string_view(" ,./-_@").find(text.front()) != std::string_view::npos) {
       text.remove_prefix(1);
     } else {
       return {};

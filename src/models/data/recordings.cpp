@@ -218,10 +218,17 @@ class WindowWalk {
       windows.add(row, {}, emit);
       return status;
     };
-    const auto parsed = series::parse_readings(text, path, format_, [&](const series::Reading& reading) {
+    const series::TakeReading take_reading = [&](const series::Reading& reading) {
       status = add(reading);
       return static_cast<bool>(status);
-    });
+    };
+    auto parsed = series::parse_readings(text, path, format_, take_reading);
+    // Windows need no dates, so times that do not fit the local summer time are those of a clock without it.
+    if (!parsed && status && windows.counts().read == 0 && !format_.zone_minutes) {
+      series::ReadingFormat without_summer_time = format_;
+      without_summer_time.zone_minutes = 0;
+      parsed = series::parse_readings(text, path, without_summer_time, take_reading);
+    }
     TIDELINE_CHECK_OK(status);
     if (!parsed) return parsed.error();
     windows.restart(false);

@@ -1,6 +1,7 @@
 // Windows, targets and groups of recordings against values written out by hand, and the regression losses against differences.
 #include "models/data/recordings.h"
 
+#include <cstdlib>
 #include <filesystem>
 
 #include <fmt/format.h>
@@ -53,6 +54,15 @@ TEST_F(Recordings, NeitherAWindowNorItsHorizonSpansAGapOrTwoFiles) {
   EXPECT_THAT(data->last_values, testing::ElementsAre(20, 2, 30, 3, 100, 10));
   EXPECT_THAT(data->notes, testing::ElementsAre(testing::HasSubstr("1 gap")));
   EXPECT_THAT(make_targets(*data, std::vector<std::uint32_t>{1}, target, {}).value(), testing::ElementsAre(3, 1.5, 4, 2));
+}
+
+TEST_F(Recordings, AClockWithoutSummerTimeNeedsNoSetting) {
+  ::setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
+  for (const char* day : {"2024-03-31", "2024-10-27"})
+    put(fmt::format("{}.csv", day), fmt::format("time,x\n{0} 01:00,1\n{0} 02:00,2\n{0} 03:00,3\n", day));
+  const auto data = read(options("{window: {length: 3, hop: 3}, fields: [x]}"), {.kind = TargetKind::kInput});
+  ASSERT_TRUE(data) << data.error().message;
+  EXPECT_THAT(numbers(data->samples), testing::ElementsAre(1, 2, 3, 1, 2, 3));
 }
 
 TEST_F(Recordings, AWindowHasTheLabelOfItsLastReadingAndIsAnomalousIfAnyIs) {
