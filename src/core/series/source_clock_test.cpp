@@ -208,6 +208,17 @@ TEST_F(SourceTimes, UptimeIsNoDate) {
   EXPECT_EQ(times_of_messages({"5", "6", "1729990800", "1729990801"}).dated, "uudd") << "a clock that is set after the start";
 }
 
+TEST_F(SourceTimes, UptimeInNanosecondsIsNoDate) {
+  for (const std::int64_t first : {300'000'000'000, 1'650'000'000'000, 400'000'000'000'000}) {
+    const Texts uptime = numbers(first, 19'950'000, 4);
+    EXPECT_THAT(times_of_file(uptime).problem, testing::HasSubstr("or an uptime in nanoseconds")) << first;
+    EXPECT_EQ(times_of_file(uptime, {.clock = ClockKind::kUptime, .time_unit_ms = 1e-6}).dated, "uuuu");
+  }
+  for (const std::int64_t step_ms : {20, 1000, 1'200'000, 3'600'000, 86'400'000})
+    EXPECT_EQ(times_of_file(numbers(1'400'000'000'000, step_ms, 4)).dated, "dddd") << step_ms;
+  EXPECT_EQ(times_of_file(numbers(1'400'000'000'000'000, 20'000'000, 4)).dated, "dddd");
+}
+
 TEST_F(SourceTimes, ArrivalsCorrectTheUnitOnce) {
   for (const std::int64_t first : {5000, 1'700'000'000}) {
     const Times times = times_of_messages(numbers(first, 1000, 5), 1);

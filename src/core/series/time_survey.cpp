@@ -1,6 +1,7 @@
 #include "core/series/time_survey.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <functional>
 #include <utility>
@@ -18,6 +19,13 @@ namespace {
 bool is_timer_step(double step) {
   constexpr double kJitter = 2;
   return step >= 50 - kJitter && std::abs(std::remainder(step, 50)) <= kJitter && std::abs(std::remainder(step, 60)) > kJitter;
+}
+
+// The usual periods of a sensor from 1 ms on, in nanoseconds. In milliseconds, none of them is a round number of minutes.
+bool is_period_in_ns(double step) {
+  const double leading = step / std::pow(10, std::floor(std::log10(1.1 * step)));
+  return step >= 0.98e6 && std::ranges::any_of(std::array{1.0, 2.0, 2.5, 4.0, 5.0},
+                                               [&](double round) { return std::abs(leading / round - 1) <= 0.02; });
 }
 
 }  // namespace
@@ -54,9 +62,19 @@ void TimeSurvey::add_number(Sensor& sensor, const Reading& reading) {
   const double unit_ms = format_->time_unit_ms > 0 ? format_->time_unit_ms : reading.written->unit_ms;
   const NumberFormat suggested = format_of_number(number, ClockKind::kUnknown, unit_ms);
   sensor.is_uptime = sensor.is_uptime || suggested.is_date != format_of_number(*before, ClockKind::kUnknown, unit_ms).is_date;
-  if (unit_ms > 0 || suggested != NumberFormat{1e3, true} || !is_unlikely_date(1e3 * number) || number == *before) return;
-  if (unlikely_steps_++ == 0) first_unlikely_ = {reading.written->text, reading.line};
-  timer_steps_ += is_timer_step(std::abs(number - *before)) ? 1U : 0U;
+  if (unit_ms > 0 || !suggested.is_date || number == *before) return;
+  const double step = std::abs(number - *before), ms = number * suggested.unit_ms;
+  // Microseconds between 2001 and today are dates, because such periods are round numbers of seconds too.
+  constexpr double kYear2001Ms = 1e12;
+  const bool is_seconds = suggested.unit_ms == 1e3;
+  const bool is_doubtful =
+      is_seconds ? is_unlikely_date(ms) : suggested.unit_ms == 1 || (suggested.unit_ms == 1e-3 && ms < kYear2001Ms);
+  if (!is_doubtful) return;
+  if (unlikely_steps_++ == 0) {
+    first_unlikely_ = {reading.written->text, reading.line};
+    uptime_unit_ = is_seconds ? "ms" : "ns";
+  }
+  timer_steps_ += (is_seconds ? is_timer_step(step) : is_period_in_ns(step)) ? 1U : 0U;
 }
 
 void TimeSurvey::add_cell(Sensor& sensor, const TimeCell& cell, const Reading& reading) {
@@ -147,9 +165,8 @@ Status TimeSurvey::finish(std::string_view name) {
   }
   const bool has_uptime = std::ranges::any_of(sensors_, [](const auto& entry) { return entry.second.is_uptime; });
   if (!is_live_ && !has_uptime && unlikely_steps_ >= 2 && 5 * timer_steps_ > 4 * unlikely_steps_)
-    refuse(fmt::format("'{}' may be a Unix time in seconds or an uptime in milliseconds: set `clock: unix`, or `clock: uptime` "
-                       "with `time_unit: ms`",
-                       printable(first_unlikely_.text)),
+    refuse(fmt::format("'{}' may be a Unix time or an uptime in {}: set `clock: unix`, or `clock: uptime` with `time_unit: {}`",
+                       printable(first_unlikely_.text), uptime_unit_ == "ms" ? "milliseconds" : "nanoseconds", uptime_unit_),
            first_unlikely_.line);
   return refusal_ ? at_line({ErrorCode::kInvalidArgument, refusal_->text}, name, refusal_->line) : Status();
 }

@@ -76,10 +76,11 @@ class TimeSurvey {
   std::array<std::optional<std::pair<TimeCell, Place>>, 3> ambiguous_;
   std::vector<RepeatedRun> runs_;
   std::unordered_map<std::size_t, RepeatedHour> passes_;
-  // Steps between unlikely dates in seconds: all, and those that suit a timer in milliseconds.
+  // Steps between dates that may be uptimes: all, and those that suit a timer in uptime_unit_.
   std::size_t unlikely_steps_ = 0;
   std::size_t timer_steps_ = 0;
   Place first_unlikely_;
+  std::string uptime_unit_;
   std::optional<Place> refusal_;  // its text is the reason
 };
 
