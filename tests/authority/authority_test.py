@@ -300,6 +300,26 @@ class Commands(Site):
         self.assertIn("certificate revoked", self.verify("thief"))
         self.assertRegex(self.tideline("trust show ca"), "thief .* revoked")
 
+    def test_a_restore_does_not_revive_the_tokens_of_revoked_hosts(self):
+        for name in ("used", "unused"):
+            self.token(name, "caller")
+        shutil.copytree(self.folder / "ca", self.folder / "backup")
+        issuer = self.serve()
+        self.join("used")
+        issuer.stop(signal.SIGTERM)
+        self.tideline(f"trust revoke ca --serial {stored_serial(self.folder / 'used')}")
+        self.tideline("trust revoke ca unused")
+        shutil.copy(self.folder / "ca/revoked.pem", self.folder / "backup")
+        shutil.rmtree(self.folder / "ca")
+        (self.folder / "backup").rename(self.folder / "ca")
+        self.token("new", "caller")
+        self.serve()
+        for name in ("used", "unused"):
+            self.assertIn("was revoked", self.join(name, f"{name}-again", DENIED))
+        # Only a restore revokes the tokens of other names.
+        self.tideline("trust revoke ca used")
+        self.join("new")
+
     def test_the_issuer_replaces_its_revoked_certificate_and_is_not_revoked_by_name(self):
         self.serve().stop(signal.SIGTERM)
         key = (self.folder / "ca/issuer/key.pem").read_text()

@@ -2,12 +2,15 @@
 
 #include <algorithm>
 #include <cctype>
+#include <limits>
+#include <map>
 #include <thread>
 
 #include <fmt/format.h>
 #include <openssl/err.h>
 #include <openssl/x509.h>
 
+#include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
@@ -62,6 +65,31 @@ Status wait_past_revocation(Ledger& ledger, const std::string& name) {
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[trust] '{}' was revoked at {}, but this host's clock says {}; correct it, or choose another name",
                              name, trust::format_time(*revoked), trust::format_time(now))};
+  return {};
+}
+
+Result<std::vector<Revocation>> unknown_to(Ledger& ledger, std::vector<Revocation> listed) {
+  TIDELINE_TRY(const auto recorded, ledger.revocations(std::numeric_limits<int>::max()));
+  std::map<std::string, WallTime> times;
+  for (const Revocation& each : recorded) times.emplace(each.serial, each.time);
+  std::erase_if(listed, [&](const Revocation& each) {
+    const auto known = times.find(each.serial);
+    return known != times.end() && known->second >= each.time;
+  });
+  return listed;
+}
+
+Status revoke_unused_tokens(Ledger& ledger) {
+  TIDELINE_TRY(auto tokens, ledger.tokens());
+  for (TokenRecord& token : tokens) {
+    if (token.revoked || !token.serial.empty() || trust::wall_now() > token.expires) continue;
+    token.revoked = true;
+    TIDELINE_CHECK_OK(ledger.add(token));
+    log(LogLevel::kWarning,
+        fmt::format("the ledger is older than the revocation list, so the token for '{}' may have been used or "
+                    "revoked; it is revoked now. Create another with `tideline trust token`",
+                    token.grant.subject.name));
+  }
   return {};
 }
 
@@ -160,14 +188,23 @@ Result<Token> Authority::make_token(const Grant& grant, Seconds expires_in) cons
   TIDELINE_CHECK_OK(check(grant));
   TIDELINE_TRY(std::string secret, random_hex(kSecretBytes));
   TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
+  // Now, because later it would revoke this token too.
+  TIDELINE_CHECK_OK(adopt_listed(ledger));
   TIDELINE_CHECK_OK(ledger.add(TokenRecord{sha256(secret).hex(), grant, trust::wall_now() + expires_in}));
   return Token{trust::fingerprint(root()), std::move(secret)};
 }
 
 // After a restore from a backup, the list can be newer than the ledger.
 Status Authority::adopt_listed(Ledger& ledger) const {
-  for (const trust::RevocationList& list : stored_lists(folder_))
-    if (is_signed_by(*list, root())) TIDELINE_CHECK_OK(ledger.revoke(trust::entries_of(*list)));
+  for (const trust::RevocationList& list : stored_lists(folder_)) {
+    if (!is_signed_by(*list, root())) continue;
+    TIDELINE_TRY(const auto lost, unknown_to(ledger, trust::entries_of(*list)));
+    if (lost.empty()) continue;
+    // A list does not say whose certificates it revokes, and their holders still have their tokens. First, so that a crash
+    // repeats it.
+    TIDELINE_CHECK_OK(revoke_unused_tokens(ledger));
+    TIDELINE_CHECK_OK(ledger.revoke(lost));
+  }
   return {};
 }
 
@@ -192,7 +229,10 @@ Result<Revoked> Authority::revoke(Ledger& ledger, Ledger::By by, const std::stri
   TIDELINE_TRY(const auto records, ledger.certificates(by, value));
   for (const CertificateRecord& record : records) revoked.certificates.push_back(record.identity);
   TIDELINE_TRY(revoked.tokens, ledger.revoke(by, value));
-  if (records.empty() && revoked.tokens == 0)
+  // After a restore, a revoked token may be all that the ledger has of a host that has joined.
+  TIDELINE_TRY(const auto tokens, ledger.tokens());
+  const auto is_of_name = [&](const TokenRecord& token) { return token.grant.subject.name == value; };
+  if (records.empty() && std::ranges::none_of(tokens, is_of_name))
     return Error{ErrorCode::kNotFound, fmt::format("[trust] '{}' has no certificate and no unused token; `tideline trust show "
                                                    "{}` lists them. Revoke a certificate that the ledger lacks with --serial",
                                                    printable(value), printable(folder_, 400))};

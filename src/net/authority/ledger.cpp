@@ -124,9 +124,9 @@ Status Ledger::add(const CertificateRecord& certificate, const std::string& toke
 Status Ledger::add(const TokenRecord& token) {
   return database_->transaction([&](SQLite::Database& db) {
     const Subject& subject = token.grant.subject;
-    execute(db, "INSERT INTO tokens VALUES (?, ?, ?, ?, ?, ?, '', 0)", token.hash, subject.name,
-            std::string(to_string(subject.role)), stored_hosts(subject), token.grant.lifetime.count(),
-            stored_time(token.expires));
+    execute(db, "INSERT OR REPLACE INTO tokens VALUES (?, ?, ?, ?, ?, ?, ?, ?)", token.hash, subject.name,
+            std::string(to_string(subject.role)), stored_hosts(subject), token.grant.lifetime.count(), stored_time(token.expires),
+            token.serial, token.revoked ? 1 : 0);
   });
 }
 
