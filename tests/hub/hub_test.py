@@ -12,6 +12,7 @@ import time
 import unittest
 
 import numpy
+from http2_server import http2_server
 from mock_hub import SIGNATURE, MockHub
 from onnx import TensorProto, external_data_helper, helper, numpy_helper
 from PIL import Image
@@ -200,9 +201,38 @@ class Hub(unittest.TestCase):
         self.assert_model("hf:acme/colours", classifier(), HF_HOME=str(self.folder))
         # A public model, with a token that the hub no longer accepts.
         self.hub.token, route = None, self.hub.api.route
-        self.hub.api.route = lambda request, url: request.reply(401) if request.headers["Authorization"] else route(request, url)
-        self.hub.publish("acme/public", {"model.onnx": classifier(2)})
-        self.assert_model("hf:acme/public", classifier(2), HF_TOKEN_PATH=str(self.folder / "token"))
+        stored = {"HF_TOKEN_PATH": str(self.folder / "token")}
+        for status in (400, 401, 403, 404):
+            self.hub.api.route = lambda request, url, status=status: (
+                request.reply(status) if request.headers["Authorization"] else route(request, url))
+            self.hub.publish(f"acme/public{status}", {"model.onnx": classifier(2)})
+            self.assert_model(f"hf:acme/public{status}", classifier(2), **stored)
+        # A gated model whose terms are not accepted.
+        self.hub.api.route = lambda request, _: request.reply(403 if request.headers["Authorization"] else 401)
+        self.assertIn("terms accepted", self.tideline("inspect hf:acme/gated", 6, **stored))
+        self.hub.api.route = route
+        self.hub.api.requests.clear()
+        self.assert_model("hf:acme/colours@main", classifier(), HF_ENDPOINT=self.hub.url.replace("//", "//u:p@"), **stored)
+        self.assertEqual({headers["Authorization"] for _, headers in self.hub.api.requests}, {"Basic dTpw"})
+        (self.folder / "token").write_text(TOKEN, encoding="utf-16")
+        self.hub.publish("acme/public", {"model.onnx": classifier(3)})
+        self.assertIn("continuing without it", self.assert_model("hf:acme/public", classifier(3), **stored))
+
+    def test_a_server_with_only_http2_works_and_its_silent_connection_is_replaced(self):
+        url = self.enterContext(http2_server(self.folder, classifier()))
+        self.hub.deliver = lambda request, _: request.reply(302, Location=url)
+        # An unusable file leaves the system's authorities, which do not know this server.
+        (self.folder / "empty.pem").touch()
+        for name in ("empty.pem", "."):
+            self.assertIn("peer certificate", self.tideline("inspect hf:acme/colours", 5, SSL_CERT_FILE=name))
+        self.assert_model("hf:acme/colours", classifier(), SSL_CERT_FILE="server.pem", HF_HUB_DOWNLOAD_TIMEOUT="1")
+
+    def test_the_refusal_of_a_proxy_is_named(self):
+        self.assert_model("hf:acme/colours", classifier())
+        # The proxy gets the name, so nothing looks it up.
+        self.assertIn("the proxy replied with HTTP status 501",
+                      self.assert_model("hf:acme/colours@main", classifier(), HF_ENDPOINT="https://hub.invalid",
+                                        https_proxy=self.hub.url, no_proxy="", NO_PROXY=""))
 
     def test_interrupted_and_concurrent_downloads_leave_a_sound_cache(self):
         halfway, release = threading.Semaphore(0), threading.Event()

@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
+#include <filesystem>
+#include <fstream>
 #include <optional>
 #include <utility>
 
 #include <curl/curl.h>
-#include <unistd.h>
+#include <fmt/format.h>
 
 #include "core/base/guard.h"
 #include "core/http_client/retry.h"
@@ -29,10 +31,20 @@ CURLM* new_multi() {
   return initialised == CURLE_OK ? curl_multi_init() : nullptr;
 }
 
+// Empty unless it has a certificate: libcurl would refuse every server, also those that the system trusts.
+std::string environment_authority() {
+  const char* const path = std::getenv("SSL_CERT_FILE");
+  if (std::error_code ignored; path == nullptr || !std::filesystem::is_regular_file(path, ignored)) return {};
+  std::ifstream file(path);
+  for (std::string line; std::getline(file, line);)
+    if (line.find("CERTIFICATE-----") != std::string::npos) return path;
+  return {};
+}
+
 }  // namespace
 
 struct Client::Connections {
-  const std::unique_ptr<CURLM, CURLMcode (*)(CURLM*)> multi{new_multi(), curl_multi_cleanup};
+  std::unique_ptr<CURLM, CURLMcode (*)(CURLM*)> multi{new_multi(), curl_multi_cleanup};
 };
 
 struct Client::Transfer {
@@ -73,8 +85,8 @@ struct Client::Transfer {
       set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
       // A rotated authority applies to the next connection.
       set(CURLOPT_CA_CACHE_TIMEOUT, 0L);
-    } else if (const char* file = std::getenv("SSL_CERT_FILE"); file != nullptr && ::access(file, R_OK) == 0) {
-      set(CURLOPT_CAINFO, file);
+    } else if (const std::string file = environment_authority(); !file.empty()) {
+      set(CURLOPT_CAINFO, file.c_str());
     }
     set_pem(CURLOPT_CAINFO, CURLOPT_CAINFO_BLOB, settings.authority);
     set_pem(CURLOPT_SSLCERT, CURLOPT_SSLCERT_BLOB, settings.certificate);
@@ -144,12 +156,16 @@ Client::Client(Settings settings) : settings_(std::move(settings)), connections_
 Client::~Client() = default;
 
 void Client::start(const Request& request) {
+  // An HTTP/2 connection outlives a transfer that has timed out on it, and the next would wait for it too.
+  const bool has_failed = transfer_ && transfer_->result != CURLE_OK;
+  transfer_.reset();
+  if (has_failed) *connections_ = Connections();
   transfer_ = std::make_unique<Transfer>(connections_->multi.get());
   Transfer& transfer = *transfer_;
   transfer.set(CURLOPT_USERAGENT, settings_.user_agent.c_str());
   transfer.set(CURLOPT_PROTOCOLS_STR, "http,https");
-  // Requests that shared a dead HTTP/2 connection would all wait for it.
-  transfer.set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
+  // Streams need a connection that ends with them. The others offer HTTP/2 too, because some servers accept nothing else.
+  if (settings_.is_camera || settings_.probes_connection) transfer.set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
   transfer.set(CURLOPT_NOSIGNAL, 1L);
   transfer.set(CURLOPT_BUFFERSIZE, kReceiveBytes);
   transfer.set(CURLOPT_ERRORBUFFER, transfer.detail.data());
@@ -211,7 +227,12 @@ Failure Client::failure() const {
   }
 }
 
-std::string Client::reason() const { return curl_easy_strerror(transfer_->result.value_or(CURLE_OK)); }
+std::string Client::reason() const {
+  if (const long tunnel = transfer_->get(CURLINFO_HTTP_CONNECTCODE); tunnel >= 300)
+    return fmt::format("the proxy replied with HTTP status {}; check https_proxy and no_proxy", tunnel);
+  return curl_easy_strerror(transfer_->result.value_or(CURLE_OK));
+}
+
 std::string Client::detail() const { return transfer_->detail.front() != '\0' ? transfer_->detail.data() : reason(); }
 int Client::system_error() const { return static_cast<int>(transfer_->get(CURLINFO_OS_ERRNO)); }
 bool Client::was_sent() const { return transfer_->get(CURLINFO_REQUEST_SIZE) > 0; }

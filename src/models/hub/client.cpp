@@ -9,6 +9,7 @@
 
 #include "core/base/address_parts.h"
 #include "core/base/characters.h"
+#include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/http_client/url.h"
 #include "core/platform/files.h"
@@ -40,6 +41,11 @@ std::string without_spaces(std::string value) {
   constexpr std::string_view kSpaces = " \t\r\n";
   value.erase(value.find_last_not_of(kSpaces) + 1);
   return value.erase(0, value.find_first_not_of(kSpaces));
+}
+
+bool is_refusal(ErrorCode code) {
+  using enum ErrorCode;
+  return code == kUnauthenticated || code == kPermissionDenied || code == kNotFound || code == kCorrupt;
 }
 
 // Where `hf auth login` stores the token.
@@ -90,14 +96,20 @@ Status Client::read_token(bool is_safe_to_send) {
   if (!token_.empty() && !is_safe_to_send)
     return Error{ErrorCode::kInvalidArgument, "HF_TOKEN is not sent unencrypted: use an https HF_ENDPOINT, or unset HF_TOKEN"};
   TIDELINE_TRY(const bool ignores_file, environment_flag("HF_HUB_DISABLE_IMPLICIT_TOKEN"));
-  if (token_.empty() && is_safe_to_send && !ignores_file)
+  // A token would replace the login in a mirror's address.
+  const bool has_login = !http_client::parse_url(endpoint_).value_or(http_client::Url()).user.empty();
+  if (token_.empty() && is_safe_to_send && !ignores_file && !has_login)
     if (const auto text = read_file(stored_token_path(), kTokenFileBytesMax)) {
       token_ = without_spaces(*text);
       token_file_ = printable(stored_token_path(), 400);
     }
   if (std::ranges::none_of(token_, [](char each) { return each <= ' ' || each > '~'; })) return {};
-  return Error{ErrorCode::kInvalidArgument,
-               (token_file_.empty() ? "HF_TOKEN" : token_file_) + " contains spaces or other characters that no token has"};
+  constexpr std::string_view kFault = "contains spaces or other characters that no token has";
+  if (token_file_.empty()) return Error{ErrorCode::kInvalidArgument, fmt::format("HF_TOKEN {}", kFault)};
+  log(LogLevel::kWarning, fmt::format("{} {}; continuing without it", token_file_, kFault));
+  token_.clear();
+  token_file_.clear();
+  return {};
 }
 
 Status Client::get(http_client::Download download, const Receiver& receive) {
@@ -108,10 +120,12 @@ Status Client::get(http_client::Download download, const Receiver& receive) {
     return receive(bytes);
   };
   Status done = downloader_->get(download, count);
-  // A forgotten login must not block public models.
-  if (!done && done.error().code == ErrorCode::kUnauthenticated && !token_file_.empty() && received == 0) {
+  // A forgotten login must not block public models. Mirrors refuse a token that they do not know with 400, 401, 403 or 404.
+  if (!done && is_refusal(done.error().code) && !token_file_.empty() && received == 0) {
     download.token.clear();
-    done = downloader_->get(download, receive);
+    Status anonymous = downloader_->get(download, receive);
+    // For a gated or private model, the refusal of the token says more than the demand for one.
+    if (anonymous || anonymous.error().code != ErrorCode::kUnauthenticated) done = std::move(anonymous);
   }
   if (done) return done;
   Error error = std::move(done).error();
