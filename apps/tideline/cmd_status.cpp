@@ -10,6 +10,7 @@
 #include "commands.h"
 #include "control/api/node_settings.h"
 #include "core/base/text.h"
+#include "core/version/version.h"
 #include "net/client/link_speed.h"
 #include "net/health/survey.h"
 #include "net/trust/credentials.h"
@@ -263,6 +264,9 @@ class SiteStatus {
                      status->workers,
                      printable(status->version),
                      expiry_cell(*status)});
+    if (status->version != version())
+      node_table_.add_note(
+          fmt::format("  this program is version {}; `tideline doctor` names what {} lacks, if anything", version(), name));
     for (const std::string& note : setting_mismatches(cluster_.nodes[i], *status)) node_table_.add_note("  " + note);
     for (const auto& away : status->cameras_away)
       node_table_.add_note(fmt::format("  camera '{}' of {}: {}", away.camera, name, printable(away.trouble, kMessageBytesMax)));

@@ -33,6 +33,7 @@ struct Feature {
 };
 // One capability stands for all that came with it. The newest first.
 constexpr auto kFeatures = std::to_array<Feature>({{wire::kCapStrings, "string tensors"},
+                                                   {wire::kCapStrings, "revocations in read-only folders"},
                                                    {wire::kCapResultTypes, "caches that compare magnitudes"},
                                                    {wire::kCapZoneStays, "a minimum stay in zones", true},
                                                    {wire::kCapStreamEveryFrame, "`drop: none` for video files", true},
