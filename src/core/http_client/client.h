@@ -1,4 +1,4 @@
-// Client: HTTP/1.1 requests, one at a time, whose response bodies are read piece by piece. It keeps its connections for later
+// Client: HTTP requests, one at a time, whose response bodies are read piece by piece. It keeps its connections for later
 // requests, and shares nothing with other clients. Not thread-safe.
 //
 //   client.start({.url = url});
