@@ -10,6 +10,17 @@
 #include "planning/fleet/task_variants.h"
 
 namespace tideline::fleet {
+namespace {
+
+bool keeps_input(const Fleet& fleet, const FleetTask& task) {
+  if (task.keep_on_source > 0) return true;
+  if (task.frames.kind != FrameOrigin::Kind::kCrops) return false;
+  // The crops of a model with noise stay too, but through the second task's pin.
+  const auto first = std::ranges::find(fleet.tasks, task.frames.text, &FleetTask::name);
+  return first != fleet.tasks.end() && fleet.models[first->model].has_noise;
+}
+
+}  // namespace
 
 Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const Control& control,
                                   std::span<const Profile* const> profiles) {
@@ -71,10 +82,10 @@ Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProf
 SourcePolicy sample_policy_of(const Fleet& fleet, std::size_t model) {
   SourcePolicy policy;
   for (const FleetTask& task : fleet.tasks) {
-    if (task.keep_on_source == 0 || full_model_of(fleet, task.model) != full_model_of(fleet, model)) continue;
+    if (!keeps_input(fleet, task) || full_model_of(fleet, task.model) != full_model_of(fleet, model)) continue;
     if (policy.kept_blocks == 0) policy.sources = {task.sources.front().node};
     if (task.sources.size() > 1 || policy.sources != std::vector{task.sources.front().node}) policy.sources.clear();
-    policy.kept_blocks = std::max(policy.kept_blocks, task.keep_on_source);
+    policy.kept_blocks = std::max({policy.kept_blocks, task.keep_on_source, 1U});
   }
   return policy;
 }

@@ -134,8 +134,9 @@ class ConfigCandidates {
     if (!name.empty() && !is_present(folder.string() + ".onnx")) add(folder, of_folder);
     add_folder(folder, stem, name, Use::kNever);
     add_folder(own, stem, name, Use::kNever);
-    // A model.yaml at the top of a repository applies to no folder, but is easily taken for a default.
-    const bool has_top = is_version || (!repository.empty() && !is_repository(own));
+    // A model.yaml at the top of a repository applies to no folder, but is easily taken for a default. Model hubs keep
+    // their exports in the subfolder `onnx`.
+    const bool has_top = is_version || (name == "onnx" && !is_repository(own)) || (!repository.empty() && !is_repository(own));
     if (has_top && owner_of_model_yaml(folder.parent_path()).empty()) add(folder.parent_path() / "model", Use::kNever);
     if (!is_version) return;
     // A new version must not silently lose the noise of another one.
