@@ -27,6 +27,8 @@ constexpr double kStalledPeriods = 1.5;
 constexpr double kUsualFrameSeconds = 1.0 / 25;
 // A larger step in a file's timestamps is a cut, and is not waited for.
 constexpr double kCutSeconds = 10;
+// A longer pause in a recording is a damaged timestamp.
+constexpr double kPauseSecondsMax = 366.0 * 24 * 3600;
 constexpr std::string_view kDamagedVideo = "the camera's video is damaged";
 
 double steady_seconds(SteadyTime time) { return std::chrono::duration<double>(time.time_since_epoch()).count(); }
@@ -248,10 +250,16 @@ class Stream {
   // Speeds and durations in a file that is not played in real time must not depend on how fast it is read.
   std::int64_t taken_ms(double time) {
     if (session_.settings().real_time) return clock_.taken_ms(time, wall_ms());
-    if (!recorded_) recorded_ = {time, static_cast<double>(wall_ms())};
-    const double step = time - recorded_->first;
-    recorded_ = {time, recorded_->second + 1e3 * (std::abs(step) > kCutSeconds ? frame_seconds_ : step)};
+    recorded_ = {time,
+                 recorded_ ? recorded_->second + 1e3 * played_seconds(time - recorded_->first) : static_cast<double>(wall_ms())};
     return std::llround(recorded_->second);
+  }
+
+  // How long a step between two timestamps of a file lasts. Those of joined files start again, and in formats such as MPEG-TS
+  // they may also jump ahead. In the others a jump is a pause of the recording.
+  double played_seconds(double step) const {
+    const bool may_jump = (context_->iformat->flags & AVFMT_TS_DISCONT) != 0;
+    return step > 0 && step <= (may_jump ? kCutSeconds : kPauseSecondsMax) ? step : frame_seconds_;
   }
 
   void check_stillness(std::string_view picture) {

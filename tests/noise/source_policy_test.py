@@ -102,16 +102,16 @@ class Arrays(Site):
     def test_files_that_disagree_about_noise_are_refused(self):
         noisy, plain, off = {"noise": NOISE}, {"version": 1}, {"noise": "off"}
         models = ["flat.onnx", "top/1/model.onnx", "own/1/model.onnx", "other/1/model.onnx", "other/2/model.onnx",
-                  "off/1/model.onnx", "all/1/model.onnx"]
+                  "off/1/model.onnx", "all/1/model.onnx", "hub/onnx/model.onnx"]
         configs = {"model.yaml": noisy, "flat.yaml": plain, "own/model.yaml": noisy, "own/1/model.yaml": plain,
                    "other/1/model.yaml": noisy, "other/2/model.yaml": plain, "off/model.yaml": noisy, "off/1/model.yaml": off,
-                   "all/model.yaml": noisy}
+                   "all/model.yaml": noisy, "hub/model.yaml": noisy}
         for model in models:
             (self.folder / "models" / model).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(self.folder / "m.onnx", self.folder / "models" / model)
         for name, config in configs.items():
             self.write(f"models/{name}", config)
-        for model in ("flat.onnx", "top/1/model.onnx", "own/1/model.onnx", "other/2/model.onnx"):
+        for model in ("flat.onnx", "top/1/model.onnx", "own/1/model.onnx", "other/2/model.onnx", "hub/onnx/model.onnx"):
             self.refused(f"run models/{model} --cluster site.yaml --input x.npy --cuts 0", "`noise: off`")
         self.assertFalse(self.has_leaked())
         self.tideline("run models/off/1/model.onnx --cluster site.yaml --cuts 0 -n 1")
@@ -170,6 +170,46 @@ class Recordings(Site):
         shutil.rmtree(self.folder / "site.yaml.profiles")
         self.tideline(f"run m.onnx --config m.yaml --cluster site.yaml --input other.mp4 {QUICK} --keep-on-source front -n 1")
         self.assertEqual(self.images_sent(), 1)
+
+    def write_detector(self, **config):
+        """It finds the same box in every frame."""
+        box = numpy.array([[[4, 4, 20, 20, 0.9, 0]]])
+        write_model(self.folder / "d.onnx", [("GlobalAveragePool", ["x"], "front"),
+                                             ("ReduceMean", ["front"], "mean", {"keepdims": 0}),
+                                             ("Mul", ["mean", "zeros"], "nothing"), ("Add", ["nothing", "box"], "y")],
+                    [1, 1, 32, 32], {"zeros": 0 * box, "box": box})
+        self.write("d.yaml", {"input": {"size": [32, 32], "channels": "grey"},
+                              "output": {"steps": [{"boxes": {"format": "detections", "score": 0.5}}]}, **config})
+
+    def test_times_and_visits_follow_the_recording(self):
+        self.write_detector()
+        for arguments in ("-framerate 10 -i %02d.png -vf setpts=PTS+gte(N\\,4)*45/TB -fps_mode vfr -c:v mjpeg paused.mkv",
+                          "-framerate 10 -i %02d.png -c:v mpeg4 part.ts"):
+            subprocess.run(f"ffmpeg -v error {arguments}".split(), cwd=self.folder, check=True, stdin=subprocess.DEVNULL)
+        (self.folder / "joined.ts").write_bytes(2 * (self.folder / "part.ts").read_bytes())
+        for video, positions in (("paused.mkv", [100 * k + 45_000 * (k >= 4) for k in range(FRAMES)]),
+                                 ("joined.ts", [100 * k for k in range(2 * FRAMES)])):
+            (self.folder / "events.jsonl").unlink(missing_ok=True)
+            done = self.tideline(f"run d.onnx --config d.yaml --cluster site.yaml --cuts 4 --input {video} --drop none "
+                                 '--events events.jsonl --events {"file":"-","visits":true}')
+            self.assertEqual([event["position_ms"] for event in self.events()], positions)
+            visits = [json.loads(line)["visit"] for line in done.stdout.splitlines() if line.startswith("{")]
+            self.assertEqual([visit.get("duration_ms") for visit in visits], [None, positions[-1]])
+
+    def test_the_sample_of_crops_stays_if_the_detector_has_noise(self):
+        self.make_the_server_profile()
+        self.write_detector(noise=NOISE)
+        # The second task makes the server profile the model of the crops.
+        task = {"source": "camera", "rate": "1/s", "deadline": "60s", "frames": "clip.mp4"}
+        self.write("fleet.yaml", {
+            "version": 1, "cluster": "site.yaml",
+            "models": [{"name": "d", "file": "d.onnx", "config": "d.yaml"},
+                       {"name": "m", "file": "m.onnx", "config": "m.yaml", "input": "00.png"}],
+            "tasks": [{"name": "door", "model": "d", "then": {"model": "m", "rate": "1/s", "node": "camera"}, **task},
+                      {"name": "yard", "model": "m", **task}]})
+        self.tideline(f"fleet plan fleet.yaml {QUICK}")
+        self.assertEqual(len(list(self.folder.glob("site.yaml.profiles/*-server-*"))), 2)
+        self.assertFalse(self.relays["server"].has_seen((self.folder / "00.png").read_bytes()))
 
     def images_sent(self):
         return sum(stream.count(start) for stream in self.relays["server"].streams

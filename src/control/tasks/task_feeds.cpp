@@ -9,6 +9,7 @@
 #include "planning/fleet/second_task.h"
 #include "runtime/pipeline/camera_feed.h"
 #include "runtime/pipeline/live_input.h"
+#include "runtime/pipeline/recording_feed.h"
 #include "runtime/pipeline/scaled_input.h"
 
 namespace tideline::fleet {
@@ -104,8 +105,8 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
                                                                 .hwaccel = task.frames.hwaccel,
                                                                 .demand = wanted()}));
     if (!video) return with_context(std::move(video).error(), context());
-    return std::shared_ptr<FrameFeed>(std::make_shared<CameraFeed>(
-        std::move(*video), decode, camera::frame_gap_max(task.frames.timeout, task.rate_hz), wanted, image));
+    return std::shared_ptr<FrameFeed>(std::make_shared<RecordingFeed>(std::make_shared<CameraFeed>(
+        std::move(*video), decode, camera::frame_gap_max(task.frames.timeout, task.rate_hz), wanted, image)));
   }
   const Key key{task.frames.kind, task.frames.text};
   const Demand& demand = add_demand(task);

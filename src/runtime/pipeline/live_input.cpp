@@ -8,7 +8,7 @@
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "runtime/camera/first_frame.h"
-#include "runtime/pipeline/camera_feed.h"
+#include "runtime/pipeline/recording_feed.h"
 #include "runtime/pipeline/scaled_input.h"
 
 namespace tideline {
@@ -25,10 +25,10 @@ class CameraInput final : public LiveInput {
     settings.logs = true;
     settings.demand = camera::demand_for(frame_scale(loaded), options.wants_whole);
     TIDELINE_TRY(auto camera, camera::Camera::open(settings));
-    return std::shared_ptr<FrameFeed>(std::make_shared<CameraFeed>(
+    return std::shared_ptr<FrameFeed>(std::make_shared<RecordingFeed>(std::make_shared<CameraFeed>(
         std::move(camera), [&loaded](std::string_view bytes) { return read_frame(loaded, bytes); },
         camera::frame_gap_max(settings), [demand = settings.demand] { return demand; },
-        picture_tensor(loaded.chain).value_or(0)));
+        picture_tensor(loaded.chain).value_or(0))));
   }
 
  private:

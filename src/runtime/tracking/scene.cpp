@@ -72,7 +72,9 @@ struct Scene::Step {
 std::vector<Event> Scene::see(Event& frame, const std::vector<Zone>& zones, SteadyTime arrived, double start_score) {
   Detections result = std::get<Detections>(*frame.result);
   Detections::Frame& image = result.frames.front();
-  const SteadyTime taken = arrived - std::chrono::duration_cast<Nanos>(frame.latency.value_or(Millis(0)));
+  // A recording has no clock that could be stepped, and the speed at which it is read must not change its gaps.
+  const SteadyTime taken = frame.position_ms ? SteadyTime(std::chrono::milliseconds(frame.taken_ms))
+                                             : arrived - std::chrono::duration_cast<Nanos>(frame.latency.value_or(Millis(0)));
   const std::int64_t before_ms = std::exchange(time_ms_, clock_.advance(frame.taken_ms, taken));
   // Gateways that share a camera differ in latency. The frames of the slower one would drag the tracks back.
   const bool is_overtaken = time_ms_ == before_ms && frame.taken_ms < taken_ms_ && frame.source != source_;
