@@ -27,7 +27,7 @@ def floats(*shape):
 
 
 def node(kind, inputs, outputs, **attributes):
-    is_ml = kind.endswith(("Classifier", "Regressor")) or kind in ("ZipMap", "ArrayFeatureExtractor")
+    is_ml = kind.endswith(("Classifier", "Regressor")) or kind in ("ZipMap", "ArrayFeatureExtractor", "OneHotEncoder")
     return helper.make_node(kind, inputs.split(), outputs.split(), domain="ai.onnx.ml" if is_ml else "", **attributes)
 
 
@@ -96,7 +96,37 @@ CLASSIFIERS = {"svc": svc([0, 1]), "svc-words": svc(WORDS[:2]), "svc-pairs": svc
 EARLIER_FILES = {"svc": EARLIER % ("softmax, ", 2, ', labels: ["0", "1"]'), "k-means": EARLIER % ("softmax, ", 3, ""),
                  "platt-words": EARLIER % ("", 3, f", labels: {WORDS}"), "network": EARLIER % ("", 3, "")}
 HEADS = [node("MatMul", "X v", "a"), node("Softmax", "a", "colour"), node("MatMul", "X w", "b"), node("Softmax", "b", "kind")]
+
+
+def by_scikit_learn(graph):
+    graph.producer_name = "skl2onnx"
+    return graph
+
+
+def categorical(kind, **categories):
+    """Columns 2 and 0 have encoders that reject unknown categories."""
+    (key, (first, second)), = categories.items()
+    nodes = [node("ArrayFeatureExtractor", "X picked", "both"), node("Gather", "both zero", "a", axis=1),
+             node("Gather", "both one", "b", axis=1), node("OneHotEncoder", "a", "c", zeros=0, **{key: first}),
+             node("OneHotEncoder", "b", "d", zeros=0, **{key: second}), node("Concat", "c d", "row", axis=1),
+             node("LinearClassifier", "row", "label s", coefficients=[1.0, 0, 0, 0, 0, 1, 0, 0], intercepts=[0.0, 0.0],
+                  **listed(WORDS[:2]))]
+    graph = model(nodes, {"label": label_of(WORDS), "scores": WORDS[:2]}, picked=np.array([2, 0]), zero=np.array(0), one=np.array(1))
+    graph.graph.input[0].type.tensor_type.elem_type = kind
+    return graph
+
+
+CATEGORICAL = {
+    "BYTES": (categorical(TensorProto.STRING, cats_strings=(["N", "S"], ["f", "m"])), ["m", "", "S", "", "f", "", "N", ""]),
+    "INT64": (categorical(TensorProto.INT64, cats_int64s=([3, 4], [7, 9])), [9, 0, 4, 0, 7, 0, 3, 0]),
+    "FP32": (categorical(TensorProto.FLOAT, cats_int64s=([3, 4], [7, 9])), [9, 0, 4, 0, 7, 0, 3, 0]),
+}
 OTHERS = {
+    "targets": model([node("Sigmoid", "X", "probabilities"), node("Round", "probabilities", "flags"),
+                      node("Cast", "flags", "label", to=TensorProto.INT64)],
+                     {"label": (TensorProto.INT64, ["n", 4]), "probabilities": table(4)}),
+    "shares": by_scikit_learn(model([node("Abs", "X", "sizes"), node("LpNormalization", "sizes", "variable", p=1)],
+                                    {"variable": table(4)})),
     "heads": model(HEADS, {"colour": table(3), "kind": table(5)}, v=floats(4, 3), w=floats(4, 5)),
     "regression": model([node("LinearRegressor", "X", "y", coefficients=floats(12).tolist(), targets=3)], {"y": table(3)}),
     "embedding": model([node("MatMul", "X w", "embedding")], {"embedding": table(24)}, w=floats(4, 24)),
@@ -115,6 +145,8 @@ class Init(unittest.TestCase):
         cls.add("width", model(HEADS[:2], {"colour": table(3)}, shape=("n", "width"), v=floats(4, 3)), *sample)
         for name, text in EARLIER_FILES.items():
             cls.add(f"earlier-{name}", CLASSIFIERS[name], config=text)
+        for name, (graph, _) in CATEGORICAL.items():
+            cls.add(name, graph)
         cls.add("selected", CLASSIFIERS["svc-words"], config="output: {tensors: [scores]}")
         # The label belongs to another head with as many classes.
         beside = model([*HEADS, node("ArgMin", "colour", "label", axis=1, keepdims=0)],
@@ -183,6 +215,13 @@ class Init(unittest.TestCase):
 
         self.assertEqual(json.loads(evaluate("svc-words").stdout)["accuracy"], 1)
         self.assertIn("need not be the model's label", evaluate("earlier-svc").stderr)
+
+    def test_each_categorical_column_is_tried_with_a_known_category(self):
+        for name, (_, data) in CATEGORICAL.items():
+            with self.subTest(name):
+                request = {"inputs": [{"name": "X", "datatype": name, "shape": [2, 4], "data": data}]}
+                rows = self.server.ask(f"/v2/models/{name}/infer", request).json()["result"]["rows"]
+                self.assertEqual([row[0]["label"] for row in rows], ["idle", "worn"])
 
     def test_decision_values_are_not_reported_as_scores(self):
         self.assertNotIn("score", self.classes("svc")[0][0])

@@ -173,6 +173,10 @@ bool has_characters(const Numbers& output, const Clues& clues) {
 
 OutputGuess classes_of(const std::vector<Numbers>& outputs, std::size_t at, std::int64_t classes, const Clues& clues) {
   const Numbers& output = outputs[at];
+  // Such as the labels of a classifier with several targets.
+  if (output.spec.dtype != DType::kFloat32 && output.spec.dtype != DType::kFloat16)
+    return raw_outputs(kNumericModel, fmt::format("steps read scores of float32 or float16, and '{}' is {}",
+                                                  printable(output.spec.name), describe(output.spec)));
   double sum = 0;
   bool are_scores = true;
   for (const float value : output.values) {
@@ -187,8 +191,9 @@ OutputGuess classes_of(const std::vector<Numbers>& outputs, std::size_t at, std:
   if (!is_activated && !adds_up && (output.spec.name == "logits" || maker == "Gemm" || maker == "MatMul")) are_scores = false;
   const bool has_labels = std::cmp_equal(classes, clues.labels.size());
   if (!has_labels && !are_scores && is_embedding(output, clues)) return embedding(printable(describe(output.spec)));
-  // scikit-learn's classifiers list their classes.
-  if (maker.ends_with("Regressor") || (clues.facts.producer == "skl2onnx" && clues.labels.empty() && !adds_up))
+  // scikit-learn's classifiers list their classes or name their probabilities; a transformer's row may add up to 1 as well.
+  const bool has_probabilities = adds_up && (is_activated || (declared != nullptr && declared->is_named({"prob"})));
+  if (maker.ends_with("Regressor") || (clues.facts.producer == "skl2onnx" && clues.labels.empty() && !has_probabilities))
     return raw_outputs(kNumericModel, "the model is no classifier: name their numbers under `values`");
   const bool is_declared = clues.is_ultralytics() || (!clues.hub.type.empty() && clues.hub_doubt.empty());
   OutputGuess made{.what = fmt::format("a classifier of {}", counted(classes)), .classes = classes};

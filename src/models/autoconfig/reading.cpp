@@ -74,6 +74,14 @@ bool answers_one_row(const Clues& clues) {
   return has_rank(spec.shape) && spec.shape.size() == 2 && !(clues.selects_rows && clues.has_open_rows(spec.name));
 }
 
+// A forecast looks like logits.
+void note_possible_forecast(OutputGuess& guess) {
+  if (guess.classes > 0 && !guess.is_sure)
+    guess.notes.emplace_back(
+        "the outputs were taken for class scores: if they are a forecast or other numbers, replace the `output` section with "
+        "`values`");
+}
+
 class Reader {
  public:
   Reader(const std::string& path, const ReadingOptions& options, const CancelToken& cancel)
@@ -282,6 +290,7 @@ class Reader {
                    fmt::format("{} has no image input: its inputs are {}", printable(clues_.file), inputs_of(first))};
     TIDELINE_TRY(const std::vector<Tensor> outputs, run(options));
     TIDELINE_TRY(OutputGuess guess, guess_result(outputs));
+    note_possible_forecast(guess);
     return take(std::move(guess));
   }
 
@@ -321,11 +330,7 @@ class Reader {
     });
     if (auto transcript = guess_transcript(outputs, clues_, reading_)) return take(std::move(*transcript));
     if (auto guess = guess_result(outputs); guess && !guess->finds_boxes && !guess->is_unknown) {
-      // A forecast looks like logits.
-      if (guess->classes > 0 && !guess->is_sure && sample_kind(given_.photo) == SampleKind::kReadings)
-        guess->notes.emplace_back(
-            "the outputs were taken for class scores: if they are a forecast or other numbers, replace the `output` section "
-            "with `values`");
+      if (sample_kind(given_.photo) != SampleKind::kSound) note_possible_forecast(*guess);
       return take(std::move(*guess));
     }
     return take({.what = "a model with numeric results",

@@ -1,6 +1,6 @@
 add_subdirectory(binary)
 tideline_library(engine
-  SOURCES device_library.cpp devices.cpp gpu_drivers.cpp engine_rules.cpp probe.cpp sample_string.cpp segment_session.cpp
+  SOURCES device_library.cpp devices.cpp gpu_drivers.cpp engine_rules.cpp probe.cpp sample_categories.cpp segment_session.cpp
           watchdog.cpp
           onnxruntime/arena.cpp onnxruntime/binary_operator.cpp onnxruntime/default_locale.cpp
           onnxruntime/engine.cpp onnxruntime/environment.cpp onnxruntime/error.cpp onnxruntime/graph_session.cpp

@@ -1,6 +1,7 @@
 #include "models/engine/probe.h"
 
 #include <algorithm>
+#include <charconv>
 #include <cstring>
 #include <random>
 #include <unordered_map>
@@ -8,10 +9,42 @@
 #include "core/base/text.h"
 #include "core/platform/host.h"
 #include "core/tensor/strings.h"
-#include "models/engine/sample_string.h"
+#include "models/engine/sample_categories.h"
 
 namespace tideline {
 namespace {
+
+using Categories = std::map<std::size_t, std::string>;
+
+// "1" is both a word and a number.
+Result<Buffer> sample_strings(const TensorSpec& spec, const Categories& categories) {
+  TIDELINE_TRY(const std::size_t count, string_count(spec.shape));
+  std::vector<std::string_view> elements(count, "1");
+  for (const auto& [column, category] : categories)
+    for (std::size_t i = column; i < count; i += column_count(spec)) elements[i] = category;
+  return pack_strings(elements);
+}
+
+template <class Number>
+void set_columns(Tensor& tensor, const Categories& categories) {
+  for (const auto& [column, category] : categories) {
+    std::int64_t whole = 0;
+    if (std::from_chars(category.data(), category.data() + category.size(), whole).ec != std::errc()) continue;
+    const auto value = static_cast<Number>(whole);
+    for (std::size_t i = column; i < tensor.data.size() / sizeof value; i += column_count(tensor.spec))
+      std::memcpy(tensor.data.data() + i * sizeof value, &value, sizeof value);
+  }
+}
+
+void set_categories(Tensor& tensor, const Categories& categories) {
+  switch (tensor.spec.dtype) {
+    case DType::kFloat32: return set_columns<float>(tensor, categories);
+    case DType::kFloat64: return set_columns<double>(tensor, categories);
+    case DType::kInt32: return set_columns<std::int32_t>(tensor, categories);
+    case DType::kInt64: return set_columns<std::int64_t>(tensor, categories);
+    default: return;
+  }
+}
 
 // Small and positive, so that nothing overflows in a deep network, and nobody divides by zero or takes a negative root.
 void fill(Tensor& tensor, std::uint64_t seed) {
@@ -140,9 +173,7 @@ Result<std::vector<Tensor>> seeded_inputs(const Model& model, std::uint64_t seed
       continue;
     }
     if (tensor.spec.dtype == DType::kString) {
-      TIDELINE_TRY(const std::size_t count, string_count(tensor.spec.shape));
-      const std::string sample = sample_string(model, id);
-      TIDELINE_TRY(tensor.data, pack_strings(std::vector<std::string_view>(count, sample)));
+      TIDELINE_TRY(tensor.data, sample_strings(tensor.spec, sample_categories(model, id)));
       inputs.push_back(std::move(tensor));
       continue;
     }
@@ -154,6 +185,7 @@ Result<std::vector<Tensor>> seeded_inputs(const Model& model, std::uint64_t seed
     }
     tensor.data = Buffer(bytes);
     fill(tensor, seed++);
+    set_categories(tensor, sample_categories(model, id));
     inputs.push_back(std::move(tensor));
   }
   return inputs;
