@@ -205,9 +205,14 @@ std::string trial_text(const Trial& trial) {
 }
 
 std::string missed_limit_text(const compression::Request& request, const Outcome& outcome, const std::string& out) {
-  if (!request.max_loss)
-    return fmt::format("{} is unusable: it loses {:.2f} points of {}. Use --max-loss to limit the loss, or to accept it",
-                       printable(out, 400), 100 * outcome.loss(), accuracy_word(outcome));
+  if (!request.max_loss) {
+    const double deviation = std::ranges::max(outcome.parts, {}, &compression::PartVerdict::deviation_loss).deviation_loss;
+    return fmt::format("{} is unusable: it loses {:.2f} points of {}{}. Use --max-loss to limit the loss, or to accept it",
+                       printable(out, 400), 100 * outcome.loss(), accuracy_word(outcome),
+                       deviation > 2 * outcome.loss()
+                           ? fmt::format(", and errs by {:.0f} % of its values' standard deviation", 100 * deviation)
+                           : "");
+  }
   return fmt::format("no setting stays within --max-loss {:g}%; {} is the best result found, and loses {:.2f} points",
                      100 * *request.max_loss, printable(out, 400), 100 * outcome.loss());
 }

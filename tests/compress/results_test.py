@@ -21,8 +21,8 @@ RANDOM = np.random.default_rng(1)
 INPUTS = RANDOM.normal(size=(24, 1, WIDTH)).astype(np.float32)
 
 
-def weights(*shape):
-    return RANDOM.normal(0, WIDTH ** -0.5, shape)
+def weights(*shape, random=RANDOM):
+    return random.normal(0, WIDTH ** -0.5, shape)
 
 
 class Net:
@@ -56,7 +56,7 @@ class Results(unittest.TestCase):
             np.save(self.folder / f"in/{number:02}.npy", value)
         given = helper.make_tensor_value_info("x", helper.np_dtype_to_tensor_dtype(inputs.dtype), inputs.shape[1:])
         graph = helper.make_graph(net.nodes, "net", [given], [onnx.ValueInfoProto(name=name) for name in outputs], net.constants)
-        model = helper.make_model(graph, opset_imports=[helper.make_opsetid("", 17)], ir_version=8)
+        model = helper.make_model(graph, opset_imports=[helper.make_opsetid("", 17), helper.make_opsetid("ai.onnx.ml", 1)], ir_version=8)
         onnx.save(onnx.shape_inference.infer_shapes(model), self.folder / "m.onnx")
 
     def compress(self, words, config=None, code=0):
@@ -115,6 +115,39 @@ class Results(unittest.TestCase):
         done = self.compress("--method svd --set error=0.9", config)
         self.assertIn("q.onnx is unusable", done.stderr)
         self.assertNotIn("variants:", done.stdout)
+
+    def test_an_offset_hides_no_error(self):
+        net = Net()
+        matrix = weights(WIDTH, 4, random=np.random.default_rng(2))
+        net("Gemm", "x", matrix, 1013 * (1 - matrix.sum(0)), name="y")
+        self.save(net, ["y"], INPUTS + 1013)
+        report = self.report("--method int8 --set float-layers=0")
+        before, after = self.both()
+        self.assertLess(report["loss"], 0.01)
+        self.assertFalse(report["usable"])
+        note, = (note for note in report["notes"] if "standard deviation" in note)
+        told = float(note.split(" % ")[0].split()[-1]) / 100
+        self.assertAlmostEqual(told, np.sqrt(np.mean((after - before) ** 2)) / before.std(), delta=0.002)
+
+    def test_a_classifier_with_named_classes_and_a_zip_map_is_judged_by_its_classes(self):
+        net, names = Net(), [f"class {letter}" for letter in "abcdefgh"]
+        first, second = (weights(WIDTH, width, random=np.random.default_rng(width)) for width in (WIDTH, len(names)))
+        scores = net("Softmax", net("Gemm", net("Tanh", net("Gemm", "x", first)), second))
+        net("Gather", np.array(names, object), net("ArgMax", scores, axis=1, keepdims=0), name="label")
+        net("ZipMap", scores, name="probabilities", domain="ai.onnx.ml", classlabels_strings=names)
+        self.save(net, ["label", "probabilities"])
+        configs = [None, {"output": {"tensor": "probabilities", "steps": [{"topk": {"k": 2}}]}},
+                   {"output": {"tensor": "label", "steps": ["argmax"]}}]
+        for config in configs:
+            with self.subTest(config):
+                report = self.report("--method svd --set error=0.8", config)
+                before, after = self.both()
+                self.assertLess(np.mean(before == after), 0.9)
+                for part in report["outputs"]:
+                    self.assertEqual(part["measure"], "top_class")
+                    self.assertAlmostEqual(part["accuracy"], np.mean(before == after))
+                self.assertIn("ZipMap", [node.op_type for node in onnx.load(self.folder / "q.onnx").graph.node])
+                self.assertTrue(self.report("--method int8", config)["usable"])
 
     def test_int8_keeps_sensitive_layers_in_float_by_default(self):
         net = Net()

@@ -72,10 +72,10 @@ std::optional<ResultType> type_in_model(const Graph& graph, const TensorSpec& sp
   const Op* maker = maker_of(graph, *id);
   const std::string type = maker == nullptr ? "" : maker->type;
   if (is_among(type, {"Softmax", "LogSoftmax", "Hardmax"})) return type_of_scores(spec);
-  if (spec.dtype == DType::kString) return type.ends_with("Classifier") ? ResultType::kClasses : ResultType::kText;
   if (!is_among(to_string(spec.dtype), {"float32", "float16", "float64", "bfloat16"})) {
     const bool has_labels = spec.dtype == DType::kBool || is_among(type, {"ArgMax", "ArgMin", "ArrayFeatureExtractor"}) ||
                             type.ends_with("Classifier") || mentions(spec.name, {"label", "class"});
+    if (spec.dtype == DType::kString) return has_labels ? ResultType::kClasses : ResultType::kText;
     return has_labels ? std::optional(type_of_labels(spec)) : std::nullopt;
   }
   if (type.ends_with("Classifier")) return type_of_scores(spec);

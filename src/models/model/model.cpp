@@ -91,6 +91,8 @@ void read_before_zip_maps(onnx::GraphProto& graph) {
     node.clear_attribute();
     output->clear_type();
     output->mutable_type()->mutable_tensor_type()->set_elem_type(onnx::TensorProto::FLOAT);
+    for (onnx::ValueInfoProto& inferred : *graph.mutable_value_info())
+      if (inferred.name() == output->name()) inferred = *output;
   }
 }
 

@@ -9,6 +9,7 @@
 #include <numeric>
 
 #include "core/tensor/half.h"
+#include "core/tensor/strings.h"
 #include "models/output/box_matches.h"
 
 namespace tideline {
@@ -115,8 +116,28 @@ Numbers best_classes(const Numbers& scores, const Dimension& axis, double thresh
   return classes;
 }
 
+// As text the strings' bytes, with a separator between them. Otherwise one number for each string: a hash that a double holds.
+Numbers labels_in_strings(const TensorView& tensor, ResultType type) {
+  constexpr double kSeparator = -1;
+  constexpr std::uint64_t kExactMask = (std::uint64_t{1} << std::numeric_limits<double>::digits) - 1;
+  const auto strings = strings_of(tensor);
+  if (!strings) return numbers_in(tensor);
+  Numbers labels;
+  for (const std::string_view& string : *strings) {
+    if (type != ResultType::kText) {
+      labels.push_back(static_cast<double>(std::hash<std::string_view>()(string) & kExactMask));
+      continue;
+    }
+    if (&string != strings->data()) labels.push_back(kSeparator);
+    for (const char byte : string) labels.push_back(static_cast<unsigned char>(byte));
+  }
+  return labels;
+}
+
 // The classes, pixels' classes or characters of both tensors. Scores are read as the reference suggests.
 std::array<Numbers, 2> labels_in(const ResultPart& part, const TensorView& reference, const TensorView& result) {
+  if (reference.spec->dtype == DType::kString && result.spec->dtype == DType::kString)
+    return {labels_in_strings(reference, part.type), labels_in_strings(result, part.type)};
   std::array<Numbers, 2> both{numbers_in(reference), numbers_in(result)};
   // Quantised classifiers return their scores as bytes; `threshold` makes bytes of 0 and 1.
   const bool is_probability = std::ranges::all_of(both[0], [](double value) { return value >= 0 && value <= 1; });
@@ -139,8 +160,8 @@ std::array<Numbers, 2> labels_in(const ResultPart& part, const TensorView& refer
 double class_agreement(const ResultPart& part, const TensorView& reference, const TensorView& result) {
   const auto [expected, found] = labels_in(part, reference, result);
   if (expected == found) return 1;
-  // Flags and the bytes of a string are one result together.
-  if (element_bytes(reference.spec->dtype) <= 1) return 0;
+  // Flags are one result together.
+  if (element_bytes(reference.spec->dtype) == 1) return 0;
   std::size_t equal = 0;
   for (std::size_t i = 0; i < std::min(expected.size(), found.size()); ++i) equal += expected[i] == found[i] ? 1 : 0;
   return static_cast<double>(equal) / static_cast<double>(std::max(expected.size(), found.size()));

@@ -16,7 +16,9 @@
 #include "models/compress/layers.h"
 #include "models/compress/normalise.h"
 #include "models/compress/run/level_search.h"
+#include "models/load/configured.h"
 #include "models/model/onnx_file.h"
+#include "models/model/own_label.h"
 
 namespace tideline::compression {
 namespace {
@@ -27,12 +29,16 @@ constexpr double kLossRounding = 1e-9;
 constexpr double kUnusableLoss = 0.1;
 // A cosine falls slowly: 0.98 is already an error of a fifth of the vector's length.
 constexpr double kCosineWeight = 2.5;
+// An offset, as of an air pressure, makes every error look small. A tenth of the deviation leaves 99 % of the variance explained.
+constexpr double kDeviationWeight = 0.5;
 
 // The loss that the default limits apply to.
 double weighted_loss(const std::vector<PartVerdict>& parts, double original_accuracy) {
   double worst = -1;
-  for (const PartVerdict& part : parts)
+  for (const PartVerdict& part : parts) {
     worst = std::max(worst, (original_accuracy - part.accuracy) * (part.measure == Measure::kCosine ? kCosineWeight : 1));
+    if (part.measure == Measure::kOutputs) worst = std::max(worst, part.deviation_loss * kDeviationWeight);
+  }
   return worst;
 }
 
@@ -88,7 +94,9 @@ class Compression {
   }
 
   Result<Outcome> run() && {
-    TIDELINE_TRY(const LoadedModel loaded, load_model(arguments_, control_));
+    TIDELINE_TRY(configured_, configure(arguments_));
+    TIDELINE_TRY(const LoadedModel loaded, load_configured(configured_, arguments_, control_));
+    has_own_label_ = own_label(loaded.model).has_value();
     if (loaded.chain.signal || !loaded.chain.state.empty())
       return Error{ErrorCode::kUnsupported,
                    "compress does not support a model.yaml with a series or sound as input, or with `state`: leave out --config, "
@@ -97,12 +105,13 @@ class Compression {
       return Error{ErrorCode::kUnsupported,
                    "compress judges a model by its results, which `noise` makes random: compress it without that section of "
                    "model.yaml, and add the section afterwards"};
-    TIDELINE_TRY(const onnx::ModelProto original, read_whole(arguments_.model, outcome_.before.file_bytes));
+    TIDELINE_TRY(onnx::ModelProto original, read_whole(arguments_.model, outcome_.before.file_bytes));
     onnx::ModelProto model = original;
     TIDELINE_CHECK_OK(normalise(model, *loaded.engine));
     TIDELINE_TRY(teacher_, finish(model));
     TIDELINE_CHECK_OK(check_has_layers(model, *request_.recipe.front().method));
     TIDELINE_TRY(samples_, read_samples(loaded, request_.sources, control_));
+    TIDELINE_CHECK_OK(match_loaded_outputs(original));
     TIDELINE_TRY(judge_, Judge::make(loaded, original, samples_.held_out, control_));
     describe_samples(loaded);
 
@@ -121,19 +130,37 @@ class Compression {
     }
 
     TIDELINE_TRY(const LoadedModel result, load(outcome_.onnx));
-    TIDELINE_TRY(const std::vector<Millis> times, judge_->times(std::array{&original, &std::as_const(model)}, control_));
+    TIDELINE_CHECK_OK(match_loaded_outputs(model));
+    TIDELINE_TRY(const std::vector<Millis> times,
+                 judge_->times(std::array{&std::as_const(original), &std::as_const(model)}, control_));
     outcome_.before = {outcome_.before.file_bytes, flops_of(loaded), times[0], judge_->original_accuracy()};
     outcome_.after = {outcome_.onnx.size(), flops_of(result), times[1], outcome_.after.accuracy};
     const double kept = outcome_.loss() > 0 ? outcome_.after.accuracy / outcome_.before.accuracy : 1;
     outcome_.variant_accuracy = loaded.accuracy.value_or(1) * kept;
     outcome_.is_usable = request_.max_loss ? outcome_.is_within_limit : loss_so_far() <= kUnusableLoss + kLossRounding;
     note_uncertainty();
+    note_offsets();
     return std::move(outcome_);
   }
 
  private:
   Result<LoadedModel> load(std::string_view onnx) const {
     return load_model_bytes(onnx, std::filesystem::path(arguments_.model).filename().string(), arguments_, control_);
+  }
+
+  // For the judge: loading replaces a classifier's ZipMap by a tensor, and ranks its scores by its label.
+  Status match_loaded_outputs(onnx::ModelProto& proto) const {
+    const auto is_zip_map = [](const onnx::NodeProto& node) { return node.op_type() == "ZipMap"; };
+    if (!has_own_label_ && std::ranges::none_of(proto.graph().node(), is_zip_map)) return {};
+    ModelOptions options = configured_.model_options();
+    options.shapes.clear();
+    options.input.reset();
+    TIDELINE_TRY(const std::string file, finish(proto));
+    TIDELINE_TRY(Model model, Model::parse(file, arguments_.model, "", options));
+    if (configured_.output) TIDELINE_CHECK_OK(rank_by_own_label(model, configured_.output->steps));
+    TIDELINE_TRY(const std::string changed, model.onnx_bytes());
+    TIDELINE_TRY(proto, parse_onnx(changed));
+    return {};
   }
 
   void describe_samples(const LoadedModel& loaded) {
@@ -158,12 +185,23 @@ class Compression {
                     request_.max_loss ? ", more than --max-loss" : ""));
   }
 
+  void note_offsets() {
+    for (const PartVerdict& part : outcome_.parts) {
+      const double weighted = part.deviation_loss * kDeviationWeight;
+      if (weighted <= std::max(1 - part.accuracy, request_.max_loss.value_or(kUnusableLoss))) continue;
+      outcome_.notes.push_back(fmt::format(
+          "'{}' varies little around its mean, so its loss of {:.2f} points is an error of {:.1f} % of its standard deviation",
+          printable(part.name), 100 * (1 - part.accuracy), 100 * part.deviation_loss));
+    }
+  }
+
   Result<Choice> try_level(const Method& method, Compressor& compressor, std::size_t level, std::optional<double> limit) {
     TIDELINE_TRY(Candidate candidate, compressor.make(level));
     TIDELINE_TRY(onnx::ModelProto model, parse_onnx(candidate.onnx));
     TIDELINE_TRY(std::string file,
                  merge_equal_constants(*model.mutable_graph()) ? finish(model) : Result<std::string>(candidate.onnx));
     if (!candidate.cut && outcome_.cut && count_uses(model.graph()).contains(outcome_.cut->tensor)) candidate.cut = outcome_.cut;
+    TIDELINE_CHECK_OK(match_loaded_outputs(model));
     TIDELINE_TRY(const Verdict verdict, judge_->judge(model, candidate.cut, control_));
     outcome_.trials.push_back({std::string(method.name), candidate.setting, file.size(), verdict});
     if (on_trial_) on_trial_(outcome_.trials.back());
@@ -232,6 +270,8 @@ class Compression {
   Trainer* trainer_;
   const Control& control_;
   const std::function<void(const Trial&)>& on_trial_;
+  Configured configured_;
+  bool has_own_label_ = false;
   std::string teacher_;
   std::string compressed_;  // the result so far, in which each layer has its own weights
   SampleSet samples_;

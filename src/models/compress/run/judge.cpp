@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
 
 #include <fmt/format.h>
 
@@ -34,7 +35,29 @@ Result<bool> has_label(const Tensor& output, std::int32_t label) {
   if (label >= std::ssize(scores))
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("the data set has the label {}, but the model has {} classes", label, scores.size())};
-  return std::ranges::max_element(scores) - scores.begin() == label && std::isfinite(scores[label]);
+  // Classes that the model's own label rules out are NaN.
+  const auto rank = [](float score) { return std::isnan(score) ? -std::numeric_limits<float>::infinity() : score; };
+  return std::ranges::max_element(scores, {}, rank) - scores.begin() == label && std::isfinite(scores[label]);
+}
+
+// The RMS of the part's numbers over their standard deviation; 0 if they do not vary.
+double level_over_deviation(const ResultPart& part, const std::vector<std::vector<Tensor>>& results) {
+  // Welford's update.
+  double count = 0, mean = 0, squares = 0;
+  const auto add = [&](double value) {
+    if (!std::isfinite(value)) return;
+    const double step = value - mean;
+    mean += step / ++count;
+    squares += step * (value - mean);
+  };
+  for (const std::vector<Tensor>& result : results) {
+    const TensorView tensor = view(result[part.tensor]);
+    if (part.value)
+      add(value_in(*part.value, {&tensor, 1}));
+    else if (const auto numbers = train::to_float32(tensor))
+      std::ranges::for_each(floats_of(*numbers), add);
+  }
+  return squares > 0 ? std::sqrt(1 + mean * mean * count / squares) : 0;
 }
 
 Measure measure_of(ResultType type) {
@@ -167,6 +190,8 @@ Result<Verdict> Judge::judge(const onnx::ModelProto& model, const std::optional<
     for (const ResultPart& part : loaded_->result_parts) {
       const EstimatedShare agreement = agreement_of(part, results).estimate();
       verdict.parts.push_back({part.name, measure_of(part.type), agreement.value, 1 - agreement.high, 1 - agreement.low});
+      if (part.type == ResultType::kValues)
+        verdict.parts.back().deviation_loss = (1 - agreement.value) * level_over_deviation(part, reference_);
     }
   }
   std::ranges::stable_sort(verdict.parts, {}, &PartVerdict::accuracy);

@@ -23,6 +23,8 @@ struct PartVerdict {
   // The 95 % confidence interval of the loss against the original.
   double least_loss = 0;
   double most_loss = 0;
+  // Of values that vary: their RMS error as a share of the original's standard deviation, which no offset changes.
+  double deviation_loss = 0;
 };
 
 struct Verdict {
