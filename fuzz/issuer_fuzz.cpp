@@ -30,7 +30,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto reply = decode_reply(text)) {
     if (!decode_reply(encode(*reply))) std::abort();
     (void)trust::parse_certificates(reply->certificate);
-    if (const auto lists = trust::parse_revocation_lists(reply->revoked)) (void)number_of(*lists->front());
+    if (const auto lists = trust::parse_revocation_lists(reply->revoked)) (void)trust::number_of(*lists->front());
   }
   if (const auto token = parse_token(text)) {
     const auto again = parse_token(format_token(*token));
