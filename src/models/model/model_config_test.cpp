@@ -127,7 +127,7 @@ TEST(ModelConfig, RefusalsNameThePlaceAndWhatToChange) {
            {"input: {size: {shortest: 64, longest: 100, multiple: 32}}", "a multiple of size.multiple"},
            {"input: {size: {shortest: 0, longest: 100}}", "1 to 16384"},
            {"input: {size: {short: 64, longest: 100}}", "size.shortest"},
-           {"output: {tensor: y}", "output.steps"},
+           {"output: {labels: [a, b]}", "output.steps"},
            {"output: {steps: [topk: {k: 5, j: 1}]}", "k"},
            {"outputs: {steps: [softmax]}", "did you mean 'output'"},
            {"input: {size: [32, 16], align: start}", "letterbox"},

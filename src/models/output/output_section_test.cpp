@@ -81,7 +81,7 @@ TEST(OutputSection, RefusalsNameThePlaceAndWhatToChange) {
     std::string yaml, part;
   };
   for (const Case& test : std::vector<Case>{
-           {"{tensor: x}", "steps"},
+           {"{tensor: x, labels: [a, b]}", "add `steps`"},
            {"{steps: []}", "1 to 16 steps"},
            {"{steps: [softmax], step: 1}", "did you mean 'steps'"},
            {"{tensor: a, tensors: [b], steps: [softmax]}", "not both"},
