@@ -320,6 +320,26 @@ class Commands(Site):
         self.tideline("trust revoke ca used")
         self.join("new")
 
+    def test_a_running_issuer_refuses_the_restored_tokens_of_revoked_hosts(self):
+        for name in ("listed", "unlisted"):
+            self.token(name, "caller")
+            shutil.copytree(self.folder / "ca", self.folder / "backup")
+            issuer = self.serve()
+            self.join(name)
+            issuer.stop(signal.SIGTERM)
+            revoke = f"trust revoke ca --serial {stored_serial(self.folder / name)}"
+            self.tideline(revoke)
+            newest = (self.folder / "ca/revoked.pem").read_text()
+            shutil.rmtree(self.folder / "ca")
+            (self.folder / "backup").rename(self.folder / "ca")
+            issuer = self.serve()
+            if name == "listed":
+                (self.folder / "ca/revoked.pem").write_text(newest)
+            else:
+                self.tideline(revoke)
+            self.assertIn("was revoked", self.join(name, f"{name}-again", DENIED))
+            issuer.stop(signal.SIGTERM)
+
     def test_the_issuer_replaces_its_revoked_certificate_and_is_not_revoked_by_name(self):
         self.serve().stop(signal.SIGTERM)
         key = (self.folder / "ca/issuer/key.pem").read_text()

@@ -86,7 +86,7 @@ Status revoke_unused_tokens(Ledger& ledger) {
     token.revoked = true;
     TIDELINE_CHECK_OK(ledger.add(token));
     log(LogLevel::kWarning,
-        fmt::format("the ledger is older than the revocation list, so the token for '{}' may have been used or "
+        fmt::format("the ledger lacks a revoked certificate, as after a restore, so the token for '{}' may have been used or "
                     "revoked; it is revoked now. Create another with `tideline trust token`",
                     token.grant.subject.name));
   }
@@ -255,6 +255,9 @@ Result<Revoked> Authority::revoke_serial(const std::string& text) const {
   TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
   TIDELINE_TRY(const auto records, ledger.certificates(Ledger::By::kSerial, serial));
   if (!records.empty()) return revoke(ledger, Ledger::By::kKey, records.front().key_id);
+  // The ledger may be from a backup, in which the holder's token is still unused.
+  TIDELINE_TRY(const auto revoked_at, ledger.revocation_time(serial));
+  if (!revoked_at) TIDELINE_CHECK_OK(revoke_unused_tokens(ledger));
   TIDELINE_CHECK_OK(ledger.revoke(std::vector{Revocation{serial, trust::wall_now()}}));
   TIDELINE_CHECK_OK(publish(ledger));
   return Revoked{.certificates = {}, .unknown_serial = serial};
@@ -262,7 +265,12 @@ Result<Revoked> Authority::revoke_serial(const std::string& text) const {
 
 Result<CertificateRecord> Authority::redeem(const Application& application) const {
   TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
-  TIDELINE_TRY(const auto tokens, ledger.tokens(sha256(application.secret).hex()));
+  TIDELINE_TRY(auto tokens, ledger.tokens(sha256(application.secret).hex()));
+  if (!tokens.empty()) {
+    // The list may have been restored while the issuer runs.
+    TIDELINE_CHECK_OK(adopt_listed(ledger));
+    TIDELINE_TRY(tokens, ledger.tokens(tokens.front().hash));
+  }
   if (tokens.empty()) return bad_token("is unknown");
   const TokenRecord& token = tokens.front();
   const Subject& subject = token.grant.subject;
@@ -289,6 +297,7 @@ Result<CertificateRecord> Authority::redeem(const Application& application) cons
 
 Result<CertificateRecord> Authority::renew(const std::string& serial) const {
   TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
+  TIDELINE_CHECK_OK(adopt_listed(ledger));
   TIDELINE_TRY(const auto found, ledger.certificates(Ledger::By::kSerial, serial));
   if (found.empty())
     return not_accepted("the certificate is not in the authority's ledger, as after a restore; join again with a new token");
