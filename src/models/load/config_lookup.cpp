@@ -18,6 +18,8 @@
 namespace tideline {
 namespace {
 
+constexpr int kFoldersAboveMax = 3;
+
 enum class StatedNoise : std::uint8_t { kNothing, kOn, kOff };
 
 StatedNoise stated_noise(const std::string& config) {
@@ -66,7 +68,48 @@ std::filesystem::path owner_of_model_yaml(const std::filesystem::path& folder) {
 class ConfigCandidates {
  public:
   // `repository`: empty if it is not known.
-  ConfigCandidates(std::filesystem::path model, const std::filesystem::path& repository) {
+  ConfigCandidates(const std::filesystem::path& model, const std::filesystem::path& repository) {
+    add_near(model, repository);
+    add_above(model);
+  }
+
+  std::string config(bool is_in_repository) const {
+    const auto is_used = [&](const Candidate& file) {
+      return file.use == Use::kAlways || (is_in_repository && file.use == Use::kInRepository);
+    };
+    const auto found = std::ranges::find_if(files_, is_used);
+    return found == files_.end() ? "" : found->path;
+  }
+
+  // The nearest file that says anything about noise, and what.
+  std::pair<std::string, StatedNoise> nearest_statement() const {
+    for (const Candidate& file : files_) {
+      const StatedNoise noise = stated_noise(file.path);
+      if (noise == StatedNoise::kOn || (noise == StatedNoise::kOff && file.use != Use::kDistant)) return {file.path, noise};
+    }
+    return {"", StatedNoise::kNothing};
+  }
+
+ private:
+  // kDistant: a file of another version or of a folder above, whose `noise: off` does not count.
+  enum class Use : std::uint8_t { kAlways, kInRepository, kNever, kDistant };
+  struct Candidate {
+    std::string path;
+    Use use = Use::kNever;
+  };
+
+  // `name` has no extension.
+  void add(const std::filesystem::path& name, Use use) {
+    if (std::string file = name.string() + ".yaml"; is_present(file)) files_.push_back({std::move(file), use});
+    if (std::string file = name.string() + ".yml"; is_present(file))
+      files_.push_back({std::move(file), std::max(use, Use::kNever)});
+  }
+
+  void add_folder(const std::filesystem::path& folder, const std::string& stem, const std::string& name, Use use) {
+    for (const std::string& file : {std::string("model"), stem, name}) add(folder / file, use);
+  }
+
+  void add_near(std::filesystem::path model, const std::filesystem::path& repository) {
     const std::string stem = model.stem().string();
     add(model.parent_path() / stem, Use::kAlways);
     // The other files belong to model.onnx. `train` writes its weights a second time, as trained.onnx.
@@ -82,40 +125,17 @@ class ConfigCandidates {
     add_layout(model, repository);
   }
 
-  std::string config(bool is_in_repository) const {
-    const auto is_used = [&](const Candidate& file) {
-      return file.use == Use::kAlways || (is_in_repository && file.use == Use::kInRepository);
-    };
-    const auto found = std::ranges::find_if(files_, is_used);
-    return found == files_.end() ? "" : found->path;
-  }
-
-  // The nearest file that says anything about noise, and what.
-  std::pair<std::string, StatedNoise> nearest_statement() const {
-    for (const Candidate& file : files_) {
-      const StatedNoise noise = stated_noise(file.path);
-      if (noise == StatedNoise::kOn || (noise == StatedNoise::kOff && file.use != Use::kOfOtherVersion))
-        return {file.path, noise};
+  // Exports lie in subfolders, such as onnx/int8 or weights. A model.yaml at the top of a repository applies to no folder, but is
+  // easily taken for a default.
+  void add_above(const std::filesystem::path& model) {
+    std::filesystem::path folder = model.parent_path();
+    for (int level = 0; level < kFoldersAboveMax && folder.has_relative_path() && folder.filename() != ".."; ++level) {
+      folder = folder.parent_path();
+      // A folder is listed only if it has such a file.
+      const bool has_config = is_present(folder / "model.yaml") || is_present(folder / "model.yml");
+      if (has_config && owner_of_model_yaml(folder).empty()) add(folder / "model", Use::kDistant);
+      if (!is_present(folder / model.filename()) && model.stem() != "model") add(folder / model.stem(), Use::kDistant);
     }
-    return {"", StatedNoise::kNothing};
-  }
-
- private:
-  enum class Use : std::uint8_t { kAlways, kInRepository, kNever, kOfOtherVersion };
-  struct Candidate {
-    std::string path;
-    Use use = Use::kNever;
-  };
-
-  // `name` has no extension.
-  void add(const std::filesystem::path& name, Use use) {
-    if (std::string file = name.string() + ".yaml"; is_present(file)) files_.push_back({std::move(file), use});
-    if (std::string file = name.string() + ".yml"; is_present(file))
-      files_.push_back({std::move(file), std::max(use, Use::kNever)});
-  }
-
-  void add_folder(const std::filesystem::path& folder, const std::string& stem, const std::string& name, Use use) {
-    for (const std::string& file : {std::string("model"), stem, name}) add(folder / file, use);
   }
 
   void add_layout(const std::filesystem::path& model, const std::filesystem::path& repository) {
@@ -134,14 +154,10 @@ class ConfigCandidates {
     if (!name.empty() && !is_present(folder.string() + ".onnx")) add(folder, of_folder);
     add_folder(folder, stem, name, Use::kNever);
     add_folder(own, stem, name, Use::kNever);
-    // A model.yaml at the top of a repository applies to no folder, but is easily taken for a default. Model hubs keep
-    // their exports in the subfolder `onnx`.
-    const bool has_top = is_version || (name == "onnx" && !is_repository(own)) || (!repository.empty() && !is_repository(own));
-    if (has_top && owner_of_model_yaml(folder.parent_path()).empty()) add(folder.parent_path() / "model", Use::kNever);
     if (!is_version) return;
     // A new version must not silently lose the noise of another one.
     for (const std::filesystem::path& version : visible_entries(folder))
-      if (is_version_folder(version)) add_folder(version, stem, name, Use::kOfOtherVersion);
+      if (is_version_folder(version)) add_folder(version, stem, name, Use::kDistant);
   }
 
   std::vector<Candidate> files_;
