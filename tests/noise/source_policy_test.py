@@ -14,6 +14,7 @@ from onnx import helper
 from PIL import Image
 
 FRAMES = 24
+PAUSED_MS = [100 * k + 45_000 * (k >= 4) for k in range(FRAMES)]
 QUICK = "--profile-time 0.1"
 
 
@@ -28,8 +29,8 @@ class Site(Case):
         self.site["nodes"][0]["address"] = self.site["nodes"][0]["address"].replace("127.0.0.1", "localhost")
         self.write("site.yaml", self.site)
 
-    def events(self):
-        path = self.folder / "events.jsonl"
+    def events(self, name="events.jsonl"):
+        path = self.folder / name
         return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []
 
     def write_fleet(self, model, **task):
@@ -101,8 +102,9 @@ class Arrays(Site):
 
     def test_files_that_disagree_about_noise_are_refused(self):
         noisy, plain, off = {"noise": NOISE}, {"version": 1}, {"noise": "off"}
+        nested = ["hub/onnx/model.onnx", "hub/onnx/model_int8.onnx", "hub/export/int8/model.onnx", "hub/weights/best.onnx"]
         models = ["flat.onnx", "top/1/model.onnx", "own/1/model.onnx", "other/1/model.onnx", "other/2/model.onnx",
-                  "off/1/model.onnx", "all/1/model.onnx", "hub/onnx/model.onnx"]
+                  "off/1/model.onnx", "all/1/model.onnx", *nested]
         configs = {"model.yaml": noisy, "flat.yaml": plain, "own/model.yaml": noisy, "own/1/model.yaml": plain,
                    "other/1/model.yaml": noisy, "other/2/model.yaml": plain, "off/model.yaml": noisy, "off/1/model.yaml": off,
                    "all/model.yaml": noisy, "hub/model.yaml": noisy}
@@ -111,7 +113,7 @@ class Arrays(Site):
             shutil.copy(self.folder / "m.onnx", self.folder / "models" / model)
         for name, config in configs.items():
             self.write(f"models/{name}", config)
-        for model in ("flat.onnx", "top/1/model.onnx", "own/1/model.onnx", "other/2/model.onnx", "hub/onnx/model.onnx"):
+        for model in ("flat.onnx", "top/1/model.onnx", "own/1/model.onnx", "other/2/model.onnx", *nested):
             self.refused(f"run models/{model} --cluster site.yaml --input x.npy --cuts 0", "`noise: off`")
         self.assertFalse(self.has_leaked())
         self.tideline("run models/off/1/model.onnx --cluster site.yaml --cuts 0 -n 1")
@@ -181,14 +183,16 @@ class Recordings(Site):
         self.write("d.yaml", {"input": {"size": [32, 32], "channels": "grey"},
                               "output": {"steps": [{"boxes": {"format": "detections", "score": 0.5}}]}, **config})
 
-    def test_times_and_visits_follow_the_recording(self):
-        self.write_detector()
+    def write_uneven_videos(self):
         for arguments in ("-framerate 10 -i %02d.png -vf setpts=PTS+gte(N\\,4)*45/TB -fps_mode vfr -c:v mjpeg paused.mkv",
                           "-framerate 10 -i %02d.png -c:v mpeg4 part.ts"):
             subprocess.run(f"ffmpeg -v error {arguments}".split(), cwd=self.folder, check=True, stdin=subprocess.DEVNULL)
         (self.folder / "joined.ts").write_bytes(2 * (self.folder / "part.ts").read_bytes())
-        for video, positions in (("paused.mkv", [100 * k + 45_000 * (k >= 4) for k in range(FRAMES)]),
-                                 ("joined.ts", [100 * k for k in range(2 * FRAMES)])):
+
+    def test_times_and_visits_follow_the_recording(self):
+        self.write_detector()
+        self.write_uneven_videos()
+        for video, positions in (("paused.mkv", PAUSED_MS), ("joined.ts", [100 * k for k in range(2 * FRAMES)])):
             (self.folder / "events.jsonl").unlink(missing_ok=True)
             done = self.tideline(f"run d.onnx --config d.yaml --cluster site.yaml --cuts 4 --input {video} --drop none "
                                  '--events events.jsonl --events {"file":"-","visits":true}')
@@ -231,12 +235,30 @@ class Recordings(Site):
     def test_a_coordinator_reads_every_frame(self):
         self.run_fleet("clip.mp4")
 
-    def test_a_node_reads_every_frame(self):
-        self.write("cameras.yaml", {"door": "clip.mp4"})
-        node = self.spawn("node --name camera --listen 127.0.0.1:0 --store reader --cameras cameras.yaml", "reader.log")
+    def start_reader(self, video, options=""):
+        self.write("cameras.yaml", {"door": video})
+        node = self.spawn(f"node --name camera --listen 127.0.0.1:0 --store reader --cameras cameras.yaml {options}", "reader.log")
         self.site["nodes"][0]["address"] = node.stdout.readline().split()[-1]
         self.write("site.yaml", self.site)
+
+    def test_a_node_reads_every_frame(self):
+        self.start_reader("clip.mp4")
         self.run_fleet({"camera": "door"})
+
+    def test_a_visit_includes_a_pause_of_the_video_that_a_node_reads(self):
+        self.write_detector()
+        self.write_uneven_videos()
+        self.write("sinks.yaml", {"own": {"file": "own.jsonl", "visits": True}})
+        self.start_reader("paused.mkv", "--sinks sinks.yaml")
+        self.write_fleet({"file": "d.onnx", "config": "d.yaml"}, frames={"camera": "door"}, drop="none",
+                         events=[{"file": "events.jsonl"}, {"file": "visits.jsonl", "visits": True}, {"node_sink": "own"}])
+        fleet = self.spawn(f"fleet up fleet.yaml {QUICK}", "run.log")
+        self.wait_for(fleet, lambda: len(self.events()) >= FRAMES)
+        self.tideline("fleet remove fleet.yaml door")
+        for name in ("visits.jsonl", "own.jsonl"):
+            self.wait_for(fleet, lambda name=name: len(self.events(name)) >= 2)
+            self.assertEqual([event["visit"].get("duration_ms") for event in self.events(name)], [None, PAUSED_MS[-1]])
+        self.assertEqual([event["position_ms"] for event in self.events()], PAUSED_MS)
 
 
 if __name__ == "__main__":

@@ -18,6 +18,7 @@
 #include "node/streams/moment_source.h"
 #include "runtime/camera/picture_head.h"
 #include "runtime/camera/video_piece.h"
+#include "runtime/events/position_comment.h"
 #include "runtime/gating/source_rules.h"
 #include "runtime/pipeline/camera_feed.h"
 
@@ -151,6 +152,7 @@ class CameraStream::Current final : public Source, public Executor {
     if (camera_ == stream_.camera_ && wanted_images == wants_images_ && interval_us == interval_us_) return;
     const auto previous = std::exchange(camera_, stream_.camera_);
     lock.unlock();
+    if (camera_ != previous) first_ms_.reset();
     source_ = std::make_unique<LiveSource>(
         std::make_shared<CameraFeed>(camera_, as_input, camera::kDefaultTimeout,
                                      [this] { return camera::demand_for(now_->request.frame_scale, wants_images_); }),
@@ -165,6 +167,10 @@ class CameraStream::Current final : public Source, public Executor {
     const auto video = camera::parse_video_piece(bytes);
     FrameInfo& info = frame.info;
     info.number = ++requests_;
+    if (camera_->is_lossless()) {
+      first_ms_ = first_ms_.value_or(info.taken_ms);
+      info.position_ms = static_cast<double>(info.taken_ms - *first_ms_);
+    }
     // A scaled frame has one already.
     if (!info.snapshot) {
       info.snapshot = std::make_shared<const std::string>(video           ? camera::picture_head(video->width, video->height)
@@ -182,6 +188,7 @@ class CameraStream::Current final : public Source, public Executor {
   CameraStream& stream_;
   Begun now_;
   std::shared_ptr<camera::FrameReader> camera_;
+  std::optional<std::int64_t> first_ms_;  // the time of its first frame, if it is a video that is read in full
   bool wants_images_ = false;
   std::uint64_t interval_us_ = 0;
   std::unique_ptr<LiveSource> source_;
@@ -428,8 +435,8 @@ void CameraStream::store(Completion& done) {
   kept.answer.latency_us = static_cast<std::uint64_t>(1e3 * done.latency().count());
   if (result) {
     kept.answer.gates = gate_words(now->request.gates, *result);
-    auto whole =
-        keep(*result, now->request.wants_pictures ? *frame.snapshot : camera::picture_head(*frame.snapshot), kept.answer);
+    std::string jpeg = now->request.wants_pictures ? *frame.snapshot : camera::picture_head(*frame.snapshot);
+    auto whole = keep(*result, with_position(std::move(jpeg), frame.position_ms), kept.answer);
     if (whole)
       kept = std::move(*whole);
     else

@@ -1,6 +1,7 @@
 #include "runtime/events/stored_result.h"
 
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -8,6 +9,7 @@
 
 #include "models/output/output_steps.h"
 #include "net/client/stage_cache.h"
+#include "runtime/events/position_comment.h"
 
 namespace tideline {
 namespace {
@@ -81,8 +83,13 @@ Result<RunAnswer> read_stored_result(const wire::StreamAnswer& answer, std::span
 
 InferRequest request_of_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload) {
   const std::span<const std::byte> frame = payload.last(answer.picture_bytes);
-  auto snapshot = std::make_shared<const std::string>(reinterpret_cast<const char*>(frame.data()), frame.size());
-  return {.inputs = nullptr, .frame = {.number = answer.number, .taken_ms = answer.taken_ms, .snapshot = std::move(snapshot)}};
+  std::string jpeg(reinterpret_cast<const char*>(frame.data()), frame.size());
+  const std::optional<double> position_ms = take_position(jpeg);
+  return {.inputs = nullptr,
+          .frame = {.number = answer.number,
+                    .taken_ms = answer.taken_ms,
+                    .snapshot = std::make_shared<const std::string>(std::move(jpeg)),
+                    .position_ms = position_ms}};
 }
 
 std::string event_id_of(std::uint64_t run, const wire::StreamAnswer& answer) {

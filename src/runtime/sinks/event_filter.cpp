@@ -107,6 +107,8 @@ bool EventFilter::has_changed(const Event& event, const Counts& seen, SteadyTime
   const std::string stream = event.task + '/' + event.source + (event.sensor.empty() ? "" : '/' + event.sensor);
   auto changes = changes_.find(stream);
   if (changes == changes_.end()) changes = changes_.emplace(stream, memory_ ? memory_->load(stream) : Counts()).first;
+  // The speed at which a video is read must not change its gaps.
+  if (event.position_ms && event.file.empty()) arrived = SteadyTime(std::chrono::milliseconds(event.taken_ms));
   if (!changes->second.has_changed(seen, event.taken_ms, arrived)) return false;
   if (memory_) memory_->store(stream, seen);
   return true;

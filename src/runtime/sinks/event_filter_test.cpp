@@ -146,5 +146,19 @@ TEST(Changes, DoNotDependOnTheWallClock) {
   EXPECT_EQ(visits_reported([](std::int64_t) { return 0; }, 200), "101010") << "a clock that stands still";
 }
 
+TEST(Changes, APauseOfARecordingCountsHoweverSlowlyItIsRead) {
+  EventFilter filter({.changes = true});
+  SteadyTime arrived;
+  const auto is_reported = [&](std::size_t persons, std::int64_t position_ms) {
+    Event event = event_of(std::vector(persons, std::pair<std::string, double>("p", 0.9)), 1'000'000 + position_ms);
+    event.position_ms = static_cast<double>(position_ms);
+    arrived += std::chrono::milliseconds(200);
+    return filter.pass(event, arrived).has_value();
+  };
+  EXPECT_TRUE(is_reported(1, 0));
+  EXPECT_FALSE(is_reported(1, 200));
+  EXPECT_TRUE(is_reported(0, 60'000));
+}
+
 }  // namespace
 }  // namespace tideline::answers
