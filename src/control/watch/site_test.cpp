@@ -26,7 +26,7 @@ TEST(WatchSite, SecretsMoveIntoVariablesThatExpandToTheSameAddress) {
        "rtsp://me:p%40s%2Fs%23A%25@192.0.2.30/a?channel=1"},
       {"http://192.0.2.30/snap?u=me&p=s3cret", "${T_URL}", "http://192.0.2.30/snap?u=me&p=s3cret"},
       {"rtsp://192.0.2.30/user=me_password=s3cret_channel=1", "${T_URL}", "rtsp://192.0.2.30/user=me_password=s3cret_channel=1"},
-      {"rtsp://token@192.0.2.30/live", "${T_URL}", "rtsp://token@192.0.2.30/live"},
+      {"rtsp://token@192.0.2.30/live", "${T_URL}", "rtsp://token:@192.0.2.30/live"},
       {"rtsp://me:half${WATCH_TEST_PIN}@192.0.2.30/live", "${T_URL}", "rtsp://me:halfpin@192.0.2.30/live"},
       {"rtsp://me:${WATCH_TEST_PIN}@192.0.2.30/a?channel=1&subtype=0", nullptr, "rtsp://me:pin@192.0.2.30/a?channel=1&subtype=0"},
       {"http://192.0.2.30/snap?p=${WATCH_TEST_PIN}", nullptr, "http://192.0.2.30/snap?p=pin"},

@@ -119,8 +119,8 @@ std::string url_of(std::string_view address) {
     const bool is_encoded = digits.size() == 2 && has_only(digits, "0123456789abcdefABCDEF");
     url += percent_encoded(parts.credentials.substr(i, 1), is_encoded ? "/?#@[]\\" : "/?#@[]\\%");
   }
-  // FFmpeg does not log in without the colon.
-  if (!parts.credentials.empty()) url += parts.credentials.find(':') == kNowhere ? ":@" : "@";
+  // FFmpeg's RTSP client does not log in without the colon.
+  if (!parts.credentials.empty()) url += url.starts_with("rtsp") && parts.credentials.find(':') == kNowhere ? ":@" : "@";
   return url.append(parts.rest);
 }
 

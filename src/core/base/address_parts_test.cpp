@@ -22,6 +22,7 @@ TEST(AddressParts, FindsTheEndOfAPassword) {
                                                  {"rtsp://me:12/x@door.example/live", "rtsp://me:12%2Fx@door.example/live"},
                                                  {"rtsp://me:/x@[2001:db8::1]/live", "rtsp://me:%2Fx@[2001:db8::1]/live"},
                                                  {"rtsp://me@192.0.2.30/", "rtsp://me:@192.0.2.30/"},
+                                                 {"mqtt://me@192.0.2.30/", "mqtt://me@192.0.2.30/"},
                                                  {"rtsp://me:a@b/c@192.0.2.30/", "rtsp://me:a%40b%2Fc@192.0.2.30/"},
                                                  {"HTTP://me:100% \xc3\xa4%25@h/A", "http://me:100%25%20%C3%A4%25@h/A"}}) {
     EXPECT_EQ(url_of(written), url);
