@@ -5,6 +5,9 @@ tideline_test(stored_test SOURCES stored_test.cpp
                       tideline_schedule_queueing tideline_api tideline_streams tideline_train_job tideline_train_run
                       nlohmann_json::nlohmann_json)
 tideline_python_test(stored_results_test exits_test.py ARGUMENTS Results)
+# That Python has onnxruntime.
+add_test(NAME stored_labels_test COMMAND "${TIDELINE_THIRD_PARTY}/tritonclient/bin/python" -B -u "${CMAKE_CURRENT_SOURCE_DIR}/labels_test.py")
+set_tests_properties(stored_labels_test PROPERTIES LABELS e2e TIMEOUT 600 ENVIRONMENT "${tideline_test_environment}")
 if(TIDELINE_TRAIN)
   tideline_python_test(stored_checkpoint_test exits_test.py ARGUMENTS Checkpoint)
 endif()

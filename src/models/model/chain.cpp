@@ -17,6 +17,7 @@
 #include "models/model/noise_op.h"
 #include "models/model/order.h"
 #include "models/model/quantised_groups.h"
+#include "models/model/ranking_blocks.h"
 #include "models/model/weights.h"
 #include "models/output/boxes.h"
 #include "models/output/output_steps.h"
@@ -181,6 +182,30 @@ class Maker {
     TIDELINE_CHECK_OK(find_noise());
     chain_.sha256 = identity();
     chain_.structure_sha256 = structure();
+    return std::move(chain_);
+  }
+
+  // `plain` is the chain of without_ranking(graph_); the result has its blocks and hashes. Nothing where what the ranking adds to
+  // a cut cannot be sent, or would bypass the noise.
+  std::optional<Chain> make_ranked(const Chain& plain) {
+    const std::vector<std::vector<OpId>> blocks = ops_with_ranking(graph_, plain);
+    std::vector<OpId> order;
+    for (const std::vector<OpId>& ops : blocks) order.insert(order.end(), ops.begin(), ops.end());
+    chain_ = plain;
+    chain_.blocks.resize(plain.input_cut());
+    chain_.cuts.resize(plain.input_cut() + 1);
+    LiveTensors live(graph_, order);
+    std::size_t position = 0;
+    for (std::uint32_t k = plain.input_cut(); k < plain.output_cut(); ++k) {
+      const std::size_t begin = position;
+      for (const OpId id : blocks[k]) live.take(++position, id);
+      if (!check_inner(live)) return std::nullopt;
+      add_block(order, begin, position, live);
+      chain_.blocks.back().name = plain.blocks[k].name;
+      chain_.cuts.push_back(position == order.size() ? cut_of(graph_, graph_.outputs) : cut_of(graph_, live.crossing()));
+      if (k + 1 == plain.noise_cut && chain_.cuts.back().tensors != plain.cuts[k + 1].tensors) return std::nullopt;
+    }
+    if (!add_output_steps()) return std::nullopt;
     return std::move(chain_);
   }
 
@@ -641,13 +666,17 @@ constexpr std::uint32_t kHintWidthMax = 4;
 
 Result<Chain> make_grouped(const Graph& graph, const Sha256& model_sha256, const ChainOptions& options) {
   const QuantisedGroups groups(graph);
+  if (const std::optional<Graph> unranked = groups.empty() ? without_ranking(graph) : std::nullopt)
+    if (const Result<Chain> plain = Maker(*unranked, options).make(model_sha256, groups))
+      if (std::optional<Chain> ranked = Maker(graph, options).make_ranked(*plain)) return std::move(*ranked);
   return Maker(groups.empty() ? graph : groups.integer_graph(), options).make(model_sha256, groups);
 }
 
 }  // namespace
 
 std::optional<WiderCuts> wider_cuts(const Graph& whole, const Chain& chain, const ChainOptions& options) {
-  const Graph trunk = options.exits.empty() ? whole : for_outputs(whole, outputs_without(whole, options.exits));
+  Graph trunk = options.exits.empty() ? whole : for_outputs(whole, outputs_without(whole, options.exits));
+  if (std::optional<Graph> unranked = without_ranking(trunk)) trunk = std::move(*unranked);
   const QuantisedGroups groups(trunk);
   const Graph& graph = groups.empty() ? trunk : groups.integer_graph();
   const std::size_t steps = chain.input_cut() + chain.output_steps.size();

@@ -7,6 +7,7 @@
 
 #include "models/model/model_impl.h"
 #include "models/model/onnx_nodes.h"
+#include "models/model/ranking_blocks.h"
 
 namespace tideline {
 namespace {
@@ -84,7 +85,7 @@ class RankingOps {
   std::string unused_name() {
     std::string name;
     do {
-      name = "by_label." + std::to_string(++names_);
+      name = std::string(kRankingPrefix) + std::to_string(++names_);
     } while (taken_.contains(name));
     return name;
   }
@@ -134,6 +135,7 @@ Status rank_by_own_label(Model& model, const std::vector<OutputStep>& steps) {
   const TensorSpec ranked{
       read == label.output ? ops.one_hot() : ops.masked_scores(mask), DType::kFloat32, {kUnknownDim, std::ssize(label.classes)}};
   onnx::ValueInfoProto& output = *proto.mutable_graph()->mutable_output(0);
+  *proto.mutable_graph()->add_value_info() = output;  // the declared shape is part of a chain's identity
   output.Clear();
   output.set_name(ranked.name);
   set_type(output, ranked);
