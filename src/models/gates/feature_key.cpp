@@ -113,6 +113,8 @@ FeatureKey similar_key(std::span<const TensorView> features) {
     ++count;
   };
   for (const TensorView& tensor : features) each_number(tensor, add);
+  // One NaN or infinity, such as a masked score, would give all features the same key.
+  if (!std::isfinite(sum)) return exact_key(features);
   const double mean = count == 0 ? 0 : sum / static_cast<double>(count);
   std::array<double, kBuckets> buckets{};
   std::uint64_t at = 0;

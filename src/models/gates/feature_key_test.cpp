@@ -3,6 +3,7 @@
 #include "models/gates/feature_key.h"
 
 #include <cmath>
+#include <limits>
 #include <numbers>
 #include <random>
 #include <vector>
@@ -65,6 +66,11 @@ TEST(FeatureKey, NothingAndNoNumbersHaveKeysToo) {
   EXPECT_EQ(distance(similar_key({}), similar_key({})), 0u);
   const std::vector<float> none(100, std::nanf(""));
   EXPECT_EQ(distance(key_of(none), key_of(none)), 0u);
+}
+
+TEST(FeatureKey, AMaskedNumberDoesNotMakeFeaturesAlike) {
+  for (const float mask : {std::nanf(""), -std::numeric_limits<float>::infinity()})
+    EXPECT_GT(distance(key_of({mask, 1, 5}), key_of({5, mask, 1})), 64u) << mask;
 }
 
 }  // namespace
