@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <cmath>
 #include <functional>
 #include <map>
 #include <utility>
@@ -12,6 +13,8 @@
 #include "core/base/characters.h"
 #include "core/base/text.h"
 #include "core/series/cells.h"
+#include "core/series/compact_dates.h"
+#include "core/series/number_clock.h"
 #include "core/series/time_cells.h"
 
 namespace tideline::series {
@@ -200,27 +203,109 @@ bool keep_pace(const std::vector<Cells>& data, std::size_t one, std::size_t othe
   return false;
 }
 
-Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout) {
-  const auto is_free = [&](std::size_t column) {
-    return std::ranges::count(layout.fields, column) + std::ranges::count(layout.labels, column) == 0 && layout.sensor != column;
+// The digits with which the cell begins.
+std::optional<double> whole_number(const Cells& row, std::size_t column) {
+  std::uint64_t number = 0;
+  if (column >= row.size()) return std::nullopt;
+  const std::string& cell = row[column];
+  if (std::from_chars(cell.data(), cell.data() + cell.size(), number).ec != std::errc()) return std::nullopt;
+  return static_cast<double>(number);
+}
+
+// Whether its numbers fall somewhere, as those of a duration do.
+bool falls(const std::vector<Cells>& data, std::size_t column) {
+  return std::ranges::adjacent_find(data, [&](const Cells& one, const Cells& next) {
+           const std::optional<double> later = whole_number(next, column);
+           return later && whole_number(one, column) > later;
+         }) != data.end();
+}
+
+// Whether it has Unix times that tell apart the rows of one day.
+bool has_unix_times_of(const std::vector<Cells>& data, std::size_t column, std::size_t day) {
+  return std::ranges::adjacent_find(data, [&](const Cells& one, const Cells& next) {
+           const std::optional<double> number = whole_number(one, column);
+           if (!number || number == whole_number(next, column) || day >= std::min(one.size(), next.size()) ||
+               one[day] != next[day])
+             return false;
+           const double ms = *number * format_of_number(*number, ClockKind::kUnix, 0).unit_ms;
+           const std::optional<TimeCell> date = parse_time_cell(one[day] + " 12:00", DateOrder::kUnknown);
+           return date &&
+                  std::ranges::any_of(date->ms, [&](const auto& noon) { return noon && std::abs(*noon - ms) < 2 * kDayMs; });
+         }) != data.end();
+}
+
+// Whether it is named `time` or `hour`, and all its numbers are such times of day.
+bool has_times_without_colons(const std::vector<Cells>& data, const CsvLayout& layout, std::size_t column) {
+  const std::string name = lower_case(layout.columns[column]);
+  // Without `fields`, the hour is one of them.
+  const bool is_hour = !layout.fields.empty() && (name == "hour" || name == "hr" || name == "hh");
+  const auto fits = [&](const std::string& cell) { return with_colons(cell) && (is_hour || cell.size() > 2); };
+  const auto is_other_number = [&](const Cells& row) {
+    return column < row.size() && is_number_cell(row[column]) && !fits(row[column]);
   };
-  const auto has_colon = [](const std::string& cell) { return cell.find(':') != std::string::npos; };
-  const auto is_time_of_day = [&](const std::string& cell) { return cell.find(':') <= 2; };
-  std::vector<std::size_t> candidates, days, times_of_day;
+  return (is_hour || name == "time") && is_column_of(data, column, fits) && std::ranges::none_of(data, is_other_number);
+}
+
+// The columns that may hold the time or a part of it.
+struct TimeColumns {
+  std::vector<std::size_t> free = {};        // all that have no other use
+  std::vector<std::size_t> candidates = {};  // with dates or times of day, or named like `time`
+  std::vector<std::size_t> days = {};
+  std::vector<std::size_t> times_of_day = {};  // with colons
+};
+
+bool has_colon(const std::string& cell) { return cell.find(':') != std::string::npos; }
+
+TimeColumns find_time_columns(const std::vector<Cells>& data, const CsvLayout& layout) {
+  TimeColumns found;
+  std::vector<std::size_t> compact;
   for (std::size_t column = 0; column < layout.columns.size(); ++column) {
-    if (!is_free(column)) continue;
-    const bool is_dated = is_column_of(data, column, is_time_cell);
-    if (is_dated || is_time_name(layout.columns[column])) candidates.push_back(column);
-    // "10.10.10" is also a date.
-    if (!days.empty() && lower_case(layout.columns[column]) == "time" && is_column_of(data, column, is_dotted_time_cell))
-      times_of_day.push_back(column);
-    else if (is_dated && !is_column_of(data, column, has_colon) && !is_column_of(data, column, is_unix_time_cell))
-      days.push_back(column);
-    else if (is_dated && is_column_of(data, column, is_time_of_day))
-      times_of_day.push_back(column);
+    if (std::ranges::count(layout.fields, column) + std::ranges::count(layout.labels, column) > 0 || layout.sensor == column)
+      continue;
+    found.free.push_back(column);
+    const bool is_named = is_time_name(layout.columns[column]), is_dated = is_column_of(data, column, is_time_cell);
+    // Without `fields`, any other column of numbers is one of them.
+    const bool is_compact = (is_named || !layout.fields.empty()) && is_column_of(data, column, is_compact_date);
+    if (is_dated || is_named) found.candidates.push_back(column);
+    if (is_compact && varies(data, column)) compact.push_back(column);
+    if ((is_dated || is_compact) && !is_column_of(data, column, has_colon) && !is_column_of(data, column, is_unix_time_cell))
+      found.days.push_back(column);
+    else if (is_dated && is_column_of(data, column, [](const std::string& cell) { return cell.find(':') <= 2; }))
+      found.times_of_day.push_back(column);
   }
+  // A serial number may spell dates, so they come last.
+  if (found.candidates.empty() && !compact.empty()) found.candidates = {compact[0]};
+  return found;
+}
+
+// Where the time is only a day or a time of day, adds the column with the rest.
+void complete_time(const std::vector<Cells>& data, const ReadingFormat& format, const TimeColumns& found, CsvLayout& layout) {
+  const auto pair_with = [&](std::size_t time) {
+    // "10.10.10" is also a date.
+    const auto day = std::ranges::find_if(found.days, [&](std::size_t column) { return column != time; });
+    if (day == found.days.end() || (layout.time != *day && layout.time != time)) return false;
+    layout.date = *day;
+    layout.time = time;
+    return true;
+  };
+  if (!found.times_of_day.empty() && pair_with(found.times_of_day[0])) return;
+  if (format.time.empty() && !layout.fields.empty() && std::ranges::count(found.days, *layout.time) > 0)
+    for (const std::size_t column : found.free)
+      if (is_column_of(data, column, is_unix_time_cell) && has_unix_times_of(data, column, *layout.time)) {
+        layout.time = column;
+        return;
+      }
+  if (format.clock != ClockKind::kUnknown || format.time_unit_ms > 0) return;
+  for (const std::size_t column : found.free)
+    if (has_times_without_colons(data, layout, column) && pair_with(column)) return;
+}
+
+Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout) {
+  const TimeColumns found = find_time_columns(data, layout);
+  const std::vector<std::size_t>& days = found.days;
+  std::vector<std::size_t> candidates = found.candidates;
   // Dates in one column, and times of day in another.
-  const bool has_pair = !days.empty() && !times_of_day.empty();
+  const bool has_pair = !days.empty() && !found.times_of_day.empty();
   const std::size_t wanted = format.fields.empty() ? format.width : format.fields.size();
   if (!layout.time) {
     const auto prefer = [&](const auto& is_better) {
@@ -241,6 +326,11 @@ Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, Cs
       return is_column_of(data, column, has_colon) || is_column_of(data, column, is_unix_time_cell);
     };
     if (std::ranges::any_of(candidates, is_full_time)) std::erase_if(candidates, is_shared_day);
+    // Beside full times, a column `time` may be a duration.
+    const auto is_duration = [&](std::size_t column) {
+      return !is_full_time(column) && !is_column_of(data, column, is_time_cell) && falls(data, column);
+    };
+    if (std::ranges::any_of(candidates, is_full_time)) std::erase_if(candidates, is_duration);
     prefer(is_named);
     const auto other = std::ranges::find_if(candidates, [&](std::size_t column) {
       return !have_same_cells(data, candidates[0], column) && !keep_pace(data, candidates[0], column);
@@ -251,13 +341,11 @@ Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, Cs
                                       printable(layout.columns[candidates[0]], 40), printable(layout.columns[*other], 40)));
     if (!candidates.empty())
       layout.time = candidates[0];
-    else if (!layout.has_header && is_free(0) && layout.columns.size() == wanted + 1 && is_column_of(data, 0, is_unix_time_cell))
+    else if (!layout.has_header && std::ranges::count(found.free, 0U) > 0 && layout.columns.size() == wanted + 1 &&
+             is_column_of(data, 0, is_unix_time_cell))
       layout.time = 0;
   }
-  if (has_pair && (layout.time == days[0] || layout.time == times_of_day[0])) {
-    layout.date = days[0];
-    layout.time = times_of_day[0];
-  }
+  if (layout.time) complete_time(data, format, found, layout);
   return {};
 }
 
@@ -314,10 +402,21 @@ bool is_unix_time_cell(std::string_view cell) {
   return is_number_cell(cell) && cell.find_first_of(".,") >= 10 && cell.size() >= 10;
 }
 
-bool is_dotted_time_cell(std::string_view cell) {
-  const std::size_t size = cell.size();
-  return (size == 7 || size == 8) && cell[size - 3] == '.' && cell[size - 6] == '.' && std::ranges::count(cell, '.') == 2 &&
-         cell.find_first_not_of("0123456789.") == std::string_view::npos;
+std::optional<std::string> with_colons(std::string_view cell) {
+  std::string form(cell), time(cell);
+  std::ranges::replace_if(
+      form, [](char each) { return each >= '0' && each <= '9'; }, '0');
+  if (form == "0" || form == "00")
+    time += ":00";
+  else if (form == "0000")
+    time.insert(2, ":");
+  else if (form == "000000")
+    time.insert(4, ":").insert(2, ":");
+  else if (form == "00.00" || form == "0.00.00" || form == "00.00.00")
+    std::ranges::replace(time, '.', ':');
+  else
+    return std::nullopt;
+  return is_time_cell(time) ? std::optional(std::move(time)) : std::nullopt;
 }
 
 bool is_data_row(std::string_view row) {

@@ -35,8 +35,8 @@ struct CsvLayout {
 
 // A number with at least ten digits before its decimal mark.
 bool is_unix_time_cell(std::string_view cell);
-// "18.00.00", for a time of day.
-bool is_dotted_time_cell(std::string_view cell);
+// A time of day that is written as "18", "1800", "180000", "18.00" or "18.00.00", in its usual spelling.
+std::optional<std::string> with_colons(std::string_view cell);
 // Whether the row looks like data, so that the rows up to it show the layout.
 bool is_data_row(std::string_view row);
 // `rows`: the first ones that are not blank. kInvalidArgument says what to change.

@@ -16,19 +16,9 @@ namespace {
 constexpr double kDayNumberMin = 36'526;
 constexpr double kDayNumberMax = 54'789;
 
-bool is_digits(std::string_view text) { return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos; }
-
-bool is_number_time(std::string_view text) { return is_digits(text) || (is_number_cell(text) && !is_time_cell(text)); }
-
-// YYYYMMDD, perhaps with the hour, the minute and the second, in a spelling that is no number.
-std::optional<std::string> compact_date(const std::string& text) {
-  constexpr std::size_t kDayDigits = 8, kSecondDigits = 14;
-  if (!is_digits(text) || text.size() < kDayDigits || text.size() > kSecondDigits || text.size() % 2 != 0 ||
-      !(text.starts_with("19") || text.starts_with("20")))
-    return std::nullopt;
-  std::string date = text.size() == kDayDigits ? std::string(text).insert(6, "-").insert(4, "-")
-                                               : (text + std::string(kSecondDigits - text.size(), '0')).insert(kDayDigits, "T");
-  return is_time_cell(date) ? std::optional(std::move(date)) : std::nullopt;
+bool is_number_time(std::string_view text) {
+  const bool is_digits = !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
+  return is_digits || (is_number_cell(text) && !is_time_cell(text));
 }
 
 }  // namespace
@@ -38,8 +28,7 @@ CsvReadings::CsvReadings(CsvLayout layout, const ReadingFormat& format)
     : first_layout_(layout),
       layout_(std::move(layout)),
       numbers_(format.decimal, layout_.delimiter == ';' ? '\0' : '.'),
-      may_have_day_numbers_(format.time.empty() && format.clock == ClockKind::kUnknown && format.time_unit_ms == 0),
-      may_have_compact_dates_(format.clock == ClockKind::kUnknown && format.time_unit_ms == 0) {}
+      may_have_day_numbers_(format.time.empty() && format.clock == ClockKind::kUnknown && format.time_unit_ms == 0) {}
 
 std::string_view CsvReadings::cell(std::size_t column) const {
   return column < cells_.size() ? std::string_view(cells_[column]) : std::string_view();
@@ -48,8 +37,7 @@ std::string_view CsvReadings::cell(std::size_t column) const {
 std::string CsvReadings::time_text() const {
   std::string time(cell(*layout_.time));
   if (!layout_.date) return time;
-  if (is_dotted_time_cell(time)) std::ranges::replace(time, '.', ':');
-  return fmt::format("{} {}", cell(*layout_.date), time);
+  return fmt::format("{} {}", cell(*layout_.date), with_colons(time).value_or(time));
 }
 
 void CsvReadings::survey(std::string_view row) {
@@ -58,9 +46,7 @@ void CsvReadings::survey(std::string_view row) {
   for (const std::size_t column : layout_.fields) numbers_.survey(cell(column));
   if (!layout_.time) return;
   const std::string text = time_text();
-  if (!is_number_time(text)) return;
-  numbers_.survey(text);
-  ++(compact_date(text) ? compact_dates_ : other_numbers_);
+  if (is_number_time(text)) numbers_.survey(text);
 }
 
 Status CsvReadings::read_time(Reading& reading) {
@@ -68,12 +54,6 @@ Status CsvReadings::read_time(Reading& reading) {
   const std::string& text = time.text;
   if (is_number_time(text)) {
     time.unit_ms = unit_ms_of_name(layout_.columns[*layout_.time]);
-    // The column decides, since a counter spells a date now and then.
-    const bool has_dates = may_have_compact_dates_ && time.unit_ms == 0 && compact_dates_ >= 10 * other_numbers_;
-    if (auto date = has_dates ? compact_date(text) : std::nullopt) {
-      time.text = std::move(*date);
-      return {};
-    }
     TIDELINE_TRY(const CellValue number, numbers_.read(text));
     if (std::exchange(may_have_day_numbers_, false) && time.unit_ms == 0 && number.number >= kDayNumberMin &&
         number.number < kDayNumberMax)

@@ -32,11 +32,7 @@ class CsvReadings {
   CsvLayout first_layout_;
   CsvLayout layout_;  // of the latest header
   NumberReader numbers_;
-  bool may_have_day_numbers_;  // until the first time that is a number
-  // Of the surveyed times that are numbers: those that also spell a date, such as 2024021310, and the others.
-  std::size_t compact_dates_ = 0;
-  std::size_t other_numbers_ = 0;
-  bool may_have_compact_dates_;
+  bool may_have_day_numbers_;       // until the first time that is a number
   std::vector<std::string> cells_;  // of the current row
 };
 

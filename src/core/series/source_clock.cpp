@@ -13,6 +13,7 @@
 
 #include "core/base/text.h"
 #include "core/series/cells.h"
+#include "core/series/compact_dates.h"
 #include "core/series/number_clock.h"
 #include "core/series/time_cells.h"
 #include "core/series/time_survey.h"
@@ -97,6 +98,7 @@ struct SensorClock {
 
 struct SourceClock::State {
   ReadingFormat format;
+  CompactDates compact{format};
   std::unordered_map<std::size_t, SensorClock> sensors = {};  // by the hash of their names
 
   SensorClock& sensor_of(const ReadingArrival& arrival, std::string_view sensor) {
@@ -172,6 +174,8 @@ SourceClock::SourceClock(const ReadingFormat& format) : state_(std::make_unique<
 SourceClock::~SourceClock() = default;
 
 Status SourceClock::resolve(Reading& reading, const ReadingArrival& arrival) {
+  state_->compact.count(reading, false);
+  state_->compact.convert(reading);
   return state_->resolve(reading, arrival, nullptr, 0);
 }
 
@@ -184,6 +188,7 @@ Status SourceClock::resolve_all(const Walk& walk, std::string_view name, const R
   std::vector<std::size_t> part_starts{0};
   TIDELINE_CHECK_OK(walk([&](const Reading& reading) {
     survey.add(reading);
+    state_->compact.count(reading, !arrival.at);
     if (count == 0) current = reading;
     if (part_bytes > kReversedBytesMax && !reading.shares_time) {
       part_starts.push_back(count);
@@ -195,17 +200,28 @@ Status SourceClock::resolve_all(const Walk& walk, std::string_view name, const R
   }));
   // Most messages are one reading of a stream.
   if (count == 1 && arrival.at) {
-    if (const Status resolved = resolve(current, arrival); !resolved) return at_line(resolved.error(), name, current.line);
+    state_->compact.convert(current);
+    if (const Status resolved = state_->resolve(current, arrival, nullptr, 0); !resolved)
+      return at_line(resolved.error(), name, current.line);
     (void)take(current);
     return {};
   }
-  if (survey.needs_repeat()) {
+  const Walk with_dates = [&](const TakeReading& each) {
+    return walk([&](Reading reading) {
+      state_->compact.convert(reading);
+      return each(reading);
+    });
+  };
+  const Walk& converted = state_->compact.are_dates() ? with_dates : walk;
+  const auto survey_again = [&] {
     survey = TimeSurvey(state_->format, arrival, survey.orders());
-    TIDELINE_CHECK_OK(walk([&](const Reading& reading) {
+    return converted([&](const Reading& reading) {
       survey.add(reading);
       return true;
-    }));
-  }
+    });
+  };
+  if (state_->compact.are_dates()) TIDELINE_CHECK_OK(survey_again());
+  if (survey.needs_repeat()) TIDELINE_CHECK_OK(survey_again());
   if (Status finished = survey.finish(name); !finished) {
     // The sender may have corrected its format.
     known = DateOrders();
@@ -218,8 +234,8 @@ Status SourceClock::resolve_all(const Walk& walk, std::string_view name, const R
     return resolved && take(current);
   };
   std::size_t index = 0;
-  TIDELINE_CHECK_OK(survey.is_newest_first() ? walk_backwards(walk, part_starts, count, give)
-                                             : walk([&](const Reading& reading) { return give(reading, index++); }));
+  TIDELINE_CHECK_OK(survey.is_newest_first() ? walk_backwards(converted, part_starts, count, give)
+                                             : converted([&](const Reading& reading) { return give(reading, index++); }));
   return resolved ? resolved : at_line(resolved.error(), name, current.line);
 }
 

@@ -114,8 +114,8 @@ TEST_F(SourceTimes, OrderResolvesSummerTime) {
     EXPECT_EQ(times_of_file(local_texts(moments)).seconds, moments);
 }
 
-TEST_F(SourceTimes, SpacingResolvesASingleReadingOfTheRepeatedHour) {
-  for (const double step : {7200, 10'800, 21'600})
+TEST_F(SourceTimes, SpacingResolvesSparseReadingsOfTheRepeatedHour) {
+  for (const double step : {2700, 5400, 7200, 10'800, 21'600})
     for (const double within : {kAutumn - 3600, kAutumn - 1800, kAutumn, kAutumn + 1800}) {
       const Seconds moments = every(step, within - 2 * step, within + 2 * step);
       EXPECT_EQ(times_of_file(local_texts(moments)).seconds, moments) << step;
@@ -125,7 +125,8 @@ TEST_F(SourceTimes, SpacingResolvesASingleReadingOfTheRepeatedHour) {
 
 TEST_F(SourceTimes, AColumnOfDigitsIsDatesOrNumbersThroughout) {
   const Seconds hours = every(3600, kWinter - 7200, kWinter + 7200), days = every(86'400, kWinter - 172'800, kWinter);
-  for (const char* format : {"%Y%m%d%H", "%Y%m%d%H%M", "%Y%m%d%H%M%S"})
+  for (const char* format : {"%Y%m%d%H", "%Y%m%d%H%M", "%Y%m%d%H%M%S", "%Y%m%d%H%M%S000", "%y%m%d%H%M", "%y%m%d%H%M%S",
+                             "%Y%m%d_%H%M%S", "%Y%m%d-%H%M"})
     EXPECT_EQ(times_of_file(local_texts(hours, format)).seconds, hours) << format;
   EXPECT_EQ(times_of_file(local_texts(days, "%Y%m%d")).seconds, days);
   EXPECT_EQ(times_of_file({"20240131", "20240141", "20240151"}).dated, "uuu");
@@ -133,11 +134,37 @@ TEST_F(SourceTimes, AColumnOfDigitsIsDatesOrNumbersThroughout) {
   EXPECT_EQ(times_of_file({"2024013110"}, {.clock = ClockKind::kUnix}).seconds, Seconds{2'024'013'110});
 }
 
+TEST_F(SourceTimes, CompactDatesAreDatesInJsonAndInMessages) {
+  const Seconds hours = every(3600, kWinter - 7200, kWinter + 7200);
+  const ReadingFormat format{.fields = {"x"}};
+  Times of_file, of_messages;
+  SourceClock clock(format);
+  std::string lines;
+  for (const std::string& line : local_texts(hours, R"({"time": %Y%m%d%H, "x": 1})")) {
+    parse_message(line, format, clock, {.at = SteadyTime()}, of_messages.take());
+    lines += line + "\n";
+  }
+  ASSERT_TRUE(parse_readings(lines, "f.jsonl", format, of_file.take()));
+  EXPECT_EQ(of_file.seconds, hours);
+  EXPECT_EQ(of_messages.seconds, hours);
+}
+
 TEST_F(SourceTimes, OfSeveralColumnsTheFullTimeOrTheFirstIsTaken) {
   const Seconds hours = every(3600, kWinter - 7200, kWinter + 7200);
   for (const auto& [header, format] : {std::pair{"date,datetime", "%F,%F %T"},
                                        {"date,recorded", "%F,%F %T"},
                                        {"date,timestamp", "%F,%s"},
+                                       {"date,epoch", "%F,%s"},
+                                       {"date,hour", "%F,%H"},
+                                       {"day,hh", "%Y%m%d,%H"},
+                                       {"date,time", "%Y%m%d,%H%M"},
+                                       {"date,time", "%Y%m%d,%H:%M"},
+                                       {"time,date", "%H%M%S,%F"},
+                                       {"date,time", "%F,%H.%M"},
+                                       {"time,created", "%H,%F %T"},
+                                       {"station,measured", "433,%Y%m%d%H"},
+                                       {"serial,measured", "20240201%H,%F %T"},
+                                       {"time", "%d.%m.%Y %H.%M.%S"},
                                        {"start,end", "%F %T,%F %H:59:59"},
                                        {"Date,Time", "%d/%m/%Y,%H.%M.%S"},
                                        {"@timestamp", "\"%b %d, %Y @ %T\""}})

@@ -181,13 +181,23 @@ std::bitset<3> orders_by_step(std::bitset<3> orders, const DatesByOrder& from, c
   return orders;
 }
 
-// "20240102t100000z" and "20240102100000" with the separators of ISO 8601.
+// "20240102t100000z", "20240102_1000", "20240102100000" and "2.1.2024 10.00.00" with colons, and separators in the date.
 std::string expanded_time(std::string text) {
-  const std::size_t digits = std::min(text.find_first_not_of(kDigits), text.size());
-  if (digits == 14 && (text.starts_with("19") || text.starts_with("20"))) text.insert(8, "t");
-  if (text.size() < 15 || text.find_first_not_of(kDigits) != 8 || text[8] != 't') return text;
-  if (text[11] != ':') text.insert(13, ":").insert(11, ":");
-  return text.insert(6, "-").insert(4, "-");
+  const auto digits_at = [&](std::size_t at) { return std::min(text.find_first_not_of(kDigits, at), text.size()) - at; };
+  if (digits_at(0) == 14 && (text.starts_with("19") || text.starts_with("20"))) text.insert(8, "t");
+  if (text.size() >= 13 && digits_at(0) == 8 && std::string_view("t _-").find(text[8]) != std::string_view::npos) {
+    // After a space, digits alone may be a value in the next column.
+    const std::size_t digits = text[8] == ' ' ? 0 : digits_at(9);
+    if (digits == 6) text.insert(13, ":");
+    if (digits == 6 || digits == 4) text.insert(11, ":");
+    if (text.find(':') != std::string::npos) return text.insert(6, "-").insert(4, "-");
+  }
+  const std::size_t space = text.find(' ', text.find_first_of(kDigits));
+  if (space == std::string::npos || text.find(':') != std::string::npos) return text;
+  const std::size_t dot = space + 1 + digits_at(space + 1);
+  if (dot + 6 <= text.size() && text[dot] == '.' && text[dot + 3] == '.' && digits_at(dot + 1) == 2 && digits_at(dot + 4) == 2)
+    text[dot] = text[dot + 3] = ':';
+  return text;
 }
 
 }  // namespace

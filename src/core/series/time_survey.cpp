@@ -135,12 +135,18 @@ std::optional<std::size_t> TimeSurvey::first_pass_of(const RepeatedRun& run) {
   const auto precedes = [&](double limit_ms) { return run.after_ms && within(last.second_ms, *run.after_ms, limit_ms); };
   // Hourly readings have the same time twice.
   if (readings.size() == 2 && first.first_ms == last.first_ms && !follows(shift_ms / 2) && !precedes(shift_ms / 2)) return 1;
-  // Readings over an hour apart have one in that hour, in the pass that lies midway between its neighbours.
-  if (readings.size() == 1 && run.before_ms && run.after_ms) {
-    constexpr double kJitterMs = 60'000;
-    const double midway_ms = (*run.before_ms + *run.after_ms) / 2;
-    if (std::abs(first.first_ms - midway_ms) <= kJitterMs) return 1;
-    if (std::abs(first.second_ms - midway_ms) <= kJitterMs) return 0;
+  // Sparse readings need not step back. They are in the passes that space them evenly between their neighbours.
+  constexpr std::size_t kSparseMax = 3;
+  constexpr double kJitterMs = 60'000;
+  for (std::size_t split = 0; run.before_ms && run.after_ms && readings.size() <= kSparseMax && split <= readings.size();
+       ++split) {
+    const double step_ms = (*run.after_ms - *run.before_ms) / static_cast<double>(readings.size() + 1);
+    bool is_even = true;
+    for (std::size_t i = 0; i < readings.size(); ++i) {
+      const double ms = i < split ? readings[i].second.first_ms : readings[i].second.second_ms;
+      is_even = is_even && std::abs(ms - *run.before_ms - step_ms * static_cast<double>(i + 1)) <= kJitterMs;
+    }
+    if (is_even) return split;
   }
   // Only one pass was recorded: the one that adjoins the other readings.
   if (follows(shift_ms) == precedes(shift_ms)) return std::nullopt;

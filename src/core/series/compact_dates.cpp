@@ -1,0 +1,64 @@
+#include "core/series/compact_dates.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "core/series/time_cells.h"
+
+namespace tideline::series {
+namespace {
+
+constexpr std::size_t kDayDigits = 8;
+constexpr std::size_t kSecondDigits = 14;
+constexpr std::size_t kMillisecondDigits = 17;
+
+bool is_digits(std::string_view text) { return text.find_first_not_of("0123456789") == std::string_view::npos; }
+
+std::optional<std::string> with_full_year(std::string_view text) {
+  const std::size_t size = text.size();
+  const bool fits = size == kMillisecondDigits || (size >= kDayDigits && size <= kSecondDigits && size % 2 == 0);
+  if (!fits || !is_digits(text) || !(text.starts_with("19") || text.starts_with("20"))) return std::nullopt;
+  std::string date(text);
+  if (size == kMillisecondDigits)
+    date.insert(kSecondDigits, ".");
+  else if (size > kDayDigits)
+    date.resize(kSecondDigits, '0');
+  date = size == kDayDigits ? date.insert(6, "-").insert(4, "-") : date.insert(kDayDigits, "T");
+  return is_time_cell(date) ? std::optional(std::move(date)) : std::nullopt;
+}
+
+// YYMMDDhhmm and YYMMDDhhmmss from 2021 on, which is no Unix time of today. The day may be first too, so the order stays open.
+std::optional<std::string> with_short_year(std::string_view text) {
+  if ((text.size() != 10 && text.size() != 12) || !is_digits(text) || text < "21") return std::nullopt;
+  std::string date(text);
+  if (date.size() == 12) date.insert(10, ":");
+  date.insert(8, ":").insert(6, " ").insert(4, "/").insert(2, "/");
+  return parse_time_cell(date, DateOrder::kYearFirst) ? std::optional(std::move(date)) : std::nullopt;
+}
+
+}  // namespace
+
+bool is_compact_date(std::string_view text) { return with_full_year(text).has_value(); }
+
+CompactDates::CompactDates(const ReadingFormat& format)
+    : is_stated_(format.clock != ClockKind::kUnknown || format.time_unit_ms > 0) {}
+
+bool CompactDates::is_open(const Reading& reading) const {
+  return !is_stated_ && reading.written && reading.written->number && reading.written->unit_ms == 0;
+}
+
+void CompactDates::count(const Reading& reading, bool is_file) {
+  if (!is_open(reading)) return;
+  const std::string& text = reading.written->text;
+  ++(is_compact_date(text) || (is_file && with_short_year(text)) ? dates_ : others_);
+}
+
+void CompactDates::convert(Reading& reading) const {
+  if (!are_dates() || !is_open(reading)) return;
+  std::optional<std::string> date = with_full_year(reading.written->text);
+  if (!date) date = with_short_year(reading.written->text);
+  if (date) reading.written = WrittenTime{.text = std::move(*date)};
+}
+
+}  // namespace tideline::series
