@@ -128,7 +128,7 @@ Status check_one_sensor(RowCursor rows, CsvLayout layout, std::string_view name)
   if (layout.sensor || found == layout.columns.end() ||
       std::ranges::count(layout.fields, column) + std::ranges::count(layout.labels, column) > 0)
     return {};
-  const std::string title = *found;
+  const std::string& title = *found;
   const bool is_id = lower_case(title).ends_with("_id");
   layout.sensor = column;
   std::string first;
