@@ -18,6 +18,8 @@ namespace {
 
 // Lines of one map. Problems of many hundred blocks may have more, each hardly better than the next.
 constexpr std::size_t kLinesMax = 200;
+// Each link costs at least two runs of the planner. In a larger cluster only those that some plan crosses are varied alone.
+constexpr std::size_t kSearchedLinksMax = 16;
 
 // A latency over u = 1/factor.
 struct Line {
@@ -227,8 +229,9 @@ Result<DeadlineMap> make_deadline_map(const PlanRequest& request, double deadlin
     std::vector<std::uint32_t> all(request.cost.cluster->links.size());
     for (std::uint32_t link = 0; link < all.size(); ++link) all[link] = link;
     Status looked = envelope.look_along(all);
+    // A link that no plan crosses so far may be worth crossing once it alone is faster.
     if (looked && all.size() > 1)
-      for (const std::uint32_t link : deadline_map::crossed_by(plans))
+      for (const std::uint32_t link : all.size() <= deadline_map::kSearchedLinksMax ? all : deadline_map::crossed_by(plans))
         if (looked) looked = envelope.look_along({&link, 1});
     for (const std::vector<std::uint32_t>& links : deadline_map::axes_of(deadline_map::crossed_by(plans)))
       if (looked) looked = envelope.look_without(links);
