@@ -25,7 +25,8 @@ namespace {
 
 using KeyList = std::span<const std::string_view>;
 
-constexpr std::string_view kFleetKeys[]{"selector", "nodes", "links", "models", "events", "answers", "policy", "arrivals"};
+constexpr std::string_view kFleetKeys[]{"selector", "nodes",  "links",    "models",        "events",
+                                        "answers",  "policy", "arrivals", "profile_margin"};
 constexpr std::string_view kSelectorKeys[]{"matchLabels"};
 constexpr std::string_view kNodeKeys[]{"name", "tier", "address", "threads", "workers", "device", "slowdown", "memory", "power"};
 constexpr std::string_view kLinkKeys[]{"from", "to", "bandwidth", "bandwidth_back", "rtt", "address", "metered", "shared"};
@@ -262,7 +263,7 @@ Result<FleetSpec> read_fleet_spec(const Json& spec, const std::string& secrets) 
   for (std::size_t i = 0; i < models.size(); ++i) {
     TIDELINE_TRY(read.models.emplace_back(), read_model_spec(models[i], secrets, fmt::format("spec.models[{}]", i)));
   }
-  for (const char* key : {"events", "answers", "policy", "arrivals"})
+  for (const char* key : {"events", "answers", "policy", "arrivals", "profile_margin"})
     if (spec.contains(key)) read.settings[key] = spec[key];
   TIDELINE_CHECK_OK(refuse_variables(read.settings, "spec"));
   TIDELINE_CHECK_OK(resolve_sinks(read.settings, secrets));

@@ -261,6 +261,10 @@ spec:
               policy:
                 description: Scheduling policy, as in tideline schedule.
                 type: string
+              profile_margin:
+                minimum: 1
+                maximum: 10
+                type: number
               arrivals:
                 enum:
                 - periodic
