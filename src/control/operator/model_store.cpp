@@ -17,6 +17,7 @@
 #include "core/http_client/downloader.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
+#include "net/kube/credentials.h"
 
 namespace tideline::fleet_operator {
 namespace {
