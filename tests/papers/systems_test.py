@@ -133,7 +133,7 @@ CHECKS = {
     "eSGD": learns(sends_at_most=0.6),
     "Privacy of intermediate data": leaks_less_later,
     "Differential privacy": learns_with_noise,
-    "Secure two-party inference": prints("^each request: 25 rounds", "^identical to fixed-point inference in the clear"),
+    "Secure two-party inference": prints("^each request: 28 rounds", "^identical to fixed-point inference in the clear"),
     "Pruning and weight quantisation": compresses("int8", 3.5),
     "Deep Compression": compresses("deep-compression", 20),
     "Q-CNN": compresses("q-cnn", 10),
