@@ -195,8 +195,8 @@ std::optional<OwnLabel> find_own_label(const onnx::GraphProto& graph) {
 }
 
 std::vector<std::string> listed_classes(const onnx::GraphProto& graph) {
-  for (auto node = graph.node().rbegin(); node != graph.node().rend(); ++node)
-    if (std::vector<std::string> classes = class_attribute(*node); !classes.empty()) return classes;
+  for (int node = graph.node_size() - 1; node >= 0; --node)
+    if (std::vector<std::string> classes = class_attribute(graph.node(node)); !classes.empty()) return classes;
   return {};
 }
 
