@@ -100,6 +100,19 @@ class Arrays(Site):
         self.write("site.yaml", {**cloud_first, "source": "server"})
         self.tideline(f"{run} --config noise.yaml")
 
+    def test_noise_above_a_model_counts_unless_it_is_another_models(self):
+        below = ["deep/runs/detect/train/weights/best.onnx", "named/onnx/model.onnx", "beside/onnx/model.onnx",
+                 "twin/int8/model.onnx", "twin/onnx/model_int8.onnx"]
+        for model in (*below, "twin/model.onnx", "pair/faces.onnx", "pair/faces-int8.onnx", "pair/more/cars.onnx"):
+            (self.folder / model).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(self.folder / "m.onnx", self.folder / model)
+        for name in ("deep/model", "named/named", "beside", "twin/model", "pair/model"):
+            self.write(f"{name}.yaml", {"noise": NOISE})
+        self.write("pair/more/cars.yaml", {"version": 1})
+        for model in below:
+            self.refused(f"run {model} --cluster site.yaml --input x.npy --cuts 0", "`noise: off`")
+        self.tideline("run pair/more/cars.onnx --cluster site.yaml --cuts 0 -n 1")
+
     def test_files_that_disagree_about_noise_are_refused(self):
         noisy, plain, off = {"noise": NOISE}, {"version": 1}, {"noise": "off"}
         nested = ["hub/onnx/model.onnx", "hub/onnx/model_int8.onnx", "hub/export/int8/model.onnx", "hub/weights/best.onnx"]

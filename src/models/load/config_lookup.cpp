@@ -18,7 +18,7 @@
 namespace tideline {
 namespace {
 
-constexpr int kFoldersAboveMax = 3;
+constexpr int kFoldersAboveMax = 6;
 
 enum class StatedNoise : std::uint8_t { kNothing, kOn, kOff };
 
@@ -55,13 +55,19 @@ std::vector<std::filesystem::path> visible_entries(const std::filesystem::path& 
   return paths;
 }
 
+std::vector<std::filesystem::path> models_in(const std::filesystem::path& folder) {
+  std::vector<std::filesystem::path> models = visible_entries(folder);
+  std::erase_if(models, [](const std::filesystem::path& path) { return path.extension() != ".onnx"; });
+  return models;
+}
+
+bool lacks_own_yaml(std::filesystem::path model) { return !is_present(model.replace_extension(".yaml")); }
+
 // The model that uses the folder's model.yaml; empty: none does.
 std::filesystem::path owner_of_model_yaml(const std::filesystem::path& folder) {
   if (is_present(folder / "model.onnx")) return folder / "model.onnx";
-  std::vector<std::filesystem::path> models = visible_entries(folder);
-  std::erase_if(models, [](const std::filesystem::path& path) { return path.extension() != ".onnx"; });
-  if (models.size() != 1 || is_present(std::filesystem::path(models[0]).replace_extension(".yaml"))) return {};
-  return models[0];
+  const std::vector<std::filesystem::path> models = models_in(folder);
+  return models.size() == 1 && lacks_own_yaml(models[0]) ? models[0] : std::filesystem::path();
 }
 
 // The files that exist and could be meant as the config of a model, the nearest first.
@@ -128,13 +134,21 @@ class ConfigCandidates {
   // Exports lie in subfolders, such as onnx/int8 or weights. A model.yaml at the top of a repository applies to no folder, but is
   // easily taken for a default.
   void add_above(const std::filesystem::path& model) {
+    const bool has_config = !config(true).empty();
+    // A file of another model counts only for a variant without a config, such as onnx/model_int8.onnx below model.onnx.
+    const auto is_meant = [&](const std::filesystem::path& owner) {
+      return owner.empty() || !is_present(owner) || (!has_config && model.stem().string().starts_with(owner.stem().string()));
+    };
     std::filesystem::path folder = model.parent_path();
     for (int level = 0; level < kFoldersAboveMax && folder.has_relative_path() && folder.filename() != ".."; ++level) {
+      const std::filesystem::path name = folder.filename();
       folder = folder.parent_path();
       // A folder is listed only if it has such a file.
-      const bool has_config = is_present(folder / "model.yaml") || is_present(folder / "model.yml");
-      if (has_config && owner_of_model_yaml(folder).empty()) add(folder / "model", Use::kDistant);
-      if (!is_present(folder / model.filename()) && model.stem() != "model") add(folder / model.stem(), Use::kDistant);
+      if ((is_present(folder / "model.yaml") || is_present(folder / "model.yml")) && is_meant(owner_of_model_yaml(folder)) &&
+          !(has_config && std::ranges::any_of(models_in(folder), lacks_own_yaml)))
+        add(folder / "model", Use::kDistant);
+      for (const std::filesystem::path& stem : {model.stem(), name, folder.filename()})
+        if (!stem.empty() && stem != "model" && is_meant(folder / (stem.string() + ".onnx"))) add(folder / stem, Use::kDistant);
     }
   }
 
