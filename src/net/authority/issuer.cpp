@@ -4,7 +4,11 @@
 
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
+#include "core/platform/private_file.h"
+#include "net/authority/folder.h"
 #include "net/transport/tls.h"
+#include "net/trust/credentials.h"
+#include "net/trust/revocations.h"
 
 namespace tideline::authority {
 namespace {
@@ -16,6 +20,13 @@ constexpr Seconds kCloseTimeout{2};
 constexpr Seconds kSelfCheckPeriod{60};
 constexpr std::chrono::milliseconds kAcceptPause{20};
 
+// Whether `pem` lacks revocations of the earlier list, as after a restore from a backup.
+Result<bool> has_lost_entries(const std::string& pem, const std::string& earlier) {
+  TIDELINE_TRY(const auto lists, trust::parse_revocation_lists(pem));
+  TIDELINE_TRY(const auto earlier_lists, trust::parse_revocation_lists(earlier));
+  return trust::Revocations(*lists.front()).count_missing(trust::Revocations(*earlier_lists.front())) > 0;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<Issuer>> Issuer::listen(Authority authority, const Address& address) {
@@ -24,6 +35,7 @@ Result<std::unique_ptr<Issuer>> Issuer::listen(Authority authority, const Addres
   TIDELINE_TRY(const std::string folder, authority.refresh_issuer_folder());
   TIDELINE_TRY(auto credentials, trust::Credentials::open(folder));
   std::unique_ptr<Issuer> issuer(new Issuer(std::move(authority)));
+  TIDELINE_CHECK_OK(issuer->revocations_after(0));
   issuer->transport_ = make_tls_transport(std::move(credentials), {.anonymous_clients = true});
   TIDELINE_TRY(issuer->listener_, issuer->transport_->listen(address));
   return issuer;
@@ -38,6 +50,8 @@ void Issuer::run(const CancelToken& stop) {
         next_check = deadline_in(kSelfCheckPeriod);
         if (const auto refreshed = authority_.refresh_issuer_folder(); !refreshed)
           log(LogLevel::kWarning, "cannot renew the issuer's own certificate: " + refreshed.error().message);
+        // To know the list also while no host asks for it.
+        (void)revocations_after(0);
       }
       auto accepted = listener_->accept(next_check);
       if (accepted) return admit(std::move(*accepted));
@@ -110,6 +124,15 @@ Result<std::string> Issuer::certificate_for(const Request& request, const Connec
 Result<std::string> Issuer::revocations_after(std::int64_t number) {
   const std::lock_guard lock(list_mutex_);
   TIDELINE_TRY(std::string pem, authority_.revocation_list_pem());
+  if (pem != list_pem_ && !list_pem_.empty()) {
+    TIDELINE_TRY(const bool is_restored, has_lost_entries(pem, list_pem_));
+    if (is_restored) {
+      // The authority takes the entries of all lists in that file into its ledger.
+      TIDELINE_CHECK_OK(write_private_file(file_in(authority_.folder(), trust::kRevokedFile), list_pem_ + pem));
+      TIDELINE_CHECK_OK(authority_.publish_revocations());
+      TIDELINE_TRY(pem, authority_.revocation_list_pem());
+    }
+  }
   if (pem != list_pem_) {
     TIDELINE_TRY(const auto lists, trust::parse_revocation_lists(pem));
     list_number_ = trust::number_of(*lists.front());
