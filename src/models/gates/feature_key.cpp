@@ -16,6 +16,9 @@ namespace tideline {
 namespace {
 
 constexpr std::size_t kBuckets = kFeatureKeyBits;
+// Masks and marks of missing values, such as -1e9 or -999, are at least this large, and this many times as large as the rest.
+constexpr double kMaskMin = 999;
+constexpr double kMaskRatioMin = 16;
 
 template <class Element, class Use>
 void each_element(std::span<const std::byte> bytes, Use use) {
@@ -39,6 +42,17 @@ void each_number(const TensorView& tensor, Use use) {
       return each_element<std::uint16_t>(tensor.bytes, [&](std::uint16_t bits) { widened(float_from_float16(bits)); });
     default: return each_element<std::uint8_t>(tensor.bytes, widened);
   }
+}
+
+// Whether the largest numbers stand so far apart from all others that they alone would make the key.
+bool has_mask(std::span<const TensorView> features, double largest) {
+  if (largest < kMaskMin) return false;
+  double rest = -1;
+  const auto add = [&](double value) {
+    if (std::abs(value) < largest / 2) rest = std::max(rest, std::abs(value));
+  };
+  for (const TensorView& tensor : features) each_number(tensor, add);
+  return rest >= 0 && rest * kMaskRatioMin < largest;
 }
 
 // SplitMix64 (Steele, Lea and Flood 2014).
@@ -106,15 +120,16 @@ FeatureKey exact_key(std::span<const TensorView> features) {
 }
 
 FeatureKey similar_key(std::span<const TensorView> features) {
-  double sum = 0;
+  double sum = 0, largest = 0;
   std::uint64_t count = 0;
   const auto add = [&](double value) {
     sum += value;
+    largest = std::max(largest, std::abs(value));
     ++count;
   };
   for (const TensorView& tensor : features) each_number(tensor, add);
-  // One NaN or infinity, such as a masked score, would give all features the same key.
-  if (!std::isfinite(sum)) return exact_key(features);
+  // One NaN, infinity or other mask would give all features the same key.
+  if (!std::isfinite(sum) || has_mask(features, largest)) return exact_key(features);
   const double mean = count == 0 ? 0 : sum / static_cast<double>(count);
   std::array<double, kBuckets> buckets{};
   std::uint64_t at = 0;
