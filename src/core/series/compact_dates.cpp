@@ -16,6 +16,8 @@ constexpr std::size_t kMillisecondDigits = 17;
 bool is_digits(std::string_view text) { return text.find_first_not_of("0123456789") == std::string_view::npos; }
 
 std::optional<std::string> with_full_year(std::string_view text) {
+  // A data frame with a missing value writes whole numbers so.
+  if (text.ends_with(".0")) text.remove_suffix(2);
   const std::size_t size = text.size();
   const bool fits = size == kMillisecondDigits || (size >= kDayDigits && size <= kSecondDigits && size % 2 == 0);
   if (!fits || !is_digits(text) || !(text.starts_with("19") || text.starts_with("20"))) return std::nullopt;
@@ -25,6 +27,17 @@ std::optional<std::string> with_full_year(std::string_view text) {
   else if (size > kDayDigits)
     date.resize(kSecondDigits, '0');
   date = size == kDayDigits ? date.insert(6, "-").insert(4, "-") : date.insert(kDayDigits, "T");
+  return is_time_cell(date) ? std::optional(std::move(date)) : std::nullopt;
+}
+
+// DDMMYYYY or MMDDYYYY, perhaps with hhmm or hhmmss, from 2010 to 2039.
+std::optional<std::string> with_year_last(std::string_view text) {
+  if ((text.size() != kDayDigits && text.size() != 12 && text.size() != kSecondDigits) || !is_digits(text)) return std::nullopt;
+  if (const std::string_view year = text.substr(4, 4); year < "2010" || year > "2039") return std::nullopt;
+  std::string date(text);
+  if (text.size() == kSecondDigits) date.insert(12, ":");
+  if (text.size() > kDayDigits) date.insert(10, ":").insert(kDayDigits, " ");
+  date.insert(4, "/").insert(2, "/");
   return is_time_cell(date) ? std::optional(std::move(date)) : std::nullopt;
 }
 
@@ -51,13 +64,15 @@ bool CompactDates::is_open(const Reading& reading) const {
 void CompactDates::count(const Reading& reading, bool is_file) {
   if (!is_open(reading)) return;
   const std::string& text = reading.written->text;
-  ++(is_compact_date(text) || (is_file && with_short_year(text)) ? dates_ : others_);
+  const bool has_short_year = is_file && with_short_year(text), has_year_last = is_file && with_year_last(text);
+  ++(is_compact_date(text) || has_short_year || has_year_last ? dates_ : others_);
+  year_last_lead_ += int{has_year_last} - int{has_short_year};
 }
 
 void CompactDates::convert(Reading& reading) const {
   if (!are_dates() || !is_open(reading)) return;
   std::optional<std::string> date = with_full_year(reading.written->text);
-  if (!date) date = with_short_year(reading.written->text);
+  if (!date) date = year_last_lead_ > 0 ? with_year_last(reading.written->text) : with_short_year(reading.written->text);
   if (date) reading.written = WrittenTime{.text = std::move(*date)};
 }
 

@@ -28,6 +28,7 @@ class CompactDates {
   bool is_stated_;  // a setting says that they are numbers
   std::size_t dates_ = 0;
   std::size_t others_ = 0;
+  std::ptrdiff_t year_last_lead_ = 0;  // how many more fit DDMMYYYY than YYMMDD
 };
 
 }  // namespace tideline::series

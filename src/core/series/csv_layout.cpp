@@ -16,6 +16,7 @@
 #include "core/series/compact_dates.h"
 #include "core/series/number_clock.h"
 #include "core/series/time_cells.h"
+#include "core/series/time_parts.h"
 
 namespace tideline::series {
 namespace {
@@ -212,11 +213,33 @@ std::optional<double> whole_number(const Cells& row, std::size_t column) {
   return static_cast<double>(number);
 }
 
-// Whether its numbers fall somewhere, as those of a duration do.
-bool falls(const std::vector<Cells>& data, std::size_t column) {
+// Whether its numbers or times of day go up and down, as those of a duration do.
+bool is_unordered(const std::vector<Cells>& data, std::size_t column) {
+  bool rises = false, falls = false;
+  std::optional<double> previous;
+  for (const Cells& row : data) {
+    if (column >= row.size()) continue;
+    const std::optional<TimeCell> time = parse_time_cell(row[column], DateOrder::kUnknown);
+    if (time && time->kind != TimeCell::Kind::kTimeOfDay) continue;
+    std::optional<double> value = time ? time->ms[0] : whole_number(row, column);
+    if (!value) continue;
+    if (const auto number = NumberReader(0, '.').read(row[column]); !time && number && is_number_cell(row[column]))
+      value = number->number;
+    // Midnight is no step back.
+    if (previous && (!time || std::abs(*value - *previous) < kDayMs / 2)) {
+      rises = rises || *value > *previous;
+      falls = falls || *value < *previous;
+    }
+    rises = rises || !time;
+    previous = value;
+  }
+  return rises && falls;
+}
+
+// Whether neighbouring rows have the same cell in it.
+bool repeats(const std::vector<Cells>& data, std::size_t column) {
   return std::ranges::adjacent_find(data, [&](const Cells& one, const Cells& next) {
-           const std::optional<double> later = whole_number(next, column);
-           return later && whole_number(one, column) > later;
+           return column < std::min(one.size(), next.size()) && one[column] == next[column];
          }) != data.end();
 }
 
@@ -234,16 +257,38 @@ bool has_unix_times_of(const std::vector<Cells>& data, std::size_t column, std::
          }) != data.end();
 }
 
-// Whether it is named `time` or `hour`, and all its numbers are such times of day.
-bool has_times_without_colons(const std::vector<Cells>& data, const CsvLayout& layout, std::size_t column) {
+// If the column has times of day without colons beside the column `day`: their digits with leading zeros, or 0 if none are added.
+std::optional<std::size_t> digits_of_times(const std::vector<Cells>& data, const CsvLayout& layout, std::size_t column,
+                                           std::size_t day) {
   const std::string name = lower_case(layout.columns[column]);
+  const TimePart part = time_part_of_name(name);
   // Without `fields`, the hour is one of them.
-  const bool is_hour = !layout.fields.empty() && (name == "hour" || name == "hr" || name == "hh");
-  const auto fits = [&](const std::string& cell) { return with_colons(cell) && (is_hour || cell.size() > 2); };
+  const bool is_hour = part == TimePart::kHour && !layout.fields.empty();
+  if (!is_hour && !(part == TimePart::kTimeOfDay && (name == "time" || !layout.fields.empty()))) return std::nullopt;
+  // In a table of days, such a column may be a duration.
+  const bool is_shared = repeats(data, day);
+  if (!is_shared && name != "time" && name != "hour" && name != "hr" && name != "hh") return std::nullopt;
+  std::size_t longest = 0;
+  for (const Cells& row : data)
+    if (column < row.size() && row[column].find_first_not_of("0123456789") == std::string::npos)
+      longest = std::max(longest, row[column].size());
+  const std::size_t digits = is_shared && longest > 2 ? longest + longest % 2 : 0;
+  const bool may_be_short = is_hour || digits > 0 || (is_shared && varies(data, day));
+  const auto fits = [&](const std::string& cell) { return with_colons(cell, digits) && (may_be_short || cell.size() > 2); };
   const auto is_other_number = [&](const Cells& row) {
     return column < row.size() && is_number_cell(row[column]) && !fits(row[column]);
   };
-  return (is_hour || name == "time") && is_column_of(data, column, fits) && std::ranges::none_of(data, is_other_number);
+  if (!is_column_of(data, column, fits) || std::ranges::any_of(data, is_other_number)) return std::nullopt;
+  // Seconds since the start also fit for a while, but do not begin again with each day.
+  const auto runs_on = [&](const Cells& one, const Cells& next) {
+    return day < std::min(one.size(), next.size()) && one[day] != next[day] &&
+           (whole_number(one, column) < whole_number(next, column)) ==
+               (whole_number(data[0], column) < whole_number(data[1], column));
+  };
+  const auto is_padded = [&](const std::string& cell) { return cell.size() >= digits; };
+  if (!is_hour && !is_column_of(data, column, is_padded) && std::ranges::adjacent_find(data, runs_on) != data.end())
+    return std::nullopt;
+  return digits;
 }
 
 // The columns that may hold the time or a part of it.
@@ -268,7 +313,11 @@ TimeColumns find_time_columns(const std::vector<Cells>& data, const CsvLayout& l
     const bool is_compact = (is_named || !layout.fields.empty()) && is_column_of(data, column, is_compact_date);
     if (is_dated || is_named) found.candidates.push_back(column);
     if (is_compact && varies(data, column)) compact.push_back(column);
-    if ((is_dated || is_compact) && !is_column_of(data, column, has_colon) && !is_column_of(data, column, is_unix_time_cell))
+    // Spreadsheets and data frames write a day as its midnight.
+    const auto has_time = [&](const Cells& row) { return column < row.size() && has_colon(without_midnight(row[column])); };
+    const bool has_midnights = is_dated && repeats(data, column) && std::ranges::none_of(data, has_time);
+    if ((is_dated || is_compact) && (has_midnights || !is_column_of(data, column, has_colon)) &&
+        !is_column_of(data, column, is_unix_time_cell))
       found.days.push_back(column);
     else if (is_dated && is_column_of(data, column, [](const std::string& cell) { return cell.find(':') <= 2; }))
       found.times_of_day.push_back(column);
@@ -280,9 +329,12 @@ TimeColumns find_time_columns(const std::vector<Cells>& data, const CsvLayout& l
 
 // Where the time is only a day or a time of day, adds the column with the rest.
 void complete_time(const std::vector<Cells>& data, const ReadingFormat& format, const TimeColumns& found, CsvLayout& layout) {
+  // "10.10.10" is also a date.
+  const auto day_for = [&](std::size_t time) {
+    return std::ranges::find_if(found.days, [&](std::size_t column) { return column != time; });
+  };
   const auto pair_with = [&](std::size_t time) {
-    // "10.10.10" is also a date.
-    const auto day = std::ranges::find_if(found.days, [&](std::size_t column) { return column != time; });
+    const auto day = day_for(time);
     if (day == found.days.end() || (layout.time != *day && layout.time != time)) return false;
     layout.date = *day;
     layout.time = time;
@@ -296,8 +348,26 @@ void complete_time(const std::vector<Cells>& data, const ReadingFormat& format, 
         return;
       }
   if (format.clock != ClockKind::kUnknown || format.time_unit_ms > 0) return;
-  for (const std::size_t column : found.free)
-    if (has_times_without_colons(data, layout, column) && pair_with(column)) return;
+  for (const std::size_t column : found.free) {
+    const auto day = day_for(column);
+    const auto digits = day == found.days.end() ? std::nullopt : digits_of_times(data, layout, column, *day);
+    if (!digits || !pair_with(column)) continue;
+    layout.time_digits = *digits;
+    if (*digits > 0 || time_part_of_name(layout.columns[column]) != TimePart::kHour) return;
+    // They follow the hour directly. In an hourly table, `min` is a minimum.
+    for (const TimePart part : {TimePart::kMinute, TimePart::kSecond}) {
+      const std::size_t next = column + layout.finer.size() + 1;
+      const auto fits = [&](const std::string& cell) {
+        return is_time_cell(part == TimePart::kMinute ? "0:" + cell + ":0" : "0:0:" + cell);
+      };
+      if (std::ranges::count(found.free, next) == 0 || time_part_of_name(layout.columns[next]) != part ||
+          !is_column_of(data, next, fits))
+        break;
+      if (lower_case(layout.columns[next]) == "min" && data.size() > 1 && !repeats(data, column)) break;
+      layout.finer.push_back(next);
+    }
+    return;
+  }
 }
 
 Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout) {
@@ -316,21 +386,23 @@ Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, Cs
     // The range of a query, or the date of an export, is the same in every row.
     prefer([&](std::size_t column) { return varies(data, column); });
     // A day that several rows share says less than their full times.
-    const auto is_shared_day = [&](std::size_t column) {
-      const auto is_same = [&](const Cells& one, const Cells& next) {
-        return column < std::min(one.size(), next.size()) && one[column] == next[column];
-      };
-      return std::ranges::count(days, column) > 0 && std::ranges::adjacent_find(data, is_same) != data.end();
-    };
+    const auto is_shared_day = [&](std::size_t column) { return std::ranges::count(days, column) > 0 && repeats(data, column); };
     const auto is_full_time = [&](std::size_t column) {
-      return is_column_of(data, column, has_colon) || is_column_of(data, column, is_unix_time_cell);
+      return (is_column_of(data, column, has_colon) && !is_shared_day(column)) || is_column_of(data, column, is_unix_time_cell);
     };
     if (std::ranges::any_of(candidates, is_full_time)) std::erase_if(candidates, is_shared_day);
-    // Beside full times, a column `time` may be a duration.
+    // Beside full times, a column `time` may be a duration. A command's first row cannot show that it is none.
     const auto is_duration = [&](std::size_t column) {
-      return !is_full_time(column) && !is_column_of(data, column, is_time_cell) && falls(data, column);
+      if (is_column_of(data, column, is_unix_time_cell)) return false;
+      if (std::ranges::count(found.times_of_day, column) > 0) return !has_pair && is_unordered(data, column);
+      return !is_column_of(data, column, is_time_cell) && is_unordered(data, column);
     };
-    if (std::ranges::any_of(candidates, is_full_time)) std::erase_if(candidates, is_duration);
+    const auto is_named_date = [&](std::size_t column) {
+      return is_named(column) && is_full_time(column) && std::ranges::count(found.times_of_day, column) == 0;
+    };
+    if (data.size() == 1 && !has_pair) prefer(is_named_date);
+    if (std::ranges::any_of(candidates, [&](std::size_t column) { return is_full_time(column) && !is_duration(column); }))
+      std::erase_if(candidates, is_duration);
     prefer(is_named);
     const auto other = std::ranges::find_if(candidates, [&](std::size_t column) {
       return !have_same_cells(data, candidates[0], column) && !keep_pace(data, candidates[0], column);
@@ -402,21 +474,12 @@ bool is_unix_time_cell(std::string_view cell) {
   return is_number_cell(cell) && cell.find_first_of(".,") >= 10 && cell.size() >= 10;
 }
 
-std::optional<std::string> with_colons(std::string_view cell) {
-  std::string form(cell), time(cell);
-  std::ranges::replace_if(
-      form, [](char each) { return each >= '0' && each <= '9'; }, '0');
-  if (form == "0" || form == "00")
-    time += ":00";
-  else if (form == "0000")
-    time.insert(2, ":");
-  else if (form == "000000")
-    time.insert(4, ":").insert(2, ":");
-  else if (form == "00.00" || form == "0.00.00" || form == "00.00.00")
-    std::ranges::replace(time, '.', ':');
-  else
-    return std::nullopt;
-  return is_time_cell(time) ? std::optional(std::move(time)) : std::nullopt;
+std::string time_of_row(const Cells& cells, const CsvLayout& layout) {
+  const auto cell = [&](std::size_t column) { return column < cells.size() ? cells[column] : std::string(); };
+  std::string time = cell(*layout.time);
+  if (!layout.date) return time;
+  for (const std::size_t column : layout.finer) time += ":" + cell(column);
+  return fmt::format("{} {}", without_midnight(cell(*layout.date)), with_colons(time, layout.time_digits).value_or(time));
 }
 
 bool is_data_row(std::string_view row) {
@@ -492,6 +555,7 @@ Result<bool> follow_header(const Cells& cells, CsvLayout& layout) {
   };
   std::ranges::for_each(next.fields, move);
   std::ranges::for_each(next.labels, move);
+  std::ranges::for_each(next.finer, move);
   for (std::optional<std::size_t>* column : {&next.time, &next.date, &next.sensor})
     if (*column) move(**column);
   if (!lacking && found > 0) {

@@ -31,12 +31,14 @@ struct CsvLayout {
   std::optional<std::size_t> time;
   std::optional<std::size_t> date;  // a column of dates beside one of times of day
   std::optional<std::size_t> sensor;
+  std::vector<std::size_t> finer;  // the minute and the second beside a column of hours
+  std::size_t time_digits = 0;     // of a time of day that may have lost its leading zeros: 4 or 6
 };
 
 // A number with at least ten digits before its decimal mark.
 bool is_unix_time_cell(std::string_view cell);
-// A time of day that is written as "18", "1800", "180000", "18.00" or "18.00.00", in its usual spelling.
-std::optional<std::string> with_colons(std::string_view cell);
+// The row's time, joined from the columns that hold its parts. REQUIRES: layout.time.
+std::string time_of_row(const std::vector<std::string>& cells, const CsvLayout& layout);
 // Whether the row looks like data, so that the rows up to it show the layout.
 bool is_data_row(std::string_view row);
 // `rows`: the first ones that are not blank. kInvalidArgument says what to change.

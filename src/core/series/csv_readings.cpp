@@ -34,23 +34,17 @@ std::string_view CsvReadings::cell(std::size_t column) const {
   return column < cells_.size() ? std::string_view(cells_[column]) : std::string_view();
 }
 
-std::string CsvReadings::time_text() const {
-  std::string time(cell(*layout_.time));
-  if (!layout_.date) return time;
-  return fmt::format("{} {}", cell(*layout_.date), with_colons(time).value_or(time));
-}
-
 void CsvReadings::survey(std::string_view row) {
   if (!split_cells(row, layout_.delimiter, cells_)) return;
   if (const auto is_header = follow_header(cells_, layout_); !is_header || *is_header || row.starts_with('#')) return;
   for (const std::size_t column : layout_.fields) numbers_.survey(cell(column));
   if (!layout_.time) return;
-  const std::string text = time_text();
+  const std::string text = time_of_row(cells_, layout_);
   if (is_number_time(text)) numbers_.survey(text);
 }
 
 Status CsvReadings::read_time(Reading& reading) {
-  WrittenTime& time = reading.written.emplace(WrittenTime{.text = time_text()});
+  WrittenTime& time = reading.written.emplace(WrittenTime{.text = time_of_row(cells_, layout_)});
   const std::string& text = time.text;
   if (is_number_time(text)) {
     time.unit_ms = unit_ms_of_name(layout_.columns[*layout_.time]);

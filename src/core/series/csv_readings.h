@@ -26,7 +26,6 @@ class CsvReadings {
 
  private:
   std::string_view cell(std::size_t column) const;
-  std::string time_text() const;
   Status read_time(Reading& reading);
 
   CsvLayout first_layout_;

@@ -12,6 +12,7 @@
 #include "core/base/text.h"
 #include "core/series/cells.h"
 #include "core/series/time_cells.h"
+#include "core/series/time_parts.h"
 
 namespace tideline::series {
 namespace {
@@ -117,6 +118,19 @@ class JsonWalker {
       time.number = number->number;
   }
 
+  // Completes a day with the keys `hour`, `minute` and `second`.
+  static void add_hour(WrittenTime& time, const ReadingJson& object) {
+    if (time.number || time.text.find(':') != std::string::npos) return;
+    std::string parts;
+    for (const char* key : {"hour", "minute", "second"}) {
+      const auto part = object.find(key);
+      if (part == object.end()) break;
+      parts += (parts.empty() ? "" : ":") + text_of_value(&*part);
+    }
+    const std::string whole = time.text + " " + with_colons(parts, 0).value_or(parts);
+    if (!parts.empty() && is_time_cell(whole)) time.text = whole;
+  }
+
   bool read_one(const ReadingJson& json) const {
     if (json.is_object()) return read_object(json);
     if (!format_.sensor.empty() || (!format_.time.empty() && format_.time != "none"))
@@ -163,6 +177,7 @@ class JsonWalker {
       Reading reading{.line = line_};
       for (std::size_t i = 0; i < values.size(); ++i) add(reading, is_batch ? &(*values[i])[row] : values[i], field(i));
       if (time != nullptr) add_time(reading, has_each_time ? &(*time)[row] : time, time_key);
+      if (reading.written && !format_.fields.empty()) add_hour(*reading.written, object);
       reading.shares_time = row > 0 && !has_each_time;
       reading.sensor = text_of_value(sensor);
       for (const std::string& label : format_.labels) reading.labels.push_back(text_of_value(value_at(object, label)));

@@ -156,6 +156,12 @@ TEST_F(SourceTimes, OfSeveralColumnsTheFullTimeOrTheFirstIsTaken) {
                                        {"date,timestamp", "%F,%s"},
                                        {"date,epoch", "%F,%s"},
                                        {"date,hour", "%F,%H"},
+                                       {"date,Hour (CET)", "%F,%H00"},
+                                       {"date,hour_of_day", "%F,%I %p"},
+                                       {"date,hour", "%F 00:00:00,%H"},
+                                       {"date,time", "%F 00:00:00,%T"},
+                                       {"time,created", "0.%H,%F %T"},
+                                       {"date,hour,min", "%F,%H,17"},
                                        {"day,hh", "%Y%m%d,%H"},
                                        {"date,time", "%Y%m%d,%H%M"},
                                        {"date,time", "%Y%m%d,%H:%M"},
@@ -169,6 +175,22 @@ TEST_F(SourceTimes, OfSeveralColumnsTheFullTimeOrTheFirstIsTaken) {
                                        {"Date,Time", "%d/%m/%Y,%H.%M.%S"},
                                        {"@timestamp", "\"%b %d, %Y @ %T\""}})
     EXPECT_EQ(times_of_file(local_texts(hours, format), {.fields = {"x"}}, header).seconds, hours) << header;
+}
+
+TEST_F(SourceTimes, ThePartsOfATimeAreJoined) {
+  const Seconds moments = every(610, kWinter - 61'000, kWinter - 6100);
+  for (const auto& [header, format] :
+       {std::pair{"date,hour,minute,second", "%F,%H,%M,%S"}, {"date,time", "%F,%k%M%S"}, {"time,started", "00:%S:10,%F %T"}})
+    EXPECT_EQ(times_of_file(local_texts(moments, format), {.fields = {"x"}}, header).seconds, moments) << header;
+  std::string lines;
+  for (const std::string& line : local_texts(moments, R"({"date": "%F", "hour": %k, "minute": "%M", "second": "%S", "x": 1})"))
+    lines += line + "\n";
+  Times times;
+  ASSERT_TRUE(parse_readings(lines, "f.jsonl", {.fields = {"x"}}, times.take()));
+  EXPECT_EQ(times.seconds, moments);
+  const Seconds days = every(86'400, kWinter - 1'728'000, kWinter);
+  for (const char* format : {"%Y%m%d.0", "%d%m%Y", "%d%m%Y0000"})
+    EXPECT_EQ(times_of_file(local_texts(days, format)).seconds, times_of_file(local_texts(days, "%F")).seconds) << format;
 }
 
 TEST_F(SourceTimes, AnHourThatOrderCannotResolveNeedsASettingOrItsArrival) {
