@@ -102,11 +102,12 @@ class Arrays(Site):
 
     def test_noise_above_a_model_counts_unless_it_is_another_models(self):
         below = ["deep/runs/detect/train/weights/best.onnx", "named/onnx/model.onnx", "beside/onnx/model.onnx",
-                 "twin/int8/model.onnx", "twin/onnx/model_int8.onnx"]
-        for model in (*below, "twin/model.onnx", "pair/faces.onnx", "pair/faces-int8.onnx", "pair/more/cars.onnx"):
+                 "twin/int8/model.onnx", "twin/onnx/model_int8.onnx", "faces/v2/model.onnx"]
+        for model in (*below, "twin/model.onnx", "pair/faces.onnx", "pair/faces-int8.onnx", "pair/more/cars.onnx",
+                      "faces/v1/model.onnx"):
             (self.folder / model).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(self.folder / "m.onnx", self.folder / model)
-        for name in ("deep/model", "named/named", "beside", "twin/model", "pair/model"):
+        for name in ("deep/model", "named/named", "beside", "twin/model", "pair/model", "faces/v1/model"):
             self.write(f"{name}.yaml", {"noise": NOISE})
         self.write("pair/more/cars.yaml", {"version": 1})
         for model in below:

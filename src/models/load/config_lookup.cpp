@@ -45,6 +45,13 @@ bool is_version_folder(const std::filesystem::path& folder) {
   return !name.empty() && name.find_first_not_of("0123456789") == std::string::npos;
 }
 
+// Also as people name them, such as v2 or 1.1, which `serve` does not take for versions.
+bool names_a_version(const std::filesystem::path& folder) {
+  const std::string name = folder.filename().string();
+  const std::size_t first = name.starts_with('v') || name.starts_with('V') ? 1 : 0;
+  return name.size() > first && name[first] != '.' && name.find_first_not_of("0123456789.", first) == std::string::npos;
+}
+
 std::vector<std::filesystem::path> visible_entries(const std::filesystem::path& folder) {
   std::vector<std::filesystem::path> paths;
   std::error_code error;
@@ -168,10 +175,10 @@ class ConfigCandidates {
     if (!name.empty() && !is_present(folder.string() + ".onnx")) add(folder, of_folder);
     add_folder(folder, stem, name, Use::kNever);
     add_folder(own, stem, name, Use::kNever);
-    if (!is_version) return;
+    if (!names_a_version(own) || is_repository(own) || is_repository(own.parent_path())) return;
     // A new version must not silently lose the noise of another one.
-    for (const std::filesystem::path& version : visible_entries(folder))
-      if (is_version_folder(version)) add_folder(version, stem, name, Use::kDistant);
+    for (const std::filesystem::path& version : visible_entries(own.parent_path()))
+      if (names_a_version(version)) add_folder(version, stem, own.parent_path().filename().string(), Use::kDistant);
   }
 
   std::vector<Candidate> files_;
