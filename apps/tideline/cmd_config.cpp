@@ -359,7 +359,9 @@ Result<std::optional<Validated>> validate_yaml(const std::string& text, const st
     TIDELINE_TRY(const train::Job job, train::parse_job(text, path));
     return std::optional(Validated{.kind = "job", .config = Json::parse(train::write_job(job))});
   }
-  if (has({"input", "output", "shapes", "exits", "gates", "results"})) {
+  // `init` writes nothing but the version for a model whose inputs and outputs stay as they are.
+  const bool is_bare = has({"version"}) && map.entries().size() == 1;
+  if (is_bare || has({"input", "output", "shapes", "exits", "gates", "results", "noise", "values", "state", "constants"})) {
     TIDELINE_TRY(const ModelConfig config, parse_model_config(text, path));
     Validated result{.kind = "model", .config = to_json(config)};
     note_rest(text, path, result);

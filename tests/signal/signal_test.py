@@ -289,7 +289,7 @@ class Commands(Folder):
             self.assertEqual((found["window"]["length"], found["fields"], found["layout"]), (16, fields, "ncl"))
         write_model(self.folder / "line.onnx", "line (float[n,48] x) => (float[n,1] y) { y = MatMul(x, w3) }")
         np.save(self.folder / "row.npy", WINDOW.ravel())
-        self.assertEqual(self.init("line.onnx", "row.npy"), {"input": None, "output": None, "shapes": {"x": [1, 48]}})
+        self.assertEqual(self.init("line.onnx", "row.npy"), {"input": None, "output": None, "shapes": {}})
 
     def test_settings_that_do_not_fit_are_named(self):
         for change, message in (
