@@ -8,6 +8,13 @@ if(ONNXRUNTIME_ROOT)
   find_library(ORT_LIBRARY NAMES onnxruntime libonnxruntime.so.1 REQUIRED NO_DEFAULT_PATH NO_CACHE
                PATHS "${ONNXRUNTIME_ROOT}" PATH_SUFFIXES lib lib64 "lib/${CMAKE_LIBRARY_ARCHITECTURE}")
   set(ort_licences "${ONNXRUNTIME_ROOT}")
+  # 1.24 is the first that tells an unknown rank from a scalar, and which operators an accelerator leaves to the CPU.
+  file(STRINGS "${ORT_INCLUDE}/onnxruntime_c_api.h" ort_minor REGEX "^#define ORT_API_VERSION ")
+  string(REGEX MATCH "[0-9]+" ort_minor "${ort_minor}")
+  if(NOT ort_minor GREATER_EQUAL 24)
+    message(FATAL_ERROR "${ONNXRUNTIME_ROOT} has ONNX Runtime 1.${ort_minor}; Tideline needs 1.24 or later. "
+                        "With an empty ONNXRUNTIME_ROOT, `make` downloads one.")
+  endif()
 else()
   set(ort_arch x64)
   if(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64|arm64")

@@ -58,9 +58,7 @@ TensorSpec spec_of(std::string name, const Ort::TypeInfo& type) {
   spec.dtype = dtype_of(info.GetElementType());
   spec.shape = info.GetShape();
   for (std::int64_t& dim : spec.shape) dim = std::max(dim, kUnknownDim);
-#if ORT_API_VERSION >= 24
   if (!info.HasShape()) spec.shape = {kUnknownRank};
-#endif
   return spec;
 }
 
