@@ -6,17 +6,22 @@
 #   make soak    the chaos test for SOAK_ROUNDS (300) rounds, with a random seed or SEED
 #   make bench   runs the benchmarks and prints a report; docs/performance.md summarises it
 #   make fuzz    every fuzz target for FUZZ_SECONDS (60) each
-#   make dev     debug build with sanitizers, and its unit tests
+#   make dev     unit, chaos, reload and serve tests with AddressSanitizer and UBSan;  make tsan  with ThreadSanitizer
+#   make no-unity  compiles each source alone, which finds a missing include
+#   make test-previous  clusters that mix this program with the previous release's
+#   make check-release  all of RELEASE_CHECKS; skips those that have passed on the same files
 #   make lint    clang-tidy, ruff, mypy and tsc over all new files; LINT_ARGS=--changed: those changed since the last release
 #   make fmt     formats the sources;  make tidy  checks the rules of CONTRIBUTING.md
 # Without training (and its libtorch): make test CMAKE_ARGS=-DTIDELINE_TRAIN=OFF
 # A user's own ONNX Runtime: make build CMAKE_ARGS=-DONNXRUNTIME_ROOT=/opt/onnxruntime
 .PHONY: build demo test test-full package package-native package-cross soak bench fuzz dev tsan fmt lint tidy clean setup
+.PHONY: no-unity test-previous check-release
 .DEFAULT_GOAL := build
 
 CMAKE_ARGS ?=
 FUZZ_SECONDS ?= 60
 SOAK_ROUNDS ?= 300
+RELEASE_CHECKS ?= lint test-previous test-full dev tsan fuzz no-unity
 JOBS ?= $(shell nproc)
 # A sixth of the tests' time is waiting, for nodes that are killed and links that are slow: one more than there are processors.
 TEST_JOBS ?= $(shell expr $(JOBS) + 1)
@@ -24,7 +29,7 @@ NATIVE = $(shell dpkg --print-architecture)
 ARCHITECTURES ?= $(sort $(NATIVE) arm64)
 WITHOUT_TRAINING = $(findstring TIDELINE_TRAIN=OFF,$(CMAKE_ARGS))
 PACKAGE_OPTIONS = -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON
-ifneq ($(findstring -DONNXRUNTIME_ROOT=,$(CMAKE_ARGS)),)
+ifneq ($(filter-out %=,$(filter -DONNXRUNTIME_ROOT=%,$(CMAKE_ARGS))),)
 export TIDELINE_ENGINE = own
 endif
 
@@ -98,7 +103,20 @@ dev tsan:
 	@tools/setup test-without-training
 	@tools/setup fuzz
 	$(call compile,$@,)
-	@ctest --preset $@ -j $(JOBS)
+	@tools/sanitize build/$@ -j $(JOBS)
+
+no-unity:
+	@tools/setup bench
+	$(call compile,no-unity,)
+
+test-previous: build
+	@tools/setup test-without-training
+	@previous=$$(JOBS=$(JOBS) tools/released-program) && TIDELINE_PREVIOUS=$$previous/tideline \
+	  TIDELINE_BINARY=$(CURDIR)/build/release/bin/tideline TIDELINE_SOURCE_DIR=$(CURDIR) \
+	  TIDELINE_THIRD_PARTY=$(CURDIR)/build/third_party /usr/bin/python3 -B -u tests/releases/previous_release_test.py
+
+check-release:
+	@MAKE="$(MAKE)" tools/check-release $(RELEASE_CHECKS)
 
 fmt:
 	@tools/setup format
@@ -117,3 +135,4 @@ tidy:
 
 clean:
 	rm -rf build/release build/package build/dev build/tsan build/bench build/fuzz build/arm64 build/wheel build/packages
+	rm -rf build/no-unity build/released build/check-release

@@ -109,5 +109,45 @@ class Skips(InFolder):
                           exit_code("not_listed", 9, 1)], [0, 1, 1, 1])
 
 
+@unittest.skipUnless(shutil.which("git"), "needs git")
+class CheckRelease(InFolder):
+    def setUp(self):
+        super().setUp()
+        shutil.copytree(ROOT / "tools", self.folder / "tools")
+        self.write(".gitignore", "/build\n")
+        self.write("Makefile", "good:\n\t@true\nbad:\n\t@test -e build/repaired\nedit:\n\t@touch edited\n")
+        self.call("git", "init")
+        self.call("git", "-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "--allow-empty", "-m", "start")
+
+    def check(self, *targets):
+        """The exit code, and the targets that ran."""
+        done = self.call("tools/check-release", *targets, MAKE="make", MAKEFLAGS="")
+        return done.returncode, re.findall(r"^check-release: running (.*)", done.stdout, re.M)
+
+    def test_it_continues_after_a_failure_and_repeats_only_that_target(self):
+        self.assertEqual(self.check("bad", "good"), (1, ["bad", "good"]))
+        self.write("build/repaired", "")
+        self.assertEqual(self.check("bad", "good"), (0, ["bad"]))
+        self.assertEqual(self.check("bad", "good"), (0, []))
+
+    def test_a_result_holds_for_the_checked_files_only(self):
+        self.assertEqual(self.check("good"), (0, ["good"]))
+        self.write("new.cpp", "")
+        self.assertEqual(self.check("good"), (0, ["good"]))
+        self.assertEqual(self.check("edit"), (1, ["edit"]))
+
+
+class Sanitize(InFolder):
+    def test_a_report_fails_the_run_although_its_test_passes(self):
+        self.write("main.cpp", "int main(int count, char**) { volatile int sum = 2147483646 + count; }\n")
+        compiled = self.call("g++", "-fsanitize=undefined", "-fno-sanitize-recover=undefined", "main.cpp")
+        self.assertEqual(compiled.returncode, 0, compiled.stdout)
+        for command, code in (("./a.out overflow || true", 1), ("./a.out", 0), ("false", 1)):
+            self.write("CTestTestfile.cmake", f'add_test(one sh -c "{command}")\n'
+                       "set_tests_properties(one PROPERTIES LABELS sanitize)\n")
+            done = self.call(ROOT / "tools/sanitize", ".")
+            self.assertEqual(done.returncode, code, done.stdout)
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -5,4 +5,5 @@ if(TIDELINE_CAMERAS)
   tideline_python_test(chaos_tls chaos.py ARGUMENTS --seed 1 --tls --only kill --rounds 2)
   # They mostly wait, so they start early and others run beside them.
   set_tests_properties(chaos chaos_tls PROPERTIES COST 100)
+  set_property(TEST chaos chaos_tls APPEND PROPERTY LABELS sanitize)
 endif()

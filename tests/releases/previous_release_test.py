@@ -1,0 +1,335 @@
+#!/usr/bin/python3
+"""Today's program ($TIDELINE_BINARY) and the previous release's ($TIDELINE_PREVIOUS) work together: docs/operate/upgrade.md.
+
+What the previous release lacks is read from its node's HELLO, so the two may also be the same program.
+"""
+import contextlib
+import itertools
+import json
+import os
+import pathlib
+import shlex
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import onnx
+from onnx import TensorProto, helper
+
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent.parent / name) for name in ("chaos", "private")]
+
+import frames
+import invariants
+from chaos import Run
+from deployment import PORTS, Deployment, Fleet, Task, own_loopback_address, write_json
+from processes import TIMEOUT_S, Failure, Service, wait_for
+from tap import HELLO_BYTES, crc32c
+
+PROGRAMS = {"old": os.path.abspath(os.environ["TIDELINE_PREVIOUS"]), "new": os.path.abspath(os.environ["TIDELINE_BINARY"])}
+NODES = ("gateway", "server")
+# The versions of the client or coordinator, the gateway and the server.
+MIXES = [mix for mix in itertools.product(PROGRAMS, repeat=3) if len(set(mix)) > 1]
+DENIED = 6
+# Capability bits (docs/internals/protocol.md), and the words with which `doctor` names them.
+EVERY_FRAME, RESULT_TYPES, STRINGS, ZONE_STAYS = 47, 48, 52, 53
+FEATURES = {EVERY_FRAME: "`drop: none`", RESULT_TYPES: "magnitudes", STRINGS: "string tensors", ZONE_STAYS: "minimum stay"}
+NODE_SINK = "http-a"
+FLEET = Fleet(sinks=("file", "mqtt-a"), tasks=(Task("door", 0, "gateway", ("file", "mqtt-a", NODE_SINK)),
+                                               Task("hall", 2, "coordinator", ("file", "http-b"))))
+RUN = "--cluster site.yaml --profile-time 0.1 --warmup 0 -n 3"
+SPLIT = f"run lenet5.onnx {RUN} --cuts 3 --verify"
+
+
+class Site(Deployment):
+    """Each process has its own version. The gateway publishes to NODE_SINK itself."""
+
+    def __init__(self, folder, client, gateway, server):
+        super().__init__(PROGRAMS[client], folder, own_loopback_address())
+        self.versions = {}
+        for name, version in (("coordinator", client), ("gateway", gateway), ("server", server)):
+            self.install(name, version)
+        self.services["gateway"].command += ["--sinks", "sinks.yaml"]
+        write_json(folder / "sinks.yaml", {"hook": self.http.sink(NODE_SINK)})
+        self.write_site()
+
+    def install(self, name, version):
+        self.versions[name], self.services[name].command[0] = version, PROGRAMS[version]
+        if name == "coordinator":
+            self.binary = PROGRAMS[version]
+
+    def restart(self, name, version):
+        self.services[name].stop(signal.SIGTERM)
+        self.install(name, version)
+        self.services[name].start()
+
+    def start_nodes(self):
+        for name in NODES:
+            self.services[name].start()
+
+    def sink(self, destination):
+        return {"node_sink": "hook"} if destination == NODE_SINK else super().sink(destination)
+
+    def call(self, command, version=None):
+        return subprocess.run([PROGRAMS.get(version, self.binary), *shlex.split(command)], cwd=self.folder, capture_output=True,
+                              text=True, timeout=300)
+
+    def json(self, command, version=None):
+        done = self.call(f"{command} -o json", version)
+        if done.returncode != 0:
+            raise Failure(f"{command} exited with {done.returncode}: {done.stderr}{done.stdout}")
+        return json.loads(done.stdout)
+
+    def capabilities(self, node):
+        hello = struct.pack("<8sHHBBHQ16s64p148x", b"TIDELINE", 1, 1, 1, 1, 0, 0, os.urandom(16), b"test")
+        with socket.create_connection((self.host, PORTS[node]), TIMEOUT_S) as connection, connection.makefile("rb") as reply:
+            connection.sendall(hello + crc32c(hello))
+            refusal, bits = struct.unpack_from("<HQ", reply.read(HELLO_BYTES), 14)
+        assert not refusal
+        return {bit for bit in range(64) if bits >> bit & 1}
+
+    def task(self, name):
+        return next(task for task in self.status()["tasks"] if task["name"] == name)
+
+    def events(self, destination, task):
+        self.file.poll()
+        return [each for each in list(self.arrivals.all) if each.destination == destination and each.event["task"] == task]
+
+
+class PreviousRelease(unittest.TestCase):
+    maxDiff = None
+
+    @contextlib.contextmanager
+    def site(self, client, gateway, server):
+        with self.subTest(client=client, gateway=gateway, server=server), tempfile.TemporaryDirectory() as folder, \
+                Site(pathlib.Path(folder), client, gateway, server) as site:
+            try:
+                yield site
+            except Exception as error:
+                error.add_note("\n".join(site.lines[-60:]))
+                raise
+
+    def assert_split(self, site, options="", version=None):
+        report = site.json(f"{SPLIT} {options}", version)
+        self.assertEqual([stage["node"] for stage in report["stages"] if stage["blocks"]], list(NODES))
+        self.assertEqual((report["requests"], report["verified"]), (3, True))
+        return report
+
+    def assert_every_event_arrived(self, run):
+        site = run.deployment
+        status = site.status()
+        self.assertEqual(invariants.check(run.history, list(site.arrivals.all), status), [])
+        self.assertEqual([task["lost"] for task in status["tasks"]], [0] * len(FLEET.tasks))
+
+    def start_fleet(self, site):
+        site.broker.start()
+        site.start_nodes()
+        run = Run(site, None)
+        run.note = lambda text: site.log("test", text)
+        run.start_coordinator(FLEET)
+        run.recover()
+        return run
+
+    def test_split_runs_codecs_and_tiles_equal_the_whole_model(self):
+        for mix in MIXES:
+            with self.site(*mix) as site:
+                site.start_nodes()
+                site.run("zoo", "lenet5")
+                raw, packed, lossy = (self.assert_split(site, f"--codec {codec}")
+                                      for codec in ("raw", "raw+zstd", "int8+lz4 --tolerance 0.05"))
+                self.assertEqual([each["bit_identical"] for each in (raw, packed, lossy)], [True, True, False])
+                self.assertLess(lossy["stages"][0]["bytes"], raw["stages"][0]["bytes"] / 2)
+                for division in ("--grid 2x2", "--strips"):
+                    report = site.json(f"tiles lenet5.onnx --cluster site.yaml {division} --last-block 2 -n 4 --verify")
+                    self.assertTrue(report["verified"], report)
+                    self.assertEqual([(node["node"], node.get("failure") or None) for node in report["nodes"]],
+                                     [(name, None) for name in NODES])
+
+    def test_hosts_join_and_are_revoked_across_versions(self):
+        for authority, other in itertools.permutations(PROGRAMS):
+            with self.site(authority, other, authority) as site:
+                site.run("zoo", "lenet5")
+                site.json("trust init ca")
+                address = site.address("issuer")
+                issuer = Service("issuer", [site.binary, "trust", "serve", "ca", "--listen", address], "listening on", site.log,
+                                 site.folder)
+                site.callback(issuer.close)
+                issuer.start()
+                for name in NODES:
+                    site.json(f"trust token ca {name} --role node --out {name}.token")
+                    site.services[name].start("--join", address, "--token-file", f"{name}.token")
+                # A caller has the name of its version.
+                for version in PROGRAMS:
+                    site.json(f"trust token ca {version} --role caller --out {version}.token")
+                    site.json(f"trust join {address} --token-file {version}.token --out {version}", version)
+                    self.assertTrue(self.assert_split(site, f"--trust {version}", version)["bit_identical"])
+                    self.assertNotEqual(site.call("status site.yaml", version).returncode, 0, "without a certificate")
+
+                def revoke(name, by, holders):
+                    site.json(f"trust revoke ca {name}", by)
+                    # Otherwise they fetch it from the issuer within a minute.
+                    for folder in holders:
+                        shutil.copy(site.folder / "ca/revoked.pem", site.folder / "copy")
+                        (site.folder / "copy").replace(site.folder / folder / "revoked.pem")
+
+                def is_denied(caller, node):
+                    cluster = {"nodes": [{"name": node, "tier": "edge", "address": site.address(node)}]}
+                    write_json(site.folder / "one.yaml", cluster)
+                    return site.call(f"status one.yaml --trust {caller}", caller).returncode == DENIED
+
+                revoke(other, authority, [f"{name}/trust" for name in NODES])
+                for name in NODES:
+                    wait_for(f"the {name} accepts a revoked caller", lambda name=name: is_denied(other, name))
+                self.assert_split(site, f"--trust {authority}")
+                # Today's program also takes over the ledger of the previous release.
+                revoke("gateway", "new", [authority])
+                self.assertEqual([is_denied(authority, name) for name in NODES], [True, False])
+
+    def test_a_fleet_with_a_camera_and_a_sink_on_a_node(self):
+        for mix in MIXES:
+            with self.site(*mix) as site:
+                run = self.start_fleet(site)
+                site.wait_for_frame(FLEET, site.clock.frame() + frames.FPS)
+                run.recover()
+                self.assert_every_event_arrived(run)
+                for version in PROGRAMS:
+                    door = site.json("fleet status fleet.yaml", version)["tasks"][0]
+                    self.assertEqual((door["name"], door["nodes"]), ("door", list(NODES)))
+
+    def test_a_running_site_is_upgraded_and_rolled_back(self):
+        for order in (("server", "gateway", "coordinator"), ("coordinator", "gateway", "server")):
+            with self.site("old", "old", "old") as site, self.subTest(order=order):
+                run = self.start_fleet(site)
+                for name in order:
+                    self.upgrade(run, name)
+                self.assert_every_event_arrived(run)
+                self.roll_back(run)
+                self.assert_every_event_arrived(run)
+
+    def upgrade(self, run, name):
+        """The new program inherits events that the HTTP server has refused."""
+        site = run.deployment
+        site.http.status = 503
+        wait_for("no events are queued", lambda: all(sink["queued"] for sink in site.status()["sinks"] if sink["kind"] == "post"))
+        if name == "coordinator":
+            run.stop_coordinator(signal.SIGTERM)
+            shutil.copy(site.folder / "coordinator/fleet.state", site.folder / "backup")
+            site.install(name, "new")
+            run.start_coordinator(FLEET)
+        else:
+            site.restart(name, "new")
+        site.http.status = 200
+        run.recover()
+
+    def roll_back(self, run):
+        site, coordinator = run.deployment, run.services["coordinator"]
+        site.restart("server", "old")
+        run.recover()
+        wait_for("events stay queued", lambda: not any(sink["queued"] for sink in site.status()["sinks"]))
+        # It ends the cameras' streams, so their serial numbers start again.
+        for reader in ("gateway", "coordinator"):
+            run.history.losses.append(invariants.Loss("fleet down", reader, run.history.drained, is_partial=True, slack=0))
+        site.run("fleet", "down", "fleet.yaml")
+        self.assertEqual(coordinator.process.wait(TIMEOUT_S), 0)
+        coordinator.close()
+        run.history.generations[-1].stopped = site.clock.frame()
+        site.restart("gateway", "old")
+        site.install("coordinator", "old")
+        try:
+            run.start_coordinator(FLEET)
+        except Failure as refusal:
+            self.assertIn("fleet.state", str(refusal))
+            shutil.copy(site.folder / "backup", site.folder / "coordinator/fleet.state")
+            coordinator.start()
+        run.recover()
+        run.recover()
+
+    def test_status_and_doctor_tell_the_versions_apart(self):
+        versions = {name: subprocess.check_output([program, "--version"], text=True).strip().removeprefix("tideline ")
+                    for name, program in PROGRAMS.items()}
+        for old, new in itertools.permutations(NODES):
+            with self.site("new", *("old" if name == old else "new" for name in NODES)) as site:
+                # Both keep streams, so that only the release decides their capabilities.
+                site.services["server"].command += ["--cameras", "cameras.yaml"]
+                site.start_nodes()
+                for client in PROGRAMS:
+                    nodes = site.json("status site.yaml --links", client)["nodes"]
+                    self.assertEqual({node["name"]: (node["up"], node["version"]) for node in nodes},
+                                     {old: (True, versions["old"]), new: (True, versions["new"])})
+                    # Not the exit code, which also depends on this machine's free disk space.
+                    report = json.loads(site.call("doctor site.yaml --no-links -o json", client).stdout)
+                    self.assertEqual([node["up"] for node in report["nodes"]], [True, True])
+                    self.assertEqual([each for each in report["findings"]
+                                      if each["severity"] == "failed" and each["check"] != "disk"], [])
+                findings = json.loads(site.call("doctor site.yaml --no-links -o json").stdout)["findings"]
+                said = {name: " ".join(each["message"] for each in findings if (each["check"], each["subject"]) == ("version", name))
+                        for name in NODES}
+                lacking = site.capabilities(new) - site.capabilities(old)
+                self.assertEqual(lacking - set(FEATURES), set(), "add these capabilities to FEATURES, and test their absence")
+                self.assertEqual({bit for bit, words in FEATURES.items() if words in said[old]}, lacking, said[old])
+                self.assertEqual(versions["old"] in said[old], bool(lacking) or versions["old"] != versions["new"], said[old])
+                self.assertEqual(said[new], "")
+
+    def test_newer_features_of_run_work_or_name_the_node(self):
+        graph = helper.make_graph(
+            [helper.make_node("Relu", ["x"], ["scores"]), helper.make_node("ArgMax", ["scores"], ["best"], axis=1),
+             helper.make_node("Gather", ["names", "best"], ["name"])], "names",
+            [helper.make_tensor_value_info("x", TensorProto.FLOAT, [1, 2])],
+            [helper.make_tensor_value_info("name", TensorProto.STRING, [1, 1])],
+            [helper.make_tensor("names", TensorProto.STRING, [2], [b"left", b"right"])])
+        for mix in (mix for mix in MIXES if mix[0] == "new"):
+            with self.site(*mix) as site:
+                site.start_nodes()
+                onnx.save(helper.make_model(graph, ir_version=7, opset_imports=[helper.make_opsetid("", 13)]),
+                          site.folder / "names.onnx")
+                done = site.call(f"run names.onnx {RUN} --cuts 1 --verify")
+                lacking = [name for name in NODES if STRINGS not in site.capabilities(name)]
+                self.assertEqual(done.returncode != 0, bool(lacking), done.stderr)
+                if lacking:
+                    self.assertRegex(done.stderr, f"'({'|'.join(lacking)})' is too old .* string")
+
+                site.run("zoo", "lenet5")
+                for node, block in zip(NODES, ("s2", "s4")):
+                    write_json(site.folder / "cached.yaml", {"gates": [{"cache": "features", "at": block, "distance": 8}]})
+                    done = site.call(f"{SPLIT} --config cached.yaml -o json")
+                    self.assertEqual(done.returncode, 0, done.stderr)
+                    self.assertEqual(f"'{node}' is too old" in done.stderr, RESULT_TYPES not in site.capabilities(node), done.stderr)
+
+    def test_newer_features_of_a_fleet_work_or_name_the_node(self):
+        count = 2 * frames.FPS
+        for mix in (("new", "old", "new"), ("new", "new", "old")):
+            with self.site(*mix) as site:
+                (site.folder / "clip.mjpeg").write_bytes(b"".join(frames.jpeg(0, number) for number in range(count)))
+                write_json(site.folder / "cameras.yaml", {"camera-0": site.cameras.url(0), "clip": "clip.mjpeg"})
+                site.write_model(swapped=False)
+                site.write_fleet(Fleet(sinks=("file",), tasks=(Task("door", 0, "gateway"),)))
+                fleet = json.loads((site.folder / "fleet.yaml").read_text())
+                (door,) = fleet["tasks"]
+                zoned = door | {"zones": {"all": {"points": [[0, 0], [1, 0], [1, 1], [0, 1]], "min_stay": "200ms"}}}
+                fleet["tasks"] = [door | {"name": "clip", "frames": {"camera": "clip"}, "drop": "none"},
+                                  zoned | {"name": "central", "answers": [site.sink("http-b") | {"visits": True}]},
+                                  zoned | {"name": "local", "answers": [site.sink(NODE_SINK) | {"visits": True}]}]
+                write_json(site.folder / "fleet.yaml", fleet)
+                site.start_nodes()
+                site.services["coordinator"].start()
+                known = site.capabilities("gateway")
+
+                wait_for("the coordinator tracks no visit", lambda: site.events("http-b", "central"))
+                if ZONE_STAYS in known:
+                    wait_for("the gateway tracks no visit", lambda: site.events(NODE_SINK, "local"))
+                else:
+                    wait_for("no reason", lambda: "'gateway' is too old for a zone's `min_stay`" in (site.task("local")["why"] or ""))
+                    self.assertEqual(site.task("local")["state"], "down")
+                if EVERY_FRAME in known:
+                    wait_for("frames are missing", lambda: {each.frame for each in site.events("file", "clip")} == set(range(count)))
+                else:
+                    wait_for("no note", lambda: "node 'gateway' is too old to read every frame" in str(site.task("clip")["notes"]))
+                    wait_for("the video gives no result", lambda: site.events("file", "clip"))
+
+
+if __name__ == "__main__":
+    unittest.main()
