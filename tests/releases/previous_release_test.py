@@ -4,6 +4,7 @@
 What the previous release lacks is read from its node's HELLO, so the two may also be the same program.
 """
 import contextlib
+import functools
 import itertools
 import json
 import os
@@ -21,7 +22,7 @@ import unittest
 import onnx
 from onnx import TensorProto, helper
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent.parent / name) for name in ("chaos", "private")]
+sys.path += [str(pathlib.Path(__file__).resolve().parent.parent / name) for name in ("chaos", "private")]
 
 import frames
 import invariants
@@ -183,7 +184,7 @@ class PreviousRelease(unittest.TestCase):
 
                 revoke(other, authority, [f"{name}/trust" for name in NODES])
                 for name in NODES:
-                    wait_for(f"the {name} accepts a revoked caller", lambda name=name: is_denied(other, name))
+                    wait_for(f"the {name} accepts a revoked caller", functools.partial(is_denied, other, name))
                 self.assert_split(site, f"--trust {authority}")
                 # Today's program also takes over the ledger of the previous release.
                 revoke("gateway", "new", [authority])
