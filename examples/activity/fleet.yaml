@@ -3,7 +3,7 @@ version: 1
 cluster: site.yaml
 models:
   - {name: exercises, file: trained/model.onnx, config: trained/model.yaml}
-answers:
+events:
   - {mqtt: "127.0.0.1:1883", topic: "results/{task}"}
 tasks:
   - {name: exercise, model: exercises, source: gateway, rate: 50/s, deadline: 5s,

@@ -4,7 +4,7 @@ version: 1
 cluster: home-site.yaml
 models:
   - {name: objects, file: yolov8n.onnx, config: ../models/yolov8.yaml}
-answers:
+events:
   - {file: seen.jsonl}
   - {mqtt: "127.0.0.1:1883", topic: "home/{task}"}
 tasks:

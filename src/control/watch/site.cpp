@@ -179,7 +179,7 @@ std::string fleet_yaml(const Site& site) {
   text +=
       fmt::format("version: 1\ncluster: {}\nmodels:\n  - name: model\n    file: {}\n    config: {}\n    input: {}\n",
                   kClusterFile, yaml_text(site.model), site.config.empty() ? kConfigFile : yaml_text(site.config), kSampleFile);
-  if (!site.sinks.empty()) text += "answers:\n";
+  if (!site.sinks.empty()) text += "events:\n";
   for (const AnswerSink& sink : site.sinks) text += fmt::format("  - {}\n", sink_yaml(sink));
   text += "tasks:\n";
   for (const Source& source : site.sources) {
