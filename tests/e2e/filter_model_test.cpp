@@ -97,7 +97,7 @@ TEST_F(FilterModelCli, ATaughtModelAnswersWhereItIsSure) {
     EXPECT_THAT(wrong.err, HasSubstr(sentence));
     EXPECT_EQ(std::count(wrong.err.begin(), wrong.err.end(), '\n'), 1) << wrong.err;
   };
-  refused("{filter: taught/trained.onnx, no: 0.1, class: 3}", "it looks for class 3, and its model knows 3");
+  refused("{filter: taught/trained.onnx, no: 0.1, class: 3}", "class 3 is out of range for a model with 3 class scores");
   refused("{filter: gone.onnx, no: 0.1}", "gone.onnx");
 }
 
@@ -138,7 +138,7 @@ done)sh";
   EXPECT_EQ(nlohmann::json::parse(slurp(path("seen/red0.jpg/answer.json")))["boxes"].size(), 1u);
   const Outcome wrong = local(path("detector.onnx"), yaml + "gates: [{filter: seen/trained.onnx, no: 0.2, yes: 0.9}]\n", "");
   EXPECT_EQ(wrong.exit_code, 3);
-  EXPECT_THAT(wrong.err, HasSubstr("only the large model knows where things are"));
+  EXPECT_THAT(wrong.err, HasSubstr("a filter cannot produce boxes"));
 }
 
 }  // namespace

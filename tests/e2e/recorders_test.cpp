@@ -169,7 +169,7 @@ TEST_F(Recorders, AModelThatAnswersWithNumbersIsRefused) {
                                  "  - {name: way-up, model: cls, source: gw1, rate: 5/s, frames: {listen: \"127.0.0.1:0\"}}\n");
   const Outcome outcome = run("local fleet " + file + " --duration 1s --links none");
   EXPECT_EQ(outcome.exit_code, 3) << outcome.out;
-  EXPECT_THAT(outcome.err, HasSubstr("does not turn one picture into boxes or classes"));
+  EXPECT_THAT(outcome.err, HasSubstr("does not turn one image into boxes or classes"));
 }
 
 }  // namespace

@@ -113,12 +113,11 @@ Result<std::shared_ptr<FrameFeed>> PostedFeeds::feed_of(const FleetTask& task, c
   const Chain& chain = inputs.loaded->chain;
   const Answers answers = answers_of(chain);
   if (!picture_tensor(chain) || chain.input->batch > 1 || answers == Answers::kOther)
-    return Error{
-        ErrorCode::kInvalidArgument,
-        fmt::format("[fleet] task '{}' listens for pictures, and its model does not turn one picture into boxes or classes: "
-                    "its model.yaml (`config`) needs an input for one picture, and an output that ends with boxes, nms, "
-                    "text_boxes or topk",
-                    task.name)};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("[fleet] task '{}' receives images, but its model does not turn one image into boxes or classes: "
+                             "its model.yaml (`config`) needs an input for one image, and an output that ends with boxes, nms, "
+                             "text_boxes or topk",
+                             task.name)};
   if (!inputs.references.empty())
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[fleet] the pictures of task '{}' come by HTTP, and cannot be run a second time to verify their "

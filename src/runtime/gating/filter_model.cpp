@@ -55,7 +55,7 @@ Result<InputSection> section_for(const std::string& file, InputSection section) 
   section.follow.reset();
   const std::vector<std::int64_t>& shape = graph.tensor(graph.inputs.at(0)).spec.shape;
   if (graph.inputs.size() != 1 || shape.size() != 4)
-    return Error{ErrorCode::kInvalidArgument, "it reads no picture: a filter has one input, a picture of four dimensions"};
+    return Error{ErrorCode::kInvalidArgument, "a filter model must have one input, an image with four dimensions"};
   const std::size_t height = section.layout == ImageLayout::kNchw ? 2 : 1;
   if (shape[height] > 0 && shape[height + 1] > 0) {
     section.height = static_cast<std::uint32_t>(std::min<std::int64_t>(shape[height], UINT32_MAX));
@@ -87,20 +87,20 @@ Result<FilterModel> FilterModel::load(const LoadedModel& large, const ModelGate&
   auto loaded = load_small(large, gate);
   if (!loaded) return with_context(loaded.error(), fmt::format("the gate `filter {}`", printable(gate.name)));
   auto small = std::make_unique<LoadedModel>(std::move(*loaded));
-  if (!picture_tensor(small->chain) || small->chain.input->batch != 1) return refused("it looks at one picture at a time");
+  if (!picture_tensor(small->chain) || small->chain.input->batch != 1) return refused("its input must be a single image");
   const auto scores = form_of(*small);
-  if (!scores) return refused("it makes no scores of classes for a picture");
+  if (!scores) return refused("its model must output class scores");
   const std::size_t classes = scores->numbers.size();
   if (classes == 1 ? gate.looked_for != 1 : gate.looked_for >= classes)
-    return refused(fmt::format("it looks for class {}, and its model knows {}", gate.looked_for, classes));
+    return refused(fmt::format("class {} is out of range for a model with {} class scores", gate.looked_for, classes));
   if (makes_boxes(large.chain)) {
-    if (gate.yes) return refused("only the large model knows where things are: a detector's filter has `no`, and no `yes`");
+    if (gate.yes) return refused("a filter cannot produce boxes, so a detector's filter takes `no` but not `yes`");
   } else {
     const auto wanted = form_of(large);
     if (!wanted)
-      return refused("it stands in front of classifiers and detectors, and this model makes neither classes nor boxes");
+      return refused("a filter needs a classifier or a detector, but the main model outputs neither classes nor boxes");
     if (wanted->numbers.size() != classes)
-      return refused(fmt::format("its answer stands for the large model's, which has {} classes, and it knows {}",
+      return refused(fmt::format("its result replaces that of the main model, which has {} classes, but it has {}",
                                  wanted->numbers.size(), classes));
   }
   TIDELINE_TRY(Unsplit run, Unsplit::load(*small));
