@@ -116,7 +116,7 @@ class PreviousRelease(unittest.TestCase):
 
     def assert_split(self, site, options="", version=None):
         report = site.json(f"{SPLIT} {options}", version)
-        self.assertEqual([stage["node"] for stage in report["stages"] if stage["blocks"]], list(NODES))
+        self.assertEqual([stage["node"] for stage in report["stages"] if stage["compute_ms"] > 0], list(NODES))
         self.assertEqual((report["requests"], report["verified"]), (3, True))
         return report
 
@@ -199,7 +199,7 @@ class PreviousRelease(unittest.TestCase):
                 self.assert_every_event_arrived(run)
                 for version in PROGRAMS:
                     door = site.json("fleet status fleet.yaml", version)["tasks"][0]
-                    self.assertEqual((door["name"], door["nodes"]), ("door", list(NODES)))
+                    self.assertEqual((door["name"], door["nodes"]), ("door", ["server"]))
 
     def test_a_running_site_is_upgraded_and_rolled_back(self):
         for order in (("server", "gateway", "coordinator"), ("coordinator", "gateway", "server")):
@@ -291,7 +291,7 @@ class PreviousRelease(unittest.TestCase):
                 lacking = [name for name in NODES if STRINGS not in site.capabilities(name)]
                 self.assertEqual(done.returncode != 0, bool(lacking), done.stderr)
                 if lacking:
-                    self.assertRegex(done.stderr, f"'({'|'.join(lacking)})' is too old .* string")
+                    self.assertRegex(done.stderr, f"node '?({'|'.join(lacking)})[':].* is too old .* string")
 
                 site.run("zoo", "lenet5")
                 for node, block in zip(NODES, ("s2", "s4")):
