@@ -1,5 +1,5 @@
 # Headers that most files include and none of ours changes, compiled once: for libraries and programs, and for tests. A file still
-# includes what it uses; the preset `dev` builds without them and finds what is missing.
+# includes what it uses; the preset `no-unity` builds without them and finds what is missing.
 function(tideline_precompiled name)
   cmake_parse_arguments(ARG "" "" "HEADERS;DEPENDS;OPTIONS" ${ARGN})
   file(CONFIGURE OUTPUT "${PROJECT_BINARY_DIR}/${name}.cpp" CONTENT "// Only so that there is something to compile the headers for.\n")
@@ -30,10 +30,15 @@ if(TIDELINE_PCH)
     string(REPLACE "_json(const char* s, std::size_t n)\n{\n    return nlohmann::json::parse(s, s + n);\n}"
                    "_json(const char* s, std::size_t n);" json_text "${json_text}")
     file(CONFIGURE OUTPUT "${json_header}" CONTENT "${json_text}" @ONLY)
+    # CMake gives its list of headers the time of this file, and would not compile a changed list again.
+    if("${CMAKE_CURRENT_LIST_FILE}" IS_NEWER_THAN "${json_header}")
+      file(TOUCH "${json_header}")
+    endif()
   endif()
   set(headers <algorithm> <array> <atomic> <chrono> <condition_variable> <cstdint> <cstring> <filesystem> <functional> <limits> <map>
               <memory> <mutex> <numeric> <optional> <random> <set> <span> <string> <string_view> <thread> <unordered_map> <utility>
-              <variant> <vector> <fmt/format.h> ${json_header})
+              <variant> <vector> <cmath> <deque> <fstream> <future> <sstream> <fmt/format.h> <fmt/ranges.h> ${json_header}
+              "$<$<CXX_COMPILER_ID:Clang>:${CMAKE_CURRENT_LIST_DIR}/instances.h>")
   tideline_precompiled(tideline_pch HEADERS ${headers} DEPENDS nlohmann_json::nlohmann_json)
   tideline_precompiled(tideline_once_pch HEADERS ${headers} DEPENDS nlohmann_json::nlohmann_json OPTIONS ${TIDELINE_ONCE_OPTIONS})
   tideline_precompiled(tideline_loops_pch HEADERS ${headers} DEPENDS nlohmann_json::nlohmann_json OPTIONS ${TIDELINE_LOOPS_OPTIONS})
@@ -67,7 +72,7 @@ function(tideline_includes_torch target)
 endfunction()
 
 # The sources of a folder are compiled as one, which takes less than half of the time of a build from nothing. Names in anonymous
-# namespaces must then differ within a folder. For work on one file: -DTIDELINE_UNITY=OFF, as the preset `dev` has it.
+# namespaces must then differ within a folder. For work on one file: -DTIDELINE_UNITY=OFF, as the preset `no-unity` has it.
 function(tideline_use_unity target)
   set_target_properties(${target} PROPERTIES UNITY_BUILD ${TIDELINE_UNITY} UNITY_BUILD_BATCH_SIZE 32)
 endfunction()
