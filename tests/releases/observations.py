@@ -16,16 +16,20 @@ import sys
 import urllib.error
 import urllib.request
 
+import onnx
+import zmq
+from onnx import TensorProto, helper
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests/chaos"))
 
 from deployment import Deployment, Fleet, Task, own_loopback_address, write_json  # noqa: E402
-from processes import Service, wait_for  # noqa: E402
+from processes import TIMEOUT_S, Service, wait_for  # noqa: E402
 
 DETECTOR = "detector.onnx --config model.yaml --input sample.jpg"
 PROFILES = "--profile gateway=gateway.profile.json --profile server=server.profile.json"
 JSON, BOTH = ("json",), ("json", "csv")
-PORTS = {"dashboard": 27420, "serve": 27421, "metrics": 27422, "detection": 27423}
+PORTS = {"dashboard": 27420, "serve": 27421, "metrics": 27422, "detection": 27423, "frigate": 27424, "detector": 27425}
 
 WITHOUT_NODES = [
     ("zoo lenet5 -o lenet5.onnx", ()),
@@ -150,6 +154,17 @@ class Observer:
         self.seen[f"{server}: {request.get_method()} {path}"] = facts | {f"status {reply.status}"}
         return reply.status
 
+    def start(self, site, command, ready):
+        service = Service(command.split()[0], [self.binary, *shlex.split(command)], ready, site.log, self.folder)
+        site.callback(service.close)
+        service.start()
+        return service
+
+    def first_event(self, name):
+        path = self.folder / f"{name}.jsonl"
+        wait_for(f"no event in {path.name}", lambda: path.exists() and "\n" in path.read_text())
+        self.seen[f"events of {name}"] = facts_of(path.read_text().splitlines()[0], "json")
+
     def options(self):
         for section in re.split(r"^#+ (?=tideline )", self.call("manual --markdown").stdout, flags=re.M)[1:]:
             cells = " ".join(re.findall(r"^\| `(-[^`]*)`", section, re.M))
@@ -181,10 +196,7 @@ class Observer:
         (self.folder / "models/detector/1").mkdir(parents=True)
         (self.folder / "models/detector/1/model.onnx").symlink_to(self.folder / "detector.onnx")
         (self.folder / "models/detector/model.yaml").symlink_to(self.folder / "model.yaml")
-        server = Service("serve", [self.binary, "serve", "--models", "models", "--listen", self.address("serve")], "http://",
-                         site.log, self.folder)
-        site.callback(server.close)
-        server.start()
+        server = self.start(site, f"serve --models models --listen {self.address('serve')}", "http://")
         wait_for("serve is not ready", lambda: self.route("serve", "/v2/health/ready") == 200)
         self.route("serve", "/v2/models/detector/infer", (self.folder / "sample.jpg").read_bytes(), "image/jpeg")
         self.route("serve", "/v2/models/detector/versions/1/infer", b"{")
@@ -193,6 +205,38 @@ class Observer:
                      "/v2/models/missing", "/metrics"):
             self.route("serve", path)
         server.stop(signal.SIGTERM)
+
+    def sensors(self):
+        graph = helper.make_graph([helper.make_node("ReduceMean", ["x"], ["mean"], axes=[1], keepdims=0)], "pump",
+                                  [helper.make_tensor_value_info("x", TensorProto.FLOAT, [1, 4, 1])],
+                                  [helper.make_tensor_value_info("mean", TensorProto.FLOAT, [1, 1])])
+        onnx.save(helper.make_model(graph, ir_version=7, opset_imports=[helper.make_opsetid("", 13)]), self.folder / "pump.onnx")
+        write_json(self.folder / "pump.yaml", {"input": {"window": {"length": 4, "hop": 2}, "fields": ["x"]},
+                                               "values": [{"name": "wear", "above": 0.8}]})
+        (self.folder / "pump.csv").write_text("time,x\n" + "".join(f"2026-01-05T10:00:0{n}Z,{n}\n" for n in range(10)))
+        self.commands([("run pump.onnx --config pump.yaml --cluster site.yaml --cuts 0 --input pump.csv --events sensors.jsonl",
+                        BOTH)])
+        self.first_event("sensors")
+
+    def watch(self, site):
+        watch = self.start(site, f"watch detector.onnx {site.cameras.url(0)} --config model.yaml --zone all=0,0,1,0,1,1,0,1 "
+                           f"--events watch.jsonl --save saved --profile-time 0.2 --dashboard {self.host}:0", "dashboard")
+        self.first_event("watch")
+        watch.process.send_signal(signal.SIGINT)
+        self.seen["watch --save"] = {f"exit {watch.process.wait(TIMEOUT_S)}",
+                                     *(f"file {path.name}" for path in (self.folder / "saved").iterdir())}
+
+    def detector(self, site):
+        endpoint = f"tcp://{self.address('frigate')}"
+        detector = self.start(site, f"detector detector.onnx --config model.yaml --listen {endpoint} "
+                              f"--metrics {self.address('detector')}", "listening on")
+        with zmq.Context() as context, context.socket(zmq.REQ) as client:
+            client.linger, client.rcvtimeo = 0, int(1000 * TIMEOUT_S)
+            client.connect(endpoint)
+            client.send_json({"model_request": True, "model_name": "detector.onnx"})
+            self.seen["detector: model request"] = keys_of(client.recv_json())
+        self.route("detector", "/metrics")
+        detector.stop(signal.SIGTERM)
 
     def fleet(self, site):
         coordinator = site.services["coordinator"]
@@ -228,16 +272,16 @@ def observe(binary, folder):
         observer.write_inputs(site)
         observer.options()
         observer.commands(WITHOUT_NODES + WITH_TRAINING)
-        issuer = Service("issuer", [binary, "trust", "serve", "ca", "--listen", site.address("issuer")], "listening on",
-                         site.log, folder)
-        site.callback(issuer.close)
-        issuer.start()
+        observer.start(site, f"trust serve ca --listen {site.address('issuer')}", "listening on")
         observer.commands([(f"trust join {site.address('issuer')} --token-file laptop.token --out laptop-trust", JSON)])
         site.broker.start()
         site.services["gateway"].start("--metrics", observer.address("metrics"))
         site.services["server"].start()
         observer.commands(WITH_NODES)
-        observer.seen["events of run"] = facts_of((folder / "run.jsonl").read_text().splitlines()[0], "json")
+        observer.first_event("run")
+        observer.sensors()
+        observer.watch(site)
+        observer.detector(site)
         observer.serve(site)
         observer.fleet(site)
         observer.commands([("local fleet fleet.yaml --duration 2s --links none --dashboard off --cameras cameras.yaml", JSON)])
