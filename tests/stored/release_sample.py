@@ -86,7 +86,8 @@ class Site(Deployment):
             self.callback(service.close)
 
     def get(self, path):
-        with urllib.request.urlopen(f"http://{DASHBOARD}/{path}", timeout=TIMEOUT_S) as reply:
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with direct.open(f"http://{DASHBOARD}/{path}", timeout=TIMEOUT_S) as reply:
             return reply.read()
 
     def visits(self):
