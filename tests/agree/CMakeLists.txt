@@ -6,8 +6,9 @@ tideline_test(agree_planners LABEL agree DEPENDS tideline_planner
                       route_planners_test.cpp what_if_test.cpp)
 
 find_library(ONNX_LIBRARY onnx REQUIRED)
-tideline_test(agree_models LABEL agree SOURCES op_cuts_test.cpp model_counts_test.cpp
-              DEPENDS tideline_model tideline_api tideline_zoo onnx_proto "${ONNX_LIBRARY}")
+tideline_test(agree_models LABEL agree
+  SOURCES op_cuts_test.cpp model_counts_test.cpp compact_networks_test.cpp
+  DEPENDS tideline_model tideline_api tideline_zoo onnx_proto "${ONNX_LIBRARY}" tideline_compress)
 
 # A model in pieces answers what the whole model answers.
 tideline_test(agree_split LABEL agree TIMEOUT 300
@@ -21,16 +22,14 @@ tideline_test(agree_pictures LABEL agree SOURCES split_pictures_test.cpp
                       onnxruntime turbojpeg)
 
 # Who is let in on a site, against a referee that knows nothing of the planner.
-tideline_test(agree_fleets LABEL agree TIMEOUT 300 DEPENDS tideline_fleet
-              SOURCES fleet_admission_test.cpp fleet_busy_sites_test.cpp fleet_relations_test.cpp fleet_referee.cpp fleet_site.cpp)
+# Variants of a model: plans against exhaustive search, the controller, admission, and the formats that name them.
+tideline_test(agree_fleets LABEL agree TIMEOUT 300
+  SOURCES fleet_admission_test.cpp fleet_busy_sites_test.cpp fleet_relations_test.cpp fleet_referee.cpp fleet_site.cpp
+          variant_fleets_test.cpp variant_formats_test.cpp variant_plans_test.cpp
+  DEPENDS tideline_fleet tideline_adapt tideline_model tideline_planner tideline_wire)
 
-# The zoo's compact networks against their definitions; the gradients of structured layers against differences.
-tideline_test(agree_compact LABEL agree SOURCES compact_networks_test.cpp DEPENDS tideline_compress tideline_zoo)
+# The gradients of structured layers against differences.
 if(TIDELINE_TRAIN)
   tideline_test(agree_structured LABEL agree SOURCES structured_gradients_test.cpp
                 DEPENDS tideline_compress_structured tideline_train_engine tideline_zoo)
 endif()
-
-# Variants of a model: plans against exhaustive search, the controller, admission, and the formats that name them.
-tideline_test(agree_variants LABEL agree DEPENDS tideline_adapt tideline_fleet tideline_model tideline_planner tideline_wire
-              SOURCES variant_fleets_test.cpp variant_formats_test.cpp variant_plans_test.cpp)

@@ -22,16 +22,14 @@ tideline_test(e2e_cluster_test LABEL e2e SOURCES cluster_test.cpp local_test.cpp
 add_dependencies(e2e_cluster_test tideline)
 if(TIDELINE_TRAIN)
   tideline_test(e2e_train_test LABEL e2e TIMEOUT 300
-                SOURCES filter_model_test.cpp train_cli_test.cpp train_cluster_test.cpp train_images_test.cpp train_paced_test.cpp train_servers_test.cpp
-                        train_stages_test.cpp train_stored_test.cpp
-                DEPENDS tideline_model tideline_platform tideline_tensor tideline_wire onnx_proto nlohmann_json::nlohmann_json turbojpeg)
+    SOURCES filter_model_test.cpp train_cli_test.cpp train_cluster_test.cpp train_images_test.cpp train_paced_test.cpp
+            train_servers_test.cpp train_stages_test.cpp train_stored_test.cpp trained_exits_test.cpp
+    DEPENDS tideline_model tideline_platform tideline_tensor tideline_wire onnx_proto nlohmann_json::nlohmann_json turbojpeg
+            tideline_engine)
   add_dependencies(e2e_train_test tideline tideline-train)
   tideline_python_test(train_trust_test train_trust_test.py)
   tideline_python_test(train_series_test train_series_test.py)
   tideline_python_test(new_head_test new_head_test.py)
-  tideline_test(e2e_exits_test LABEL e2e SOURCES trained_exits_test.cpp
-                DEPENDS tideline_engine tideline_model tideline_tensor onnx_proto nlohmann_json::nlohmann_json)
-  add_dependencies(e2e_exits_test tideline tideline-train)
 endif()
 tideline_python_test(config_files_test config_files_test.py)
 tideline_python_test(doctor_test doctor_test.py)

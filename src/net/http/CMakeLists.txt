@@ -6,6 +6,6 @@ tideline_library(http
   PRIVATE tideline_trust OpenSSL::SSL libcrypt beast fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 # Their headers take seconds to compile, which nobody should wait for who changes another file.
 set_source_files_properties(beast_server.cpp stream.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-tideline_test(http_test SOURCES deepstack_test.cpp form_test.cpp server_test.cpp
-              DEPENDS tideline_http tideline_platform nlohmann_json::nlohmann_json)
-tideline_test(http_security_test SOURCES security_test.cpp DEPENDS tideline_http tideline_platform fmt::fmt)
+tideline_test(http_test
+  SOURCES deepstack_test.cpp form_test.cpp server_test.cpp security_test.cpp
+  DEPENDS tideline_http tideline_platform nlohmann_json::nlohmann_json fmt::fmt)

@@ -5,8 +5,11 @@ tideline_library(node
   DEPENDS tideline_client tideline_codec tideline_engine tideline_model tideline_transport tideline_wire tideline_platform tideline_base
           tideline_events tideline_output tideline_gates tideline_metrics tideline_private_model Threads::Threads
   PRIVATE tideline_version nlohmann_json::nlohmann_json)
-tideline_test(node_test SOURCES answers_test.cpp asked_nodes_test.cpp coding_test.cpp deployments_test.cpp examples_test.cpp faults_test.cpp feature_cache_test.cpp fleet_terms_test.cpp gates_test.cpp hire_test.cpp measurements_test.cpp node_test.cpp pipeline_test.cpp protocol_test.cpp segment_store_test.cpp shares_test.cpp sizes_test.cpp slow_engine_test.cpp workers_test.cpp DEPENDS tideline_node tideline_api tideline_zoo onnx_proto)
+tideline_test(node_test
+  SOURCES answers_test.cpp asked_nodes_test.cpp coding_test.cpp deployments_test.cpp examples_test.cpp faults_test.cpp
+          feature_cache_test.cpp fleet_terms_test.cpp gates_test.cpp hire_test.cpp measurements_test.cpp node_test.cpp
+          pipeline_test.cpp protocol_test.cpp segment_store_test.cpp shares_test.cpp sizes_test.cpp slow_engine_test.cpp
+          workers_test.cpp tiled_plan_test.cpp routes_test.cpp
+  DEPENDS tideline_node tideline_api tideline_zoo onnx_proto tideline_load)
 tideline_test(node_out_of_memory_test SOURCES out_of_memory_test.cpp DEPENDS tideline_node tideline_api tideline_zoo onnx_proto)
-tideline_test(tiled_plan_test SOURCES tiled_plan_test.cpp DEPENDS tideline_node tideline_api tideline_zoo onnx_proto)
 tideline_test(authorisation_test SOURCES authorisation_test.cpp DEPENDS tideline_node tideline_api tideline_zoo onnx_proto)
-tideline_test(plan_routes_test SOURCES routes_test.cpp DEPENDS tideline_node tideline_load tideline_zoo onnx_proto)

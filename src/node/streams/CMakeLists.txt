@@ -4,7 +4,7 @@ tideline_library(streams
           sinks_file.cpp stream_file.cpp stream_plan.cpp stream_publisher.cpp stream_store.cpp streams.cpp video_decoders.cpp
   DEPENDS tideline_adapt tideline_camera tideline_client tideline_cluster tideline_endpoints tideline_events tideline_sinks tideline_executors tideline_gating tideline_pipeline tideline_node tideline_output tideline_transport tideline_wire tideline_platform tideline_base
   PRIVATE tideline_sqlite fmt::fmt nlohmann_json::nlohmann_json)
-tideline_test(streams_test SOURCES camera_pictures_test.cpp cameras_file_test.cpp moment_source_test.cpp node_sinks_test.cpp
-                                   stream_store_test.cpp streams_test.cpp
-              DEPENDS tideline_streams tideline_sqlite tideline_image tideline_api tideline_zoo onnx_proto)
-tideline_test(stream_owners_test SOURCES stream_owners_test.cpp DEPENDS tideline_streams tideline_image tideline_api tideline_zoo onnx_proto)
+tideline_test(streams_test
+  SOURCES camera_pictures_test.cpp cameras_file_test.cpp moment_source_test.cpp node_sinks_test.cpp stream_store_test.cpp
+          streams_test.cpp stream_owners_test.cpp
+  DEPENDS tideline_streams tideline_sqlite tideline_image tideline_api tideline_zoo onnx_proto)

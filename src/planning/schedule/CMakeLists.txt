@@ -6,6 +6,7 @@ tideline_library(schedule
 # The inner loops of the Newton steps are worth the vectoriser in every build type with optimisation.
 set_source_files_properties(cholesky.cpp interior_point.cpp PROPERTIES COMPILE_OPTIONS "$<$<CONFIG:Release,RelWithDebInfo>:-O3>"
                             SKIP_PRECOMPILE_HEADERS ON)
-tideline_test(schedule_instance_test SOURCES instance_test.cpp checker_test.cpp generator_test.cpp DEPENDS tideline_schedule)
-tideline_test(schedule_policy_test SOURCES policy_test.cpp dual_test.cpp oracle_test.cpp certify_test.cpp DEPENDS tideline_schedule fmt::fmt)
-tideline_test(schedule_metamorphic_test SOURCES metamorphic_test.cpp DEPENDS tideline_schedule rapidcheck rapidcheck_gtest)
+tideline_test(schedule_test
+  SOURCES policy_test.cpp dual_test.cpp oracle_test.cpp certify_test.cpp instance_test.cpp checker_test.cpp generator_test.cpp
+          metamorphic_test.cpp
+  DEPENDS tideline_schedule fmt::fmt rapidcheck rapidcheck_gtest)
