@@ -1,5 +1,6 @@
 #include "core/series/compact_dates.h"
 
+#include <cmath>
 #include <optional>
 #include <string>
 #include <utility>
@@ -50,6 +51,19 @@ std::optional<std::string> with_short_year(std::string_view text) {
   return parse_time_cell(date, DateOrder::kYearFirst) ? std::optional(std::move(date)) : std::nullopt;
 }
 
+// YYMMDD.
+std::optional<std::string> as_short_day(std::string_view text) {
+  return text.size() == 6 && is_digits(text) ? with_full_year("20" + std::string(text)) : std::nullopt;
+}
+
+// Whether two days as YYYY-MM-DD are the last of a month and the first of the next, in either order.
+bool is_turn_of_month(const std::string& one, const std::string& other) {
+  constexpr std::size_t kMonthEnd = 7;
+  if (one.compare(0, kMonthEnd, other, 0, kMonthEnd) == 0) return false;
+  const auto first = parse_time_cell(one, DateOrder::kYearFirst), second = parse_time_cell(other, DateOrder::kYearFirst);
+  return first && second && std::abs(first->ms.back().value_or(0) - second->ms.back().value_or(0)) == kDayMs;
+}
+
 }  // namespace
 
 bool is_compact_date(std::string_view text) { return with_full_year(text).has_value(); }
@@ -67,11 +81,15 @@ void CompactDates::count(const Reading& reading, bool is_file) {
   const bool has_short_year = is_file && with_short_year(text), has_year_last = is_file && with_year_last(text);
   ++(is_compact_date(text) || has_short_year || has_year_last ? dates_ : others_);
   year_last_lead_ += int{has_year_last} - int{has_short_year};
+  std::optional<std::string> day = is_file && may_be_short_days_ ? as_short_day(text) : std::nullopt;
+  may_be_short_days_ = day.has_value();
+  are_short_days_ = day && (are_short_days_ || is_turn_of_month(last_day_, *day));
+  if (day) last_day_ = std::move(*day);
 }
 
 void CompactDates::convert(Reading& reading) const {
   if (!are_dates() || !is_open(reading)) return;
-  std::optional<std::string> date = with_full_year(reading.written->text);
+  std::optional<std::string> date = are_short_days_ ? as_short_day(reading.written->text) : with_full_year(reading.written->text);
   if (!date) date = year_last_lead_ > 0 ? with_year_last(reading.written->text) : with_short_year(reading.written->text);
   if (date) reading.written = WrittenTime{.text = std::move(*date)};
 }

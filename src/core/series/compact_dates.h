@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <string>
 #include <string_view>
 
 #include "core/series/reading.h"
@@ -18,7 +19,7 @@ class CompactDates {
 
   // `is_file`: all its readings are counted before one is converted, which is evidence enough for years of two digits.
   void count(const Reading& reading, bool is_file);
-  bool are_dates() const { return dates_ > 0 && dates_ >= 10 * others_; }
+  bool are_dates() const { return are_short_days_ || (dates_ > 0 && dates_ >= 10 * others_); }
   // If the numbers so far are dates, gives the reading's time a spelling that is no number.
   void convert(Reading& reading) const;
 
@@ -29,6 +30,10 @@ class CompactDates {
   std::size_t dates_ = 0;
   std::size_t others_ = 0;
   std::ptrdiff_t year_last_lead_ = 0;  // how many more fit DDMMYYYY than YYMMDD
+  // Many counters spell YYMMDD for a while, but none steps from 260228 to 260301.
+  bool may_be_short_days_ = true;
+  bool are_short_days_ = false;
+  std::string last_day_;
 };
 
 }  // namespace tideline::series

@@ -134,6 +134,15 @@ TEST_F(SourceTimes, AColumnOfDigitsIsDatesOrNumbersThroughout) {
   EXPECT_EQ(times_of_file({"2024013110"}, {.clock = ClockKind::kUnix}).seconds, Seconds{2'024'013'110});
 }
 
+TEST_F(SourceTimes, SixDigitsAreDaysIfTheyStepOverTheEndOfAMonth) {
+  const Seconds days = times_of_file({"2026-02-27", "2026-02-28", "2026-03-01"}).seconds;
+  ASSERT_EQ(days.size(), 3U);
+  EXPECT_EQ(times_of_file({"260227", "260228", "260301"}).seconds, days);
+  EXPECT_EQ(times_of_file({"260301", "260228", "260227"}).seconds, days);
+  EXPECT_EQ(times_of_file({"260127", "260227", "260327"}).dated, "uuu");
+  EXPECT_EQ(times_of_file({"260228", "260301", "260374"}).dated, "uuu");
+}
+
 TEST_F(SourceTimes, CompactDatesAreDatesInJsonAndInMessages) {
   const Seconds hours = every(3600, kWinter - 7200, kWinter + 7200);
   const ReadingFormat format{.fields = {"x"}};
