@@ -48,7 +48,7 @@ build: setup
 
 demo:
 	@tools/setup demo
-	$(call compile,release,-DTIDELINE_TESTS=OFF,tideline)
+	$(call compile,release,-DTIDELINE_TESTS=OFF,tideline-demo)
 	@tools/demo
 
 # Training needs libtorch, which nothing else does: the tests want it unless CMAKE_ARGS leaves training out.
@@ -96,7 +96,7 @@ bench:
 
 fuzz:
 	@tools/setup fuzz
-	$(call compile,fuzz,)
+	$(call compile,fuzz,,fuzzers)
 	@fuzz/run $(FUZZ_SECONDS)
 
 dev tsan:

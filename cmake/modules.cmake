@@ -1,5 +1,5 @@
 # Headers that most files include and none of ours changes, compiled once: for libraries and programs, and for tests. A file still
-# includes what it uses; the preset `no-unity` builds without them and finds what is missing.
+# includes what it uses; -DTIDELINE_PCH=OFF builds without them and finds what is missing.
 function(tideline_precompiled name)
   cmake_parse_arguments(ARG "" "" "HEADERS;DEPENDS;OPTIONS" ${ARGN})
   file(CONFIGURE OUTPUT "${PROJECT_BINARY_DIR}/${name}.cpp" CONTENT "// Only so that there is something to compile the headers for.\n")
@@ -124,6 +124,10 @@ function(tideline_test name)
     set(ARG_TIMEOUT 120)
   endif()
   add_executable(${name} ${ARG_SOURCES})
+  # tools/sanitize runs no other program, so those are built only by name.
+  if(TIDELINE_SANITIZE AND NOT ARG_LABEL STREQUAL "unit")
+    set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL ON)
+  endif()
   target_link_libraries(${name} PRIVATE tideline_flags ${ARG_DEPENDS} fmt::fmt GTest::gtest GTest::gmock GTest::gtest_main)
   target_compile_options(${name} PRIVATE ${TIDELINE_ONCE_OPTIONS})
   tideline_use_precompiled(${name} tideline_test_pch)

@@ -4,14 +4,11 @@ if(NOT TIDELINE_TRAIN)
 endif()
 add_executable(tideline-train
   main.cpp cmd_run_training.cpp cmd_worker.cpp
-  ../tideline/command.cpp ../tideline/command_line.cpp ../tideline/output.cpp ../tideline/page_file.cpp ../tideline/pages.cpp ../tideline/signals.cpp
-  ../tideline/train_options.cpp ../tideline/trust_option.cpp
   cmd_privacy_training.cpp ../tideline/privacy_command.cpp
-  cmd_compress_training.cpp ../tideline/compress_command.cpp ../tideline/compress_report.cpp ../tideline/overwriting.cpp)
+  cmd_compress_training.cpp ../tideline/compress_command.cpp ../tideline/compress_report.cpp)
 target_link_libraries(tideline-train PRIVATE
-  tideline_flags tideline_base tideline_platform tideline_report tideline_train_report tideline_train_session tideline_transport
+  tideline_cli tideline_base tideline_platform tideline_report tideline_train_report tideline_train_session tideline_transport
   tideline_authority tideline_compress_run tideline_train_tune tideline_train_leakage tideline_choose
   CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt)
 tideline_runs_once(tideline-train)
 tideline_use_unity(tideline-train)
-target_link_libraries(tideline-train PRIVATE tideline_version)

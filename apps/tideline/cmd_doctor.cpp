@@ -41,11 +41,10 @@ std::string forwarder_of(const Cluster& cluster, const SurveyedNode& node) {
 }
 
 nlohmann::json doctor_json(const Cluster& cluster, const doctor::Report& report) {
-  using Json = nlohmann::json;
-  Json json{{"ok", doctor_exit_code(report) == kExitOk},
-            {"findings", Json::array()},
-            {"nodes", Json::array()},
-            {"links", Json::array()}};
+  nlohmann::json json{{"ok", doctor_exit_code(report) == kExitOk},
+                      {"findings", nlohmann::json::array()},
+                      {"nodes", nlohmann::json::array()},
+                      {"links", nlohmann::json::array()}};
   for (const doctor::Finding& finding : report.findings)
     json["findings"].push_back({{"severity", severity_name(finding.severity)},
                                 {"check", to_string(finding.check)},
@@ -55,13 +54,14 @@ nlohmann::json doctor_json(const Cluster& cluster, const doctor::Report& report)
   for (std::size_t i = 0; i < cluster.nodes.size(); ++i) {
     const SurveyedNode& seen = report.survey.nodes[i];
     const doctor::NodeHealth& health = report.nodes[i];
-    json["nodes"].push_back({{"name", cluster.nodes[i].name},
-                             {"up", seen.reply.has_value()},
-                             {"through", seen.route.empty() ? Json() : Json(forwarder_of(cluster, seen))},
-                             {"clock_offset_ms", health.clock_offset ? Json(health.clock_offset->count()) : Json()},
-                             {"disk_free_bytes", health.disk_free_bytes ? Json(*health.disk_free_bytes) : Json()},
-                             {"certificate_expiry_unix_s",
-                              health.certificate_expiry ? Json(health.certificate_expiry->time_since_epoch().count()) : Json()}});
+    json["nodes"].push_back(
+        {{"name", cluster.nodes[i].name},
+         {"up", seen.reply.has_value()},
+         {"through", seen.route.empty() ? nlohmann::json() : nlohmann::json(forwarder_of(cluster, seen))},
+         {"clock_offset_ms", health.clock_offset ? nlohmann::json(health.clock_offset->count()) : nlohmann::json()},
+         {"disk_free_bytes", health.disk_free_bytes ? nlohmann::json(*health.disk_free_bytes) : nlohmann::json()},
+         {"certificate_expiry_unix_s",
+          health.certificate_expiry ? nlohmann::json(health.certificate_expiry->time_since_epoch().count()) : nlohmann::json()}});
   }
   for (std::size_t i = 0; i < cluster.links.size(); ++i) {
     const SurveyedLink& seen = report.survey.links[i];
@@ -69,10 +69,10 @@ nlohmann::json doctor_json(const Cluster& cluster, const doctor::Report& report)
     // An infinite number is written as null.
     json["links"].push_back({{"from", name_at(cluster, cluster.links[i].from)},
                              {"to", name_at(cluster, cluster.links[i].to)},
-                             {"up", seen.is_tried ? Json(!seen.error) : Json()},
-                             {"rtt_ms", speed ? Json(speed->rtt.count()) : Json()},
-                             {"bandwidth_bit_s", speed ? Json(8 * speed->bytes_per_s) : Json()},
-                             {"bandwidth_back_bit_s", speed ? Json(8 * speed->back_bytes_per_s) : Json()}});
+                             {"up", seen.is_tried ? nlohmann::json(!seen.error) : nlohmann::json()},
+                             {"rtt_ms", speed ? nlohmann::json(speed->rtt.count()) : nlohmann::json()},
+                             {"bandwidth_bit_s", speed ? nlohmann::json(8 * speed->bytes_per_s) : nlohmann::json()},
+                             {"bandwidth_back_bit_s", speed ? nlohmann::json(8 * speed->back_bytes_per_s) : nlohmann::json()}});
   }
   return json;
 }

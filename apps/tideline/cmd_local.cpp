@@ -11,7 +11,6 @@
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "fixed_plans.h"
-#include "fleet_print.h"
 #include "found_config.h"
 #include "missing_profiles.h"
 #include "model_options.h"
@@ -22,7 +21,6 @@
 #include "run_private.h"
 #include "run_report.h"
 #include "run_then.h"
-#include "train_options.h"
 
 namespace tideline::app {
 namespace {
@@ -216,7 +214,7 @@ void add_local_options(CLI::App& command, LocalArguments& arguments) {
 
 }  // namespace
 
-void add_local_command(CLI::App& app, Context& context) {
+CLI::App& add_local_command(CLI::App& app, Context& context) {
   auto* local = app.add_subcommand("local", "Emulate a cluster on this machine, with one daemon per node");
   local->require_subcommand(1);
 
@@ -267,8 +265,7 @@ void add_local_command(CLI::App& app, Context& context) {
     TIDELINE_CHECK_OK(fetch_models(context, run_arguments->run));
     return privately->is_on ? run_local_privately(*run_arguments, *privately, context) : run(*run_arguments, context);
   });
-  add_local_fleet_command(*local, context);
-  add_local_train_command(*local, context);
+  return *local;
 }
 
 }  // namespace tideline::app

@@ -5,7 +5,10 @@
 
 namespace tideline::app {
 
-// One line per file cmd_NAME.cpp; main.cpp orders and groups them for --help.
+// Those of this program: commands.cpp or demo_commands.cpp.
+void add_commands(CLI::App& app, Context& context);
+
+// One line per file cmd_NAME.cpp.
 void add_inspect_command(CLI::App& app, Context& context);
 void add_watch_command(CLI::App& app, Context& context);
 void add_init_command(CLI::App& app, Context& context);
@@ -27,7 +30,7 @@ void add_compress_command(CLI::App& app, Context& context);
 void add_privacy_command(CLI::App& app, Context& context);
 void add_train_command(CLI::App& app, Context& context);
 void add_run_command(CLI::App& app, Context& context);
-void add_local_command(CLI::App& app, Context& context);
+CLI::App& add_local_command(CLI::App& app, Context& context);
 void add_tiles_command(CLI::App& app, Context& context);
 void add_together_command(CLI::App& app, Context& context);
 void add_node_command(CLI::App& app, Context& context);
@@ -40,5 +43,9 @@ void add_status_command(CLI::App& app, Context& context);
 void add_doctor_command(CLI::App& app, Context& context);
 void add_completion_command(CLI::App& app, Context& context);
 void add_manual_command(CLI::App& app, Context& context);
+
+// Subcommands of `local`.
+void add_local_fleet_command(CLI::App& local, Context& context);
+void add_local_train_command(CLI::App& local, Context& context);
 
 }  // namespace tideline::app

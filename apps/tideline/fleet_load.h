@@ -9,8 +9,8 @@
 #include "control/coordinator/fleet_groups.h"
 #include "core/base/limits.h"
 #include "fleet_print.h"
+#include "fleet_profiles.h"
 #include "found_config.h"
-#include "missing_profiles.h"
 #include "planning/fleet/profiles.h"
 
 namespace tideline::app {

@@ -38,7 +38,5 @@ std::string tiles_of(const fleet::FleetTaskPlan& task);
 
 // `tideline fleet up`, `status`, `report`, `submit`, `remove` and `down`, below `tideline fleet`.
 void add_fleet_up_commands(CLI::App& fleet, Context& context);
-// `tideline local fleet`, below `tideline local`.
-void add_local_fleet_command(CLI::App& local, Context& context);
 
 }  // namespace tideline::app

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "commands.h"
 #include "control/trial/run_trial.h"
 #include "control/trial/simulate_run.h"
 #include "control/trial/stretched.h"

@@ -3,14 +3,13 @@
 #pragma once
 
 #include <functional>
-#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "command.h"
-#include "control/coordinator/profile_refiner.h"
+#include "control/api/site_profiles.h"
 #include "planning/choose/plan_inputs.h"
-#include "planning/fleet/fleet.h"
 
 namespace tideline::app {
 
@@ -21,19 +20,11 @@ FindProfiles profiles_of_this_machine(const Context& context, const std::string&
 // start the full measurement, for the next command to collect. That refers to the model which the finder was given.
 FindProfiles short_profiles_of_nodes(const Context& context, const std::string& cluster_file, std::function<void()>& refine);
 
-enum class Profiling : std::uint8_t {
-  kOnNodes,
-  kLocal,  // the nodes are daemons of this machine
-  // On the nodes, for a fleet that gets the rest while it runs: short profiles will do, and so will none of an offline node.
-  kToStart,
-};
+// A measurement of at most this time is waited for: a short one first would gain nothing.
+constexpr double kWaitedSecondsMax = 1;
 
-struct AddedProfiles {
-  std::vector<std::optional<LoadedModel>> models = {};  // by model: those that had to be loaded
-  std::vector<fleet::PendingProfiles> pending = {};     // with kToStart
-};
-// Supplies the profiles that tasks need and the fleet file does not name. A full measurement takes about `seconds`.
-// An error names the node that cannot be asked, and what to type there.
-Result<AddedProfiles> add_missing_profiles(const Context& context, fleet::Fleet& fleet, Profiling profiling, double seconds);
+// Prints where new profiles were saved, whether some are short, and their own notes.
+void note_profiles(const Context& context, const std::vector<SiteProfile>& found, const std::string& folder,
+                   std::string_view model, bool may_be_short);
 
 }  // namespace tideline::app

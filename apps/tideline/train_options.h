@@ -19,6 +19,5 @@ void add_cluster_option(CLI::App& command, TrainArguments& arguments);
 void add_emulation_options(CLI::App& command, TrainArguments& arguments);
 // The path of tideline-train, beside this program. kUnsupported, saying how to get it, when it is not there.
 Result<std::string> training_program();
-void add_local_train_command(CLI::App& local, Context& context);
 
 }  // namespace tideline::app

@@ -1,0 +1,11 @@
+// The commands of `tideline-demo`: those that `make demo` needs, so that it compiles half of the product.
+#include "commands.h"
+
+namespace tideline::app {
+
+void add_commands(CLI::App& app, Context& context) {
+  add_local_command(app, context);
+  add_node_command(app, context);
+}
+
+}  // namespace tideline::app
