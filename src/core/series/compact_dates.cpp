@@ -91,7 +91,9 @@ void CompactDates::convert(Reading& reading) const {
   if (!are_dates() || !is_open(reading)) return;
   std::optional<std::string> date = are_short_days_ ? as_short_day(reading.written->text) : with_full_year(reading.written->text);
   if (!date) date = year_last_lead_ > 0 ? with_year_last(reading.written->text) : with_short_year(reading.written->text);
-  if (date) reading.written = WrittenTime{.text = std::move(*date)};
+  if (!date) return;
+  reading.written->text = std::move(*date);
+  reading.written->number.reset();
 }
 
 }  // namespace tideline::series

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <cmath>
-#include <functional>
 #include <map>
 #include <utility>
 
@@ -13,15 +11,12 @@
 #include "core/base/characters.h"
 #include "core/base/text.h"
 #include "core/series/cells.h"
-#include "core/series/compact_dates.h"
-#include "core/series/number_clock.h"
 #include "core/series/time_cells.h"
-#include "core/series/time_parts.h"
+#include "core/series/time_columns.h"
 
 namespace tideline::series {
 namespace {
 
-using Cells = std::vector<std::string>;
 using Rows = std::span<const std::string_view>;
 
 // By preference: a file with semicolons or tabs may have commas in its numbers, and any may have spaces in its times.
@@ -157,276 +152,12 @@ Result<CsvLayout> find_any_header(Rows rows, std::span<const char> delimiters) {
   return layout;
 }
 
-// Whether most of the column's filled cells are of that kind.
-template <typename Kind>
-bool is_column_of(const std::vector<Cells>& data, std::size_t column, const Kind& is_kind) {
-  std::size_t filled = 0, fitting = 0;
-  for (const Cells& cells : data) {
-    if (column >= cells.size() || cells[column].empty()) continue;
-    ++filled;
-    fitting += is_kind(cells[column]) ? 1U : 0U;
-  }
-  return 2 * fitting > filled;
-}
-
-bool have_same_cells(const std::vector<Cells>& data, std::size_t one, std::size_t other) {
-  return std::ranges::all_of(data,
-                             [&](const Cells& row) { return std::max(one, other) >= row.size() || row[one] == row[other]; });
-}
-
-// Whether the rows of data have different cells in it.
-bool varies(const std::vector<Cells>& data, std::size_t column) {
-  const std::string* first = nullptr;
-  for (const Cells& cells : data) {
-    if (column >= cells.size() || !(is_time_cell(cells[column]) || is_number_cell(cells[column]))) continue;
-    if (first != nullptr && *first != cells[column]) return true;
-    first = &cells[column];
-  }
-  return false;
-}
-
-// Whether both columns advance alike, as the start and the end of an interval do, or UTC and local time.
-bool keep_pace(const std::vector<Cells>& data, std::size_t one, std::size_t other) {
-  std::vector<std::pair<TimeCell, TimeCell>> rows;
-  for (const Cells& cells : data) {
-    if (std::max(one, other) >= cells.size()) continue;
-    const auto left = parse_time_cell(cells[one], DateOrder::kUnknown),
-               right = parse_time_cell(cells[other], DateOrder::kUnknown);
-    if (left && right) rows.emplace_back(*left, *right);
-  }
-  for (std::size_t order = 0; !rows.empty() && order < rows[0].first.ms.size(); ++order) {
-    const auto span = [&](const TimeCell& from, const TimeCell& to) {
-      return from.ms[order] && to.ms[order] ? *to.ms[order] - *from.ms[order] : 0;
-    };
-    const double left = span(rows.front().first, rows.back().first), right = span(rows.front().second, rows.back().second);
-    if (left != 0 && right / left >= 0.5 && right / left <= 2) return true;
-  }
-  return false;
-}
-
-// The digits with which the cell begins.
-std::optional<double> whole_number(const Cells& row, std::size_t column) {
-  std::uint64_t number = 0;
-  if (column >= row.size()) return std::nullopt;
-  const std::string& cell = row[column];
-  if (std::from_chars(cell.data(), cell.data() + cell.size(), number).ec != std::errc()) return std::nullopt;
-  return static_cast<double>(number);
-}
-
-// Whether its numbers or times of day go up and down, as those of a duration do.
-bool is_unordered(const std::vector<Cells>& data, std::size_t column) {
-  bool rises = false, falls = false;
-  std::optional<double> previous;
-  for (const Cells& row : data) {
-    if (column >= row.size()) continue;
-    const std::optional<TimeCell> time = parse_time_cell(row[column], DateOrder::kUnknown);
-    if (time && time->kind != TimeCell::Kind::kTimeOfDay) continue;
-    std::optional<double> value = time ? time->ms[0] : whole_number(row, column);
-    if (!value) continue;
-    if (const auto number = NumberReader(0, '.').read(row[column]); !time && number && is_number_cell(row[column]))
-      value = number->number;
-    // Midnight is no step back.
-    if (previous && (!time || std::abs(*value - *previous) < kDayMs / 2)) {
-      rises = rises || *value > *previous;
-      falls = falls || *value < *previous;
-    }
-    rises = rises || !time;
-    previous = value;
-  }
-  return rises && falls;
-}
-
-// Whether neighbouring rows have the same cell in it.
-bool repeats(const std::vector<Cells>& data, std::size_t column) {
-  return std::ranges::adjacent_find(data, [&](const Cells& one, const Cells& next) {
-           return column < std::min(one.size(), next.size()) && one[column] == next[column];
-         }) != data.end();
-}
-
-// Whether it has Unix times that tell apart the rows of one day.
-bool has_unix_times_of(const std::vector<Cells>& data, std::size_t column, std::size_t day) {
-  return std::ranges::adjacent_find(data, [&](const Cells& one, const Cells& next) {
-           const std::optional<double> number = whole_number(one, column);
-           if (!number || number == whole_number(next, column) || day >= std::min(one.size(), next.size()) ||
-               one[day] != next[day])
-             return false;
-           const double ms = *number * format_of_number(*number, ClockKind::kUnix, 0).unit_ms;
-           const std::optional<TimeCell> date = parse_time_cell(one[day] + " 12:00", DateOrder::kUnknown);
-           return date &&
-                  std::ranges::any_of(date->ms, [&](const auto& noon) { return noon && std::abs(*noon - ms) < 2 * kDayMs; });
-         }) != data.end();
-}
-
-// If the column has times of day without colons beside the column `day`: their digits with leading zeros, or 0 if none are added.
-std::optional<std::size_t> digits_of_times(const std::vector<Cells>& data, const CsvLayout& layout, std::size_t column,
-                                           std::size_t day) {
-  const std::string name = lower_case(layout.columns[column]);
-  const TimePart part = time_part_of_name(name);
-  // Without `fields`, the hour is one of them.
-  const bool is_hour = part == TimePart::kHour && !layout.fields.empty();
-  if (!is_hour && !(part == TimePart::kTimeOfDay && (name == "time" || !layout.fields.empty()))) return std::nullopt;
-  // In a table of days, such a column may be a duration.
-  const bool is_shared = repeats(data, day);
-  if (!is_shared && name != "time" && name != "hour" && name != "hr" && name != "hh") return std::nullopt;
-  std::size_t longest = 0;
-  for (const Cells& row : data)
-    if (column < row.size() && row[column].find_first_not_of("0123456789") == std::string::npos)
-      longest = std::max(longest, row[column].size());
-  const std::size_t digits = is_shared && longest > 2 ? longest + longest % 2 : 0;
-  const bool may_be_short = is_hour || digits > 0 || (is_shared && varies(data, day));
-  const auto fits = [&](const std::string& cell) { return with_colons(cell, digits) && (may_be_short || cell.size() > 2); };
-  const auto is_other_number = [&](const Cells& row) {
-    return column < row.size() && is_number_cell(row[column]) && !fits(row[column]);
-  };
-  if (!is_column_of(data, column, fits) || std::ranges::any_of(data, is_other_number)) return std::nullopt;
-  // Seconds since the start also fit for a while, but do not begin again with each day.
-  const auto runs_on = [&](const Cells& one, const Cells& next) {
-    return day < std::min(one.size(), next.size()) && one[day] != next[day] &&
-           (whole_number(one, column) < whole_number(next, column)) ==
-               (whole_number(data[0], column) < whole_number(data[1], column));
-  };
-  const auto is_padded = [&](const std::string& cell) { return cell.size() >= digits; };
-  if (!is_hour && !is_column_of(data, column, is_padded) && std::ranges::adjacent_find(data, runs_on) != data.end())
-    return std::nullopt;
-  return digits;
-}
-
-// The columns that may hold the time or a part of it.
-struct TimeColumns {
-  std::vector<std::size_t> free = {};        // all that have no other use
-  std::vector<std::size_t> candidates = {};  // with dates or times of day, or named like `time`
-  std::vector<std::size_t> days = {};
-  std::vector<std::size_t> times_of_day = {};  // with colons
-};
-
-bool has_colon(const std::string& cell) { return cell.find(':') != std::string::npos; }
-
-TimeColumns find_time_columns(const std::vector<Cells>& data, const CsvLayout& layout) {
-  TimeColumns found;
-  std::vector<std::size_t> compact;
-  for (std::size_t column = 0; column < layout.columns.size(); ++column) {
-    if (std::ranges::count(layout.fields, column) + std::ranges::count(layout.labels, column) > 0 || layout.sensor == column)
-      continue;
-    found.free.push_back(column);
-    const bool is_named = is_time_name(layout.columns[column]), is_dated = is_column_of(data, column, is_time_cell);
-    // Without `fields`, any other column of numbers is one of them.
-    const bool is_compact = (is_named || !layout.fields.empty()) && is_column_of(data, column, is_compact_date);
-    if (is_dated || is_named) found.candidates.push_back(column);
-    if (is_compact && varies(data, column)) compact.push_back(column);
-    // Spreadsheets and data frames write a day as its midnight.
-    const auto has_time = [&](const Cells& row) { return column < row.size() && has_colon(without_midnight(row[column])); };
-    const bool has_midnights = is_dated && repeats(data, column) && std::ranges::none_of(data, has_time);
-    if ((is_dated || is_compact) && (has_midnights || !is_column_of(data, column, has_colon)) &&
-        !is_column_of(data, column, is_unix_time_cell))
-      found.days.push_back(column);
-    else if (is_dated && is_column_of(data, column, [](const std::string& cell) { return cell.find(':') <= 2; }))
-      found.times_of_day.push_back(column);
-  }
-  // A serial number may spell dates, so they come last.
-  if (found.candidates.empty() && !compact.empty()) found.candidates = {compact[0]};
-  return found;
-}
-
-// Where the time is only a day or a time of day, adds the column with the rest.
-void complete_time(const std::vector<Cells>& data, const ReadingFormat& format, const TimeColumns& found, CsvLayout& layout) {
-  // "10.10.10" is also a date.
-  const auto day_for = [&](std::size_t time) {
-    return std::ranges::find_if(found.days, [&](std::size_t column) { return column != time; });
-  };
-  const auto pair_with = [&](std::size_t time) {
-    const auto day = day_for(time);
-    if (day == found.days.end() || (layout.time != *day && layout.time != time)) return false;
-    layout.date = *day;
-    layout.time = time;
-    return true;
-  };
-  if (!found.times_of_day.empty() && pair_with(found.times_of_day[0])) return;
-  if (format.time.empty() && !layout.fields.empty() && std::ranges::count(found.days, *layout.time) > 0)
-    for (const std::size_t column : found.free)
-      if (is_column_of(data, column, is_unix_time_cell) && has_unix_times_of(data, column, *layout.time)) {
-        layout.time = column;
-        return;
-      }
-  if (format.clock != ClockKind::kUnknown || format.time_unit_ms > 0) return;
-  for (const std::size_t column : found.free) {
-    const auto day = day_for(column);
-    const auto digits = day == found.days.end() ? std::nullopt : digits_of_times(data, layout, column, *day);
-    if (!digits || !pair_with(column)) continue;
-    layout.time_digits = *digits;
-    if (*digits > 0 || time_part_of_name(layout.columns[column]) != TimePart::kHour) return;
-    // They follow the hour directly. In an hourly table, `min` is a minimum.
-    for (const TimePart part : {TimePart::kMinute, TimePart::kSecond}) {
-      const std::size_t next = column + layout.finer.size() + 1;
-      const auto fits = [&](const std::string& cell) {
-        return is_time_cell(part == TimePart::kMinute ? "0:" + cell + ":0" : "0:0:" + cell);
-      };
-      if (std::ranges::count(found.free, next) == 0 || time_part_of_name(layout.columns[next]) != part ||
-          !is_column_of(data, next, fits))
-        break;
-      if (lower_case(layout.columns[next]) == "min" && data.size() > 1 && !repeats(data, column)) break;
-      layout.finer.push_back(next);
-    }
-    return;
-  }
-}
-
-Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout) {
-  const TimeColumns found = find_time_columns(data, layout);
-  const std::vector<std::size_t>& days = found.days;
-  std::vector<std::size_t> candidates = found.candidates;
-  // Dates in one column, and times of day in another.
-  const bool has_pair = !days.empty() && !found.times_of_day.empty();
-  const std::size_t wanted = format.fields.empty() ? format.width : format.fields.size();
-  if (!layout.time) {
-    const auto prefer = [&](const auto& is_better) {
-      if (std::ranges::any_of(candidates, is_better)) std::erase_if(candidates, std::not_fn(is_better));
-    };
-    const auto is_named = [&](std::size_t column) { return is_time_name(layout.columns[column]); };
-    if (has_pair) std::erase(candidates, days[0]);
-    // The range of a query, or the date of an export, is the same in every row.
-    prefer([&](std::size_t column) { return varies(data, column); });
-    // A day that several rows share says less than their full times.
-    const auto is_shared_day = [&](std::size_t column) { return std::ranges::count(days, column) > 0 && repeats(data, column); };
-    const auto is_full_time = [&](std::size_t column) {
-      return (is_column_of(data, column, has_colon) && !is_shared_day(column)) || is_column_of(data, column, is_unix_time_cell);
-    };
-    if (std::ranges::any_of(candidates, is_full_time)) std::erase_if(candidates, is_shared_day);
-    // Beside full times, a column `time` may be a duration. A command's first row cannot show that it is none.
-    const auto is_duration = [&](std::size_t column) {
-      if (is_column_of(data, column, is_unix_time_cell)) return false;
-      if (std::ranges::count(found.times_of_day, column) > 0) return !has_pair && is_unordered(data, column);
-      return !is_column_of(data, column, is_time_cell) && is_unordered(data, column);
-    };
-    const auto is_named_date = [&](std::size_t column) {
-      return is_named(column) && is_full_time(column) && std::ranges::count(found.times_of_day, column) == 0;
-    };
-    if (data.size() == 1 && !has_pair) prefer(is_named_date);
-    if (std::ranges::any_of(candidates, [&](std::size_t column) { return is_full_time(column) && !is_duration(column); }))
-      std::erase_if(candidates, is_duration);
-    prefer(is_named);
-    const auto other = std::ranges::find_if(candidates, [&](std::size_t column) {
-      return !have_same_cells(data, candidates[0], column) && !keep_pace(data, candidates[0], column);
-    });
-    // A caller that expects no fields only asks for their names.
-    if (other != candidates.end() && !is_named(candidates[0]) && wanted > 0)
-      return layout_error(fmt::format("the columns '{0}' and '{1}' both have times: set `time: {0}` or `time: {1}`",
-                                      printable(layout.columns[candidates[0]], 40), printable(layout.columns[*other], 40)));
-    if (!candidates.empty())
-      layout.time = candidates[0];
-    else if (!layout.has_header && std::ranges::count(found.free, 0U) > 0 && layout.columns.size() == wanted + 1 &&
-             is_column_of(data, 0, is_unix_time_cell))
-      layout.time = 0;
-  }
-  if (layout.time) complete_time(data, format, found, layout);
-  return {};
-}
-
 // The columns with numbers that have no other use.
 Status find_unnamed_fields(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout) {
   Cells names;
   for (std::size_t column = 0; column < layout.columns.size(); ++column) {
     // A column without a name is a data frame's index.
-    if (column == layout.time || column == layout.date || column == layout.sensor || layout.columns[column].empty() ||
+    if (layout.is_time(column) || column == layout.sensor || layout.columns[column].empty() ||
         is_time_name(layout.columns[column]) || std::ranges::count(layout.labels, column) > 0 ||
         !is_column_of(data, column, is_value_cell))
       continue;
@@ -476,10 +207,13 @@ bool is_unix_time_cell(std::string_view cell) {
 
 std::string time_of_row(const Cells& cells, const CsvLayout& layout) {
   const auto cell = [&](std::size_t column) { return column < cells.size() ? cells[column] : std::string(); };
-  std::string time = cell(*layout.time);
-  if (!layout.date) return time;
-  for (const std::size_t column : layout.finer) time += ":" + cell(column);
-  return fmt::format("{} {}", without_midnight(cell(*layout.date)), with_colons(time, layout.time_digits).value_or(time));
+  if (layout.time_pieces.empty()) return cell(*layout.time);
+  return join_time(layout.time_pieces, [&](const TimePiece& piece) { return cell(piece.column); });
+}
+
+bool CsvLayout::is_time(std::size_t column) const {
+  return column == time ||
+         std::ranges::any_of(time_pieces, [&](const TimePiece& piece) { return piece.name && piece.column == column; });
 }
 
 bool is_data_row(std::string_view row) {
@@ -519,10 +253,19 @@ Result<CsvLayout> find_layout(Rows rows, const ReadingFormat& format) {
   if (!format.sensor.empty()) {
     TIDELINE_TRY(layout->sensor, find_column(*layout, format.sensor));
   }
-  if (!format.time.empty() && format.time != "none") {
-    TIDELINE_TRY(layout->time, find_column(*layout, format.time));
+  if (columns_named(layout->columns, format.time).empty()) layout->time_pieces = parse_time_pattern(format.time);
+  for (TimePiece& piece : layout->time_pieces) {
+    if (!piece.name) continue;
+    TIDELINE_TRY(piece.column, find_column(*layout, *piece.name));
+    piece.name = layout->columns[piece.column];
+    if (!layout->time) layout->time = piece.column;
   }
-  if (format.time != "none") TIDELINE_CHECK_OK(find_time(data, format, *layout));
+  if (!layout->time && format.time != "none") {
+    if (!format.time.empty()) {
+      TIDELINE_TRY(layout->time, find_column(*layout, format.time));
+    }
+    TIDELINE_CHECK_OK(find_time(data, format, *layout));
+  }
   if (layout->fields.empty()) TIDELINE_CHECK_OK(find_unnamed_fields(data, format, *layout));
   return std::move(*layout);
 }
@@ -555,8 +298,9 @@ Result<bool> follow_header(const Cells& cells, CsvLayout& layout) {
   };
   std::ranges::for_each(next.fields, move);
   std::ranges::for_each(next.labels, move);
-  std::ranges::for_each(next.finer, move);
-  for (std::optional<std::size_t>* column : {&next.time, &next.date, &next.sensor})
+  for (TimePiece& piece : next.time_pieces)
+    if (piece.name) move(piece.column);
+  for (std::optional<std::size_t>* column : {&next.time, &next.sensor})
     if (*column) move(**column);
   if (!lacking && found > 0) {
     layout = std::move(next);

@@ -10,6 +10,7 @@
 
 #include "core/base/result.h"
 #include "core/series/reading.h"
+#include "core/series/time_parts.h"
 
 namespace tideline::series {
 
@@ -29,10 +30,10 @@ struct CsvLayout {
   std::vector<std::size_t> fields;
   std::vector<std::size_t> labels;
   std::optional<std::size_t> time;
-  std::optional<std::size_t> date;  // a column of dates beside one of times of day
   std::optional<std::size_t> sensor;
-  std::vector<std::size_t> finer;  // the minute and the second beside a column of hours
-  std::size_t time_digits = 0;     // of a time of day that may have lost its leading zeros: 4 or 6
+  std::vector<TimePiece> time_pieces;  // if the time is joined from columns; `time` is one of them
+
+  bool is_time(std::size_t column) const;
 };
 
 // A number with at least ten digits before its decimal mark.

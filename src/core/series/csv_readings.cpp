@@ -28,7 +28,16 @@ CsvReadings::CsvReadings(CsvLayout layout, const ReadingFormat& format)
     : first_layout_(layout),
       layout_(std::move(layout)),
       numbers_(format.decimal, layout_.delimiter == ';' ? '\0' : '.'),
-      may_have_day_numbers_(format.time.empty() && format.clock == ClockKind::kUnknown && format.time_unit_ms == 0) {}
+      may_have_day_numbers_(format.time.empty() && format.clock == ClockKind::kUnknown && format.time_unit_ms == 0),
+      is_time_stated_(!parse_time_pattern(format.time).empty()) {
+  if (!layout_.time) return;
+  zone_minutes_ = layout_.time_pieces.empty() ? zone_of_name(layout_.columns[*layout_.time]) : zone_of_names(layout_.time_pieces);
+  // A column without a name is a data frame's index.
+  std::size_t others = 0;
+  for (std::size_t column = 0; column < layout_.columns.size(); ++column)
+    others += layout_.columns[column].empty() || layout_.is_time(column) || column == layout_.sensor ? 0U : 1U;
+  has_other_columns_ = others > layout_.fields.size() + layout_.labels.size();
+}
 
 std::string_view CsvReadings::cell(std::size_t column) const {
   return column < cells_.size() ? std::string_view(cells_[column]) : std::string_view();
@@ -39,12 +48,18 @@ void CsvReadings::survey(std::string_view row) {
   if (const auto is_header = follow_header(cells_, layout_); !is_header || *is_header || row.starts_with('#')) return;
   for (const std::size_t column : layout_.fields) numbers_.survey(cell(column));
   if (!layout_.time) return;
+  // HHMMSS without its leading zeros looks like HHMM until one o'clock.
+  if (!is_time_stated_ && layout_.time_pieces.size() > 1 && layout_.time_pieces[1].digits == 4) {
+    const std::string_view time = cell(*layout_.time);
+    if (time.size() > 4 && is_number_time(time) && with_colons(time, 6)) first_layout_.time_pieces[1].digits = 6;
+  }
   const std::string text = time_of_row(cells_, layout_);
   if (is_number_time(text)) numbers_.survey(text);
 }
 
 Status CsvReadings::read_time(Reading& reading) {
-  WrittenTime& time = reading.written.emplace(WrittenTime{.text = time_of_row(cells_, layout_)});
+  WrittenTime& time = reading.written.emplace(
+      WrittenTime{.text = time_of_row(cells_, layout_), .zone_minutes = zone_minutes_, .has_other_columns = has_other_columns_});
   const std::string& text = time.text;
   if (is_number_time(text)) {
     time.unit_ms = unit_ms_of_name(layout_.columns[*layout_.time]);

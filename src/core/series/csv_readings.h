@@ -1,6 +1,7 @@
 // CsvReadings: the rows of a CSV text with a known layout, as readings. Not thread-safe.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -31,7 +32,10 @@ class CsvReadings {
   CsvLayout first_layout_;
   CsvLayout layout_;  // of the latest header
   NumberReader numbers_;
-  bool may_have_day_numbers_;       // until the first time that is a number
+  bool may_have_day_numbers_;  // until the first time that is a number
+  bool is_time_stated_;        // by a pattern
+  std::optional<int> zone_minutes_;
+  bool has_other_columns_ = false;
   std::vector<std::string> cells_;  // of the current row
 };
 

@@ -12,7 +12,7 @@
 #include "core/base/text.h"
 #include "core/series/cells.h"
 #include "core/series/time_cells.h"
-#include "core/series/time_parts.h"
+#include "core/series/time_columns.h"
 
 namespace tideline::series {
 namespace {
@@ -81,7 +81,7 @@ std::string text_of_value(const ReadingJson* json) {
 class JsonWalker {
  public:
   JsonWalker(std::size_t line, const ReadingFormat& format, const TakeReading& take)
-      : line_(line), format_(format), take_(take) {}
+      : line_(line), format_(format), take_(take), pattern_(parse_time_pattern(format.time)) {}
 
   bool malformed(std::string_view why) const {
     Reading reading{.line = line_};
@@ -109,26 +109,26 @@ class JsonWalker {
     add_value(reading, value ? *value : CellValue{kAbsent, ReadingFault::kMalformed}, name, text);
   }
 
-  void add_time(Reading& reading, const ReadingJson* json, std::string_view key) const {
-    WrittenTime& time = reading.written.emplace(WrittenTime{.text = text_of_value(json), .unit_ms = unit_ms_of_name(key)});
-    if (is_time_cell(time.text)) return;
-    if (json->is_number())
-      time.number = json->get<double>();
+  // `row`: of a batch whose times are arrays.
+  WrittenTime time_of(const ReadingJson& object, const std::vector<TimePiece>& pieces, std::optional<std::size_t> row) const {
+    const auto value_of = [&](const TimePiece& piece) {
+      const ReadingJson* json = value_at(object, *piece.name);
+      return row && json != nullptr && json->is_array() && *row < json->size() ? &(*json)[*row] : json;
+    };
+    const bool is_joined = pieces.size() > 1 || !pattern_.empty();
+    const ReadingJson* const first = value_of(pieces[0]);
+    WrittenTime time{.text = is_joined ? join_time(pieces, [&](const TimePiece& piece) { return text_of_value(value_of(piece)); })
+                                       : text_of_value(first),
+                     .unit_ms = unit_ms_of_name(*pieces[0].name),
+                     .zone_minutes = zone_of_names(pieces),
+                     .has_other_columns =
+                         object.size() > pieces.size() + width() + format_.labels.size() + (format_.sensor.empty() ? 0U : 1U)};
+    if (is_time_cell(time.text)) return time;
+    if (!is_joined && first->is_number())
+      time.number = first->get<double>();
     else if (const auto number = NumberReader(format_.decimal, '.').read(time.text); number && is_number_cell(time.text))
       time.number = number->number;
-  }
-
-  // Completes a day with the keys `hour`, `minute` and `second`.
-  static void add_hour(WrittenTime& time, const ReadingJson& object) {
-    if (time.number || time.text.find(':') != std::string::npos) return;
-    std::string parts;
-    for (const char* key : {"hour", "minute", "second"}) {
-      const auto part = object.find(key);
-      if (part == object.end()) break;
-      parts += (parts.empty() ? "" : ":") + text_of_value(&*part);
-    }
-    const std::string whole = time.text + " " + with_colons(parts, 0).value_or(parts);
-    if (!parts.empty() && is_time_cell(whole)) time.text = whole;
+    return time;
   }
 
   bool read_one(const ReadingJson& json) const {
@@ -141,28 +141,32 @@ class JsonWalker {
     return take_(reading);
   }
 
-  const ReadingJson* find_time(const ReadingJson& object, std::string_view& key) const {
-    key = format_.time;
-    if (!format_.time.empty()) return format_.time == "none" ? nullptr : value_at(object, format_.time);
-    const ReadingJson* found = nullptr;
-    // Keys are sorted, so "time" wins over "date".
+  // The keys of the time; empty if there is none.
+  std::vector<TimePiece> find_time(const ReadingJson& object) const {
+    if (!pattern_.empty() || format_.time == "none") return pattern_;
+    std::vector<KeyText> keys;
     for (auto entry = object.begin(); entry != object.end(); ++entry) {
-      if (entry->is_null() || !is_time_name(entry.key()) || std::ranges::count(format_.fields, entry.key()) > 0) continue;
-      found = &*entry;
-      key = entry.key();
+      const bool may_be_time =
+          entry.key() == format_.time || is_time_name(entry.key()) || time_part_of_name(entry.key()) != TimePart::kNone;
+      if (may_be_time && !entry->is_null() && std::ranges::count(format_.fields, entry.key()) == 0)
+        keys.push_back(
+            {entry.key(), text_of_value(entry->is_array() && !entry->empty() ? &entry->front() : &*entry), entry->is_string()});
     }
-    return found;
+    return find_time_keys(keys, format_);
   }
 
   bool read_object(const ReadingJson& object) const {
-    std::string_view time_key;
-    const ReadingJson* const time = find_time(object, time_key);
+    const std::vector<TimePiece> pieces = find_time(object);
+    std::vector<const ReadingJson*> times;
+    for (const TimePiece& piece : pieces)
+      if (piece.name) times.push_back(value_at(object, *piece.name));
+    const bool has_time = !times.empty() && std::ranges::count(times, nullptr) == 0;
     const ReadingJson* const sensor = format_.sensor.empty() ? nullptr : value_at(object, format_.sensor);
     std::vector<const ReadingJson*> values;
     for (const std::string& name : format_.fields) values.push_back(value_at(object, name));
     if (format_.fields.empty()) {
       for (const ReadingJson& value : object)
-        if (value.is_number() && &value != time && &value != sensor) values.push_back(&value);
+        if (value.is_number() && std::ranges::count(times, &value) == 0 && &value != sensor) values.push_back(&value);
       // The order of keys means nothing in JSON.
       if (values.size() != 1 || width() > 1) return malformed("a JSON object needs `fields`: the keys to read, in order");
     }
@@ -172,17 +176,16 @@ class JsonWalker {
       return value != nullptr && value->is_array() && value->size() == count;
     };
     if (is_batch && !std::ranges::all_of(values, has_count)) return malformed("the fields are arrays of different lengths");
-    const bool has_each_time = is_batch && has_count(time);
+    const bool has_each_time = is_batch && std::ranges::any_of(times, has_count);
     for (std::size_t row = 0; row < count; ++row) {
       Reading reading{.line = line_};
       for (std::size_t i = 0; i < values.size(); ++i) add(reading, is_batch ? &(*values[i])[row] : values[i], field(i));
-      if (time != nullptr) add_time(reading, has_each_time ? &(*time)[row] : time, time_key);
-      if (reading.written && !format_.fields.empty()) add_hour(*reading.written, object);
+      if (has_time) reading.written = time_of(object, pieces, has_each_time ? std::optional(row) : std::nullopt);
       reading.shares_time = row > 0 && !has_each_time;
       reading.sensor = text_of_value(sensor);
       for (const std::string& label : format_.labels) reading.labels.push_back(text_of_value(value_at(object, label)));
       // Another kind of message on the same topic lacks the fields too, and counts as missing.
-      if (reading.fault == ReadingFault::kNone && time == nullptr && !format_.time.empty() && format_.time != "none")
+      if (reading.fault == ReadingFault::kNone && !has_time && !format_.time.empty() && format_.time != "none")
         add_fault(reading, ReadingFault::kMalformed, fmt::format("the time '{}' is missing", printable(format_.time)));
       if (reading.fault == ReadingFault::kNone && !format_.sensor.empty() && reading.sensor.empty())
         add_fault(reading, ReadingFault::kMalformed, "the sensor's name is missing");
@@ -194,6 +197,7 @@ class JsonWalker {
   std::size_t line_;
   const ReadingFormat& format_;
   const TakeReading& take_;
+  std::vector<TimePiece> pattern_;
 };
 
 }  // namespace

@@ -46,13 +46,16 @@ enum class ReadingFault : std::uint8_t {
 // A time as the data has it. Only its source's other times show what it means (source_clock.h).
 struct WrittenTime {
   std::string text = {};
-  std::optional<double> number = {};  // if the text is one, and no date
-  double unit_ms = 0;                 // that the name of its column or key states; 0: none
+  std::optional<double> number = {};     // if the text is one, and no date
+  double unit_ms = 0;                    // that the name of its column or key states; 0: none
+  std::optional<int> zone_minutes = {};  // that this name states
+  bool has_other_columns = false;        // or keys, which are not read and may hold the time or a part of it
 };
 
 struct ReadingTime {
   double ms = 0;
   bool is_date = false;  // `ms` counts from 1970. Otherwise from any origin
+  bool is_day = false;   // it was written without a time of day
 };
 
 struct Reading {

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
+#include "core/series/time_parts.h"
 
 namespace tideline::series {
 namespace {
@@ -277,6 +278,8 @@ std::optional<Outcome> SensorWindows::check_time(Sensor& sensor, const Reading& 
   if (is_own_time && is_resent(sensor, reading, arrival)) return Outcome::kDuplicate;
   if (*interval_ms < 0 && !is_clock_reset(sensor, reading.time->ms)) return Outcome::kLate;
   if (*interval_ms == 0 && is_own_time && !reading.shares_time) {
+    if (reading.time->is_day && arrival.at)
+      counts_.warning = fmt::format("several readings have only their day: {}", kJoinTimeAdvice);
     // A coarse clock gives several readings the same time, and then equal values show no duplicate.
     sensor.has_coarse_clock = sensor.has_coarse_clock || !repeats_row(row_, sensor.last);
     if (!sensor.has_coarse_clock) return Outcome::kDuplicate;

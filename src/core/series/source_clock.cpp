@@ -148,7 +148,8 @@ struct SourceClock::State {
       return malformed(std::exchange(orders, DateOrders()).why_unfit(text));
     const std::optional<double> ms = orders.choose(cell);
     if (!ms) return Error{ErrorCode::kInvalidArgument, orders.why_ambiguous(cell, text)};
-    const std::optional<Moments> moments = moments_of(cell, *ms, format.zone_minutes);
+    const std::optional<Moments> moments =
+        moments_of(cell, *ms, format.zone_minutes ? format.zone_minutes : reading.written->zone_minutes);
     if (!moments) return malformed(why_skipped(text));
 
     RepeatedHour pass = !moments->is_repeated() ? RepeatedHour::kFirst
@@ -161,6 +162,7 @@ struct SourceClock::State {
     if (pass == RepeatedHour::kUnknown) pass = format.repeated_hour;
     if (pass == RepeatedHour::kUnknown) return malformed(why_repeated(text));
     reading.time = sensor.advance(pass == RepeatedHour::kFirst ? moments->first_ms : moments->second_ms, true);
+    reading.time->is_day = !cell.has_time_of_day;
     sensor.is_prompt = arrival.wall_ms && std::abs(reading.time->ms - *arrival.wall_ms) <= kPromptMs;
     return {};
   }

@@ -180,6 +180,12 @@ TEST_F(SourceTimes, OfSeveralColumnsTheFullTimeOrTheFirstIsTaken) {
                                        {"station,measured", "433,%Y%m%d%H"},
                                        {"serial,measured", "20240201%H,%F %T"},
                                        {"time", "%d.%m.%Y %H.%M.%S"},
+                                       {"Installed,Date,Time", "2020-05-17,%F,%T"},
+                                       {"Elapsed,Date,Time", "0:%H:00,%F,%T"},
+                                       {"Date,Time,Half", "%F,%I:%M,%p"},
+                                       {"date,time", "%y%m%d,%T"},
+                                       {"date,time", "%F,%H:00-%H:59"},
+                                       {"time", "%F %H:00 - %H:59"},
                                        {"start,end", "%F %T,%F %H:59:59"},
                                        {"Date,Time", "%d/%m/%Y,%H.%M.%S"},
                                        {"@timestamp", "\"%b %d, %Y @ %T\""}})
@@ -200,6 +206,69 @@ TEST_F(SourceTimes, ThePartsOfATimeAreJoined) {
   const Seconds days = every(86'400, kWinter - 1'728'000, kWinter);
   for (const char* format : {"%Y%m%d.0", "%d%m%Y", "%d%m%Y0000"})
     EXPECT_EQ(times_of_file(local_texts(days, format)).seconds, times_of_file(local_texts(days, "%F")).seconds) << format;
+}
+
+Times times_of_json(const Seconds& moments, const std::string& keys, const std::string& time = "") {
+  std::string lines;
+  for (const std::string& line : local_texts(moments, keys.c_str())) lines += "{" + line + ", \"x\": 1}\n";
+  Times times;
+  if (const auto done = parse_readings(lines, "f.jsonl", {.fields = {"x"}, .time = time}, times.take()); !done)
+    times.problem = done.error().message;
+  return times;
+}
+
+TEST_F(SourceTimes, TheKeysOfAnObjectAreChosenAndJoined) {
+  const Seconds hours = every(3600, kWinter - 7200, kWinter + 7200);
+  for (const char* keys :
+       {R"("date": "%F", "time": "%T")", R"("Date": "%F", "Hour": %k)", R"("date": "%FT00:00:00.000", "hour": %k)",
+        R"("date": "%F", "time": "%H%M")", R"("datetime": "%F %T", "time": 0.%H)", R"("date": "%F", "time": %s)",
+        R"("timestamp": "%F %T", "hr": 20)"})
+    EXPECT_EQ(times_of_json(hours, keys).seconds, hours) << keys;
+}
+
+TEST_F(SourceTimes, ADayThatReadingsShareIsRefusedUntilAPatternCompletesIt) {
+  const Seconds moments = every(1800, kWinter - 7200, kWinter + 7200);
+  const Texts rows = local_texts(moments, "%F,%k%M");
+  const std::string keys = R"("date": "%F", "at": {"slot": "%H%M"})";
+  EXPECT_THAT(times_of_file(rows, {.fields = {"x"}}, "date,slot").problem,
+              testing::StartsWith("f.csv:3: several readings have only the day"));
+  EXPECT_THAT(times_of_json(moments, keys).problem, testing::HasSubstr("only the day"));
+  EXPECT_EQ(times_of_file(rows, {.time = "{date} {slot:4}"}, "date,slot").seconds, moments);
+  EXPECT_EQ(times_of_json(moments, keys, "{date} {at.slot}").seconds, moments);
+  EXPECT_EQ(times_of_file(local_texts(moments, "%y,%m,%d,%k,%M"), {.time = "20{Y}-{M}-{3} {h}:{m} +01:00"}, "Y,M,D,h,m").seconds,
+            moments);
+  EXPECT_THAT(times_of_file(rows, {.time = "{date} {hour}"}, "date,slot").problem, testing::HasSubstr("no column 'hour'"));
+  EXPECT_THAT(times_of_json(moments, keys, "{date} {hour}").problem, testing::HasSubstr("is missing"));
+  EXPECT_EQ(times_of_file(rows, {.fields = {"x"}, .time = "date"}, "date,slot").problem, "");
+  EXPECT_EQ(times_of_file(local_texts(moments, "%F")).problem, "") << "no column could say more";
+}
+
+TEST_F(SourceTimes, DurationsAndIntervalsAreNotTakenForTimes) {
+  EXPECT_THAT(times_of_json(every(37, kWinter, kWinter + 900), R"("time": 1.%S, "created": "%F %T")").problem,
+              testing::HasSubstr("go up and down"));
+  EXPECT_THAT(times_of_file(local_texts(every(3600, kWinter, kWinter + 36'000), "%F %H:00-%H:59")).problem,
+              testing::HasSubstr("interval"));
+}
+
+TEST_F(SourceTimes, TimesOfDayWithoutColonsAreNoCounter) {
+  const Seconds moments = every(5, kWinter + 3600, kWinter + 3700);
+  const Texts texts = local_texts(moments, "%H%M%S");
+  EXPECT_THAT(times_of_file(texts).problem, testing::HasSubstr("seems to be a time of day"));
+  EXPECT_EQ(times_of_file(texts, {.time = "2024-02-02 {time:6}"}).seconds, moments);
+  EXPECT_EQ(times_of_file(numbers(0, 50, 20)).problem, "");
+}
+
+TEST_F(SourceTimes, LaterRowsShowThatATimeHasSeconds) {
+  const Seconds moments = every(10, kWinter, kWinter + 4000);
+  Texts rows;
+  for (const std::string& time : local_texts(moments, "%H%M%S")) rows.push_back("2024-02-02," + std::to_string(std::stoi(time)));
+  EXPECT_EQ(times_of_file(rows, {}, "date,time").seconds, moments);
+}
+
+TEST_F(SourceTimes, ANameMayStateTheZone) {
+  for (const auto& [name, hours] : {std::pair{"Time (UTC)", 1}, {"time_utc", 1}, {"Date Time GMT-05:00", 6}, {"outcome at", 0}})
+    EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {}, name).seconds, Seconds{kWinter + 3600 * hours}) << name;
+  EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.zone_minutes = 60}, "time_utc").seconds, Seconds{kWinter});
 }
 
 TEST_F(SourceTimes, AnHourThatOrderCannotResolveNeedsASettingOrItsArrival) {

@@ -19,7 +19,6 @@
 namespace tideline::series {
 namespace {
 
-constexpr std::size_t kTimeBytesMax = 80;
 constexpr std::array<std::string_view, 12> kMonths{"january", "february", "march",     "april",   "may",      "june",
                                                    "july",    "august",   "september", "october", "november", "december"};
 constexpr std::array<std::string_view, 7> kWeekdays{"monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"};
@@ -77,13 +76,15 @@ std::optional<TimeOfDay> time_of_day(std::string_view text) {
       return text.empty() ? std::optional(TimeOfDay{1e3 * (60 * *hour + *minute) + fraction, {}, kHourMs}) : std::nullopt;
   }
   text = trim_blanks(text);
-  const bool is_pm = take_word(text, "pm") || take_word(text, "p.m.");
-  if (is_pm || take_word(text, "am") || take_word(text, "a.m.")) {
-    if (*hour > 12) return std::nullopt;
+  const bool is_pm = take_word(text, "pm") || take_word(text, "p.m.") || take_word(text, "p");
+  if (is_pm || take_word(text, "am") || take_word(text, "a.m.") || take_word(text, "a")) {
+    if (*hour > (is_pm ? 23 : 12)) return std::nullopt;
     hour = *hour % 12 + (is_pm ? 12 : 0);
   }
   if (*hour > 24) return std::nullopt;
   TimeOfDay time{1e3 * (3600 * *hour + 60 * *minute + *second) + fraction, {}};
+  // An interval counts from its start.
+  if (text.starts_with("- ") && text.find(':') != std::string_view::npos) return time;
   if (take_word(text, "z") || take_word(text, "utc") || take_word(text, "gmt")) time.zone_minutes = 0;
   if (const bool is_west = take_word(text, "-"); is_west || take_word(text, "+")) {
     const bool is_compact = text.size() == 4 && text.find(':') == std::string_view::npos;
@@ -218,6 +219,7 @@ std::optional<TimeCell> parse_time_cell(std::string_view cell, DateOrder stated)
   }
   TimeCell date = dates_in(std::string_view(text).substr(0, date_end), stated);
   date.has_time_of_day = colon != std::string::npos;
+  date.zone_minutes = time.zone_minutes.value_or(0);
   if (time.zone_minutes) date.kind = TimeCell::Kind::kUtc;
   if (stated != DateOrder::kUnknown) {
     const std::optional<double> only = date.ms[static_cast<std::size_t>(stated) - 1];
@@ -250,6 +252,17 @@ bool is_time_cell(std::string_view cell) { return parse_time_cell(cell, DateOrde
 std::optional<int> parse_zone(std::string_view text) {
   const auto time = time_of_day("0:00:00 " + lower_case(text));
   return time && time->zone_minutes && std::abs(*time->zone_minutes) <= 14 * 60 ? time->zone_minutes : std::nullopt;
+}
+
+std::optional<int> zone_of_name(std::string_view name) {
+  if (name.size() > kTimeBytesMax) return std::nullopt;
+  const std::string lower = lower_case(name);
+  const std::size_t at = std::min(lower.find("utc"), lower.find("gmt"));
+  if (at == std::string::npos) return std::nullopt;
+  // "outcome" has none, and "UTCTime" has.
+  if (at > 0 && at + 3 < name.size() && name[at + 3] >= 'a' && name[at + 3] <= 'z') return std::nullopt;
+  const std::string zone = lower.substr(at, lower.find_first_not_of("0123456789+-: ", at + 3) - at);
+  return zone.find_first_of(kDigits) == std::string::npos ? 0 : parse_zone(trim_blanks(zone));
 }
 
 bool DateOrders::narrow(const TimeCell& cell, const std::optional<TimeCell>& previous, std::optional<double> wall_ms) {

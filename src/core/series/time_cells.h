@@ -14,6 +14,8 @@ namespace tideline::series {
 
 inline constexpr double kHourMs = 3'600'000;
 inline constexpr double kDayMs = 24 * kHourMs;
+// Longer text is neither a time nor its name.
+inline constexpr std::size_t kTimeBytesMax = 80;
 
 // Whether a column or key of that name is taken for the time without being named: "time", "Timestamp (ms)", "last_seen".
 bool is_time_name(std::string_view name);
@@ -23,6 +25,8 @@ double unit_ms_of_name(std::string_view name);
 bool is_time_cell(std::string_view cell);
 // "UTC" or "+05:30", in minutes east of UTC.
 std::optional<int> parse_zone(std::string_view text);
+// The zone that a name such as "time_utc" or "Date Time, GMT-05:00" states.
+std::optional<int> zone_of_name(std::string_view name);
 
 struct TimeCell {
   enum class Kind : std::uint8_t { kTimeOfDay, kLocal, kUtc };
@@ -31,6 +35,7 @@ struct TimeCell {
   std::array<std::optional<double>, 3> ms = {};
   bool is_usually_day_first = false;  // "13.02.24", "13-Feb-24"
   bool has_time_of_day = false;
+  int zone_minutes = 0;       // of kUtc, as written
   double period_ms = kDayMs;  // of kTimeOfDay: an hour for minutes and seconds
 };
 // Nothing for other text, and for a date that does not exist in the stated order.

@@ -15,8 +15,21 @@ constexpr std::array<std::string_view, 8> kHourNames{"hour", "hr", "hh", "stunde
 constexpr std::array<std::string_view, 5> kTimeOfDayNames{"time", "hhmm", "hhmmss", "zeit", "uhrzeit"};
 constexpr std::array<std::string_view, 4> kMinuteNames{"minute", "minutes", "min", "mm"};
 constexpr std::array<std::string_view, 4> kSecondNames{"second", "seconds", "sec", "ss"};
-constexpr std::array<std::string_view, 6> kMidnights{" 00:00:00", "T00:00:00", " 00:00:00.000",
-                                                     " 00:00",    " 0:00",     " 12:00:00 AM"};
+constexpr std::array<std::string_view, 7> kMidnights{"T00:00:00.000", " 00:00:00", "T00:00:00",   " 00:00:00.000",
+                                                     " 00:00",        " 0:00",     " 12:00:00 AM"};
+
+bool is_whole_number(std::string_view text) {
+  return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
+}
+
+// "06:00-07:00" and "06 - 07" as their start; anything else is unchanged.
+std::string start_of_interval(const std::string& cell) {
+  const std::size_t dash = cell.find('-');
+  if (dash == std::string::npos) return cell;
+  const std::string start(trim_blanks(std::string_view(cell).substr(0, dash)));
+  const bool is_interval = cell.find(" - ") <= 2 || (start.size() <= 5 && start.find(':') != std::string::npos);
+  return is_interval ? start : cell;
+}
 
 }  // namespace
 
@@ -30,7 +43,7 @@ TimePart time_part_of_name(std::string_view name) {
 
 std::optional<std::string> with_colons(std::string_view cell, std::size_t digits) {
   std::string time(cell);
-  if (digits > 0 && !time.empty() && time.find_first_not_of("0123456789") == std::string::npos) {
+  if (digits > 0 && is_whole_number(time)) {
     if (time.size() > digits) return std::nullopt;
     time.insert(0, digits - time.size(), '0');
   }
@@ -38,6 +51,7 @@ std::optional<std::string> with_colons(std::string_view cell, std::size_t digits
   std::ranges::replace_if(
       form, [](char each) { return each >= '0' && each <= '9'; }, '0');
   if (form.ends_with("am") || form.ends_with("pm")) form = std::string(trim_blanks(form.substr(0, form.size() - 2)));
+  if (form.ends_with(" utc")) form.resize(form.size() - 4);
   if (form == "0" || form == "00")
     time.insert(form.size(), ":00");
   else if (form == "0000")
@@ -54,6 +68,52 @@ std::optional<std::string> with_colons(std::string_view cell, std::size_t digits
 std::string without_midnight(std::string_view cell) {
   const auto* found = std::ranges::find_if(kMidnights, [&](std::string_view time) { return cell.ends_with(time); });
   return std::string(cell.substr(0, cell.size() - (found == kMidnights.end() ? 0 : found->size())));
+}
+
+std::vector<TimePiece> parse_time_pattern(std::string_view pattern) {
+  std::vector<TimePiece> pieces;
+  for (;;) {
+    const std::size_t open = pattern.find('{'), close = pattern.find('}', open);
+    if (close == std::string_view::npos) break;
+    std::string name(pattern.substr(open + 1, close - open - 1));
+    const bool has_digits = name.size() > 2 && name[name.size() - 2] == ':' && is_whole_number(name.substr(name.size() - 1));
+    const auto digits = static_cast<std::size_t>(has_digits ? name.back() - '0' : 0);
+    if (has_digits) name.resize(name.size() - 2);
+    pieces.push_back({.text = std::string(pattern.substr(0, open)), .name = std::move(name), .digits = digits});
+    pattern.remove_prefix(close + 1);
+  }
+  if (!pieces.empty() && !pattern.empty()) pieces.push_back({.text = std::string(pattern)});
+  return pieces;
+}
+
+std::string join_time(const std::vector<TimePiece>& pieces, const std::function<std::string(const TimePiece&)>& cell_of) {
+  std::string text;
+  for (const TimePiece& piece : pieces) {
+    text += piece.text;
+    if (!piece.name) continue;
+    std::string cell = start_of_interval(cell_of(piece));
+    // Only a day that another column completes.
+    if (&piece == pieces.data() && pieces.size() > 1 && pieces[1].name) {
+      const std::string next = cell_of(pieces[1]);
+      if (pieces[1].text != "." && is_whole_number(next.substr(0, 1))) cell = without_midnight(cell);
+    }
+    if (is_whole_number(cell) && cell.size() < piece.digits) text.append(piece.digits - cell.size(), '0');
+    text += cell;
+  }
+  if (text.size() > kTimeBytesMax) return text;
+  // The order of a day of six digits stays open.
+  if (const std::string day = text.substr(0, text.find(' ')); day.size() == 6 && is_whole_number(day))
+    text.insert(4, "/").insert(2, "/");
+  if (text.find(':') != std::string::npos || is_time_cell(text)) return text;
+  for (std::size_t space = text.find(' '); space != std::string::npos; space = text.find(' ', space + 1))
+    if (const auto time = with_colons(std::string_view(text).substr(space + 1), 0)) return text.substr(0, space + 1) + *time;
+  return text;
+}
+
+std::optional<int> zone_of_names(const std::vector<TimePiece>& pieces) {
+  for (const TimePiece& piece : pieces)
+    if (const std::optional<int> zone = zone_of_name(piece.name.value_or(""))) return zone;
+  return std::nullopt;
 }
 
 }  // namespace tideline::series

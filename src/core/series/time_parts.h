@@ -3,9 +3,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace tideline::series {
 
@@ -18,5 +20,22 @@ TimePart time_part_of_name(std::string_view name);
 std::optional<std::string> with_colons(std::string_view cell, std::size_t digits);
 // "2024-01-31 00:00:00" as "2024-01-31"; anything else is unchanged.
 std::string without_midnight(std::string_view cell);
+
+// Fixed text, and the column or key that follows it.
+struct TimePiece {
+  std::string text = {};
+  std::optional<std::string> name = {};
+  std::size_t digits = 0;  // a whole number gets leading zeros up to this length
+  std::size_t column = 0;  // of `name` in a CSV file
+};
+// Of a pattern such as "{Date} {Time:6} UTC"; empty for text without a name in braces.
+std::vector<TimePiece> parse_time_pattern(std::string_view pattern);
+// The pieces with their cells, in a spelling for parse_time_cell().
+std::string join_time(const std::vector<TimePiece>& pieces, const std::function<std::string(const TimePiece&)>& cell_of);
+// The zone that one of their names states.
+std::optional<int> zone_of_names(const std::vector<TimePiece>& pieces);
+
+// The end of a message about readings that share a day.
+inline constexpr std::string_view kJoinTimeAdvice = R"(add the time of day by its name, as in `time: "{Date} {Time}"`)";
 
 }  // namespace tideline::series

@@ -11,6 +11,7 @@
 #include "core/base/text.h"
 #include "core/series/cells.h"
 #include "core/series/number_clock.h"
+#include "core/series/time_parts.h"
 
 namespace tideline::series {
 namespace {
@@ -37,7 +38,41 @@ void TimeSurvey::refuse(std::string why, std::size_t line) {
   if (!refusal_) refusal_ = Place{std::move(why), line};
 }
 
+void TimeSurvey::Signs::add(const Reading& reading) {
+  if (count++ == 0) first = {printable(reading.written->text, 40), reading.line};
+}
+
+void TimeSurvey::check_choice() {
+  constexpr std::size_t kSignsMin = 4;
+  const auto is_usual = [&](const Signs& signs, std::size_t one_in) {
+    return signs.count >= kSignsMin && one_in * signs.count >= steps_;
+  };
+  if (is_usual(zone_changes_, 2) && zones_.size() > 3)
+    refuse(fmt::format("'{}' seems to be an interval, since its zone changes from row to row: put spaces around the dash",
+                       zone_changes_.first.text),
+           zone_changes_.first.line);
+  if (fits_clock_digits_ && clock_carries_.count > 0 && steps_ >= 2 * kSignsMin && format_->clock == ClockKind::kUnknown &&
+      format_->time_unit_ms == 0)
+    refuse(
+        fmt::format(
+            R"('{}' seems to be a time of day: add its day, as in `time: "{{Date}} {{Time:4}}"` (6 with seconds), or set `clock: uptime`)",
+            clock_carries_.first.text),
+        clock_carries_.first.line);
+  if (!format_->time.empty()) return;
+  if (!has_times_of_day_ && is_usual(shared_days_, 3))
+    refuse(fmt::format("several readings have only the day '{}': {}, set `sensor` if they are of several sensors, or give `time` "
+                       "the day's name to accept that",
+                       shared_days_.first.text, kJoinTimeAdvice),
+           shared_days_.first.line);
+  if (std::min(rises_, falls_) >= kSignsMin && 5 * std::min(rises_, falls_) >= steps_ && is_usual(undated_, 2))
+    refuse(fmt::format("times such as '{}' go up and down, as durations do: name the time with `time`, or set `time: none`, or "
+                       "`sensor` for several sensors",
+                       undated_.first.text),
+           undated_.first.line);
+}
+
 void TimeSurvey::count_step(double step) {
+  ++steps_;
   if (step != 0) ++(step > 0 ? rises_ : falls_);
 }
 
@@ -58,6 +93,12 @@ void TimeSurvey::add_number(Sensor& sensor, const Reading& reading) {
   const std::optional<double> before = std::exchange(sensor.number, number);
   if (!before) return;
   count_step(number - *before);
+  // As a number, the step from 1059 to 1100 is 40 longer than the one before.
+  fits_clock_digits_ = fits_clock_digits_ && number >= 0 && number <= 240'000 && std::fmod(number, 100) < 60;
+  const double length = std::abs(number - *before);
+  if (fits_clock_digits_ && length == std::exchange(sensor.step, length) + 40 && length > 40 && reading.written->unit_ms == 0)
+    clock_carries_.add(reading);
+  if (reading.written->has_other_columns && !format_of_number(number, format_->clock, 0).is_date) undated_.add(reading);
   if (format_->clock != ClockKind::kUnknown || !is_continuous(*before, number)) return;
   const double unit_ms = format_->time_unit_ms > 0 ? format_->time_unit_ms : reading.written->unit_ms;
   const NumberFormat suggested = format_of_number(number, ClockKind::kUnknown, unit_ms);
@@ -93,13 +134,23 @@ void TimeSurvey::add_cell(Sensor& sensor, const TimeCell& cell, const Reading& r
   }
   const std::optional<double> ms = orders_.choose(cell);
   if (!ms) return;
-  const std::optional<Moments> moments = moments_of(cell, *ms, format_->zone_minutes);
+  const std::optional<Moments> moments =
+      moments_of(cell, *ms, format_->zone_minutes ? format_->zone_minutes : reading.written->zone_minutes);
   if (!moments) return refuse(why_skipped(text), reading.line);
   const std::optional<double> before_ms = std::exchange(sensor.ms, moments->first_ms);
   // A run cannot span the hours of two years.
   const bool is_same_hour = sensor.run && moments->is_repeated() && std::abs(moments->first_ms - *before_ms) < kDayMs;
   if (sensor.run && !is_same_hour) runs_[*std::exchange(sensor.run, std::nullopt)].after_ms = moments->first_ms;
   if (before_ms) count_step(moments->first_ms - *before_ms);
+  const bool is_day = !cell.has_time_of_day || std::fmod(*ms + 60'000.0 * cell.zone_minutes, kDayMs) == 0;
+  has_times_of_day_ = has_times_of_day_ || !is_day;
+  if (is_day && before_ms == moments->first_ms && reading.written->has_other_columns && reading.fault == ReadingFault::kNone &&
+      !reading.shares_time && (!is_live_ || !cell.has_time_of_day))
+    shared_days_.add(reading);
+  if (previous && previous->zone_minutes != cell.zone_minutes) {
+    zone_changes_.add(reading);
+    zones_.insert(cell.zone_minutes);
+  }
   if (!moments->is_repeated()) return;
   if (!is_same_hour) {
     sensor.run = runs_.size();
@@ -154,6 +205,7 @@ std::optional<std::size_t> TimeSurvey::first_pass_of(const RepeatedRun& run) {
 }
 
 Status TimeSurvey::finish(std::string_view name) {
+  check_choice();
   for (const auto& entry : ambiguous_)
     if (entry && !orders_.choose(entry->first))
       refuse(orders_.why_ambiguous(entry->first, entry->second.text), entry->second.line);

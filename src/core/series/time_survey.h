@@ -4,6 +4,7 @@
 #include <array>
 #include <cstddef>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -43,6 +44,12 @@ class TimeSurvey {
     std::string text = {};
     std::size_t line = 0;
   };
+  // Readings that suggest a wrong or incomplete choice of the time.
+  struct Signs {
+    std::size_t count = 0;
+    Place first = {};
+    void add(const Reading& reading);
+  };
   // Readings in a row of one sensor within the repeated hour, and the times around them.
   struct RepeatedRun {
     Place first = {};
@@ -55,10 +62,13 @@ class TimeSurvey {
     std::optional<double> ms = {};
     std::optional<std::size_t> run = {};  // that is open
     std::optional<double> number = {};
+    double step = 0;  // to `number`
     bool is_uptime = false;
   };
   void add_number(Sensor& sensor, const Reading& reading);
   void add_cell(Sensor& sensor, const TimeCell& cell, const Reading& reading);
+  // Refuses times that no clock gives, whichever rule has chosen their columns.
+  void check_choice();
   void count_step(double step);
   void refuse(std::string why, std::size_t line);
   // How many readings of the run, oldest first, belong to the first pass.
@@ -70,6 +80,14 @@ class TimeSurvey {
   DateOrders orders_;
   std::size_t count_ = 0;
   std::unordered_map<std::size_t, Sensor> sensors_;  // by the hash of their names
+  Signs shared_days_;
+  Signs undated_;
+  Signs clock_carries_;
+  bool fits_clock_digits_ = true;  // every number could be HHMM or HHMMSS
+  Signs zone_changes_;
+  std::set<int> zones_;
+  bool has_times_of_day_ = false;
+  std::size_t steps_ = 0;
   std::size_t rises_ = 0;
   std::size_t falls_ = 0;
   // The first cell that was ambiguous between the two orders other than this one.

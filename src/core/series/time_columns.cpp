@@ -1,0 +1,367 @@
+#include "core/series/time_columns.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <functional>
+#include <tuple>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/characters.h"
+#include "core/base/text.h"
+#include "core/series/cells.h"
+#include "core/series/compact_dates.h"
+#include "core/series/number_clock.h"
+#include "core/series/time_cells.h"
+
+namespace tideline::series {
+namespace {
+
+bool have_same_cells(const std::vector<Cells>& data, std::size_t one, std::size_t other) {
+  return std::ranges::all_of(data,
+                             [&](const Cells& row) { return std::max(one, other) >= row.size() || row[one] == row[other]; });
+}
+
+// Whether the rows of data have different cells in it.
+bool varies(const std::vector<Cells>& data, std::size_t column) {
+  const std::string* first = nullptr;
+  for (const Cells& cells : data) {
+    if (column >= cells.size() || !(is_time_cell(cells[column]) || is_number_cell(cells[column]))) continue;
+    if (first != nullptr && *first != cells[column]) return true;
+    first = &cells[column];
+  }
+  return false;
+}
+
+// Whether both columns advance alike, as the start and the end of an interval do, or UTC and local time.
+bool keep_pace(const std::vector<Cells>& data, std::size_t one, std::size_t other) {
+  std::vector<std::pair<TimeCell, TimeCell>> rows;
+  for (const Cells& cells : data) {
+    if (std::max(one, other) >= cells.size()) continue;
+    const auto left = parse_time_cell(cells[one], DateOrder::kUnknown),
+               right = parse_time_cell(cells[other], DateOrder::kUnknown);
+    if (left && right) rows.emplace_back(*left, *right);
+  }
+  for (std::size_t order = 0; !rows.empty() && order < rows[0].first.ms.size(); ++order) {
+    const auto span = [&](const TimeCell& from, const TimeCell& to) {
+      return from.ms[order] && to.ms[order] ? *to.ms[order] - *from.ms[order] : 0;
+    };
+    const double left = span(rows.front().first, rows.back().first), right = span(rows.front().second, rows.back().second);
+    if (left != 0 && right / left >= 0.5 && right / left <= 2) return true;
+  }
+  return false;
+}
+
+// The digits with which the cell begins.
+std::optional<double> whole_number(const Cells& row, std::size_t column) {
+  std::uint64_t number = 0;
+  if (column >= row.size()) return std::nullopt;
+  const std::string& cell = row[column];
+  if (std::from_chars(cell.data(), cell.data() + cell.size(), number).ec != std::errc()) return std::nullopt;
+  return static_cast<double>(number);
+}
+
+// Whether its numbers or times of day go up and down, as those of a duration do.
+bool is_unordered(const std::vector<Cells>& data, std::size_t column) {
+  bool rises = false, falls = false;
+  std::optional<double> previous;
+  for (const Cells& row : data) {
+    if (column >= row.size()) continue;
+    const std::optional<TimeCell> time = parse_time_cell(row[column], DateOrder::kUnknown);
+    if (time && time->kind != TimeCell::Kind::kTimeOfDay) continue;
+    std::optional<double> value = time ? time->ms[0] : whole_number(row, column);
+    if (!value) continue;
+    if (const auto number = NumberReader(0, '.').read(row[column]); !time && number && is_number_cell(row[column]))
+      value = number->number;
+    // Midnight is no step back.
+    if (previous && (!time || std::abs(*value - *previous) < kDayMs / 2)) {
+      rises = rises || *value > *previous;
+      falls = falls || *value < *previous;
+    }
+    rises = rises || !time;
+    previous = value;
+  }
+  return rises && falls;
+}
+
+// Whether neighbouring rows have the same cell in it.
+bool repeats(const std::vector<Cells>& data, std::size_t column) {
+  return std::ranges::adjacent_find(data, [&](const Cells& one, const Cells& next) {
+           return column < std::min(one.size(), next.size()) && one[column] == next[column];
+         }) != data.end();
+}
+
+// Whether it has Unix times that tell apart the rows of one day.
+bool has_unix_times_of(const std::vector<Cells>& data, std::size_t column, std::size_t day) {
+  return std::ranges::adjacent_find(data, [&](const Cells& one, const Cells& next) {
+           const std::optional<double> number = whole_number(one, column);
+           if (!number || number == whole_number(next, column) || day >= std::min(one.size(), next.size()) ||
+               one[day] != next[day])
+             return false;
+           const double ms = *number * format_of_number(*number, ClockKind::kUnix, 0).unit_ms;
+           const std::optional<TimeCell> date = parse_time_cell(one[day] + " 12:00", DateOrder::kUnknown);
+           return date &&
+                  std::ranges::any_of(date->ms, [&](const auto& noon) { return noon && std::abs(*noon - ms) < 2 * kDayMs; });
+         }) != data.end();
+}
+
+// If the column has times of day without colons beside the column `day`: their digits with leading zeros, or 0 if none are added.
+std::optional<std::size_t> digits_of_times(const std::vector<Cells>& data, const CsvLayout& layout, std::size_t column,
+                                           std::size_t day) {
+  const std::string name = lower_case(layout.columns[column]);
+  const TimePart part = time_part_of_name(name);
+  // Without `fields`, the hour is one of them.
+  const bool is_hour = part == TimePart::kHour && !layout.fields.empty();
+  if (!is_hour && !(part == TimePart::kTimeOfDay && (name == "time" || !layout.fields.empty()))) return std::nullopt;
+  // In a table of days, such a column may be a duration.
+  const bool is_shared = repeats(data, day);
+  if (!is_shared && name != "time" && name != "hour" && name != "hr" && name != "hh") return std::nullopt;
+  std::size_t longest = 0;
+  for (const Cells& row : data)
+    if (column < row.size() && row[column].find_first_not_of("0123456789") == std::string::npos)
+      longest = std::max(longest, row[column].size());
+  const std::size_t digits = is_shared && longest > 2 ? longest + longest % 2 : 0;
+  const bool may_be_short = is_hour || digits > 0 || (is_shared && varies(data, day));
+  const auto fits = [&](const std::string& cell) { return with_colons(cell, digits) && (may_be_short || cell.size() > 2); };
+  const auto is_other_number = [&](const Cells& row) {
+    return column < row.size() && is_number_cell(row[column]) && !fits(row[column]);
+  };
+  if (!is_column_of(data, column, fits) || std::ranges::any_of(data, is_other_number)) return std::nullopt;
+  // Seconds since the start also fit for a while, but do not begin again with each day.
+  const auto runs_on = [&](const Cells& one, const Cells& next) {
+    return day < std::min(one.size(), next.size()) && one[day] != next[day] &&
+           (whole_number(one, column) < whole_number(next, column)) ==
+               (whole_number(data[0], column) < whole_number(data[1], column));
+  };
+  const auto is_padded = [&](const std::string& cell) { return cell.size() >= digits; };
+  if (!is_hour && !is_column_of(data, column, is_padded) && std::ranges::adjacent_find(data, runs_on) != data.end())
+    return std::nullopt;
+  return digits;
+}
+
+// The columns that may hold the time or a part of it.
+struct TimeColumns {
+  std::vector<std::size_t> free = {};        // all that have no other use
+  std::vector<std::size_t> candidates = {};  // with dates or times of day, or named like `time`
+  std::vector<std::size_t> days = {};
+  std::vector<std::size_t> times_of_day = {};  // with colons
+};
+
+bool has_colon(const std::string& cell) { return cell.find(':') != std::string::npos; }
+
+TimeColumns find_time_columns(const std::vector<Cells>& data, const CsvLayout& layout) {
+  TimeColumns found;
+  std::vector<std::size_t> compact;
+  for (std::size_t column = 0; column < layout.columns.size(); ++column) {
+    if (std::ranges::count(layout.fields, column) + std::ranges::count(layout.labels, column) > 0 || layout.sensor == column)
+      continue;
+    found.free.push_back(column);
+    const bool is_named = is_time_name(layout.columns[column]), is_dated = is_column_of(data, column, is_time_cell);
+    // Without `fields`, any other column of numbers is one of them.
+    const bool is_compact = (is_named || !layout.fields.empty()) && is_column_of(data, column, is_compact_date);
+    if (is_dated || is_named) found.candidates.push_back(column);
+    if (is_compact && varies(data, column)) compact.push_back(column);
+    // Spreadsheets and data frames write a day as its midnight.
+    const auto has_time = [&](const Cells& row) { return column < row.size() && has_colon(without_midnight(row[column])); };
+    const bool has_midnights = is_dated && repeats(data, column) && std::ranges::none_of(data, has_time);
+    const auto is_short_day = [](const std::string& cell) {
+      return cell.size() == 6 && is_time_cell(std::string(cell).insert(4, "/").insert(2, "/"));
+    };
+    const bool is_short = lower_case(layout.columns[column]) == "date" && is_column_of(data, column, is_short_day);
+    if ((is_dated || is_compact || is_short) && (has_midnights || !is_column_of(data, column, has_colon)) &&
+        !is_column_of(data, column, is_unix_time_cell))
+      found.days.push_back(column);
+    else if (is_dated && is_column_of(data, column, [](const std::string& cell) { return cell.find(':') <= 2; }))
+      found.times_of_day.push_back(column);
+  }
+  // A serial number may spell dates, so they come last.
+  if (found.candidates.empty() && !compact.empty()) found.candidates = {compact[0]};
+  return found;
+}
+
+void append_to_time(const char* text, std::size_t column, CsvLayout& layout) {
+  layout.time_pieces.push_back({.text = text, .name = layout.columns[column], .column = column});
+}
+
+// Adds a column of AM and PM that follows the time.
+void add_half_day(const std::vector<Cells>& data, const TimeColumns& found, CsvLayout& layout) {
+  const std::size_t next = (layout.time_pieces.empty() ? *layout.time : layout.time_pieces.back().column) + 1;
+  const auto completes = [&](const Cells& row) {
+    if (next >= row.size() || (lower_case(row[next]) != "am" && lower_case(row[next]) != "pm")) return false;
+    return is_time_cell(time_of_row(row, layout) + " " + row[next]);
+  };
+  if (std::ranges::count(found.free, next) == 0 || std::ranges::none_of(data, completes)) return;
+  if (layout.time_pieces.empty()) append_to_time("", *layout.time, layout);
+  append_to_time(" ", next, layout);
+}
+
+// Where the time is only a day or a time of day, adds the column with the rest.
+void complete_time(const std::vector<Cells>& data, const ReadingFormat& format, const TimeColumns& found, CsvLayout& layout) {
+  // Of `columns`, one that is named as a time, and then the nearest. A day usually stands before its time.
+  const auto partner = [&](std::size_t of, std::vector<std::size_t> columns, double side) -> std::optional<std::size_t> {
+    // "10.10.10" is also a date.
+    std::erase(columns, of);
+    if (columns.empty()) return std::nullopt;
+    return std::ranges::min(columns, {}, [&](std::size_t column) {
+      return std::tuple(zone_of_name(layout.columns[column]) != zone_of_name(layout.columns[of]),
+                        is_time_name(layout.columns[of]) && !is_time_name(layout.columns[column]),
+                        std::abs(static_cast<double>(column) - static_cast<double>(of) - side));
+    });
+  };
+  const auto day_for = [&](std::size_t time) {
+    const bool is_stated = !format.time.empty() && layout.time != time && std::ranges::count(found.days, *layout.time) > 0;
+    return is_stated ? layout.time : partner(time, found.days, -0.5);
+  };
+  const auto pair_with = [&](std::size_t time) {
+    const auto day = day_for(time);
+    if (!day || (layout.time != time && std::ranges::count(found.days, *layout.time) == 0)) return false;
+    append_to_time("", *day, layout);
+    append_to_time(" ", time, layout);
+    layout.time = time;
+    return true;
+  };
+  const auto time_of_day =
+      std::ranges::count(found.times_of_day, *layout.time) > 0 ? layout.time : partner(*layout.time, found.times_of_day, 0.5);
+  if (time_of_day && pair_with(*time_of_day)) return;
+  if (format.time.empty() && !layout.fields.empty() && std::ranges::count(found.days, *layout.time) > 0)
+    for (const std::size_t column : found.free)
+      if (is_column_of(data, column, is_unix_time_cell) && has_unix_times_of(data, column, *layout.time)) {
+        layout.time = column;
+        return;
+      }
+  if (format.clock != ClockKind::kUnknown || format.time_unit_ms > 0) return;
+  for (const std::size_t column : found.free) {
+    const auto day = day_for(column);
+    const auto digits = !day ? std::nullopt : digits_of_times(data, layout, column, *day);
+    if (!digits || !pair_with(column)) continue;
+    layout.time_pieces.back().digits = *digits;
+    if (*digits > 0 || time_part_of_name(layout.columns[column]) != TimePart::kHour) return;
+    // They follow the hour directly. In an hourly table, `min` is a minimum.
+    for (const TimePart part : {TimePart::kMinute, TimePart::kSecond}) {
+      const std::size_t next = layout.time_pieces.back().column + 1;
+      const auto fits = [&](const std::string& cell) {
+        return is_time_cell(part == TimePart::kMinute ? "0:" + cell + ":0" : "0:0:" + cell);
+      };
+      if (std::ranges::count(found.free, next) == 0 || time_part_of_name(layout.columns[next]) != part ||
+          !is_column_of(data, next, fits))
+        break;
+      if (lower_case(layout.columns[next]) == "min" && data.size() > 1 && !repeats(data, column)) break;
+      append_to_time(":", next, layout);
+    }
+    return;
+  }
+}
+
+enum class KeyKind : std::uint8_t { kOther, kDay, kTimeOfDay, kFull };
+
+KeyKind kind_of_key(const KeyText& key) {
+  if (const auto cell = parse_time_cell(key.text, DateOrder::kUnknown))
+    return cell->kind == TimeCell::Kind::kTimeOfDay ? KeyKind::kTimeOfDay
+           : cell->has_time_of_day                  ? KeyKind::kFull
+                                                    : KeyKind::kDay;
+  if (is_unix_time_cell(key.text)) return KeyKind::kFull;
+  return lower_case(key.name) == "date" && is_compact_date(key.text) ? KeyKind::kDay : KeyKind::kOther;
+}
+
+// The day with the keys that give its time of day; empty if there are none.
+std::vector<TimePiece> complete_day(const KeyText& day, const std::vector<KeyText>& keys, const ReadingFormat& format) {
+  const auto key_of = [&](TimePart part) {
+    return std::ranges::find_if(keys, [&](const KeyText& key) {
+      const bool fits =
+          part != TimePart::kTimeOfDay || kind_of_key(key) == KeyKind::kTimeOfDay || (key.is_string && with_colons(key.text, 0));
+      // In an hourly message, `min` is a minimum.
+      return &key != &day && time_part_of_name(key.name) == part && fits && lower_case(key.name) != "min";
+    });
+  };
+  std::vector<TimePiece> pieces{{.name = day.name}};
+  if (const auto time = key_of(TimePart::kTimeOfDay); time != keys.end()) return {pieces[0], {.text = " ", .name = time->name}};
+  // Without `fields`, the hour is one of them.
+  for (const TimePart part : {TimePart::kHour, TimePart::kMinute, TimePart::kSecond}) {
+    const auto key = key_of(part);
+    if (key == keys.end() || format.fields.empty()) break;
+    if (part == TimePart::kHour && !with_colons(key->text, 0) && !is_time_cell(key->text)) break;
+    pieces.push_back({.text = part == TimePart::kHour ? " " : ":", .name = key->name});
+  }
+  if (pieces.size() == 1) pieces.clear();
+  return pieces;
+}
+
+}  // namespace
+
+Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout) {
+  const TimeColumns found = find_time_columns(data, layout);
+  const std::vector<std::size_t>& days = found.days;
+  std::vector<std::size_t> candidates = found.candidates;
+  // Dates in one column, and times of day in another.
+  const bool has_pair = !days.empty() && !found.times_of_day.empty();
+  const std::size_t wanted = format.fields.empty() ? format.width : format.fields.size();
+  if (!layout.time) {
+    const auto prefer = [&](const auto& is_better) {
+      if (std::ranges::any_of(candidates, is_better)) std::erase_if(candidates, std::not_fn(is_better));
+    };
+    const auto is_named = [&](std::size_t column) { return is_time_name(layout.columns[column]); };
+    if (has_pair) std::erase(candidates, days[0]);
+    // The range of a query, or the date of an export, is the same in every row.
+    prefer([&](std::size_t column) { return varies(data, column); });
+    // A day that several rows share says less than their full times.
+    const auto is_shared_day = [&](std::size_t column) { return std::ranges::count(days, column) > 0 && repeats(data, column); };
+    const auto is_full_time = [&](std::size_t column) {
+      return (is_column_of(data, column, has_colon) && !is_shared_day(column)) || is_column_of(data, column, is_unix_time_cell);
+    };
+    if (std::ranges::any_of(candidates, is_full_time)) std::erase_if(candidates, is_shared_day);
+    // Beside full times, a column `time` may be a duration. A command's first row cannot show that it is none.
+    const auto is_duration = [&](std::size_t column) {
+      if (is_column_of(data, column, is_unix_time_cell)) return false;
+      if (std::ranges::count(found.times_of_day, column) > 0) return !has_pair && is_unordered(data, column);
+      return !is_column_of(data, column, is_time_cell) && is_unordered(data, column);
+    };
+    const auto is_named_date = [&](std::size_t column) {
+      return is_named(column) && is_full_time(column) && std::ranges::count(found.times_of_day, column) == 0;
+    };
+    if (data.size() == 1 && !has_pair) prefer(is_named_date);
+    if (std::ranges::any_of(candidates, [&](std::size_t column) { return is_full_time(column) && !is_duration(column); }))
+      std::erase_if(candidates, is_duration);
+    prefer(is_named);
+    const auto other = std::ranges::find_if(candidates, [&](std::size_t column) {
+      return !have_same_cells(data, candidates[0], column) && !keep_pace(data, candidates[0], column);
+    });
+    // A caller that expects no fields only asks for their names.
+    if (other != candidates.end() && !is_named(candidates[0]) && wanted > 0)
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("the columns '{0}' and '{1}' both have times: set `time: {0}` or `time: {1}`",
+                               printable(layout.columns[candidates[0]], 40), printable(layout.columns[*other], 40))};
+    if (!candidates.empty())
+      layout.time = candidates[0];
+    else if (!layout.has_header && std::ranges::count(found.free, 0U) > 0 && layout.columns.size() == wanted + 1 &&
+             is_column_of(data, 0, is_unix_time_cell))
+      layout.time = 0;
+  }
+  if (!layout.time) return {};
+  complete_time(data, format, found, layout);
+  add_half_day(data, found, layout);
+  return {};
+}
+
+std::vector<TimePiece> find_time_keys(const std::vector<KeyText>& keys, const ReadingFormat& format) {
+  // The last key wins, so "time" over "date", unless only an earlier one has a full time.
+  const KeyText* chosen = nullptr;
+  for (const KeyText& key : keys) {
+    if (format.time.empty() ? !is_time_name(key.name) : key.name != format.time) continue;
+    if (chosen == nullptr || kind_of_key(key) == KeyKind::kFull || kind_of_key(*chosen) != KeyKind::kFull) chosen = &key;
+  }
+  if (chosen == nullptr) return format.time.empty() ? std::vector<TimePiece>() : std::vector<TimePiece>{{.name = format.time}};
+  // Only a key `date` writes a day as its midnight: any other passes midnight once a day.
+  const auto is_day = [](const KeyText& key) {
+    return kind_of_key({key.name, lower_case(key.name) == "date" ? without_midnight(key.text) : key.text}) == KeyKind::kDay;
+  };
+  const auto day = keys.size() > 1 ? std::ranges::find_if(keys, is_day) : keys.end();
+  if (day != keys.end()) {
+    std::vector<TimePiece> pieces = complete_day(*day, keys, format);
+    if (std::ranges::count(pieces, std::optional(chosen->name), &TimePiece::name) > 0) return pieces;
+  }
+  return {{.name = chosen->name}};
+}
+
+}  // namespace tideline::series
