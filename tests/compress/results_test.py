@@ -119,7 +119,7 @@ class Results(unittest.TestCase):
     def test_an_offset_hides_no_error(self):
         net = Net()
         matrix = weights(WIDTH, 4, random=np.random.default_rng(2))
-        net("Gemm", "x", matrix, 1013 * (1 - matrix.sum(0)), name="y")
+        net("Gemm", "x", matrix, np.array([12, 65, 1013, 5000]) - 1013 * matrix.sum(0), name="y")
         self.save(net, ["y"], INPUTS + 1013)
         report = self.report("--method int8 --set float-layers=0")
         before, after = self.both()
@@ -127,7 +127,7 @@ class Results(unittest.TestCase):
         self.assertFalse(report["usable"])
         note, = (note for note in report["notes"] if "standard deviation" in note)
         told = float(note.split(" % ")[0].split()[-1]) / 100
-        self.assertAlmostEqual(told, np.sqrt(np.mean((after - before) ** 2)) / before.std(), delta=0.002)
+        self.assertAlmostEqual(told, max(np.sqrt(np.mean((after - before) ** 2, 0)) / before.std(0)), delta=0.002)
 
     def test_a_classifier_with_named_classes_and_a_zip_map_is_judged_by_its_classes(self):
         net, names = Net(), [f"class {letter}" for letter in "abcdefgh"]

@@ -129,6 +129,7 @@ OTHERS = {
                                     {"variable": table(4)})),
     "heads": model(HEADS, {"colour": table(3), "kind": table(5)}, v=floats(4, 3), w=floats(4, 5)),
     "regression": model([node("LinearRegressor", "X", "y", coefficients=floats(12).tolist(), targets=3)], {"y": table(3)}),
+    "pressures": model([node("Add", "X level", "y")], {"y": table(4)}, level=floats(4) + 1013),
     "embedding": model([node("MatMul", "X w", "embedding")], {"embedding": table(24)}, w=floats(4, 24)),
 }
 

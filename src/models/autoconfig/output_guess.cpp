@@ -196,6 +196,11 @@ OutputGuess classes_of(const std::vector<Numbers>& outputs, std::size_t at, std:
   if (maker.ends_with("Regressor") || (clues.facts.producer == "skl2onnx" && clues.labels.empty() && !has_probabilities))
     return raw_outputs(kNumericModel, "the model is no classifier: name their numbers under `values`");
   const bool is_declared = clues.is_ultralytics() || (!clues.hub.type.empty() && clues.hub_doubt.empty());
+  // No training drives a logit so far.
+  constexpr float kLogitMax = 200;
+  const bool is_named = has_labels || is_declared || (declared != nullptr && declared->is_named({"logit", "class", "score"}));
+  if (!is_named && !clues.picture && std::ranges::any_of(output.values, [](float value) { return value > kLogitMax; }))
+    return raw_outputs(kNumericModel, "the numbers are too large for logits: name them under `values`");
   OutputGuess made{.what = fmt::format("a classifier of {}", counted(classes)), .classes = classes};
   // Logits do not show whether one class excludes the others; those of ImageNet do.
   made.is_sure = are_scores ? adds_up || is_activated : is_declared || !classifier_labels(classes).labels.empty();

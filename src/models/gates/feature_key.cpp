@@ -16,8 +16,8 @@ namespace tideline {
 namespace {
 
 constexpr std::size_t kBuckets = kFeatureKeyBits;
-// Masks and marks of missing values, such as -1e9 or -999, are at least this large, and this many times as large as the rest.
-constexpr double kMaskMin = 999;
+// Masks and marks of missing values, such as -1e9 or -99, are at least this large, and this many times as large as the rest.
+constexpr double kMaskMin = 99;
 constexpr double kMaskRatioMin = 16;
 
 template <class Element, class Use>

@@ -71,7 +71,7 @@ TEST(FeatureKey, NothingAndNoNumbersHaveKeysToo) {
 TEST(FeatureKey, AMaskedNumberDoesNotMakeFeaturesAlike) {
   for (const float mask : {std::nanf(""), -std::numeric_limits<float>::infinity()})
     EXPECT_GT(distance(key_of({mask, 1, 5}), key_of({5, mask, 1})), 64u) << mask;
-  for (const float mask : {std::numeric_limits<float>::lowest(), -1e9F, -1e4F, -999.0F})
+  for (const float mask : {std::numeric_limits<float>::lowest(), -1e9F, -1e4F, -999.0F, -100.0F})
     EXPECT_GT(distance(key_of({mask, 1, 5}), key_of({mask, 5, 1})), 64u) << mask;
   EXPECT_LT(distance(key_of({9000, 1000, 4000}), key_of({9001, 1000, 4000})), 64u);
 }

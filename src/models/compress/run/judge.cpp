@@ -1,6 +1,7 @@
 #include "models/compress/run/judge.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <limits>
 
@@ -40,24 +41,60 @@ Result<bool> has_label(const Tensor& output, std::int32_t label) {
   return std::ranges::max_element(scores, {}, rank) - scores.begin() == label && std::isfinite(scores[label]);
 }
 
-// The RMS of the part's numbers over their standard deviation; 0 if they do not vary.
-double level_over_deviation(const ResultPart& part, const std::vector<std::vector<Tensor>>& results) {
+// How far one quantity varies, and how far its approximation is off.
+struct Spread {
+  double count = 0, mean = 0, squares = 0, errors = 0;
+
   // Welford's update.
-  double count = 0, mean = 0, squares = 0;
-  const auto add = [&](double value) {
-    if (!std::isfinite(value)) return;
+  void add(double value, double approximation) {
+    if (!std::isfinite(value) || !std::isfinite(approximation)) return;
     const double step = value - mean;
     mean += step / ++count;
     squares += step * (value - mean);
-  };
-  for (const std::vector<Tensor>& result : results) {
-    const TensorView tensor = view(result[part.tensor]);
-    if (part.value)
-      add(value_in(*part.value, {&tensor, 1}));
-    else if (const auto numbers = train::to_float32(tensor))
-      std::ranges::for_each(floats_of(*numbers), add);
+    errors += (approximation - value) * (approximation - value);
   }
-  return squares > 0 ? std::sqrt(1 + mean * mean * count / squares) : 0;
+  double loss() const { return squares > 0 ? std::sqrt(errors / squares) : 0; }
+  // A quantity that hardly varies at all is a constant.
+  bool has_offset() const {
+    const double deviation = count > 1 ? std::sqrt(squares / count) : 0;
+    return std::abs(mean) > 3 * deviation && deviation > 1e-5 * std::abs(mean);
+  }
+};
+
+// The RMS error over the standard deviation: of all the part's numbers, or of the worst quantity with an offset of its own, such
+// as a pressure beside a temperature. Any short axis may be that of the quantities.
+double deviation_loss_of(const ResultPart& part, const std::vector<std::vector<Tensor>>& reference,
+                         const std::vector<std::vector<Tensor>>& results) {
+  constexpr std::size_t kQuantitiesMax = 128;
+  constexpr double kValuesMin = 8;
+  Spread all;
+  std::vector<std::array<Spread, kQuantitiesMax>> by_axis;
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    const TensorView wanted = view(reference[i][part.tensor]), found = view(results[i][part.tensor]);
+    if (part.value) {
+      all.add(value_in(*part.value, {&wanted, 1}), value_in(*part.value, {&found, 1}));
+      continue;
+    }
+    const auto left = train::to_float32(wanted), right = train::to_float32(found);
+    const auto& shape = wanted.spec->shape;
+    if (!left || !right || shape != found.spec->shape) continue;
+    by_axis.resize(std::max(by_axis.size(), shape.size()));
+    const std::span<const float> values = floats_of(*left), approximations = floats_of(*right);
+    for (std::size_t at = 0; at < values.size(); ++at) {
+      all.add(values[at], approximations[at]);
+      std::size_t rest = at;
+      for (std::size_t axis = shape.size(); axis-- > 0;) {
+        const auto length = static_cast<std::size_t>(shape[axis]);
+        if (length > 1 && length <= kQuantitiesMax) by_axis[axis][rest % length].add(values[at], approximations[at]);
+        rest /= length;
+      }
+    }
+  }
+  double worst = all.loss();
+  for (const auto& quantities : by_axis)
+    for (const Spread& one : quantities)
+      if (one.count >= kValuesMin && one.has_offset()) worst = std::max(worst, one.loss());
+  return worst;
 }
 
 Measure measure_of(ResultType type) {
@@ -190,8 +227,7 @@ Result<Verdict> Judge::judge(const onnx::ModelProto& model, const std::optional<
     for (const ResultPart& part : loaded_->result_parts) {
       const EstimatedShare agreement = agreement_of(part, results).estimate();
       verdict.parts.push_back({part.name, measure_of(part.type), agreement.value, 1 - agreement.high, 1 - agreement.low});
-      if (part.type == ResultType::kValues)
-        verdict.parts.back().deviation_loss = (1 - agreement.value) * level_over_deviation(part, reference_);
+      if (part.type == ResultType::kValues) verdict.parts.back().deviation_loss = deviation_loss_of(part, reference_, results);
     }
   }
   std::ranges::stable_sort(verdict.parts, {}, &PartVerdict::accuracy);
