@@ -64,8 +64,7 @@ void Delivery::end_drain() {
   begin_drain();
   {
     std::unique_lock lock(mutex_);
-    const auto deadline = [this] { return std::min(drain_began_ + settings_.drain, last_progress_ + settings_.drain_idle); };
-    while (!has_ended_ && std::chrono::steady_clock::now() < deadline()) ended_.wait_until(lock, deadline());
+    while (!has_ended_ && std::chrono::steady_clock::now() < drain_deadline()) ended_.wait_until(lock, drain_deadline());
   }
   stopped_.cancel();
 }
@@ -93,11 +92,7 @@ void Delivery::run() {
     });
     if (!has_returned)
       guarded("delivering events", [&] { health_.set_send_error("an internal error interrupted delivery; see the log"); });
-    if (!outcome.needs_retry()) continue;
-    if (is_draining) break;
-    wait_before_retry(outcome);
-    // Shutdown cuts our own back-off short for one last attempt, but not a delay that the destination asked for.
-    if (draining_.cancelled() && outcome.retry_after.count() > 0) break;
+    if (outcome.needs_retry() && !wait_before_retry(outcome, is_draining)) break;
   }
   {
     const std::lock_guard lock(mutex_);
@@ -108,7 +103,23 @@ void Delivery::run() {
   if (!is_fenced()) guarded("closing a sink", [this] { sink_->close(settings_.grace); });
 }
 
-void Delivery::wait_before_retry(const Reply& failure) { draining_.wait_for(std::max(backoff_.next(), failure.retry_after)); }
+SteadyTime Delivery::drain_deadline() const {
+  return std::min(drain_began_ + settings_.drain, last_progress_ + settings_.drain_idle);
+}
+
+bool Delivery::wait_before_retry(const Reply& failure, bool was_draining) {
+  const bool is_asked = failure.retry_after.count() > 0;
+  const auto delay = std::max(backoff_.next(), failure.retry_after);
+  const SteadyTime due = std::chrono::steady_clock::now() + delay;
+  // Shutdown cuts our own back-off short for one last attempt, but not a delay that the destination asked for.
+  if (!was_draining && (!draining_.wait_for(delay) || !is_asked)) return true;
+  {
+    const std::lock_guard lock(mutex_);
+    // A destination that has accepted nothing since then is down, and does not hold up the exit.
+    if (due >= drain_deadline() || (!is_asked && last_progress_ == drain_began_)) return false;
+  }
+  return !stopped_.wait_for(std::chrono::ceil<std::chrono::milliseconds>(due - std::chrono::steady_clock::now()));
+}
 
 Reply Delivery::step() {
   if (const Status ready = sink_->maintain(stopped_); !ready) return Reply::retry(ready.error().message);

@@ -60,7 +60,10 @@ class Delivery {
   Reply attempt(const EventQueue::Entries& entries);
   bool is_hopeless(EventQueue::Entry& entry, const Reply& reply);
   bool probe(const EventQueue::Entries& entries);
-  void wait_before_retry(const Reply& failure);
+  // REQUIRES: mutex_ is held.
+  SteadyTime drain_deadline() const;
+  // False: shutdown leaves no time for it. `was_draining`: before the attempt.
+  bool wait_before_retry(const Reply& failure, bool was_draining);
 
   const DeliverySettings settings_;
   SinkHealth& health_;

@@ -29,10 +29,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"])).decode()
         refused = dict(line.split() for line in open(folder + "/refuse")) if os.path.exists(folder + "/refuse") else {}
+        is_throttled = self.path == "/once" and not os.path.exists(folder + "/heads")
+        if is_throttled: refused[body] = 429
         if body not in refused:
             with open(folder + "/got", "a") as got: got.write(body + "\n")
         with open(folder + "/heads", "a") as heads: heads.write(self.path + "\n" + str(self.headers))
         self.send_response(int(refused.get(body, 200)))
+        if is_throttled: self.send_header("Retry-After", "1")
         if self.path == "/later": self.send_header("Retry-After", "120")
         if self.path == "/quota": self.send_header("RateLimit", '"day";r=9;t=800, "minute"; r=0; t=40')
         self.close_connection = self.path == "/short"
@@ -111,6 +114,12 @@ TEST_F(PostTest, NothingIsLostWhileTheServerIsAway) {
   EXPECT_THAT(slurp("heads"), HasSubstr("/door/cam1"));
   EXPECT_THAT(slurp("heads"), Not(HasSubstr("/other")));
   EXPECT_THAT(slurp("heads"), HasSubstr("Content-Type: application/json"));
+}
+
+TEST_F(PostTest, TheEndOfARunWaitsForADelayThatTheServerAsksFor) {
+  start_server();
+  publish(*open({sink("/once")}), 0, 5);
+  EXPECT_EQ(got(), all(5));
 }
 
 TEST_F(PostTest, RepliesAreClassified) {
