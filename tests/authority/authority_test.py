@@ -343,13 +343,18 @@ class Commands(Site):
     def test_an_issuer_keeps_its_revocations_if_a_backup_is_restored_while_it_runs(self):
         self.token("gone", "caller")
         self.token("other", "caller")
-        self.serve()
+        issuer = self.serve()
         shutil.copytree(self.folder / "ca", self.folder / "backup")
         self.join("gone")
         self.tideline("trust revoke ca gone")
+        (self.folder / "ca/revoked.pem").unlink()
         self.join("other")
-        shutil.copytree(self.folder / "backup", self.folder / "ca", dirs_exist_ok=True)
-        self.assertIn("was revoked", self.join("gone", "gone-again", DENIED))
+        for is_restarted in (False, True):
+            shutil.copytree(self.folder / "backup", self.folder / "ca", dirs_exist_ok=True)
+            if is_restarted:
+                issuer.stop(signal.SIGTERM)
+                self.serve()
+            self.assertIn("was revoked", self.join("gone", "gone-again", DENIED))
 
     def test_the_issuer_replaces_its_revoked_certificate_and_is_not_revoked_by_name(self):
         self.serve().stop(signal.SIGTERM)

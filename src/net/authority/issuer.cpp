@@ -64,6 +64,8 @@ void Issuer::run(const CancelToken& stop) {
     for (const auto& client : kind)
       if (const auto open = client.lock()) open->shutdown();
   pool_.finish();
+  // A backup may have been restored since the last request.
+  (void)revocations_after(0);
 }
 
 void Issuer::admit(std::unique_ptr<Connection> accepted) {
@@ -123,6 +125,8 @@ Result<std::string> Issuer::certificate_for(const Request& request, const Connec
 
 Result<std::string> Issuer::revocations_after(std::int64_t number) {
   const std::lock_guard lock(list_mutex_);
+  if (const auto stored = authority_.revocation_list_pem(); !stored && stored.error().code == ErrorCode::kNotFound)
+    TIDELINE_CHECK_OK(authority_.publish_revocations());
   TIDELINE_TRY(std::string pem, authority_.revocation_list_pem());
   if (pem != list_pem_ && !list_pem_.empty()) {
     TIDELINE_TRY(const bool is_restored, has_lost_entries(pem, list_pem_));
