@@ -48,11 +48,11 @@ void visit_share(Codec& codec, Ref<Codec, Share> share, bool calls) {
   codec.number(share.link_bytes_per_s);
   codec.number(share.link_total_bytes_per_s);
   codec.require(share.compute_ppm <= limits::kShareMax && share.burst_ms <= limits::kShareBurstMsMax, "has too large a share");
-  codec.require(share.compute_ppm > 0 || share.link_bytes_per_s > 0, "says that it has a share, and has none");
+  codec.require(share.compute_ppm > 0 || share.link_bytes_per_s > 0, "has an empty share");
   codec.require(share.link_bytes_per_s == 0 ? share.link_total_bytes_per_s == 0
                                             : calls && share.link_bytes_per_s <= share.link_total_bytes_per_s,
                 "has a share of no link, or more than there is");
-  codec.require(share.link_total_bytes_per_s <= limits::kShareLinkBytesMax, "has a link of no real speed");
+  codec.require(share.link_total_bytes_per_s <= limits::kShareLinkBytesMax, "has a link speed out of range");
 }
 
 // Any bits that are a number within the ends.
@@ -122,7 +122,7 @@ void visit_cache_words(Codec& codec, Ref<Codec, std::vector<CacheWord>> words) {
     c.number(word.cache);
     c.number(flagged);
     const auto what = static_cast<std::uint8_t>(flagged & ~(kAgeFollows | kIsShared));
-    c.require(word.cache < limits::kExitsMax && what >= 1 && what <= 3, "has an unknown word of a cache");
+    c.require(word.cache < limits::kExitsMax && what >= 1 && what <= 3, "has an unknown cache status");
     if constexpr (Codec::kReading) word.what = static_cast<CacheWord::What>(what);
     if constexpr (Codec::kReading) word.is_shared = (flagged & kIsShared) != 0;
     if ((flagged & kAgeFollows) == 0) return c.require(!word.is_shared, "has a shared hit without an age");
@@ -143,7 +143,7 @@ void visit_spec(Codec& codec, Ref<Codec, TensorSpec> spec) {
   if constexpr (Codec::kReading) spec.shape.resize(rank <= limits::kTensorRankMax ? rank : 0);
   for (auto& dimension : spec.shape) {
     codec.number(dimension);
-    codec.require(dimension >= kUnknownDim || (dimension == kUnknownRank && rank == 1), "has a dimension that is none");
+    codec.require(dimension >= kUnknownDim || (dimension == kUnknownRank && rank == 1), "has an invalid dimension");
   }
 }
 
@@ -168,14 +168,14 @@ void visit_ask(Codec& codec, Ref<Codec, StageAsk> ask, std::size_t tensors) {
   visit_spec<Codec>(codec, ask.present);
   codec.number(ask.endings);
   codec.require(ask.endings <= limits::kExitsMax && (is_answer ? ask.present == TensorSpec{} : ask.endings == 0),
-                "asks for an answer and goes on with it");
+                "requests a final result and processes it further");
   codec.list(ask.branches, limits::kNodeNextPerCallerMax, [&](Codec& c, auto& branch) {
     c.name(branch.node);
     c.message(branch.address, limits::kWireMessageBytesMax);
     c.number(branch.stage);
     c.require(branch.stage < limits::kPlanStagesMax, "asks for a stage that no plan has");
     c.blob(branch.program);
-    c.require(branch.program.empty() || ask.what == StageAsk::What::kRun, "brings stages to a node that runs none of them");
+    c.require(branch.program.empty() || ask.what == StageAsk::What::kRun, "sends stages to a node that runs none");
     c.list(branch.sends, limits::kFrameTensorsMax, [&](Codec& each, auto& position) {
       each.number(position);
       each.require(position < tensors, "sends a tensor that is not there");
@@ -186,14 +186,14 @@ void visit_ask(Codec& codec, Ref<Codec, StageAsk> ask, std::size_t tensors) {
       each.require(bytes && *bytes > 0 && *bytes <= limits::kFramePayloadBytesMax, "awaits a tensor without a size");
     });
     c.require(!branch.address.empty() && !branch.sends.empty() && branch.answers.empty() == is_answer,
-              "asks a node for nothing, or with nothing");
+              "has a branch without inputs or outputs");
   });
-  codec.require(is_answer ? ask.branches.size() == 1 : !ask.branches.empty(), "asks nobody, or several for one answer");
+  codec.require(is_answer ? ask.branches.size() == 1 : !ask.branches.empty(), "has a wrong number of branches");
   if (ask.present == TensorSpec{}) return;
   const auto bytes = byte_size(ask.present.dtype, ask.present.shape);
   codec.require(
       !ask.present.name.empty() && ask.present.dtype == DType::kFloat32 && bytes && *bytes == sizeof(float) * ask.branches.size(),
-      "counts others than it asks");
+      "has counts that do not match its branches");
 }
 
 template <class Codec>
@@ -227,7 +227,7 @@ void visit_gate(Codec& codec, Ref<Codec, StageGate> gate) {
   });
   visit_optional_hash<Codec>(codec, gate.finish);
   visit_names<Codec>(codec, gate.outputs);
-  codec.require(gate.finish.has_value() == !gate.outputs.empty(), "has a gate that makes nothing of its scores");
+  codec.require(gate.finish.has_value() == !gate.outputs.empty(), "has a gate whose outputs do not match its final segment");
 }
 
 template <class Codec>
@@ -265,34 +265,34 @@ void visit(Codec& codec, Ref<Codec, InstallProgram> message) {
       stage.keeps_answer = (flags & 8) != 0;
       stage.hears_caches = (flags & 64) != 0;
     }
-    c.require(!stage.keeps_answer || (!stage.calls && !stage.outputs.empty()), "keeps an answer that is none");
+    c.require(!stage.keeps_answer || (!stage.calls && !stage.outputs.empty()), "stores the result of a stage that has none");
     c.require(!stage.outputs.empty() || !stage.calls, "has a stage that calls without tensors");
-    c.require(!stage.hears_caches || stage.calls, "hears of caches where nobody is called");
+    c.require(!stage.hears_caches || stage.calls, "expects a cache status without calling a node");
     c.number(stage.next);
     c.name(stage.next_node, true);
     c.message(stage.next_address, limits::kWireMessageBytesMax);
     c.require(stage.calls == !stage.next_node.empty() && stage.calls == !stage.next_address.empty(),
               "names a next node where none is called, or none where one is");
     c.require(stage.calls ? stage.next > stage.id && stage.next < limits::kPlanStagesMax : stage.next == 0,
-              "calls a stage that has been passed already");
+              "calls an earlier stage");
     if ((flags & 2) != 0) {
       visit_hop_codec<Codec>(c, stage.codec_in);
       visit_hop_codec<Codec>(c, stage.codec_out);
-      c.require(stage.codec_in != kNone || stage.codec_out != kNone, "says that it has codecs, and has none");
+      c.require(stage.codec_in != kNone || stage.codec_out != kNone, "has the codec flag without a codec");
     }
     if ((flags & 4) != 0) visit_share<Codec>(c, stage.share, stage.calls);
     if ((flags & 16) != 0) {
       c.list(stage.gates, limits::kExitsMax, visit_gate<Codec>);
       c.number(stage.early_answers);
       c.require(stage.early_answers <= limits::kExitsMax && (stage.calls || stage.early_answers == 0),
-                "awaits early answers where nobody is called");
-      c.require(!stage.gates.empty() || stage.early_answers > 0, "says that it has gates, and has none");
-      c.require(!stage.keeps_answer, "keeps an answer that may come early");
+                "expects early results without calling a node");
+      c.require(!stage.gates.empty() || stage.early_answers > 0, "has the gate flag without a gate");
+      c.require(!stage.keeps_answer, "stores a result that may exit early");
     }
     if ((flags & 32) != 0) {
       c.number(stage.sent_outputs);
       c.require(stage.keeps_answer && stage.sent_outputs > 0 && stage.sent_outputs < stage.outputs.size(),
-                "sends a part of an answer that it does not keep the rest of");
+                "sends part of a result without storing the rest");
     }
     if ((flags & 128) == 0) return;
     auto more =
@@ -305,9 +305,9 @@ void visit(Codec& codec, Ref<Codec, InstallProgram> message) {
     c.require(!stage.relays_sharing || stage.relays_ages, "relays shared hits without their ages");
     if ((more & 1) != 0) {
       c.number(stage.kept_inputs);
-      c.require(stage.kept_inputs > 0 && stage.kept_inputs <= stage.inputs.size(), "reads more that is kept than it reads");
+      c.require(stage.kept_inputs > 0 && stage.kept_inputs <= stage.inputs.size(), "has a wrong number of stored inputs");
       c.require(stage.segment && stage.gates.empty() && !stage.on_answer && stage.codec_in == kNone,
-                "reads what is kept where it cannot");
+                "reads stored inputs in a stage that cannot");
     }
   });
   codec.require(!message.stages.empty(), "has no stage");
