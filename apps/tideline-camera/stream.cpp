@@ -257,9 +257,16 @@ class Stream {
 
   // How long a step between two timestamps of a file lasts. Those of joined files start again, and in formats such as MPEG-TS
   // they may also jump ahead. In the others a jump is a pause of the recording.
-  double played_seconds(double step) const {
+  // Frames that share a timestamp are spaced out, and the next steps are that much shorter.
+  double played_seconds(double step) {
+    constexpr double kAheadSecondsMax = 0.2;
     const bool may_jump = (context_->iformat->flags & AVFMT_TS_DISCONT) != 0;
-    return step > 0 && step <= (may_jump ? kCutSeconds : kPauseSecondsMax) ? step : frame_seconds_;
+    if (step == 0 && ahead_seconds_ >= kAheadSecondsMax) return 0;
+    if (step == 0) ahead_seconds_ += frame_seconds_;
+    if (!(step > 0 && step <= (may_jump ? kCutSeconds : kPauseSecondsMax))) return frame_seconds_;
+    const double caught_up = std::min(step, ahead_seconds_);
+    ahead_seconds_ -= caught_up;
+    return step - caught_up;
   }
 
   void check_stillness(std::string_view picture) {
@@ -311,6 +318,7 @@ class Stream {
   bool is_still_ = false;
   std::optional<std::pair<double, SteadyTime>> played_;  // of a file: the last frame's time, and when it was due
   std::optional<std::pair<double, double>> recorded_;    // the same, and its time in ms since 1970
+  double ahead_seconds_ = 0;                             // of recorded_, against the timestamps
 };
 
 }  // namespace
