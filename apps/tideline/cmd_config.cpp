@@ -122,6 +122,12 @@ Json to_json(const ModelConfig& config) {
   if (config.signal) json["input"] = Json::parse(write_signal_section(*config.signal));
   for (const StateSection& state : config.state) json["state"].push_back({{"input", state.input}, {"output", state.output}});
   for (const ConstantSection& constant : config.constants) json["constants"][constant.input] = constant.values;
+  if (const auto& noise = config.noise)
+    json["noise"] = {{"after", noise->after},
+                     {"mechanism", to_string(noise->mechanism)},
+                     {"epsilon", noise->epsilon},
+                     {"delta", noise->delta},
+                     {"clip", noise->clip}};
   return json;
 }
 

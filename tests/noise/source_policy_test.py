@@ -102,17 +102,27 @@ class Arrays(Site):
 
     def test_noise_above_a_model_counts_unless_it_is_another_models(self):
         below = ["deep/runs/detect/train/weights/best.onnx", "named/onnx/model.onnx", "beside/onnx/model.onnx",
-                 "twin/int8/model.onnx", "twin/onnx/model_int8.onnx", "faces/v2/model.onnx"]
+                 "twin/int8/model.onnx", "twin/onnx/model_int8.onnx", "faces/v2/model.onnx", "faces/v3/onnx/model.onnx",
+                 "faces/version_4/model.onnx", "twin/model_int8.onnx", "own/door_int8.onnx", "own/small/door.q8.onnx"]
         for model in (*below, "twin/model.onnx", "pair/faces.onnx", "pair/faces-int8.onnx", "pair/more/cars.onnx",
-                      "faces/v1/model.onnx"):
+                      "faces/v1/model.onnx", "own/door.onnx", "own/doorbell.onnx"):
             (self.folder / model).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(self.folder / "m.onnx", self.folder / model)
-        for name in ("deep/model", "named/named", "beside", "twin/model", "pair/model", "faces/v1/model"):
+        for name in ("deep/model", "named/named", "beside", "twin/model", "pair/model", "faces/v1/model", "own/door"):
             self.write(f"{name}.yaml", {"noise": NOISE})
         self.write("pair/more/cars.yaml", {"version": 1})
         for model in below:
             self.refused(f"run {model} --cluster site.yaml --input x.npy --cuts 0", "`noise: off`")
-        self.tideline("run pair/more/cars.onnx --cluster site.yaml --cuts 0 -n 1")
+        for model in ("pair/more/cars.onnx", "own/doorbell.onnx"):
+            self.tideline(f"run {model} --cluster site.yaml --cuts 0 -n 1")
+
+    def test_noise_in_a_second_document_is_not_ignored(self):
+        (self.folder / "m.yaml").write_text(f"version: 1\n---\nnoise: {json.dumps(NOISE)}\n")
+        self.refused("run m.onnx --cluster site.yaml --input x.npy --cuts 0", "noise")
+        self.refused("run m.onnx --config m.yaml --cluster site.yaml --input x.npy --cuts 0", "`---`")
+        self.assertFalse(self.has_leaked())
+        self.write("m.yaml", {"noise": NOISE})
+        self.assertIn("epsilon", self.tideline("config validate m.yaml").stdout)
 
     def test_files_that_disagree_about_noise_are_refused(self):
         noisy, plain, off = {"noise": NOISE}, {"version": 1}, {"noise": "off"}
@@ -199,6 +209,8 @@ class Recordings(Site):
 
     def write_uneven_videos(self):
         for arguments in ("-framerate 10 -i %02d.png -vf setpts=PTS+gte(N\\,4)*45/TB -fps_mode vfr -c:v mjpeg paused.mkv",
+                          "-framerate 10 -i %02d.png -c:v mjpeg even.mkv",
+                          "-i even.mkv -c copy -bsf:v setts=ts=floor(N/2)*200 bursts.mkv",
                           "-framerate 10 -i %02d.png -c:v mpeg4 part.ts"):
             subprocess.run(f"ffmpeg -v error {arguments}".split(), cwd=self.folder, check=True, stdin=subprocess.DEVNULL)
         (self.folder / "joined.ts").write_bytes(2 * (self.folder / "part.ts").read_bytes())
@@ -206,7 +218,8 @@ class Recordings(Site):
     def test_times_and_visits_follow_the_recording(self):
         self.write_detector()
         self.write_uneven_videos()
-        for video, positions in (("paused.mkv", PAUSED_MS), ("joined.ts", [100 * k for k in range(2 * FRAMES)])):
+        for video, positions in (("paused.mkv", PAUSED_MS), ("joined.ts", [100 * k for k in range(2 * FRAMES)]),
+                                 ("bursts.mkv", [100 * k for k in range(FRAMES)])):
             (self.folder / "events.jsonl").unlink(missing_ok=True)
             done = self.tideline(f"run d.onnx --config d.yaml --cluster site.yaml --cuts 4 --input {video} --drop none "
                                  '--events events.jsonl --events {"file":"-","visits":true}')

@@ -28,7 +28,7 @@ StatedNoise stated_noise(const std::string& config) {
   if (const auto root = parse_first_yaml(*text, config))
     if (auto map = root->map()) {
       const YamlNode noise = map->optional("noise");
-      if (!noise.present()) return StatedNoise::kNothing;
+      if (!noise.present()) return has_unread_noise(*text) ? StatedNoise::kOn : StatedNoise::kNothing;
       return is_noise_off(noise) ? StatedNoise::kOff : StatedNoise::kOn;
     }
   // The keys of a file with a syntax error are unknown.
@@ -45,10 +45,10 @@ bool is_version_folder(const std::filesystem::path& folder) {
   return !name.empty() && name.find_first_not_of("0123456789") == std::string::npos;
 }
 
-// Also as people name them, such as v2 or 1.1, which `serve` does not take for versions.
+// Also as people name them, such as v2, version_2 or 1.1, which `serve` does not take for versions.
 bool names_a_version(const std::filesystem::path& folder) {
   const std::string name = folder.filename().string();
-  const std::size_t first = name.starts_with('v') || name.starts_with('V') ? 1 : 0;
+  const std::size_t first = name.starts_with("version_") ? 8 : name.starts_with('v') || name.starts_with('V') ? 1 : 0;
   return name.size() > first && name[first] != '.' && name.find_first_not_of("0123456789.", first) == std::string::npos;
 }
 
@@ -84,6 +84,7 @@ class ConfigCandidates {
   ConfigCandidates(const std::filesystem::path& model, const std::filesystem::path& repository) {
     add_near(model, repository);
     add_above(model);
+    if (config(true).empty()) add_originals(model);
   }
 
   std::string config(bool is_in_repository) const {
@@ -110,6 +111,12 @@ class ConfigCandidates {
     std::string path;
     Use use = Use::kNever;
   };
+
+  // Without add_originals().
+  explicit ConfigCandidates(const std::filesystem::path& model) {
+    add_near(model, {});
+    add_above(model);
+  }
 
   // `name` has no extension.
   void add(const std::filesystem::path& name, Use use) {
@@ -157,6 +164,21 @@ class ConfigCandidates {
       for (const std::filesystem::path& stem : {model.stem(), name, folder.filename()})
         if (!stem.empty() && stem != "model" && is_meant(folder / (stem.string() + ".onnx"))) add(folder / stem, Use::kDistant);
     }
+  }
+
+  // A model without a config may be derived from one beside or above it: faces_int8.onnx from faces.onnx, or v2/onnx/model.onnx
+  // from that of v1.
+  void add_originals(const std::filesystem::path& model) {
+    const std::string stem = model.stem().string();
+    const std::filesystem::path folder = model.parent_path();
+    for (std::size_t end = stem.find_first_of("_-. ", 1); end != std::string::npos; end = stem.find_first_of("_-. ", end + 1)) {
+      const ConfigCandidates original(folder / (stem.substr(0, end) + ".onnx"));
+      for (const Candidate& file : original.files_) files_.push_back({file.path, Use::kDistant});
+    }
+    if (const std::filesystem::path above = folder.parent_path(); names_a_version(above))
+      for (const std::filesystem::path& version : visible_entries(above.parent_path()))
+        for (const std::filesystem::path& place : {version, version / folder.filename()})
+          if (names_a_version(version)) add_folder(place, stem, above.parent_path().filename().string(), Use::kDistant);
   }
 
   void add_layout(const std::filesystem::path& model, const std::filesystem::path& repository) {
