@@ -224,6 +224,10 @@ TEST_F(SourceTimes, TheKeysOfAnObjectAreChosenAndJoined) {
         R"("date": "%F", "time": "%H%M")", R"("datetime": "%F %T", "time": 0.%H)", R"("date": "%F", "time": %s)",
         R"("timestamp": "%F %T", "hr": 20)"})
     EXPECT_EQ(times_of_json(hours, keys).seconds, hours) << keys;
+  EXPECT_EQ(times_of_json({kWinter + 90}, R"("date": 1706832000000, "time": "%T")").seconds, Seconds{kWinter + 90});
+  EXPECT_EQ(times_of_json({kWinter + 90}, R"("date": "%F", "hour": 0, "min": 1, "sec": 30)").seconds, Seconds{kWinter + 90});
+  EXPECT_THAT(times_of_json(every(600, kWinter, kWinter + 9000), R"("date": "%F", "hour": %k, "min": "%M")").problem,
+              testing::HasSubstr("only the day or hour"));
 }
 
 TEST_F(SourceTimes, ADayThatReadingsShareIsRefusedUntilAPatternCompletesIt) {
@@ -255,6 +259,7 @@ TEST_F(SourceTimes, TimesOfDayWithoutColonsAreNoCounter) {
   const Texts texts = local_texts(moments, "%H%M%S");
   EXPECT_THAT(times_of_file(texts).problem, testing::HasSubstr("seems to be a time of day"));
   EXPECT_EQ(times_of_file(texts, {.time = "2024-02-02 {time:6}"}).seconds, moments);
+  EXPECT_THAT(times_of_file(local_texts(every(3600, kWinter, kWinter + 1e5), "%H00")).problem, testing::HasSubstr("time of day"));
   EXPECT_EQ(times_of_file(numbers(0, 50, 20)).problem, "");
 }
 
@@ -266,8 +271,15 @@ TEST_F(SourceTimes, LaterRowsShowThatATimeHasSeconds) {
 }
 
 TEST_F(SourceTimes, ANameMayStateTheZone) {
-  for (const auto& [name, hours] : {std::pair{"Time (UTC)", 1}, {"time_utc", 1}, {"Date Time GMT-05:00", 6}, {"outcome at", 0}})
+  for (const auto& [name, hours] : {std::pair{"Time (UTC)", 1},
+                                    {"time_utc", 1},
+                                    {"Date Time GMT-05:00", 6},
+                                    {"outcome at", 0},
+                                    {"Time (GMT/BST)", 0},
+                                    {"Time (UTC\u221204:00)", 5},
+                                    {"Time (UTC+9.5)", 0}})
     EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {}, name).seconds, Seconds{kWinter + 3600 * hours}) << name;
+  EXPECT_EQ(times_of_file({"2024-02-01,19:00-04:00"}, {}, "date,time").seconds, Seconds{kWinter});
   EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.zone_minutes = 60}, "time_utc").seconds, Seconds{kWinter});
 }
 

@@ -256,12 +256,17 @@ std::optional<int> parse_zone(std::string_view text) {
 
 std::optional<int> zone_of_name(std::string_view name) {
   if (name.size() > kTimeBytesMax) return std::nullopt;
-  const std::string lower = lower_case(name);
+  std::string lower = lower_case(name);
+  constexpr std::string_view kMinus = "\u2212";
+  if (const std::size_t minus = lower.find(kMinus); minus != std::string::npos) lower.replace(minus, kMinus.size(), "-");
   const std::size_t at = std::min(lower.find("utc"), lower.find("gmt"));
-  if (at == std::string::npos) return std::nullopt;
-  // "outcome" has none, and "UTCTime" has.
-  if (at > 0 && at + 3 < name.size() && name[at + 3] >= 'a' && name[at + 3] <= 'z') return std::nullopt;
+  // "Etc/GMT+5" lies west.
+  if (at == std::string::npos || (at > 0 && lower[at - 1] == '/')) return std::nullopt;
   const std::string zone = lower.substr(at, lower.find_first_not_of("0123456789+-: ", at + 3) - at);
+  // Any other word may change its meaning, as in "GMT/BST" or "outcome".
+  std::string rest = lower.substr(at + zone.size());
+  std::erase_if(rest, [](char each) { return std::string_view(" _)]>").find(each) != std::string_view::npos; });
+  if (!rest.empty() && !is_time_name(rest)) return std::nullopt;
   return zone.find_first_of(kDigits) == std::string::npos ? 0 : parse_zone(trim_blanks(zone));
 }
 

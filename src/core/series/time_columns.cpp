@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cmath>
 #include <functional>
+#include <set>
 #include <tuple>
 #include <utility>
 
@@ -181,6 +182,14 @@ TimeColumns find_time_columns(const std::vector<Cells>& data, const CsvLayout& l
   return found;
 }
 
+// What follows the dash takes more values than a zone with summer time has.
+bool has_intervals(const std::vector<Cells>& data, std::size_t column) {
+  std::set<std::string> ends;
+  for (const Cells& row : data)
+    if (column < row.size() && row[column].find('-') != std::string::npos) ends.insert(row[column].substr(row[column].find('-')));
+  return ends.size() > 2;
+}
+
 void append_to_time(const char* text, std::size_t column, CsvLayout& layout) {
   layout.time_pieces.push_back({.text = text, .name = layout.columns[column], .column = column});
 }
@@ -219,6 +228,7 @@ void complete_time(const std::vector<Cells>& data, const ReadingFormat& format, 
     if (!day || (layout.time != time && std::ranges::count(found.days, *layout.time) == 0)) return false;
     append_to_time("", *day, layout);
     append_to_time(" ", time, layout);
+    layout.time_pieces.back().is_interval = has_intervals(data, time);
     layout.time = time;
     return true;
   };
@@ -267,12 +277,14 @@ KeyKind kind_of_key(const KeyText& key) {
 
 // The day with the keys that give its time of day; empty if there are none.
 std::vector<TimePiece> complete_day(const KeyText& day, const std::vector<KeyText>& keys, const ReadingFormat& format) {
+  const bool has_seconds =
+      std::ranges::any_of(keys, [](const KeyText& key) { return time_part_of_name(key.name) == TimePart::kSecond; });
   const auto key_of = [&](TimePart part) {
     return std::ranges::find_if(keys, [&](const KeyText& key) {
       const bool fits =
           part != TimePart::kTimeOfDay || kind_of_key(key) == KeyKind::kTimeOfDay || (key.is_string && with_colons(key.text, 0));
       // In an hourly message, `min` is a minimum.
-      return &key != &day && time_part_of_name(key.name) == part && fits && lower_case(key.name) != "min";
+      return &key != &day && time_part_of_name(key.name) == part && fits && (has_seconds || lower_case(key.name) != "min");
     });
   };
   std::vector<TimePiece> pieces{{.name = day.name}};

@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <utility>
+
+#include <fmt/format.h>
 
 #include "core/base/characters.h"
 #include "core/base/text.h"
@@ -22,13 +25,14 @@ bool is_whole_number(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
-// "06:00-07:00" and "06 - 07" as their start; anything else is unchanged.
-std::string start_of_interval(const std::string& cell) {
-  const std::size_t dash = cell.find('-');
-  if (dash == std::string::npos) return cell;
-  const std::string start(trim_blanks(std::string_view(cell).substr(0, dash)));
-  const bool is_interval = cell.find(" - ") <= 2 || (start.size() <= 5 && start.find(':') != std::string::npos);
-  return is_interval ? start : cell;
+// A Unix time in milliseconds at midnight UTC, as a data frame writes a day in JSON.
+std::optional<std::string> day_of_unix_ms(std::string_view cell) {
+  if (cell.size() != 13 || !cell.ends_with("00000") || !is_whole_number(cell)) return std::nullopt;
+  const std::chrono::sys_time<std::chrono::milliseconds> time{std::chrono::milliseconds(std::stoll(std::string(cell)))};
+  const auto midnight = std::chrono::floor<std::chrono::days>(time);
+  if (midnight != time) return std::nullopt;
+  const std::chrono::year_month_day day(midnight);
+  return fmt::format("{}-{:02}-{:02}", int{day.year()}, unsigned{day.month()}, unsigned{day.day()});
 }
 
 }  // namespace
@@ -66,6 +70,7 @@ std::optional<std::string> with_colons(std::string_view cell, std::size_t digits
 }
 
 std::string without_midnight(std::string_view cell) {
+  if (auto day = day_of_unix_ms(cell)) return std::move(*day);
   const auto* found = std::ranges::find_if(kMidnights, [&](std::string_view time) { return cell.ends_with(time); });
   return std::string(cell.substr(0, cell.size() - (found == kMidnights.end() ? 0 : found->size())));
 }
@@ -91,7 +96,8 @@ std::string join_time(const std::vector<TimePiece>& pieces, const std::function<
   for (const TimePiece& piece : pieces) {
     text += piece.text;
     if (!piece.name) continue;
-    std::string cell = start_of_interval(cell_of(piece));
+    std::string cell = cell_of(piece);
+    if (piece.is_interval || cell.find(" - ") <= 2) cell = std::string(trim_blanks(cell.substr(0, cell.find('-'))));
     // Only a day that another column completes.
     if (&piece == pieces.data() && pieces.size() > 1 && pieces[1].name) {
       const std::string next = cell_of(pieces[1]);

@@ -18,15 +18,16 @@ TimePart time_part_of_name(std::string_view name);
 // A time of day that is written as "18", "6 PM", "1800", "180000", "18.00" or "18.00.00", in its usual spelling. Unless `digits`
 // is 0, a whole number has that many once its leading zeros are added.
 std::optional<std::string> with_colons(std::string_view cell, std::size_t digits);
-// "2024-01-31 00:00:00" as "2024-01-31"; anything else is unchanged.
+// "2024-01-31 00:00:00" and "1706659200000" as "2024-01-31"; anything else is unchanged.
 std::string without_midnight(std::string_view cell);
 
 // Fixed text, and the column or key that follows it.
 struct TimePiece {
   std::string text = {};
   std::optional<std::string> name = {};
-  std::size_t digits = 0;  // a whole number gets leading zeros up to this length
-  std::size_t column = 0;  // of `name` in a CSV file
+  std::size_t digits = 0;    // a whole number gets leading zeros up to this length
+  std::size_t column = 0;    // of `name` in a CSV file
+  bool is_interval = false;  // "06:00-07:00" has an end, and no zone
 };
 // Of a pattern such as "{Date} {Time:6} UTC"; empty for text without a name in braces.
 std::vector<TimePiece> parse_time_pattern(std::string_view pattern);

@@ -59,16 +59,23 @@ void TimeSurvey::check_choice() {
             clock_carries_.first.text),
         clock_carries_.first.line);
   if (!format_->time.empty()) return;
-  if (!has_times_of_day_ && is_usual(shared_days_, 3))
-    refuse(fmt::format("several readings have only the day '{}': {}, set `sensor` if they are of several sensors, or give `time` "
-                       "the day's name to accept that",
-                       shared_days_.first.text, kJoinTimeAdvice),
+  if (!has_minutes_ && is_usual(shared_days_, 3))
+    refuse(fmt::format(
+               "several readings have only the day or hour '{}': {}, set `sensor` if they are of several sensors, or give `time` "
+               "the day's name to accept that",
+               shared_days_.first.text, kJoinTimeAdvice),
            shared_days_.first.line);
   if (std::min(rises_, falls_) >= kSignsMin && 5 * std::min(rises_, falls_) >= steps_ && is_usual(undated_, 2))
     refuse(fmt::format("times such as '{}' go up and down, as durations do: name the time with `time`, or set `time: none`, or "
                        "`sensor` for several sensors",
                        undated_.first.text),
            undated_.first.line);
+}
+
+void TimeSurvey::note_coarse_time(double ms, bool is_shared, const Reading& reading) {
+  has_minutes_ = has_minutes_ || std::fmod(ms, kHourMs) != 0;
+  if (is_shared && reading.written->has_other_columns && reading.fault == ReadingFault::kNone && !reading.shares_time)
+    shared_days_.add(reading);
 }
 
 void TimeSurvey::count_step(double step) {
@@ -93,12 +100,17 @@ void TimeSurvey::add_number(Sensor& sensor, const Reading& reading) {
   const std::optional<double> before = std::exchange(sensor.number, number);
   if (!before) return;
   count_step(number - *before);
-  // As a number, the step from 1059 to 1100 is 40 longer than the one before.
+  // As a number, the step from 1059 to 1100 is 40 longer than the one before, and 2300 is followed by 0.
   fits_clock_digits_ = fits_clock_digits_ && number >= 0 && number <= 240'000 && std::fmod(number, 100) < 60;
   const double length = std::abs(number - *before);
-  if (fits_clock_digits_ && length == std::exchange(sensor.step, length) + 40 && length > 40 && reading.written->unit_ms == 0)
-    clock_carries_.add(reading);
-  if (reading.written->has_other_columns && !format_of_number(number, format_->clock, 0).is_date) undated_.add(reading);
+  const double usual = std::exchange(sensor.step, length);
+  const bool is_carry =
+      usual > 0 && (length == usual + 40 || length + usual == 2400 || length + usual == 240'000) && length != usual;
+  if (fits_clock_digits_ && is_carry && reading.written->unit_ms == 0) clock_carries_.add(reading);
+  if (const NumberFormat kind = format_of_number(number, format_->clock, 0); kind.is_date)
+    note_coarse_time(number * kind.unit_ms, length == 0 && !is_live_, reading);
+  else if (reading.written->has_other_columns)
+    undated_.add(reading);
   if (format_->clock != ClockKind::kUnknown || !is_continuous(*before, number)) return;
   const double unit_ms = format_->time_unit_ms > 0 ? format_->time_unit_ms : reading.written->unit_ms;
   const NumberFormat suggested = format_of_number(number, ClockKind::kUnknown, unit_ms);
@@ -142,11 +154,8 @@ void TimeSurvey::add_cell(Sensor& sensor, const TimeCell& cell, const Reading& r
   const bool is_same_hour = sensor.run && moments->is_repeated() && std::abs(moments->first_ms - *before_ms) < kDayMs;
   if (sensor.run && !is_same_hour) runs_[*std::exchange(sensor.run, std::nullopt)].after_ms = moments->first_ms;
   if (before_ms) count_step(moments->first_ms - *before_ms);
-  const bool is_day = !cell.has_time_of_day || std::fmod(*ms + 60'000.0 * cell.zone_minutes, kDayMs) == 0;
-  has_times_of_day_ = has_times_of_day_ || !is_day;
-  if (is_day && before_ms == moments->first_ms && reading.written->has_other_columns && reading.fault == ReadingFault::kNone &&
-      !reading.shares_time && (!is_live_ || !cell.has_time_of_day))
-    shared_days_.add(reading);
+  note_coarse_time(*ms + 60'000.0 * cell.zone_minutes, before_ms == moments->first_ms && (!is_live_ || !cell.has_time_of_day),
+                   reading);
   if (previous && previous->zone_minutes != cell.zone_minutes) {
     zone_changes_.add(reading);
     zones_.insert(cell.zone_minutes);

@@ -69,6 +69,8 @@ class TimeSurvey {
   void add_cell(Sensor& sensor, const TimeCell& cell, const Reading& reading);
   // Refuses times that no clock gives, whichever rule has chosen their columns.
   void check_choice();
+  // `is_shared`: with the sensor's previous reading.
+  void note_coarse_time(double ms, bool is_shared, const Reading& reading);
   void count_step(double step);
   void refuse(std::string why, std::size_t line);
   // How many readings of the run, oldest first, belong to the first pass.
@@ -86,7 +88,7 @@ class TimeSurvey {
   bool fits_clock_digits_ = true;  // every number could be HHMM or HHMMSS
   Signs zone_changes_;
   std::set<int> zones_;
-  bool has_times_of_day_ = false;
+  bool has_minutes_ = false;
   std::size_t steps_ = 0;
   std::size_t rises_ = 0;
   std::size_t falls_ = 0;

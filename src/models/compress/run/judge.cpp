@@ -156,8 +156,9 @@ Status Judge::check_reference() {
     if (part.type != ResultType::kValues && std::ranges::all_of(reference_, is_like_first))
       warnings_.push_back(
           fmt::format("the model gives all held-out inputs the same {} in '{}', so agreement says little about "
-                      "other inputs",
-                      part.type == ResultType::kClasses ? "class" : to_string(part.type), name));
+                      "other inputs{}",
+                      part.type == ResultType::kClasses ? "class" : to_string(part.type), name,
+                      part.type == ResultType::kClasses ? ". If it predicts values, delete `output` from its model.yaml" : ""));
     if (part.is_assumed)
       warnings_.push_back(
           fmt::format("'{0}' is compared as numbers, because nothing tells its type. If it holds classes, masks, embeddings or "
