@@ -6,3 +6,4 @@ tideline_library(tensor LOOPS
 tideline_test(tensor_test SOURCES convert_test.cpp half_test.cpp npy_test.cpp safetensors_test.cpp strings_test.cpp
               DEPENDS tideline_tensor)
 tideline_test(out_of_memory_test SOURCES out_of_memory_test.cpp DEPENDS tideline_codec tideline_output tideline_data)
+tideline_replaces_new(out_of_memory_test)

@@ -12,4 +12,5 @@ tideline_test(node_test
           workers_test.cpp tiled_plan_test.cpp routes_test.cpp
   DEPENDS tideline_node tideline_api tideline_zoo onnx_proto tideline_load)
 tideline_test(node_out_of_memory_test SOURCES out_of_memory_test.cpp DEPENDS tideline_node tideline_api tideline_zoo onnx_proto)
+tideline_replaces_new(node_out_of_memory_test)
 tideline_test(authorisation_test SOURCES authorisation_test.cpp DEPENDS tideline_node tideline_api tideline_zoo onnx_proto)
