@@ -117,9 +117,10 @@ class Arrays(Site):
             self.tideline(f"run {model} --cluster site.yaml --cuts 0 -n 1")
 
     def test_noise_in_a_second_document_is_not_ignored(self):
-        (self.folder / "m.yaml").write_text(f"version: 1\n---\nnoise: {json.dumps(NOISE)}\n")
-        self.refused("run m.onnx --cluster site.yaml --input x.npy --cuts 0", "noise")
-        self.refused("run m.onnx --config m.yaml --cluster site.yaml --input x.npy --cuts 0", "`---`")
+        for marker in ("---", "..."):
+            (self.folder / "m.yaml").write_text(f"version: 1\n{marker}\nnoise: {json.dumps(NOISE)}\n")
+            self.refused("run m.onnx --cluster site.yaml --input x.npy --cuts 0", "noise")
+            self.refused("run m.onnx --config m.yaml --cluster site.yaml --input x.npy --cuts 0", f"`{marker}`")
         self.assertFalse(self.has_leaked())
         self.write("m.yaml", {"noise": NOISE})
         self.assertIn("epsilon", self.tideline("config validate m.yaml").stdout)

@@ -148,8 +148,8 @@ struct SourceClock::State {
       return malformed(std::exchange(orders, DateOrders()).why_unfit(text));
     const std::optional<double> ms = orders.choose(cell);
     if (!ms) return Error{ErrorCode::kInvalidArgument, orders.why_ambiguous(cell, text)};
-    const std::optional<Moments> moments =
-        moments_of(cell, *ms, format.zone_minutes ? format.zone_minutes : reading.written->zone_minutes);
+    TIDELINE_TRY(const std::optional<int> zone, zone_of(cell, *reading.written, format));
+    const std::optional<Moments> moments = moments_of(cell, *ms, zone);
     if (!moments) return malformed(why_skipped(text));
 
     RepeatedHour pass = !moments->is_repeated() ? RepeatedHour::kFirst

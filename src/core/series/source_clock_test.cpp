@@ -271,15 +271,17 @@ TEST_F(SourceTimes, LaterRowsShowThatATimeHasSeconds) {
 }
 
 TEST_F(SourceTimes, ANameMayStateTheZone) {
-  for (const auto& [name, hours] : {std::pair{"Time (UTC)", 1},
-                                    {"time_utc", 1},
-                                    {"Date Time GMT-05:00", 6},
-                                    {"outcome at", 0},
-                                    {"Time (GMT/BST)", 0},
-                                    {"Time (UTC\u221204:00)", 5},
-                                    {"Time (UTC+9.5)", 0}})
+  for (const auto& [name, hours] :
+       {std::pair{"Time (UTC)", 1}, {"time_utc", 1}, {"Date Time GMT-05:00", 6}, {"outcome at", 0}, {"Time (UTC\u221204:00)", 5}})
     EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {}, name).seconds, Seconds{kWinter + 3600 * hours}) << name;
-  EXPECT_EQ(times_of_file({"2024-02-01,19:00-04:00"}, {}, "date,time").seconds, Seconds{kWinter});
+  EXPECT_EQ(times_of_file({"2024-02-01,19:00-04:00", "2024-02-01,19:01-04:00"}, {}, "date,time").seconds,
+            (Seconds{kWinter, kWinter + 60}));
+  EXPECT_EQ(times_of_file({"2024-02-02,00:00-12:00", "2024-02-02,12:00-00:00"}, {}, "date,time").seconds,
+            (Seconds{kWinter, kWinter + 43'200}));
+  for (const char* name : {"Time (GMT/BST)", "Time (UTC+9.5)", "Time (Etc/GMT+5)", "UTC at end"}) {
+    EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {}, name).problem, testing::HasSubstr("set `time_zone`")) << name;
+    EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.time = "{1}"}, name).seconds, Seconds{kWinter}) << name;
+  }
   EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.zone_minutes = 60}, "time_utc").seconds, Seconds{kWinter});
 }
 

@@ -22,8 +22,9 @@ namespace {
 constexpr std::array<std::string_view, 12> kMonths{"january", "february", "march",     "april",   "may",      "june",
                                                    "july",    "august",   "september", "october", "november", "december"};
 constexpr std::array<std::string_view, 7> kWeekdays{"monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"};
-constexpr std::array<std::string_view, 10> kTimeNames{"time", "timestamp", "ts",        "datetime",     "date time",
-                                                      "date", "date/time", "last seen", "last changed", "last updated"};
+constexpr std::array<std::string_view, 11> kTimeNames{"@timestamp", "time",         "timestamp",   "ts",
+                                                      "datetime",   "date time",    "date",        "date/time",
+                                                      "last seen",  "last changed", "last updated"};
 constexpr std::array<std::string_view, 5> kTimeNameUnits{" s", " ms", " us", " ns", " utc"};
 constexpr std::array<std::pair<std::string_view, double>, 6> kUnitWords{
     {{"s", 1e3}, {"ms", 1}, {"millis", 1}, {"us", 1e-3}, {"micros", 1e-3}, {"ns", 1e-6}}};
@@ -217,6 +218,7 @@ std::optional<TimeCell> parse_time_cell(std::string_view cell, DateOrder stated)
     if (date_end == 0)
       return TimeCell{.kind = TimeCell::Kind::kTimeOfDay, .ms = {time.ms, time.ms, time.ms}, .period_ms = time.period_ms};
   }
+  if (std::abs(time.zone_minutes.value_or(0)) > 14 * 60) return std::nullopt;
   TimeCell date = dates_in(std::string_view(text).substr(0, date_end), stated);
   date.has_time_of_day = colon != std::string::npos;
   date.zone_minutes = time.zone_minutes.value_or(0);
@@ -260,14 +262,17 @@ std::optional<int> zone_of_name(std::string_view name) {
   constexpr std::string_view kMinus = "\u2212";
   if (const std::size_t minus = lower.find(kMinus); minus != std::string::npos) lower.replace(minus, kMinus.size(), "-");
   const std::size_t at = std::min(lower.find("utc"), lower.find("gmt"));
+  const auto is_small = [&](std::size_t i) { return i < name.size() && name[i] >= 'a' && name[i] <= 'z'; };
+  // As in "outcome".
+  if (at == std::string::npos || (at > 0 && is_small(at) && is_small(at + 3))) return std::nullopt;
   // "Etc/GMT+5" lies west.
-  if (at == std::string::npos || (at > 0 && lower[at - 1] == '/')) return std::nullopt;
+  if (at > 0 && lower[at - 1] == '/') return kUnclearZone;
   const std::string zone = lower.substr(at, lower.find_first_not_of("0123456789+-: ", at + 3) - at);
-  // Any other word may change its meaning, as in "GMT/BST" or "outcome".
+  // Any other word may change its meaning, as in "GMT/BST".
   std::string rest = lower.substr(at + zone.size());
   std::erase_if(rest, [](char each) { return std::string_view(" _)]>").find(each) != std::string_view::npos; });
-  if (!rest.empty() && !is_time_name(rest)) return std::nullopt;
-  return zone.find_first_of(kDigits) == std::string::npos ? 0 : parse_zone(trim_blanks(zone));
+  if (!rest.empty() && !is_time_name(rest)) return kUnclearZone;
+  return zone.find_first_of(kDigits) == std::string::npos ? 0 : parse_zone(trim_blanks(zone)).value_or(kUnclearZone);
 }
 
 bool DateOrders::narrow(const TimeCell& cell, const std::optional<TimeCell>& previous, std::optional<double> wall_ms) {
@@ -321,6 +326,15 @@ std::optional<Moments> moments_of(const TimeCell& cell, double ms, std::optional
   // Some zones change at midnight, and the day exists all the same.
   const double utc_ms = ms - (fits_after && !fits_before ? after : before);
   return Moments{utc_ms, utc_ms};
+}
+
+Result<std::optional<int>> zone_of(const TimeCell& cell, const WrittenTime& written, const ReadingFormat& format) {
+  if (format.zone_minutes || cell.kind != TimeCell::Kind::kLocal) return format.zone_minutes;
+  if (written.zone_minutes != kUnclearZone) return written.zone_minutes;
+  if (format.time.find('{') != std::string::npos) return std::optional<int>();
+  return Error{
+      ErrorCode::kInvalidArgument,
+      R"(the time's name mentions a zone that is unclear: set `time_zone`, such as UTC or +01:00, or `time: "{NAME}"` for local time)"};
 }
 
 std::string why_skipped(std::string_view text) {

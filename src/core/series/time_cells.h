@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "core/base/result.h"
 #include "core/series/reading.h"
 
 namespace tideline::series {
@@ -25,7 +26,8 @@ double unit_ms_of_name(std::string_view name);
 bool is_time_cell(std::string_view cell);
 // "UTC" or "+05:30", in minutes east of UTC.
 std::optional<int> parse_zone(std::string_view text);
-// The zone that a name such as "time_utc" or "Date Time, GMT-05:00" states.
+// The zone that a name such as "time_utc" or "Date Time, GMT-05:00" states; kUnclearZone for one such as "GMT/BST".
+inline constexpr int kUnclearZone = 24 * 60;
 std::optional<int> zone_of_name(std::string_view name);
 
 struct TimeCell {
@@ -66,6 +68,8 @@ struct Moments {
 };
 // `ms`: one of the cell's. Nothing: the start of summer time has skipped it.
 std::optional<Moments> moments_of(const TimeCell& cell, double ms, std::optional<int> zone_minutes);
+// For moments_of(): the setting, or else the zone of the time's name. kInvalidArgument if that is unclear.
+Result<std::optional<int>> zone_of(const TimeCell& cell, const WrittenTime& written, const ReadingFormat& format);
 std::string why_skipped(std::string_view text);
 std::string why_repeated(std::string_view text);
 

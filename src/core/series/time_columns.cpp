@@ -4,7 +4,6 @@
 #include <charconv>
 #include <cmath>
 #include <functional>
-#include <set>
 #include <tuple>
 #include <utility>
 
@@ -182,12 +181,13 @@ TimeColumns find_time_columns(const std::vector<Cells>& data, const CsvLayout& l
   return found;
 }
 
-// What follows the dash takes more values than a zone with summer time has.
-bool has_intervals(const std::vector<Cells>& data, std::size_t column) {
-  std::set<std::string> ends;
-  for (const Cells& row : data)
-    if (column < row.size() && row[column].find('-') != std::string::npos) ends.insert(row[column].substr(row[column].find('-')));
-  return ends.size() > 2;
+// Whether different times have the same text after a dash, which the ends of intervals have not.
+bool has_zones(const std::vector<Cells>& data, std::size_t column) {
+  return std::ranges::adjacent_find(data, [&](const Cells& one, const Cells& next) {
+           if (column >= std::min(one.size(), next.size()) || one[column] == next[column]) return false;
+           const std::size_t dash = one[column].find('-');
+           return dash != std::string::npos && next[column].ends_with(one[column].substr(dash));
+         }) != data.end();
 }
 
 void append_to_time(const char* text, std::size_t column, CsvLayout& layout) {
@@ -228,7 +228,7 @@ void complete_time(const std::vector<Cells>& data, const ReadingFormat& format, 
     if (!day || (layout.time != time && std::ranges::count(found.days, *layout.time) == 0)) return false;
     append_to_time("", *day, layout);
     append_to_time(" ", time, layout);
-    layout.time_pieces.back().is_interval = has_intervals(data, time);
+    layout.time_pieces.back().has_zone = has_zones(data, time);
     layout.time = time;
     return true;
   };

@@ -97,7 +97,8 @@ std::string join_time(const std::vector<TimePiece>& pieces, const std::function<
     text += piece.text;
     if (!piece.name) continue;
     std::string cell = cell_of(piece);
-    if (piece.is_interval || cell.find(" - ") <= 2) cell = std::string(trim_blanks(cell.substr(0, cell.find('-'))));
+    const bool is_interval = cell.find(':') <= 2 && cell.find('-') <= 5 && !piece.has_zone;
+    if (is_interval || cell.find(" - ") <= 2) cell = std::string(trim_blanks(cell.substr(0, cell.find('-'))));
     // Only a day that another column completes.
     if (&piece == pieces.data() && pieces.size() > 1 && pieces[1].name) {
       const std::string next = cell_of(pieces[1]);

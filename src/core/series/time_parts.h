@@ -25,9 +25,9 @@ std::string without_midnight(std::string_view cell);
 struct TimePiece {
   std::string text = {};
   std::optional<std::string> name = {};
-  std::size_t digits = 0;    // a whole number gets leading zeros up to this length
-  std::size_t column = 0;    // of `name` in a CSV file
-  bool is_interval = false;  // "06:00-07:00" has an end, and no zone
+  std::size_t digits = 0;  // a whole number gets leading zeros up to this length
+  std::size_t column = 0;  // of `name` in a CSV file
+  bool has_zone = false;   // "06:00-07:00" is no interval
 };
 // Of a pattern such as "{Date} {Time:6} UTC"; empty for text without a name in braces.
 std::vector<TimePiece> parse_time_pattern(std::string_view pattern);

@@ -146,8 +146,9 @@ void TimeSurvey::add_cell(Sensor& sensor, const TimeCell& cell, const Reading& r
   }
   const std::optional<double> ms = orders_.choose(cell);
   if (!ms) return;
-  const std::optional<Moments> moments =
-      moments_of(cell, *ms, format_->zone_minutes ? format_->zone_minutes : reading.written->zone_minutes);
+  const auto zone = zone_of(cell, *reading.written, *format_);
+  if (!zone) return refuse(zone.error().message, reading.line);
+  const std::optional<Moments> moments = moments_of(cell, *ms, *zone);
   if (!moments) return refuse(why_skipped(text), reading.line);
   const std::optional<double> before_ms = std::exchange(sensor.ms, moments->first_ms);
   // A run cannot span the hours of two years.

@@ -21,9 +21,14 @@ inline bool has_unread_noise(std::string_view bytes) {
   std::string storage;
   const auto text = text_of(bytes, "", storage);
   if (!text) return false;
-  for (std::size_t from = text->find("\n---"); from != std::string_view::npos;) {
-    const std::size_t to = text->find("\n---", from + 1);
-    const std::string_view document = text->substr(from, to - from);
+  const auto next_marker = [&](std::size_t at) {
+    for (at = text->find('\n', at); at != std::string_view::npos; at = text->find('\n', at + 1))
+      if (text->substr(at + 1, 3) == "---" || text->substr(at + 1, 3) == "...") break;
+    return at;
+  };
+  for (std::size_t from = next_marker(0); from != std::string_view::npos;) {
+    const std::size_t to = next_marker(from + 1);
+    const std::string_view document = text->substr(from, to - from).substr(4);
     from = to;
     if (document.find("noise") == std::string_view::npos) continue;
     const auto root = parse_first_yaml(document, "");
