@@ -248,6 +248,10 @@ TEST_F(SourceTimes, ADayThatReadingsShareIsRefusedUntilAPatternCompletesIt) {
 }
 
 TEST_F(SourceTimes, DurationsAndIntervalsAreNotTakenForTimes) {
+  EXPECT_THAT(times_of_file({"2024-02-01 18:00-06:00", "2024-02-02 06:00-18:00"}).problem, testing::HasSubstr("interval"));
+  for (const std::string interval : {"06:00\u201312:00", "06:00:00-09:59:59", "0600-1800", "06 - 07"})
+    EXPECT_EQ(times_of_file({"2024-02-02," + interval}, {.time = "{1} {2}"}, "day,shift").seconds, Seconds{kWinter + 21'600})
+        << interval;
   EXPECT_THAT(times_of_json(every(37, kWinter, kWinter + 900), R"("time": 1.%S, "created": "%F %T")").problem,
               testing::HasSubstr("go up and down"));
   EXPECT_THAT(times_of_file(local_texts(every(3600, kWinter, kWinter + 36'000), "%F %H:00-%H:59")).problem,
@@ -271,8 +275,14 @@ TEST_F(SourceTimes, LaterRowsShowThatATimeHasSeconds) {
 }
 
 TEST_F(SourceTimes, ANameMayStateTheZone) {
-  for (const auto& [name, hours] :
-       {std::pair{"Time (UTC)", 1}, {"time_utc", 1}, {"Date Time GMT-05:00", 6}, {"outcome at", 0}, {"Time (UTC\u221204:00)", 5}})
+  for (const auto& [name, hours] : {std::pair{"Time (UTC)", 1},
+                                    {"time_utc", 1},
+                                    {"Date Time GMT-05:00", 6},
+                                    {"outcome at", 0},
+                                    {"mgmt_time", 0},
+                                    {"dateutc", 1},
+                                    {"createdUtc", 1},
+                                    {"Time (UTC\u221204:00)", 5}})
     EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {}, name).seconds, Seconds{kWinter + 3600 * hours}) << name;
   EXPECT_EQ(times_of_file({"2024-02-01,19:00-04:00", "2024-02-01,19:01-04:00"}, {}, "date,time").seconds,
             (Seconds{kWinter, kWinter + 60}));

@@ -34,6 +34,7 @@ constexpr std::size_t kDayFirst = 0, kMonthFirst = 1, kYearFirst = 2;
 constexpr std::array<std::string_view, 3> kFirstParts{"day", "month", "year"};
 using DatesByOrder = std::array<std::optional<double>, 3>;
 
+constexpr int kZoneMinutesMax = 14 * 60;
 constexpr std::string_view kDigits = "0123456789";
 
 // Removes the digits at the start. Nothing unless there are 1 to `most`.
@@ -218,7 +219,6 @@ std::optional<TimeCell> parse_time_cell(std::string_view cell, DateOrder stated)
     if (date_end == 0)
       return TimeCell{.kind = TimeCell::Kind::kTimeOfDay, .ms = {time.ms, time.ms, time.ms}, .period_ms = time.period_ms};
   }
-  if (std::abs(time.zone_minutes.value_or(0)) > 14 * 60) return std::nullopt;
   TimeCell date = dates_in(std::string_view(text).substr(0, date_end), stated);
   date.has_time_of_day = colon != std::string::npos;
   date.zone_minutes = time.zone_minutes.value_or(0);
@@ -253,7 +253,7 @@ bool is_time_cell(std::string_view cell) { return parse_time_cell(cell, DateOrde
 
 std::optional<int> parse_zone(std::string_view text) {
   const auto time = time_of_day("0:00:00 " + lower_case(text));
-  return time && time->zone_minutes && std::abs(*time->zone_minutes) <= 14 * 60 ? time->zone_minutes : std::nullopt;
+  return time && time->zone_minutes && std::abs(*time->zone_minutes) <= kZoneMinutesMax ? time->zone_minutes : std::nullopt;
 }
 
 std::optional<int> zone_of_name(std::string_view name) {
@@ -263,8 +263,10 @@ std::optional<int> zone_of_name(std::string_view name) {
   if (const std::size_t minus = lower.find(kMinus); minus != std::string::npos) lower.replace(minus, kMinus.size(), "-");
   const std::size_t at = std::min(lower.find("utc"), lower.find("gmt"));
   const auto is_small = [&](std::size_t i) { return i < name.size() && name[i] >= 'a' && name[i] <= 'z'; };
-  // As in "outcome".
-  if (at == std::string::npos || (at > 0 && is_small(at) && is_small(at + 3))) return std::nullopt;
+  if (at == std::string::npos) return std::nullopt;
+  // Inside a word, it counts in "dateutc" and "createdUtc", but not in "mgmt" or "outcome".
+  const bool follows_letter = at > 0 && lower[at - 1] >= 'a' && lower[at - 1] <= 'z';
+  if (follows_letter && (is_small(at) || !is_small(at - 1)) && !is_time_name(name.substr(0, at))) return std::nullopt;
   // "Etc/GMT+5" lies west.
   if (at > 0 && lower[at - 1] == '/') return kUnclearZone;
   const std::string zone = lower.substr(at, lower.find_first_not_of("0123456789+-: ", at + 3) - at);
@@ -329,12 +331,18 @@ std::optional<Moments> moments_of(const TimeCell& cell, double ms, std::optional
 }
 
 Result<std::optional<int>> zone_of(const TimeCell& cell, const WrittenTime& written, const ReadingFormat& format) {
+  if (cell.zone_minutes < -kZoneMinutesMax) return Error{ErrorCode::kInvalidArgument, why_interval(written.text)};
   if (format.zone_minutes || cell.kind != TimeCell::Kind::kLocal) return format.zone_minutes;
   if (written.zone_minutes != kUnclearZone) return written.zone_minutes;
   if (format.time.find('{') != std::string::npos) return std::optional<int>();
   return Error{
       ErrorCode::kInvalidArgument,
       R"(the time's name mentions a zone that is unclear: set `time_zone`, such as UTC or +01:00, or `time: "{NAME}"` for local time)"};
+}
+
+std::string why_interval(std::string_view text) {
+  return fmt::format("'{}' seems to be an interval, but would be read as a time with a zone: put spaces around the dash",
+                     printable(text));
 }
 
 std::string why_skipped(std::string_view text) {

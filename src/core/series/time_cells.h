@@ -70,6 +70,7 @@ struct Moments {
 std::optional<Moments> moments_of(const TimeCell& cell, double ms, std::optional<int> zone_minutes);
 // For moments_of(): the setting, or else the zone of the time's name. kInvalidArgument if that is unclear.
 Result<std::optional<int>> zone_of(const TimeCell& cell, const WrittenTime& written, const ReadingFormat& format);
+std::string why_interval(std::string_view text);
 std::string why_skipped(std::string_view text);
 std::string why_repeated(std::string_view text);
 

@@ -25,6 +25,21 @@ bool is_whole_number(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
+// "06:00-07:00", "0600-0700" and "06 - 07" as their start; anything else is unchanged.
+std::string start_of_interval(std::string cell) {
+  constexpr std::string_view kEnDash = "\u2013";
+  if (const std::size_t at = cell.find(kEnDash); at != std::string::npos) cell.replace(at, kEnDash.size(), " - ");
+  const std::size_t dash = cell.find('-');
+  if (dash == std::string::npos) return cell;
+  const std::string_view start = trim_blanks(std::string_view(cell).substr(0, dash)),
+                         end = trim_blanks(std::string_view(cell).substr(dash + 1));
+  const bool are_times = start.find(':') <= 2 && std::ranges::count(start, ':') == std::ranges::count(end, ':');
+  // "07-14" may be a month and a day.
+  const bool are_numbers =
+      is_whole_number(start) && is_whole_number(end) && (cell[dash - 1] == ' ' || (start.size() == 4 && end.size() == 4));
+  return are_times || are_numbers ? std::string(start) : cell;
+}
+
 // A Unix time in milliseconds at midnight UTC, as a data frame writes a day in JSON.
 std::optional<std::string> day_of_unix_ms(std::string_view cell) {
   if (cell.size() != 13 || !cell.ends_with("00000") || !is_whole_number(cell)) return std::nullopt;
@@ -96,9 +111,7 @@ std::string join_time(const std::vector<TimePiece>& pieces, const std::function<
   for (const TimePiece& piece : pieces) {
     text += piece.text;
     if (!piece.name) continue;
-    std::string cell = cell_of(piece);
-    const bool is_interval = cell.find(':') <= 2 && cell.find('-') <= 5 && !piece.has_zone;
-    if (is_interval || cell.find(" - ") <= 2) cell = std::string(trim_blanks(cell.substr(0, cell.find('-'))));
+    std::string cell = piece.has_zone ? cell_of(piece) : start_of_interval(cell_of(piece));
     // Only a day that another column completes.
     if (&piece == pieces.data() && pieces.size() > 1 && pieces[1].name) {
       const std::string next = cell_of(pieces[1]);

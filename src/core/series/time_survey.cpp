@@ -47,10 +47,9 @@ void TimeSurvey::check_choice() {
   const auto is_usual = [&](const Signs& signs, std::size_t one_in) {
     return signs.count >= kSignsMin && one_in * signs.count >= steps_;
   };
-  if (is_usual(zone_changes_, 2) && zones_.size() > 3)
-    refuse(fmt::format("'{}' seems to be an interval, since its zone changes from row to row: put spaces around the dash",
-                       zone_changes_.first.text),
-           zone_changes_.first.line);
+  // Tools that write zones write seconds too, and several of their sources may take turns.
+  if (is_usual(zone_changes_, 2) && (zones_.size() > 3 || std::ranges::count(zone_changes_.first.text, ':') == 2))
+    refuse(why_interval(zone_changes_.first.text), zone_changes_.first.line);
   if (fits_clock_digits_ && clock_carries_.count > 0 && steps_ >= 2 * kSignsMin && format_->clock == ClockKind::kUnknown &&
       format_->time_unit_ms == 0)
     refuse(
@@ -157,7 +156,7 @@ void TimeSurvey::add_cell(Sensor& sensor, const TimeCell& cell, const Reading& r
   if (before_ms) count_step(moments->first_ms - *before_ms);
   note_coarse_time(*ms + 60'000.0 * cell.zone_minutes, before_ms == moments->first_ms && (!is_live_ || !cell.has_time_of_day),
                    reading);
-  if (previous && previous->zone_minutes != cell.zone_minutes) {
+  if (previous && previous->zone_minutes != cell.zone_minutes && cell.zone_minutes <= 0 && previous->zone_minutes <= 0) {
     zone_changes_.add(reading);
     zones_.insert(cell.zone_minutes);
   }

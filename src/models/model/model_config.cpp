@@ -183,7 +183,7 @@ Result<ModelConfig> parse_model_config(std::string_view yaml, std::string_view n
   const YamlNode constants = map.optional("constants");
   const YamlNode noise = map.optional("noise");
   if (!noise.present() && has_unread_noise(yaml))
-    return root.error("`noise` stands after `---` or `...`, where it is not read: remove that line");
+    return root.error("`noise` stands after `---` or `...`, where it is not read: remove that marker");
   TIDELINE_CHECK_OK(map.finish());
   if (input.present() && is_signal_section(input)) {
     TIDELINE_TRY(config.signal, read_signal_section(input));

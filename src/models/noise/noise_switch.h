@@ -31,7 +31,7 @@ inline bool has_unread_noise(std::string_view bytes) {
     const std::string_view document = text->substr(from, to - from).substr(4);
     from = to;
     if (document.find("noise") == std::string_view::npos) continue;
-    const auto root = parse_first_yaml(document, "");
+    const auto root = parse_first_yaml("---" + std::string(document), "");
     if (!root) return true;
     if (auto map = root->map(); map && map->optional("noise").present()) return true;
   }
