@@ -61,9 +61,9 @@ Result<std::vector<Tensor>> run_once(Engine& engine, const Model& model, const s
   std::vector<TensorView> inputs;
   for (const TensorSpec& spec : session->inputs()) {
     const auto is_it = [&](const Tensor& value) { return value.spec.name == spec.name; };
-    auto value = std::find_if(given.begin(), given.end(), is_it);
-    if (value == given.end()) value = std::find_if(made_up.begin(), made_up.end(), is_it);
-    if (value == made_up.end()) return Error{ErrorCode::kInternal, "[reading] an input has no value"};
+    const std::vector<Tensor>& from = std::ranges::any_of(given, is_it) ? given : made_up;
+    const auto value = std::ranges::find_if(from, is_it);
+    if (value == from.end()) return Error{ErrorCode::kInternal, "[reading] an input has no value"};
     inputs.push_back(view(*value));
   }
   std::vector<RunOutput> outputs(session->outputs().size());
