@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <string>
 
+#include <dlfcn.h>
 #include <fmt/format.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -38,7 +39,8 @@ void guard() {
   const rlimit none{0, 0};
   ::setrlimit(RLIMIT_CORE, &none);
   const rlimit memory{kMemoryMost, kMemoryMost};
-  ::setrlimit(RLIMIT_DATA, &memory);
+  // A sanitizer's shadow memory counts as data.
+  if (::dlsym(RTLD_DEFAULT, "__sanitizer_print_stack_trace") == nullptr) ::setrlimit(RLIMIT_DATA, &memory);
   // Cameras are near, and a proxy would learn their passwords.
   ::unsetenv("http_proxy");
   av_log_set_level(AV_LOG_QUIET);
