@@ -281,6 +281,9 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
                                     {"outcome at", 0},
                                     {"mgmt_time", 0},
                                     {"dateutc", 1},
+                                    {"OBSTIMEUTC", 1},
+                                    {"starttimegmt", 1},
+                                    {"gpsutctime", 1},
                                     {"createdUtc", 1},
                                     {"Time (UTC\u221204:00)", 5}})
     EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {}, name).seconds, Seconds{kWinter + 3600 * hours}) << name;
@@ -288,7 +291,7 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
             (Seconds{kWinter, kWinter + 60}));
   EXPECT_EQ(times_of_file({"2024-02-02,00:00-12:00", "2024-02-02,12:00-00:00"}, {}, "date,time").seconds,
             (Seconds{kWinter, kWinter + 43'200}));
-  for (const char* name : {"Time (GMT/BST)", "Time (UTC+9.5)", "Time (Etc/GMT+5)", "UTC at end"}) {
+  for (const char* name : {"Time (GMT/BST)", "Time (UTC+9.5)", "Time (Etc/GMT+5)", "UTC at end", "segmt_time"}) {
     EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {}, name).problem, testing::HasSubstr("set `time_zone`")) << name;
     EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.time = "{1}"}, name).seconds, Seconds{kWinter}) << name;
   }

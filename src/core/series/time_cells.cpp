@@ -261,12 +261,15 @@ std::optional<int> zone_of_name(std::string_view name) {
   std::string lower = lower_case(name);
   constexpr std::string_view kMinus = "\u2212";
   if (const std::size_t minus = lower.find(kMinus); minus != std::string::npos) lower.replace(minus, kMinus.size(), "-");
+  for (const std::string_view word : {"mgmt", "outcome"})
+    if (const std::size_t found = lower.find(word); found != std::string::npos) lower.erase(found, word.size());
   const std::size_t at = std::min(lower.find("utc"), lower.find("gmt"));
-  const auto is_small = [&](std::size_t i) { return i < name.size() && name[i] >= 'a' && name[i] <= 'z'; };
   if (at == std::string::npos) return std::nullopt;
-  // Inside a word, it counts in "dateutc" and "createdUtc", but not in "mgmt" or "outcome".
-  const bool follows_letter = at > 0 && lower[at - 1] >= 'a' && lower[at - 1] <= 'z';
-  if (follows_letter && (is_small(at) || !is_small(at - 1)) && !is_time_name(name.substr(0, at))) return std::nullopt;
+  // No word ends in "utc", but abbreviations such as "segmt" end in "gmt".
+  const std::string before = lower.substr(0, at);
+  const bool follows_word = at > 0 && before.back() >= 'a' && before.back() <= 'z';
+  if (lower[at] == 'g' && follows_word && !before.ends_with("time") && !before.ends_with("date") && !before.ends_with("stamp"))
+    return kUnclearZone;
   // "Etc/GMT+5" lies west.
   if (at > 0 && lower[at - 1] == '/') return kUnclearZone;
   const std::string zone = lower.substr(at, lower.find_first_not_of("0123456789+-: ", at + 3) - at);
