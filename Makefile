@@ -53,7 +53,7 @@ demo:
 
 # Training needs libtorch, which nothing else does: the tests want it unless CMAKE_ARGS leaves training out.
 test:
-	@echo "make test: builds everything and runs every test. On two cores the first run takes about 50 minutes, a later one about 20."
+	@echo "make test: builds everything and runs every test. On two cores the first run takes 40 to 45 minutes, a later one about 20."
 	@tools/setup $(if $(WITHOUT_TRAINING),test-without-training,test)
 	$(call compile,release,-DTIDELINE_TESTS=ON -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON)
 	@ctest --preset release -j $(TEST_JOBS) --output-on-failure --no-tests=error
