@@ -81,10 +81,10 @@ Status read_reading_keys(YamlMap& map, ReadingFormat& format, ReadingRules& rule
   }
   if (const YamlNode zone = map.optional("time_zone"); zone.present()) {
     TIDELINE_TRY(const std::string text, zone.text());
-    format.zone_minutes = parse_zone(text);
+    format.zone_minutes = text == "local" ? kLocalZone : parse_zone(text);
     if (!format.zone_minutes)
       return zone.error(
-          fmt::format("expected UTC or an offset such as +01:00, found '{}'; for a zone with summer time, set the "
+          fmt::format("expected local, UTC or an offset such as +01:00, found '{}'; for a zone with summer time, set the "
                       "environment variable TZ",
                       printable(text)));
   }
@@ -116,7 +116,9 @@ std::vector<std::pair<std::string, std::string>> reading_keys_of(const ReadingFo
   add_stated("repeated_hour", kRepeatedHourNames, format.repeated_hour);
   for (const std::string_view unit : kTimeUnitNames)
     if (unit_ms_of_name(unit) == format.time_unit_ms) keys.emplace_back("time_unit", unit);
-  if (const auto minutes = format.zone_minutes)
+  if (format.zone_minutes == kLocalZone)
+    keys.emplace_back("time_zone", "local");
+  else if (const auto minutes = format.zone_minutes)
     keys.emplace_back("time_zone",
                       fmt::format("{}{:02}:{:02}", *minutes < 0 ? '-' : '+', std::abs(*minutes) / 60, std::abs(*minutes) % 60));
   if (rules.gap) keys.emplace_back("gap", limit_text(*rules.gap));

@@ -12,6 +12,7 @@
 
 #include "core/series/reading_keys.h"
 #include "core/series/reading_parser.h"
+#include "core/series/time_cells.h"
 
 namespace tideline::series {
 namespace {
@@ -293,7 +294,8 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
             (Seconds{kWinter, kWinter + 43'200}));
   for (const char* name : {"Time (GMT/BST)", "Time (UTC+9.5)", "Time (Etc/GMT+5)", "UTC at end", "segmt_time"}) {
     EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {}, name).problem, testing::HasSubstr("set `time_zone`")) << name;
-    EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.time = "{1}"}, name).seconds, Seconds{kWinter}) << name;
+    EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.zone_minutes = kLocalZone}, name).seconds, Seconds{kWinter}) << name;
+    EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {.time = "{1}"}, name).problem, testing::HasSubstr("unclear")) << name;
   }
   EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.zone_minutes = 60}, "time_utc").seconds, Seconds{kWinter});
 }

@@ -335,12 +335,11 @@ std::optional<Moments> moments_of(const TimeCell& cell, double ms, std::optional
 
 Result<std::optional<int>> zone_of(const TimeCell& cell, const WrittenTime& written, const ReadingFormat& format) {
   if (cell.zone_minutes < -kZoneMinutesMax) return Error{ErrorCode::kInvalidArgument, why_interval(written.text)};
-  if (format.zone_minutes || cell.kind != TimeCell::Kind::kLocal) return format.zone_minutes;
+  if (format.zone_minutes == kLocalZone || cell.kind != TimeCell::Kind::kLocal) return std::optional<int>();
+  if (format.zone_minutes) return format.zone_minutes;
   if (written.zone_minutes != kUnclearZone) return written.zone_minutes;
-  if (format.time.find('{') != std::string::npos) return std::optional<int>();
-  return Error{
-      ErrorCode::kInvalidArgument,
-      R"(the time's name mentions a zone that is unclear: set `time_zone`, such as UTC or +01:00, or `time: "{NAME}"` for local time)"};
+  return Error{ErrorCode::kInvalidArgument,
+               "the zone in the time's name is unclear: set `time_zone` to UTC, local or an offset such as +01:00"};
 }
 
 std::string why_interval(std::string_view text) {

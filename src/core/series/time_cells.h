@@ -68,6 +68,8 @@ struct Moments {
 };
 // `ms`: one of the cell's. Nothing: the start of summer time has skipped it.
 std::optional<Moments> moments_of(const TimeCell& cell, double ms, std::optional<int> zone_minutes);
+// ReadingFormat::zone_minutes of `time_zone: local`, which overrides a name.
+inline constexpr int kLocalZone = -24 * 60;
 // For moments_of(): the setting, or else the zone of the time's name. kInvalidArgument if that is unclear.
 Result<std::optional<int>> zone_of(const TimeCell& cell, const WrittenTime& written, const ReadingFormat& format);
 std::string why_interval(std::string_view text);

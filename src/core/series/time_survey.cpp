@@ -52,11 +52,10 @@ void TimeSurvey::check_choice() {
     refuse(why_interval(zone_changes_.first.text), zone_changes_.first.line);
   if (fits_clock_digits_ && clock_carries_.count > 0 && steps_ >= 2 * kSignsMin && format_->clock == ClockKind::kUnknown &&
       format_->time_unit_ms == 0)
-    refuse(
-        fmt::format(
-            R"('{}' seems to be a time of day: add its day, as in `time: "{{Date}} {{Time:4}}"` (6 with seconds), or set `clock: uptime`)",
-            clock_carries_.first.text),
-        clock_carries_.first.line);
+    refuse(fmt::format(R"('{}' seems to be a time of day: add its day, as in `time: "{{Date}} {{Time:4}}"` )"
+                       "(6 with seconds), or set `clock: uptime`",
+                       clock_carries_.first.text),
+           clock_carries_.first.line);
   if (!format_->time.empty()) return;
   if (!has_minutes_ && is_usual(shared_days_, 3))
     refuse(fmt::format(
