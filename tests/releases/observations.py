@@ -166,8 +166,13 @@ class Observer:
         self.seen[f"events of {name}"] = facts_of(path.read_text().splitlines()[0], "json")
 
     def options(self):
-        for section in re.split(r"^#+ (?=tideline )", self.call("manual --markdown").stdout, flags=re.M)[1:]:
-            cells = " ".join(re.findall(r"^\| `(-[^`]*)`", section, re.M))
+        commands, _, shared = self.call("manual --markdown").stdout.partition("\n## Shared options")
+        row = re.compile(r"^\| `(-[^`]*)`", re.M)
+        # A command refers to a shared option by its first long name.
+        shared_cells = {(re.findall(r"--[\w-]+", cell) or cell.split())[0]: cell for cell in row.findall(shared)}
+        for section in re.split(r"^#+ (?=tideline )", commands, flags=re.M)[1:]:
+            names = re.findall(r"`([^`]+)`", section.partition("(#shared-options):")[2].partition(".\n")[0])
+            cells = " ".join(row.findall(section) + [shared_cells[name] for name in names])
             self.seen[section.partition("\n")[0]] = {f"option {name}" for name in re.findall(r"(?<![\w-])--?[a-z][\w-]*", cells)}
 
     def write_inputs(self, site):
