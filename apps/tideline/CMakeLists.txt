@@ -16,12 +16,6 @@ target_link_libraries(tideline_cli_run PUBLIC
   tideline_cli tideline_api tideline_autoconfig tideline_explain tideline_health tideline_http tideline_hub tideline_local
   tideline_private_plan tideline_readings tideline_streams)
 
-add_executable(tideline-demo demo_commands.cpp)
-target_link_libraries(tideline-demo PRIVATE tideline_cli_run)
-if(NOT TIDELINE_TESTS)
-  set_target_properties(tideline-demo PROPERTIES EXCLUDE_FROM_ALL ON)
-endif()
-
 # One line per command, so that two changes seldom meet.
 add_executable(tideline
   commands.cpp
@@ -72,7 +66,7 @@ target_link_libraries(tideline PRIVATE
   tideline_placement
   tideline_doctor tideline_health
   CLI11::CLI11 nlohmann_json::nlohmann_json)
-foreach(target IN ITEMS tideline_cli tideline_cli_run tideline-demo tideline)
+foreach(target IN ITEMS tideline_cli tideline_cli_run tideline)
   tideline_runs_once(${target})
   tideline_use_unity(${target})
 endforeach()

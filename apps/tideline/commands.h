@@ -5,7 +5,7 @@
 
 namespace tideline::app {
 
-// Those of this program: commands.cpp or demo_commands.cpp.
+// Those of this program: commands.cpp, here or in apps/tideline-demo.
 void add_commands(CLI::App& app, Context& context);
 
 // One line per file cmd_NAME.cpp.

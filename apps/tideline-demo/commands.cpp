@@ -1,5 +1,5 @@
-// The commands of `tideline-demo`: those that `make demo` needs, so that it compiles half of the product.
-#include "commands.h"
+// The commands of `tideline-demo`: those that `make demo` needs, so that it compiles less.
+#include "../tideline/commands.h"
 
 namespace tideline::app {
 
