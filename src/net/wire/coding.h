@@ -211,7 +211,7 @@ void visit_gate(Codec& codec, Ref<Codec, StageGate> gate) {
   visit_names<Codec>(codec, gate.tensors);
   if (gate.ending == 0) {
     codec.require(!gate.tensors.empty(), "has a cache without tensors");
-    return visit_cache<Codec>(codec, *gate.cache);
+    return gate.cache ? visit_cache<Codec>(codec, *gate.cache) : void();
   }
   if (asks) return gate.ask ? visit_ask<Codec>(codec, *gate.ask, gate.tensors.size()) : void();
   codec.hash(gate.head);
