@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/series/time_cells.h"
+#include "core/series/time_parts.h"
 
 namespace tideline::series {
 namespace {
@@ -14,14 +15,12 @@ constexpr std::size_t kDayDigits = 8;
 constexpr std::size_t kSecondDigits = 14;
 constexpr std::size_t kMillisecondDigits = 17;
 
-bool is_digits(std::string_view text) { return text.find_first_not_of("0123456789") == std::string_view::npos; }
-
 std::optional<std::string> with_full_year(std::string_view text) {
   // A data frame with a missing value writes whole numbers so.
   if (text.ends_with(".0")) text.remove_suffix(2);
   const std::size_t size = text.size();
   const bool fits = size == kMillisecondDigits || (size >= kDayDigits && size <= kSecondDigits && size % 2 == 0);
-  if (!fits || !is_digits(text) || !(text.starts_with("19") || text.starts_with("20"))) return std::nullopt;
+  if (!fits || !is_whole_number(text) || !(text.starts_with("19") || text.starts_with("20"))) return std::nullopt;
   std::string date(text);
   if (size == kMillisecondDigits)
     date.insert(kSecondDigits, ".");
@@ -33,7 +32,8 @@ std::optional<std::string> with_full_year(std::string_view text) {
 
 // DDMMYYYY or MMDDYYYY, perhaps with hhmm or hhmmss, from 2010 to 2039.
 std::optional<std::string> with_year_last(std::string_view text) {
-  if ((text.size() != kDayDigits && text.size() != 12 && text.size() != kSecondDigits) || !is_digits(text)) return std::nullopt;
+  if ((text.size() != kDayDigits && text.size() != 12 && text.size() != kSecondDigits) || !is_whole_number(text))
+    return std::nullopt;
   if (const std::string_view year = text.substr(4, 4); year < "2010" || year > "2039") return std::nullopt;
   std::string date(text);
   if (text.size() == kSecondDigits) date.insert(12, ":");
@@ -44,7 +44,7 @@ std::optional<std::string> with_year_last(std::string_view text) {
 
 // YYMMDDhhmm and YYMMDDhhmmss from 2021 on, which is no Unix time of today. The day may be first too, so the order stays open.
 std::optional<std::string> with_short_year(std::string_view text) {
-  if ((text.size() != 10 && text.size() != 12) || !is_digits(text) || text < "21") return std::nullopt;
+  if ((text.size() != 10 && text.size() != 12) || !is_whole_number(text) || text < "21") return std::nullopt;
   std::string date(text);
   if (date.size() == 12) date.insert(10, ":");
   date.insert(8, ":").insert(6, " ").insert(4, "/").insert(2, "/");
@@ -53,7 +53,7 @@ std::optional<std::string> with_short_year(std::string_view text) {
 
 // YYMMDD.
 std::optional<std::string> as_short_day(std::string_view text) {
-  return text.size() == 6 && is_digits(text) ? with_full_year("20" + std::string(text)) : std::nullopt;
+  return text.size() == 6 && is_whole_number(text) ? with_full_year("20" + std::string(text)) : std::nullopt;
 }
 
 // Whether two days as YYYY-MM-DD are the last of a month and the first of the next, in either order.

@@ -16,10 +16,7 @@ namespace {
 constexpr double kDayNumberMin = 36'526;
 constexpr double kDayNumberMax = 54'789;
 
-bool is_number_time(std::string_view text) {
-  const bool is_digits = !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
-  return is_digits || (is_number_cell(text) && !is_time_cell(text));
-}
+bool is_number_time(std::string_view text) { return is_whole_number(text) || (is_number_cell(text) && !is_time_cell(text)); }
 
 }  // namespace
 

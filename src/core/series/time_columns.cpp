@@ -243,6 +243,7 @@ void complete_time(const std::vector<Cells>& data, const ReadingFormat& format, 
       }
   if (format.clock != ClockKind::kUnknown || format.time_unit_ms > 0) return;
   for (const std::size_t column : found.free) {
+    if (time_part_of_name(layout.columns[column]) == TimePart::kNone) continue;
     const auto day = day_for(column);
     const auto digits = !day ? std::nullopt : digits_of_times(data, layout, column, *day);
     if (!digits || !pair_with(column)) continue;

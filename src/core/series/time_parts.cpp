@@ -21,10 +21,6 @@ constexpr std::array<std::string_view, 4> kSecondNames{"second", "seconds", "sec
 constexpr std::array<std::string_view, 7> kMidnights{"T00:00:00.000", " 00:00:00", "T00:00:00",   " 00:00:00.000",
                                                      " 00:00",        " 0:00",     " 12:00:00 AM"};
 
-bool is_whole_number(std::string_view text) {
-  return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
-}
-
 // "06:00-07:00", "0600-0700" and "06 - 07" as their start; anything else is unchanged.
 std::string start_of_interval(std::string cell) {
   constexpr std::string_view kEnDash = "\u2013";
@@ -51,6 +47,10 @@ std::optional<std::string> day_of_unix_ms(std::string_view cell) {
 }
 
 }  // namespace
+
+bool is_whole_number(std::string_view text) {
+  return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
+}
 
 TimePart time_part_of_name(std::string_view name) {
   const std::string lower = lower_case(name), word = lower.substr(0, lower.find_first_of(" _(["));

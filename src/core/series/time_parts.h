@@ -13,6 +13,8 @@ namespace tideline::series {
 
 enum class TimePart : std::uint8_t { kNone, kTimeOfDay, kHour, kMinute, kSecond };
 
+// One or more digits, and nothing else.
+bool is_whole_number(std::string_view text);
 // By the name's first word, as in "hour_of_day" or "Hour (PST)".
 TimePart time_part_of_name(std::string_view name);
 // A time of day that is written as "18", "6 PM", "1800", "180000", "18.00" or "18.00.00", in its usual spelling. Unless `digits`

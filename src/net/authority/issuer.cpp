@@ -125,9 +125,12 @@ Result<std::string> Issuer::certificate_for(const Request& request, const Connec
 
 Result<std::string> Issuer::revocations_after(std::int64_t number) {
   const std::lock_guard lock(list_mutex_);
-  if (const auto stored = authority_.revocation_list_pem(); !stored && stored.error().code == ErrorCode::kNotFound)
+  Result<std::string> stored = authority_.revocation_list_pem();
+  if (!stored && stored.error().code == ErrorCode::kNotFound) {
     TIDELINE_CHECK_OK(authority_.publish_revocations());
-  TIDELINE_TRY(std::string pem, authority_.revocation_list_pem());
+    stored = authority_.revocation_list_pem();
+  }
+  TIDELINE_TRY(std::string pem, std::move(stored));
   if (pem != list_pem_ && !list_pem_.empty()) {
     TIDELINE_TRY(const bool is_restored, has_lost_entries(pem, list_pem_));
     if (is_restored) {
