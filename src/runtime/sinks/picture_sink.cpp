@@ -5,12 +5,12 @@
 #include <filesystem>
 #include <regex>
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "core/platform/wall_time.h"
 #include "runtime/sinks/marked_picture.h"
 #include "runtime/sinks/sink.h"
 
@@ -24,9 +24,10 @@ constexpr std::size_t kPicturesMax = 100'000;
 
 // "20261224T081502.120-door-gw1-19b4e0a3c51-2f.jpg": sorted by name they are sorted by time, and the end is the event's id.
 std::string picture_name(const Event& event) {
-  const std::time_t seconds = event.taken_ms / 1000;
-  return fmt::format("{:%Y%m%dT%H%M%S}.{:03}-{}-{}{}.jpg", fmt::gmtime(seconds), event.taken_ms % 1000, event.task,
-                     file_name_of_node(event.source), is_name(event.id) ? "-" + event.id : "");
+  std::string time = time_text(event.taken_ms);
+  std::erase_if(time, [](char letter) { return letter == '-' || letter == ':' || letter == 'Z'; });
+  return fmt::format("{}-{}-{}{}.jpg", time, event.task, file_name_of_node(event.source),
+                     is_name(event.id) ? "-" + event.id : "");
 }
 
 class PictureSink : public Sink {
