@@ -17,6 +17,15 @@
 namespace tideline {
 namespace {
 
+// The shell pattern for numbered files such as `img%03d.jpg`; empty for any other word.
+std::string sequence_pattern(std::string_view word) {
+  const std::size_t percent = word.find('%');
+  if (percent == std::string_view::npos) return {};
+  const std::size_t type = word.find_first_not_of("0123456789", percent + 1);
+  if (type == std::string_view::npos || word[type] != 'd') return {};
+  return fmt::format("{}[0-9]*{}", word.substr(0, percent), word.substr(type + 1));
+}
+
 // Words that may name a file relative to the command's folder, in order. Targets of `>` are created, and a program without a
 // slash is found in PATH, so neither says where the command belongs. Quoted text counts whole and word by word: it may be a name
 // with spaces, or a script.
@@ -42,7 +51,12 @@ std::vector<std::string> relative_words(std::string_view command) {
     if (!is_output && !word.starts_with('/') && (!is_program || word.find('/') != std::string_view::npos)) {
       words.emplace_back(word);
       if (word.starts_with("$PWD/") || word.starts_with("${PWD}/")) words.back() = word.substr(word.find('/') + 1);
-      if (is_module) words.push_back(fmt::format("{}.py", word));
+      if (is_module) {
+        std::string path(word);
+        std::ranges::replace(path, '.', '/');
+        words.insert(words.end(), {path + ".py", path + "/__main__.py"});
+      }
+      if (std::string pattern = sequence_pattern(word); !pattern.empty()) words.push_back(std::move(pattern));
       if (is_quoted)
         for (std::string& inner : relative_words(word)) words.push_back(std::move(inner));
     }
@@ -70,6 +84,20 @@ std::vector<std::string> files_named(const std::string& word, const std::string&
   return files;
 }
 
+// Whether the word names a script, or an executable file in the folder or in the working directory.
+bool names_program(const std::string& word, const std::string& folder) {
+  const auto is_executable = [](const std::string& file) {
+    std::error_code ignored;
+    return std::filesystem::is_regular_file(file, ignored) && ::access(file.c_str(), X_OK) == 0;
+  };
+  return std::ranges::any_of(std::array{".py", ".sh", ".js", ".pl", ".rb"},
+                             [&](const char* end) { return word.ends_with(end); }) ||
+         is_executable(word) || is_executable(fmt::format("{}/{}", folder, word));
+}
+
+// Words such as `.`, `..` and `*` match in any folder.
+bool is_specific(const std::string& word) { return word.find_first_not_of("./*") != std::string::npos; }
+
 // A link counts together with its target.
 bool belongs_to_user_or_root(const std::string& file) {
   return std::ranges::all_of(std::array{::lstat, ::stat}, [&](const auto read) {
@@ -85,7 +113,12 @@ std::string command_folder(std::string_view command, const std::string& beside) 
   if (beside.empty() || std::filesystem::equivalent(beside, ".", ignored)) return ".";
   std::string folder = beside.starts_with('/') ? beside : "./" + beside;
   std::string missing;
-  for (const std::string& word : relative_words(command)) {
+  std::vector<std::string> words = relative_words(command);
+  // A command cannot run without its programs, whereas an argument may name a file that it creates.
+  std::ranges::stable_partition(words, [&](const std::string& word) { return names_program(word, folder); });
+  std::ranges::stable_partition(words, is_specific);
+  for (const std::string& word : words) {
+    if (missing.empty() && !is_specific(word)) break;
     if (missing.empty() && !files_named(word, folder).empty()) return folder;
     const std::vector<std::string> files = files_named(word, ".");
     if (!std::ranges::all_of(files, belongs_to_user_or_root)) {

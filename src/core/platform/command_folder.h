@@ -8,7 +8,7 @@ namespace tideline {
 
 // `beside`, the folder of the file that names the command (empty: the working directory). Earlier releases ran commands in the
 // working directory, so that is returned, with a warning in the log, if the first file that the command reads or runs is absent
-// from `beside`, exists in the working directory, and belongs to this user or to root.
+// from `beside`, exists in the working directory, and belongs to this user or to root. Programs count before other files.
 std::string command_folder(std::string_view command, const std::string& beside);
 
 // A shell command that runs `command` in its command_folder().

@@ -46,6 +46,23 @@ TEST_F(CommandFolder, IsTheWorkingDirectoryIfOnlyThatHasTheFile) {
     EXPECT_EQ(command_folder(command, site_), ".") << command;
 }
 
+TEST_F(CommandFolder, FindsModulesAndNumberedFilesAndIgnoresDots) {
+  ASSERT_TRUE(write_file_atomic("frames/grab.py", "x"));
+  for (const char* command : {"PYTHONPATH=. ./here", "grep . | ./here", "grep '.*' here", "python3 -m frames.grab",
+                              "ffmpeg -i frames/%d.jpg -", "ffmpeg -i frames/%01d.jpg -"})
+    EXPECT_EQ(command_folder(command, site_), ".") << command;
+  for (const char* command : {"jq .", "ls ..", "date +%", "ffmpeg -i frames/%d.png -"})
+    EXPECT_EQ(command_folder(command, site_), site_) << command;
+}
+
+TEST_F(CommandFolder, ProgramsCountBeforeArguments) {
+  ASSERT_TRUE(write_file_atomic(site_ + "/notify.py", "x"));
+  EXPECT_EQ(command_folder("tee -a here | python3 notify.py", site_), site_);
+  EXPECT_EQ(command_folder("tee -a beside | python3 grab.py", site_), ".");
+  std::filesystem::permissions(site_ + "/beside", std::filesystem::perms::owner_all);
+  EXPECT_EQ(command_folder("tee -a here | ./beside", site_), site_);
+}
+
 TEST_F(CommandFolder, NeverTakesAFileOfAnotherUser) {
   constexpr uid_t kOther = 12345;
   if (::chown("here", kOther, kOther) != 0) GTEST_SKIP() << "only root can give a file to another user";
