@@ -119,9 +119,9 @@ class CheckRelease(InFolder):
         self.call("git", "init")
         self.call("git", "-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "--allow-empty", "-m", "start")
 
-    def check(self, *targets):
+    def check(self, *targets, **options):
         """The exit code, and the targets that ran."""
-        done = self.call("tools/check-release", *targets, MAKE="make", MAKEFLAGS="")
+        done = self.call("tools/check-release", *targets, MAKE="make", MAKEFLAGS="", **options)
         return done.returncode, re.findall(r"^check-release: running (.*)", done.stdout, re.M)
 
     def test_it_continues_after_a_failure_and_repeats_only_that_target(self):
@@ -129,6 +129,11 @@ class CheckRelease(InFolder):
         self.write("build/repaired", "")
         self.assertEqual(self.check("bad", "good"), (0, ["bad"]))
         self.assertEqual(self.check("bad", "good"), (0, []))
+
+    def test_a_shortened_run_does_not_count_for_a_longer_one(self):
+        self.assertEqual(self.check("good", FUZZ_SECONDS="1"), (0, ["good"]))
+        self.assertEqual(self.check("good", FUZZ_SECONDS="1"), (0, []))
+        self.assertEqual(self.check("good", FUZZ_SECONDS="60"), (0, ["good"]))
 
     def test_a_result_holds_for_the_checked_files_only(self):
         self.assertEqual(self.check("good"), (0, ["good"]))
