@@ -9,7 +9,7 @@
 #   make dev     unit, chaos, reload and serve tests with AddressSanitizer and UBSan;  make tsan  with ThreadSanitizer
 #   make no-unity  compiles each source alone, which finds a missing include
 #   make test-previous  clusters that mix this program with the previous release's
-#   make check-release  all of RELEASE_CHECKS; skips those that have passed on the same files
+#   make check-release  all of RELEASE_CHECKS; skips those that have passed on the same files and options
 #   make lint    clang-tidy, ruff, mypy and tsc over all new files; LINT_ARGS=--changed: those changed since the last release
 #   make fmt     formats the sources;  make tidy  checks the rules of CONTRIBUTING.md
 # Without training (and its libtorch): make test CMAKE_ARGS=-DTIDELINE_TRAIN=OFF
@@ -125,6 +125,7 @@ fmt:
 lint:
 	@tools/setup $(if $(WITHOUT_TRAINING),test-without-training,test)
 	@tools/setup lint
+	@tools/tidy
 	@tools/lint_scripts $(LINT_ARGS)
 	@tools/lint $(LINT_ARGS)
 

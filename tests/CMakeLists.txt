@@ -1,5 +1,5 @@
 # What crosses folders; unit tests live beside the code.
-add_test(NAME tidy COMMAND "${PROJECT_SOURCE_DIR}/tools/tidy")
+add_test(NAME tidy COMMAND "${PROJECT_SOURCE_DIR}/tools/tidy" --skip-format)
 add_test(NAME locks COMMAND "${PROJECT_SOURCE_DIR}/tools/locks")
 set_tests_properties(tidy locks PROPERTIES LABELS unit)
 # It starts a compiler for each folder at once.
