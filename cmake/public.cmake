@@ -3,8 +3,8 @@
 # The public headers are some of src/, under one folder and one name: <tideline/result.h> is src/core/base/result.h. They include no
 # third-party header and nothing of src/ that is not in this list.
 set(tideline_public_headers
-  core/base/buffer.h core/base/cancel.h core/base/result.h core/base/units.h
-  core/tensor/tensor.h
+  core/base/buffer.h core/base/cancel.h core/base/logging.h core/base/result.h core/base/units.h
+  core/tensor/tensor.h net/results/model_result.h
   planning/planner/question.h
   planning/choose/ask_plan.h models/load/compare.h core/base/control.h control/api/deployment.h)
 

@@ -38,7 +38,8 @@ def structural(schema: Schema, definitions: Schema) -> Schema:
         result["type"] = sorted({{str: "string", int: "integer", bool: "boolean"}[type(value)] for value in result["enum"]})
     types = result.pop("type", [])
     types = {types} if isinstance(types, str) else set(types)
-    if types == {"integer", "string"}:
+    # A quantity with a fraction is written as text there.
+    if types == {"integer", "string"} or (types == {"number", "string"} and "pattern" in result):
         result["x-kubernetes-int-or-string"] = True
     elif len(types) == 1:
         result["type"] = types.pop()
@@ -119,6 +120,7 @@ def fleet_spec() -> Schema:
 def task_spec() -> Schema:
     fleet = file_keys("fleet")
     keys = without(fleet["tasks"]["items"]["properties"], "name", "events", "answers")
+    keys["source"]["description"] = "A node, or nodes with shares that add up to 1."
     keys["frames"]["description"] = "A camera of the source node, or a URL. Default: the model's input."
     spec = record({"fleet": {"description": "The name of a Fleet in this namespace.", **STRING, "minLength": 1}, **keys},
                   "fleet", "model", "source", "rate", "deadline")

@@ -8,10 +8,9 @@ target_link_libraries(tideline_cli PUBLIC
 # main(), `local run` and `node`, shared with tideline-demo.
 add_library(tideline_cli_run STATIC
   main.cpp cmd_devices.cpp cmd_local.cpp cmd_node.cpp
-  completion.cpp fixed_plans.cpp found_config.cpp http_options.cpp hub_models.cpp
-  metrics_option.cpp missing_profiles.cpp model_options.cpp node_private.cpp plan_page.cpp plan_print.cpp plan_question.cpp
-  private_options.cpp private_report.cpp quota_options.cpp run_answers.cpp run_page.cpp run_private.cpp run_reader.cpp
-  run_report.cpp run_then.cpp run_timeline.cpp)
+  completion.cpp fixed_plans.cpp http_options.cpp hub_models.cpp metrics_option.cpp model_options.cpp node_private.cpp
+  plan_page.cpp plan_print.cpp plan_question.cpp private_report.cpp quota_options.cpp run_answers.cpp run_page.cpp run_reader.cpp
+  run_report.cpp run_session.cpp run_timeline.cpp task_options.cpp)
 target_link_libraries(tideline_cli_run PUBLIC
   tideline_cli tideline_api tideline_autoconfig tideline_explain tideline_health tideline_http tideline_hub tideline_local
   tideline_private_plan tideline_readings tideline_streams)

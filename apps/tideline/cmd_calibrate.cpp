@@ -12,6 +12,7 @@
 
 #include "commands.h"
 #include "core/base/limits.h"
+#include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/report/table.h"
@@ -155,7 +156,7 @@ Status check_out(const std::string& out) {
 }
 
 Status run_calibrate(Context& context, const CalibrateArguments& arguments) {
-  TIDELINE_TRY(const Millis time, parse_duration(arguments.time));
+  TIDELINE_TRY(const Millis time, parse_seconds(arguments.time));
   TIDELINE_CHECK_OK(check_out(arguments.out));
   TIDELINE_TRY(const std::unique_ptr<Engine> engine, make_engine({.threads = arguments.threads}));
   Calibration calibration;

@@ -8,8 +8,10 @@
 
 #include "commands.h"
 #include "compress_command.h"
+#include "control/api/found_config.h"
+#include "core/endpoints/camera_address.h"
+#include "core/endpoints/reading_source.h"
 #include "core/platform/temp_folder.h"
-#include "found_config.h"
 #include "hub_models.h"
 #include "model_options.h"
 #include "models/compress/run/methods.h"
@@ -24,6 +26,10 @@ namespace {
 // Replaces the name of a video by a folder of its frames, which lives as long as the result.
 Result<std::optional<TempFolder>> unpack_video(const Context& context, std::string& input, std::size_t most) {
   if (input.empty() || !is_live_input(input)) return std::optional<TempFolder>();
+  if (series::names_readings(input) || camera::is_sound_only(input))
+    return Error{
+        ErrorCode::kInvalidArgument,
+        "compress does not cut readings or sound into windows: give --input a folder of .npy files with the model's inputs"};
   if (const auto kind = camera::address_kind(input); kind != camera::AddressKind::kFile)
     return Error{ErrorCode::kInvalidArgument,
                  "compress takes no camera: record a video that shows its usual scenes, and give that"};
@@ -46,8 +52,9 @@ Status prepare_and_compress(Context& context, CompressArguments arguments) {
   TIDELINE_TRY(const auto test_frames, unpack_video(context, sources.test_input, compression::kDefaultInputSamples));
   arguments.model.input = sources.input.empty() ? sources.test_input : sources.input;
   const bool has_only_labelled_images = arguments.model.input.empty() && sources.data.starts_with("images:");
-  TIDELINE_TRY(const FoundConfig found, has_only_labelled_images ? FoundConfig::for_pictures(context, arguments.model, "")
-                                                                 : FoundConfig::find(context, arguments.model));
+  TIDELINE_TRY(const FoundConfig found, has_only_labelled_images
+                                            ? FoundConfig::for_pictures(caller_of(context), arguments.model, "")
+                                            : FoundConfig::find(caller_of(context), arguments.model));
   return trainer.empty() ? run_compress(context, arguments, nullptr)
                          : run_in_trainer(context, trainer, "compress", compress_words(arguments), "--samples");
 }

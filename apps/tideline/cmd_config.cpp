@@ -23,6 +23,7 @@
 #include "node/streams/sinks_file.h"
 #include "planning/cluster/routes.h"
 #include "planning/fleet/fleet.h"
+#include "planning/fleet/fleet_loader.h"
 #include "planning/plan/plan.h"
 #include "planning/planner/table.h"
 #include "planning/profile/calibration.h"
@@ -359,6 +360,7 @@ Result<std::optional<Validated>> validate_yaml(const std::string& text, const st
   }
   if (has({"tasks", "models"})) {
     TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(file));
+    TIDELINE_CHECK_OK(fleet::check_sink_classes(fleet));
     return std::optional(validated(fleet));
   }
   if (has({"strategy", "optimiser"})) {

@@ -7,12 +7,14 @@
 #include "commands.h"
 #include "control/frigate/service.h"
 #include "core/base/limits.h"
+#include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "hub_models.h"
 #include "metrics_option.h"
 #include "models/load/config_lookup.h"
 #include "planning/choose/read_inputs.h"
+#include "task_options.h"
 #include "trust_option.h"
 
 namespace tideline::app {
@@ -26,10 +28,9 @@ struct DetectorArguments {
   std::string upload_bytes;
   std::string models_bytes;
   std::string listen = "tcp://127.0.0.1:5555";
-  std::string cluster;
+  TaskSpec task{.entry = kAtDetector, .is_shared = true};
   std::string timeout = "200ms";
   std::optional<int> threads;
-  std::optional<double> profile_seconds;
   MetricsArguments metrics;
 };
 
@@ -56,19 +57,19 @@ Result<frigate::ServiceOptions> detector_options(const DetectorArguments& argume
   if (arguments.model.empty() == arguments.models.empty()) return detector_usage("give either a MODEL or --models");
   if (arguments.model.empty() && !arguments.config.empty())
     return detector_usage("--config needs a MODEL; with --models, put NAME.yaml beside NAME.onnx");
-  if (arguments.model == "-" || arguments.config == "-" || arguments.cluster == "-")
+  if (arguments.model == "-" || arguments.config == "-" || arguments.task.cluster == "-")
     return detector_usage("the detector reads its files more than once, so none can be standard input");
-  if (arguments.cluster.empty() && (!context.trust_folder.empty() || arguments.profile_seconds))
-    return detector_usage("--trust and --profile-time need --cluster");
+  if (arguments.task.cluster.empty() && context.credentials) return detector_usage("--trust needs --cluster");
   frigate::ServiceOptions options{
-      .detector = {.cluster = arguments.cluster, .trust = context.trust_folder, .threads = arguments.threads.value_or(0)}};
-  if (arguments.profile_seconds) options.detector.profile_seconds = *arguments.profile_seconds;
-  TIDELINE_TRY(options.detector.timeout, parse_duration(arguments.timeout));
+      .detector = {.task = arguments.task, .credentials = context.credentials, .threads = arguments.threads.value_or(0)}};
+  adapt_if_possible(options.detector.task);
+  TIDELINE_CHECK_OK(check_task(options.detector.task));
+  TIDELINE_TRY(options.detector.timeout, parse_latency(arguments.timeout));
   if (options.detector.timeout <= Millis(0) || options.detector.timeout > std::chrono::hours(1))
     return detector_usage("--timeout must be above 0 and at most 1h");
   // The cluster is deployed in the background, where a mistake in its file would look like an outage.
-  if (!arguments.cluster.empty())
-    if (const auto cluster = read_cluster(arguments.cluster); !cluster) return cluster.error();
+  if (!arguments.task.cluster.empty())
+    if (const auto cluster = read_cluster(arguments.task.cluster); !cluster) return cluster.error();
   TIDELINE_TRY(options.folder, detector_folder(arguments));
   if (arguments.model.empty()) return options;
   options.model = frigate::ModelPaths{arguments.model, arguments.config};
@@ -114,12 +115,11 @@ void add_detector_command(CLI::App& app, Context& context) {
   command->add_option("--listen", arguments->listen, "tcp://HOST:PORT or ipc://PATH. The protocol has no authentication")
       ->capture_default_str();
   command
-      ->add_option("--cluster", arguments->cluster, "Run on this cluster, and on this host whenever it does not respond in time")
+      ->add_option("--cluster", arguments->task.cluster,
+                   "Run on this cluster, and on this host whenever it does not respond in time")
       ->type_name("FILE");
   add_trust_option(*command, context);
-  command
-      ->add_option("--profile-time", arguments->profile_seconds, "Seconds for profiling a node that has no profile (default: 5)")
-      ->check(CLI::Range(0.1, 3600.0));
+  add_task_options(*command, arguments->task);
   command->add_option("--timeout", arguments->timeout, "Frigate's request_timeout_ms, which must also cover a local fallback")
       ->capture_default_str();
   command->add_option("--threads", arguments->threads, "Threads of a local run (default: one per core)")

@@ -10,12 +10,12 @@
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
+#include "control/api/found_config.h"
 #include "core/base/text.h"
 #include "core/platform/source.h"
 #include "evaluate_exits.h"
 #include "evaluate_page.h"
 #include "evaluate_targets.h"
-#include "found_config.h"
 #include "hub_models.h"
 #include "model_options.h"
 #include "models/data/class_folders.h"
@@ -176,7 +176,7 @@ Status run_evaluate(const Context& context, const EvaluateArguments& arguments) 
   ModelArguments given{.model = arguments.model, .config = arguments.config, .threads = arguments.threads};
   std::optional<FoundConfig> found;
   if (arguments.data.starts_with("images:")) {
-    TIDELINE_TRY(found, FoundConfig::for_pictures(context, given, ""));
+    TIDELINE_TRY(found, FoundConfig::for_pictures(caller_of(context), given, ""));
   }
   TIDELINE_TRY(Configured configured, configure(given));
   const std::vector<std::string> labels = configured.output ? configured.output->labels : std::vector<std::string>();

@@ -8,10 +8,10 @@
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
+#include "control/api/found_config.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/report/table.h"
-#include "found_config.h"
 #include "hub_models.h"
 #include "model_options.h"
 #include "models/engine/probe.h"
@@ -332,7 +332,7 @@ Status run_inspect(const Context& context, InspectArguments arguments) {
   if (arguments.extract.empty() != arguments.out.empty())
     return Error{ErrorCode::kInvalidArgument, "--extract FIRST:LAST and --out FILE go together"};
   if (!arguments.extract.empty()) TIDELINE_CHECK_OK(parse_range(arguments.extract));
-  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, arguments.model));
+  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(caller_of(context), arguments.model));
   auto loaded = load_model(arguments.model, StepBar(context).control());
   if (!loaded) return as_bad_input(std::move(loaded).error());
   if (Status checked = load_variants(*loaded, arguments.model, 0, StepBar(context).control()); !checked)

@@ -11,16 +11,10 @@
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "fixed_plans.h"
-#include "found_config.h"
-#include "missing_profiles.h"
 #include "model_options.h"
-#include "models/load/multi_view.h"
 #include "planning/choose/read_inputs.h"
-#include "run_answers.h"
-#include "run_page.h"
-#include "run_private.h"
-#include "run_report.h"
-#include "run_then.h"
+#include "run_session.h"
+#include "runtime/executors/private_executor.h"
 
 namespace tideline::app {
 namespace {
@@ -99,19 +93,19 @@ Status up(const LocalArguments& arguments, Context& context) {
 }
 
 Status run(LocalArguments arguments, Context& context) {
+  if (arguments.cluster.empty()) return run_task(context, arguments.run);
+  // The device of private inference is this process, which is in no namespace, so the transport shapes all links.
+  if (arguments.run.is_private && arguments.links == "namespaces")
+    return Error{ErrorCode::kUnsupported, "--private needs --links transport or none"};
+  if (arguments.run.is_private && arguments.links == "auto") arguments.links = "transport";
   TIDELINE_TRY(const TempFolder scratch, TempFolder::make("tideline-local"));
-  TIDELINE_TRY(RunSettings settings, settings_of(arguments.run));
-  TIDELINE_CHECK_OK(check_single_view(arguments.run.inputs.model.model));
-  TIDELINE_TRY(const RunAnswers told,
-               RunAnswers::open(context, arguments.run.answers, arguments.run.inputs.model.model, settings));
-  TIDELINE_TRY(const AnswerFolder answers, AnswerFolder::make(arguments.run, settings));
-  PlanInputArguments& inputs = arguments.run.inputs;
-  TIDELINE_TRY(const auto live, open_live_input(arguments.run, settings, StepBar(context).control()));
-  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, inputs.model));
-  inputs.find_profiles = profiles_of_this_machine(context, arguments.cluster);
-  TIDELINE_TRY(Cluster file, read_cluster(arguments.cluster));
+  TIDELINE_TRY(RunSession session, RunSession::open(context, arguments.run));
+  Task& task = *session.task;
+  RunSettings& settings = session.settings;
+  Cluster& file = task.cluster;
   state_local_workers(file);
-  if (!arguments.compare.empty() && (settings.duration.count() == 0 || settings.requests > 0 || live))
+  if (task.two_party) arguments.dealer = task.two_party->roles.dealer.name;
+  if (!arguments.compare.empty() && (settings.duration.count() == 0 || settings.requests > 0 || task.live))
     return Error{ErrorCode::kInvalidArgument, "--compare needs --duration without -n, and files as --input"};
   Replay replay;
   if (!arguments.trace.empty()) {
@@ -119,26 +113,10 @@ Status run(LocalArguments arguments, Context& context) {
       return Error{ErrorCode::kInvalidArgument, "--trace needs --links transport"};
     TIDELINE_TRY(replay.trace, load_trace(arguments.trace, file));
   }
-  keep_known_cuts(file, arguments.run);
-  TIDELINE_TRY(LoadedModel loaded, load_model(inputs.model, StepBar(context).control()));
-  // Only the warm-up has a synthetic window.
-  if (live && loaded.chain.signal) std::erase(loaded.made_up_inputs, loaded.chain.signal->tensor);
-  note_made_up(context, loaded.made_up_inputs);
-  note_left_out(context, loaded, inputs.model.input, settings.requests);
+  ask_for_fixed_plans(arguments.compare, file, task.spec.choice);
   // Plan before the nodes come up: profiling wants the machine for itself.
-  PlanChoice choice = choice_by(arguments.run, settings);
-  choice.with_candidates = is_prose(context) || !arguments.run.report.empty();
-  choice.with_changes = !arguments.run.report.empty();
-  ask_for_fixed_plans(arguments.compare, file, choice);
-  // The planner asks whether the caller is on the source, and here it is, whatever the file's address.
-  Cluster emulated = file;
-  emulated.nodes[static_cast<std::size_t>(file.source)].host = "127.0.0.1";
-  TIDELINE_TRY(const PlanAnswer chosen, choose_plan(choice, inputs, &loaded, emulated, StepBar(context).control()));
-  if (!chosen.why_not.empty()) return Error{ErrorCode::kInfeasible, describe(chosen.why_not)};
-  TIDELINE_TRY(const std::vector<PlanAnswer> fixed, fixed_plans(arguments.compare, file, chosen));
-  print_choice(context, chosen);
-  TIDELINE_TRY(const auto second, SecondRun::plan(context, arguments.run, loaded, chosen, file, inputs.find_profiles));
-  const auto transport = make_tcp_transport({});
+  TIDELINE_CHECK_OK(session.plan());
+  TIDELINE_TRY(const std::vector<PlanAnswer> fixed, fixed_plans(arguments.compare, file, task.chosen));
   std::string emulation;
   // Each run has new nodes and its own replay of the trace.
   const auto on_new_nodes = [&](const std::function<Status(const Cluster&)>& measure) -> Status {
@@ -150,47 +128,26 @@ Status run(LocalArguments arguments, Context& context) {
     settings.on_start = {};
     return measured ? player.stop() : measured;
   };
-  const auto run_plan = [&](const PlanAnswer& plan, const Cluster& nodes, const RunSettings& how) {
-    return run_requests(how, inputs.model.input, loaded, nodes, *transport, plan, StepBar(context).control(), live.get());
-  };
   RunReport report;
   TIDELINE_CHECK_OK(on_new_nodes([&](const Cluster& nodes) -> Status {
-    std::shared_ptr<void> second_deployed;
-    if (second) {
-      TIDELINE_TRY(second_deployed, second->deploy(context, nodes, *transport, settings));
-    }
-    settle_in_flight(chosen, settings);
-    TIDELINE_TRY(report, run_plan(chosen, nodes, settings));
-    told.finish(context);
+    TIDELINE_TRY(report, session.measure({.nodes = nodes, .shapes_links = arguments.links != "none"}));
     return {};
   }));
   Status compared;
   for (std::size_t i = 0; compared && i < fixed.size() && !context.interrupted.cancelled(); ++i) {
     if (!context.quiet) fmt::print(stderr, "repeating the run with {}\n", fixed[i].name);
     compared = on_new_nodes([&](const Cluster& nodes) -> Status {
-      TIDELINE_TRY(Timeline timeline, measure_fixed_plan(fixed[i].name, settings, context.interrupted,
-                                                         [&](const RunSettings& how) { return run_plan(fixed[i], nodes, how); }));
+      const auto run_plan = [&](const RunSettings& how) {
+        return run_requests(how, task, {.nodes = nodes, .fixed = &fixed[i]}, StepBar(context).control());
+      };
+      TIDELINE_TRY(Timeline timeline, measure_fixed_plan(fixed[i].name, settings, context.interrupted, run_plan));
       replay.compared.push_back(std::move(timeline));
       return {};
     });
   }
   // What was measured is reported even if a comparison has failed.
-  TIDELINE_CHECK_OK(finish_run(context, arguments.run, report, chosen, file, emulation, answers.path(), replay));
-  if (second) second->finish(context);
+  TIDELINE_CHECK_OK(session.finish(report, emulation, replay));
   return compared;
-}
-
-// The device is this process, which is in no namespace, so the transport shapes all links.
-Status run_local_privately(LocalArguments arguments, const PrivateArguments& privately, Context& context) {
-  if (arguments.links == "namespaces") return Error{ErrorCode::kUnsupported, "--private needs --links transport or none"};
-  if (arguments.links == "auto") arguments.links = "transport";
-  TIDELINE_TRY(const TempFolder scratch, TempFolder::make("tideline-local"));
-  return run_privately(arguments.run, privately, context, [&](Cluster file, const std::string& dealer) -> Result<EmulatedNodes> {
-    state_local_workers(file);
-    arguments.dealer = dealer;
-    TIDELINE_TRY(const std::shared_ptr<LocalCluster> local, start(arguments, file, context, scratch));
-    return EmulatedNodes{local->cluster(), describe(local->emulation()), local->emulation() != LinkEmulation::kNone, local};
-  });
 }
 
 void add_local_options(CLI::App& command, LocalArguments& arguments) {
@@ -253,17 +210,15 @@ CLI::App& add_local_command(CLI::App& app, Context& context) {
               "file. Needs --duration")
           ->type_name("NODE|FILE");
   add_run_options(*run_command, run_arguments->run);
-  const auto privately = add_private_options(*run_command);
+  run_arguments->run.profile_source = ProfileSource::kEmulation;
   compare->excludes("--deadline")->excludes("--then");
   add_output_option(*run_command, context, true);
   run_command->footer("Example:\n  tideline local run cluster.yaml det.onnx --config det.yaml --input photo.jpg -n 20 --verify");
-  on_run(*run_command, context, [run_arguments, run_command, privately, &context]() -> Status {
-    TIDELINE_CHECK_OK(check_private_options(*run_command, *privately, private_run_options({"--links", "--store", "--logs"})));
+  on_run(*run_command, context, [run_arguments, run_command, &context]() -> Status {
     std::string& model = run_arguments->run.inputs.model.model;
     settle_words(std::string(run_arguments->cluster), std::string(model), true, model, run_arguments->run.cluster);
     run_arguments->cluster = run_arguments->run.cluster;
-    TIDELINE_CHECK_OK(fetch_models(context, run_arguments->run));
-    return privately->is_on ? run_local_privately(*run_arguments, *privately, context) : run(*run_arguments, context);
+    return checked_run(*run_command, run_arguments->run, [&] { return run(*run_arguments, context); });
   });
   return *local;
 }

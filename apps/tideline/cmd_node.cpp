@@ -11,6 +11,7 @@
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/name.h"
+#include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/base/units.h"
 #include "core/platform/cpu_quota.h"
@@ -271,7 +272,7 @@ Status run_node(NodeArguments options, Context& context) {
     if (!bytes) return with_context(bytes.error(), "--shared-cache-bytes");
     node_options.cache_sharing.bytes = *bytes;
   }
-  TIDELINE_TRY(const Millis drain, parse_duration(options.drain));
+  TIDELINE_TRY(const Millis drain, parse_seconds(options.drain));
   TIDELINE_TRY(const LinkShape shape, link_shape(options));
 
   EngineOptions engine_options;

@@ -9,12 +9,14 @@
 #include "commands.h"
 #include "control/operator/fleet_operator.h"
 #include "core/base/name.h"
+#include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/platform/heap.h"
 #include "fleet_load.h"
 #include "fleet_print.h"
 #include "metrics_option.h"
 #include "net/trust/credentials.h"
+#include "task_options.h"
 #include "trust_option.h"
 
 namespace tideline::app {
@@ -69,12 +71,12 @@ Result<fleet_operator::OperatorSettings> operator_settings(const Context& contex
   if (settings.identity.empty() || printable(settings.identity, 253) != settings.identity)
     return operator_usage("--identity must be 1 to 253 printable ASCII characters");
   if (settings.cache.empty()) return operator_usage("--cache: the name of the folder is empty");
-  TIDELINE_TRY(const Millis lease, parse_duration(arguments.lease_duration));
+  TIDELINE_TRY(const Millis lease, parse_seconds(arguments.lease_duration));
   settings.lease_duration = std::chrono::round<std::chrono::seconds>(lease);
   if (lease != settings.lease_duration || lease < std::chrono::seconds(2) || lease > std::chrono::hours(1))
     return operator_usage("--lease-duration must be a whole number of seconds, from 2s to 1h");
   TIDELINE_TRY(settings.model_bytes_max, parse_bytes(arguments.model_bytes));
-  TIDELINE_TRY(const Millis switch_interval, parse_duration(arguments.switch_interval));
+  TIDELINE_TRY(const Millis switch_interval, parse_seconds(arguments.switch_interval));
   TIDELINE_CHECK_OK(adapt::check_switch_interval(switch_interval));
   settings.load = operator_loader(context, arguments, switch_interval);
   return settings;
@@ -152,11 +154,8 @@ void add_operator_command(CLI::App& app, Context& context) {
   command->add_option("--time-limit", arguments->plan.time_limit_s, "Time limit per search, in seconds")
       ->check(CLI::Range(0.001, 86400.0))
       ->capture_default_str();
-  command
-      ->add_option("--profile-time", arguments->plan.profile_seconds,
-                   "Approximate time for profiling a model on a node, in seconds")
-      ->check(CLI::Range(0.1, 3600.0))
-      ->capture_default_str();
+  add_seconds_option(*command, "--profile-time", arguments->plan.profile_seconds, 3600,
+                     "Approximate time for profiling a model on a node");
   command->add_option("--log-level", arguments->log_level, "debug, info, warning or error")
       ->check(CLI::IsMember({"debug", "info", "warning", "error"}));
   add_trust_option(*command, context);

@@ -5,11 +5,11 @@
 #include <fmt/format.h>
 
 #include "commands.h"
+#include "control/api/found_config.h"
+#include "control/api/missing_profiles.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
-#include "found_config.h"
 #include "hub_models.h"
-#include "missing_profiles.h"
 #include "model_options.h"
 #include "models/load/config_lookup.h"
 #include "plan_group.h"
@@ -20,18 +20,16 @@
 #include "planning/choose/choose.h"
 #include "planning/choose/read_inputs.h"
 #include "planning/cluster/routes.h"
+#include "task_options.h"
 #include "trust_option.h"
 
 namespace tideline::app {
 namespace {
 
-struct Options {
-  PlanInputArguments inputs;
-  std::string cluster;
+struct Options : TaskSpec {
   std::string table;
   std::string plan_out;
   std::string video;  // bytes of a picture as the camera's own video; empty: it has none
-  PlanChoice choice{.with_candidates = true, .with_routes = true, .with_changes = true};
   QuestionArguments question;
 };
 
@@ -63,20 +61,22 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
   TIDELINE_TRY(choice.loads, loads_of(context, options.question, idle));
   PlanInputArguments arguments = options.inputs;
   arguments.compares_host = !is_front;
-  arguments.find_profiles = profiles_of_nodes(context, options.cluster);
-  // Nodes that measure a model without its noise get the sample. Given profiles and --measure-here send nothing.
-  if (const Status used = check_noise_is_used(arguments.model.model, arguments.model.config); !used)
-    arguments.find_profiles = [used](const auto&...) -> Result<std::vector<std::string>> {
-      return with_context(used.error(), "cannot profile on the nodes");
-    };
+  arguments.find_profiles = profile_finder(caller_of(context), options);
   // Where a profile stands in for the model, nobody reads the picture.
   const bool has_profile = !arguments.profiles.empty() || std::any_of(idle.nodes.begin(), idle.nodes.end(),
                                                                       [](const Node& node) { return !node.profile.empty(); });
+  // Nodes that measure a model without its noise get the sample. Given profiles and --measure-here send nothing.
+  const Status used = has_profile ? check_noise_is_used(arguments.model.model, arguments.model.config)
+                                  : use_config_beside(caller_of(context), arguments.model);
+  if (!used)
+    arguments.find_profiles = [used](const auto&...) -> Result<std::vector<std::string>> {
+      return with_context(used.error(), "cannot profile on the nodes");
+    };
   std::optional<FoundConfig> found;
   std::optional<GroupInPlan> group;
   if (!has_profile) {
     TIDELINE_TRY(group, find_group(context, arguments, idle, options.cluster));
-    TIDELINE_TRY(found, FoundConfig::find(context, arguments.model));
+    TIDELINE_TRY(found, FoundConfig::find(caller_of(context), arguments.model));
   }
   std::optional<LoadedModel> loaded;
   if (choice.planner == "min-cut") {
@@ -134,7 +134,9 @@ void add_plan_command(CLI::App& app, Context& context) {
   command->get_option("model")->required(false);
   command->add_option("--cluster", options->cluster, "Cluster file with the nodes and links (docs/formats/cluster.md)")
       ->type_name("FILE");
-  add_profile_options(*command, options->inputs);
+  options->entry = kAtPlan;
+  options->choice = {.with_candidates = true, .with_routes = true, .with_changes = true};
+  add_task_options(*command, *options);
   command->add_option("--planner", options->choice.planner, "One of " + planner_names())->type_name("NAME");
   command->add_flag("--pairs,--all", options->choice.with_pairs, "Also list the best cut for each pair of nodes");
   command
@@ -149,8 +151,6 @@ void add_plan_command(CLI::App& app, Context& context) {
                    "Also consider sending the camera's compressed video, at this size per frame (bit rate divided by the "
                    "analysed frame rate), such as 20kB")
       ->type_name("BYTES");
-  add_result_option(*command, options->choice.result_to);
-  add_tiles_option(*command, options->choice.tiles);
   command->add_option("--plan-out", options->plan_out, "Write the plan, for `tideline run --plan`")->type_name("FILE");
   command
       ->add_option("--table", options->table,
@@ -179,10 +179,13 @@ void add_plan_command(CLI::App& app, Context& context) {
       "  tideline plan --table examples/tables/site.json --pareto latency,energy,accuracy");
   add_trust_option(*command, context);
   on_run(*command, context, [&context, options, command, privately]() -> Status {
-    TIDELINE_CHECK_OK(check_private_options(*command, *privately, {}));
-    if (!privately->is_on && !privately->cuts.empty()) CLI::refuse("--cuts", "needs --private; `run` places by hand");
+    TIDELINE_CHECK_OK(check_private_flags(*command, *options, {"--cuts", "--public-out", "--weights-out"}));
+    for (const std::string flag : {"--server", "--dealer", "--public-out", "--weights-out"})
+      if (!options->is_private && command->get_option(flag)->count() > 0)
+        return Error{ErrorCode::kInvalidArgument, flag + " needs --private"};
+    if (!options->is_private && !privately->cuts.empty()) CLI::refuse("--cuts", "needs --private; `run` places by hand");
     TIDELINE_CHECK_OK(fetch_model(context, options->inputs.model.model));
-    if (privately->is_on) return plan_privately(context, *privately, options->inputs.model, options->cluster);
+    if (options->is_private) return plan_privately(context, *privately, *options);
     return plan(context, *options);
   });
 }

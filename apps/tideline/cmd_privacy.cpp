@@ -3,8 +3,9 @@
 #include <memory>
 
 #include "commands.h"
-#include "found_config.h"
+#include "control/api/found_config.h"
 #include "hub_models.h"
+#include "model_options.h"
 #include "models/load/inputs.h"
 #include "privacy_command.h"
 #include "train_options.h"
@@ -24,10 +25,10 @@ Status prepare_privacy(Context& context, PrivacyArguments arguments) {
   if (const auto folder = train::leakage::image_folder(arguments.request.data); folder && is_folder(*folder)) {
     // By one of the images where there is one at the top, so that `plan --input` finds the same.
     model.input = *folder;
-    TIDELINE_TRY(found, FoundConfig::find(context, model));
+    TIDELINE_TRY(found, FoundConfig::find(caller_of(context), model));
     model.input.clear();
     if (model.config.empty()) {
-      TIDELINE_TRY(found, FoundConfig::for_pictures(context, model, ""));
+      TIDELINE_TRY(found, FoundConfig::for_pictures(caller_of(context), model, ""));
     }
   }
   return run_in_trainer(context, trainer, "privacy", privacy_words(arguments), "--memory");

@@ -12,8 +12,10 @@
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
+#include "control/api/found_config.h"
 #include "core/base/device.h"
 #include "core/base/limits.h"
+#include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/codec/codec.h"
 #include "core/platform/background.h"
@@ -22,11 +24,9 @@
 #include "core/platform/source.h"
 #include "core/report/table.h"
 #include "device_option.h"
-#include "found_config.h"
 #include "hub_models.h"
 #include "model_options.h"
 #include "models/engine/devices.h"
-#include "models/load/config_lookup.h"
 #include "models/load/unsplit.h"
 #include "models/load/variants.h"
 #include "planning/choose/measure_model.h"
@@ -367,9 +367,9 @@ Status profile_on_nodes(Context& context, const ProfileArguments& arguments, Mil
 }
 
 Status profile(Context& context, ProfileArguments arguments) {
-  TIDELINE_TRY(const Millis time, parse_duration(arguments.time));
-  if (!arguments.cluster.empty()) TIDELINE_CHECK_OK(check_noise_is_used(arguments.model.model, arguments.model.config));
-  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, arguments.model));
+  TIDELINE_TRY(const Millis time, parse_seconds(arguments.time));
+  if (!arguments.cluster.empty()) TIDELINE_CHECK_OK(use_config_beside(caller_of(context), arguments.model));
+  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(caller_of(context), arguments.model));
   if (!arguments.cluster.empty()) return profile_on_nodes(context, arguments, time);
   if (context.credentials) CLI::refuse("--trust", "needs --cluster FILE");
   if (!arguments.nodes.empty()) CLI::refuse("--node", "needs --cluster FILE");

@@ -1,16 +1,21 @@
 // tideline serve: a folder of models behind the Open Inference Protocol.
 #include <algorithm>
 #include <cstdio>
+#include <filesystem>
 
 #include <fmt/format.h>
 
 #include "commands.h"
 #include "control/serve/inference_service.h"
+#include "core/base/address_parts.h"
 #include "core/base/limits.h"
 #include "core/platform/heap.h"
 #include "core/platform/host.h"
 #include "http_options.h"
+#include "hub_models.h"
+#include "models/hub/reference.h"
 #include "planning/choose/read_inputs.h"
+#include "task_options.h"
 #include "trust_option.h"
 
 namespace tideline::app {
@@ -24,69 +29,44 @@ constexpr int kServeClusterWorkers = 8;
 constexpr std::chrono::hours kServeDrainMax{24};
 
 struct ServeArguments {
+  std::string model;
   std::string models;
-  std::string cluster;
+  TaskSpec task{.entry = kAtServe, .dynamic_shapes = true, .is_shared = true};
   std::string listen = "127.0.0.1:8000";
   std::string public_url;
   std::optional<int> threads;
   std::optional<int> workers;
   int queue = 64;
-  std::string timeout = "30s";
   std::string request_bytes = "128MB";
-  std::optional<std::string> profile_time;
-  std::optional<std::string> switch_interval;
-  std::string keep_on_source;
-  std::optional<double> min_accuracy;
-  std::optional<std::string> deadline;
   http::SecurityFiles http;
 };
 
 Status place_served_models(const ServeArguments& arguments, const Context& context, serve::ServeOptions& options) {
   const auto refused = [](std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; };
-  DeploymentOptions& deployment = options.deployment;
-  if (arguments.cluster.empty()) {
-    if (!context.trust_folder.empty() || arguments.profile_time || arguments.switch_interval || !arguments.keep_on_source.empty())
-      return refused("--trust, --profile-time, --switch-interval and --keep-on-source need --cluster");
-    if (arguments.min_accuracy || arguments.deadline) return refused("--min-accuracy and --deadline need --cluster");
+  TaskSpec& task = options.task;
+  adapt_if_possible(task);
+  TIDELINE_CHECK_OK(check_task(task));
+  if (task.cluster.empty()) {
+    if (context.credentials) return refused("--trust needs --cluster");
     const int cores = std::min(allowed_cores(), limits::kEngineThreadsMax);
     const int workers = arguments.workers.value_or(cores);
-    deployment.threads = arguments.threads.value_or(cores);
+    const int threads = arguments.threads.value_or(cores);
     // Concurrent requests share the engine's helper threads, of which more than the cores would be of no use.
-    deployment.concurrent_runs = std::clamp(cores / deployment.threads, 1, workers);
+    task.engine = local_engine(threads, std::clamp(cores / threads, 1, workers));
     options.queue.running = static_cast<std::size_t>(workers);
     return {};
   }
   if (arguments.threads) return refused("--threads is for models in this process: with --cluster, set it on the nodes");
-  if (arguments.cluster == "-") return refused("--cluster must be a file: it is read for each model");
-  TIDELINE_CHECK_OK(read_cluster(arguments.cluster));
-  deployment.cluster = arguments.cluster;
-  deployment.trust = context.trust_folder;
-  deployment.keep_on_source = arguments.keep_on_source;
-  deployment.min_accuracy = arguments.min_accuracy;
-  if (arguments.deadline) {
-    TIDELINE_TRY(deployment.deadline, parse_duration(*arguments.deadline));
-  }
-  deployment.adapt = true;
-  deployment.profiles_on_nodes = true;
-  if (arguments.profile_time) {
-    // Other commands take this option in seconds, without a unit.
-    const bool is_number = arguments.profile_time->find_first_not_of("0123456789.") == std::string::npos;
-    TIDELINE_TRY(const Millis time, parse_duration(*arguments.profile_time + (is_number ? "s" : "")));
-    deployment.profile_seconds = time.count() / 1e3;
-  }
-  if (arguments.switch_interval) {
-    TIDELINE_TRY(deployment.switch_interval, parse_duration(*arguments.switch_interval));
-  }
+  if (task.cluster == "-") return refused("--cluster must be a file: it is read for each model");
+  TIDELINE_CHECK_OK(read_cluster(task.cluster));
   options.queue.running = static_cast<std::size_t>(arguments.workers.value_or(kServeClusterWorkers));
   return {};
 }
 
 Result<serve::ServeOptions> serve_options_of(const ServeArguments& arguments, const Context& context) {
-  serve::ServeOptions options;
+  serve::ServeOptions options{.task = arguments.task, .credentials = context.credentials};
   TIDELINE_CHECK_OK(place_served_models(arguments, context, options));
   options.queue.waiting = static_cast<std::size_t>(arguments.queue);
-  TIDELINE_TRY(options.deployment.timeout, parse_duration(arguments.timeout));
-  if (options.deployment.timeout.count() <= 0) return Error{ErrorCode::kInvalidArgument, "--timeout must be above 0"};
   TIDELINE_TRY(options.request_bytes_max, parse_bytes(arguments.request_bytes));
   if (options.request_bytes_max == 0 || options.request_bytes_max > limits::kHttpBodiesBytesMax)
     return Error{ErrorCode::kInvalidArgument,
@@ -94,7 +74,21 @@ Result<serve::ServeOptions> serve_options_of(const ServeArguments& arguments, co
   return options;
 }
 
+Result<serve::Repository> served_models(const ServeArguments& arguments, const Context& context) {
+  const std::string& given = arguments.model.empty() ? arguments.models : arguments.model;
+  std::string path = given;
+  TIDELINE_CHECK_OK(fetch_model(context, path));
+  if (std::error_code ignored; !arguments.model.empty() && !std::filesystem::exists(path, ignored))
+    return Error{ErrorCode::kNotFound, fmt::format("there is no model file '{}'", shown_value(path, 400))};
+  TIDELINE_TRY(serve::Repository repository, serve::scan_repository(path, !arguments.task.cluster.empty()));
+  // Most files of the hub are called model.onnx.
+  if (const auto reference = hub::parse_reference(given); reference && hub::is_reference(given))
+    repository.entries.front().name = reference->name;
+  return repository;
+}
+
 Status run_serve(const ServeArguments& arguments, Context& context) {
+  if (arguments.model.empty() == arguments.models.empty()) CLI::refuse("--models", "give either a MODEL or --models");
   set_log_level(context.quiet ? LogLevel::kError : LogLevel::kInfo);
   TIDELINE_TRY(const serve::ServeOptions options, serve_options_of(arguments, context));
   TIDELINE_TRY(const Address listen, parse_address(arguments.listen));
@@ -104,8 +98,8 @@ Status run_serve(const ServeArguments& arguments, Context& context) {
   if (!arguments.public_url.empty()) {
     TIDELINE_TRY(hosts.proxy, http::parse_public_url(arguments.public_url, "--public-url"));
   }
-  const auto drain = std::chrono::ceil<std::chrono::milliseconds>(std::min<Millis>(options.deployment.timeout, kServeDrainMax));
-  TIDELINE_TRY(serve::Repository repository, serve::scan_repository(arguments.models, !arguments.cluster.empty()));
+  const auto drain = std::chrono::ceil<std::chrono::milliseconds>(std::min<Millis>(options.task.timeout, kServeDrainMax));
+  TIDELINE_TRY(serve::Repository repository, served_models(arguments, context));
   serve::InferenceService service(std::move(repository), options, std::move(hosts), context.credentials);
   // It listens while the models load, so that liveness probes pass. Its destructor drains.
   TIDELINE_TRY(const auto server,
@@ -131,11 +125,13 @@ Status run_serve(const ServeArguments& arguments, Context& context) {
 void add_serve_command(CLI::App& app, Context& context) {
   auto* command = app.add_subcommand("serve", "Serve models over HTTP with the Open Inference Protocol (KServe v2)");
   const auto arguments = std::make_shared<ServeArguments>();
-  command->add_option("--models", arguments->models, "Folder with NAME.onnx files, or Triton's NAME/VERSION/model.onnx")
-      ->type_name("FOLDER")
-      ->required();
+  command->add_option("model", arguments->model, kModelHelp)->type_name("MODEL");
   command
-      ->add_option("--cluster", arguments->cluster,
+      ->add_option("--models", arguments->models,
+                   "Instead of one model: a folder with NAME.onnx files, or Triton's NAME/VERSION/model.onnx")
+      ->type_name("FOLDER");
+  command
+      ->add_option("--cluster", arguments->task.cluster,
                    "Split the models over these nodes, with re-planning and fail-over (default: run them in this process)")
       ->type_name("FILE");
   command->add_option("--listen", arguments->listen, "Address to listen on")->type_name("HOST:PORT")->capture_default_str();
@@ -151,23 +147,15 @@ void add_serve_command(CLI::App& app, Context& context) {
   command->add_option("--queue", arguments->queue, "Requests of one model that may wait; further ones get status 429")
       ->check(CLI::Range(0, static_cast<int>(kServeConnectionsMax / 2)))
       ->capture_default_str();
-  command->add_option("--timeout", arguments->timeout, "Time limit of a request, including its wait in the queue")
-      ->capture_default_str();
   command->add_option("--request-bytes", arguments->request_bytes, "Maximum size of a request body, also after decompression")
       ->capture_default_str();
-  command->add_option("--profile-time", arguments->profile_time,
-                      "Time to profile a model on a node that has no stored profile of it (default: 5s)");
-  command->add_option("--switch-interval", arguments->switch_interval, "Minimum time between planned switches (default: 5s)");
-  command->add_option("--keep-on-source", arguments->keep_on_source,
-                      "Blocks that stay on the source node: a number, `input`, or the name of the last one");
-  command->add_option("--min-accuracy", arguments->min_accuracy,
-                      "Allow variants with at least this accuracy while the full model cannot meet --deadline");
-  command->add_option("--deadline", arguments->deadline, "Latency that plans should meet, such as 100ms");
+  add_task_options(*command, arguments->task);
+  command->get_option("--timeout")->description("Time limit of a request, including its wait in the queue (default: 30s)");
   add_trust_option(*command, context);
   add_http_options(*command, arguments->http);
   command->footer(
       "Examples:\n"
-      "  tideline serve --models models\n"
+      "  tideline serve resnet50.onnx\n"
       "  tideline serve --models models --cluster site.yaml --listen 192.0.2.10:8000 --api-key-file keys\n"
       "SIGTERM or Ctrl-C drains: accepted requests finish within --timeout, new connections are refused.");
   on_run(*command, context, [arguments, &context] { return run_serve(*arguments, context); });

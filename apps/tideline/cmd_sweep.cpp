@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "commands.h"
+#include "control/api/found_config.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -22,6 +23,7 @@
 #include "planning/choose/leakage_limit.h"
 #include "planning/choose/read_inputs.h"
 #include "planning/explain/vary.h"
+#include "task_options.h"
 #include "trust_option.h"
 
 namespace tideline::app {
@@ -32,9 +34,7 @@ namespace {
 constexpr std::array<std::pair<const char*, double>, 4> kPaperDevices{
     {{"Raspberry Pi", 80.0 / 2}, {"mobile PC", 80.0 / 30}, {"desktop PC", 1}, {"server (GPU)", 80.0 / 3000}}};
 
-struct SweepOptions {
-  PlanInputArguments inputs;
-  std::string cluster;
+struct SweepOptions : TaskSpec {
   std::string devices;
   std::string slowdown;
   std::string rtt = "0";
@@ -47,7 +47,6 @@ struct SweepOptions {
   std::string out;
   std::string title;
   std::string vary;
-  std::string result_to;  // empty: as the cluster says
   QuestionArguments question;
 };
 
@@ -182,8 +181,10 @@ Status sweep_model(const Context& context, const SweepOptions& options, PlanChoi
   TIDELINE_TRY(choice.loads, loads_of(context, options.question, idle));
   PlanInputArguments arguments = options.inputs;
   TIDELINE_TRY(const auto folder, from_zoo(arguments));
-  if (const Status used = check_noise_is_used(arguments.model.model, arguments.model.config); !used)
-    print_note(context, used.error().message);
+  // A profile stands in for the model and its input.
+  const Status used = arguments.profiles.empty() ? use_config_beside(caller_of(context), arguments.model)
+                                                 : check_noise_is_used(arguments.model.model, arguments.model.config);
+  if (!used) print_note(context, used.error().message);
   TIDELINE_TRY(const PlanAnswer ready, prepare_plan(choice, arguments, nullptr, idle, StepBar(context).control()));
   if (!options.input_bytes.empty()) {
     const Bytes bytes = value_of("--input-bytes", parse_bytes(options.input_bytes));
@@ -225,7 +226,7 @@ Status sweep(const Context& context, const SweepOptions& options) {
   const bool has_model = !options.inputs.model.model.empty() || !options.inputs.profiles.empty() || !options.cluster.empty() ||
                          !options.slowdown.empty();
   if (is_table && has_model) CLI::refuse("--table", "sweep either a MODEL or a --table, not both");
-  if (is_table && !options.result_to.empty())
+  if (is_table && !options.choice.result_to.empty())
     CLI::refuse("--result-to", "needs a MODEL: a table has its result_bytes, which may be 0");
   const VaryOptions vary{.range = {}, .points = options.points, .is_sweep = options.vary.empty()};
   if (!vary.is_sweep && !is_table && options.cluster.empty())
@@ -234,7 +235,7 @@ Status sweep(const Context& context, const SweepOptions& options) {
     CLI::refuse("--vary",
                 "the default bandwidth sweep optimises latency only: with --objective, --limit, --keep-on-source or --load, add "
                 "--vary, as in --vary links:bandwidth=1..100Mbit/s");
-  PlanChoice choice{.planner = options.planner, .result_to = options.result_to, .question = options.question.question};
+  PlanChoice choice{.planner = options.planner, .result_to = options.choice.result_to, .question = options.question.question};
   choice.keep_on_source = options.question.keep_on_source;
   choice.counts_energy = !vary.is_sweep;
   return is_table ? sweep_table(context, options, choice, vary) : sweep_model(context, options, choice, vary);
@@ -264,7 +265,7 @@ void add_sweep_command(CLI::App& app, Context& context) {
       ->add_option("--input-bytes", options->input_bytes,
                    "Override the size of the input that is sent when everything is offloaded")
       ->type_name("SIZE");
-  add_profile_options(*command, options->inputs);
+  add_task_options(*command, *options, {"--profile", "--measure-here", "--profile-out", "--profile-time", "--result-to"});
   command->add_option("--table", options->table, "Sweep a table of measured times instead (docs/internals/formats/table.md)")
       ->type_name("FILE");
   command->add_option("--planner", options->planner, "One of " + planner_names())->type_name("NAME");
@@ -277,7 +278,6 @@ void add_sweep_command(CLI::App& app, Context& context) {
       ->type_name("WHAT=FROM..TO")
       ->excludes("--from")
       ->excludes("--to");
-  add_result_option(*command, options->result_to);
   add_question_options(*command, options->question);
   command->add_option("--points", options->points, "Number of points, evenly spaced on a logarithmic axis")
       ->check(CLI::Range(2, static_cast<int>(limits::kSweepPointsMax)))

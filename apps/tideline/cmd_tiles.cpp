@@ -5,16 +5,14 @@
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
+#include "control/api/found_config.h"
 #include "core/base/text.h"
 #include "core/report/table.h"
-#include "found_config.h"
+#include "hub_models.h"
 #include "model_options.h"
-#include "models/load/config_lookup.h"
 #include "models/tiles/tiling.h"
-#include "planning/choose/read_inputs.h"
 #include "planning/choose/tiled_choice.h"
 #include "planning/plan/tiling.h"
-#include "run_answers.h"
 #include "run_report.h"
 #include "tiles_report.h"
 #include "tiles_sources.h"
@@ -70,7 +68,10 @@ json tiling_json(const TileGrid& grid, const Tiling& tiling, const LoadedModel& 
 
 // Without a cluster: what each grid takes.
 Status print_grids(const Context& context, const TilesArguments& arguments, const std::optional<TileGrid>& given) {
-  TIDELINE_TRY(const LoadedModel loaded, load_model(arguments.run.inputs.model, StepBar(context).control()));
+  ModelArguments model = arguments.run.inputs.model;
+  TIDELINE_CHECK_OK(fetch_model(context, model.model));
+  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(caller_of(context), model));
+  TIDELINE_TRY(const LoadedModel loaded, load_model(model, StepBar(context).control()));
   note_made_up(context, loaded.made_up_inputs);
   std::vector<TileGrid> grids{{2, 2}, {3, 3}, {4, 4}, {5, 5}};
   if (given) grids = {*given};
@@ -143,38 +144,23 @@ Result<PlanTiling> tiling_by(const TilesArguments& arguments, const std::optiona
 }
 
 Status run_on_nodes(Context& context, TilesArguments arguments, const std::optional<TileGrid>& grid) {
-  ModelArguments& model = arguments.run.inputs.model;
-  TIDELINE_TRY(const Cluster cluster, read_cluster(arguments.run.cluster));
+  TIDELINE_TRY(RunSession session, RunSession::open(context, arguments.run, kTilesRequests));
+  RunSettings& settings = session.settings;
+  const Cluster& cluster = session.task->cluster;
+  const LoadedModel& loaded = session.task->loaded;
   const bool has_sources = !arguments.shared.sources.empty();
   if (has_sources) {
     TIDELINE_TRY(arguments.nodes, shared_tile_nodes(arguments.shared, cluster, arguments.nodes));
   }
-  TIDELINE_CHECK_OK(check_noise_is_used(model.model, model.config));
-  RunSettings& given = arguments.run.settings;
-  if (given.requests == 0 && !is_live_input(model.input) && arguments.run.duration.empty()) given.requests = kTilesRequests;
-  TIDELINE_TRY(RunSettings settings, settings_of(arguments.run));
-  settings.in_flight = 1;
   // Strips measure the nodes' speed from their second frame on.
   settings.warmup = arguments.strips ? 2 : 1;
-  settings.runs_untiled_here = true;
-  TIDELINE_TRY(const RunAnswers events, RunAnswers::open(context, arguments.run.answers, model.model, settings));
-  TIDELINE_TRY(const auto live, open_live_input(arguments.run, settings, StepBar(context).control()));
-  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, model));
-  TIDELINE_TRY(const LoadedModel loaded, load_model(model, StepBar(context).control()));
-  note_made_up(context, loaded.made_up_inputs);
-  note_left_out(context, loaded, model.input, settings.requests);
   json printed;
   TIDELINE_TRY(PlanTiling tiling, tiling_by(arguments, grid, loaded, cluster, printed));
-  if (has_sources)
-    return run_tile_sources(context, arguments.shared, settings, model.input, loaded, cluster, tiling, std::move(printed));
-  PlanAnswer chosen;
-  chosen.plan = make_tiled_plan(std::move(tiling), cluster, loaded.chain.model_sha256, shape_of(loaded.chain));
+  if (has_sources) return run_tile_sources(context, arguments.shared, settings, *session.task, tiling, std::move(printed));
+  session.task->chosen.plan = make_tiled_plan(std::move(tiling), cluster, loaded.chain.model_sha256, shape_of(loaded.chain));
   TilesReport figures;
   settings.observe = [&figures](const InferResponse& response) { figures.add(response); };
-  const auto transport = make_node_transport(context.credentials);
-  TIDELINE_TRY(const RunReport report,
-               run_requests(settings, model.input, loaded, cluster, *transport, chosen, StepBar(context).control(), live.get()));
-  events.finish(context);
+  TIDELINE_TRY(const RunReport report, session.measure({.nodes = cluster}));
   print_run_notes(context, report);
   context.exit_code = exit_code_after(report);
   if (figures.is_empty())
@@ -298,7 +284,6 @@ void add_tiles_command(CLI::App& app, Context& context) {
       .add_option("-n,--requests", arguments->run.settings.requests, "Number of images (default: 10; of a camera or video, all)")
       ->check(CLI::Range(1U, 1'000'000U))
       ->type_name("N");
-  command.add_option("--timeout", arguments->run.timeout, "Timeout per image")->type_name("TIME")->capture_default_str();
   command
       .add_option("--reuse", arguments->reuse,
                   "Whether tiles share overlapping results with their neighbours: less computation, more network traffic")
@@ -308,10 +293,8 @@ void add_tiles_command(CLI::App& app, Context& context) {
                    "Compare every result with the unsplit model, run in this process");
   add_neuron_options(command, *arguments);
   add_stealing_options(command, arguments->shared);
-  add_source_options(command, arguments->run);
-  add_save_option(command, arguments->run.settings.save_output);
-  add_answers_option(command, arguments->run.answers);
-  add_zone_option(command, arguments->run.zones);
+  arguments->run.entry = kAtTiles;
+  add_measured_task_options(command, arguments->run);
   add_output_option(command, context, true);
   command.footer(
       "Convolutions are local, so a tile needs only a region of the image. If a node fails or hangs, the other nodes take over "
@@ -331,7 +314,6 @@ void add_tiles_command(CLI::App& app, Context& context) {
         CLI::refuse(name, "needs a run on nodes: add --cluster FILE");
     refuse_neuron_conflicts(command, *arguments);
     refuse_sources_conflicts(command, *arguments);
-    TIDELINE_CHECK_OK(fetch_models(context, arguments->run));
     return run(context, *arguments);
   });
 }

@@ -10,8 +10,8 @@
 #include "core/report/svg.h"
 #include "core/report/table.h"
 #include "hub_models.h"
-#include "run_answers.h"
 #include "runtime/multiview/absent_devices.h"
+#include "task_options.h"
 #include "together_cluster.h"
 #include "trust_option.h"
 
@@ -141,10 +141,9 @@ void add_together_command(CLI::App& app, Context& context) {
           "Read the devices' own cameras continuously: a camera name from `tideline node --cameras`, or one name per device")
       ->delimiter(',')
       ->type_name("NAME,..");
-  command.add_option("--rate", arguments->rate, "Requests per second (default: 1 with --cameras, unlimited with --input)")
-      ->check(CLI::Range(1e-3, 1e3));
+  add_rate_option(command, arguments->rate, "Requests per second (default: 1 with --cameras, unlimited with --input)");
   command.add_option("--recent", arguments->recent, "Maximum age of a camera frame")->type_name("TIME")->capture_default_str();
-  add_answers_option(command, arguments->answers);
+  add_task_options(command, arguments->task, {"--events"});
   command
       .add_option("--devices", arguments->devices,
                   "Devices in the order of the model's inputs (default: all nodes of tier `device`)")

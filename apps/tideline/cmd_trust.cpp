@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
+#include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/base/units.h"
 #include "core/platform/private_file.h"
@@ -134,7 +135,7 @@ Status trust_serve(const TrustArguments& options, const Context& context) {
 Status trust_join(const TrustArguments& options, const Context& context) {
   if (context.quiet) set_log_level(LogLevel::kError);
   TIDELINE_TRY(const Address issuer, authority::parse_issuer(options.issuer));
-  TIDELINE_TRY(const Millis timeout, parse_duration(options.timeout));
+  TIDELINE_TRY(const Millis timeout, parse_seconds(options.timeout));
   const authority::JoinOptions joining{.issuer = issuer,
                                        .token_file = options.token_file,
                                        .folder = options.out,

@@ -14,6 +14,8 @@
 #include "core/base/address_parts.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/endpoints/reading_source.h"
+#include "core/endpoints/sink_options.h"
 #include "core/platform/files.h"
 #include "core/platform/host.h"
 #include "device_option.h"
@@ -25,10 +27,11 @@
 #include "models/hub/reference.h"
 #include "models/hub/resolve.h"
 #include "models/load/config_lookup.h"
+#include "models/load/configured.h"
 #include "net/http/security.h"
-#include "run_answers.h"
 #include "runtime/camera/first_frame.h"
 #include "runtime/sound/sound_input.h"
+#include "task_options.h"
 
 namespace tideline::app {
 namespace {
@@ -43,9 +46,9 @@ struct WatchArguments {
   std::string model;
   std::vector<std::string> sources;
   std::string config;
-  std::vector<std::string> answers;
-  std::vector<std::string> zones;
+  TaskSpec task{.entry = kAtWatch};
   double max_rate_hz = 5;
+  bool has_rate = false;
   std::string save;
   std::string device;
   PageArguments page;
@@ -61,10 +64,41 @@ std::string pace_text(const watch::Pace& pace) {
   return fmt::format("{:g} frames/s per source, deadline {:g} s", pace.rate_hz, pace.deadline.count() / 1e3);
 }
 
+// Replaces the name with one that works from any folder and always means the same model. Returns the model's file.
+Result<std::string> pin_model(const Context& context, std::string& name) {
+  TIDELINE_TRY(const hub::ResolvedModel model, hub::resolve_model(name, DownloadBar(context).control()));
+  // Before the wait for a camera.
+  if (std::error_code ignored; !std::filesystem::is_regular_file(model.file, ignored))
+    return Error{ErrorCode::kNotFound, fmt::format("there is no model file '{}'", shown_value(model.file, 400))};
+  name = model.pinned.empty() ? absolute_path_of(model.file) : model.pinned;
+  return model.file;
+}
+
+Status settle_kind_of_input(watch::Site& site) {
+  TIDELINE_TRY(const Configured configured, configure({.config = site.config}));
+  const auto& signal = configured.signal;
+  const std::string_view taken = !signal ? "images" : signal->is_sound() ? "sound" : "readings";
+  for (const watch::Source& source : site.sources)
+    if (const std::string_view sent = source.has_readings                        ? "readings"
+                                      : reads_sound(source.address, site.config) ? "sound"
+                                                                                 : "images";
+        sent != taken)
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("{} has {}: give --config a model.yaml with such an input section (docs/formats/model.md)",
+                               source.shown, sent)};
+  if (taken == "readings" && (site.task.camera_timeout || !site.task.hwaccel.empty()))
+    return Error{ErrorCode::kInvalidArgument, "--camera-timeout and --hwaccel need a camera or a video"};
+  site.has_images = !signal;
+  if (taken == "sound") site.pace.rate_hz = site.fixed_rate_hz = signal->rate / signal->hop;
+  return {};
+}
+
 // A frame of the first source that sends one. The coordinator keeps trying the others.
 Result<std::string> sample_frame(const Context& context, const watch::Site& site) {
   for (const watch::Source& source : site.sources) {
-    auto frame = camera::first_frame({.address = source.address, .logs = false}, StepBar(context).control());
+    auto frame = camera::first_frame(
+        {.address = source.address, .timeout = site.task.camera_timeout.value_or(camera::kDefaultTimeout), .logs = false},
+        StepBar(context).control());
     if (frame) return std::move(frame->bytes);
     if (frame.error().code != ErrorCode::kDisconnected || &source == &site.sources.back())
       return with_context(frame.error(), source.task);
@@ -97,14 +131,20 @@ Result<std::unique_ptr<LocalCluster>> start_watch_node(const Context& context, c
 }
 
 // The profile stays beside the cluster file, where the coordinator finds it.
-Result<watch::Pace> measure_pace(const Context& context, const WatchArguments& arguments, const std::string& file) {
+Result<watch::Pace> measure_pace(const Context& context, const WatchArguments& arguments, const watch::Site& site,
+                                 const std::string& file) {
   print_note(context, "measuring the model on this machine");
   Context silent = context;
   silent.quiet = true;
   TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(file));
   TIDELINE_TRY(const LoadedFleet loaded,
                load_fleet_to_run(silent, std::move(parsed), Profiling::kToStart, arguments.plan.profile_seconds));
-  return watch::choose_pace(loaded.fleet, loaded.profiles, arguments.max_rate_hz);
+  if (site.fixed_rate_hz == 0) return watch::choose_pace(loaded.fleet, loaded.profiles, arguments.max_rate_hz);
+  TIDELINE_TRY(const watch::Pace pace, watch::choose_pace(loaded.fleet, loaded.profiles, site.fixed_rate_hz));
+  if (pace.rate_hz >= site.fixed_rate_hz) return pace;
+  return Error{ErrorCode::kInfeasible,
+               fmt::format("the model takes {:g} windows of sound a second, and this machine sustains {:g} for each source",
+                           site.fixed_rate_hz, pace.rate_hz)};
 }
 
 Status save_site(const Context& context, const std::string& folder, const watch::Site& site, watch::Files files) {
@@ -123,8 +163,7 @@ Status save_site(const Context& context, const std::string& folder, const watch:
 
 // As after `| head -1`.
 bool has_lost_its_only_reader(const watch::Site& site) {
-  if (site.sinks.size() != 1 || site.sinks[0].kind != answers::AnswerSink::Kind::kFile || site.sinks[0].target != "-")
-    return false;
+  if (site.sinks.size() != 1 || !answers::is_standard_output(site.sinks[0])) return false;
   pollfd output{.fd = STDOUT_FILENO, .events = 0, .revents = 0};
   return ::poll(&output, 1, 0) > 0;
 }
@@ -141,18 +180,22 @@ class WatchOwner {
     // The coordinator does not retry a video whose reader cannot start.
     for (const fleet::TaskView& task : view.tasks)
       if (task.state == fleet::TaskState::kEnded && task.frames && task.frames->read == 0)
-        return Error{ErrorCode::kDisconnected, fmt::format("cannot read the video of task {}: {}", task.task.name,
-                                                           task.frames->why.empty() ? "it has no frames" : task.frames->why)};
+        return Error{ErrorCode::kDisconnected,
+                     fmt::format("cannot read the {} of task {}: {}", site_.has_images ? "video" : "file", task.task.name,
+                                 task.frames->why.empty() ? "it has no frames" : task.frames->why)};
     if (!has_dashboard_ && has_lost_its_only_reader(site_)) return FleetStep::kStop;
     const SteadyTime now = std::chrono::steady_clock::now();
     const auto count = [&](fleet::TaskState state) {
       return static_cast<std::size_t>(std::ranges::count(view.tasks, state, &fleet::TaskView::state));
     };
     // The last results are due one deadline after the last frame.
-    if (count(fleet::TaskState::kEnded) < view.tasks.size()) last_active_ = now;
+    const auto is_reading = [](const fleet::TaskView& task) {
+      return task.state != fleet::TaskState::kEnded && task.task.frames.kind != fleet::FrameOrigin::Kind::kCrops;
+    };
+    if (std::ranges::any_of(view.tasks, is_reading)) last_active_ = now;
     if (now - last_active_ > site_.pace.deadline) return FleetStep::kStop;
     if (std::ranges::all_of(view.tasks, &fleet::TaskView::runs)) last_complete_ = now;
-    if (now - last_complete_ < kPaceReviewPeriod) return FleetStep::kContinue;
+    if (site_.fixed_rate_hz > 0 || now - last_complete_ < kPaceReviewPeriod) return FleetStep::kContinue;
     last_complete_ = now;
     const watch::Pace pace = count(fleet::TaskState::kRefused) > 0 ? measured_pace(view) : slowed_pace(view);
     if (pace == site_.pace) return FleetStep::kContinue;
@@ -182,7 +225,7 @@ class WatchOwner {
     double total_hz = 0;
     for (const fleet::TaskView& task : view.tasks) {
       if (task.is_starting) return site_.pace;
-      if (task.runs()) total_hz += task.rate_share * task.task.rate_hz;
+      if (task.runs()) total_hz += task.rate_share * std::min(task.task.rate_hz, site_.pace.rate_hz);
     }
     if (total_hz <= 0) return site_.pace;
     handled_switch_ = view.switches.back().at;
@@ -205,8 +248,10 @@ Status run_watch(Context& context, const WatchArguments& arguments) {
     return Error{ErrorCode::kInvalidArgument, "`watch` cannot read the model or --config from standard input: name a file"};
   if (is_live_input(arguments.model) && !hub::is_reference(arguments.model))
     return Error{ErrorCode::kInvalidArgument, "the model comes first: tideline watch MODEL SOURCE..."};
-  TIDELINE_TRY(watch::Site site, watch::site_of(arguments.sources, arguments.answers));
-  TIDELINE_TRY(site.zones, parse_zone_options(arguments.zones));
+  // The dashboard shows its events.
+  TIDELINE_CHECK_OK(check_task(arguments.task, {Feature::kEvents}));
+  TIDELINE_TRY(watch::Site site, watch::site_of(arguments.sources, arguments.task.events));
+  TIDELINE_TRY(site.zones, parse_zone_options(arguments.task.zones));
   for (const answers::AnswerSink& sink : site.sinks) TIDELINE_CHECK_OK(check_zone_names(sink.filter.zones, site.zones));
   TIDELINE_CHECK_OK(watch::export_secrets(site.secrets));
   site.config = absolute_path_of(arguments.config);
@@ -216,40 +261,41 @@ Status run_watch(Context& context, const WatchArguments& arguments) {
     site.config = absolute_path_of(found.file);
     if (!site.config.empty()) print_note(context, fmt::format("using {}; --config selects another", printable(site.config, 400)));
   }
-  for (const watch::Source& source : site.sources)
-    if (reads_sound(source.address, site.config))
-      return Error{ErrorCode::kUnsupported,
-                   "`watch` chooses a frame rate for cameras, and sound has a fixed one: use `tideline local run --input` or a "
-                   "fleet (docs/guides/sound.md)"};
+  site.task = arguments.task;
+  TIDELINE_CHECK_OK(settle_kind_of_input(site));
+  if (site.fixed_rate_hz > 0 && arguments.has_rate)
+    return Error{ErrorCode::kInvalidArgument, "sound has a fixed rate: leave out --rate, or set `hop` in model.yaml"};
   if (arguments.device != "cpu") site.device = arguments.device;
   if (!arguments.save.empty()) TIDELINE_CHECK_OK(watch::check_unused(arguments.save, site));
   // Wrong flags should not wait for a download and a measurement.
   TIDELINE_CHECK_OK(http::open_security(arguments.page.http));
-  TIDELINE_TRY(const hub::ResolvedModel model, hub::resolve_model(arguments.model, DownloadBar(context).control()));
-  // Before the wait for a camera.
-  if (std::error_code ignored; !std::filesystem::is_regular_file(model.file, ignored))
-    return Error{ErrorCode::kNotFound, fmt::format("there is no model file '{}'", shown_value(model.file, 400))};
-  site.model = model.pinned.empty() ? absolute_path_of(model.file) : model.pinned;
+  site.model = arguments.model;
+  TIDELINE_TRY(const std::string model, pin_model(context, site.model));
+  if (!site.task.then.model.empty()) TIDELINE_CHECK_OK(pin_model(context, site.task.then.model));
+  site.task.then.config = absolute_path_of(site.task.then.config);
 
   TIDELINE_TRY(const TempFolder folder, TempFolder::make("tideline-watch"));
   const auto path_of = [&](const char* name) { return fmt::format("{}/{}", folder.path(), name); };
   watch::Files files;
-  TIDELINE_TRY(files[watch::kSampleFile], sample_frame(context, site));
-  TIDELINE_CHECK_OK(write_file_atomic(path_of(watch::kSampleFile), files[watch::kSampleFile]));
+  if (site.has_images) {
+    TIDELINE_TRY(files[watch::kSampleFile], sample_frame(context, site));
+    TIDELINE_CHECK_OK(write_file_atomic(path_of(watch::kSampleFile), files[watch::kSampleFile]));
+  }
   if (site.config.empty()) {
-    TIDELINE_TRY(files[watch::kConfigFile], inferred_config(context, model.file, path_of(watch::kSampleFile)));
+    TIDELINE_TRY(files[watch::kConfigFile], inferred_config(context, model, path_of(watch::kSampleFile)));
     TIDELINE_CHECK_OK(write_file_atomic(path_of(watch::kConfigFile), files[watch::kConfigFile]));
   }
   TIDELINE_TRY(const auto node, start_watch_node(context, site, folder.path()));
   const std::string file = path_of(kWatchFleetFile);
   TIDELINE_CHECK_OK(write_file_atomic(file, watch::fleet_yaml(site)));
-  TIDELINE_TRY(site.pace, measure_pace(context, arguments, file));
+  TIDELINE_TRY(site.pace, measure_pace(context, arguments, site, file));
   TIDELINE_CHECK_OK(write_file_atomic(file, watch::fleet_yaml(site)));
 
   for (const watch::Source& source : site.sources)
     print_note(context, fmt::format("task {} reads {}", source.task, source.shown));
   print_note(context,
-             pace_text(site.pace) + (site.pace.rate_hz < arguments.max_rate_hz ? ": this machine sustains no more" : ""));
+             pace_text(site.pace) +
+                 (site.fixed_rate_hz == 0 && site.pace.rate_hz < arguments.max_rate_hz ? ": this machine sustains no more" : ""));
   if (!arguments.save.empty()) TIDELINE_CHECK_OK(save_site(context, arguments.save, site, std::move(files)));
   print_note(context, "Ctrl-C stops; for counters run: tideline fleet status " + printable(file, 400));
   return run_owned_fleet(context, file, arguments.page, arguments.plan,
@@ -259,21 +305,21 @@ Status run_watch(Context& context, const WatchArguments& arguments) {
 }  // namespace
 
 void add_watch_command(CLI::App& app, Context& context) {
-  CLI::App& command = *app.add_subcommand("watch", "Run a model on cameras or video files on this machine, with a dashboard");
+  CLI::App& command =
+      *app.add_subcommand("watch", "Run a model on cameras, videos, sound or readings on this machine, with a dashboard");
   const auto arguments = std::make_shared<WatchArguments>();
   command.add_option("model", arguments->model, kModelHelp)->required()->type_name("MODEL");
-  command.add_option("sources", arguments->sources, "Cameras (rtsp://.., http://.., /dev/video0) or video files")
+  command
+      .add_option("sources", arguments->sources,
+                  "Cameras (rtsp://.., http://.., /dev/video0), video files, sound, or readings (a .csv file, mqtt://HOST/TOPIC)")
       ->required()
       ->type_name("SOURCE");
   command.add_option("--config", arguments->config, "model.yaml (default: NAME.yaml beside NAME.onnx, or else inferred)")
       ->type_name("FILE");
-  add_answers_option(command, arguments->answers);
-  add_zone_option(command, arguments->zones);
-  command
-      .add_option("--rate", arguments->max_rate_hz, "Frames per second for each source; lowered to what this machine sustains")
-      ->check(CLI::Range(1e-3, 1e3))
-      ->capture_default_str()
-      ->type_name("PER_S");
+  add_task_options(command, arguments->task);
+  add_rate_option(
+      command, arguments->max_rate_hz,
+      "Frames, or windows of readings, per second for each source; lowered to what this machine sustains (default: 5)");
   command
       .add_option("--save", arguments->save,
                   "Also write the files for `tideline node` and `tideline fleet up` to this folder. Passwords become environment "
@@ -281,18 +327,18 @@ void add_watch_command(CLI::App& app, Context& context) {
       ->type_name("DIR");
   add_device_option(command, arguments->device);
   add_page_option(command, arguments->page);
-  command
-      .add_option("--profile-time", arguments->plan.profile_seconds, "Approximate time of the background profiling, in seconds")
-      ->check(CLI::Range(0.1, 3600.0))
-      ->capture_default_str()
-      ->type_name("SECONDS");
+  add_seconds_option(command, "--profile-time", arguments->plan.profile_seconds, 3600,
+                     "Approximate time of the background profiling");
   command.footer(
       "Runs until Ctrl-C, or until all videos have ended (docs/start/first-camera.md).\n"
       "Examples:\n"
       "  tideline watch yolov8n.onnx /dev/video0\n"
       "  tideline watch yolov8n.onnx clip.mp4 --events -\n"
       "  tideline watch yolov8n.onnx 'rtsp://viewer:${PASSWORD}@192.0.2.31/stream' --events mqtt://192.0.2.40 --save site");
-  on_run(command, context, [&context, arguments] { return run_watch(context, *arguments); });
+  on_run(command, context, [&context, &command, arguments] {
+    arguments->has_rate = command.get_option("--rate")->count() > 0;
+    return run_watch(context, *arguments);
+  });
 }
 
 }  // namespace tideline::app

@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include <nlohmann/json.hpp>
 
+#include "core/base/error_list.h"
 #include "core/base/text.h"
 #include "overwriting.h"
 #include "pages.h"
@@ -46,7 +47,10 @@ int exit_code_of(ErrorCode code) {
 nlohmann::json error_json(const Error& error) { return {{"code", to_string(error.code)}, {"message", error.message}}; }
 
 int report(const Context& context, const Error& error) {
-  fmt::print(stderr, "tideline: {}\n{}", printable(error.message, kMessageBytesMax), where_pages_are(error.message));
+  std::string lines = printable(error.message, kMessageBytesMax);
+  for (std::size_t at = 0; (at = lines.find(ErrorList::kSeparator, at)) != std::string::npos;)
+    lines.replace(at, ErrorList::kSeparator.size(), "\n    also: ");
+  fmt::print(stderr, "tideline: {}\n{}", lines, where_pages_are(error.message));
   if (context.output == Output::kJson) print_error_json(to_string(error.code), error.message);
   return exit_code_of(error.code);
 }
@@ -90,11 +94,6 @@ void print_table(const Context& context, const report::Table& table, std::string
 }
 
 bool shows_progress(const Context& context) { return !context.quiet && ::isatty(STDERR_FILENO) == 1; }
-
-bool shows_colour() {
-  const char* no_colour = std::getenv("NO_COLOR");
-  return ::isatty(STDOUT_FILENO) == 1 && (no_colour == nullptr || *no_colour == '\0');
-}
 
 Progress::Progress(const Context& context, std::string label, std::size_t total)
     : shown_(shows_progress(context)), label_(std::move(label)), total_(total) {}

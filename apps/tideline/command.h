@@ -72,8 +72,6 @@ inline bool is_csv(const Context& context) { return context.output == Output::kC
 void print_table(const Context& context, const report::Table& table, std::string_view indent = "");
 // True when standard error is a terminal and --quiet is not given.
 bool shows_progress(const Context& context);
-// True when standard output is a terminal and NO_COLOR is not set.
-bool shows_colour();
 
 // A one-line progress bar on standard error; does nothing unless shows_progress(). Clears its line at the end.
 class Progress {

@@ -259,6 +259,9 @@ Option* App::add_option_function(const std::string& names, const std::function<v
 Option* App::add_flag(const std::string& names, bool& target, const std::string& help) {
   return &options_.emplace_back(app_->add_flag(names, target, help));
 }
+Option* App::add_flag_callback(const std::string& names, std::function<void()> when_set, const std::string& help) {
+  return &options_.emplace_back(app_->add_flag_callback(names, std::move(when_set), help));
+}
 Option* App::get_option(const std::string& name) {
   const ::CLI::Option* found = app_->get_option(name);
   return &*std::find_if(options_.begin(), options_.end(), [&](const Option& option) { return option.option_ == found; });

@@ -98,6 +98,7 @@ class App {
   template <class T>
   Option* add_option_function(const std::string& names, const std::function<void(const T&)>& take, const std::string& help);
   Option* add_flag(const std::string& names, bool& target, const std::string& help);
+  Option* add_flag_callback(const std::string& names, std::function<void()> when_set, const std::string& help);
   // REQUIRES: the option is there.
   Option* get_option(const std::string& name);
   // After parse(): the first long name of each option that was given, such as "--config".

@@ -10,6 +10,7 @@
 #include "core/platform/files.h"
 #include "hub_models.h"
 #include "models/compress/run/methods.h"
+#include "models/load/config_copy.h"
 #include "page_file.h"
 
 namespace tideline::app {
@@ -47,6 +48,16 @@ Status check_outputs(const CompressArguments& arguments) {
   if (!fs::is_directory(folder, ignored) || ::access(folder.c_str(), W_OK) != 0)
     return refuse(fmt::format("--out {}: its folder does not exist or is not writable", shown));
   return {};
+}
+
+// So that the next command finds it. The model is written already, so a failure is only reported.
+void write_config_beside(const Context& context, const CompressArguments& arguments) {
+  if (arguments.model.config.empty()) return;
+  const std::string path = std::filesystem::path(arguments.out).replace_extension(".yaml").string();
+  if (const Status copied = copy_config(arguments.model.config, path); !copied)
+    fmt::print(stderr, "tideline: no model.yaml was written: {}\n", printable(copied.error().message, kMessageBytesMax));
+  else if (!context.quiet)
+    fmt::print(stderr, "wrote {}\n", printable(path, 400));
 }
 
 }  // namespace
@@ -142,6 +153,7 @@ Status run_compress(Context& context, const CompressArguments& arguments, compre
   TIDELINE_TRY(const compression::Outcome outcome, compression::compress(request, trainer, control, log_trial));
   bar.reset();
   TIDELINE_CHECK_OK(write_file_atomic(arguments.out, outcome.onnx));
+  write_config_beside(context, arguments);
   print_compression(context, request, outcome, arguments.out);
   if (!outcome.is_usable) fmt::print(stderr, "tideline: {}\n", missed_limit_text(request, outcome, arguments.out));
   if (!outcome.is_within_limit) context.exit_code = kExitInfeasible;

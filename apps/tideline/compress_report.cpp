@@ -232,7 +232,7 @@ void print_compression(const Context& context, const compression::Request& reque
   std::vector<std::string_view> names;
   for (const compression::AppliedMethod& applied : outcome.applied) names.push_back(applied.method);
   const std::string quoted = nlohmann::json(file_name_of(out)).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-  fmt::print("It takes the same model.yaml. As a variant there:\n  variants: [{{name: {}, model: {}, accuracy: {:.4f}}}]\n",
+  fmt::print("As a variant in the original's model.yaml:\n  variants: [{{name: {}, model: {}, accuracy: {:.4f}}}]\n",
              fmt::join(names, "-"), printable(quoted, 400), outcome.variant_accuracy);
 }
 

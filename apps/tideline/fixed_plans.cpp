@@ -64,7 +64,7 @@ Result<Timeline> measure_fixed_plan(std::string name, const RunSettings& setting
   const auto elapsed = [&] { return Millis(std::chrono::steady_clock::now() - *began); };
   Millis start{0};
   RunSettings attempt = settings;
-  attempt.adapts = attempt.verify = false;
+  attempt.verify = false;
   attempt.save_output.clear();
   attempt.publisher = nullptr;
   attempt.on_start = [&] {

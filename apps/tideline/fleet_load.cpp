@@ -12,6 +12,8 @@
 #include "fleet_devices.h"
 #include "hub_models.h"
 #include "model_options.h"
+#include "models/load/config_lookup.h"
+#include "models/load/inputs.h"
 #include "models/model/weight_file.h"
 #include "planning/fleet/task_variants.h"
 
@@ -23,12 +25,34 @@ Status fetch_fleet_models(const Context& context, fleet::Fleet& fleet) {
   return {};
 }
 
+// For each model without a config whose frames are images.
+Result<std::vector<FoundConfig>> infer_configs(const Context& context, fleet::Fleet& fleet) {
+  std::vector<FoundConfig> found;
+  for (std::size_t m = 0; m < fleet.models.size(); ++m) {
+    fleet::FleetModel& model = fleet.models[m];
+    if (!model.config.empty()) continue;
+    if (const Status used = check_noise_is_used(model.file, model.config); !used)
+      return with_context(used.error(), fmt::format("model '{}'", model.name));
+    const std::string photo = first_image(model.input);
+    const bool has_cameras = std::ranges::any_of(fleet.tasks, [&](const fleet::FleetTask& task) {
+      return task.model == m && task.frames.kind != fleet::FrameOrigin::Kind::kModel &&
+             task.frames.kind != fleet::FrameOrigin::Kind::kReadings;
+    });
+    // A model with an array as its sample takes arrays, which need no model.yaml.
+    if (photo.empty() && (!has_cameras || (!model.input.empty() && is_array_file(model.input)))) continue;
+    ModelArguments named{.model = model.file};
+    TIDELINE_TRY(found.emplace_back(), FoundConfig::for_pictures(caller_of(context), named, photo));
+    model.config = named.config;
+  }
+  return found;
+}
+
 }  // namespace
 
 Result<LoadedFleet> load_fleet_to_run(const Context& context, fleet::Fleet fleet, Profiling profiling, double profile_seconds) {
   TIDELINE_CHECK_OK(fetch_fleet_models(context, fleet));
   TIDELINE_TRY(fleet::FleetGroups groups, take_groups(context, fleet, profiling == Profiling::kLocal, profile_seconds));
-  TIDELINE_TRY(FoundConfig found, FoundConfig::find(context, fleet));
+  TIDELINE_TRY(auto found, infer_configs(context, fleet));
   TIDELINE_TRY(AddedProfiles added, add_missing_profiles(context, fleet, profiling, profile_seconds));
   // Tasks that wait for a node's profile are checked by the coordinator.
   fleet::Fleet measured = fleet;
@@ -64,7 +88,7 @@ Result<fleet::CoordinatorSetup> load_coordinator_setup(const Context& context, f
 Result<fleet::FleetProfiles> load_fleet_to_plan(const Context& context, fleet::Fleet& fleet, double profile_seconds) {
   TIDELINE_CHECK_OK(fetch_fleet_models(context, fleet));
   TIDELINE_CHECK_OK(take_groups(context, fleet, false, profile_seconds));
-  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(context, fleet));
+  TIDELINE_TRY(const auto found, infer_configs(context, fleet));
   TIDELINE_TRY(AddedProfiles added, add_missing_profiles(context, fleet, Profiling::kOnNodes, profile_seconds));
   TIDELINE_TRY(fleet::FleetProfiles profiles, fleet::load_profiles(fleet));
   std::vector<fleet::FleetTask*> tasks;

@@ -5,12 +5,12 @@
 #include <vector>
 
 #include "command.h"
+#include "control/api/found_config.h"
 #include "control/coordinator/coordinator.h"
 #include "control/coordinator/fleet_groups.h"
 #include "core/base/limits.h"
 #include "fleet_print.h"
 #include "fleet_profiles.h"
-#include "found_config.h"
 #include "planning/fleet/profiles.h"
 
 namespace tideline::app {
@@ -21,7 +21,7 @@ inline constexpr fleet::ReadmitLimits kRecoveryLimits{.moves = 4, .evictions = l
 struct LoadedFleet {
   fleet::Fleet fleet;
   fleet::FleetGroups groups;
-  FoundConfig found;  // keeps the generated model.yaml files that `fleet` names
+  std::vector<FoundConfig> found;  // keep the generated model.yaml files that `fleet` names
   fleet::FleetProfiles profiles;
   std::vector<LoadedModel> models;
   std::vector<fleet::PendingProfiles> pending;

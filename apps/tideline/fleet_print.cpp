@@ -9,6 +9,7 @@
 
 #include "core/base/text.h"
 #include "planning/plan/tiling.h"
+#include "task_options.h"
 
 namespace tideline::app {
 namespace {
@@ -112,12 +113,8 @@ void add_fleet_plan_options(CLI::App& command, FleetPlanArguments& arguments) {
   command.add_option("--time-limit", arguments.time_limit_s, "Time limit per search, in seconds")
       ->check(CLI::Range(0.001, 86400.0))
       ->capture_default_str();
-  command
-      .add_option("--profile-time", arguments.profile_seconds,
-                  "Approximate time for profiling a model on a node that has no profile, in seconds")
-      ->check(CLI::Range(0.1, 3600.0))
-      ->capture_default_str()
-      ->type_name("SECONDS");
+  add_seconds_option(command, "--profile-time", arguments.profile_seconds, 3600,
+                     "Approximate time for profiling a model on a node that has no profile");
   command.add_option("--steps", arguments.steps, "Stop each search after this many steps instead, for reproducible results");
 }
 

@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "control/api/missing_profiles.h"
 #include "control/tasks/fleet_models.h"
 #include "core/base/error_kinds.h"
 #include "core/base/text.h"
-#include "missing_profiles.h"
 #include "model_options.h"
 #include "models/load/variants.h"
 #include "planning/fleet/task_routes.h"
@@ -109,7 +109,7 @@ Result<AddedProfiles> add_missing_profiles(const Context& context, fleet::Fleet&
         print_note(context, fmt::format("{}; until then no task can move there", printable(found[i].error->message, 800)));
       }
     }
-    note_profiles(context, found, folder, model.name, options.may_be_short);
+    note_profiles(caller_of(context), found, folder, model.name, options.may_be_short);
     if (profiling == Profiling::kToStart) added.pending.push_back(std::move(pending));
   }
   return added;

@@ -18,6 +18,7 @@
 #include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/heap.h"
@@ -29,6 +30,7 @@
 #include "fleet_print.h"
 #include "fleet_reload.h"
 #include "net/trust/credentials.h"
+#include "planning/fleet/fleet_loader.h"
 #include "runtime/sinks/sink_summary.h"
 #include "signals.h"
 #include "task_notes.h"
@@ -75,9 +77,10 @@ std::string socket_of(const UpArguments& arguments) {
 // `running`: the cluster of the coordinator that reloads; null at the start. `stop` ends searches for a plan.
 Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArguments& arguments, const Cluster* running,
                                            const CancelToken& stop) {
-  TIDELINE_TRY(const Millis switch_interval, parse_duration(arguments.switch_interval));
+  TIDELINE_TRY(const Millis switch_interval, parse_seconds(arguments.switch_interval));
   TIDELINE_TRY(const std::string text, read_file(arguments.file, limits::kYamlFileBytesMax));
   TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(arguments.file));
+  if (running != nullptr) TIDELINE_CHECK_OK(fleet::check_sink_classes(parsed));
   if (running != nullptr) parsed = fleet::with_node_indices_of(*running, std::move(parsed));
   auto files = std::make_shared<const fleet::SiteFiles>(fleet::stamp_files(arguments.file, parsed));
   const std::string state = arguments.state.empty() ? arguments.file + ".state" : arguments.state;

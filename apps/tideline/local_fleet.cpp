@@ -12,6 +12,7 @@
 #include "control/trial/simulate_run.h"
 #include "control/trial/stretched.h"
 #include "core/base/log.h"
+#include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/codec/video.h"
 #include "core/platform/temp_folder.h"
@@ -89,7 +90,7 @@ Status report_trial(Context& context, const LocalFleetArguments& arguments, cons
 
 Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
   fleet::TrialSettings settings{.verify = arguments.verify, .shares = !arguments.no_shares};
-  TIDELINE_TRY(settings.duration, parse_duration(arguments.duration));
+  TIDELINE_TRY(settings.duration, parse_seconds(arguments.duration));
   TIDELINE_TRY(settings.overdrive, overdrive_of(arguments.overdrive));
   TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(arguments.file));
   const auto listens = [](const fleet::FleetTask& task) { return task.frames.listens(); };

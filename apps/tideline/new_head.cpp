@@ -6,10 +6,10 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "control/api/found_config.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/writable.h"
-#include "found_config.h"
 #include "hub_models.h"
 #include "model_options.h"
 #include "models/load/config_lookup.h"
@@ -137,7 +137,7 @@ Status run_new_head(const Context& context, const NewHeadArguments& arguments, s
       print_note(context, fmt::format("using {}; --config selects another", printable(given.config, 400)));
   }
   TIDELINE_CHECK_OK(check_head_paths(request, given));
-  TIDELINE_TRY(const FoundConfig found, FoundConfig::for_pictures(context, given, ""));
+  TIDELINE_TRY(const FoundConfig found, FoundConfig::for_pictures(caller_of(context), given, ""));
   TIDELINE_TRY(const Configured configured, configure(given));
   if (!configured.section)
     return Error{ErrorCode::kInvalidArgument,

@@ -14,6 +14,7 @@
 #include "core/platform/files.h"
 #include "planning/placement/constrained_path.h"
 #include "planning/placement/fog_sites.h"
+#include "task_options.h"
 
 namespace tideline::app {
 namespace {
@@ -158,9 +159,7 @@ void add_place_network_commands(CLI::App& app, Context& context) {
 }
 
 void add_solver_time_option(CLI::App& command, double& seconds) {
-  command.add_option("--time", seconds, "Processor time for CBC, in seconds")
-      ->check(CLI::Range(0.1, 86400.0))
-      ->capture_default_str();
+  add_seconds_option(command, "--time", seconds, 86400, "Processor time for CBC");
 }
 
 std::vector<std::string> node_names(const Cluster& cluster, const std::vector<std::size_t>& nodes) {

@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "control/api/private_task.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -108,7 +109,7 @@ void print_private_plan(const Context& context, const PrivateModel& parts, const
 }  // namespace
 
 std::shared_ptr<PrivateArguments> add_private_plan_options(CLI::App& command) {
-  auto arguments = add_private_options(command);
+  auto arguments = std::make_shared<PrivateArguments>();
   command.add_option("--cuts", arguments->cuts, "With --private: the first block whose weights are hidden (default: all are)")
       ->delimiter(',')
       ->type_name("K");
@@ -120,19 +121,19 @@ std::shared_ptr<PrivateArguments> add_private_plan_options(CLI::App& command) {
   return arguments;
 }
 
-Status plan_privately(const Context& context, const PrivateArguments& arguments, ModelArguments model,
-                      const std::string& cluster) {
+Status plan_privately(const Context& context, const PrivateArguments& arguments, const TaskSpec& spec) {
+  ModelArguments model = spec.inputs.model;
   if (model.model.empty()) CLI::refuse("--private", "needs a MODEL: an .onnx file or a public file");
   TIDELINE_CHECK_OK(check_private_outputs(arguments));
   std::optional<PrivatePrediction> prediction;
-  if (!cluster.empty()) {
-    TIDELINE_TRY(const Cluster nodes, read_cluster(cluster));
-    TIDELINE_TRY(prediction.emplace().roles, private_roles(nodes, arguments.server, arguments.dealer));
-  } else if (!arguments.server.empty() || !arguments.dealer.empty() || is_csv(context)) {
+  if (!spec.cluster.empty()) {
+    TIDELINE_TRY(const Cluster nodes, read_cluster(spec.cluster));
+    TIDELINE_TRY(prediction.emplace().roles, private_roles(nodes, spec.server, spec.dealer));
+  } else if (!spec.server.empty() || !spec.dealer.empty() || is_csv(context)) {
     return Error{ErrorCode::kInvalidArgument, "--server, --dealer and -o csv need --cluster"};
   }
   model.needs_sample = false;
-  TIDELINE_TRY(const LoadedPrivateModel split, load_private_model(context, std::move(model), arguments.cuts));
+  TIDELINE_TRY(const LoadedPrivateModel split, load_private_model(caller_of(context), std::move(model), arguments.cuts));
   if (prediction) {
     TIDELINE_TRY(prediction->times, predict_private(split.parts.device.circuit, prediction->roles));
     print_note(context, "times are this host's, multiplied by each node's `slowdown`, without the blocks that run in the clear");

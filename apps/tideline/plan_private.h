@@ -4,14 +4,19 @@
 #include <memory>
 #include <string>
 
-#include "private_options.h"
+#include "command.h"
+#include "planning/task/task_spec.h"
 
 namespace tideline::app {
 
+struct PrivateArguments {
+  std::vector<std::uint32_t> cuts;
+  std::string public_out;
+  std::string weights_out;
+};
 std::shared_ptr<PrivateArguments> add_private_plan_options(CLI::App& command);
 
-// Without a `cluster` file there is no time.
-Status plan_privately(const Context& context, const PrivateArguments& arguments, ModelArguments model,
-                      const std::string& cluster);
+// Without a cluster there is no time.
+Status plan_privately(const Context& context, const PrivateArguments& arguments, const TaskSpec& spec);
 
 }  // namespace tideline::app

@@ -12,6 +12,7 @@
 #include "net/health/measured_load.h"
 #include "net/transport/transport.h"
 #include "page_file.h"
+#include "planning/task/options.h"
 #include "trust_option.h"
 
 namespace tideline::app {
@@ -53,8 +54,6 @@ double read_share(const std::string& text) {
   return share;
 }
 
-}  // namespace
-
 void add_limit_option(CLI::App& command, Limits& limits, const std::function<void()>& when_given) {
   command
       .add_option_function<std::vector<std::string>>(
@@ -64,16 +63,15 @@ void add_limit_option(CLI::App& command, Limits& limits, const std::function<voi
               if (const Status status = add_limit(text, limits); !status) CLI::refuse("--limit", status.error().message);
             when_given();
           },
-          "Constraint on the plan (repeatable): latency=200ms, energy=0.5J, period=50ms, upload=20kB, accuracy=0.85, "
-          "leakage=0.5, memory")
+          std::string(find_option("--limit", kAtRun)->help))
       ->type_name("LIMIT")
       ->further([](const std::string& word) { return CLI::has_equals(word) || word == "memory"; })
       ->take_all();
-  command
-      .add_option("--leakage-file", limits.leakage_file,
-                  "For --limit leakage: the file that `tideline privacy` wrote (default: NAME.leakage.json beside the model)")
+  command.add_option("--leakage-file", limits.leakage_file, std::string(find_option("--leakage-file", kAtRun)->help))
       ->type_name("FILE");
 }
+
+}  // namespace
 
 void add_question_options(CLI::App& command, QuestionArguments& arguments) {
   Question& question = arguments.question;

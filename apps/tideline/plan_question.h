@@ -28,9 +28,6 @@ struct QuestionArguments {
   bool has_loads() const { return loads_are_measured || !loads.empty(); }
   bool loads_are_measured = false;  // of every node that `loads` does not name
 };
-// --limit, repeatable.
-void add_limit_option(
-    CLI::App& command, Limits& limits, const std::function<void()>& when_given = [] {});
 // --objective, --limit, --tolerance, --keep-on-source, --load.
 void add_question_options(CLI::App& command, QuestionArguments& arguments);
 // --pareto, --out and --report.

@@ -6,20 +6,15 @@
 #include <vector>
 
 #include "command.h"
-#include "control/api/run.h"
 #include "runtime/events/event_publisher.h"
 
 namespace tideline::app {
 
-void add_answers_option(CLI::App& command, std::vector<std::string>& answers);
-void add_zone_option(CLI::App& command, std::vector<std::string>& zones);
-
 class RunAnswers {
  public:
-  // Before anything is printed: where events go to standard output (`-`), all the rest goes to standard error from now on. Sets
-  // what the run needs to know in `settings`, which must not outlive this.
-  static Result<RunAnswers> open(const Context& context, const std::vector<std::string>& answers, const std::string& model,
-                                 RunSettings& settings);
+  // Before anything is printed: where events go to standard output (`-`), all the rest goes to standard error from now on.
+  static Result<RunAnswers> open(const Context& context, const std::vector<std::string>& answers, const std::string& model);
+  EventPublisher* publisher() const { return publisher_.get(); }
   // Delivers what is queued while the sinks make progress, and prints their counters on standard error.
   void finish(const Context& context) const;
 

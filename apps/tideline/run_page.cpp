@@ -78,6 +78,7 @@ Status add_picture(const SavedResult& seen, report::Page& page) {
 // Of a folder of pictures each has a folder of answers with its name.
 std::vector<SavedResult> saved_results(const std::string& input, const std::string& answers) {
   std::vector<SavedResult> list;
+  if (answers.empty()) return list;
   std::error_code error;
   if (!std::filesystem::is_directory(input, error)) {
     if (const std::string answer = answers + "/answer.json"; std::filesystem::exists(answer, error))
@@ -107,17 +108,6 @@ std::vector<report::Point> corners_of_box(const Json& box) {
   if (box.contains("x1") && box["x1"].is_number() && box["y1"].is_number() && box["x2"].is_number() && box["y2"].is_number())
     corners = {{box["x1"], box["y1"]}, {box["x2"], box["y1"]}, {box["x2"], box["y2"]}, {box["x1"], box["y2"]}};
   return corners;
-}
-
-Result<AnswerFolder> AnswerFolder::make(const RunArguments& arguments, RunSettings& settings) {
-  AnswerFolder folder;
-  if (settings.save_output.empty() && !(arguments.report.empty() && arguments.reader.empty())) {
-    TIDELINE_TRY(TempFolder own, TempFolder::make("tideline-answers"));
-    settings.save_output = own.path();
-    folder.own_ = std::move(own);
-  }
-  folder.path_ = settings.save_output;
-  return folder;
 }
 
 Status write_run_page(const Context& context, const RunArguments& arguments, const RunReport& report, const PlanAnswer& plan,

@@ -9,24 +9,12 @@
 
 #include "command.h"
 #include "control/api/run.h"
-#include "core/platform/temp_folder.h"
 #include "core/report/page.h"
-#include "model_options.h"
 #include "plan_page.h"
+#include "run_session.h"
 #include "run_timeline.h"
 
 namespace tideline::app {
-
-// The folder that a run writes its answers to: --save-output, or one for as long as this lives where only the report wants them.
-class AnswerFolder {
- public:
-  static Result<AnswerFolder> make(const RunArguments& arguments, RunSettings& settings);
-  const std::string& path() const { return path_; }
-
- private:
-  std::string path_;
-  std::optional<TempFolder> own_;
-};
 
 // One picture with what was found in it.
 struct SavedResult {

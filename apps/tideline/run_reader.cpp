@@ -15,7 +15,7 @@
 #include "models/load/configured.h"
 #include "net/results/result_json.h"
 #include "run_page.h"
-#include "run_then.h"
+#include "runtime/deploy/task_host.h"
 
 namespace tideline::app {
 namespace {
@@ -103,12 +103,9 @@ Status read_texts(const Context& context, const RunArguments& arguments, const s
   const Control control{.cancel = context.interrupted};
   TIDELINE_TRY(const LoadedModel loaded, load_reader(arguments, control));
   const auto transport = make_tcp_transport({});
-  TIDELINE_TRY(const auto executor, ModelExecutor::make(loaded, {}, *transport, {}));
-  TIDELINE_CHECK_OK(executor->deploy_here({}, control));
-  const cascade::SecondModel model{.loaded = &loaded,
-                                   .signature = std::make_shared<const ModelSignature>(signature_of(loaded)),
-                                   .takes_pixels = true,
-                                   .run = [&](const InferRequest& request) { return executor->run(request); }};
+  TaskHost host(loaded, *transport, {});
+  TIDELINE_CHECK_OK(host.apply({LocalRoute()}, {}, control));
+  const cascade::SecondModel model = host.as_second();
   ThreadPool pool;
   const cascade::Cascade reader(pool, {.deadline = limits::kRequestDeadlineMax,
                                        .second = [&] { return Result<cascade::SecondModel>(model); },

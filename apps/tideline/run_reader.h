@@ -6,7 +6,7 @@
 
 #include "command.h"
 #include "core/base/result.h"
-#include "model_options.h"
+#include "run_session.h"
 
 namespace tideline::app {
 

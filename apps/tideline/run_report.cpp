@@ -19,6 +19,7 @@
 #include "private_report.h"
 #include "run_page.h"
 #include "run_reader.h"
+#include "runtime/executors/private_executor.h"
 #include "runtime/gating/gate_counts.h"
 
 namespace tideline::app {
@@ -265,7 +266,7 @@ std::vector<TimeRow> private_time_rows(const RunReport& report) {
   const auto send = [&](std::size_t stage) { return Millis(typical.mean(stage, &StageReport::send)); };
   const PrivateTimes times{compute(kDealerStage), send(kDealerStage),    send(kServerStage),
                            compute(kDeviceStage), compute(kServerStage), send(kDeviceStage)};
-  const PrivateRoles& roles = report.settings.two_party->roles;
+  const PrivateRoles& roles = report.private_run->roles;
   std::vector<TimeRow> rows;
   if (typical.wait() > 0.05) rows.push_back({"source queue", typical.wait()});
   for (const PrivateRow& row :

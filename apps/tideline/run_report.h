@@ -7,7 +7,7 @@
 #include "control/api/advice.h"
 #include "control/api/run.h"
 #include "core/report/bars_figure.h"
-#include "model_options.h"
+#include "run_session.h"
 #include "run_timeline.h"
 
 namespace tideline::app {

@@ -13,7 +13,6 @@
 #include "planning/plan/tiling.h"
 #include "run_report.h"
 #include "tiles_sources_report.h"
-#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -34,10 +33,8 @@ Status check_tile_node_names(const std::vector<std::string>& names, std::string_
 // Runs the sources on a thread each. They start together after their warm-up, and the first failure ends all.
 class SourceRuns {
  public:
-  SourceRuns(const Context& context, const std::string& input, const LoadedModel& loaded, std::size_t count)
-      : input_(input),
-        loaded_(loaded),
-        transport_(make_node_transport(context.credentials)),
+  SourceRuns(const Context& context, const Task& task, std::size_t count)
+      : task_(task),
         interruption_(context.interrupted.watch([this] { cancel_.cancel(); })),
         warm_(static_cast<std::ptrdiff_t>(count)) {}
 
@@ -58,7 +55,6 @@ class SourceRuns {
   void run_one(TileSourceRun& run, RunSettings settings) {
     bool is_warm = false;
     settings.warmup = kSharedWarmUps;
-    settings.tile_sharing = run.sharing;
     settings.on_start = [&] {
       is_warm = true;
       warm_.arrive_and_wait();
@@ -68,8 +64,9 @@ class SourceRuns {
     Result<RunReport> report = Error{ErrorCode::kOverloaded, "[tiles] out of memory or threads"};
     guarded("running a source", [&] {
       PlanAnswer chosen;
-      chosen.plan = make_tiled_plan(run.tiling, run.cluster, loaded_.chain.model_sha256, shape_of(loaded_.chain));
-      report = run_requests(settings, input_, loaded_, run.cluster, *transport_, chosen, {.cancel = cancel_});
+      chosen.plan = make_tiled_plan(run.tiling, run.cluster, task_.loaded.chain.model_sha256, shape_of(task_.loaded.chain));
+      report = run_requests(settings, task_, {.nodes = run.cluster, .fixed = &chosen, .tile_sharing = run.sharing},
+                            {.cancel = cancel_});
     });
     if (report)
       run.report = std::move(*report);
@@ -86,9 +83,7 @@ class SourceRuns {
     cancel_.cancel();
   }
 
-  const std::string& input_;
-  const LoadedModel& loaded_;
-  const std::shared_ptr<Transport> transport_;
+  const Task& task_;
   const CancelToken cancel_;
   const CancelToken::Watch interruption_;
   std::latch warm_;
@@ -111,8 +106,9 @@ Result<std::vector<std::string>> shared_tile_nodes(const TileSourceOptions& opti
   return nodes;
 }
 
-Status run_tile_sources(Context& context, const TileSourceOptions& options, const RunSettings& settings, const std::string& input,
-                        const LoadedModel& loaded, const Cluster& cluster, const PlanTiling& tiling, nlohmann::json json) {
+Status run_tile_sources(Context& context, const TileSourceOptions& options, const RunSettings& settings, const Task& task,
+                        const PlanTiling& tiling, nlohmann::json json) {
+  const Cluster& cluster = task.cluster;
   const TileSharing sharing{
       .pool = std::make_shared<TilePool>(), .gateway = options.gateway, .through_gateway = options.distribution == "sharing"};
   std::vector<TileSourceRun> runs;
@@ -121,13 +117,13 @@ Status run_tile_sources(Context& context, const TileSourceOptions& options, cons
     run.cluster.source = static_cast<NodeId>(node_index(cluster, name));
     if (options.distribution == "none") run.tiling.nodes = {name};
   }
-  TIDELINE_CHECK_OK(SourceRuns(context, input, loaded, runs.size()).run(runs, settings));
+  TIDELINE_CHECK_OK(SourceRuns(context, task, runs.size()).run(runs, settings));
   for (const TileSourceRun& run : runs) {
     print_run_notes(context, run.report);
     if (context.exit_code == 0) context.exit_code = exit_code_after(run.report);
   }
   json["distribution"] = options.distribution;
-  print_tile_sources(context, loaded, runs, std::move(json));
+  print_tile_sources(context, task.loaded, runs, std::move(json));
   return {};
 }
 

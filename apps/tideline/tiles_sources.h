@@ -22,7 +22,7 @@ Result<std::vector<std::string>> shared_tile_nodes(const TileSourceOptions& opti
                                                    std::vector<std::string> nodes);
 
 // Runs `settings` on each source, and prints the result beside its simulation. `json`: the keys that are known before the run.
-Status run_tile_sources(Context& context, const TileSourceOptions& options, const RunSettings& settings, const std::string& input,
-                        const LoadedModel& loaded, const Cluster& cluster, const PlanTiling& tiling, nlohmann::json json);
+Status run_tile_sources(Context& context, const TileSourceOptions& options, const RunSettings& settings, const Task& task,
+                        const PlanTiling& tiling, nlohmann::json json);
 
 }  // namespace tideline::app

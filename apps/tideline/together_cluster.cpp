@@ -6,7 +6,9 @@
 
 #include <fmt/format.h>
 
+#include "control/api/task_events.h"
 #include "core/base/limits.h"
+#include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/wall_time.h"
@@ -196,7 +198,7 @@ Status check_group_outputs(const Cluster& cluster, const std::vector<std::string
 }
 
 Result<Nanos> parse_nanos(const std::string& text) {
-  TIDELINE_TRY(const Millis time, parse_duration(text));
+  TIDELINE_TRY(const Millis time, parse_latency(text));
   return std::chrono::duration_cast<Nanos>(time);
 }
 
@@ -204,7 +206,7 @@ Result<Nanos> parse_nanos(const std::string& text) {
 
 Status run_group(Context& context, const TogetherArguments& arguments) {
   TIDELINE_TRY(const Cluster cluster, read_cluster(arguments.cluster));
-  TIDELINE_CHECK_OK(check_group_outputs(cluster, arguments.answers));
+  TIDELINE_CHECK_OK(check_group_outputs(cluster, arguments.task.events));
   TIDELINE_TRY(const Nanos timeout, parse_nanos(arguments.timeout));
   GroupChoice choice{.devices = arguments.devices.empty() ? devices_of(cluster) : arguments.devices};
   TIDELINE_TRY(choice.patience, parse_nanos(arguments.patience));
@@ -218,8 +220,7 @@ Status run_group(Context& context, const TogetherArguments& arguments) {
   } else {
     TIDELINE_TRY(folders, device_folders(arguments.input, choice.devices));
   }
-  RunSettings settings;
-  TIDELINE_TRY(const RunAnswers sinks, RunAnswers::open(context, arguments.answers, arguments.model, settings));
+  TIDELINE_TRY(const RunAnswers sinks, RunAnswers::open(context, arguments.task.events, arguments.model));
   TIDELINE_TRY(
       const GroupModel model,
       GroupModel::load({.model = arguments.model, .config = arguments.config, .pictures = folders}, StepBar(context).control()));
@@ -228,13 +229,13 @@ Status run_group(Context& context, const TogetherArguments& arguments) {
   if (arguments.verify) {
     TIDELINE_TRY(results.reference, GroupReference::load(model));
   }
-  if (settings.publisher != nullptr) {
+  if (sinks.publisher() != nullptr) {
     TIDELINE_TRY(results.answers, GroupAnswers::load(model, arguments.config, StepBar(context).control()));
-    results.publisher = settings.publisher;
-    results.events = {.task = settings.task,
+    results.publisher = sinks.publisher();
+    results.events = {.task = task_name_of(arguments.model),
                       .source = cluster.nodes[static_cast<std::size_t>(cluster.source)].name,
                       .signature = signature_of(results.answers->loaded()),
-                      .sinks = settings.publisher->sinks()};
+                      .sinks = sinks.publisher()->sinks()};
   }
   if (!arguments.plan.empty()) {
     TIDELINE_TRY(Plan plan, read_upstream_plan(arguments.plan));

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "command.h"
+#include "planning/task/task_spec.h"
 
 namespace tideline::app {
 
@@ -16,7 +17,7 @@ struct TogetherArguments {
   std::string input;
   std::vector<std::string> cameras;
   std::vector<std::string> devices;
-  std::vector<std::string> answers;
+  TaskSpec task;    // its events
   double rate = 0;  // 0: not given
   std::string recent = "1s";
   std::string plan;

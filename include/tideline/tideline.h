@@ -8,6 +8,8 @@
 #include "tideline/compare.h"
 #include "tideline/control.h"
 #include "tideline/deployment.h"
+#include "tideline/logging.h"
+#include "tideline/model_result.h"
 #include "tideline/question.h"
 #include "tideline/result.h"
 #include "tideline/tensor.h"

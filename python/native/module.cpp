@@ -12,20 +12,25 @@
 #include <nanobind/nanobind.h>
 #include <nanobind/ndarray.h>
 #include <nanobind/stl/optional.h>
+#include <nanobind/stl/pair.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/tuple.h>
 #include <nanobind/stl/vector.h>
 #include <pthread.h>
 #include <unistd.h>
+#include <nlohmann/json.hpp>
 
 #include "control/api/deployment.h"
 #include "core/base/limits.h"
 #include "core/tensor/strings.h"
 #include "core/version/version.h"
+#include "log_queue.h"
 #include "models/hub/resolve.h"
 #include "models/load/load.h"
 #include "models/model/declarations.h"
+#include "net/results/result_json.h"
 #include "plan_request.h"
+#include "planning/task/options.h"
 #include "request_stream.h"
 
 namespace nb = nanobind;
@@ -59,8 +64,23 @@ nb::list texts_of(const std::vector<std::string>& texts) {
   throw nb::python_error();
 }
 
+// Never destroyed: threads may log while the process exits.
+LogQueue& log_queue() {
+  static auto* const queue = new LogQueue;
+  return *queue;
+}
+
+void flush_log() {
+  // DEBUG is 10, INFO 20, and so on.
+  for (const auto& [level, message] : log_queue().take())
+    nb::module_::import_("logging")
+        .attr("getLogger")("tideline")
+        .attr("log")(10 * (static_cast<int>(level) + 1), "%s", text_of(message));
+}
+
 template <typename T>
 T value_of(Result<T> result) {
+  flush_log();
   if (!result) raise_error(result.error());
   return std::move(*result);
 }
@@ -211,14 +231,7 @@ void bind_options(nb::module_& module) {
       .def_rw("sample", &Options::sample)
       .def_rw("shapes", &Options::shapes)
       .def_rw("cluster", &Options::cluster)
-      .def_rw("plan", &Options::plan)
-      .def_rw("cuts", &Options::cuts)
-      .def_rw("codecs", &Options::codecs)
-      .def_rw("profiles", &Options::profiles)
-      .def_rw("profile_seconds", &Options::profile_seconds)
-      .def_rw("tiles", &Options::tiles)
-      .def_rw("keep_on_source", &Options::keep_on_source)
-      .def_rw("adapt", &Options::adapt)
+      .def_rw("settings", &Options::settings)
       .def_rw("trust", &Options::trust)
       .def_rw("threads", &Options::threads);
 }
@@ -253,12 +266,21 @@ nb::tuple open_session(DeploymentOptions options, double timeout_ms) {
   return nb::make_tuple(Session(std::make_shared<const Deployment>(std::move(opened))), metadata_of(declared), dimensions);
 }
 
-nb::list run_request(const Session& session, const std::vector<Input>& inputs, double timeout_ms) {
+Deployment::Answer run_request(const Session& session, const std::vector<Input>& inputs, double timeout_ms) {
   const Deployment& deployment = *session.get();
-  return outputs_of(interruptible([&](const CancelToken& cancel) -> Result<Deployment::Answer> {
+  return interruptible([&](const CancelToken& cancel) -> Result<Deployment::Answer> {
     TIDELINE_TRY(const std::vector<Tensor> tensors, tensors_of(inputs));
     return deployment.run(tensors, Millis(timeout_ms), cancel);
-  }));
+  });
+}
+
+// The `answer` of its event, as JSON.
+nb::str predict(const Session& session, const std::vector<Input>& inputs, double timeout_ms) {
+  const Deployment::Answer answer = run_request(session, inputs, timeout_ms);
+  if (!answer.result)
+    raise_error({ErrorCode::kInvalidArgument,
+                 "the model's results are plain arrays: use run(), or a `config` with an output section or `values`"});
+  return text_of(result_json(*answer.result).dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace));
 }
 
 nb::list switches_of(const Session& session) {
@@ -301,7 +323,9 @@ void bind_session(nb::module_& module) {
       .def("notes", [](const Session& self) { return texts_of(self.get()->notes()); })
       .def("predicted_ms", &predicted_ms)
       .def("switches", &switches_of)
-      .def("run", &run_request)
+      .def("run", [](const Session& self, const std::vector<Input>& inputs,
+                     double timeout_ms) { return outputs_of(run_request(self, inputs, timeout_ms)); })
+      .def("predict", &predict)
       .def("reset_state", [](const Session& self) { self.get()->reset_state(); })
       .def("stream", &open_stream);
 }
@@ -346,6 +370,9 @@ NB_MODULE(_native, module) {
   nb::set_leak_warnings(false);
   tideline::python::bind_options(module);
   tideline::python::bind_session(module);
+  tideline::set_log_handler(std::bind_front(&tideline::python::LogQueue::add, &tideline::python::log_queue()));
+  module.def("flush_log", &tideline::python::flush_log);
+  module.def("has_option", [](const std::string& name) { return tideline::find_option(name, tideline::kAtLibrary) != nullptr; });
   module.def("plan", &tideline::python::make_plan);
   module.attr("__version__") = tideline::version();
   module.attr("ERROR_CODES") = tideline::python::error_codes();

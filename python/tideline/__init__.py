@@ -20,11 +20,12 @@ from .errors import (
 )
 from ._native import __version__
 from .planning import Candidate, Plan, Stage, plan
+from .results import Box, Class, Result
 from .session import InferenceSession, ModelMetadata, NodeArg, SessionOptions, Switch, get_available_providers
 
 __all__ = [
     "CancelledError", "Candidate", "CorruptError", "DeadlineExceededError", "DisconnectedError", "Error", "InfeasibleError",
     "InferenceSession", "InternalError", "InvalidArgumentError", "ModelMetadata", "NodeArg", "NotFoundError", "OverloadedError",
     "PermissionDeniedError", "Plan", "SessionOptions", "Stage", "Switch", "UnauthenticatedError", "UnsupportedError",
-    "__version__", "get_available_providers", "plan",
+    "Box", "Class", "Result", "__version__", "get_available_providers", "plan",
 ]

@@ -3,10 +3,12 @@ import math
 import os
 from collections.abc import Iterable, Mapping, Sequence
 
+from . import _native
 from .errors import InvalidArgumentError
 
 Path = str | os.PathLike[str]
 Shapes = Mapping[str, Sequence[int | None]]  # None: the dimension stays open
+Option = bool | float | Path | Iterable[int] | Iterable[Path] | None
 
 
 def path_of(name: str, value: Path | None) -> str:
@@ -25,6 +27,20 @@ def texts_of(name: str, values: Path | Iterable[Path]) -> list[str]:
 
 def shapes_of(shapes: Shapes | None) -> list[str]:
     return [f"{name}={','.join('?' if size is None else str(size) for size in shape)}" for name, shape in (shapes or {}).items()]
+
+
+def settings_of(options: Mapping[str, Option]) -> list[tuple[str, str]]:
+    """As text, which the library's table of options reads and checks."""
+    settings = []
+    for name, given in options.items():
+        if not _native.has_option(name):
+            raise TypeError(f"unexpected keyword argument {name!r}")
+        for value in given if isinstance(given, Iterable) and not isinstance(given, (str, bytes)) else [given]:
+            if isinstance(value, (str, bytes, os.PathLike)):
+                settings.append((name, "" if (name, value) == ("keep_on_source", "") else path_of(name, value)))
+            elif value is not None:
+                settings.append((name, str(value).lower()))
+    return settings
 
 
 def seconds_of(name: str, value: float) -> float:

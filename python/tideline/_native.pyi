@@ -21,14 +21,7 @@ class Options:
     sample: str
     shapes: list[str]
     cluster: str
-    plan: str
-    cuts: list[int]
-    codecs: list[str]
-    profiles: list[str]
-    profile_seconds: float
-    tiles: str
-    keep_on_source: str
-    adapt: bool
+    settings: list[tuple[str, str]]
     trust: str
     threads: int
 
@@ -49,9 +42,12 @@ class Session:
     def predicted_ms(self) -> float | None: ...
     def switches(self) -> list[tuple[float, str, str, str, float]]: ...
     def run(self, inputs: list[_Tensor], timeout_ms: float, /) -> list[_Tensor]: ...
+    def predict(self, inputs: list[_Tensor], timeout_ms: float, /) -> str: ...
     def reset_state(self) -> None: ...
     def stream(self, in_flight: int, /) -> Stream: ...
 
+def flush_log() -> None: ...
+def has_option(name: str, /) -> bool: ...
 def plan(
     model: str, cluster: str, table: str, config: str, shapes: list[str], sample: str, profiles: list[str], objective: str,
     limits: list[str], planner: str, /

@@ -1,4 +1,6 @@
 """InferenceSession: onnxruntime's interface over a model that runs in this process or on a cluster."""
+import atexit
+import json
 import os
 import tempfile
 import warnings
@@ -9,10 +11,13 @@ from typing import Any, NamedTuple, Self
 from numpy.typing import NDArray
 
 from . import _native
-from ._arguments import Path, Shapes, path_of, seconds_of, shapes_of, texts_of
+from ._arguments import Option, Path, Shapes, path_of, seconds_of, settings_of, shapes_of
 from ._arrays import Spec, arrays_of, tensors_of
 from .errors import InvalidArgumentError, UnsupportedError
 from .planning import Stage
+from .results import Result, _result
+
+atexit.register(_native.flush_log)
 
 _CPU = "CPUExecutionProvider"
 _ONNX_TYPES = {"float32": "float", "float64": "double"}
@@ -93,16 +98,14 @@ class InferenceSession:
     """A model that is ready for requests. Thread-safe; a forked process must create its own.
 
     The positional arguments are onnxruntime's. Without `cluster` the model runs in this process. The other keywords are the
-    options of `tideline run` with the same names; `sample` is its --input, and times are in seconds.
+    options of docs/reference/feature-support.md, such as cuts=[3], adapt=True or then="plates.onnx". `sample` is the --input of
+    `tideline run`, and plain times are seconds.
     """
 
     def __init__(self, path_or_bytes: Path | bytes, sess_options: SessionOptions | None = None,
                  providers: Providers | None = None, provider_options: Sequence[Mapping[str, Any]] | None = None, *,
                  cluster: Path | None = None, trust: Path | None = None, config: Path | None = None,
-                 sample: Path | None = None, shapes: Shapes | None = None, plan: Path | None = None,
-                 cuts: Iterable[int] = (), codecs: str | Iterable[str] = (), profiles: Path | Iterable[Path] = (),
-                 profile_time: float | None = None, tiles: str = "auto", keep_on_source: int | str | None = None,
-                 adapt: bool = False, timeout: float = 30) -> None:
+                 sample: Path | None = None, shapes: Shapes | None = None, timeout: float = 30, **task_options: Option) -> None:
         _check_providers(providers, provider_options, cluster is not None)
         self._timeout = seconds_of("timeout", timeout)
         options = _native.Options()
@@ -111,21 +114,8 @@ class InferenceSession:
         options.trust = path_of("trust", trust)
         options.config = path_of("config", config)
         options.sample = path_of("sample", sample)
-        options.plan = path_of("plan", plan)
         options.shapes = shapes_of(shapes)
-        blocks = list(cuts)
-        if not all(0 <= block < 2**32 for block in blocks):
-            raise InvalidArgumentError(f"cuts must be block numbers, not {blocks}")
-        options.cuts = blocks
-        options.codecs = texts_of("codecs", codecs)
-        options.profiles = texts_of("profiles", profiles)
-        if profile_time is not None:
-            if cluster is None:
-                raise InvalidArgumentError("profile_time needs a cluster")
-            options.profile_seconds = seconds_of("profile_time", profile_time)
-        options.tiles = tiles
-        options.keep_on_source = "" if keep_on_source is None else str(keep_on_source)
-        options.adapt = adapt
+        options.settings = settings_of(task_options)
 
         if isinstance(path_or_bytes, bytes):
             # In a folder of its own, where the model can name no other file as external data.
@@ -192,6 +182,12 @@ class InferenceSession:
         seconds = self._timeout if timeout is None else seconds_of("timeout", timeout)
         return arrays_of(self._session.run(tensors_of(self._inputs, input_feed), seconds * 1000), positions)
 
+    def predict(self, input_feed: Mapping[str, Any] | bytes, *, timeout: float | None = None) -> Result:
+        """As run(), but returns boxes, classes, text or values, as `config` describes them. Bytes are the model's only input."""
+        feed = {self._inputs[0].name: input_feed} if isinstance(input_feed, bytes) else input_feed
+        seconds = self._timeout if timeout is None else seconds_of("timeout", timeout)
+        return _result(json.loads(self._session.predict(tensors_of(self._inputs, feed), seconds * 1000)))
+
     def reset_state(self) -> None:
         """The next run() starts from the initial `state` of `config`. Each stream() has a state of its own."""
         self._session.reset_state()
@@ -249,6 +245,7 @@ class InferenceSession:
     def close(self) -> None:
         """Releases the model and the connections once the running requests and streams have ended."""
         self._opened = None
+        _native.flush_log()
 
     def __enter__(self) -> Self:
         return self

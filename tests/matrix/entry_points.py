@@ -172,7 +172,8 @@ def run_multiview(testbed, cells):
 
 def run_library(testbed, cells):
     (cell,) = cells
-    done = testbed.call([testbed.binary.with_name("matrix_driver"), f"{model_of(cell)}.onnx", testbed.write_config(cell),
+    settings = ["--set", f"exit_deadline={DEADLINE_S}s"] if cell.executor == "deadline" else []
+    done = testbed.call([testbed.binary.with_name("matrix_driver"), *settings, f"{model_of(cell)}.onnx", testbed.write_config(cell),
                          testbed.write_cluster_of(cell), TILES_OPTION.get(cell.executor, "auto"),
                          *(f"twice/{number}.jpg" for number in range(FILES))])
     if cell.outcome == REFUSED:

@@ -1,9 +1,9 @@
 // The library as an entry point of the feature matrix. It uses the installed headers only.
 //
-//   matrix_driver [--min-accuracy A] MODEL CONFIG CLUSTER TILES IMAGE...
+//   matrix_driver [--min-accuracy A] [--set NAME=VALUE]... MODEL CONFIG CLUSTER TILES IMAGE...
 //
-// The model must end with `topk`. Prints one JSON line for each image, with the keys of an event, and the notes on standard
-// error.
+// Prints one JSON line for each image: of a model that ends with `topk` the keys of an event, of a detector its labels. Notes
+// and the log go to standard error.
 #include <cstdint>
 #include <cstring>
 #include <iostream>
@@ -35,6 +35,12 @@ nlohmann::json event_of(const Deployment& deployment, std::uint64_t number, cons
   if (!answer.exit.empty()) event["exit"] = answer.exit;
   if (answer.left_by != answer.exit) event["gate"] = answer.left_by;
   if (answer.is_repeated) event["repeated"] = true;
+  if (const std::vector<Detection>* const boxes = boxes_of(answer.result.value())) {
+    for (const Detection& box : *boxes)
+      event["labels"].push_back(box.prediction.name() +
+                                (box.second ? ": " + classes_of(box.second->result.value())->at(0).name() : ""));
+    return event;
+  }
   const std::vector<float> scores = elements_of<float>(answer.outputs.at(0));
   const std::vector<std::int64_t> classes = elements_of<std::int64_t>(answer.outputs.at(1));
   for (std::size_t i = 0; i < scores.size(); ++i)
@@ -42,13 +48,16 @@ nlohmann::json event_of(const Deployment& deployment, std::uint64_t number, cons
   return event;
 }
 
-Status run_images(const std::vector<std::string>& arguments, std::optional<double> min_accuracy) {
+Status run_images(const std::vector<std::string>& arguments, std::optional<double> min_accuracy,
+                  const decltype(DeploymentOptions::settings)& settings) {
+  set_log_handler([](LogLevel, std::string_view line) { std::cerr << "log: " << line << '\n'; });
   const DeploymentOptions options{.model = arguments[1],
                                   .config = arguments[2],
                                   .sample = arguments[kFirstImageArgument],
                                   .cluster = arguments[3],
                                   .tiles = arguments[4],
-                                  .min_accuracy = min_accuracy};
+                                  .min_accuracy = min_accuracy,
+                                  .settings = settings};
   TIDELINE_TRY(const Deployment deployment, Deployment::open(options, {}));
   for (const std::string& note : deployment.notes()) std::cerr << "note: " << note << '\n';
   const auto read = [&](std::uint64_t number) { return deployment.read(arguments[kFirstImageArgument + number]); };
@@ -71,11 +80,14 @@ int main(int argc, char** argv) try {
     min_accuracy = std::stod(arguments[2]);
     arguments.erase(arguments.begin() + 1, arguments.begin() + 3);
   }
+  decltype(tideline::DeploymentOptions::settings) settings;
+  for (; arguments.size() > 2 && arguments[1] == "--set"; arguments.erase(arguments.begin() + 1, arguments.begin() + 3))
+    settings.emplace_back(arguments[2].substr(0, arguments[2].find('=')), arguments[2].substr(arguments[2].find('=') + 1));
   if (arguments.size() <= tideline::kFirstImageArgument) {
-    std::cerr << "usage: matrix_driver [--min-accuracy A] MODEL CONFIG CLUSTER TILES IMAGE...\n";
+    std::cerr << "usage: matrix_driver [--min-accuracy A] [--set NAME=VALUE]... MODEL CONFIG CLUSTER TILES IMAGE...\n";
     return 2;
   }
-  const tideline::Status status = tideline::run_images(arguments, min_accuracy);
+  const tideline::Status status = tideline::run_images(arguments, min_accuracy, settings);
   if (!status) std::cerr << status.error().message << '\n';
   return status ? 0 : 3;
 } catch (const std::exception& error) {

@@ -60,8 +60,8 @@ def main():
         print(f"{table.markdown()}\n{len(table.CELLS)} cells; {table.counts(table.CELLS)}")
         return None
     if arguments.check_page:
-        rows = [line for line in (ROOT / PAGE).read_text().splitlines(keepends=True) if line.startswith("|")]
-        return None if "".join(rows) == table.markdown() else f"{PAGE} is out of date: paste the table of `{__file__} --list`"
+        is_current = table.markdown() + "\n" in (ROOT / PAGE).read_text()
+        return None if is_current else f"{PAGE} is out of date: paste the table of `{__file__} --list`"
     cells = table.CELLS if arguments.pattern or "TIDELINE_THOROUGH" in os.environ else table.covering_subset()
     cells = [cell for cell in cells if cell.outcome != table.ABSENT and re.search(arguments.pattern or "", cell.name)]
     if not cells:

@@ -157,6 +157,17 @@ class LikeOnnxRuntime(WheelCase):
         session = tideline.InferenceSession(path, config=self.folder / "boxes.yaml")
         self.assertEqual([one.name for one in session.get_outputs()], ["candidates"])
         self.assertEqual(session.run(None, {"x": PHOTO.read_bytes()})[0].tolist(), [[8, 8, 16, 32, 0.75, 2]])
+        # predict() and events have the pixels of the image.
+        events = self.folder / "events.csv"
+        with self.assertLogs("tideline", "INFO") as log, tideline.InferenceSession(
+                path, config=self.folder / "boxes.yaml", events=events, then=path, then_config=self.folder / "boxes.yaml") as session:
+            (box,) = session.predict(PHOTO.read_bytes()).boxes
+        self.assertEqual([record.levelname for record in log.records], ["WARNING", "INFO"])
+        size = json.loads(events.read_text())["answer"]["picture"]
+        np.testing.assert_allclose([box.x1, box.y2, box.score, box.number], [size["width"] / 4, size["height"], 0.75, 2])
+        self.assertAlmostEqual(box.then.boxes[0].x2, (box.x1 + box.x2) / 2, delta=1)
+        with self.assertRaisesRegex(TypeError, "'than'"):
+            tideline.InferenceSession(path, than=path)
 
     def test_a_trained_model_in_a_split(self):
         cluster = self.cluster("gateway", "server")

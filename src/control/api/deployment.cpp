@@ -7,36 +7,26 @@
 #include <fmt/format.h>
 
 #include "control/api/caller_inputs.h"
+#include "control/api/hosted_task.h"
+#include "control/api/open_deployment.h"
 #include "control/api/request_model.h"
-#include "control/api/site_profiles.h"
+#include "control/api/task_events.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
-#include "core/platform/host.h"
-#include "models/engine/engine_rules.h"
-#include "models/hub/resolve.h"
-#include "models/load/config_lookup.h"
+#include "core/endpoints/sink_options.h"
+#include "core/tensor/lists.h"
 #include "models/load/inputs.h"
 #include "models/load/load.h"
-#include "models/load/multi_view.h"
 #include "models/load/unsplit.h"
 #include "models/load/variants.h"
-#include "net/authority/renewer.h"
-#include "net/transport/tls.h"
-#include "planning/choose/choose.h"
-#include "planning/choose/read_inputs.h"
 #include "planning/profile/variant_profiles.h"
-#include "runtime/deploy/model_executor.h"
+#include "planning/task/options.h"
 #include "runtime/events/model_signature.h"
+#include "runtime/executors/private_executor.h"
 #include "runtime/pipeline/pipeline.h"
 
 namespace tideline {
 namespace {
-
-// run() returns outputs. A node that keeps them is asked for them; `nowhere`, and gates, leave nothing to fetch.
-bool can_follow_result_to(std::string_view place, const LoadedModel& loaded) {
-  return place == ResultTo::kSource.place ||
-         (place != ResultTo::kNowhere.place && loaded.gates.empty() && loaded.chain.state.empty());
-}
 
 std::vector<Deployment::Placed> placement_of(const PlanAnswer& chosen) {
   std::vector<Deployment::Placed> placed;
@@ -48,61 +38,6 @@ std::vector<Deployment::Placed> placement_of(const PlanAnswer& chosen) {
   for (const PlanSegment& segment : chosen.plan.segments)
     placed.push_back({segment.node, segment.first_block, segment.last_block});
   return placed;
-}
-
-Status check_deployment_options(const DeploymentOptions& options) {
-  const auto refused = [](std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; };
-  if (options.timeout.count() <= 0) return refused("a timeout must be above 0");
-  if (options.cluster.empty()) {
-    for (const auto& [name, is_set] : {std::pair{"plan", !options.plan.empty()},
-                                       {"cuts", !options.cuts.empty()},
-                                       {"codecs", !options.codecs.empty()},
-                                       {"profiles", !options.profiles.empty()},
-                                       {"profiles_on_nodes", options.profiles_on_nodes},
-                                       {"tiles", options.tiles != "auto" && options.tiles != "off"},
-                                       {"keep_on_source", !options.keep_on_source.empty()},
-                                       {"adapt", options.adapt},
-                                       {"min_accuracy", options.min_accuracy.has_value()},
-                                       {"deadline", options.deadline.has_value()},
-                                       {"rate_per_s", options.rate_per_s != 0},
-                                       {"trust", !options.trust.empty()}})
-      if (is_set) return refused(fmt::format("`{}` needs a `cluster`: without one the model runs in this process", name));
-    return {};
-  }
-  if (options.threads != 0 || options.concurrent_runs != 1)
-    return refused("`threads` and `concurrent_runs` are for a model in this process: with a cluster, set them on its nodes");
-  if (options.adapt && !(options.plan.empty() && options.codecs.empty()))
-    return refused("`adapt` makes its own plans: leave out `plan` and `codecs`");
-  if (!options.keep_on_source.empty() && !(options.plan.empty() && options.cuts.empty()))
-    return refused("`keep_on_source` limits the planner: leave out `plan` and `cuts`");
-  if ((options.min_accuracy || options.deadline || options.rate_per_s != 0) && !(options.plan.empty() && options.cuts.empty()))
-    return refused("`min_accuracy`, `deadline` and `rate_per_s` limit the planner: leave out `plan` and `cuts`");
-  if (options.rate_per_s != 0 && !options.adapt) return refused("`rate_per_s` is for re-planning: set `adapt` too");
-  if (options.min_accuracy && !(*options.min_accuracy >= 0 && *options.min_accuracy <= 1))
-    return refused("`min_accuracy` must be 0 to 1");
-  if (options.deadline && !(options.deadline->count() > 0)) return refused("`deadline` must be above 0");
-  if (options.rate_per_s != 0 && !(options.rate_per_s >= limits::kStreamRateMin && options.rate_per_s <= limits::kStreamRateMax))
-    return refused(fmt::format("`rate_per_s` must be {:g} to {:g}", limits::kStreamRateMin, limits::kStreamRateMax));
-  return {};
-}
-
-Question question_of(const DeploymentOptions& options) {
-  Question question{.prefers_full_model = options.adapt};
-  question.limits.by[static_cast<std::size_t>(Objective::kAccuracy)] = options.min_accuracy;
-  if (options.deadline) question.limits.by[static_cast<std::size_t>(Objective::kLatency)] = options.deadline->count();
-  return question;
-}
-
-ModelArguments model_arguments_of(const DeploymentOptions& options) {
-  return {.model = options.model, .config = options.config, .shapes = options.shapes, .input = options.sample};
-}
-
-ModelExecutorOptions executor_options_of(const DeploymentOptions& options, Nanos timeout) {
-  return {.connect_timeout = timeout,
-          .fetches = true,
-          .is_unattended = options.is_shared,
-          .has_one_camera = !options.is_shared,
-          .keeps_state = !options.is_shared};
 }
 
 // The frames of one stream(), with a state of their own.
@@ -126,60 +61,63 @@ class NamedSource final : public Source {
   const bool has_windows_;
 };
 
-Nanos bounded_timeout(Millis timeout) {
-  return std::chrono::duration_cast<Nanos>(std::min<Millis>(timeout, limits::kRequestDeadlineMax));
-}
-
-// A node that cannot be asked is left out, with a note. `transport` and `notes` must outlive the result.
-FindProfiles profile_on_nodes(const std::string& cluster_file, Transport& transport, std::vector<std::string>& notes) {
-  return [folder = profiles_folder(cluster_file), &transport, &notes](
-             const Cluster& cluster, const std::vector<std::size_t>& nodes, const PlanInputArguments& arguments,
-             const LoadedModel& loaded, const Control& control) -> Result<std::vector<std::string>> {
-    const SiteProfileOptions options{.folder = folder,
-                                     .time = Millis{arguments.profile_seconds * 1e3},
-                                     .codecs = arguments.codecs,
-                                     .policy = arguments.policy};
-    const auto found = site_profiles(cluster, nodes, arguments.model, loaded, transport, options, control);
-    if (!found && found.error().code == ErrorCode::kCancelled) return found.error();
-    const auto note = [&](const Error& error) { notes.push_back(error.message + "; this host was profiled instead"); };
-    std::vector<std::string> files(nodes.size());
-    if (!found) note(found.error());
-    for (std::size_t i = 0; found && i < nodes.size(); ++i) {
-      const SiteProfile& profile = (*found)[i];
-      if (profile.error)
-        note(*profile.error);
-      else
-        files[i] = profile.file;
-    }
-    return files;
-  };
+void note_unused(const Task& task, const TaskCaller& caller) {
+  const bool allows_variants = task.spec.choice.question.limits.of(Objective::kAccuracy).has_value();
+  if (task.spec.is_shared && !task.loaded.chain.state.empty())
+    caller.note(
+        "requests name no source, so each client carries the `state`: it sends zeros first, and then the previous state outputs");
+  if (!task.loaded.variants.empty() && !allows_variants && task.chosen.plan.variant.empty())
+    caller.note("the variants of model.yaml are not used: they need a cluster and a minimum accuracy");
+  for (const LoadedVariant& variant : task.loaded.variants)
+    if (allows_variants && variant.loaded && variant_profile(task.chosen.profile(), variant.name) == nullptr)
+      caller.note(fmt::format("the variant '{}' is not used: a profile has no data for it", variant.name));
 }
 
 }  // namespace
 
 struct Deployment::State {
-  LoadedModel loaded;
-  Nanos timeout{0};
-  PlanAnswer chosen = {};
+  explicit State(std::unique_ptr<const Task> planned) : task(std::move(planned)) {}
+  ~State() {
+    if (!publisher) return;
+    for (const std::string& line : publisher->finish()) log(LogLevel::kInfo, "events to " + line);
+    log_sink_news();
+  }
+  State(const State&) = delete;
+  State& operator=(const State&) = delete;
+
+  const std::unique_ptr<const Task> task;
+  const LoadedModel& loaded = task->loaded;
+  const PlanAnswer& chosen = task->chosen;
+  const Nanos timeout = bounded_timeout(task->spec.timeout);
+  const std::vector<Placed> placed = placement_of(chosen);
   std::vector<std::string> notes = {};
-  std::vector<Placed> placed = {};
   std::vector<TensorSpec> inputs = {};
   std::vector<TensorSpec> outputs = {};
-  ModelSignature signature = {};
-  std::size_t source = 0;  // among the cluster's nodes
-  // In this order: the model ends before its transport.
-  std::unique_ptr<Transport> transport = nullptr;
-  std::shared_ptr<ModelExecutor> model = nullptr;
-  AdaptiveDeployment adaptive = {};
-  std::unique_ptr<ClusterClient> prober = nullptr;  // of the source node; null without a cluster
+  ModelSignature signature = {};  // for the caller's inputs; that of `events` is for all
+  EventSource events = {};
+  std::unique_ptr<EventPublisher> publisher = nullptr;
+  std::unique_ptr<HostedTask> hosted = nullptr;
+  const adapt::AdaptiveExecutor* adaptive = nullptr;
+  std::unique_ptr<ClusterClient> prober = nullptr;  // null without a cluster
   CallerInputs of_caller = {};
   std::vector<Tensor> sample = {};  // where the caller gives only some of the model's inputs
   std::size_t kept_outputs = 0;     // the last ones: the state
   std::atomic<bool> resets_state = false;
   std::atomic<std::uint64_t> streams = 0;
+  std::atomic<std::uint64_t> requests = 0;  // of run()
 
-  static Result<std::unique_ptr<State>> open_here(const DeploymentOptions& options, const Control& control);
-  static Result<std::unique_ptr<State>> open_on_cluster(const DeploymentOptions& options, const Control& control);
+  void log_sink_news() const {
+    for (const std::string& line : publisher->take_news()) log(LogLevel::kWarning, line);
+  }
+
+  std::optional<ModelResult> result_of(const InferRequest& request, const InferResponse& response) const {
+    if (signature.steps.empty() && signature.named_values.empty()) return std::nullopt;
+    std::vector<TensorView> results = views_of(response.outputs);
+    results.resize(results.size() - std::min(results.size(), loaded.chain.state.size() - kept_outputs));
+    ModelResult result = decode_result(events.signature, results, seen_pictures(events.signature, *request.inputs));
+    if (!is_decoded(result)) return std::nullopt;
+    return with_second_results(std::move(result), response.second.get());
+  }
 
   Status check(const std::vector<Tensor>& given) const {
     if (given.size() != inputs.size())
@@ -195,7 +133,14 @@ struct Deployment::State {
     return {};
   }
 
-  Answer answer_of(InferResponse response) const {
+  // Also publishes it.
+  Answer answer_of(const InferRequest& request, InferResponse response) const {
+    if (response.origin.exit.empty() && !task->spec.exit_deadline) response.origin.exit = chosen.plan.exit.value_or("");
+    if (publisher) {
+      publisher->publish(events, request, response, response.latency);
+      log_sink_news();
+    }
+    std::optional<ModelResult> result = result_of(request, response);
     std::vector<Transfer> transfers;
     for (std::size_t i = 0; i + 1 < response.stages.size(); ++i)
       if (const StageReport& stage = response.stages[i]; stage.bytes > 0 && stage.node != response.stages[i + 1].node)
@@ -203,127 +148,47 @@ struct Deployment::State {
     return {.outputs = std::move(response.outputs),
             .latency = response.latency,
             .left_by = response.gate ? name_of(loaded.gates[*response.gate]) : "",
-            .exit = response.origin.exit.empty() ? chosen.plan.exit.value_or("") : response.origin.exit,
+            .exit = response.origin.exit,
             .is_repeated = response.origin.is_repeated,
             .age = response.origin.age,
             .transfers = std::move(transfers),
             .variant = std::move(response.origin.variant),
-            .is_shared = response.origin.is_shared};
+            .is_shared = response.origin.is_shared,
+            .result = std::move(result)};
   }
 };
-
-Result<std::unique_ptr<Deployment::State>> Deployment::State::open_here(const DeploymentOptions& options,
-                                                                        const Control& control) {
-  const EngineOptions engine{
-      .threads = options.threads == 0 ? std::min(allowed_cores(), limits::kEngineThreadsMax) : options.threads,
-      .concurrent_runs = options.concurrent_runs};
-  TIDELINE_CHECK_OK(check_engine_options(engine));
-  const ModelArguments arguments = model_arguments_of(options);
-  const bool needs_probe = !options.config.empty() || !options.sample.empty();
-  TIDELINE_TRY(RequestModel model,
-               needs_probe ? load_request_model(arguments, options.dynamic_shapes, control) : load_uncut_model(arguments));
-  auto state = std::unique_ptr<State>(new State{std::move(model.loaded), bounded_timeout(options.timeout)});
-  state->transport = make_tcp_transport({});
-  TIDELINE_TRY(state->model,
-               ModelExecutor::make(state->loaded, {}, *state->transport, executor_options_of(options, state->timeout)));
-  TIDELINE_CHECK_OK(state->model->deploy_here(engine, control));
-  return state;
-}
-
-Result<std::unique_ptr<Deployment::State>> Deployment::State::open_on_cluster(const DeploymentOptions& options,
-                                                                              const Control& control) {
-  TIDELINE_TRY(Cluster cluster, read_cluster(options.cluster));
-  std::shared_ptr<trust::Credentials> credentials;
-  if (!options.trust.empty()) {
-    TIDELINE_TRY(credentials, authority::open_renewing(options.trust));
-  }
-  std::unique_ptr<Transport> transport = make_node_transport(std::move(credentials));
-  ModelArguments named = model_arguments_of(options);
-  // Commands may have chosen a wider cut for the plan or the profiles.
-  named.known_chains = known_chains(cluster, options.profiles, options.plan);
-  if (!named.known_chains.empty() || options.profiles_on_nodes) named.cut_width.reset();
-  TIDELINE_TRY(RequestModel model, load_request_model(std::move(named), options.dynamic_shapes, control));
-  std::vector<std::string> notes;
-  if (!model.note.empty()) notes.push_back(model.note);
-  PlanInputArguments arguments;
-  arguments.model = model.arguments;
-  arguments.profiles = options.profiles;
-  arguments.profile_seconds = options.profile_seconds;
-  if (options.profiles_on_nodes && options.cluster != "-")
-    arguments.find_profiles = profile_on_nodes(options.cluster, *transport, notes);
-  const auto choose = [&](const std::string& overridden) {
-    if (!overridden.empty())
-      notes.push_back("`result_to: " + overridden + "` is not used: run() returns the results, at the source");
-    return choose_plan(
-        {.plan = options.plan,
-         .cuts = options.cuts,
-         .codecs = options.codecs,
-         .result_to = overridden.empty() ? "" : "source",
-         .rate_per_s = options.rate_per_s,
-         .question = question_of(options),
-         .keep_on_source = options.keep_on_source,
-         .tiles = (options.adapt || has_open_inputs(model.loaded)) && options.tiles == "auto" ? "off" : options.tiles,
-         .is_pipelined = true},  // for stream()
-        arguments, &model.loaded, cluster, control);
-  };
-  TIDELINE_TRY(PlanAnswer chosen, choose(can_follow_result_to(cluster.result_to, model.loaded) ? "" : cluster.result_to));
-  if (const std::string place = chosen.plan.result_to.place; !can_follow_result_to(place, model.loaded)) {
-    TIDELINE_TRY(chosen, choose(place));
-  }
-  if (!chosen.why_not.empty()) return Error{ErrorCode::kInfeasible, describe(chosen.why_not)};
-  if (chosen.plan.tiling && has_open_inputs(model.loaded))
-    return Error{ErrorCode::kUnsupported, "tiles and strips need inputs of one size: set `shapes`, or use a plan with cuts"};
-  auto state = std::unique_ptr<State>(
-      new State{std::move(model.loaded), bounded_timeout(options.timeout), std::move(chosen), std::move(notes)});
-  state->transport = std::move(transport);
-  state->prober = std::make_unique<ClusterClient>(*state->transport, cluster, state->timeout);
-  state->source = static_cast<std::size_t>(cluster.source);
-  state->placed = placement_of(state->chosen);
-  ModelExecutorOptions executor = executor_options_of(options, state->timeout);
-  executor.policy.kept_blocks = state->chosen.question.keep_on_source.value_or(0);
-  TIDELINE_TRY(state->model, ModelExecutor::make(state->loaded, cluster, *state->transport, executor));
-  DeployReport report;
-  if (options.adapt) {
-    TIDELINE_TRY(state->adaptive,
-                 state->model->deploy_adaptive(state->chosen, {options.switch_interval, options.rate_per_s}, control, report));
-  } else {
-    TIDELINE_TRY(report, state->model->deploy(state->chosen.plan, {}, control));
-  }
-  return state;
-}
 
 Deployment::Deployment(std::unique_ptr<State> state) : state_(std::move(state)) {}
 Deployment::Deployment(Deployment&&) noexcept = default;
 Deployment& Deployment::operator=(Deployment&&) noexcept = default;
 Deployment::~Deployment() = default;
 
-Result<Deployment> Deployment::open(const DeploymentOptions& given, const Control& control) {
-  TIDELINE_CHECK_OK(check_deployment_options(given));
-  DeploymentOptions options = given;
-  TIDELINE_CHECK_OK(hub::resolve_in_place(options.model, control));
-  TIDELINE_CHECK_OK(check_single_view(options.model));
-  const Status noise_used = check_noise_is_used(options.model, options.config);
-  if (!noise_used && !options.cluster.empty()) return noise_used.error();
-  TIDELINE_TRY(std::unique_ptr<State> state,
-               options.cluster.empty() ? State::open_here(options, control) : State::open_on_cluster(options, control));
-  state->of_caller = CallerInputs(state->loaded, options.is_shared);
+Result<Deployment> open_deployment(const TaskSpec& spec, const TaskCaller& caller) {
+  std::vector<std::string> notes;
+  TaskCaller noting = caller;
+  noting.note = [&](const std::string& note) { notes.push_back(respelled(note, spec.entry)); };
+  TIDELINE_TRY(auto sinks, answers::parse_sink_options(spec.events));
+  TIDELINE_TRY(std::unique_ptr<Task> planned, load_task(spec, noting));
+  TIDELINE_CHECK_OK(plan_task(*planned, noting));
+  auto state = std::make_unique<Deployment::State>(std::move(planned));
+  const Task& task = *state->task;
+  TIDELINE_TRY(state->publisher, open_task_publisher(std::move(sinks), task.spec.inputs.model.model));
+  TIDELINE_TRY(state->events, event_source_of(task, state->publisher.get()));
+  TIDELINE_TRY(state->hosted, HostedTask::open(task, {.nodes = task.cluster}, caller.control));
+  state->adaptive = state->hosted->model().reporters().adaptive.get();
+  if (!spec.cluster.empty())
+    state->prober = std::make_unique<ClusterClient>(state->hosted->transport(), task.cluster, state->timeout);
+  state->of_caller = CallerInputs(state->loaded, spec.is_shared);
   if (!state->of_caller.is_all()) state->sample = state->of_caller.select(copies_of(state->loaded.sample));
   state->inputs = state->of_caller.select(request_inputs(state->loaded));
   state->outputs = request_outputs(state->loaded);
-  state->kept_outputs = options.is_shared ? 0 : state->loaded.chain.state.size();
+  state->kept_outputs = spec.is_shared ? 0 : state->loaded.chain.state.size();
   state->outputs.resize(state->outputs.size() - state->kept_outputs);
   state->signature = signature_of(state->loaded);
   state->signature.image_input = state->of_caller.position(state->signature.image_input);
-  if (options.is_shared && !state->loaded.chain.state.empty())
-    state->notes.emplace_back(
-        "requests name no source, so each client carries the `state`: it sends zeros first, and then the previous state outputs");
-  if (!noise_used) state->notes.push_back(noise_used.error().message);
-  for (std::string& note : state->model->notes()) state->notes.push_back(std::move(note));
-  if (!state->loaded.variants.empty() && !options.min_accuracy && state->chosen.plan.variant.empty())
-    state->notes.emplace_back("the variants of model.yaml are not used: they need a cluster and a minimum accuracy");
-  for (const LoadedVariant& variant : state->loaded.variants)
-    if (options.min_accuracy && variant.loaded && variant_profile(state->chosen.profile(), variant.name) == nullptr)
-      state->notes.push_back(fmt::format("the variant '{}' is not used: a profile has no data for it", variant.name));
+  for (const std::string& note : state->hosted->model().notes()) noting.note(note);
+  note_unused(task, noting);
+  state->notes = std::move(notes);
   return Deployment(std::move(state));
 }
 
@@ -353,19 +218,27 @@ std::optional<Millis> Deployment::predicted() const {
 
 std::vector<Deployment::Switch> Deployment::switches() const {
   std::vector<Switch> switches;
-  if (!state_->adaptive.executor) return switches;
-  const adapt::AdaptReport report = state_->adaptive.executor->report();
+  if (state_->adaptive == nullptr) return switches;
+  const adapt::AdaptReport report = state_->adaptive->report();
   for (const adapt::Switch& one : report.switches) switches.push_back({one.at, one.from, one.to, one.why, one.downtime});
   return switches;
 }
 
-std::uint64_t Deployment::retries() const { return state_->adaptive.executor ? state_->adaptive.executor->report().retries : 0; }
+std::uint64_t Deployment::retries() const { return state_->adaptive != nullptr ? state_->adaptive->report().retries : 0; }
 
 bool Deployment::is_ready() const {
   constexpr std::chrono::seconds kProbeTimeout{2};
-  if (state_->adaptive.executor && !state_->adaptive.executor->active()) return false;
+  if (state_->adaptive != nullptr && !state_->adaptive->active()) return false;
+  const Task& task = *state_->task;
+  const auto is_up = [&](const std::string& node) {
+    return state_->prober->status(node_index(task.cluster, node), std::chrono::steady_clock::now() + kProbeTimeout).has_value();
+  };
+  if (task.two_party) return is_up(task.two_party->roles.server.name) && is_up(task.two_party->roles.dealer.name);
   // Adaptation keeps the last plan when the source is down, since no other could replace it.
-  return !state_->prober || state_->prober->status(state_->source, std::chrono::steady_clock::now() + kProbeTimeout).has_value();
+  if (state_->prober && !is_up(task.cluster.nodes[static_cast<std::size_t>(task.cluster.source)].name)) return false;
+  // A fixed plan has no other nodes to turn to.
+  const bool is_fixed = task.spec.entry == kAtServe && !task.spec.adapts && !task.spec.exit_deadline && !task.chosen.plan.tiling;
+  return !is_fixed || std::ranges::all_of(state_->placed, is_up, &Placed::node);
 }
 
 const std::vector<std::string>& Deployment::notes() const { return state_->notes; }
@@ -395,12 +268,14 @@ Result<Deployment::Answer> Deployment::run(const std::vector<Tensor>& inputs, Mi
   TIDELINE_CHECK_OK(state_->check(inputs));
   const SharedInputs complete =
       state_->of_caller.is_all() ? borrow_inputs(inputs) : share_inputs(state_->of_caller.complete(copies_of(inputs)));
-  TIDELINE_TRY(InferResponse response, state_->model->run({.inputs = complete,
-                                                           .frame = {.arrived = std::chrono::steady_clock::now(),
-                                                                     .follows_gap = state_->resets_state.exchange(false)},
-                                                           .timeout = bounded_timeout(timeout),
-                                                           .cancel = cancel}));
-  return state_->answer_of(std::move(response));
+  const InferRequest request{.inputs = complete,
+                             .frame = {.number = state_->requests++,
+                                       .arrived = std::chrono::steady_clock::now(),
+                                       .follows_gap = state_->resets_state.exchange(false)},
+                             .timeout = bounded_timeout(timeout),
+                             .cancel = cancel};
+  TIDELINE_TRY(InferResponse response, state_->hosted->executor()->run(request));
+  return state_->answer_of(request, std::move(response));
 }
 
 void Deployment::reset_state() const { state_->resets_state = true; }
@@ -421,7 +296,7 @@ Result<Deployment::StreamResult> Deployment::stream(const StreamOptions& options
   const PipelineEnd end = run_pipeline(
       {.source = std::make_shared<NamedSource>(ClockSource(pace, std::chrono::steady_clock::now(), read_inputs_of),
                                                std::to_string(++state_->streams), state_->loaded.chain.signal.has_value()),
-       .executor = state_->model,
+       .executor = state_->hosted->executor(),
        .in_flight = std::min(options.in_flight, limits::kStreamInFlightMax),
        .timeout = state_->timeout,
        .cancel = cancel},
@@ -430,7 +305,9 @@ Result<Deployment::StreamResult> Deployment::stream(const StreamOptions& options
         ++result.answers;
         // A frame with a rate may have waited for its turn.
         if (options.rate_per_s > 0) done.response->latency = done.latency();
-        return sink(done.request.frame.number, state_->answer_of(std::move(*done.response)));
+        // The name only keeps the state of this stream apart, and is no sensor.
+        done.request.frame.source.clear();
+        return sink(done.request.frame.number, state_->answer_of(done.request, std::move(*done.response)));
       },
       options.on_error ? OnFailure::kContinue : OnFailure::kEnd);
   result.dropped = end.dropped;
@@ -439,6 +316,8 @@ Result<Deployment::StreamResult> Deployment::stream(const StreamOptions& options
 }
 
 Result<std::vector<Tensor>> Deployment::run_unsplit(const std::vector<Tensor>& inputs) const {
+  if (const auto& run = state_->task->two_party; run && !run->model.server)
+    return Error{ErrorCode::kUnsupported, "run_unsplit() needs the ONNX model: a public file has no weights"};
   TIDELINE_TRY(const LoadedModel* planned, variant_of(state_->loaded, state_->chosen.plan.variant));
   TIDELINE_TRY(Unsplit unsplit, Unsplit::load(*planned));
   if (state_->of_caller.is_all()) return unsplit.run(inputs, {});

@@ -17,16 +17,21 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "core/base/control.h"
 #include "core/base/result.h"
 #include "core/base/units.h"
 #include "core/tensor/tensor.h"
+#include "net/results/model_result.h"
 
 namespace tideline {
 
-struct ModelSignature;  // runtime/events/model_signature.h
+// Internal.
+struct TaskCaller;
+struct ModelSignature;
+struct TaskSpec;
 
 struct DeploymentOptions {
   std::string model{};                // an .onnx file, or hf:OWNER/NAME[/FILE][@REVISION] of the model hub
@@ -63,6 +68,8 @@ struct DeploymentOptions {
   std::optional<double> min_accuracy{};
   std::optional<Millis> deadline{};  // as `run --limit latency=`
   double rate_per_s = 0;             // that plans should keep up with; 0: unknown
+  // Any option of docs/reference/feature-support.md, as text: {{"then", "plates.onnx"}, {"events", "mqtt://broker/yard"}}.
+  std::vector<std::pair<std::string, std::string>> settings{};
 };
 
 class Deployment {
@@ -87,6 +94,8 @@ class Deployment {
     std::vector<Transfer> transfers = {};  // of the request, in the order of its route
     std::string variant = {};              // of model.yaml that computed it; empty: the full model
     bool is_shared = false;                // a shared cache has repeated another caller's result
+    // Boxes, classes, text or named values, with their labels. Nothing: model.yaml makes none of them.
+    std::optional<ModelResult> result = {};
   };
   struct Switch {
     Millis at{0};  // since open()
@@ -122,7 +131,7 @@ class Deployment {
   std::optional<std::size_t> image_input() const;
   // Likewise the WAV file of a model that takes sound.
   std::optional<std::size_t> sound_input() const;
-  // For decode_result(): boxes and classes with their labels.
+  // Internal; use Answer::result.
   const ModelSignature& signature() const;
 
   // Of the first plan; empty without a cluster. Of a tiled plan the divided blocks are listed once for each of their nodes,
@@ -161,6 +170,7 @@ class Deployment {
   Result<std::vector<Tensor>> run_unsplit(const std::vector<Tensor>& inputs) const;
 
  private:
+  friend Result<Deployment> open_deployment(const TaskSpec& spec, const TaskCaller& caller);
   struct State;
   explicit Deployment(std::unique_ptr<State> state);
   std::unique_ptr<State> state_;

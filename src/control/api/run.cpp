@@ -8,17 +8,15 @@
 #include <fmt/format.h>
 
 #include "control/api/node_settings.h"
+#include "control/api/task_events.h"
 #include "core/base/limits.h"
 #include "core/base/statistics.h"
 #include "models/load/answer_checks.h"
 #include "models/load/inputs.h"
 #include "models/load/variants.h"
 #include "models/load/verdict.h"
-#include "models/model/trackable.h"
 #include "models/output/same_answer.h"
 #include "planning/plan/image_cuts.h"
-#include "runtime/cascade/cascade_executor.h"
-#include "runtime/deploy/model_executor.h"
 #include "runtime/events/event_publisher.h"
 #include "runtime/events/saved_answers.h"
 #include "runtime/executors/private_executor.h"
@@ -86,54 +84,27 @@ void verify(const Request& request, const RunAnswer& answer, Verification& verif
   verification.culprit = copies_of(*request.inputs);
 }
 
-Status check(const RunSettings& settings, bool is_live) {
-  if (settings.timeout.count() <= 0) return Error{ErrorCode::kInvalidArgument, "--timeout must be above 0"};
-  if (settings.in_flight < 1 || settings.in_flight > limits::kStreamInFlightMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("--in-flight must be 1 to {}", limits::kStreamInFlightMax)};
-  if (settings.rate_per_s != 0 &&
-      !(settings.rate_per_s >= limits::kStreamRateMin && settings.rate_per_s <= limits::kStreamRateMax))
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("--rate must be {:g} to {:g} frames a second", limits::kStreamRateMin, limits::kStreamRateMax)};
-  if (settings.tolerance && !(*settings.tolerance >= 0))
-    return Error{ErrorCode::kInvalidArgument, "--tolerance must be 0 or more: a share of the largest number of an output"};
-  if (settings.duration.count() < 0) return Error{ErrorCode::kInvalidArgument, "--duration must be above 0"};
-  if (settings.requests == 0 && settings.duration.count() == 0 && !is_live)
-    return Error{ErrorCode::kInvalidArgument, "say when to end: --requests or --duration"};
-  if (settings.drop != DropRule::kNone && settings.rate_per_s == 0)
-    return Error{ErrorCode::kInvalidArgument, "--drop needs a source with a --rate: without one no frame comes too early"};
-  return {};
-}
-
-// Here, wherever they are kept.
-bool wants_answers(const RunSettings& settings) {
-  return settings.verify || !settings.save_output.empty() || settings.publisher != nullptr || settings.then != nullptr;
-}
-
-// What a longer time would be: for ever.
-Nanos clamped(Millis time) { return std::chrono::duration_cast<Nanos>(std::min<Millis>(time, limits::kRequestDeadlineMax)); }
-
 // The source and the sink of one run_requests().
 class Run {
  public:
-  Run(const RunSettings& settings, const LoadedModel& loaded, std::vector<Request> requests, std::shared_ptr<ModelExecutor> model,
-      RunReport& report, const Control& control, LiveInput* live, UnsplitModels& unsplit, DeadlineExecutor* by_deadline)
+  Run(const RunSettings& settings, const Task& task, const HostedTask& hosted, std::vector<Request> requests, EventSource events,
+      RunReport& report, const Control& control, UnsplitModels& unsplit)
       : settings_(settings),
-        loaded_(loaded),
+        task_(task),
+        hosted_(hosted),
         requests_(std::move(requests)),
-        model_(std::move(model)),
         report_(report),
         control_(control),
-        live_(live),
         unsplit_(unsplit),
-        by_deadline_(by_deadline) {}
+        events_(std::move(events)) {}
 
   Status warm_up() {
     for (std::uint32_t i = 0; i < settings_.warmup; ++i) {
       TIDELINE_CHECK_OK(control_.check());
-      TIDELINE_TRY(const InferResponse response, model_->warm_up({.inputs = request(i).inputs,
-                                                                  .frame = {.arrived = std::chrono::steady_clock::now()},
-                                                                  .timeout = clamped(settings_.timeout),
-                                                                  .cancel = control_.cancel}));
+      TIDELINE_TRY(const InferResponse response, model_.warm_up({.inputs = request(i).inputs,
+                                                                 .frame = {.arrived = std::chrono::steady_clock::now()},
+                                                                 .timeout = bounded_timeout(task_.spec.timeout),
+                                                                 .cancel = control_.cancel}));
       if (settings_.verify && !is_of_another(response.gate)) verify(request(i), response, report_.verification);
     }
     return {};
@@ -144,17 +115,15 @@ class Run {
     began_ = began;
     auto source = open_source();
     if (!source) return std::move(source).error();
-    std::shared_ptr<Executor> executor = model_;
-    if (settings_.then) executor = std::make_shared<cascade::CascadeExecutor>(model_, events_.signature, *settings_.then);
     PipelineEnd end = run_pipeline(
         {.source = std::move(*source),
-         .executor = std::move(executor),
+         .executor = hosted_.executor(),
          .in_flight = settings_.in_flight,
-         .timeout = clamped(settings_.timeout),
+         .timeout = bounded_timeout(task_.spec.timeout),
          .cancel = control_.cancel,
          .is_sequential = !settings_.is_stream() && live_ == nullptr},
         [this](Completion& done) { return done.response ? take(done) : count_failure(done.response.error()); },
-        settings_.adapts ? OnFailure::kContinue : OnFailure::kEnd);
+        model_.reporters().adaptive ? OnFailure::kContinue : OnFailure::kEnd);
     report_.dropped = end.dropped;
     // A recording that is read in full must not end early without an error.
     if (feed_ && (takes_sound(loaded_.chain) || (picture_tensor(loaded_.chain) && feed_->counts_every_frame()))) {
@@ -200,18 +169,17 @@ class Run {
     SourceOptions options{.rate_per_s = settings_.rate_per_s,
                           .drop = settings_.drop,
                           .frames = settings_.requests,
-                          .duration = clamped(settings_.duration)};
+                          .duration = bounded_timeout(settings_.duration)};
     if (live_ == nullptr)
       return std::shared_ptr<Source>(
           std::make_shared<ClockSource>(options, std::chrono::steady_clock::now(),
                                         [this](std::uint64_t number) -> Result<SharedInputs> { return request(number).inputs; }));
     const SteadyTime begin = std::chrono::steady_clock::now();
     const bool wants_whole =
-        settings_.then || (settings_.publisher != nullptr && settings_.publisher->wants_pictures(events_.sinks));
+        task_.second || (settings_.publisher != nullptr && settings_.publisher->wants_pictures(events_.sinks));
     TIDELINE_TRY(feed_, live_->start(loaded_, {wants_whole, settings_.rate_per_s, settings_.drop}));
     if (!feed_->is_paced()) options.rate_per_s = 0;
-    return std::shared_ptr<Source>(
-        std::make_shared<LiveSource>(feed_, options, begin, [this] { return model_->takes_pixels(); }));
+    return std::shared_ptr<Source>(std::make_shared<LiveSource>(feed_, options, begin, [this] { return model_.takes_pixels(); }));
   }
 
   Request live_request(const InferRequest& sent) const {
@@ -310,24 +278,22 @@ class Run {
     const GatedAnswer& reference = asked.references.at(response.origin.variant);
     if (!fits_filters(loaded_, reference, at_source)) report_.verification.add_unlike();
     if (response.gate)
-      model_->tally().judge(*response.gate,
-                            judge_early(loaded_, loaded_.gates[*response.gate], response.outputs, reference.of_whole()));
+      model_.tally().judge(*response.gate,
+                           judge_early(loaded_, loaded_.gates[*response.gate], response.outputs, reference.of_whole()));
   }
 
   const RunSettings& settings_;
-  const LoadedModel& loaded_;
+  const Task& task_;
+  const HostedTask& hosted_;
+  const LoadedModel& loaded_ = task_.loaded;
+  ModelExecutor& model_ = hosted_.model();
   std::vector<Request> requests_;
-  const std::shared_ptr<ModelExecutor> model_;
   RunReport& report_;
   const Control& control_;
-  LiveInput* const live_;                // null: `requests_` in turn
-  UnsplitModels& unsplit_;               // of live input that is verified
-  DeadlineExecutor* const by_deadline_;  // null: all requests take the plan
-  EventSource events_{.task = settings_.task,
-                      .signature = signature_of(loaded_),
-                      .sinks = settings_.publisher != nullptr ? settings_.publisher->sinks() : std::vector<answers::AnswerSink>(),
-                      .zones = settings_.zones,
-                      .is_camera = live_ != nullptr};
+  const LiveInput* const live_ = task_.live.get();                              // null: `requests_` in turn
+  UnsplitModels& unsplit_;                                                      // of live input that is verified
+  DeadlineExecutor* const by_deadline_ = model_.reporters().by_deadline.get();  // null: all requests take the plan
+  EventSource events_;
   std::shared_ptr<FrameFeed> feed_;  // of live_
   ReferenceState reference_state_{loaded_};
   std::set<std::string> missed_;  // nodes that a note names
@@ -340,18 +306,74 @@ class Run {
   SteadyTime last_;
 };
 
-Status check_run_zones(const RunSettings& settings, const LoadedModel& loaded) {
-  bool needs_boxes = !settings.zones.empty();
-  if (settings.publisher == nullptr)
-    return needs_boxes ? Error{ErrorCode::kInvalidArgument, "--zone shows only in events: add --events, such as --events -"}
-                       : Status();
-  for (const answers::AnswerSink& sink : settings.publisher->sinks()) {
-    needs_boxes = needs_boxes || sink.filter.needs_tracking();
-    TIDELINE_CHECK_OK(check_zone_names(sink.filter.zones, settings.zones));
+// Sets what counts as equal. With RunSettings::verify it loads the unsplit models, and computes the requests' references.
+Result<UnsplitModels> prepare_verification(const RunSettings& settings, const LoadedModel& loaded, const PlanAnswer& chosen,
+                                           const HostedTask& hosted, const Cluster& nodes, std::vector<Request>& requests,
+                                           Verification& verification, const Control& control) {
+  const RouteReporters& route = hosted.model().reporters();
+  TIDELINE_TRY(const LoadedModel* planned, variant_of(loaded, chosen.plan.variant));
+  verification.narrowest = narrowest_float(planned->model.graph());
+  verification.lossy_codecs = lossy_codecs(chosen.plan);
+  // A later plan may use any of them.
+  if (route.adaptive && chosen.is_predicted && chosen.question.may_lose_accuracy()) {
+    Plan any;
+    for (const CodecProfile& codec : chosen.profile().codecs) any.codecs.push_back(codec.name);
+    verification.lossy_codecs = lossy_codecs(any);
   }
-  const std::string_view why = why_untrackable(loaded.chain.input, loaded.chain.output_steps);
-  if (!needs_boxes || why.empty()) return {};
-  return Error{ErrorCode::kInvalidArgument, fmt::format("--zone, `zones` and `visits` need boxes, but the model {}", why)};
+  if (std::ranges::any_of(verification.lossy_codecs, is_jpeg_codec) && loaded.exit_gates.empty())
+    verification.box_threshold = box_threshold(loaded.chain.output_steps);
+  if (route.two_party) verification.lossy_codecs = {"fixed-point arithmetic"};
+  verification.allowed = settings.tolerance;
+  if (!settings.tolerance && !verification.lossy_codecs.empty()) verification.allowed = chosen.plan.tolerance;
+  if (route.two_party) verification.allowed = settings.tolerance.value_or(kPrivateTolerance);
+  UnsplitModels unsplit;
+  if (!settings.verify) return unsplit;
+  const std::vector<GatedExit>& exits = hosted.model().endings();
+  verification.other_engines = accelerated_nodes(nodes, hosted.transport(), route.by_deadline ? nullptr : &chosen.plan);
+  const double rounding = verification.other_engines.empty() ? kRoundingSlack : kOtherEngineTolerance.relative;
+  const double slack = verification.lossy_codecs.empty() ? rounding : kLossySlack;
+  // A result is compared with the file that computed it. What a filter model returns names no variant.
+  for (const LoadedModel* each : with_loaded_variants(loaded)) {
+    if (each != &loaded && each != planned && !route.adaptive) continue;
+    TIDELINE_TRY(GatedReference reference,
+                 route.by_deadline ? GatedReference::of_any(*each, exits) : GatedReference::load(*each, exits, slack));
+    for (Request& request : requests) {
+      TIDELINE_TRY(request.references[each->variant], reference.run(*request.inputs, control.cancel));
+    }
+    unsplit.emplace(each->variant, std::move(reference));
+    if (const DType narrowest = narrowest_float(each->model.graph());
+        narrowest != DType::kUndefined && verification.narrowest != DType::kBfloat16)
+      verification.narrowest = narrowest;
+  }
+  return unsplit;
+}
+
+// What the route has counted, and the plans that the results took.
+void report_route(const RouteReporters& route, const LoadedModel& loaded, const PlanAnswer& chosen, SteadyTime began,
+                  RunReport& report) {
+  const auto& [adaptive, plans, by_deadline, two_party] = route;
+  if (two_party) report.two_party = std::make_shared<const PrivateReport>(two_party->report());
+  if (by_deadline) {
+    report.deadline = by_deadline->finish();
+    if (loaded.exits.empty())
+      report.notes.emplace_back("the model has no exits, so --deadline adapts only the split to the measured bandwidth");
+    const Candidate& most_taken = report.deadline->plans[report.main_plan()].plan;
+    report.predicted = most_taken.estimate;
+    report.planner = most_taken.plan.planner;
+    report.exit = most_taken.plan.exit;
+  }
+  if (adaptive) {
+    report.adaptation = adaptive->report();
+    for (adapt::Switch& one : report.adaptation->switches)
+      one.at = std::max(Millis(0), one.at - Millis(began - report.adaptation->began));
+    const adapt::KnownPlan& most_taken = plans->known(report.main_plan());
+    report.predicted = most_taken.estimate;
+    report.planner = most_taken.plan.planner;
+  }
+  for (const RunAnswer& answer : report.answers)
+    report.plans.try_emplace(answer.plan, adaptive          ? plans->known(answer.plan).plan
+                                          : report.deadline ? report.deadline->plans[answer.plan].plan.plan
+                                                            : chosen.plan);
 }
 
 }  // namespace
@@ -405,132 +427,50 @@ Bottleneck bottleneck_of(const std::vector<RunAnswer>& answers, const std::map<s
   return slowest;
 }
 
-Result<RunReport> run_requests(const RunSettings& settings, const std::string& input, const LoadedModel& loaded,
-                               const Cluster& cluster, Transport& transport, const PlanAnswer& chosen, const Control& control,
-                               LiveInput* live) {
-  TIDELINE_CHECK_OK(check(settings, live != nullptr));
-  TIDELINE_CHECK_OK(check_run_zones(settings, loaded));
-  if (chosen.plan.result_to == ResultTo::kNowhere && wants_answers(settings))
-    return Error{ErrorCode::kInvalidArgument,
-                 "--verify, --save-output and --answers need the result here: leave out --result-to nowhere (or the plan's "
-                 "result_to)"};
+Result<RunReport> run_requests(const RunSettings& settings, const Task& task, Hosting hosting, const Control& control) {
+  const LoadedModel& loaded = task.loaded;
+  const Cluster& cluster = hosting.nodes;
+  const PlanAnswer& chosen = hosting.fixed != nullptr ? *hosting.fixed : task.chosen;
+  TIDELINE_CHECK_OK(
+      check_task(task.spec, settings.features().set(Feature::kResultNowhere, chosen.plan.result_to == ResultTo::kNowhere)));
+  TIDELINE_TRY(EventSource events, event_source_of(task, settings.publisher));
   RunReport report{.predicted = chosen.is_predicted ? std::optional(chosen.estimate) : std::nullopt,
                    .planner = chosen.plan.planner,
                    .exit = chosen.plan.exit,
                    .result_to = chosen.plan.result_to,
                    .settings = settings,
-                   .tiling = chosen.plan.tiling};
-  TIDELINE_TRY(std::vector<Request> requests, read_requests(input, loaded, report.unread, control));
-  TIDELINE_TRY(const LoadedModel* planned, variant_of(loaded, chosen.plan.variant));
-  report.verification.narrowest = narrowest_float(planned->model.graph());
-  report.verification.lossy_codecs = lossy_codecs(chosen.plan);
-  // A later plan may use any of them.
-  if (settings.adapts && chosen.is_predicted && chosen.question.may_lose_accuracy()) {
-    Plan any;
-    for (const CodecProfile& codec : chosen.profile().codecs) any.codecs.push_back(codec.name);
-    report.verification.lossy_codecs = lossy_codecs(any);
-  }
-  if (std::ranges::any_of(report.verification.lossy_codecs, is_jpeg_codec) && loaded.exit_gates.empty())
-    report.verification.box_threshold = box_threshold(loaded.chain.output_steps);
-  if (settings.two_party) report.verification.lossy_codecs = {"fixed-point arithmetic"};
-  report.verification.allowed = settings.tolerance;
-  if (!settings.tolerance && !report.verification.lossy_codecs.empty()) report.verification.allowed = chosen.plan.tolerance;
-  if (settings.two_party) report.verification.allowed = settings.tolerance.value_or(kPrivateTolerance);
-  if (settings.verify && loaded.chain.noise)
-    return Error{ErrorCode::kUnsupported,
-                 "--verify compares two runs, and `noise` in model.yaml makes them differ: measure the accuracy with `tideline "
-                 "evaluate`, or verify the split without that section"};
-  const bool has_deadline = settings.deadline.count() > 0;
-  // Whoever waits a second for a result waits no longer for a node that says nothing.
-  TIDELINE_TRY(const auto model, ModelExecutor::make(loaded, cluster, transport,
-                                                     {.connect_timeout = clamped(settings.timeout),
-                                                      .fetches = wants_answers(settings),
-                                                      .by_deadline = has_deadline,
-                                                      .runs_untiled_here = settings.runs_untiled_here,
-                                                      .tile_sharing = settings.tile_sharing,
-                                                      .policy = {.kept_blocks = chosen.question.keep_on_source.value_or(0)}}));
-  const std::vector<GatedExit>& exits = model->endings();
-  UnsplitModels unsplit;
-  if (settings.verify) {
-    report.verification.other_engines = accelerated_nodes(cluster, transport, has_deadline ? nullptr : &chosen.plan);
-    const double rounding = report.verification.other_engines.empty() ? kRoundingSlack : kOtherEngineTolerance.relative;
-    const double slack = report.verification.lossy_codecs.empty() ? rounding : kLossySlack;
-    // A result is compared with the file that computed it. What a filter model returns names no variant.
-    for (const LoadedModel* each : with_loaded_variants(loaded)) {
-      if (each != &loaded && each != planned && !settings.adapts) continue;
-      TIDELINE_TRY(GatedReference reference,
-                   has_deadline ? GatedReference::of_any(*each, exits) : GatedReference::load(*each, exits, slack));
-      for (Request& request : requests) {
-        TIDELINE_TRY(request.references[each->variant], reference.run(*request.inputs, control.cancel));
-      }
-      unsplit.emplace(each->variant, std::move(reference));
-      if (const DType narrowest = narrowest_float(each->model.graph());
-          narrowest != DType::kUndefined && report.verification.narrowest != DType::kBfloat16)
-        report.verification.narrowest = narrowest;
-    }
-  }
-
-  std::shared_ptr<DeadlineExecutor> by_deadline;
-  AdaptiveDeployment adaptive;
-  std::shared_ptr<PrivateExecutor> two_party;
-  if (settings.two_party) {
-    TIDELINE_TRY(two_party, model->deploy_private(settings.two_party, control));
-  } else if (has_deadline) {
-    TIDELINE_TRY(by_deadline, model->deploy_for_deadline(chosen, settings.deadline, control, report.deployed));
-  } else if (settings.adapts) {
-    TIDELINE_TRY(adaptive,
-                 model->deploy_adaptive(chosen, {settings.switch_interval, settings.rate_per_s}, control, report.deployed));
-  } else {
-    TIDELINE_TRY(report.deployed, model->deploy(chosen.plan, {}, control));
-  }
+                   .tiling = chosen.plan.tiling,
+                   .private_run = task.two_party};
+  TIDELINE_TRY(std::vector<Request> requests, read_requests(task.spec.inputs.model.input, loaded, report.unread, control));
+  hosting.fetches = settings.verify || !settings.save_output.empty() || settings.publisher != nullptr || task.second;
+  TIDELINE_TRY(const auto hosted, HostedTask::open(task, hosting, control));
+  ModelExecutor& model = hosted->model();
+  report.deployed = hosted->deployed();
+  TIDELINE_TRY(UnsplitModels unsplit,
+               prepare_verification(settings, loaded, chosen, *hosted, cluster, requests, report.verification, control));
   if (chosen.plan.tiling && settings.in_flight > 1)
     report.notes.emplace_back("tiles and strips run one request at a time: --in-flight has no effect");
   if (!loaded.labels_note.empty()) report.notes.push_back(loaded.labels_note);
-  Run run(settings, loaded, std::move(requests), model, report, control, live, unsplit, by_deadline.get());
+  Run run(settings, task, *hosted, std::move(requests), std::move(events), report, control, unsplit);
   TIDELINE_CHECK_OK(run.warm_up());
   if (settings.on_start) settings.on_start();
   const SteadyTime began = std::chrono::steady_clock::now();
   report.ended = run.run(began);
-  report.gates = model->tally().counts();
-  for (std::string& note : model->notes()) report.notes.push_back(std::move(note));
+  report.gates = model.tally().counts();
+  for (std::string& note : model.notes()) report.notes.push_back(std::move(note));
   if (report.answers.empty() && report.ended) return std::move(*report.ended);
   if (report.answers.empty() && report.last_failure) return std::move(*report.last_failure);
   if (report.answers.empty())
     return Error{ErrorCode::kInvalidArgument, settings.duration.count() > 0 ? "--duration ended before the first result"
                                                                             : "the input ended before the first result"};
-  if (two_party) report.two_party = std::make_shared<const PrivateReport>(two_party->report());
-  if (by_deadline) {
-    report.deadline = by_deadline->finish();
-    if (loaded.exits.empty())
-      report.notes.emplace_back("the model has no exits, so --deadline adapts only the split to the measured bandwidth");
-    if (!chosen.why_not.empty())
-      report.notes.push_back(
-          fmt::format("over links as in the cluster file no exit is predicted to finish within {}: requests take "
-                      "the fastest plan then",
-                      format_millis(settings.deadline)));
-    const Candidate& most_taken = report.deadline->plans[report.main_plan()].plan;
-    report.predicted = most_taken.estimate;
-    report.planner = most_taken.plan.planner;
-    report.exit = most_taken.plan.exit;
-  }
-  if (adaptive.executor) {
-    report.adaptation = adaptive.executor->report();
-    for (adapt::Switch& one : report.adaptation->switches)
-      one.at = std::max(Millis(0), one.at - Millis(began - report.adaptation->began));
-    const adapt::KnownPlan& most_taken = adaptive.plans->known(report.main_plan());
-    report.predicted = most_taken.estimate;
-    report.planner = most_taken.plan.planner;
-  }
-  for (const RunAnswer& answer : report.answers)
-    report.plans.try_emplace(answer.plan, adaptive.executor ? adaptive.plans->known(answer.plan).plan
-                                          : report.deadline ? report.deadline->plans[answer.plan].plan.plan
-                                                            : chosen.plan);
+  report_route(model.reporters(), loaded, chosen, began, report);
   report.throughput_per_s = run.throughput_per_s();
   std::map<std::string, int> workers;
   for (std::size_t i = 0; i < cluster.nodes.size(); ++i)
     workers[cluster.nodes[i].name] =
         i < chosen.estimate.bill.nodes.size() ? chosen.estimate.bill.nodes[i].workers : cluster.nodes[i].workers.value_or(1);
   report.bottleneck = bottleneck_of(report.answers, workers);
+  TIDELINE_TRY(const LoadedModel* planned, variant_of(loaded, chosen.plan.variant));
   TIDELINE_CHECK_OK(find_cause(*planned, control.cancel, report.verification));
   report.made_up_inputs = loaded.made_up_inputs;
   return report;

@@ -1,7 +1,6 @@
-// Runs requests over a cluster that is up, as planned, and compares with the unsplit model.
+// Hosts a planned task, measures its requests, and compares with the unsplit model.
 //
-//   const auto tcp = make_tcp_transport({});
-//   TIDELINE_TRY(const RunReport report, run_requests({.requests = 50}, "photo.jpg", loaded, cluster, *tcp, chosen, control));
+//   TIDELINE_TRY(const RunReport report, run_requests({.requests = 50}, *task, {.nodes = task->cluster}, control));
 //   show(report.answers.front().latency, report.predicted);
 #pragma once
 
@@ -12,41 +11,23 @@
 #include <string>
 #include <vector>
 
-#include "core/endpoints/zone.h"
+#include "control/api/hosted_task.h"
 #include "core/series/reading_counts.h"
 #include "models/load/compare.h"
-#include "models/load/load.h"
 #include "net/client/client.h"
-#include "net/transport/transport.h"
-#include "planning/choose/choose.h"
-#include "planning/cluster/cluster.h"
 #include "planning/cost/cost.h"
 #include "runtime/adapt/deadline_executor.h"
-#include "runtime/executors/tile_sharing.h"
 #include "runtime/gating/gate_counts.h"
 #include "runtime/pipeline/stream.h"
 
 namespace tideline {
 
 class EventPublisher;
-class LiveInput;
 struct PrivateReport;
-struct PrivateRun;
-namespace cascade {
-class Cascade;
-}
 
 struct RunSettings {
   std::uint32_t requests = 20;  // 0: until `duration` is over, or for ever with live input
   std::uint32_t warmup = 3;     // before those, one after the other
-  Millis timeout{30'000};       // of one request
-  // Each request takes the most accurate exit that is predicted to answer within it, over the links as they are; 0: all take the
-  // plan.
-  Millis deadline{0};
-  // Re-plan when nodes or links change, and retry failed requests on another route. A request that fails all the same is counted
-  // and does not end the run.
-  bool adapts = false;
-  Millis switch_interval = adapt::kSwitchIntervalDefault;
   // Compare every output with the unsplit model's, run in this process. An answer that another node keeps is fetched for it, and
   // for `save_output`, after its request: no time is measured then.
   bool verify = false;
@@ -54,21 +35,12 @@ struct RunSettings {
   // Folder for the answers as .npy: output0.npy and so on of the last request; of a folder of inputs a folder for each file, with
   // its name. Warm-up is not kept.
   std::string save_output;
-  // Publishes every result as an event of `task`, and must outlive the run; null: no events.
+  // Publishes every result as an event, and must outlive the run; null: no events.
   EventPublisher* publisher = nullptr;
-  std::string task;
-  std::vector<Zone> zones = {};  // of its events
   // Called after the warm-up, before the first measured request; may be empty.
   std::function<void()> on_start = {};
   // Called with each measured response, on the calling thread; may be empty.
   std::function<void(const InferResponse&)> observe = {};
-  // Of a tiled plan: the blocks before and behind the tiles run in this process instead of on the source.
-  bool runs_untiled_here = false;
-  TileSharing tile_sharing = {};  // of a tiled plan, with other runs in this process
-  // Runs a second model on the boxes of each result; null: none.
-  std::shared_ptr<const cascade::Cascade> then = nullptr;
-  // Two-party inference instead of the plan, which is then empty; null: the plan.
-  std::shared_ptr<const PrivateRun> two_party = nullptr;
 
   // A stream; with these defaults each request waits for the answer of the one before.
   std::uint32_t in_flight = 1;
@@ -76,6 +48,7 @@ struct RunSettings {
   Millis duration{0};     // 0: until `requests` are over
   DropRule drop = DropRule::kNone;
 
+  Features features() const { return Features().set(Feature::kVerify, verify).set(Feature::kSaveOutput, !save_output.empty()); }
   bool is_stream() const { return in_flight > 1 || rate_per_s > 0 || duration.count() > 0; }
 };
 
@@ -117,7 +90,7 @@ struct RunReport {
   std::optional<DeadlineReport> deadline = {};
   std::optional<PlanTiling> tiling = {};  // of the plan
   std::optional<adapt::AdaptReport> adaptation = {};
-  std::uint64_t failed = 0;  // requests, with RunSettings::adapts
+  std::uint64_t failed = 0;  // requests, with TaskSpec::adapts
   std::optional<Error> last_failure = {};
   std::vector<double> finished_ms = {};                // of each of `answers`, since the first measured request
   std::map<std::uint32_t, Plan> plans = {};            // those of `answers`, by RunAnswer::plan
@@ -125,6 +98,7 @@ struct RunReport {
 
   std::optional<series::ReadingCounts> readings = {};  // of an input of sensor readings
   std::shared_ptr<const PrivateReport> two_party = nullptr;
+  std::shared_ptr<const PrivateRun> private_run = nullptr;
 
   // Whether some answers came early: latencies are then no longer those of the plan alone.
   bool has_early_answers() const;
@@ -134,13 +108,9 @@ struct RunReport {
   const std::vector<StageReport>& stages() const;
 };
 
-// `input` is a file or folder as read_input() takes them, or empty: the sample. A folder's files are taken in turn. `cluster` has
-// the addresses to use. An error that comes after the first measured answer is in the report; one before it is returned.
-// `live`: each request has its next picture instead, and `input` only warms the nodes up; the end of a video, and an
-// interruption, are then no errors.
-Result<RunReport> run_requests(const RunSettings& settings, const std::string& input, const LoadedModel& loaded,
-                               const Cluster& cluster, Transport& transport, const PlanAnswer& chosen, const Control& control,
-                               LiveInput* live = nullptr);
+// A folder's files are taken in turn. An error that comes after the first measured answer is in the report; one before it is
+// returned. The end of a live input, and its interruption, are no errors.
+Result<RunReport> run_requests(const RunSettings& settings, const Task& task, Hosting hosting, const Control& control);
 
 // REQUIRES: !answers.empty().
 Bottleneck bottleneck_of(const std::vector<RunAnswer>& answers, const std::map<std::string, int>& workers = {});

@@ -473,7 +473,7 @@ void Coordinator::advance(Task& task) {
                                 frames.readings.kind != series::ReadingSource::Kind::kCommand && !task.removed;
     // A recording of sound goes on where it was.
     const bool keeps_sound = frames.kind == FrameOrigin::Kind::kAddress && !task.removed &&
-                             setup_.fleet.models[task.task.model].takes_sound && is_recording(frames.text);
+                             setup_.fleet.models[task.task.model].features.has(Feature::kSound) && is_recording(frames.text);
     if (frames.kind != FrameOrigin::Kind::kModel && frames.kind != FrameOrigin::Kind::kListen && !keeps_readings && !keeps_sound)
       task.feed.reset();
     return;

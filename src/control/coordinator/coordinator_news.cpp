@@ -147,7 +147,7 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
         view.frames->why.empty() ? fmt::format("its file has ended after {} windows", view.frames->read) : view.frames->why;
   } else if (view.frames && view.frames->ended) {
     view.state = TaskState::kEnded;
-    const bool is_sound = setup_.fleet.models[task.task.model].takes_sound;
+    const bool is_sound = setup_.fleet.models[task.task.model].features.has(Feature::kSound);
     const std::string_view file = is_sound ? "its recording" : "its video";
     view.why =
         fmt::format("{} has ended after {} {}{}{}", task.task.frames.kind == FrameOrigin::Kind::kModel ? "standard input" : file,

@@ -15,7 +15,7 @@ std::vector<TaskRunner::SourcePlan> ways_from(std::size_t source, std::vector<Ta
 
 TaskRunner::TaskRunner(Setup setup) : setup_(std::move(setup)) {
   for (std::size_t i = 0; i < setup_.task.sources.size() && !setup_.cameras; ++i)
-    sources_.push_back(std::make_shared<TaskSource>(setup_.task, i, setup_.inputs, setup_.feed, setup_.transport,
+    sources_.push_back(std::make_shared<TaskSource>(setup_.task, i, setup_.loaded, setup_.inputs, setup_.feed, setup_.transport,
                                                     setup_.fails_over, setup_.crops, setup_.tile_pool));
 }
 
@@ -27,14 +27,14 @@ Result<std::shared_ptr<TaskRunner>> TaskRunner::deploy(Setup setup, std::vector<
 
 Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePlan>& ways, const Cluster& cluster,
                                  const CancelToken& cancel) {
-  std::vector<ReplicaPlan> plans;
+  std::vector<PlanRoute> plans;
   for (const SourcePlan& way : ways) plans.push_back({way.plan, setup_.with_shares ? way.shares : NodeShares{}});
   if (setup_.cameras)
     setup_.cameras->set_rate_share(ways.front().rate_share);
   else
     sources_[source]->set_rate_share(ways.front().rate_share);
   if (setup_.cameras) return setup_.cameras->deploy(source, plans.front().plan, plans.front().shares, cluster, cancel);
-  return sources_[source]->deploy(setup_.loaded, plans, cluster, cancel);
+  return sources_[source]->deploy(std::move(plans), cluster, cancel);
 }
 
 Status TaskRunner::start(SteadyTime at, const SourceTiming& timing) {
@@ -75,7 +75,7 @@ void TaskRunner::skip_frame() const {
 
 Status TaskRunner::change(Change next, const CancelToken& cancel) {
   if (next.is_down)
-    for (const auto& source : sources_) source->abort();
+    for (const auto& source : sources_) source->host().abort();
   // After an error the sources are under different plans, and the next call installs all.
   const std::vector<SourcePlan> before = std::exchange(ways_, {});
   for (std::size_t source = 0; source < setup_.task.sources.size(); ++source) {
@@ -88,12 +88,13 @@ Status TaskRunner::change(Change next, const CancelToken& cancel) {
 }
 
 bool TaskRunner::take_lost() {
-  return setup_.cameras ? setup_.cameras->take_lost() : std::ranges::any_of(sources_, &TaskSource::has_no_route);
+  const auto has_no_route = [](const auto& source) { return !source->host().switching().active(); };
+  return setup_.cameras ? setup_.cameras->take_lost() : std::ranges::any_of(sources_, has_no_route);
 }
 
 std::uint64_t TaskRunner::retries() const {
   std::uint64_t sum = 0;
-  for (const auto& source : sources_) sum += source->retries();
+  for (const auto& source : sources_) sum += source->host().switching().traffic().retries;
   return sum;
 }
 
@@ -104,7 +105,7 @@ std::optional<StealCounts> TaskRunner::steal_counts() const {
 std::vector<GateCount> TaskRunner::gates() const {
   if (setup_.cameras) return setup_.cameras->gates();
   std::vector<GateCount> sum;
-  for (const auto& source : sources_) add_counts(sum, source->gates());
+  for (const auto& source : sources_) add_counts(sum, source->host().gates());
   return sum;
 }
 
@@ -112,7 +113,7 @@ std::vector<std::string> TaskRunner::notes() const {
   if (setup_.cameras) return setup_.cameras->notes();
   std::vector<std::string> all;
   for (const auto& source : sources_)
-    for (std::string& note : source->notes())
+    for (std::string& note : source->host().notes())
       if (std::find(all.begin(), all.end(), note) == all.end()) all.push_back(std::move(note));
   return all;
 }

@@ -11,7 +11,7 @@
 #include "core/image/stored_png.h"
 #include "core/platform/files.h"
 #include "models/load/config_lookup.h"
-#include "runtime/events/decode_result.h"
+#include "runtime/events/model_signature.h"
 
 namespace tideline::frigate {
 namespace {
@@ -36,21 +36,21 @@ Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const 
                                                  const CancelToken& cancel) {
   // The deployments get a generated config, so they would not notice.
   if (const Status used = find_config(paths.model, paths.is_config_found ? "" : paths.config).noise; !used) {
-    if (!options.cluster.empty()) return used.error();
+    if (!options.task.cluster.empty()) return used.error();
     log(LogLevel::kWarning, used.error().message);
   }
   const auto load = [&] { return Model::load(paths.model); };
   TIDELINE_TRY(const ModelSetup setup, set_up_model(load, paths.config, wanted, cancel));
-  DeploymentOptions common{.model = paths.model, .config = paths.config, .shapes = setup.shapes, .is_shared = true};
+  ModelArguments model{.model = paths.model, .config = paths.config, .shapes = setup.shapes};
   std::optional<TempFolder> folder;
   if (!setup.generated_config.empty()) {
     TIDELINE_TRY(folder, TempFolder::make("tideline-detector"));
-    common.config = folder->path() + "/model.yaml";
-    TIDELINE_CHECK_OK(write_file_atomic(common.config, setup.generated_config));
+    model.config = folder->path() + "/model.yaml";
+    TIDELINE_CHECK_OK(write_file_atomic(model.config, setup.generated_config));
   }
-  DeploymentOptions local_options = common;
-  local_options.threads = options.threads;
-  TIDELINE_TRY(Deployment local, Deployment::open(local_options, {.cancel = cancel}));
+  TaskSpec task{.entry = kAtDetector, .engine = local_engine(options.threads), .is_shared = true};
+  task.inputs.model = model;
+  TIDELINE_TRY(Deployment local, open_deployment(task, {.control = {.cancel = cancel}}));
   for (std::size_t i = 0; local.image_input() && i < local.inputs().size(); ++i)
     if (const TensorSpec& spec = local.inputs()[i]; i != *local.image_input() && !is_size_input(spec))
       return Error{ErrorCode::kUnsupported,
@@ -68,13 +68,11 @@ Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const 
     log(LogLevel::kWarning, fmt::format("{}: this host is too slow for a timeout of {}: raise Frigate's request_timeout_ms and "
                                         "--timeout, or use a smaller model",
                                         name, format_millis(options.timeout)));
-  if (!options.cluster.empty()) {
-    common.cluster = options.cluster;
-    common.trust = options.trust;
-    common.adapt = true;
-    common.profiles_on_nodes = true;
-    common.profile_seconds = options.profile_seconds;
-    detector->offload_ = std::make_unique<Offload>(std::move(common), cluster_timeout(options.timeout, local_run), name);
+  if (!options.task.cluster.empty()) {
+    task = options.task;
+    task.inputs.model = model;
+    detector->offload_ =
+        std::make_unique<Offload>(std::move(task), options.credentials, cluster_timeout(options.timeout, local_run), name);
   }
   return detector;
 }
@@ -120,9 +118,7 @@ Result<Detector::Found> Detector::detect(const Frame& frame, const CancelToken& 
   if (!answer) {
     TIDELINE_TRY(answer, local_.run(inputs, cancel));
   }
-  const ModelSignature& signature = local_.signature();
-  const ModelResult result = decode_result(signature, answer->outputs, seen_pictures(signature, inputs));
-  const std::vector<Detection>* const boxes = boxes_of(result);
+  const std::vector<Detection>* const boxes = answer->result ? boxes_of(*answer->result) : nullptr;
   if (boxes == nullptr) return Error{ErrorCode::kUnsupported, "[frigate] the model's last output step returns no boxes"};
   return Found{*boxes, is_fallback};
 }

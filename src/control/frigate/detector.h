@@ -22,11 +22,10 @@ struct ModelPaths {
 };
 
 struct DetectorOptions {
-  std::string cluster = {};  // empty: this process only
-  std::string trust = {};
-  double profile_seconds = 5;  // for a node that has no profile
-  int threads = 0;             // of a local run; 0: all cores
-  Millis timeout{200};         // Frigate's
+  TaskSpec task = {};  // without its files; it applies to the cluster
+  std::shared_ptr<trust::Credentials> credentials = nullptr;
+  int threads = 0;      // of a local run; 0: all cores
+  Millis timeout{200};  // Frigate's
 };
 
 class Detector {

@@ -6,7 +6,6 @@
 
 #include "core/base/guard.h"
 #include "core/base/log.h"
-#include "net/authority/renewer.h"
 #include "net/client/client.h"
 #include "net/transport/tls.h"
 #include "planning/choose/read_inputs.h"
@@ -18,13 +17,10 @@ constexpr std::chrono::seconds kNodeTimeout{3};
 
 // A deployment profiles this host in place of an unreachable node. That would take the processor from the local runs at every
 // attempt, and the plan would treat a server as no faster than this host.
-Status reach_all_nodes(const DeploymentOptions& options, const CancelToken& cancel) {
-  TIDELINE_TRY(const Cluster cluster, read_cluster(options.cluster));
-  std::shared_ptr<trust::Credentials> credentials;
-  if (!options.trust.empty()) {
-    TIDELINE_TRY(credentials, authority::open_renewing(options.trust));
-  }
-  const auto transport = make_node_transport(std::move(credentials));
+Status reach_all_nodes(const TaskSpec& task, const TaskCaller& caller) {
+  const CancelToken& cancel = caller.control.cancel;
+  TIDELINE_TRY(const Cluster cluster, read_cluster(task.cluster));
+  const auto transport = make_node_transport(caller.credentials);
   ClusterClient client(*transport, cluster, kNodeTimeout);
   for (std::size_t node = 0; node < cluster.nodes.size() && !cancel.cancelled(); ++node) {
     if (client.peer(node, {deadline_in(kNodeTimeout), cancel})) continue;
@@ -36,8 +32,8 @@ Status reach_all_nodes(const DeploymentOptions& options, const CancelToken& canc
 
 }  // namespace
 
-Offload::Offload(DeploymentOptions options, Millis timeout, std::string name)
-    : options_(std::move(options)), timeout_(timeout), name_(std::move(name)) {
+Offload::Offload(TaskSpec task, std::shared_ptr<trust::Credentials> credentials, Millis timeout, std::string name)
+    : task_(std::move(task)), credentials_(std::move(credentials)), timeout_(timeout), name_(std::move(name)) {
   schedule_probe({});
 }
 
@@ -66,8 +62,9 @@ void Offload::schedule_probe(SteadyTime at) {
 
 Status Offload::try_cluster() {
   if (!deployment_) {
-    TIDELINE_CHECK_OK(reach_all_nodes(options_, stop_));
-    TIDELINE_TRY(Deployment opened, Deployment::open(options_, {.cancel = stop_}));
+    const TaskCaller caller{.control = {.cancel = stop_}, .credentials = credentials_};
+    TIDELINE_CHECK_OK(reach_all_nodes(task_, caller));
+    TIDELINE_TRY(Deployment opened, open_deployment(task_, caller));
     for (const std::string& note : opened.notes()) log(LogLevel::kInfo, fmt::format("{}: {}", name_, note));
     deployment_.emplace(std::move(opened));
   }

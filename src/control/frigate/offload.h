@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "control/api/deployment.h"
+#include "control/api/open_deployment.h"
 #include "core/base/backoff.h"
 #include "core/platform/thread_pool.h"
 
@@ -19,7 +19,7 @@ namespace tideline::frigate {
 class Offload {
  public:
   // `name` is for the log.
-  Offload(DeploymentOptions options, Millis timeout, std::string name);
+  Offload(TaskSpec task, std::shared_ptr<trust::Credentials> credentials, Millis timeout, std::string name);
   ~Offload();
   Offload(const Offload&) = delete;
   Offload& operator=(const Offload&) = delete;
@@ -33,7 +33,8 @@ class Offload {
   void probe();
   Status try_cluster();
 
-  const DeploymentOptions options_;
+  const TaskSpec task_;
+  const std::shared_ptr<trust::Credentials> credentials_;
   const Millis timeout_;
   const std::string name_;
   const CancelToken stop_;

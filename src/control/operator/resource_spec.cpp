@@ -19,6 +19,7 @@
 #include "models/hub/reference.h"
 #include "net/kube/client.h"
 #include "planning/fleet/fleet.h"
+#include "planning/task/options.h"
 
 namespace tideline::fleet_operator {
 namespace {
@@ -32,12 +33,6 @@ constexpr std::string_view kNodeKeys[]{"name", "tier", "address", "threads", "wo
 constexpr std::string_view kLinkKeys[]{"from", "to", "bandwidth", "bandwidth_back", "rtt", "address", "metered", "shared"};
 constexpr std::string_view kModelKeys[]{"name", "url", "sha256", "token_file", "ca", "config", "files", "input"};
 constexpr std::string_view kFileKeys[]{"name", "url", "sha256", "token_file", "ca"};
-constexpr std::string_view kTaskKeys[]{"fleet",   "model", "source",        "rate",    "deadline",       "frames",
-                                       "devices", "count", "priority",      "node",    "keep_on_source", "tiles",
-                                       "drop",    "codec", "events",        "answers", "tolerance",      "min_accuracy",
-                                       "zones",   "then",  "work_stealing", "via"};
-constexpr std::string_view kThenKeys[]{"model",    "rate",           "deadline", "classes",   "score",        "pad",  "max_boxes",
-                                       "priority", "keep_on_source", "codec",    "tolerance", "min_accuracy", "node", "via"};
 constexpr std::string_view kSinkKeys[]{"mqtt",    "post",  "node_sink",  "topic",        "picture", "home_assistant",
                                        "version", "user",  "ca",         "classes",      "score",   "changes",
                                        "visits",  "zones", "token_file", "password_file"};
@@ -71,6 +66,13 @@ Status check_keys(const Json& map, KeyList allowed, const std::string& place) {
                                                    : fmt::format("did you mean '{}'?", near)));
   }
   return {};
+}
+
+// By the table of options. `allowed`: further keys.
+Status check_task_keys(const Json& map, EntryPoint part, std::vector<std::string_view> allowed, const std::string& place) {
+  const std::vector<std::string> keys = task_keys(part | kAtResource);
+  allowed.insert(allowed.end(), keys.begin(), keys.end());
+  return check_keys(map, allowed, place);
 }
 
 // The list under `key`, which may be missing. Its entries are maps with those keys.
@@ -273,10 +275,11 @@ Result<FleetSpec> read_fleet_spec(const Json& spec, const std::string& secrets) 
 
 Result<Json> read_task_spec(const Json& task, const std::string& secrets) {
   Json entry = kube::value_at(task, {"spec"});
-  TIDELINE_CHECK_OK(check_keys(entry, kTaskKeys, "spec"));
+  TIDELINE_CHECK_OK(check_task_keys(entry, kAtFleet, {"fleet", "answers"}, "spec"));
   TIDELINE_CHECK_OK(refuse_variables(entry, "spec"));
   if (entry.contains("frames")) TIDELINE_CHECK_OK(resolve_frames(entry["frames"], secrets));
-  if (kube::value_at(entry, {"then"}).is_structured()) TIDELINE_CHECK_OK(check_keys(entry["then"], kThenKeys, "spec.then"));
+  if (kube::value_at(entry, {"then"}).is_structured())
+    TIDELINE_CHECK_OK(check_task_keys(entry["then"], kAtThen, {}, "spec.then"));
   TIDELINE_CHECK_OK(resolve_sinks(entry, secrets));
   entry.erase("fleet");
   entry["name"] = kube::name_of(task);

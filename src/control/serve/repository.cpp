@@ -101,19 +101,23 @@ void add_model_folder(const fs::path& folder, Repository& repository) {
 }  // namespace
 
 Result<Repository> scan_repository(const std::string& folder, bool has_cluster) {
-  TIDELINE_TRY(const Paths paths, list_visible(folder));
+  std::error_code ignored;
+  const fs::path given(folder);
+  const bool is_file = fs::is_regular_file(given, ignored);
+  TIDELINE_TRY(Paths paths, list_visible(!is_file ? given : given.has_parent_path() ? given.parent_path() : "."));
   Repository repository;
   std::vector<RepositoryEntry>& entries = repository.entries;
-  const Paths models = models_among(paths);
+  const Paths models = is_file ? Paths{given} : models_among(paths);
   for (const fs::path& model : models) {
     entries.push_back({.name = model.stem().string()});
     use_model(entries.back(), model, paths);
   }
+  if (is_file) paths.clear();
   for (const fs::path& path : paths)
     if (path.extension() != ".onnx" && is_directory_path(path)) add_model_folder(path, repository);
   for (RepositoryEntry& entry : entries) {
     if (entry.error) continue;
-    ConfigLookup found = find_repository_config(folder, entry.model);
+    ConfigLookup found = is_file ? find_config(entry.model) : find_repository_config(folder, entry.model);
     entry.config = std::move(found.file);
     if (found.noise) continue;
     if (has_cluster)

@@ -1,4 +1,4 @@
-// Finds the models in a folder:
+// Takes one model file, or finds the models in a folder:
 //
 //   NAME.onnx                   version 1
 //   NAME/VERSION/model.onnx     Triton's layout; the file may have any name if it is the only .onnx, or be a folder that has it

@@ -19,7 +19,7 @@
 #include "net/kserve/datatype.h"
 #include "net/metrics/names.h"
 #include "net/results/result_json.h"
-#include "runtime/events/decode_result.h"
+#include "planning/task/options.h"
 
 namespace tideline::serve {
 namespace {
@@ -71,21 +71,30 @@ std::string placement_text(const Deployment& deployment) {
   return parts.empty() ? "in this process" : fmt::format("on {}", fmt::join(parts, " | "));
 }
 
+// The task of a model with an input section, for requests that bring tensors.
+Result<TaskSpec> tensor_task(TaskSpec task, const Configured& configured) {
+  using enum Feature;
+  if (configured.noise) return Error{ErrorCode::kUnsupported, "tensors would bypass its `noise`"};
+  for (const Feature feature : {kPlan, kCuts, kExit, kExitDeadline, kLeakageLimit, kPrivate})
+    if (features_of(task).has(feature))
+      return Error{ErrorCode::kUnsupported, fmt::format("{} refers to the blocks of its model.yaml", feature_name(feature))};
+  // There is no image to crop.
+  task.then = {};
+  std::erase_if(task.given, [](const TaskOption* option) { return option->needs == kThen; });
+  return task;
+}
+
 }  // namespace
 
 ServedModel::ServedModel(RepositoryEntry entry, const ServeOptions& options)
     : entry_(std::move(entry)), options_(options), queue_(options.queue) {}
 
-Result<ServedModel::Entrance> ServedModel::open_entrance(const std::string& config, const std::string& sample,
+Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const std::string& config, const std::string& sample,
                                                          const Control& control) const {
-  DeploymentOptions options = options_.deployment;
-  options.model = entry_.model;
-  options.config = config;
+  task.inputs.model = {.model = entry_.model, .config = config};
   // A sample serves planning and the probe of model.yaml; the file alone needs neither.
-  if (!config.empty() || !options.cluster.empty()) options.sample = sample;
-  options.dynamic_shapes = true;
-  options.is_shared = true;
-  TIDELINE_TRY(Deployment deployment, Deployment::open(options, control));
+  if (!config.empty() || !task.cluster.empty()) task.inputs.model.input = sample;
+  TIDELINE_TRY(Deployment deployment, open_deployment(task, {.control = control, .credentials = options_.credentials}));
   for (const std::vector<TensorSpec>* specs : {&deployment.inputs(), &deployment.outputs()})
     for (const TensorSpec& spec : *specs)
       if (kserve::datatype_name(spec.dtype).empty())
@@ -111,14 +120,14 @@ Status ServedModel::open_deployments(const Control& control) {
   TIDELINE_TRY(const Configured configured, configure(arguments));
   model_state_ = configured.state;
   if (!configured.section && !(configured.signal && configured.signal->is_sound())) {
-    TIDELINE_TRY(tensors_, open_entrance(entry_.config, entry_.sample, control));
+    TIDELINE_TRY(tensors_, open_entrance(options_.task, entry_.config, entry_.sample, control));
     return {};
   }
   const bool has_tensor_sample = !entry_.sample.empty() && (is_folder(entry_.sample) || is_array_file(entry_.sample));
-  TIDELINE_TRY(images_, open_entrance(entry_.config, has_tensor_sample ? "" : entry_.sample, control));
+  TIDELINE_TRY(images_, open_entrance(options_.task, entry_.config, has_tensor_sample ? "" : entry_.sample, control));
   // Tensors run without model.yaml.
-  Result<Entrance> plain = configured.noise ? Result<Entrance>(Error{ErrorCode::kUnsupported, "tensors would bypass its `noise`"})
-                                            : open_entrance("", has_tensor_sample ? entry_.sample : "", control);
+  const Result<TaskSpec> task = tensor_task(options_.task, configured);
+  Result<Entrance> plain = task ? open_entrance(*task, "", has_tensor_sample ? entry_.sample : "", control) : task.error();
   if (plain)
     tensors_ = std::move(*plain);
   else if (plain.error().code == ErrorCode::kCancelled)
@@ -173,7 +182,7 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
   };
   if (const auto reason = why_not_loaded()) return refuse(failed_, 503, *reason);
   // Decoding comes after the queue, so that a refusal is cheap and only running requests hold tensors.
-  const auto slot = queue_.enter(arrived + std::chrono::duration_cast<Nanos>(options_.deployment.timeout));
+  const auto slot = queue_.enter(arrived + std::chrono::duration_cast<Nanos>(options_.task.timeout));
   if (!slot) {
     const bool is_late = slot.error().code == ErrorCode::kDeadlineExceeded;
     if (is_late) ++deadlines_missed_;
@@ -184,7 +193,7 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
     ++deadlines_missed_;
     return refuse(dropped_, 503, "the model is overloaded: the request would not finish before its timeout");
   };
-  if (is_too_late(options_.deployment.timeout - (started - arrived))) return shed();
+  if (is_too_late(options_.task.timeout - (started - arrived))) return shed();
   std::string_view body = request.body;
   Result<std::string> plain = std::string();
   if (const std::string_view encoding = request.header("content-encoding");
@@ -276,7 +285,7 @@ Result<http::Response> ServedModel::run(kserve::InferRequest request, SteadyTime
     inputs[*sound].spec.dtype = DType::kUint8;
     inputs[*sound].spec.shape = {static_cast<std::int64_t>(inputs[*sound].data.size())};
   }
-  const Millis timeout = std::min(options_.deployment.timeout, request.timeout.value_or(Millis::max()));
+  const Millis timeout = std::min(options_.task.timeout, request.timeout.value_or(Millis::max()));
   const Millis left = timeout - (std::chrono::steady_clock::now() - arrived);
   if (left.count() <= 0) return Error{ErrorCode::kDeadlineExceeded, "the request timed out before it could run"};
   Result<Deployment::Answer> answer = deployment.run(inputs, left, CancelToken::none());
@@ -296,13 +305,7 @@ Result<http::Response> ServedModel::run(kserve::InferRequest request, SteadyTime
   if (!answer->exit.empty()) head["parameters"]["exit"] = answer->exit;
   if (!answer->left_by.empty()) head["parameters"]["gate"] = answer->left_by;
   if (answer->is_shared) head["parameters"]["shared"] = true;
-  if (const ModelSignature& signature = deployment.signature(); !signature.steps.empty() || !signature.named_values.empty()) {
-    std::vector<TensorView> results;
-    for (const Tensor& output : answer->outputs)
-      if (std::ranges::count(model_state_, output.spec.name, &StateSection::output) == 0) results.push_back(view(output));
-    const ModelResult result = decode_result(signature, results, seen_pictures(signature, inputs));
-    if (is_decoded(result)) head["result"] = result_json(rounded(result));
-  }
+  if (answer->result) head["result"] = result_json(rounded(std::move(*answer->result)));
   if (answer->outputs.size() != deployment.outputs().size())
     return Error{ErrorCode::kInternal, "the result has other outputs than the model declares"};
   // An early exit has names of its own.

@@ -10,7 +10,7 @@
 #include <optional>
 #include <string>
 
-#include "control/api/deployment.h"
+#include "control/api/open_deployment.h"
 #include "control/serve/repository.h"
 #include "control/serve/request_queue.h"
 #include "core/base/log.h"
@@ -23,9 +23,10 @@
 namespace tideline::serve {
 
 struct ServeOptions {
-  DeploymentOptions deployment = {};  // for every model; without `model`, `config` and `sample`
-  RequestQueue::Load queue = {};      // the limits of each model
-  Bytes request_bytes_max = 0;        // after decompression
+  TaskSpec task = {};  // for every model; without its files
+  std::shared_ptr<trust::Credentials> credentials = nullptr;
+  RequestQueue::Load queue = {};  // the limits of each model
+  Bytes request_bytes_max = 0;    // after decompression
 };
 
 class ServedModel {
@@ -62,7 +63,8 @@ class ServedModel {
   };
 
   Status open_deployments(const Control& control);
-  Result<Entrance> open_entrance(const std::string& config, const std::string& sample, const Control& control) const;
+  Result<Entrance> open_entrance(TaskSpec task, const std::string& config, const std::string& sample,
+                                 const Control& control) const;
   const Entrance& default_entrance() const { return tensors_ ? *tensors_ : *images_; }
   http::Response respond(const http::Request& request, SteadyTime arrived);
   // Whether a request with this much time left should give its slot to the next one.

@@ -17,7 +17,7 @@ bool keeps_input(const Fleet& fleet, const FleetTask& task) {
   if (task.frames.kind != FrameOrigin::Kind::kCrops) return false;
   // The crops of a model with noise stay too, but through the second task's pin.
   const auto first = std::ranges::find(fleet.tasks, task.frames.text, &FleetTask::name);
-  return first != fleet.tasks.end() && fleet.models[first->model].has_noise;
+  return first != fleet.tasks.end() && fleet.models[first->model].features.has(Feature::kNoise);
 }
 
 }  // namespace

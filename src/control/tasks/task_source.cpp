@@ -20,9 +20,6 @@
 #include "planning/fleet/site.h"
 #include "planning/plan/program.h"
 #include "planning/schedule/random.h"
-#include "runtime/cascade/cascade_executor.h"
-#include "runtime/executors/replica_executor.h"
-#include "runtime/executors/stateful_executor.h"
 #include "runtime/executors/tiling_executor.h"
 #include "runtime/pipeline/live_source.h"
 #include "runtime/pipeline/thinned_source.h"
@@ -38,8 +35,6 @@ constexpr double kGoldenRatio = 0.6180339887498949;
 constexpr double kDriftMost = 0.05;
 // Of requests that arise at random: a simulation of the run has the same ones.
 constexpr std::uint64_t kArrivalSeed = 1;
-// Answers that must arrive before sources start: connections are made and engines warm.
-constexpr int kWarmUps = 2;
 // What a periodic task has of its gateway and uplink over what its rate needs. Its slice of the plan, which is as wide as a
 // single request in a hurry needs, would let it send several times as often.
 constexpr double kPeriodicRoom = 1.25;
@@ -88,6 +83,20 @@ void share_link(wire::Share& share, double bytes_per_s, double total_bytes_per_s
 }
 
 Nanos timeout_of(const FleetTask& task) { return std::chrono::duration_cast<Nanos>(task.deadline) + kGrace; }
+
+TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, bool fails_over, std::shared_ptr<TilePool> tiles) {
+  Features source;
+  source.set(Feature::kMixedSources, task.frames.kind == FrameOrigin::Kind::kListen);
+  source.set(Feature::kCrops, task.frames.kind == FrameOrigin::Kind::kCrops);
+  return {.model = {.fetches = task.frames.is_submitted() || task.then || !task.answers.empty() || !inputs.references.empty(),
+                    .is_unattended = true,
+                    .source = source,
+                    .tile_sharing =
+                        task.stealing ? TileSharing{.pool = std::move(tiles), .gateway = task.stealing->gateway} : TileSharing(),
+                    .policy = {.kept_blocks = task.keep_on_source}},
+          .switching = adapt::SwitchingOptions{.retries = fails_over, .renews_timeout = true},
+          .warm_up = InferRequest{.inputs = borrow_inputs(inputs.values.front()), .timeout = timeout_of(task)}};
+}
 
 // Whether a result is late only because it waited, at the source or on nodes.
 bool is_late_by_queueing(const Completion& done, Millis deadline) {
@@ -225,98 +234,29 @@ NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
   return shares;
 }
 
-TaskSource::TaskSource(FleetTask task, std::size_t source, const ModelInputs& inputs, std::shared_ptr<FrameFeed> feed,
-                       Transport& transport, bool fails_over, std::shared_ptr<CropFeed> crops,
+TaskSource::TaskSource(FleetTask task, std::size_t source, const LoadedModel& loaded, const ModelInputs& inputs,
+                       std::shared_ptr<FrameFeed> feed, Transport& transport, bool fails_over, std::shared_ptr<CropFeed> crops,
                        std::shared_ptr<TilePool> tile_pool)
     : task_(std::move(task)),
       source_(source),
       inputs_(inputs),
       feed_(std::move(feed)),
       crops_(std::move(crops)),
-      tile_sharing_(task_.stealing ? TileSharing{.pool = std::move(tile_pool), .gateway = task_.stealing->gateway}
-                                   : TileSharing()),
-      transport_(transport),
-      switching_(
-          std::make_shared<adapt::SwitchingExecutor>(adapt::SwitchingOptions{.retries = fails_over, .renews_timeout = true})) {}
+      host_(loaded, transport, host_options(task_, inputs, fails_over, std::move(tile_pool))),
+      events_(inputs.publisher ? event_source_of(task_, "", signature_of(loaded)) : EventSource()) {}
 
-Status TaskSource::deploy(const LoadedModel& loaded, const std::vector<ReplicaPlan>& plans, const Cluster& cluster,
-                          const CancelToken& cancel) {
+Status TaskSource::deploy(std::vector<PlanRoute> plans, const Cluster& cluster, const CancelToken& cancel) {
   auto seen = std::make_shared<Cluster>(cluster);
   seen->source = static_cast<NodeId>(task_.sources[source_].node);
-  if (routes_ == 0 && inputs_.publisher)
-    events_ = event_source_of(task_, cluster.nodes[task_.sources[source_].node].name, signature_of(loaded));
-  Replicas replicas;
-  // On the same nodes the replicas stay, with their gates' state, and each node exchanges the shares of the two plans itself.
-  const auto is_on_same_nodes = [](const Plan& present, const ReplicaPlan& next) {
-    return present.route == next.plan.route && present.tiling == next.plan.tiling;
-  };
-  if (std::ranges::equal(plans_, plans, is_on_same_nodes)) {
-    const MutexLock lock(mutex_);
-    replicas = replicas_;
-  }
-  const bool is_new = replicas.empty();
-  const bool is_posted = task_.frames.is_submitted();
-  for (std::size_t i = 0; i < plans.size(); ++i) {
-    if (is_new) {
-      TIDELINE_TRY(auto model, ModelExecutor::make(
-                                   loaded, *seen, transport_,
-                                   {.fetches = is_posted || task_.then || !task_.answers.empty() || !inputs_.references.empty(),
-                                    .is_unattended = true,
-                                    .has_one_camera = !is_posted,
-                                    .keeps_state = false,
-                                    .tile_sharing = tile_sharing_,
-                                    .policy = {.kept_blocks = task_.keep_on_source}}));
-      replicas.push_back(std::move(model));
+  if (events_.source.empty()) events_.source = cluster.nodes[task_.sources[source_].node].name;
+  for (PlanRoute& replica : plans)
+    if (cluster.result_to != ResultTo::kSource.place) {
+      TIDELINE_TRY(replica.plan, deliver_to(replica.plan, *seen, {cluster.result_to}));
     }
-    const Status deployed = deploy_replica(*replicas[i], plans[i], *seen, cancel);
-    if (!deployed && is_new && deployed.error().code == ErrorCode::kOverloaded) (void)retire();
-    TIDELINE_CHECK_OK(deployed);
-  }
-  std::shared_ptr<Executor> executor = replicas.front();
-  if (replicas.size() > 1)
-    executor = std::make_shared<ReplicaExecutor>(std::vector<std::shared_ptr<Executor>>(replicas.begin(), replicas.end()));
-  auto route = std::make_shared<adapt::Route>(adapt::Route{.id = ++routes_, .executor = std::move(executor)});
-  if (is_new)
-    adopt(std::move(replicas), std::move(seen));
-  else
-    route->abort = route_->abort;
-  route_ = std::move(route);
-  switching_->set_routes({route_});
-  plans_.clear();
-  for (const ReplicaPlan& replica : plans) plans_.push_back(replica.plan);
-  return {};
-}
-
-Status TaskSource::deploy_replica(ModelExecutor& model, const ReplicaPlan& replica, const Cluster& cluster,
-                                  const CancelToken& cancel) const {
-  Plan wanted = replica.plan;
-  if (cluster.result_to != ResultTo::kSource.place) {
-    TIDELINE_TRY(wanted, deliver_to(replica.plan, cluster, {cluster.result_to}));
-  }
-  if (const auto deployed = model.deploy(wanted, replica.shares, {.cancel = cancel}); !deployed) return deployed.error();
-  const InferRequest warm_up{.inputs = borrow_inputs(inputs_.values.front()), .timeout = timeout_of(task_), .cancel = cancel};
-  for (int n = 0; n < kWarmUps; ++n)
-    if (const auto response = model.warm_up(warm_up); !response) return response.error();
-  return {};
-}
-
-void TaskSource::adopt(Replicas replicas, std::shared_ptr<const Cluster> cluster) {
+  TIDELINE_CHECK_OK(host_.apply({plans.begin(), plans.end()}, *seen, {.cancel = cancel}));
   const MutexLock lock(mutex_);
-  for (const auto& replica : replicas_) add_counts(earlier_gates_, replica->tally().counts());
-  // The previous ones are destroyed after the lock.
-  replicas_.swap(replicas);
-  if (cluster) cluster_ = std::move(cluster);
-}
-
-std::shared_ptr<const adapt::Route> TaskSource::retire() {
-  switching_->set_routes({});
-  plans_.clear();
-  adopt({}, nullptr);
-  return std::exchange(route_, nullptr);
-}
-
-void TaskSource::abort() {
-  if (const auto route = retire()) route->abort.cancel();
+  cluster_ = std::move(seen);
+  return {};
 }
 
 std::uint32_t in_flight_max_of(const Fleet& fleet, const FleetProfiles& profiles) {
@@ -325,21 +265,6 @@ std::uint32_t in_flight_max_of(const Fleet& fleet, const FleetProfiles& profiles
     workers = std::max(workers, workers_of(fleet, profiles, node));
   // As many again are on the links meanwhile.
   return std::clamp(2 * static_cast<std::uint32_t>(workers), limits::kFleetInFlightMax, limits::kStreamInFlightMax);
-}
-
-std::vector<GateCount> TaskSource::gates() const {
-  const MutexLock lock(mutex_);
-  std::vector<GateCount> sum = earlier_gates_;
-  for (const auto& replica : replicas_) add_counts(sum, replica->tally().counts());
-  return sum;
-}
-
-std::vector<std::string> TaskSource::notes() const {
-  const MutexLock lock(mutex_);
-  std::vector<std::string> all;
-  for (const auto& replica : replicas_)
-    for (std::string& note : replica->notes()) all.push_back(std::move(note));
-  return all;
 }
 
 StealCounts TaskSource::tile_counts() const {
@@ -370,22 +295,14 @@ SourcePace pace_of(const FleetTask& task, std::size_t source, const SourceTiming
   return pace;
 }
 
-bool TaskSource::takes_pixels() const {
-  const MutexLock lock(mutex_);
-  return !replicas_.empty() && std::ranges::all_of(replicas_, &ModelExecutor::takes_pixels);
-}
-
-std::shared_ptr<Executor> TaskSource::with_second_model(std::shared_ptr<Executor> detector, ThreadPool& pool) const {
-  if (!task_.then || !crops_) return detector;
+std::optional<cascade::Cascade> TaskSource::second_model(ThreadPool& pool) const {
+  if (!task_.then || !crops_) return std::nullopt;
   const FleetSource& source = task_.sources[source_];
   const auto second = [crops = crops_, node = source.node, period = Millis(1e3 / (task_.rate_hz * source.share))] {
     return crops->model_at(node, period);
   };
-  return std::make_shared<cascade::CascadeExecutor>(
-      std::move(detector), signature_of(*inputs_.loaded),
-      cascade::Cascade(
-          pool,
-          {.crops = task_.then->crops, .deadline = std::chrono::duration_cast<Nanos>(task_.then->deadline), .second = second}));
+  return cascade::Cascade(
+      pool, {.crops = task_.then->crops, .deadline = std::chrono::duration_cast<Nanos>(task_.then->deadline), .second = second});
 }
 
 std::shared_ptr<Source> TaskSource::make_source(SteadyTime start, const SourceTiming& timing, const SourcePace& pace) const {
@@ -403,7 +320,7 @@ std::shared_ptr<Source> TaskSource::make_source(SteadyTime start, const SourceTi
     // The nodes' shares still limit the task.
     if (!feed_->is_paced()) options.rate_per_s = 0;
     return std::make_shared<LiveSource>(feed_, std::move(options), start,
-                                        [own = shared_from_this()] { return own->takes_pixels(); });
+                                        [own = shared_from_this()] { return own->host_.takes_pixels(); });
   }
   const Nanos late_start = std::chrono::duration_cast<Nanos>(pace.late_start);
   if (timing.duration > Nanos(0)) options.duration -= late_start;
@@ -434,12 +351,9 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
     if (draining && !done.request.frame.is_video && is_late_by_queueing(done, own->task_.deadline)) draining->skip_next();
     own->report(done, sink);
   };
-  // In front of the retries and of every plan, so that the state survives both.
-  std::shared_ptr<Executor> executor = switching_;
-  if (has_state) executor = std::make_shared<StatefulExecutor>(switching_, state_slots(*inputs_.loaded));
   // The nodes run what is posted beyond the task's rate as far as they have capacity.
   TIDELINE_TRY(auto pipeline, Pipeline::start(pool, {.source = source,
-                                                     .executor = with_second_model(std::move(executor), pool),
+                                                     .executor = host_.open_stream(second_model(pool)),
                                                      .in_flight = is_submitted ? timing.in_flight_max : pace.in_flight,
                                                      .timeout = timeout_of(task_),
                                                      .begin = start,
@@ -452,8 +366,8 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
     cropped->route_to(task_.sources[source_].node, {.pipeline = pipeline,
                                                     .loaded = inputs_.loaded,
                                                     .rate_hz = task_.rate_hz * task_.sources[source_].share,
-                                                    .has_plan = [this] { return !has_no_route(); },
-                                                    .takes_pixels = [this] { return takes_pixels(); },
+                                                    .has_plan = [this] { return host_.switching().active().has_value(); },
+                                                    .takes_pixels = [this] { return host_.takes_pixels(); },
                                                     .dropped = on_dropped});
   return pipeline;
 }

@@ -21,8 +21,7 @@
 #include "net/transport/transport.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/plan_fleet.h"
-#include "runtime/adapt/switching_executor.h"
-#include "runtime/deploy/model_executor.h"
+#include "runtime/deploy/task_host.h"
 #include "runtime/gating/gated_reference.h"
 #include "runtime/pipeline/pipeline.h"
 
@@ -85,58 +84,32 @@ struct RequestSink {
   std::function<void(const Link& link, Bytes bytes)> sent_tiles = {};
 };
 
-// A plan of one source, and what it has of its nodes.
-struct ReplicaPlan {
-  Plan plan;
-  NodeShares shares;
-  bool operator==(const ReplicaPlan&) const = default;
-};
-
 class TaskSource : public std::enable_shared_from_this<TaskSource> {
  public:
-  // `inputs` and `transport` must outlive it. `feed`: null when the task sends its model's input in turn. `fails_over`: a request
-  // whose route fails waits for the next deploy(), and is retried. `crops`: of a task with `then`. `tile_pool`: of all
+  // `loaded`, `inputs` and `transport` must outlive it. `feed`: null when the task sends its model's input in turn. `fails_over`:
+  // a request whose route fails waits for the next deploy(), and is retried. `crops`: of a task with `then`. `tile_pool`: of all
   // tasks with `work_stealing`.
-  TaskSource(FleetTask task, std::size_t source, const ModelInputs& inputs, std::shared_ptr<FrameFeed> feed, Transport& transport,
-             bool fails_over, std::shared_ptr<CropFeed> crops = nullptr, std::shared_ptr<TilePool> tile_pool = nullptr);
+  TaskSource(FleetTask task, std::size_t source, const LoadedModel& loaded, const ModelInputs& inputs,
+             std::shared_ptr<FrameFeed> feed, Transport& transport, bool fails_over, std::shared_ptr<CropFeed> crops = nullptr,
+             std::shared_ptr<TilePool> tile_pool = nullptr);
 
-  // Make before break: pushes, installs and warms up, and only then sends requests by these plans, one for each replica. Those in
-  // flight end under the previous ones. `cluster`: with addresses that work from here. After kOverloaded the previous plans are
-  // removed, to free their shares, and requests wait for the next call. One call at a time.
-  Status deploy(const LoadedModel& loaded, const std::vector<ReplicaPlan>& plans, const Cluster& cluster,
-                const CancelToken& cancel);
-  // The plans' route is down: their requests are retried after the next deploy(). Not during deploy().
-  void abort();
+  // TaskHost::apply() for these plans, one for each replica. `cluster`: with addresses that work from here.
+  Status deploy(std::vector<PlanRoute> plans, const Cluster& cluster, const CancelToken& cancel);
+  TaskHost& host() { return host_; }
   // Below 1, only that part of the frames is sent, evenly spaced, and none that has already missed its deadline.
   void set_rate_share(double share) { *rate_share_ = share; }
-  // Requests wait for a deploy().
-  bool has_no_route() const { return !switching_->active(); }
-  std::uint64_t retries() const { return switching_->traffic().retries; }
 
   // Sends from `start` on until the duration is over or the pipeline is stopped; `cancel` ends the requests in flight. A pipeline
   // for frames that arrive by HTTP ends only when it is stopped. REQUIRES: deploy(); a shared pointer owns this.
   Result<std::shared_ptr<Pipeline>> stream(ThreadPool& pool, SteadyTime start, const SourceTiming& timing, RequestSink sink,
                                            const CancelToken& cancel);
 
-  // What the model's gates have done, by position in loaded.gates; empty: it has none. REQUIRES: deploy(), as the next.
-  std::vector<GateCount> gates() const;
-  // The settings that are switched off, and why.
-  std::vector<std::string> notes() const;
   // Of a task in tiles.
   StealCounts tile_counts() const;
 
  private:
-  using Replicas = std::vector<std::shared_ptr<ModelExecutor>>;
-  Status deploy_replica(ModelExecutor& model, const ReplicaPlan& replica, const Cluster& cluster,
-                        const CancelToken& cancel) const;
-  // Requests no longer take the present plans. Returns their route.
-  std::shared_ptr<const adapt::Route> retire();
-  // Replaces the replicas, and keeps their counts.
-  void adopt(Replicas replicas, std::shared_ptr<const Cluster> cluster);
   std::shared_ptr<Source> make_source(SteadyTime start, const SourceTiming& timing, const SourcePace& pace) const;
-  bool takes_pixels() const;
-  // `detector`, and behind it the task's second model if it has one.
-  std::shared_ptr<Executor> with_second_model(std::shared_ptr<Executor> detector, ThreadPool& pool) const;
+  std::optional<cascade::Cascade> second_model(ThreadPool& pool) const;
   // Publishes the event of a request, and counts it.
   void report(Completion& done, const RequestSink& sink) const;
 
@@ -145,19 +118,11 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   const ModelInputs& inputs_;
   const std::shared_ptr<FrameFeed> feed_;
   const std::shared_ptr<CropFeed> crops_;
-  const TileSharing tile_sharing_;
-  Transport& transport_;
-  const std::shared_ptr<adapt::SwitchingExecutor> switching_;
+  TaskHost host_;
   const std::shared_ptr<std::atomic<double>> rate_share_ = std::make_shared<std::atomic<double>>(1);
-  // Of the deploying thread.
-  std::shared_ptr<const adapt::Route> route_;
-  std::vector<Plan> plans_;
-  adapt::InstallId routes_ = 0;
-  EventSource events_;  // set by the first deploy()
+  EventSource events_;  // the first deploy() sets its source
   mutable Mutex mutex_;
   std::shared_ptr<const Cluster> cluster_ TIDELINE_GUARDED_BY(mutex_);  // as this source sees it
-  Replicas replicas_ TIDELINE_GUARDED_BY(mutex_);
-  std::vector<GateCount> earlier_gates_ TIDELINE_GUARDED_BY(mutex_);  // of previous replicas
   mutable StealCounts tile_counts_ TIDELINE_GUARDED_BY(mutex_);
 };
 

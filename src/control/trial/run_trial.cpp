@@ -77,7 +77,7 @@ Status check_trial(const Fleet& fleet, const TrialSettings& settings) {
       return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] no task is named '{}' (--overdrive)", entry.first)};
   if (settings.duration.count() <= 0) return Error{ErrorCode::kInvalidArgument, "[fleet] --duration must be above 0"};
   for (const FleetTask& task : fleet.tasks)
-    if (settings.verify && fleet.models[task.model].has_noise)
+    if (settings.verify && fleet.models[task.model].features.has(Feature::kNoise))
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("[fleet] the model of task '{}' has `noise`, so no two runs agree: omit --verify", task.name)};
   for (const FleetTask& task : fleet.tasks)

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/limits.h"
 #include "planning/fleet/plan_fleet.h"
 
 namespace tideline::watch {
@@ -17,8 +18,10 @@ constexpr double kDeadlineReserve = 3;
 constexpr int kBisections = 12;
 
 void set_pace(fleet::Fleet& site, const Pace& pace) {
+  CropRule crops;
   for (fleet::FleetTask& task : site.tasks) {
-    task.rate_hz = pace.rate_hz;
+    if (task.then) crops = task.then->crops;
+    task.rate_hz = task.frames.kind == fleet::FrameOrigin::Kind::kCrops ? crop_rate_hz(crops, pace.rate_hz) : pace.rate_hz;
     task.deadline = pace.deadline;
   }
 }
@@ -29,6 +32,10 @@ double floor_to_two_digits(double value) {
 }
 
 }  // namespace
+
+double crop_rate_hz(const CropRule& crops, double frame_rate_hz) {
+  return std::min(limits::kFleetRateMax, frame_rate_hz * (crops.max_boxes > 0 ? crops.max_boxes : 4));
+}
 
 double equal_rate_hz(double total_hz, std::size_t tasks) {
   return std::max(Pace{}.rate_hz, floor_to_two_digits(total_hz / kRateReserve / static_cast<double>(tasks)));

@@ -19,6 +19,9 @@ struct Pace {
 // REQUIRES: the fleet has at least one task, and one node.
 Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles, double max_rate_hz);
 
+// The crops that a second model is admitted for: `max_boxes` of each frame, or else four.
+double crop_rate_hz(const CropRule& crops, double frame_rate_hz);
+
 // The rate at which `tasks` share `total_hz` equally, with the same reserve. REQUIRES: both are above 0.
 double equal_rate_hz(double total_hz, std::size_t tasks);
 

@@ -18,6 +18,7 @@
 #include "core/base/text.h"
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/reading_source.h"
+#include "core/endpoints/sink_options.h"
 #include "core/platform/command_folder.h"
 #include "core/platform/environment.h"
 #include "core/platform/files.h"
@@ -31,9 +32,9 @@ using answers::AnswerSink;
 // Leaves room for a number.
 constexpr std::size_t kTaskNameBytesMax = 56;
 
-// A JSON string is one in YAML too.
-std::string yaml_text(const std::string& text) {
-  return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+// JSON is YAML too.
+std::string yaml_text(const nlohmann::json& value) {
+  return value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
 std::string video_task_name(const std::string& path) {
@@ -51,13 +52,24 @@ Status add_source(const std::string& given, const fs::path& here, Site& site) {
   Source source{.task = fmt::format("camera{}", number), .address = given, .shown = camera::without_credentials(given)};
   std::error_code ignored;
   TIDELINE_TRY(const std::string expanded, fs::exists(given, ignored) ? Result<std::string>(given) : with_environment(given));
-  if (series::names_readings(expanded))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("`watch` takes cameras and videos; {}", series::kReadingsElsewhere)};
-  const camera::AddressKind kind = camera::address_kind(expanded);
+  camera::AddressKind kind = camera::address_kind(expanded);
+  source.has_readings = series::names_readings(expanded);
+  if (source.has_readings) {
+    TIDELINE_TRY(const series::ReadingSource readings, series::parse_reading_source(expanded));
+    const bool is_file = readings.kind == series::ReadingSource::Kind::kFile;
+    if (expanded.starts_with('{') || (!is_file && expanded != given))
+      return Error{
+          ErrorCode::kInvalidArgument,
+          fmt::format("`watch` takes readings as a file or a plain mqtt:// address; other {}", series::kReadingsElsewhere)};
+    // Like a device, such an address has nothing to resolve or conceal.
+    kind = is_file ? camera::AddressKind::kFile : camera::AddressKind::kDevice;
+    source.task = fmt::format("sensor{}", number);
+  }
   if (kind == camera::AddressKind::kNone || (kind == camera::AddressKind::kFile && !fs::exists(expanded, ignored)))
     return Error{kind == camera::AddressKind::kNone ? ErrorCode::kInvalidArgument : ErrorCode::kNotFound,
-                 fmt::format("'{}' is no camera (rtsp://.., http://.., /dev/video0) and no existing video file; for images use "
-                             "`tideline init --input` or `tideline local run`",
+                 fmt::format("'{}' is no camera (rtsp://.., http://.., /dev/video0) and no existing video file, recording or "
+                             "table; for images use "
+                             "`tideline init --input` or `tideline run`",
                              source.shown)};
   if (kind == camera::AddressKind::kFile) {
     source.task = video_task_name(expanded);
@@ -117,6 +129,21 @@ std::string sink_yaml(const AnswerSink& sink) {
   return fmt::format("{{{}}}", fmt::join(keys, ", "));
 }
 
+std::string frames_yaml(const TaskSpec& task, const Source& source) {
+  std::string keys;
+  if (task.camera_timeout) keys += fmt::format(", timeout: {}ms", task.camera_timeout->count());
+  if (!task.hwaccel.empty()) keys += ", hwaccel: " + yaml_text(task.hwaccel);
+  return keys.empty() ? yaml_text(source.address) : fmt::format("{{address: {}{}}}", yaml_text(source.address), keys);
+}
+
+std::string then_yaml(const CropRule& crops, const Pace& pace) {
+  std::string keys = fmt::format("model: second, node: {}, rate: {}/s, score: {}, pad: {}", kNodeName,
+                                 crop_rate_hz(crops, pace.rate_hz), crops.score, crops.pad);
+  if (crops.max_boxes > 0) keys += fmt::format(", max_boxes: {}", crops.max_boxes);
+  if (!crops.classes.empty()) keys += ", classes: " + yaml_text(crops.classes);
+  return "{" + keys + "}";
+}
+
 Error already_exists(const fs::path& path) {
   return {ErrorCode::kInvalidArgument,
           fmt::format("{} already exists: save to another folder, or remove it", printable(path.string(), 400))};
@@ -147,20 +174,13 @@ Status write_new_file(const fs::path& path, const std::string& content, std::vec
 Result<Site> site_of(const std::vector<std::string>& sources, const std::vector<std::string>& sinks) {
   if (sources.empty() || sources.size() > limits::kCoordinatedTasksMax)
     return Error{ErrorCode::kInvalidArgument, fmt::format("expected 1 to {} sources", limits::kCoordinatedTasksMax)};
-  if (sinks.size() > limits::kAnswerSinksMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("--events (--answers): at most {} sinks", limits::kAnswerSinksMax)};
   std::error_code error;
   const fs::path here = fs::current_path(error);
   if (error) return Error{ErrorCode::kNotFound, "cannot find the current folder: " + error.message()};
   Site site;
   for (const std::string& source : sources) TIDELINE_CHECK_OK(add_source(source, here, site));
-  std::vector<AnswerSink> seen;
-  for (const std::string& text : sinks) {
-    TIDELINE_TRY(const AnswerSink sink, answers::parse_answer_sink(text));
-    if (std::ranges::find(seen, sink) != seen.end()) continue;
-    seen.push_back(sink);
-    TIDELINE_CHECK_OK(add_sink(sink, here, site));
-  }
+  TIDELINE_TRY(const std::vector<AnswerSink> parsed, answers::parse_sink_options(sinks));
+  for (const AnswerSink& sink : parsed) TIDELINE_CHECK_OK(add_sink(sink, here, site));
   return site;
 }
 
@@ -176,16 +196,20 @@ std::string cluster_yaml(const Site& site, const std::string& address) {
 std::string fleet_yaml(const Site& site) {
   std::string text = "# Written by `tideline watch`; docs/formats/fleet.md describes the keys.\n";
   for (const Secret& secret : site.secrets) text += fmt::format("# Set {} to {}.\n", secret.variable, secret.meaning);
-  text +=
-      fmt::format("version: 1\ncluster: {}\nmodels:\n  - name: model\n    file: {}\n    config: {}\n    input: {}\n",
-                  kClusterFile, yaml_text(site.model), site.config.empty() ? kConfigFile : yaml_text(site.config), kSampleFile);
+  text += fmt::format("version: 1\ncluster: {}\nmodels:\n  - name: model\n    file: {}\n    config: {}\n", kClusterFile,
+                      yaml_text(site.model), site.config.empty() ? kConfigFile : yaml_text(site.config));
+  if (site.has_images) text += fmt::format("    input: {}\n", kSampleFile);
+  const TaskSpec::Second& then = site.task.then;
+  if (!then.model.empty()) text += fmt::format("  - name: second\n    file: {}\n", yaml_text(then.model));
+  if (!then.config.empty()) text += fmt::format("    config: {}\n", yaml_text(then.config));
   if (!site.sinks.empty()) text += "events:\n";
   for (const AnswerSink& sink : site.sinks) text += fmt::format("  - {}\n", sink_yaml(sink));
   text += "tasks:\n";
   for (const Source& source : site.sources) {
     text += fmt::format("  - name: {}\n    model: model\n    source: {}\n    rate: {}/s\n    deadline: {}s\n    frames: {}\n",
                         yaml_text(source.task), kNodeName, site.pace.rate_hz, site.pace.deadline.count() / 1e3,
-                        yaml_text(source.address));
+                        frames_yaml(site.task, source));
+    if (!then.model.empty()) text += fmt::format("    then: {}\n", then_yaml(then.crops, site.pace));
     if (!site.zones.empty()) text += fmt::format("    zones: {}\n", write_zones(site.zones));
   }
   return text;

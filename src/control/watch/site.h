@@ -9,6 +9,7 @@
 #include "control/watch/secrets.h"
 #include "core/endpoints/answer_sink.h"
 #include "core/endpoints/zone.h"
+#include "planning/task/task_spec.h"
 
 namespace tideline::watch {
 
@@ -22,6 +23,7 @@ struct Source {
   std::string task = {};     // camera1, camera2; of a video its name
   std::string address = {};  // without secrets; a file's path is absolute
   std::string shown = {};    // for messages
+  bool has_readings = false;
 };
 
 struct Site {
@@ -33,6 +35,9 @@ struct Site {
   std::string device = {};                      // empty: the processor
   Pace pace = {};
   std::vector<Zone> zones = {};  // of every source
+  TaskSpec task = {};            // its second model, named like the first, and its options for cameras
+  bool has_images = true;        // and so kSampleFile
+  double fixed_rate_hz = 0;      // of sound
 };
 
 // A site with the sources and sinks of a command line. No error shows a secret.

@@ -7,6 +7,8 @@
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 
+#include "core/base/mutex.h"
+
 namespace tideline {
 namespace {
 
@@ -30,13 +32,36 @@ spdlog::logger& logger() {
   return *instance;
 }
 
+struct Handler {
+  Mutex mutex;
+  std::function<void(LogLevel, std::string_view)> call TIDELINE_GUARDED_BY(mutex);
+};
+
+// Never destroyed: threads may log while the process exits.
+Handler& log_handler() {
+  static auto* const instance = new Handler;
+  return *instance;
+}
+
 }  // namespace
+
+void set_log_handler(std::function<void(LogLevel, std::string_view)> handler) {
+  Handler& current = log_handler();
+  const MutexLock lock(current.mutex);
+  current.call.swap(handler);
+}
 
 void set_log_level(LogLevel level) { logger().set_level(translate(level)); }
 
 bool logs(LogLevel level) { return logger().should_log(translate(level)); }
 
-void log(LogLevel level, std::string_view message) { logger().log(translate(level), message); }
+void log(LogLevel level, std::string_view message) {
+  if (!logs(level)) return;
+  Handler& handler = log_handler();
+  const MutexLock lock(handler.mutex);
+  if (handler.call) return handler.call(level, message);
+  logger().log(translate(level), message);
+}
 
 std::optional<std::uint64_t> LogLimit::allow(SteadyTime now) {
   const std::lock_guard lock(mutex_);

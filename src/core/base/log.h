@@ -1,5 +1,4 @@
-// The log of long-running components, on standard error. Other code returns errors instead.
-// Thread-safe. The level comes from set_log_level; the default is info.
+// The log of long-running components; logging.h says where it goes. Other code returns errors instead. Thread-safe.
 #pragma once
 
 #include <chrono>
@@ -8,13 +7,11 @@
 #include <optional>
 #include <string_view>
 
+#include "core/base/logging.h"
 #include "core/base/units.h"
 
 namespace tideline {
 
-enum class LogLevel { kDebug, kInfo, kWarning, kError, kOff };
-
-void set_log_level(LogLevel level);
 // Whether such lines are written; for those that cost something to put together.
 bool logs(LogLevel level);
 // `message` must hold no secret and no tensor data.

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/endpoints/camera_limits.h"
 #include "core/endpoints/source_health.h"
@@ -12,7 +13,7 @@
 namespace tideline::camera {
 
 Result<std::chrono::milliseconds> parse_timeout(std::string_view text) {
-  const auto timeout = parse_duration(text);
+  const auto timeout = parse_seconds(text);
   if (!timeout || *timeout < limits::kSourceTimeoutMin || *timeout > limits::kSourceTimeoutMax)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("expected a timeout from {}ms to {}h, such as 30s; found '{}'", limits::kSourceTimeoutMin.count(),

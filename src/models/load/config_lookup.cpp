@@ -13,6 +13,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "models/input/picture_files.h"
 #include "models/noise/noise_switch.h"
 
 namespace tideline {
@@ -230,6 +231,36 @@ ConfigLookup find_config(const std::string& model, const std::string& given) {
   const ConfigCandidates candidates(model, {});
   const std::string file = candidates.config(false);
   return {.file = file, .noise = check_candidates(candidates, model, file)};
+}
+
+std::string input_config_beside(const std::string& model) {
+  if (model.empty() || model == "-") return "";
+  std::string file = std::filesystem::path(model).replace_extension(".yaml").string();
+  if (!is_present(file)) return "";
+  if (const auto text = read_file(file, limits::kYamlFileBytesMax))
+    if (const auto root = parse_first_yaml(*text, file)) {
+      auto map = root->map();
+      if (!map || !map->optional("input").present()) return "";
+    }
+  return file;
+}
+
+std::string first_image(const std::string& input) {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  const bool is_folder = fs::is_directory(input, error);
+  if (!is_folder && !fs::is_regular_file(input, error)) return {};  // a pipe is read once
+  const fs::path path(input);
+  const std::string folder = is_folder ? input : path.has_parent_path() ? path.parent_path().string() : ".";
+  std::vector<std::string> names{path.filename().string()};
+  if (is_folder) {
+    const auto listed = list_files(input);
+    if (!listed) return {};
+    names = *listed;
+  }
+  if (std::any_of(names.begin(), names.end(), [](const std::string& name) { return name.ends_with(".npy"); })) return {};
+  const PictureFiles found = pick_pictures(folder, names);
+  return found.pictures.empty() ? std::string() : (fs::path(folder) / found.pictures.front()).string();
 }
 
 ConfigLookup find_repository_config(const std::string& repository, const std::string& model) {

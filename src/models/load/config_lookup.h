@@ -18,6 +18,13 @@ struct ConfigLookup {
 // `given` if it is not empty: naming a file is an explicit choice. Otherwise NAME.yaml beside NAME.onnx.
 ConfigLookup find_config(const std::string& model, const std::string& given = {});
 
+// NAME.yaml beside NAME.onnx, for a model that gets images, sound or readings. Empty if there is none, or if it has no `input`
+// and so is some other file. One that cannot be parsed is returned, so that reading it reports the mistake.
+std::string input_config_beside(const std::string& model);
+
+// The image, or the first one of a folder of images; empty for anything else. A folder with arrays in it is one of arrays.
+std::string first_image(const std::string& input);
+
 // For a model in the folder of `serve`, whose layout gives more files a meaning (docs/guides/serving.md). `model` is
 // `repository` followed by the names within it.
 ConfigLookup find_repository_config(const std::string& repository, const std::string& model);

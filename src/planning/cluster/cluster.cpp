@@ -11,6 +11,7 @@
 #include "core/base/address.h"
 #include "core/base/device.h"
 #include "core/base/energy.h"
+#include "core/base/error_list.h"
 #include "core/base/first_release.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
@@ -204,13 +205,17 @@ Status read_links(const YamlNode& yaml, const YamlNode& root, bool is_version_1,
     if (list.size() > limits::kClusterLinksMax)
       return yaml.error(fmt::format("at most {} links, found {}", limits::kClusterLinksMax, list.size()));
     std::set<std::pair<NodeId, NodeId>> seen;
+    ErrorList errors;
     for (const YamlNode& entry : list) {
-      TIDELINE_TRY(Link link, read_link(entry, cluster.nodes, is_version_1));
+      auto read = read_link(entry, cluster.nodes, is_version_1);
+      if (!errors.add(read)) continue;
+      Link& link = *read;
       if (!seen.emplace(link.from, link.to).second)
         return entry.error(fmt::format("a second link from '{}' to '{}'", cluster.nodes[std::size_t(link.from)].name,
                                        cluster.nodes[std::size_t(link.to)].name));
       cluster.links.push_back(std::move(link));
     }
+    TIDELINE_CHECK_OK(errors.status());
   }
   std::sort(cluster.links.begin(), cluster.links.end(), is_before);
   if (!is_version_1) return {};
@@ -259,10 +264,10 @@ Result<Cluster> parse_cluster(std::string_view yaml, std::string_view name) {
   const std::size_t nodes_max = is_version_1 ? limits::kPlanHopsMax : limits::kClusterNodesMax;
   if (list.size() > nodes_max) return nodes.error(fmt::format("at most {} nodes, found {}", nodes_max, list.size()));
   Cluster cluster;
-  for (const YamlNode& entry : list) {
-    TIDELINE_TRY(Node node, read_node(entry, cluster.nodes, is_version_1));
-    cluster.nodes.push_back(std::move(node));
-  }
+  ErrorList errors;
+  for (const YamlNode& entry : list)
+    if (auto node = read_node(entry, cluster.nodes, is_version_1); errors.add(node)) cluster.nodes.push_back(std::move(*node));
+  TIDELINE_CHECK_OK(errors.status());
   TIDELINE_CHECK_OK(read_links(links, root, is_version_1, cluster));
   if (source.present()) {
     if (is_version_1) return source.error("in version 1 the first node is the source: write version: 2 to name another");

@@ -34,6 +34,7 @@
 #include "planning/fleet/frame_origin.h"
 #include "planning/fleet/shared_list.h"
 #include "planning/plan/plan.h"
+#include "planning/task/features.h"
 
 namespace tideline::fleet {
 
@@ -45,21 +46,13 @@ struct FleetModel {
   bool is_live = false;  // one task sends frames that come on standard input; `input` says what they are like
   std::string profile;   // a *.profile.json for every node; empty: none
   std::map<std::string, std::string> profiles;  // ... for single nodes
-  bool has_image_gates = false;     // a motion filter or an image cache, which cannot inspect video; set by load_fleet()
-  bool has_node_gates = false;      // an early exit or a feature cache; the same
-  bool has_shared_cache = false;    // a feature cache with `shared`; the same
-  bool follows_image_size = false;  // its input has no fixed size; the same
-  bool has_numeric_result = false;  // its model.yaml makes neither classes nor boxes; the same
-  double accuracy = 1;              // as model.yaml states it; the same
+  Features features = {};                       // of its model.yaml; set by load_fleet()
+  double accuracy = 1;                          // the same
   // load_fleet() appends the variants of model.yaml to Fleet::models, as MODEL/VARIANT (task_variants.h).
   std::string variant = {};      // empty: a model of the file
   std::size_t full_model = 0;    // of a variant
   std::string untrackable = {};  // why it cannot have zones and visits; empty: it can. Set by load_fleet()
-  // These too are set by load_fleet().
-  bool takes_sound = false;
-  bool has_state = false;
-  bool has_noise = false;  // its tasks keep at least one block at their source; kept_blocks() has the number
-  double window_hz = 0;    // windows a second from one source of sound or readings; 0: model.yaml does not say
+  double window_hz = 0;          // windows a second from one source of sound or readings; 0: model.yaml does not say
   bool operator==(const FleetModel&) const = default;
 };
 
@@ -187,9 +180,6 @@ Result<Fleet> load_fleet(const std::string& path, bool may_be_empty = false);
 
 // As `tiles:` of a task has it: "2x3", "strips".
 std::string tiles_word(const PlanTiling& tiling);
-
-// "5/s", "30/min", "0.5/h" -> per second.
-Result<double> parse_rate_hz(std::string_view text);
 
 // The links of a site that a source's data take.
 struct SitePath {

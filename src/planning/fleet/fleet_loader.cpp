@@ -4,28 +4,57 @@
 #include <algorithm>
 #include <filesystem>
 #include <map>
+#include <set>
 
 #include <fmt/format.h>
 
+#include "core/base/error_list.h"
 #include "core/base/limits.h"
+#include "core/base/suggest.h"
+#include "core/base/text.h"
 #include "core/endpoints/camera_address.h"
 #include "core/platform/files.h"
 #include "models/hub/reference.h"
+#include "models/load/config_lookup.h"
+#include "models/load/configured.h"
+#include "models/load/inputs.h"
 #include "models/model/model_config.h"
 #include "models/model/trackable.h"
 #include "planning/fleet/fleet.h"
-#include "planning/fleet/noise_rules.h"
-#include "planning/fleet/stream_rules.h"
+#include "planning/fleet/task_check.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/fleet/task_zones.h"
-#include "planning/fleet/tile_admission.h"
 
 namespace tideline::fleet {
 namespace {
 
+// Whether the model gets images, sound or readings, which it cannot take without a model.yaml.
+bool takes_raw_input(const Fleet& fleet, std::size_t number) {
+  const std::string& sample = fleet.models[number].input;
+  bool has_feed = false;
+  for (const FleetTask& task : fleet.tasks) {
+    if (task.model != number) continue;
+    if (!task.devices.empty()) return false;
+    has_feed = has_feed || task.frames.kind != FrameOrigin::Kind::kModel;
+  }
+  return !first_image(sample).empty() || (has_feed && (sample.empty() || !is_array_file(sample)));
+}
+
+// The classes of a model's results. Empty: they are not known before it is loaded.
+std::vector<std::string> configured_classes(const FleetModel& model) {
+  const auto configured = configure({.config = model.config});
+  if (!configured) return {};
+  std::vector<std::string> names = configured->output ? configured->output->labels : std::vector<std::string>();
+  for (const ValueSection& value : configured->named_values) names.push_back(value.name);
+  return names;
+}
+
 // Also appends its variants. A file that cannot be read is reported when the model is loaded.
 void read_model_traits(Fleet& fleet, std::size_t number) {
   FleetModel& model = fleet.models[number];
+  // A lookup that would lose the noise of another file is refused when the model is loaded.
+  if (model.config.empty() && takes_raw_input(fleet, number) && find_config(model.file).noise)
+    model.config = input_config_beside(model.file);
   if (model.config.empty()) {
     model.untrackable = why_untrackable({}, {});
     return;
@@ -34,17 +63,7 @@ void read_model_traits(Fleet& fleet, std::size_t number) {
   if (!text) return;
   const auto config = parse_model_config(*text, model.config);
   if (!config) return;
-  model.follows_image_size = config->input && config->input->follow;
-  model.has_node_gates = !std::all_of(config->gates.begin(), config->gates.end(), stands_at_source);
-  model.has_shared_cache = std::ranges::any_of(config->gates, is_shared_cache);
-  // Filter models do not run on a node's camera.
-  model.has_image_gates = std::any_of(config->gates.begin(), config->gates.end(), [](const GateSection& gate) {
-    return stands_at_source(gate) && !std::holds_alternative<ModelGate>(gate) && !std::holds_alternative<SilenceGate>(gate);
-  });
-  model.has_numeric_result = has_numeric_result(*config);
-  model.takes_sound = config->signal && config->signal->is_sound();
-  model.has_state = !config->state.empty();
-  model.has_noise = config->noise.has_value();
+  model.features = features_of(*config);
   if (config->signal) model.window_hz = config->signal->rate / config->signal->hop;
   model.untrackable = why_untrackable(config->input, config->output ? config->output->steps : std::vector<OutputStep>());
   model.accuracy = config->accuracy.value_or(1);
@@ -67,7 +86,6 @@ Result<Fleet> resolve_fleet(Fleet fleet, const std::string& path) {
     for (auto& [node, file] : model.profiles) file = beside(file);
   }
   for (std::size_t m = 0, of_file = fleet.models.size(); m < of_file; ++m) read_model_traits(fleet, m);
-  if (const Status fits = follow_model_noise(fleet, fleet.tasks); !fits) return with_context(fits.error(), path);
   if (const Status fits = check_task_zones(fleet, fleet.tasks); !fits) return with_context(fits.error(), path);
   // Each list once, so that tasks keep sharing it. The original is kept too: its address is the key.
   using Sinks = SharedList<answers::AnswerSink>;
@@ -83,21 +101,12 @@ Result<Fleet> resolve_fleet(Fleet fleet, const std::string& path) {
   };
   resolve(fleet.answers);
   for (FleetTask& task : fleet.tasks) {
-    // model.yaml was read only now.
-    if (const std::string conflict = tiles_conflict(fleet, task); task.forced_tiling && !conflict.empty())
-      return Error{ErrorCode::kInvalidArgument, fmt::format("{}: task '{}': {}", path, task.name, conflict)};
-    if (const std::string conflict = min_accuracy_conflict(fleet, task); !conflict.empty())
-      return Error{ErrorCode::kInvalidArgument, fmt::format("{}: task '{}': {}", path, task.name, conflict)};
-    if (const std::string conflict = stream_conflict(fleet, task); !conflict.empty())
-      return Error{ErrorCode::kInvalidArgument, fmt::format("{}: task '{}': {}", path, task.name, conflict)};
-    task.has_image_gates = fleet.models[task.model].has_image_gates;
-    follow_model_state(fleet, task);
     resolve(task.answers);
-    if (const Status fits = leave_out_image_sinks(fleet, task, true); !fits) return with_context(fits.error(), path);
     if (task.frames.kind == FrameOrigin::Kind::kReadings) series::resolve_paths(task.frames.readings, fleet.folder);
     if (task.frames.kind == FrameOrigin::Kind::kAddress && !is_camera_address(task.frames.text))
       task.frames.text = beside(task.frames.text);
   }
+  if (const Status fits = settle_tasks(fleet, fleet.tasks, true); !fits) return with_context(fits.error(), path);
   return fleet;
 }
 
@@ -114,6 +123,30 @@ Result<Fleet> load_fleet(const std::string& path, bool may_be_empty) {
   TIDELINE_TRY(Fleet fleet, load_fleet_file(path, may_be_empty));
   if (const Status fits = check_fleet_zones(fleet); !fits) return with_context(fits.error(), path);
   return fleet;
+}
+
+Status check_sink_classes(const Fleet& fleet) {
+  // A sink may serve several models, so a class needs only one of them.
+  std::map<std::string, std::set<std::size_t>> models_by_class;
+  for (const FleetTask& task : fleet.tasks) {
+    for (const answers::AnswerSink& sink : task.answers)
+      for (const std::string& name : sink.filter.classes) models_by_class[name].insert(task.model);
+    for (const answers::NodeSink& sink : task.node_sinks)
+      for (const std::string& name : sink.filter.classes) models_by_class[name].insert(task.model);
+  }
+  std::vector<std::vector<std::string>> classes;
+  for (const FleetModel& model : fleet.models) classes.push_back(configured_classes(model));
+  ErrorList errors;
+  for (const auto& [name, models] : models_by_class) {
+    std::vector<std::string_view> known;
+    for (const std::size_t model : models) known.insert(known.end(), classes[model].begin(), classes[model].end());
+    if (name.find_first_not_of("0123456789") == std::string::npos || std::ranges::count(known, name) > 0) continue;
+    if (std::ranges::any_of(models, [&](std::size_t model) { return classes[model].empty(); })) continue;
+    errors.add(
+        Error{ErrorCode::kInvalidArgument, fmt::format("a sink filters on the class '{}', which no model of its tasks has{}",
+                                                       printable(name), instead_of(name, known))});
+  }
+  return errors.status();
 }
 
 Result<Fleet> load_partial_fleet(const std::string& path) { return load_fleet_file(path, true); }

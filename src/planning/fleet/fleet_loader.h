@@ -1,4 +1,4 @@
-// load_fleet() for fleet files that Tideline generates.
+// load_fleet() for fleet files that Tideline generates, and a check beyond it.
 #pragma once
 
 #include <string>
@@ -12,6 +12,10 @@ namespace tideline::fleet {
 // For a file whose tasks are added and removed one by one, as the operator's are. It may have no tasks, and the fleet's sinks
 // need not fit any of them yet: see check_fleet_zones().
 Result<Fleet> load_partial_fleet(const std::string& path);
+
+// Refuses `classes` of sinks that would filter out every event. For `config validate` and reloads: a site that ran with such a
+// class must still start.
+Status check_sink_classes(const Fleet& fleet);
 
 // The error that load_fleet() would return once `yaml`, which names `cluster`, has been written to `path`.
 Status check_fleet_text(std::string_view yaml, const std::string& path, const Cluster& cluster);

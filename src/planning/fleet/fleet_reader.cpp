@@ -1,6 +1,5 @@
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cmath>
 #include <numeric>
 #include <set>
@@ -10,6 +9,7 @@
 #include "core/base/characters.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
+#include "core/base/quantities.h"
 #include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "core/base/yaml.h"
@@ -18,22 +18,23 @@
 #include "models/hub/reference.h"
 #include "planning/choose/tiled_choice.h"
 #include "planning/fleet/fleet.h"
-#include "planning/fleet/noise_rules.h"
 #include "planning/fleet/plan_fleet.h"
 #include "planning/fleet/second_task.h"
-#include "planning/fleet/stream_rules.h"
+#include "planning/fleet/task_check.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/fleet/task_zones.h"
 #include "planning/fleet/tile_admission.h"
 #include "planning/plan/tiling.h"
+#include "planning/task/options.h"
+#include "planning/task/rules.h"
 
 namespace tideline::fleet {
 namespace {
 
 constexpr double kShareTolerance = 1e-6;
 // Frigate waits so long for an answer.
-constexpr const char* kListenDeadline = "100ms";
+constexpr Millis kListenDeadline{100};
 constexpr std::array<std::string_view, 3> kKindNames{"paper", "extended", "queueing"};
 constexpr std::array<std::string_view, 3> kDropNames{"none", "oldest", "newest"};
 
@@ -192,10 +193,6 @@ Status check_node_camera(const YamlNode& entry, const Cluster& cluster, const Fl
     return entry.error(fmt::format(
         "`node_sink: {}` needs a camera that a node reads: write frames: {{camera: NAME}}, or give this task other sinks",
         task.node_sinks[0].name));
-  if (!task.devices.empty())
-    return entry.error(fmt::format(
-        "`node_sink: {}` is not supported with `devices`: the coordinator builds a group's events, so give this task other sinks",
-        task.node_sinks[0].name));
   return {};
 }
 
@@ -270,8 +267,7 @@ Status read_via(const YamlNode& yaml, const Fleet& fleet, FleetTask& task) {
   if (!list.empty()) {
     TIDELINE_TRY(task.via, list.front().text());
     TIDELINE_CHECK_OK(read_node(list.front(), *task.via, fleet.cluster));
-    if (task.keep_on_source > 0 || !task.devices.empty())
-      return yaml.error("a task with `keep_on_source` or `devices` needs a direct link");
+    if (const std::string conflict = conflict_with(fleet, task, Feature::kVia); !conflict.empty()) return yaml.error(conflict);
   }
   for (std::size_t i = 0; i < task.sources.size(); ++i)
     if (paths_of(fleet, task, i).empty())
@@ -282,7 +278,7 @@ Status read_via(const YamlNode& yaml, const Fleet& fleet, FleetTask& task) {
 }
 
 // REQUIRES: the other keys of the task are read.
-Status read_tiles(const YamlNode& yaml, const Fleet& fleet, FleetTask& task) {
+Status read_tiles(const YamlNode& yaml, FleetTask& task) {
   TIDELINE_TRY(const std::string word, yaml.text_or("auto"));
   if (auto named = tiling_named(word)) {
     task.forced_tiling = std::move(named);
@@ -295,11 +291,6 @@ Status read_tiles(const YamlNode& yaml, const Fleet& fleet, FleetTask& task) {
   }
   // Tiles are parts of the raw frame.
   task.allows_tiles = word != "off" && task.keep_on_source == 0 && !task.node;
-  if (!task.forced_tiling) return {};
-  if (task.node) return yaml.error("tiles run on several nodes and cannot be used with `node`");
-  if (task.keep_on_source > 0)
-    return yaml.error("tiles send parts of the frame to other nodes and cannot be used with `keep_on_source`");
-  if (const std::string conflict = tiles_conflict(fleet, task); !conflict.empty()) return yaml.error(conflict);
   return {};
 }
 
@@ -341,14 +332,15 @@ Status read_work_stealing(const YamlNode& yaml, const Cluster& cluster, FleetTas
 
 Status read_rate(const YamlNode& rate, FleetTask& task) {
   TIDELINE_TRY(const std::string rate_text, rate.text());
-  const auto rate_hz = parse_rate_hz(rate_text);
+  const auto rate_hz = parse_frequency(rate_text, limits::kFleetRateMin, limits::kFleetRateMax);
   if (!rate_hz) return rate.error(rate_hz.error().message);
   task.rate_hz = *rate_hz;
   return {};
 }
 
-Status read_deadline(const YamlNode& deadline, const std::string& deadline_text, FleetTask& task) {
-  const auto limit = parse_duration(deadline_text);
+Status read_deadline(const YamlNode& deadline, FleetTask& task) {
+  TIDELINE_TRY(const std::string deadline_text, deadline.text());
+  const auto limit = parse_latency(deadline_text);
   if (!limit) return deadline.error(limit.error().message);
   task.deadline = *limit;
   if (task.deadline.count() <= 0 || task.deadline > Millis(limits::kRequestDeadlineMax))
@@ -364,17 +356,11 @@ Status read_priority(const YamlNode& priority, FleetTask& task) {
   return {};
 }
 
-Status read_kept_blocks(const YamlNode& keep, const Fleet& fleet, FleetTask& task) {
+Status read_kept_blocks(const YamlNode& keep, FleetTask& task) {
   TIDELINE_TRY(const std::int64_t kept, keep.integer_or(0));
   if (kept < 0 || kept > static_cast<std::int64_t>(limits::kInstanceLayersMax))
     return keep.error(fmt::format("expected how many blocks stay at the source, 0 or more, found {}", kept));
   task.keep_on_source = static_cast<std::uint32_t>(kept);
-  for (const FleetSource& source : task.sources)
-    if (kept > 0 && fleet.cluster.nodes[source.node].tier == Tier::kDevice)
-      return keep.error(
-          fmt::format("'{}' is a device, which only sends: blocks can stay only at a source of tier edge; remove the key, or "
-                      "make its gateway the source",
-                      fleet.cluster.nodes[source.node].name));
   return {};
 }
 
@@ -396,91 +382,108 @@ Status refuse_leakage_limit(const YamlMap& map) {
   return {};
 }
 
-// `task` has its model. read_entry() names it.
-Result<FleetTask> read_second_keys(YamlMap& map, const Fleet& fleet, const FleetTask& first, FleetTask task) {
-  if (fleet.models[task.model].is_live)
-    return map.required("model").error("this model reads its frames from standard input, and a second model gets crops");
+Status read_task_model(const YamlNode& model, const Fleet& fleet, FleetTask& task) {
+  TIDELINE_TRY(const std::string name, model.text());
+  std::vector<std::string_view> names;
+  for (const FleetModel& each : fleet.models)
+    if (each.variant.empty()) names.push_back(each.name);
+  if (const auto found = std::ranges::find(names, name); found != names.end()) {
+    task.model = static_cast<std::size_t>(found - names.begin());
+    return {};
+  }
+  const std::string_view near = nearest(name, names);
+  return model.error(near.empty() ? fmt::format("no model is named '{}'; define it under `models`", printable(name))
+                                  : fmt::format("no model is named '{}'; did you mean '{}'?", printable(name), near));
+}
+
+// The keys that a task and its `then` share, and that depend on no other. `task` has the defaults.
+void read_demand(YamlMap& map, const Fleet& fleet, FleetTask& task, ErrorList& errors) {
+  errors.add(read_task_model(map.required("model"), fleet, task));
+  errors.add(read_rate(map.required("rate"), task));
+  if (task.deadline.count() == 0 || map.optional("deadline").present()) errors.add(read_deadline(map.required("deadline"), task));
+  errors.add(read_priority(map.optional("priority"), task));
+  errors.add(read_kept_blocks(map.optional("keep_on_source"), task));
+  errors.add(read_codec(map, task));
+  errors.add(read_min_accuracy(map.optional("min_accuracy"), task));
+}
+
+Status read_route(YamlMap& map, const Fleet& fleet, FleetTask& task) {
+  if (const YamlNode pin = map.optional("node"); pin.present()) TIDELINE_CHECK_OK(read_pin(pin, fleet, task));
+  if (const YamlNode via = map.optional("via"); via.present()) TIDELINE_CHECK_OK(read_via(via, fleet, task));
+  return {};
+}
+
+// The conflicts among a task's own keys, each at its key where it has one. Those with model.yaml follow in settle_tasks().
+Status check_keys(const YamlNode& entry, const YamlMap& map, const Fleet& fleet, const FleetTask& task) {
+  ErrorList errors;
+  for (const Conflict& conflict : conflicts_of(features_of(fleet, task))) {
+    if (conflict.rule->effect == OnConflict::kGateOff) continue;
+    YamlNode place = entry;
+    for (const Feature feature : {conflict.other, conflict.rule->subject})
+      for (const auto& [key, value] : map.entries())
+        if (respelled(feature_name(feature), kAtFleet) == fmt::format("`{}`", key)) place = value;
+    errors.add(place.error(respelled(conflict.error().message, kAtFleet)));
+  }
+  return errors.status();
+}
+
+// Of `then`, which has only the keys that place a model. read_entry() names the task.
+Result<FleetTask> read_second_keys(YamlMap& map, const Fleet& fleet, const FleetTask& first) {
+  TIDELINE_CHECK_OK(refuse_leakage_limit(map));
+  FleetTask task;
   task.sources = first.sources;
   task.frames.kind = FrameOrigin::Kind::kCrops;
   task.deadline = first.deadline;
   // It is useless without the first task, so it must not take that one's capacity.
   task.priority = std::max<std::int64_t>(first.priority - 1, -1000);
-  TIDELINE_CHECK_OK(read_rate(map.required("rate"), task));
-  if (const YamlNode deadline = map.optional("deadline"); deadline.present()) {
-    TIDELINE_TRY(const std::string text, deadline.text());
-    TIDELINE_CHECK_OK(read_deadline(deadline, text, task));
-  }
-  TIDELINE_CHECK_OK(read_priority(map.optional("priority"), task));
-  TIDELINE_CHECK_OK(read_kept_blocks(map.optional("keep_on_source"), fleet, task));
-  TIDELINE_CHECK_OK(read_codec(map, task));
-  TIDELINE_CHECK_OK(read_min_accuracy(map.optional("min_accuracy"), task));
-  if (const YamlNode pin = map.optional("node"); pin.present()) TIDELINE_CHECK_OK(read_pin(pin, fleet, task));
-  if (const YamlNode via = map.optional("via"); via.present()) TIDELINE_CHECK_OK(read_via(via, fleet, task));
   // Tiles take one request at a time, and a frame has many crops.
   task.allows_tiles = false;
+  ErrorList errors;
+  read_demand(map, fleet, task, errors);
+  TIDELINE_CHECK_OK(errors.status());
+  if (fleet.models[task.model].is_live)
+    return map.required("model").error("this model reads its frames from standard input, and a second model gets crops");
+  TIDELINE_CHECK_OK(read_route(map, fleet, task));
   return task;
 }
 
-// With `first`, the map is its `then`, which has only the keys that place a model.
-Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet, const FleetTask* first = nullptr) {
+Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   TIDELINE_CHECK_OK(refuse_leakage_limit(map));
-  FleetTask task;
-  if (first == nullptr) {
-    TIDELINE_TRY(task.name, read_name(map.required("name")));
-  }
-  const YamlNode model = map.required("model");
-  TIDELINE_TRY(const std::string model_name, model.text());
-  std::vector<std::string_view> names;
-  for (const FleetModel& each : fleet.models)
-    if (each.variant.empty()) names.push_back(each.name);
-  const auto found = std::find(names.begin(), names.end(), model_name);
-  if (found == names.end()) {
-    const std::string_view near = nearest(model_name, names);
-    return model.error(near.empty() ? fmt::format("no model is named '{}'; define it under `models`", printable(model_name))
-                                    : fmt::format("no model is named '{}'; did you mean '{}'?", printable(model_name), near));
-  }
-  task.model = static_cast<std::size_t>(found - names.begin());
-  if (first != nullptr) return read_second_keys(map, fleet, *first, std::move(task));
-  TIDELINE_TRY(task.sources, read_sources(map.required("source"), fleet.cluster));
-  TIDELINE_CHECK_OK(read_rate(map.required("rate"), task));
+  FleetTask task{.sources = {{}}, .answers = fleet.answers, .node_sinks = fleet.node_sinks};
+  ErrorList errors;
+  const auto take = [&](auto& target, auto read) {
+    if (errors.add(read)) target = std::move(*read);
+  };
+  take(task.name, read_name(map.required("name")));
+  if (fleet.cluster.nodes.size() != 1 || map.optional("source").present())
+    take(task.sources, read_sources(map.required("source"), fleet.cluster));
   const YamlNode frames = map.optional("frames");
-  if (frames.present()) {
-    if (fleet.models[task.model].is_live)
-      return frames.error(fmt::format("model '{}' reads its frames from standard input: remove one of the two settings",
-                                      fleet.models[task.model].name));
-    TIDELINE_TRY(task.frames, read_frame_origin(frames));
-  }
-  const bool is_listening = task.frames.kind == FrameOrigin::Kind::kListen;
-  const YamlNode deadline = is_listening ? map.optional("deadline") : map.required("deadline");
-  TIDELINE_TRY(const std::string deadline_text, is_listening ? deadline.text_or(kListenDeadline) : deadline.text());
-  TIDELINE_CHECK_OK(read_deadline(deadline, deadline_text, task));
-  TIDELINE_CHECK_OK(read_priority(map.optional("priority"), task));
-  TIDELINE_CHECK_OK(read_kept_blocks(map.optional("keep_on_source"), fleet, task));
+  if (frames.present()) take(task.frames, read_frame_origin(frames));
+  const FrameOrigin::Kind kind = task.frames.kind;
+  if (kind == FrameOrigin::Kind::kListen) task.deadline = kListenDeadline;
+  read_demand(map, fleet, task, errors);
   if (const YamlNode drop = map.optional("drop"); drop.present()) {
-    TIDELINE_TRY(const std::size_t rule, one_of(drop, kDropNames));
-    task.drop = kDropNames[rule];
-    const FrameOrigin::Kind kind = task.frames.kind;
+    if (const auto rule = one_of(drop, kDropNames); errors.add(rule)) task.drop = kDropNames[*rule];
     task.frames.every_frame = task.drop == "none" && (kind == FrameOrigin::Kind::kAddress || kind == FrameOrigin::Kind::kCamera);
   }
-  TIDELINE_CHECK_OK(read_codec(map, task));
-  TIDELINE_CHECK_OK(read_min_accuracy(map.optional("min_accuracy"), task));
-  if (const YamlNode devices = map.optional("devices"); devices.present())
+  if (const YamlNode zones = map.optional("zones"); zones.present())
+    if (auto polygons = read_zones(zones); errors.add(polygons)) task.zones = SharedList(std::move(*polygons));
+  if (const auto sinks = sinks_node(map); errors.add(sinks) && sinks->present()) errors.add(read_answers(*sinks, task));
+  // The remaining keys depend on those above. They are no unknown keys.
+  static const std::vector<std::string> kKeys = task_keys(kAtFleet);
+  for (const std::string& key : kKeys) (void)map.optional(key);
+  errors.add(map.finish());
+  TIDELINE_CHECK_OK(errors.status());
+  if (frames.present() && fleet.models[task.model].is_live)
+    return frames.error(fmt::format("model '{}' reads its frames from standard input: remove one of the two settings",
+                                    fleet.models[task.model].name));
+  if (const YamlNode devices = map.optional("devices"); devices.present()) {
     TIDELINE_CHECK_OK(read_devices(devices, fleet.cluster, task));
-  if (const YamlNode pin = map.optional("node"); pin.present()) TIDELINE_CHECK_OK(read_pin(pin, fleet, task));
-  if (const YamlNode via = map.optional("via"); via.present()) TIDELINE_CHECK_OK(read_via(via, fleet, task));
-  TIDELINE_CHECK_OK(read_tiles(map.optional("tiles"), fleet, task));
-  TIDELINE_CHECK_OK(read_work_stealing(map.optional("work_stealing"), fleet.cluster, task));
-  task.has_image_gates = fleet.models[task.model].has_image_gates;
-  follow_model_state(fleet, task);
-  if (const YamlNode zones = map.optional("zones"); zones.present()) {
-    TIDELINE_TRY(std::vector<Zone> polygons, read_zones(zones));
-    task.zones = SharedList(std::move(polygons));
+    TIDELINE_CHECK_OK(check_group(map, task));
   }
-  task.answers = fleet.answers;
-  task.node_sinks = fleet.node_sinks;
-  TIDELINE_TRY(const YamlNode answers, sinks_node(map));
-  if (answers.present()) TIDELINE_CHECK_OK(read_answers(answers, task));
-  if (!task.devices.empty()) TIDELINE_CHECK_OK(check_group(map, task));
+  TIDELINE_CHECK_OK(read_route(map, fleet, task));
+  TIDELINE_CHECK_OK(read_tiles(map.optional("tiles"), task));
+  TIDELINE_CHECK_OK(read_work_stealing(map.optional("work_stealing"), fleet.cluster, task));
   return task;
 }
 
@@ -488,8 +491,8 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet, const FleetTa
 Result<std::optional<FleetTask>> read_then(const YamlNode& yaml, const Fleet& fleet, FleetTask& first) {
   if (!yaml.present()) return std::optional<FleetTask>();
   TIDELINE_TRY(YamlMap map, yaml.map());
-  TIDELINE_CHECK_OK(check_first_task(yaml, map, fleet, first));
-  TIDELINE_TRY(FleetTask second, read_task_keys(map, fleet, &first));
+  TIDELINE_CHECK_OK(check_first_task(yaml, map, first));
+  TIDELINE_TRY(FleetTask second, read_second_keys(map, fleet, first));
   TIDELINE_TRY(CropRule crops, read_crop_rule(map));
   TIDELINE_CHECK_OK(map.finish());
   first.then = SecondStep{.crops = std::move(crops), .deadline = second.deadline};
@@ -506,7 +509,7 @@ Status read_entry(const YamlNode& entry, const Fleet& fleet, std::set<std::strin
   TIDELINE_TRY(const std::int64_t number, count.integer_or(1));
   if (number < 1 || number > static_cast<std::int64_t>(limits::kFleetTasksMax))
     return count.error(fmt::format("expected 1 to {} tasks, found {}", limits::kFleetTasksMax, number));
-  TIDELINE_CHECK_OK(map.finish());
+  TIDELINE_CHECK_OK(check_keys(entry, map, fleet, task));
   TIDELINE_CHECK_OK(check_node_camera(entry, fleet.cluster, task));
   const auto sends_frames = [&](const FleetTask& other) { return other.model == task.model; };
   if (fleet.models[task.model].is_live &&
@@ -540,9 +543,10 @@ Status read_tasks(const YamlNode& yaml, Fleet& fleet, bool may_be_empty) {
   if (list.empty() && !may_be_empty) return yaml.error("a fleet needs at least one task");
   std::set<std::string, std::less<>> names;
   std::vector<FleetTask> tasks;
-  for (const YamlNode& entry : list) TIDELINE_CHECK_OK(read_entry(entry, fleet, names, tasks));
+  ErrorList errors;
+  for (const YamlNode& entry : list) errors.add(read_entry(entry, fleet, names, tasks));
   fleet.tasks = std::move(tasks);
-  return {};
+  return errors.status();
 }
 
 }  // namespace
@@ -552,25 +556,6 @@ std::string_view to_string(FleetModelKind kind) { return kKindNames[static_cast<
 std::string tiles_word(const PlanTiling& tiling) {
   if (tiling.kind == PlanTiling::Kind::kTiles) return fmt::format("{}x{}", tiling.rows, tiling.columns);
   return tiling.kind == PlanTiling::Kind::kStrips && tiling.neurons ? "strips+neurons" : kind_name(tiling);
-}
-
-Result<double> parse_rate_hz(std::string_view text) {
-  const auto wrong = [&] {
-    return Error{ErrorCode::kInvalidArgument, fmt::format("expected a rate such as 5/s, 30/min or 10/h, found '{}'{}",
-                                                          printable(text), instead_of_number(text))};
-  };
-  double value = 0;
-  const auto [end, status] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (status != std::errc() || !std::isfinite(value)) return wrong();
-  std::string unit = lower_case(text.substr(static_cast<std::size_t>(end - text.data())));
-  std::erase(unit, ' ');
-  const bool is_per_second = unit == "/s" || unit == "/sec" || unit == "fps" || unit == "hz";
-  const double seconds = is_per_second ? 1 : unit == "/min" ? 60 : unit == "/h" ? 3600 : 0;
-  if (seconds == 0) return wrong();
-  if (!(value / seconds >= limits::kFleetRateMin && value / seconds <= limits::kFleetRateMax))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("a rate must be {:g}/s to {:g}/s, found '{}'", limits::kFleetRateMin,
-                                                          limits::kFleetRateMax, printable(text))};
-  return value / seconds;
 }
 
 Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const ClusterOf& cluster_of, bool may_be_empty) {
@@ -611,12 +596,13 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   TIDELINE_TRY(const std::vector<YamlNode> model_list, models.list());
   if ((model_list.empty() && !may_be_empty) || model_list.size() > limits::kFleetModelsMax)
     return models.error(fmt::format("expected 1 to {} models, found {}", limits::kFleetModelsMax, model_list.size()));
-  for (const YamlNode& entry : model_list) {
-    TIDELINE_TRY(FleetModel model, read_model(entry, fleet.models, fleet.cluster));
-    fleet.models.push_back(std::move(model));
-  }
-  if (answers.present()) TIDELINE_CHECK_OK(read_answers(answers, fleet));
-  TIDELINE_CHECK_OK(read_tasks(tasks, fleet, may_be_empty));
+  ErrorList errors;
+  for (const YamlNode& entry : model_list)
+    if (auto model = read_model(entry, fleet.models, fleet.cluster); errors.add(model)) fleet.models.push_back(std::move(*model));
+  if (answers.present()) errors.add(read_answers(answers, fleet));
+  // The tasks of a wrong model would only repeat that it is missing.
+  if (fleet.models.size() == model_list.size()) errors.add(read_tasks(tasks, fleet, may_be_empty));
+  TIDELINE_CHECK_OK(errors.status());
   if (places_of(fleet).size() > limits::kAnswerSinksMax)
     return tasks.error(fmt::format("at most {} different sinks in one fleet", limits::kAnswerSinksMax));
   return fleet;
@@ -628,10 +614,6 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
   for (const FleetTask& task : fleet.tasks) names.insert(task.name);
   std::vector<FleetTask> tasks;
   TIDELINE_CHECK_OK(read_entry(root, fleet, names, tasks));
-  for (const FleetTask& task : tasks) {
-    if (const std::string conflict = min_accuracy_conflict(fleet, task); !conflict.empty()) return root.error(conflict);
-    if (const std::string conflict = stream_conflict(fleet, task); !conflict.empty()) return root.error(conflict);
-  }
   if (const Status fits = check_task_zones(fleet, tasks); !fits) return root.error(fits.error().message);
   // The places are open already, and whoever may submit a task may not name files and commands.
   const std::vector<answers::AnswerSink> places = places_of(fleet);
@@ -641,7 +623,6 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
         return root.error("a submitted task uses the sinks of the fleet file: remove `answers` or `events`");
   // The same holds for what is read here. A camera of a node is for its operator to allow.
   for (FleetTask& task : tasks) {
-    if (const Status fits = leave_out_image_sinks(fleet, task, false); !fits) return root.error(fits.error().message);
     if (task.frames.kind == FrameOrigin::Kind::kModel || task.frames.kind == FrameOrigin::Kind::kCamera) continue;
     if (task.frames.kind == FrameOrigin::Kind::kCrops) continue;
     if (task.frames.kind == FrameOrigin::Kind::kReadings)
@@ -661,7 +642,7 @@ Result<std::vector<FleetTask>> parse_tasks(std::string_view yaml, std::string_vi
       return root.error("a submitted task uses the decoder of the fleet file: remove `hwaccel`");
     task.frames = known->frames;
   }
-  TIDELINE_CHECK_OK(follow_model_noise(fleet, tasks));
+  if (const Status fits = settle_tasks(fleet, tasks, false); !fits) return root.error(fits.error().message);
   return tasks;
 }
 

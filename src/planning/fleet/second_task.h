@@ -17,7 +17,7 @@ std::string second_task_name(std::string_view first);
 // The keys `classes`, `score`, `pad` and `max_boxes` of `then`.
 Result<CropRule> read_crop_rule(YamlMap& map);
 
-// Refuses a first task whose frames or results this process does not have, or must not pass on. `yaml`, `map`: its `then`.
-Status check_first_task(const YamlNode& yaml, YamlMap& map, const Fleet& fleet, const FleetTask& first);
+// Refuses a first task whose crops would leave its source unasked. `yaml`, `map`: its `then`.
+Status check_first_task(const YamlNode& yaml, YamlMap& map, const FleetTask& first);
 
 }  // namespace tideline::fleet

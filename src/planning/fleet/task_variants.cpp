@@ -57,10 +57,6 @@ Fleet with_variants(Fleet fleet, const FleetPlan& plan) {
 
 std::string min_accuracy_conflict(const Fleet& fleet, const FleetTask& task) {
   if (!task.min_accuracy) return "";
-  if (fleet.models[task.model].has_noise) return "`min_accuracy` cannot be used with `noise`: such a model has no variants";
-  if (task.keep_on_source > 0) return "`min_accuracy` cannot be used with `keep_on_source`: variants have other blocks";
-  if (task.forced_tiling) return "`min_accuracy` cannot be used with `tiles`: variants run in plans with cuts";
-  if (!task.devices.empty()) return "`min_accuracy` cannot be used with `devices`: a group has no variants";
   const FleetModel& model = fleet.models[task.model];
   if (!keeps(Objective::kAccuracy, model.accuracy, *task.min_accuracy))
     return fmt::format("`min_accuracy` is {}, and model '{}' itself has an accuracy of {}", *task.min_accuracy, model.name,

@@ -1,4 +1,5 @@
 #include "planning/fleet/tile_admission.h"
+#include "planning/fleet/task_check.h"
 
 #include <algorithm>
 #include <cmath>
@@ -50,7 +51,8 @@ class TileSearch {
       : fleet_(fleet), profiles_(profiles), task_(task), source_(task.sources.front().node), how_(std::move(how)) {}
 
   Result<TiledPlacement> run(const SiteUse& use, const std::vector<std::string>& workers) const {
-    if (std::string conflict = tiles_conflict(fleet_, task_); !conflict.empty()) return refusal(std::move(conflict));
+    if (std::string conflict = conflict_with(fleet_, task_, Feature::kTiles); !conflict.empty())
+      return refusal(std::move(conflict));
     if (how_.neurons && !has_dense_layer(profiles_.of_task(task_)[source_]))
       return refusal(
           fmt::format("model '{}' has no profile for '{}' with fully connected layers that can be divided; if that "
@@ -251,25 +253,13 @@ Millis queueing_bound(Millis service, double rate_hz, bool periodic) {
   return service * (1 - std::log(kTiledLateShare) / low);
 }
 
-std::string tiles_conflict(const Fleet& fleet, const FleetTask& task) {
-  if (!task.devices.empty()) return "tiles cannot be used with `devices`";
-  if (task.frames.kind == FrameOrigin::Kind::kCamera)
-    return "tiles cannot be used with a camera that a node reads: give its address under `frames`";
-  if (task.sources.size() > 1) return "tiles need a single source: write one task for each, with `work_stealing` to share nodes";
-  if (task.codec != "raw") return "tiles are sent uncompressed and cannot be used with `codec`";
-  if (fleet.cluster.result_to != "source") return "tiles return their result at the source and cannot be used with `result_to`";
-  if (fleet.models[task.model].has_node_gates) return "tiles cannot be used with early exits or feature caches";
-  if (fleet.models[task.model].follows_image_size) return "tiles have a fixed size, and the model's input size follows the image";
-  return "";
-}
-
 bool may_tile(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
   if (task.forced_tiling) return true;
   const std::size_t source = task.sources.front().node;
   // A device computes only if the task demands it.
   return task.allows_tiles && fleet.models[task.model].variant.empty() && fleet.cluster.nodes[source].tier != Tier::kDevice &&
          (has_reach(profiles.of[task.model][source]) || has_dense_layer(profiles.of[task.model][source])) &&
-         tiles_conflict(fleet, task).empty();
+         conflict_with(fleet, task, Feature::kTiles).empty();
 }
 
 // Requests take the first of the shortest routes, as complete_plan() has it.

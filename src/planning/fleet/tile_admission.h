@@ -16,8 +16,6 @@
 
 namespace tideline::fleet {
 
-// Which setting of the task, its model or the cluster rules tiles out; empty: none.
-std::string tiles_conflict(const Fleet& fleet, const FleetTask& task);
 // Whether tiles are considered for the task: it demands them, or nothing rules them out.
 bool may_tile(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task);
 

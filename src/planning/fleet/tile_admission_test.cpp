@@ -117,7 +117,7 @@ TEST(TileAdmission, ForcedTilesAreRefusedWithTheReason) {
   Fleet fleet = BoardSite().with(task_line("a", "gw1", 2000, ", tiles: 2x2")).value();
   const FleetProfiles profiles = everywhere(fleet, convolutions_profile());
   EXPECT_THAT(error_text(plan_fleet(fleet, profiles, {.model = FleetModelKind::kPaper})), HasSubstr("`model: queueing`"));
-  fleet.models[0].has_node_gates = true;
+  fleet.models[0].features.set(Feature::kNodeGates);
   EXPECT_THAT(error_text(plan_fleet(fleet, profiles, {})), HasSubstr("early exits"));
   fleet.cluster.result_to = "cloud";
   EXPECT_THAT(error_text(plan_fleet(fleet, profiles, {})), HasSubstr("`result_to`"));

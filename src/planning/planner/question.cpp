@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/energy.h"
+#include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/base/units.h"
 #include "planning/cost/bill.h"
@@ -34,7 +35,7 @@ Result<double> parse_limit(Objective objective, std::string_view text) {
   switch (objective) {
     case Objective::kLatency:
     case Objective::kPeriod: {
-      TIDELINE_TRY(const Millis time, parse_duration(text));
+      TIDELINE_TRY(const Millis time, parse_latency(text));
       return time.count();
     }
     case Objective::kEnergy: return parse_joules(text);

@@ -1,5 +1,6 @@
-# A model with its gates under any plan, as one executor.
+# Builds a task's executors for any route.
 tideline_library(deploy
-  SOURCES model_executor.cpp
+  SOURCES model_executor.cpp task_host.cpp
   DEPENDS tideline_adapt tideline_choose tideline_client tideline_executors tideline_gating tideline_load tideline_pipeline
+          tideline_cascade tideline_task
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json)

@@ -12,10 +12,11 @@
 #include "net/client/stage_cache.h"
 #include "planning/choose/gated_exits.h"
 #include "planning/choose/node_caches.h"
+#include "planning/task/options.h"
+#include "planning/task/rules.h"
 #include "runtime/executors/cut_executor.h"
 #include "runtime/executors/local_executor.h"
 #include "runtime/executors/private_executor.h"
-#include "runtime/executors/stateful_executor.h"
 #include "runtime/executors/tiling_executor.h"
 #include "runtime/gating/cache_placement.h"
 #include "runtime/gating/source_rules.h"
@@ -32,6 +33,26 @@ std::vector<GatedExit> all_exits(const LoadedModel& loaded) {
 }
 
 bool has_node_gates(const ActiveGates& active) { return !active.exits.empty() || !active.caches.empty(); }
+
+Features route_features(const Plan& plan) {
+  return Features()
+      .set(Feature::kTiles, plan.tiling.has_value())
+      .set(Feature::kResultElsewhere, plan.result_to != ResultTo::kSource);
+}
+
+// Without those that the kind of source rules out; gates_for() reports them.
+std::vector<std::size_t> usable_source_gates(const LoadedModel& loaded, Features source) {
+  std::vector<std::size_t> positions = source_gate_positions(loaded);
+  std::erase_if(positions, [&](std::size_t position) {
+    Features features = source;
+    features.set(Feature::kMotionGate, std::holds_alternative<MotionGate>(loaded.gates[position]));
+    return !conflicts_of(features.set(Feature::kSilenceGate, std::holds_alternative<SilenceGate>(loaded.gates[position])))
+                .empty();
+  });
+  return positions;
+}
+
+bool decodes_any_image(const Chain& chain) { return picture_tensor(chain) && chain.input->encoding == ImageEncoding::kAny; }
 
 // Passes every response of an executor through a function.
 class Amended final : public Executor {
@@ -107,55 +128,25 @@ class ModelExecutor::Counted final : public Executor::Pending {
   const std::unique_ptr<Pending> pending_;
 };
 
-// A request that has waited for its predecessor takes the plan of that moment.
-class ModelExecutor::BehindState final : public Executor {
- public:
-  explicit BehindState(ModelExecutor& model) : model_(model) {}
-  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override { return model_.start_gated(request); }
-
- private:
-  ModelExecutor& model_;
-};
-
 ModelExecutor::ModelExecutor(const LoadedModel& loaded, Cluster cluster, Transport& transport,
-                             const ModelExecutorOptions& options, std::vector<std::size_t> at_source)
+                             const ModelExecutorOptions& options, std::vector<GatedExit> endings)
     : loaded_(loaded),
       cluster_(std::move(cluster)),
       transport_(transport),
       options_(options),
-      at_source_(std::move(at_source)),
-      endings_(options.by_deadline ? all_exits(loaded) : gated_exits(loaded)),
+      at_source_(usable_source_gates(loaded, options.source)),
+      endings_(std::move(endings)),
       client_(std::make_shared<ClusterClient>(transport, cluster_, options.connect_timeout)),
       tally_(loaded, endings_, at_source_) {}
 
 Result<std::shared_ptr<ModelExecutor>> ModelExecutor::make(const LoadedModel& loaded, const Cluster& cluster,
-                                                           Transport& transport, const ModelExecutorOptions& options) {
-  if (!loaded.chain.state.empty() && !loaded.variants.empty())
-    return Error{ErrorCode::kUnsupported,
-                 "the `state` of one variant means nothing to another: remove `variants` from model.yaml"};
-  std::vector<std::size_t> at_source = source_gate_positions(loaded);
-  const auto loses = [&]<typename Gate>(const Gate&) {
-    const auto is_that_gate = [&](std::size_t position) { return std::holds_alternative<Gate>(loaded.gates[position]); };
-    return !options.has_one_camera && std::erase_if(at_source, is_that_gate) > 0;
-  };
-  const bool loses_motion = loses(MotionGate{}), loses_silence = loses(SilenceGate{});
-  std::shared_ptr<ModelExecutor> model(new ModelExecutor(loaded, cluster, transport, options, std::move(at_source)));
-  if (loses_motion)
-    TIDELINE_CHECK_OK(model->switch_off("the motion filter cannot be used for images that arrive by HTTP, which name no camera",
-                                        "remove it from model.yaml"));
-  if (loses_silence)
-    TIDELINE_CHECK_OK(model->switch_off("the silence gate cannot be used for sound that arrives by HTTP, which names no source",
-                                        "remove it from model.yaml"));
+                                                           Transport& transport, const ModelExecutorOptions& options,
+                                                           const ModelRoute& kind) {
+  std::shared_ptr<ModelExecutor> model(
+      new ModelExecutor(loaded, cluster, transport, options,
+                        std::holds_alternative<DeadlineRoute>(kind) ? all_exits(loaded) : gated_exits(loaded)));
   TIDELINE_TRY(model->source_gates_, make_source_gates(loaded, model->at_source_));
-  if (options.keeps_state && !loaded.chain.state.empty())
-    model->stateful_ = std::make_shared<StatefulExecutor>(std::make_shared<BehindState>(*model), state_slots(loaded));
   return model;
-}
-
-Status ModelExecutor::switch_off(const std::string& reason, std::string_view remedy) {
-  if (!options_.is_unattended) return Error{ErrorCode::kUnsupported, fmt::format("{}: {}", reason, remedy)};
-  add_note(fmt::format("{}; requests run the whole model instead", reason));
-  return {};
 }
 
 void ModelExecutor::add_note(const std::string& note) {
@@ -165,23 +156,31 @@ void ModelExecutor::add_note(const std::string& note) {
   log(LogLevel::kWarning, note);
 }
 
-Result<ActiveGates> ModelExecutor::gates_for(const Plan& plan) {
-  if (plan.result_to != ResultTo::kSource && !loaded_.chain.state.empty())
-    return Error{ErrorCode::kUnsupported,
-                 "the model's `state` must return to the source with each result: leave out `result_to`"};
-  ActiveGates active{.at_source = at_source_, .exits = endings_};
-  TIDELINE_TRY(active.caches, gated_caches(loaded_));
-  active.caches = for_member(std::move(active.caches), member_.bytes);
-  if (plan.result_to != ResultTo::kSource && (source_gates_ || (has_node_gates(active) && options_.is_unattended))) {
-    TIDELINE_CHECK_OK(switch_off("gates return results at the source, and `result_to` sends results elsewhere",
-                                 "leave out --result-to, or the gates of model.yaml"));
-    active = {};
+Result<ActiveGates> ModelExecutor::gates_for(Features route) {
+  using enum Feature;
+  ActiveGates active{.at_source = at_source_, .exits = gated_exits(loaded_)};
+  Features features = route | options_.source | features_of(loaded_);
+  if (!route.has(kLocal) && !route.has(kPrivate)) {
+    TIDELINE_TRY(active.caches, gated_caches(loaded_));
+    active.caches = for_member(std::move(active.caches), member_.bytes);
+    features.set(kNodeGates, has_node_gates(active));
+  }
+  for (const Conflict& conflict : conflicts_of(features.set(kSourceGates, !at_source_.empty()))) {
+    if (conflict.rule->effect != OnConflict::kGateOff || !options_.is_unattended) return conflict.error();
+    add_note(respelled(conflict.error().message, kAtFleet) + "; requests run the whole model instead");
+    if (conflict.rule->subject == kSourceGates) active.at_source.clear();
+    if (conflict.rule->subject == kNodeGates) active = {.at_source = active.at_source};
   }
   return active;
 }
 
-Result<DeployReport> ModelExecutor::deploy(const Plan& plan, const NodeShares& shares, const Control& control) {
-  TIDELINE_TRY(ActiveGates active, gates_for(plan));
+Result<DeployReport> ModelExecutor::deploy(const ModelRoute& route, const Control& control) {
+  return std::visit([&](const auto& kind) { return open(kind, control); }, route);
+}
+
+Result<DeployReport> ModelExecutor::open(const PlanRoute& route, const Control& control) {
+  const auto& [plan, shares] = route;
+  TIDELINE_TRY(ActiveGates active, gates_for(route_features(plan)));
   DeployReport report;
   if (!plan.tiling) {
     TIDELINE_TRY(report, deploy_cuts(*client_, plan, shares, control, active));
@@ -191,13 +190,6 @@ Result<DeployReport> ModelExecutor::deploy(const Plan& plan, const NodeShares& s
     return report;
   }
   TIDELINE_CHECK_OK(options_.policy.check_plan(plan, cluster_, loaded_.chain));
-  if (plan.result_to != ResultTo::kSource)
-    return Error{ErrorCode::kUnsupported, "tiles and strips return their result at the source: leave out `result_to`"};
-  if (has_node_gates(active)) {
-    TIDELINE_CHECK_OK(switch_off("early exits and feature caches cannot be used with tiles or strips",
-                                 "use a plan with cuts, or remove these gates from model.yaml"));
-    active = {.at_source = at_source_};
-  }
   const TilingOptions tiling{.shares = shares,
                              .connect_timeout = options_.connect_timeout,
                              .runs_rest_here = options_.runs_untiled_here,
@@ -208,29 +200,22 @@ Result<DeployReport> ModelExecutor::deploy(const Plan& plan, const NodeShares& s
   return report;
 }
 
-Status ModelExecutor::deploy_here(const EngineOptions& engine, const Control& control) {
-  if (source_gate_positions(loaded_).size() < loaded_.gates.size())
-    TIDELINE_CHECK_OK(switch_off("early exits and feature caches run on nodes, and cannot be used without a cluster",
-                                 "give a cluster, or remove these gates from model.yaml"));
-  TIDELINE_TRY(auto executor, open_local_executor(loaded_, engine, control.cancel));
-  const ActiveGates active{.at_source = at_source_};
+Result<DeployReport> ModelExecutor::open(const LocalRoute& route, const Control& control) {
+  TIDELINE_TRY(const ActiveGates active, gates_for({Feature::kLocal}));
+  TIDELINE_TRY(auto executor, open_local_executor(loaded_, route.engine, control.cancel));
   tally_.follow(Program(), active);
   use(std::move(executor), active);
-  return {};
+  takes_pixels_ = decodes_any_image(loaded_.chain);
+  return DeployReport();
 }
 
-Result<std::shared_ptr<PrivateExecutor>> ModelExecutor::deploy_private(std::shared_ptr<const PrivateRun> run,
-                                                                       const Control& control) {
-  if (source_gate_positions(loaded_).size() < loaded_.gates.size())
-    return Error{ErrorCode::kUnsupported,
-                 "--private cannot be used with early exits or feature caches, which need plain features on a node: remove these "
-                 "gates from model.yaml"};
-  TIDELINE_TRY(auto executor, PrivateExecutor::open(loaded_, std::move(run), options_.connect_timeout, control.cancel));
-  const ActiveGates active{.at_source = at_source_};
+Result<DeployReport> ModelExecutor::open(const PrivateRoute& route, const Control& control) {
+  TIDELINE_TRY(const ActiveGates active, gates_for({Feature::kPrivate}));
+  TIDELINE_TRY(reporters_.two_party, PrivateExecutor::open(loaded_, route.run, options_.connect_timeout, control.cancel));
   tally_.follow(Program(), active);
-  use(executor, active);
-  takes_pixels_ = picture_tensor(loaded_.chain) && loaded_.chain.input->encoding == ImageEncoding::kAny;
-  return executor;
+  use(reporters_.two_party, active);
+  takes_pixels_ = decodes_any_image(loaded_.chain);
+  return DeployReport();
 }
 
 Result<DeployReport> ModelExecutor::deploy_cuts(ClusterClient& client, const Plan& plan, const NodeShares& shares,
@@ -257,24 +242,23 @@ Result<DeployReport> ModelExecutor::deploy_cuts(ClusterClient& client, const Pla
   const bool may_be_the_gates =
       !report && report.error().code == ErrorCode::kUnsupported && options_.is_unattended && has_node_gates(active);
   if (!may_be_the_gates) return report;
-  TIDELINE_CHECK_OK(switch_off(fmt::format("early exits and feature caches cannot be used: {}", report.error().message), ""));
+  add_note(fmt::format("early exits and feature caches cannot be used: {}; requests run the whole model instead",
+                       report.error().message));
   active.exits.clear();
   active.caches.clear();
   return deploy_active();
 }
 
-Result<AdaptiveDeployment> ModelExecutor::deploy_adaptive(const PlanAnswer& chosen, const Adaptation& adaptation,
-                                                          const Control& control, DeployReport& deployed) {
-  if (chosen.plan.tiling) return Error{ErrorCode::kUnsupported, "--adapt moves cuts, and cannot be used with tiles or strips"};
+Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Control& control) {
+  const PlanAnswer& chosen = *route.chosen;
+  TIDELINE_TRY(const ActiveGates active, gates_for(route_features(chosen.plan).set(Feature::kAdapt)));
   if (!chosen.is_predicted)
     return Error{ErrorCode::kInvalidArgument, "--adapt needs a profile to re-plan with: give --profile, or leave out --cuts"};
-  TIDELINE_CHECK_OK(adapt::check_switch_interval(adaptation.switch_interval));
-  TIDELINE_TRY(const ActiveGates active, gates_for(chosen.plan));
-  const auto plans = std::make_shared<adapt::ModelReplanner>(chosen.request(control.cancel), adaptation.rate_per_s);
+  const auto plans = std::make_shared<adapt::ModelReplanner>(chosen.request(control.cancel), route.rate_per_s);
   TIDELINE_TRY(const adapt::PlanId first, plans->add(chosen.plan));
   const auto installations = std::make_shared<Installations>(control);
   adapt::AdaptiveOptions options{.cluster = cluster_,
-                                 .control = {.switch_interval = adaptation.switch_interval},
+                                 .control = {.switch_interval = route.switch_interval},
                                  .planner = plans,
                                  .first = first,
                                  .sample = borrow_inputs(loaded_.sample),
@@ -294,7 +278,6 @@ Result<AdaptiveDeployment> ModelExecutor::deploy_adaptive(const PlanAnswer& chos
     return adapt::samples_of(cluster_, plans->known(id).estimate, response, others);
   };
   TIDELINE_TRY(const auto executor, adapt::AdaptiveExecutor::open(transport_, std::move(options), control.cancel));
-  deployed = installations->finish();
   TIDELINE_CHECK_OK(tally_.follow(chosen.plan, cluster_, active));
   // The bytes that a gate saves depend on the plan, and so does the form in which a camera's frames travel best.
   const auto follow = [this, plans, active,
@@ -305,22 +288,19 @@ Result<AdaptiveDeployment> ModelExecutor::deploy_adaptive(const PlanAnswer& chos
   };
   use(std::make_shared<Amended>(executor, follow), active);
   follow_input_form(chosen.plan);
-  return AdaptiveDeployment{executor, plans};
+  reporters_ = {.adaptive = executor, .plans = plans};
+  return installations->finish();
 }
 
-Result<std::shared_ptr<DeadlineExecutor>> ModelExecutor::deploy_for_deadline(const PlanAnswer& chosen, Millis deadline,
-                                                                             const Control& control, DeployReport& deployed) {
-  if (at_source_.size() < loaded_.gates.size())
-    return Error{ErrorCode::kUnsupported,
-                 "--deadline chooses the exit of each request: leave the gates of exits and feature caches out of model.yaml"};
-  if (chosen.inputs.result_to != ResultTo::kSource)
-    return Error{ErrorCode::kUnsupported, "--deadline counts until the result is at the source: leave out --result-to"};
+Result<DeployReport> ModelExecutor::open(const DeadlineRoute& route, const Control& control) {
+  const PlanAnswer& chosen = *route.chosen;
+  TIDELINE_TRY(const ActiveGates active, gates_for(route_features(chosen.plan).set(Feature::kExitDeadline)));
   const auto installations = std::make_shared<Installations>(control);
-  const auto install = [this, installations](const Plan& plan, const Cluster& route,
+  const auto install = [this, installations](const Plan& plan, const Cluster& nodes,
                                              const CancelToken& cancel) -> Result<std::shared_ptr<Executor>> {
     TIDELINE_TRY(const Chain* chain, chain_to(loaded_, plan.exit.value_or("")));
     TIDELINE_CHECK_OK(options_.policy.check_plan(plan, cluster_, *chain));
-    const auto client = std::make_shared<ClusterClient>(transport_, route, options_.connect_timeout);
+    const auto client = std::make_shared<ClusterClient>(transport_, nodes, options_.connect_timeout);
     TIDELINE_CHECK_OK(installations->add(
         cancel, [&](const Control& own) { return client->deploy(loaded_.model, *chain, plan, own.cancel, push_progress(own)); }));
     const auto exit = std::ranges::find(endings_, chain, &GatedExit::chain);
@@ -328,12 +308,11 @@ Result<std::shared_ptr<DeadlineExecutor>> ModelExecutor::deploy_for_deadline(con
     return std::shared_ptr<Executor>(std::make_shared<Amended>(std::make_shared<CutExecutor>(client),
                                                                [ending](InferResponse& response) { response.ending = ending; }));
   };
-  TIDELINE_TRY(auto executor, DeadlineExecutor::open(transport_, cluster_, chosen, deadline, install, control.cancel));
-  deployed = installations->finish();
-  const ActiveGates active{.at_source = at_source_};
+  TIDELINE_TRY(reporters_.by_deadline,
+               DeadlineExecutor::open(transport_, cluster_, chosen, route.deadline, install, control.cancel));
   tally_.follow(Program(), active);
-  use(executor, active);
-  return executor;
+  use(reporters_.by_deadline, active);
+  return installations->finish();
 }
 
 void ModelExecutor::follow_input_form(const Plan& plan) {
@@ -350,10 +329,6 @@ void ModelExecutor::use(std::shared_ptr<Executor> executor, const ActiveGates& a
 }
 
 Result<std::unique_ptr<Executor::Pending>> ModelExecutor::start(const InferRequest& request) {
-  return stateful_ ? stateful_->start(request) : start_gated(request);
-}
-
-Result<std::unique_ptr<Executor::Pending>> ModelExecutor::start_gated(const InferRequest& request) {
   std::shared_ptr<Executor> executor;
   bool is_gated = false;
   {

@@ -75,6 +75,7 @@ class LocalExecutor final : public BlockingExecutor {
       response.outputs.back().spec.name = result.name;
     }
     response.latency = std::chrono::steady_clock::now() - began;
+    response.stages = {{.node = "local", .compute = response.latency}};
     return response;
   }
 

@@ -84,11 +84,11 @@ spec:
                 description: A node, or nodes with shares that add up to 1.
                 x-kubernetes-preserve-unknown-fields: true
               rate:
-                pattern: ^[0-9.e+-]+/(s|min|h)$
-                type: string
+                pattern: ^[0-9.e+-]+(/(s|min|h))?$
+                x-kubernetes-int-or-string: true
               deadline:
-                pattern: ^[0-9.]+ ?(ns|us|ms|s|min|h)$
-                type: string
+                pattern: ^[0-9.]+ ?(ns|us|ms|s|min|h)?$
+                x-kubernetes-int-or-string: true
               count:
                 minimum: 1
                 maximum: 100000
@@ -165,12 +165,12 @@ spec:
                     type: string
                   rate:
                     description: Crops to reserve capacity for.
-                    pattern: ^[0-9.e+-]+/(s|min|h)$
-                    type: string
+                    pattern: ^[0-9.e+-]+(/(s|min|h))?$
+                    x-kubernetes-int-or-string: true
                   deadline:
                     description: 'For all crops of a frame. Default: the task''s.'
-                    pattern: ^[0-9.]+ ?(ns|us|ms|s|min|h)$
-                    type: string
+                    pattern: ^[0-9.]+ ?(ns|us|ms|s|min|h)?$
+                    x-kubernetes-int-or-string: true
                   classes:
                     description: 'Labels or numbers of the boxes to crop. Default: all.'
                     x-kubernetes-preserve-unknown-fields: true

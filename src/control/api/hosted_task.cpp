@@ -1,0 +1,79 @@
+#include "control/api/hosted_task.h"
+
+#include <utility>
+
+#include "net/transport/tls.h"
+#include "runtime/executors/private_executor.h"
+
+namespace tideline {
+namespace {
+
+TaskHostOptions host_options(const Task& task, const Hosting& hosting) {
+  const PlanAnswer& chosen = hosting.fixed != nullptr ? *hosting.fixed : task.chosen;
+  // Whoever waits a second for a result waits no longer for a node that says nothing.
+  return {.model = {.connect_timeout = bounded_timeout(task.spec.timeout),
+                    .fetches = hosting.fetches,
+                    .is_unattended = task.spec.is_shared,
+                    .source = Features().set(Feature::kMixedSources, task.spec.is_shared),
+                    .runs_untiled_here = task.spec.entry == kAtTiles,
+                    .tile_sharing = hosting.tile_sharing,
+                    .policy = {.kept_blocks = chosen.question.keep_on_source.value_or(0)}},
+          .keeps_state = !task.spec.is_shared};
+}
+
+}  // namespace
+
+Result<ModelRoute> HostedTask::route_of(const Task& task, const Hosting& hosting) {
+  const TaskSpec& spec = task.spec;
+  if (task.two_party) {
+    const auto over = [&](const Link& link) {
+      if (!hosting.shapes_links) return transport_.get();
+      const Nanos rtt = std::chrono::duration_cast<Nanos>(link.rtt);
+      return shaped_.emplace_back(make_shaped_transport(*transport_, {link.bytes_per_s, link.back_bytes_per_s, rtt})).get();
+    };
+    PrivateRun& run = *task.two_party;
+    TIDELINE_TRY(run.roles, private_roles(hosting.nodes, spec.server, spec.dealer));
+    run.to_server = over(run.roles.device_to_server);
+    run.to_dealer = over(run.roles.device_to_dealer);
+    return ModelRoute(PrivateRoute{task.two_party});
+  }
+  if (hosting.fixed != nullptr) return ModelRoute(PlanRoute{hosting.fixed->plan});
+  if (spec.cluster.empty())
+    return ModelRoute(LocalRoute{spec.engine.value_or(EngineOptions{.threads = spec.inputs.model.threads})});
+  if (spec.exit_deadline) return ModelRoute(DeadlineRoute{&task.chosen, *spec.exit_deadline});
+  if (!spec.adapts) return ModelRoute(PlanRoute{task.chosen.plan});
+  return ModelRoute(
+      AdaptiveRoute{&task.chosen, spec.switch_interval.value_or(adapt::kSwitchIntervalDefault), spec.choice.rate_per_s});
+}
+
+Result<cascade::Cascade> HostedTask::host_second(const Task& first, const Cluster& nodes, const Control& control) {
+  TaskHostOptions options = host_options(*first.second, {});
+  options.model.source = {Feature::kCrops};
+  options.model.is_unattended = first.spec.is_shared;
+  second_ = std::make_unique<TaskHost>(first.second->loaded, *transport_, options);
+  TIDELINE_TRY(const ModelRoute route, route_of(*first.second, {}));
+  if (const auto applied = second_->apply({route}, nodes, control); !applied) return with_context(applied.error(), "--then");
+  const auto current = [this, model = second_->as_second()]() -> Result<cascade::SecondModel> {
+    cascade::SecondModel now = model;
+    now.takes_pixels = second_->takes_pixels();
+    return now;
+  };
+  return cascade::Cascade(pool_, {.crops = first.spec.then.crops, .deadline = options.model.connect_timeout, .second = current});
+}
+
+Result<std::unique_ptr<HostedTask>> HostedTask::open(const Task& task, const Hosting& hosting, const Control& control) {
+  auto hosted = std::make_unique<HostedTask>();
+  hosted->transport_ = make_node_transport(task.credentials);
+  hosted->first_ = std::make_unique<TaskHost>(task.loaded, *hosted->transport_, host_options(task, hosting));
+  TIDELINE_TRY(const ModelRoute route, hosted->route_of(task, hosting));
+  TIDELINE_TRY(hosted->deployed_, hosted->first_->apply({route}, hosting.nodes, control));
+  std::optional<cascade::Cascade> second;
+  if (task.second) {
+    TIDELINE_TRY(const cascade::Cascade cascade, hosted->host_second(task, hosting.nodes, control));
+    second.emplace(cascade);
+  }
+  hosted->executor_ = hosted->first_->open_stream(second);
+  return hosted;
+}
+
+}  // namespace tideline

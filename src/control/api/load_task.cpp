@@ -1,0 +1,118 @@
+#include <utility>
+
+#include "control/api/private_task.h"
+#include "control/api/request_model.h"
+#include "control/api/task.h"
+#include "models/engine/engine_rules.h"
+#include "models/hub/resolve.h"
+#include "models/load/config_lookup.h"
+#include "models/load/multi_view.h"
+#include "planning/choose/read_inputs.h"
+#include "runtime/adapt/controller.h"
+#include "runtime/readings/reading_feeds.h"
+#include "runtime/sound/sound_input.h"
+
+namespace tideline {
+namespace {
+
+// Puts the file of the first frame in the place of the source's name. Null: the input is files.
+Result<std::unique_ptr<LiveInput>> open_live_input(TaskSpec& spec, const Control& control) {
+  std::string& input = spec.inputs.model.input;
+  const std::string& config = spec.inputs.model.config;
+  const bool has_readings = series::names_readings(input);
+  if (has_readings || !(is_live_input(input) || is_folder_of_recordings(input, config))) {
+    if (!spec.hwaccel.empty()) return Error{ErrorCode::kInvalidArgument, "--hwaccel needs a camera or a video as --input"};
+    if (spec.camera_timeout) return Error{ErrorCode::kInvalidArgument, "--camera-timeout needs a camera or a video as --input"};
+    if (!has_readings) return std::unique_ptr<LiveInput>();
+    if (config.empty())
+      return Error{ErrorCode::kInvalidArgument,
+                   "--input has readings: give --config a model.yaml with `input: {window: ...}` (docs/guides/sensors.md)"};
+    return open_reading_input(std::exchange(input, {}));
+  }
+  const camera::CameraSettings camera{.address = input,
+                                      .rate_hz = spec.choice.rate_per_s,
+                                      .timeout = spec.camera_timeout.value_or(camera::kDefaultTimeout),
+                                      .hwaccel = spec.hwaccel};
+  const bool is_sound = reads_sound(input, config);
+  if (is_sound && config.empty())
+    return Error{ErrorCode::kInvalidArgument,
+                 "--input is sound: give --config a model.yaml with `input: {type: sound, ...}` (docs/guides/sound.md)"};
+  const camera::CameraSettings video = spec.drop == "none" ? camera::with_every_frame(camera) : camera;
+  TIDELINE_TRY(auto live, is_sound ? open_sound_input(camera, control) : LiveInput::open(video, control));
+  input = live->first();
+  return live;
+}
+
+// Submitted tensors go to the ONNX file as it is, unless the caller names a config.
+Status settle_config(TaskSpec& spec, const TaskCaller& caller) {
+  ModelArguments& model = spec.inputs.model;
+  Status has_noise = spec.takes_requests() ? check_noise_is_used(model.model, model.config) : use_config_beside(caller, model);
+  const bool sends_inputs = !spec.cluster.empty() && spec.profile_source != ProfileSource::kEmulation && !spec.is_private;
+  if (has_noise || sends_inputs) return has_noise;
+  caller.note(has_noise.error().message);
+  return {};
+}
+
+// Has the model cut as the given profiles, plan or block numbers mean it.
+void keep_known_cuts(const Cluster& cluster, TaskSpec& spec) {
+  ModelArguments& model = spec.inputs.model;
+  model.known_chains = known_chains(cluster, spec.inputs.profiles, spec.choice.plan);
+  // Commands may have chosen a wider cut for the plan or the profiles.
+  const bool shares_profiles = !spec.cluster.empty() && spec.profile_source != ProfileSource::kThisHost;
+  if (spec.takes_requests() && (!model.known_chains.empty() || shares_profiles)) model.cut_width.reset();
+  // Blocks are counted as in the profile at hand; without one as `inspect` counts them.
+  const bool counts_blocks = !spec.choice.cuts.empty() && spec.entry != kAtLibrary;
+  if (counts_blocks && !model.cut_width && model.known_chains.empty()) model.cut_width = 1;
+}
+
+Result<RequestModel> load_for_requests(const TaskSpec& spec, const TaskCaller& caller) {
+  const ModelArguments& named = spec.inputs.model;
+  if (spec.engine) TIDELINE_CHECK_OK(check_engine_options(*spec.engine));
+  if (spec.cluster.empty() && named.config.empty() && named.input.empty()) return load_uncut_model(named);
+  TIDELINE_TRY(RequestModel model, load_request_model(named, spec.dynamic_shapes, caller.control));
+  if (!spec.cluster.empty() && !model.note.empty()) caller.note(model.note);
+  return model;
+}
+
+Result<Task> load_plain(TaskSpec spec, const TaskCaller& caller) {
+  ModelArguments& named = spec.inputs.model;
+  if (spec.takes_requests()) {
+    TIDELINE_TRY(RequestModel model, load_for_requests(spec, caller));
+    named = std::move(model.arguments);
+    return Task{.spec = std::move(spec), .loaded = std::move(model.loaded), .samples = std::move(model.folder)};
+  }
+  FoundConfig config;
+  if (const std::string photo = named.config.empty() ? first_image(named.input) : ""; !photo.empty()) {
+    TIDELINE_TRY(config, FoundConfig::for_pictures(caller, named, photo));
+  }
+  TIDELINE_TRY(LoadedModel loaded, load_model(named, caller.control));
+  return Task{.spec = std::move(spec), .loaded = std::move(loaded), .config = std::move(config)};
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller, Features known) {
+  TIDELINE_CHECK_OK(check_task(spec, known));
+  if (spec.switch_interval) TIDELINE_CHECK_OK(adapt::check_switch_interval(*spec.switch_interval));
+  TIDELINE_TRY(Cluster cluster, spec.cluster.empty() ? Result<Cluster>(Cluster()) : read_cluster(spec.cluster));
+  for (std::string* name : {&spec.inputs.model.model, &spec.then.model})
+    TIDELINE_CHECK_OK(hub::resolve_in_place(*name, caller.control));
+  TIDELINE_CHECK_OK(spec.is_private ? check_private_task(spec, cluster, known, caller)
+                                    : check_single_view(spec.inputs.model.model));
+  TIDELINE_CHECK_OK(settle_config(spec, caller));
+  std::unique_ptr<LiveInput> live;
+  if (!spec.takes_requests()) {
+    TIDELINE_TRY(live, open_live_input(spec, caller.control));
+  }
+  if (!spec.is_private && spec.entry != kAtTiles) keep_known_cuts(cluster, spec);
+  TIDELINE_TRY(Task task, spec.is_private ? load_private_task(spec, cluster, known, caller) : load_plain(spec, caller));
+  TIDELINE_CHECK_OK(check_task(spec, known | features_of(task.loaded)));
+  // Only the warm-up has a synthetic window.
+  if (live && task.loaded.chain.signal) std::erase(task.loaded.made_up_inputs, task.loaded.chain.signal->tensor);
+  task.cluster = std::move(cluster);
+  task.credentials = caller.credentials;
+  task.live = std::move(live);
+  return std::make_unique<Task>(std::move(task));
+}
+
+}  // namespace tideline

@@ -1,0 +1,72 @@
+#include "control/api/missing_profiles.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "core/base/error_kinds.h"
+#include "core/base/text.h"
+#include "net/transport/tls.h"
+
+namespace tideline {
+
+FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine) {
+  // Nothing can be kept beside standard input.
+  if (spec.cluster == "-" || spec.profile_source == ProfileSource::kThisHost) return {};
+  const bool is_local = spec.profile_source == ProfileSource::kEmulation;
+  // A service starts without a node that denies it.
+  const bool needs_all = !spec.takes_requests();
+  return [caller, folder = profiles_folder(spec.cluster), is_local, needs_all, refine](
+             const Cluster& cluster, const std::vector<std::size_t>& nodes, const PlanInputArguments& arguments,
+             const LoadedModel& loaded, const Control& control) -> Result<std::vector<std::string>> {
+    const SiteProfileOptions options{.folder = folder,
+                                     .time = Millis{arguments.profile_seconds * 1e3},
+                                     .codecs = arguments.codecs,
+                                     .may_be_short = refine != nullptr && arguments.profile_seconds > kWaitedSecondsMax,
+                                     .policy = arguments.policy};
+    const auto transport = make_node_transport(caller.credentials);
+    const auto found = is_local ? local_profiles(cluster, nodes, loaded, options, control)
+                                : site_profiles(cluster, nodes, arguments.model, loaded, *transport, options, control);
+    std::vector<std::string> files(nodes.size());
+    if (!found && found.error().code == ErrorCode::kCancelled) return found.error();
+    if (found && needs_all)
+      for (const SiteProfile& each : *found)
+        if (each.error && is_denial(each.error->code)) return *each.error;
+    if (!found) {
+      caller.note(fmt::format("{}; profiling this host instead", printable(found.error().message, 400)));
+      return files;
+    }
+    note_profiles(caller, *found, folder, loaded.model.graph().name, options.may_be_short);
+    if (options.may_be_short && std::ranges::any_of(*found, &SiteProfile::is_short))
+      *refine = [credentials = caller.credentials, cancel = control.cancel, cluster, nodes, model = arguments.model, &loaded,
+                 options, earlier = *refine] {
+        // The model comes before its variants.
+        if (earlier) earlier();
+        (void)site_profiles(cluster, nodes, model, loaded, *make_node_transport(credentials), options, {.cancel = cancel});
+      };
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
+      files[i] = (*found)[i].file;
+      if (!(*found)[i].error) continue;
+      files[i].clear();
+      caller.note(fmt::format("{}; profiling this host instead", printable((*found)[i].error->message, 800)));
+    }
+    return files;
+  };
+}
+
+void note_profiles(const TaskCaller& caller, const std::vector<SiteProfile>& found, const std::string& folder,
+                   std::string_view model, bool may_be_short) {
+  const auto is_new = [](const SiteProfile& profile) { return !profile.error && profile.is_new; };
+  const auto count = std::count_if(found.begin(), found.end(), is_new);
+  if (count > 0) caller.note(fmt::format("profiled {}; saved in {}", printable(model), printable(folder, 400)));
+  if (may_be_short && std::ranges::any_of(found, &SiteProfile::is_short))
+    caller.note(fmt::format("planning with a short profile of {}; the full one is measured in the background", printable(model)));
+  std::set<std::string> notes;
+  for (const SiteProfile& profile : found)
+    if (!profile.error && !profile.note.empty() && notes.insert(profile.note).second) caller.note(profile.note);
+}
+
+}  // namespace tideline

@@ -1,0 +1,27 @@
+// Measures the profiles that a task needs and that do not exist yet, and stores them beside the cluster file (site_profiles.h).
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "control/api/caller.h"
+#include "control/api/site_profiles.h"
+#include "planning/task/task_spec.h"
+
+namespace tideline {
+
+// For PlanInputArguments::find_profiles. Nodes that cannot be asked are left out, with a note.
+// With `refine`, short profiles will do. If it returns some, it sets `refine` to a function that has the nodes start the full
+// measurement, for the next command to collect. That refers to the model which the finder was given.
+FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine = nullptr);
+
+// A measurement of at most this time is waited for: a short one first would gain nothing.
+constexpr double kWaitedSecondsMax = 1;
+
+// Notes where new profiles were saved, whether some are short, and their own notes.
+void note_profiles(const TaskCaller& caller, const std::vector<SiteProfile>& found, const std::string& folder,
+                   std::string_view model, bool may_be_short);
+
+}  // namespace tideline

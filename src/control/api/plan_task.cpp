@@ -1,0 +1,164 @@
+#include <algorithm>
+#include <utility>
+
+#include "control/api/missing_profiles.h"
+#include "control/api/request_model.h"
+#include "control/api/task.h"
+#include "core/base/limits.h"
+#include "core/image/stored_png.h"
+#include "core/platform/files.h"
+#include "models/load/config_lookup.h"
+#include "models/load/configured.h"
+#include "models/load/sample_picture.h"
+#include "planning/task/rules.h"
+#include "runtime/cascade/cascade.h"
+
+namespace tideline {
+namespace {
+
+// About a car in a frame of 1080 lines.
+constexpr std::uint32_t kSampleCropWidth = 320, kSampleCropHeight = 160;
+
+PlanChoice choice_of(const Task& task) {
+  const TaskSpec& spec = task.spec;
+  PlanChoice choice = spec.choice;
+  choice.is_pipelined = spec.in_flight > 1 || spec.takes_requests();
+  choice.question.prefers_full_model = spec.adapts;
+  if ((spec.adapts || (spec.takes_requests() && has_open_inputs(task.loaded))) && choice.tiles == "auto") choice.tiles = "off";
+  if (!spec.exit_deadline) return choice;
+  const Limits& given = spec.choice.question.limits;
+  choice.question = {.objective = Objective::kAccuracy, .tolerance = 0};
+  choice.question.limits = {.by = {}, .leakage = given.leakage, .leakage_file = given.leakage_file};
+  choice.question.limits.by[static_cast<std::size_t>(Objective::kLatency)] = spec.exit_deadline->count();
+  return choice;
+}
+
+// A caller waits for the outputs. A node that keeps them is asked for them; `nowhere`, and gates, leave nothing to fetch.
+bool overrides_result_to(const Task& task, const std::string& place, PlanChoice& choice, const TaskCaller& caller) {
+  if (!task.spec.takes_requests() || place == ResultTo::kSource.place) return false;
+  if (place != ResultTo::kNowhere.place && task.loaded.gates.empty() && task.loaded.chain.state.empty()) return false;
+  caller.note("`result_to: " + place + "` is not used: run() returns the results, at the source");
+  choice.result_to = "source";
+  return true;
+}
+
+Status plan_model(Task& task, const TaskCaller& caller) {
+  const TaskSpec& spec = task.spec;
+  if (spec.is_private || spec.cluster.empty()) {
+    task.chosen.plan.planner = spec.is_private ? "private" : "local";
+    if (!spec.choice.exit.empty()) task.chosen.plan.exit = spec.choice.exit;
+    return leave_by(task.loaded, spec.choice.exit);
+  }
+  PlanChoice choice = choice_of(task);
+  Cluster planned;
+  const auto choose = [&](std::function<void()>* refine) -> Status {
+    PlanInputArguments inputs = spec.inputs;
+    inputs.find_profiles = profile_finder(caller, spec, refine);
+    planned = task.cluster;
+    // The planner asks whether the caller is on the source, and here it is, whatever the file's address.
+    if (spec.profile_source == ProfileSource::kEmulation)
+      planned.nodes[static_cast<std::size_t>(planned.source)].host = "127.0.0.1";
+    TIDELINE_TRY(task.chosen, choose_plan(choice, inputs, &task.loaded, planned, caller.control));
+    return {};
+  };
+  overrides_result_to(task, task.cluster.result_to, choice, caller);
+  TIDELINE_CHECK_OK(choose(spec.profile_source == ProfileSource::kNodeQuickly ? &task.refine : nullptr));
+  // A short profile is no ground for a refusal.
+  const bool needs_full_profiles = !task.chosen.why_not.empty() && std::exchange(task.refine, nullptr);
+  if (needs_full_profiles || overrides_result_to(task, task.chosen.plan.result_to.place, choice, caller))
+    TIDELINE_CHECK_OK(choose(nullptr));
+  if (!task.chosen.why_not.empty()) return Error{ErrorCode::kInfeasible, describe(task.chosen.why_not)};
+  if (task.chosen.plan.tiling && spec.takes_requests() && has_open_inputs(task.loaded))
+    return Error{ErrorCode::kUnsupported, "tiles and strips need inputs of one size: set `shapes`, or use a plan with cuts"};
+  // It has the power that was measured with the profiles.
+  if (spec.profile_source != ProfileSource::kEmulation) task.cluster = std::move(planned);
+  return {};
+}
+
+// For a model that takes no JPEG.
+Status convert_sample_to_png(std::string& path) {
+  TIDELINE_TRY(const std::string jpeg, read_file(path, limits::kImageFileBytesMax));
+  TIDELINE_TRY(const Image image, decode_image(std::as_bytes(std::span(jpeg)), PixelOrder::kRgb));
+  TIDELINE_TRY(const std::string png, encode_stored_png(image.view()));
+  path += ".png";
+  return write_file_atomic(path, png);
+}
+
+Result<Task> load_second(const Task& first, const TaskCaller& caller) {
+  const TaskSpec& given = first.spec;
+  TIDELINE_CHECK_OK(cascade::check_first_model(first.loaded, given.then.crops));
+  TaskSpec spec{
+      .entry = given.entry,
+      .cluster = given.cluster,
+      .profile_source = given.profile_source == ProfileSource::kNodeQuickly ? ProfileSource::kNode : given.profile_source,
+      .engine = given.engine,
+      .timeout = given.timeout,
+      .adapts = given.adapts,
+      .switch_interval = given.switch_interval};
+  spec.choice = {.cuts = given.then.cuts, .result_to = "source", .tiles = "off"};
+  spec.inputs.profile_seconds = given.inputs.profile_seconds;
+  spec.inputs.measures_here = given.inputs.measures_here;
+  const ConfigLookup lookup = find_config(given.then.model, given.then.config);
+  TIDELINE_CHECK_OK(lookup.noise);
+  ModelArguments& model = spec.inputs.model;
+  model = {.model = given.then.model, .config = lookup.file, .threads = given.inputs.model.threads};
+  TIDELINE_TRY(TempFolder folder, TempFolder::make("tideline-then"));
+  TIDELINE_TRY(model.input, write_sample_crop(folder));
+  TIDELINE_TRY(FoundConfig config, FoundConfig::for_pictures(caller, model, ""));
+  if (const auto configured = configure(model);
+      configured && configured->section && configured->section->encoding == ImageEncoding::kPng)
+    TIDELINE_CHECK_OK(convert_sample_to_png(model.input));
+  TIDELINE_TRY(LoadedModel loaded, load_model(model, caller.control));
+  TIDELINE_CHECK_OK(cascade::check_second_model(loaded));
+  Task second{.spec = std::move(spec),
+              .loaded = std::move(loaded),
+              .cluster = first.cluster,
+              .config = std::move(config),
+              .samples = std::move(folder)};
+  // Profiles that the cluster file names are those of the first model.
+  for (Node& node : second.cluster.nodes) node.profile.clear();
+  return second;
+}
+
+// Crops are raw pixels, so they stay on the source wherever the frame must.
+Status plan_second(Task& first, const TaskCaller& caller) {
+  using enum Feature;
+  const bool has_cuts = !first.spec.then.cuts.empty();
+  if (has_cuts && first.spec.cluster.empty()) return Error{ErrorCode::kInvalidArgument, "--then-cuts needs --cluster"};
+  TIDELINE_TRY(Task loaded, load_second(first, caller));
+  Task& second = *(first.second = std::make_unique<Task>(std::move(loaded)));
+  const Chain& chain = second.loaded.chain;
+  const Features features =
+      features_of(first.spec) | features_of(first.loaded) | second_features(features_of(second.loaded), has_cuts);
+  TIDELINE_CHECK_OK(check_features(features));
+  const bool lacks_noise = features.has(kNoise) && !features.has(kSecondNoise);
+  if (!has_cuts && (lacks_noise || features.has(kLeakageLimit) || features.has(kKeepOnSource)))
+    second.spec.choice.keep_on_source = std::to_string(chain.block_count());
+  TIDELINE_CHECK_OK(plan_model(second, caller));
+  if (!has_cuts || !features.has(kKeepOnSource)) return {};
+  // Cuts of the user's own may send the crops' features, and their pixels only if those of the frame may leave too.
+  const std::uint32_t kept = first.chosen.question.keep_on_source.value_or(0), steps = chain.input_cut();
+  TIDELINE_TRY(const KeptInputs inputs, keep_inputs(chain, second.spec.inputs.model.config,
+                                                    kept > first.loaded.chain.input_cut() ? steps + 1 : std::min(kept, steps)));
+  second.chosen.question.keep_on_source = inputs.blocks;
+  const Status stays = SourcePolicy{.kept_blocks = inputs.blocks}.check_plan(second.chosen.plan, second.cluster, chain);
+  return stays ? stays : with_context(stays.error(), "--then-cuts would send the crops despite --keep-on-source");
+}
+
+}  // namespace
+
+Result<std::string> write_sample_crop(const TempFolder& folder) {
+  TIDELINE_TRY(const std::vector<std::byte> jpeg, synthetic_jpeg(kSampleCropWidth, kSampleCropHeight));
+  std::string path = folder.path() + "/crop.jpg";
+  TIDELINE_CHECK_OK(write_file_atomic(path, {reinterpret_cast<const char*>(jpeg.data()), jpeg.size()}));
+  return path;
+}
+
+Status plan_task(Task& task, const TaskCaller& caller) {
+  TIDELINE_CHECK_OK(plan_model(task, caller));
+  if (task.spec.then.model.empty()) return {};
+  const Status planned = plan_second(task, caller);
+  return planned ? planned : with_context(planned.error(), "--then");
+}
+
+}  // namespace tideline

@@ -1,0 +1,114 @@
+#include "planning/fleet/task_check.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "core/endpoints/camera_address.h"
+#include "core/endpoints/camera_limits.h"
+#include "planning/fleet/task_routes.h"
+#include "planning/fleet/task_variants.h"
+#include "planning/task/options.h"
+#include "planning/task/rules.h"
+
+namespace tideline::fleet {
+namespace {
+
+std::string sound_conflict(const FleetModel& model, const FleetTask& task) {
+  if (task.frames.kind != FrameOrigin::Kind::kAddress) return "";
+  if (!model.features.has(Feature::kSound)) {
+    if (!camera::is_sound_only(task.frames.text)) return "";
+    return fmt::format("its frames are sound, so model '{}' needs a `config` with `input: {{type: sound, ...}}`", model.name);
+  }
+  if (task.rate_hz >= model.window_hz * (1 - limits::kWindowRateSlack)) return "";
+  return fmt::format("model '{}' takes {:.6g} windows of sound a second: write `rate: {:.6g}/s`, or set a longer `hop`",
+                     model.name, model.window_hz, model.window_hz);
+}
+
+// A task of sound or readings has no images, so it leaves out the fleet's `pictures` sinks.
+Status leave_out_image_sinks(const Fleet& fleet, FleetTask& task, bool may_add_sinks) {
+  using answers::AnswerSink;
+  const bool takes_sound = fleet.models[task.model].features.has(Feature::kSound);
+  if (!takes_sound && task.frames.kind != FrameOrigin::Kind::kReadings) return {};
+  if (std::ranges::none_of(task.answers, &AnswerSink::wants_pictures)) return {};
+  if (task.answers != fleet.answers)
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("it reads {}, so it has no images: remove `pictures` and `picture` from its sinks",
+                             takes_sound ? "sound" : "sensors")};
+  std::vector<AnswerSink> sinks = task.answers.items();
+  std::erase_if(sinks, [](const AnswerSink& sink) { return sink.kind == AnswerSink::Kind::kPictures; });
+  if (may_add_sinks)
+    for (AnswerSink& sink : sinks) sink.picture = false;
+  task.answers = SharedList(std::move(sinks));
+  return {};
+}
+
+// Makes each source the first node that computes; kept_blocks() says how much.
+Status follow_noise(const Fleet& fleet, FleetTask& task) {
+  task.keep_on_source = std::max(task.keep_on_source, 1U);
+  task.allows_tiles = false;
+  for (std::size_t i = 0; task.node && i < task.sources.size(); ++i)
+    if (paths_of(fleet, task, i).empty())
+      return Error{
+          ErrorCode::kInvalidArgument,
+          fmt::format("the model's `noise` must be added at the source, but no link leads directly from '{}' to its `node`",
+                      fleet.cluster.nodes[task.sources[i].node].name)};
+  return {};
+}
+
+Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second, bool may_add_sinks) {
+  const FleetModel& model = fleet.models[task.model];
+  Features features = features_of(fleet, task);
+  if (second != nullptr) {
+    const bool stays = second->sources.size() == 1 && second->node == second->sources.front().node;
+    features = features | second_features(fleet.models[second->model].features, !stays);
+  }
+  TIDELINE_CHECK_OK(check_features(features));
+  for (const std::string& conflict : {min_accuracy_conflict(fleet, task), sound_conflict(model, task)})
+    if (!conflict.empty()) return Error{ErrorCode::kInvalidArgument, conflict};
+  task.has_image_gates = features.has(Feature::kImageGates);
+  task.has_state = features.has(Feature::kState);
+  task.window_hz = model.window_hz;
+  if (features.has(Feature::kNoise)) TIDELINE_CHECK_OK(follow_noise(fleet, task));
+  return leave_out_image_sinks(fleet, task, may_add_sinks);
+}
+
+}  // namespace
+
+Features features_of(const Fleet& fleet, const FleetTask& task) {
+  using enum Feature;
+  using Kind = FrameOrigin::Kind;
+  const Kind frames = task.frames.kind;
+  const auto is_device = [&](const FleetSource& source) { return fleet.cluster.nodes[source.node].tier == Tier::kDevice; };
+  Features features = fleet.models[task.model].features;
+  features.set(kFleetTask).set(kThen, task.then.has_value()).set(kNodeSinks, !task.node_sinks.empty());
+  features.set(kTiles, task.forced_tiling.has_value()).set(kCodec, task.codec != "raw").set(kDevices, !task.devices.empty());
+  features.set(kPin, task.node.has_value()).set(kVia, task.via && !task.via->empty());
+  features.set(kKeepOnSource, task.keep_on_source > 0).set(kMinAccuracy, task.min_accuracy.has_value());
+  features.set(kResultElsewhere, fleet.cluster.result_to != "source").set(kResultNowhere, fleet.cluster.result_to == "nowhere");
+  features.set(kNodeCamera, frames == Kind::kCamera)
+      .set(kMixedSources, frames == Kind::kListen)
+      .set(kCrops, frames == Kind::kCrops);
+  features.set(kSoundSource, frames == Kind::kAddress && features.has(kSound)).set(kHwaccel, !task.frames.hwaccel.empty());
+  features.set(kSeveralSources, task.sources.size() > 1).set(kDividedFeed, task.sources.size() > 1 && frames != Kind::kModel);
+  return features.set(kDeviceSource, std::ranges::any_of(task.sources, is_device));
+}
+
+std::string conflict_with(const Fleet& fleet, const FleetTask& task, Feature feature) {
+  for (const Conflict& conflict : conflicts_of(features_of(fleet, task).set(feature)))
+    if (conflict.rule->subject == feature) return respelled(conflict.error().message, kAtFleet);
+  return "";
+}
+
+Status settle_tasks(const Fleet& fleet, std::span<FleetTask> tasks, bool may_add_sinks) {
+  ErrorList errors;
+  for (std::size_t i = 0; i < tasks.size(); ++i)
+    if (const Status fits = settle_task(fleet, tasks[i], tasks[i].then ? &tasks[i + 1] : nullptr, may_add_sinks); !fits)
+      errors.add(Error{ErrorCode::kInvalidArgument,
+                       fmt::format("task '{}': {}", tasks[i].name, respelled(fits.error().message, kAtFleet))});
+  return errors.status();
+}
+
+}  // namespace tideline::fleet

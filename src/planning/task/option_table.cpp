@@ -1,0 +1,275 @@
+// The rows of options.h.
+#include <cmath>
+#include <cstdlib>
+#include <limits>
+#include <type_traits>
+
+#include <fmt/format.h>
+
+#include "core/base/limits.h"
+#include "core/base/quantities.h"
+#include "core/base/text.h"
+#include "core/codec/codec.h"
+#include "core/endpoints/hwaccel.h"
+#include "core/endpoints/timeouts.h"
+#include "planning/task/options.h"
+
+namespace tideline {
+namespace {
+
+using Spec = TaskSpec&;
+using Text = const std::string&;
+using Rows = std::vector<TaskOption>;
+
+constexpr unsigned kServices = kAtServe | kAtDetector | kAtLibrary;
+constexpr unsigned kSingle = kAtRun | kServices;
+// A detector falls back to its own process, and Frigate takes only boxes.
+constexpr unsigned kButDetector = kAtRun | kAtServe | kAtLibrary;
+constexpr unsigned kTask = kAtFleet | kAtResource;
+constexpr unsigned kSecondTask = kAtThen | kAtResource;
+
+Error bad_value(std::string_view expected, Text text) {
+  return {ErrorCode::kInvalidArgument, fmt::format("expected {}, found '{}'", expected, printable(text))};
+}
+
+Status store(std::string& target, Text text) {
+  target = text;
+  return {};
+}
+
+Status store(std::vector<std::string>& target, Text text) { return store(target.emplace_back(), text); }
+
+Status store(bool& target, Text text) {
+  target = text == "true";
+  return target || text == "false" ? Status() : bad_value("true or false", text);
+}
+
+template <class Target, class Value>
+Status store(Target& target, Result<Value> value) {
+  TIDELINE_TRY(target, std::move(value));
+  return {};
+}
+
+template <class Number>
+Result<Number> number_in(Text text, Number least = 0, Number most = std::numeric_limits<Number>::max()) {
+  char* end = nullptr;
+  const double value = std::strtod(text.c_str(), &end);
+  constexpr bool kIsWhole = std::is_integral_v<Number>;
+  if (!text.empty() && *end == '\0' && value >= least && value <= most && (!kIsWhole || value == std::floor(value)))
+    return static_cast<Number>(value);
+  return bad_value(fmt::format("a {}number from {} to {}", kIsWhole ? "whole " : "", least, most), text);
+}
+
+Result<Millis> above_zero(Result<Millis> time) {
+  if (time && time->count() <= 0) return Error{ErrorCode::kInvalidArgument, "must be above 0"};
+  return time;
+}
+
+Status set_limit(Spec spec, Objective objective, double value) {
+  std::optional<double>& limit = spec.choice.question.limits.by[static_cast<std::size_t>(objective)];
+  if (limit) return Error{ErrorCode::kInvalidArgument, fmt::format("there is a limit on {} already", to_string(objective))};
+  limit = value;
+  return {};
+}
+
+Status read_rate(Spec spec, Text text) {
+  return store(spec.choice.rate_per_s, parse_frequency(text, limits::kStreamRateMin, limits::kStreamRateMax));
+}
+
+Status read_exit_deadline(Spec spec, Text text) { return store(spec.exit_deadline, above_zero(parse_latency(text))); }
+
+std::string codec_choices() {
+  std::string text = "NAME,...:{";
+  for (const NamedCodec& codec : codecs()) text += fmt::format("{},", codec.name);
+  return text + "jpeg:QUALITY}";
+}
+
+using enum Feature;
+using enum OptionForm;
+constexpr bool kPrivateSafe = true;
+
+// clang-format off
+Rows placement_rows() {
+  return {
+      {"--plan", kSingle, kWord, "FILE", "Plan file from `tideline plan --plan-out` (default: plan now)",
+       [](Spec spec, Text text) { return store(spec.choice.plan, text); }, kPlan, kCluster},
+      {"--profile", kSingle | kAtPlan, kPairs, "FILE",
+       "Measured times: one *.profile.json for all nodes, or NODE=FILE (repeatable). By default each node profiles the model, "
+       "and this host is profiled for nodes that cannot",
+       [](Spec spec, Text text) { return store(spec.inputs.profiles, text); }, kNone, kCluster, false, "", "profiles"},
+      {"--measure-here", kSingle | kAtPlan, kSwitch, "",
+       "Do not contact the nodes: profile this host for nodes without a profile",
+       [](Spec spec, Text text) { return store(spec.inputs.measures_here, text); }, kNone, kCluster},
+      {"--profile-out", kAtRun | kAtLibrary | kAtPlan, kWord, "FILE",
+       "Profile this host for nodes without a profile, and save the profile to this file",
+       [](Spec spec, Text text) { return store(spec.inputs.profile_out, text); }, kNone, kCluster},
+      {"--profile-time", kSingle | kAtPlan, kWord, "DURATION", "Approximate profiling time (default: 5s)",
+       [](Spec spec, Text text) -> Status {
+         TIDELINE_TRY(const Millis time, above_zero(parse_seconds(text)));
+         spec.inputs.profile_seconds = time.count() / 1e3;
+         return time <= std::chrono::hours(1) ? Status() : bad_value("at most 1h", text);
+       }, kNone, kCluster},
+      {"--planner", kSingle, kWord, "NAME", "Use only this planner (see `tideline plan --help`)",
+       [](Spec spec, Text text) { return store(spec.choice.planner, text); }, kPlanner, kCluster},
+      {"--cuts", kSingle, kList, "K,K,...",
+       "Manual placement: the first block of each following node. 3,40 puts blocks 0..2 on the first node and 3..39 on the "
+       "second",
+       [](Spec spec, Text text) { return store(spec.choice.cuts.emplace_back(), number_in<std::uint32_t>(text)); },
+       kCuts, kCluster, kPrivateSafe},
+      {"--exit", kButDetector, kWord, "NAME",
+       "Stop at this early exit of model.yaml (an output name); works with automatic planning and with --cuts",
+       [](Spec spec, Text text) { return store(spec.choice.exit, text); }, kExit},
+      {"--result-to", kAtRun | kAtPlan, kWord, "NODE|source|nowhere",
+       "Where to deliver the result: source, nowhere (only an acknowledgement returns) or a node, which stores it (tideline node "
+       "--results DIR); default: as in the cluster file, else source",
+       [](Spec spec, Text text) { return store(spec.choice.result_to, text); }, kNone, kCluster},
+      {"--tiles", kSingle | kAtPlan | kTask, kWord, "MODE",
+       "Divide each image among the nodes (docs/guides/tiles.md): auto (the default: where notably faster, or nothing else "
+       "fits), off, strips, a grid such as 3x3, neurons (fully connected layers), or strips+neurons",
+       [](Spec spec, Text text) { return store(spec.choice.tiles, text); }, kTiles},
+      {"--split", kSingle, kSwitch, "", "Use the best plan with two or more nodes, even if not splitting is better",
+       [](Spec spec, Text text) { return store(spec.choice.split, text); }, kSplit, kCluster},
+      {"--codec", kSingle | kTask | kAtThen, kList, codec_choices(),
+       "Set the codecs manually (`tideline codec --list`): one for all hops up to the last block, or one per hop",
+       [](Spec spec, Text text) -> Status {
+         TIDELINE_CHECK_OK(find_codec(text));
+         return store(spec.choice.codecs, text);
+       }, kCodec, kCluster, false, "", "codecs"},
+      {"--adapt", kAtRun | kAtLibrary, kSwitch, "",
+       "Move the split when nodes or links change, and retry failed requests on another route",
+       [](Spec spec, Text text) { return store(spec.adapts, text); }, kAdapt, kCluster},
+      {"--switch-interval", kSingle, kSetting, "DURATION",
+       "With re-planning: the least time before a planned switch (default: 5s)",
+       [](Spec spec, Text text) { return store(spec.switch_interval, parse_seconds(text)); }, kNone, kAdapt},
+  };
+}
+
+Rows goal_rows() {
+  return {
+      {"--limit", kSingle, kPairs, "LIMIT",
+       "Constraint on the plan (repeatable): latency=200ms, energy=0.5J, period=50ms, upload=20kB, accuracy=0.85, leakage=0.5, "
+       "memory",
+       [](Spec spec, Text text) { return add_limit(text, spec.choice.question.limits); }, kLimit, kCluster, false, "", "limits"},
+      {"--leakage-file", kSingle, kWord, "FILE",
+       "For --limit leakage: the file that `tideline privacy` wrote (default: NAME.leakage.json beside the model)",
+       [](Spec spec, Text text) { return store(spec.choice.question.limits.leakage_file, text); }, kNone, kCluster},
+      {"--min-accuracy", kSingle | kTask | kAtThen, kSetting, "SHARE",
+       "Allow the variants of model.yaml with at least this accuracy; with re-planning, only while the full model is too slow",
+       [](Spec spec, Text text) -> Status {
+         TIDELINE_TRY(const double accuracy, number_in(text, 0.0, 1.0));
+         return set_limit(spec, Objective::kAccuracy, accuracy);
+       }, kMinAccuracy, kCluster},
+      {"--deadline", kServices | kTask | kAtThen, kSetting, "DURATION", "Latency that plans should meet, such as 100ms",
+       [](Spec spec, Text text) -> Status {
+         TIDELINE_TRY(const Millis time, above_zero(parse_latency(text)));
+         return set_limit(spec, Objective::kLatency, time.count());
+       }, kLatency, kCluster},
+      {"--deadline", kAtRun, kSetting, "DURATION",
+       "Latency limit per request, such as 200ms. Each request takes the most accurate exit of model.yaml that is predicted to "
+       "meet it on the current links", read_exit_deadline, kExitDeadline, kCluster, false, "--exit-deadline"},
+      {"--exit-deadline", kAtServe | kAtLibrary, kSetting, "DURATION",
+       "Each request takes the most accurate exit of model.yaml that is predicted to finish within this time",
+       read_exit_deadline, kExitDeadline, kCluster},
+      {"--rate", kServices, kWord, "RATE", "Requests that plans should keep up with, such as 5/s", read_rate, kPlannedRate,
+       kCluster},
+      {"--keep-on-source", kSingle | kTask | kAtThen, kWord, "BLOCKS",
+       "Blocks that every plan runs on the source: a number, `input` for the first, or up to the block of that name",
+       [](Spec spec, Text text) { return store(spec.choice.keep_on_source, text); }, kKeepOnSource, kCluster},
+      {"--private", kButDetector | kAtPlan, kSwitch, "",
+       "Two-party inference: the server does not see the input, nor the device the weights behind the cut. Assumes semi-honest "
+       "parties and an independent dealer (docs/guides/private-inference.md)",
+       [](Spec spec, Text text) { return store(spec.is_private, text); }, kPrivate, kCluster, kPrivateSafe},
+      {"--server", kButDetector | kAtPlan, kWord, "NODE",
+       "With --private: the node with the weights (default: the only one beside source and dealer)",
+       [](Spec spec, Text text) { return store(spec.server, text); }, kNone, kPrivate, kPrivateSafe},
+      {"--dealer", kButDetector | kAtPlan, kWord, "NODE", "With --private: the node that deals the randomness (default: dealer)",
+       [](Spec spec, Text text) { return store(spec.dealer, text); }, kNone, kPrivate, kPrivateSafe},
+  };
+}
+
+Rows request_rows() {
+  return {
+      {"--timeout", kButDetector | kAtTiles, kSetting, "DURATION", "Timeout per request (default: 30s)",
+       [](Spec spec, Text text) { return store(spec.timeout, above_zero(parse_seconds(text))); }, kNone, kNone, kPrivateSafe},
+      {"--in-flight", kAtRun, kWord, "K",
+       "Maximum number of requests in flight, so that nodes compute in parallel (default: 1, or as many as --rate needs)",
+       [](Spec spec, Text text) { return store(spec.in_flight, number_in<std::uint32_t>(text, 1, limits::kStreamInFlightMax)); },
+       kNone, kNone, kPrivateSafe},
+      {"--rate", kAtRun | kAtTiles | kTask | kAtThen, kWord, "RATE",
+       "Source frame rate, such as 5 or 30/min (default: as fast as frames are processed)", read_rate, kNone, kNone,
+       kPrivateSafe},
+      {"--camera-timeout", kAtRun | kAtTiles | kAtWatch, kSetting, "DURATION",
+       "Timeout for a camera that sends no usable frame (default: 10s)",
+       [](Spec spec, Text text) { return store(spec.camera_timeout, camera::parse_timeout(text)); }, kNone, kNone, kPrivateSafe},
+      {"--hwaccel", kAtRun | kAtTiles | kAtWatch, kSetting, "KIND[:DEVICE]",
+       "Decode video in hardware: vaapi, cuda, drm, vdpau or vulkan",
+       [](Spec spec, Text text) -> Status {
+         TIDELINE_CHECK_OK(camera::parse_hwaccel(text));
+         return store(spec.hwaccel, text);
+       }, kHwaccel, kNone, kPrivateSafe},
+      {"--drop", kAtRun | kAtTiles | kTask, kWord, "RULE:{none,oldest,newest}",
+       "Which frames to drop when the source is too fast: none (frames wait), oldest (keep the latest) or newest (keep the "
+       "queue). Default: frames wait, but a video file plays in real time; `none` reads all of its frames",
+       [](Spec spec, Text text) {
+         const bool is_rule = text == "none" || text == "oldest" || text == "newest";
+         return is_rule ? store(spec.drop, text) : bad_value("none, oldest or newest", text);
+       }, kNone, kNone, kPrivateSafe},
+  };
+}
+
+Rows result_rows() {
+  constexpr unsigned kPublishers = kAtRun | kAtLibrary | kAtTiles | kAtWatch | kTask;
+  constexpr unsigned kCascades = kButDetector | kAtWatch;
+  return {
+      {"--events", kPublishers, kRepeated, "SINK",
+       "Publish each result as a JSON event to this sink (repeatable): a file, - for standard output, mqtt://HOST:PORT/TOPIC, "
+       "http://.., or a sink as in fleet.yaml, such as '{pictures: seen, classes: [person]}'",
+       [](Spec spec, Text text) { return store(spec.events, text); }, kEvents, kNone, kPrivateSafe, "--answers"},
+      {"--zone", kPublishers, kRepeated, "NAME=X,Y,..",
+       "A polygon in the image, with coordinates from 0 to 1 (repeatable): drive=0,0.5,1,0.5,1,1. Sinks with `visits: true` get "
+       "an event when an object enters or leaves it. Append ,min_stay=5s to ignore shorter stays",
+       [](Spec spec, Text text) { return store(spec.zones, text); }, kNone, kEvents, kPrivateSafe, "", "zones"},
+      {"--then", kCascades | kTask, kWord, "MODEL",
+       "Run this second model on the crop of each box, on the same machines; each box then carries its result",
+       [](Spec spec, Text text) { return store(spec.then.model, text); }, kThen},
+      {"--then-config", kCascades, kWord, "FILE", "model.yaml of --then (default: NAME.yaml beside NAME.onnx, or else inferred)",
+       [](Spec spec, Text text) { return store(spec.then.config, text); }, kNone, kThen},
+      {"--then-classes", kCascades | kSecondTask, kList, "NAME,...",
+       "Only boxes with these labels or class numbers (default: all)",
+       [](Spec spec, Text text) { return store(spec.then.crops.classes, text); }, kNone, kThen},
+      {"--then-score", kCascades | kSecondTask, kWord, "SCORE", "Only boxes with at least this score",
+       [](Spec spec, Text text) { return store(spec.then.crops.score, number_in(text, 0.0, 1.0)); }, kNone, kThen},
+      {"--then-pad", kCascades | kSecondTask, kWord, "SHARE", "Enlarge each crop on each side by this fraction of the box's size",
+       [](Spec spec, Text text) { return store(spec.then.crops.pad, number_in(text, 0.0, kCropPadMax)); }, kNone, kThen},
+      {"--then-max-boxes", kCascades | kSecondTask, kWord, "N", "At most so many crops per frame, the highest scores first",
+       [](Spec spec, Text text) {
+         return store(spec.then.crops.max_boxes, number_in<std::uint32_t>(text, 1, limits::kBoxesMax));
+       }, kNone, kThen},
+      {"--then-cuts", kButDetector, kList, "K,K,...", "Manual placement of the second model, as --cuts",
+       [](Spec spec, Text text) { return store(spec.then.cuts.emplace_back(), number_in<std::uint32_t>(text)); }, kNone, kThen},
+  };
+}
+
+// planning/fleet/fleet_reader.cpp reads these, because they refer to the fleet's nodes and models.
+Rows fleet_rows() {
+  return {
+      {"--name", kAtFleet}, {"--model", kTask | kAtThen}, {"--source", kTask}, {"--frames", kTask}, {"--count", kTask},
+      {"--priority", kTask | kAtThen}, {"--tolerance", kTask | kAtThen}, {"--node", kTask | kAtThen}, {"--via", kTask | kAtThen},
+      {"--devices", kTask}, {"--work-stealing", kTask},
+  };
+}
+// clang-format on
+
+}  // namespace
+
+std::span<const TaskOption> task_options() {
+  static const Rows kAll = [] {
+    Rows all;
+    for (const Rows& rows : {placement_rows(), goal_rows(), request_rows(), result_rows(), fleet_rows()})
+      all.insert(all.end(), rows.begin(), rows.end());
+    return all;
+  }();
+  return kAll;
+}
+
+}  // namespace tideline

@@ -1,0 +1,95 @@
+#include "planning/task/rules.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "core/base/error_list.h"
+
+namespace tideline {
+
+std::span<const TaskRule> task_rules() {
+  using enum Feature;
+  using enum OnConflict;
+  // clang-format off
+  static const std::vector<TaskRule> kRules{
+      // Placement
+      {kPlan, {kCuts, kExit, kLimit, kMinAccuracy, kLatency, kPlannedRate, kKeepOnSource}, kUsage,
+       "a plan file leaves nothing to choose"},
+      {kCuts, {kLimit, kMinAccuracy, kLatency, kPlannedRate, kKeepOnSource}, kUsage, "manual cuts are not planned"},
+      {kAdapt, {kPlan, kPlanner, kSplit, kCodec, kExitDeadline}, kUsage, "re-planning makes its own plans"},
+      {kAdapt, {kTiles}, kUnsupported, "re-planning moves only cuts"},
+      {kExitDeadline, {kPlan, kCuts, kExit, kPlanner, kSplit, kCodec, kMinAccuracy, kLatency}, kUsage,
+       "it chooses a plan for each request"},
+      {kExitDeadline, {kCostLimit, kTiles}, kInvalid, "it chooses an exit and cuts for each request"},
+      {kExitDeadline, {kNodeGates}, kUnsupported, "it chooses the exit itself; remove these gates from model.yaml"},
+      {kExitDeadline, {kResultElsewhere}, kUnsupported, "it counts until the result is at the source"},
+      {kMinAccuracy, {kNoise, kDevices}, kInvalid, "such a model has no variants", kFleetTask},
+      {kMinAccuracy, {kKeepOnSource, kTiles}, kInvalid, "variants have other blocks", kFleetTask},
+      // Tiles, strips and divided layers
+      {kTiles, {kLocal, kPin, kDevices}, kInvalid, "tiles need nodes of their own"},
+      {kTiles, {kKeepOnSource, kLeakageLimit, kNoise}, kInvalid, "tiles send parts of the frame to other nodes"},
+      {kTiles, {kCodec}, kInvalid, "tiles are sent uncompressed"},
+      {kTiles, {kResultElsewhere}, kInvalid, "tiles return their result at the source"},
+      {kTiles, {kNodeCamera}, kInvalid, "a node does not coordinate tiles; give the camera's address under `frames`"},
+      {kTiles, {kSeveralSources}, kInvalid, "write one task for each, with `work_stealing` to share nodes"},
+      {kTiles, {kVariableSize}, kInvalid, "tiles have a fixed size", kFleetTask},
+      {kTiles, {kNodeGates}, kInvalid, "these gates need a plan with cuts", kFleetTask},
+      // Gates
+      {kMotionGate, {kMixedSources, kCrops}, kGateOff, "they have no previous frame"},
+      {kSilenceGate, {kMixedSources}, kGateOff, "they have no previous window"},
+      {kNodeGates, {kTiles}, kGateOff, "these gates need a plan with cuts"},
+      {kNodeGates, {kLocal}, kGateOff, "these gates run on nodes, and need a cluster"},
+      {kNodeGates, {kResultElsewhere}, kGateOff, "gates return results at the source"},
+      {kSourceGates, {kResultElsewhere}, kGateOff, "gates return results at the source"},
+      // State and sound
+      {kState, {kVariants}, kUnsupported, "the state of one variant means nothing to another"},
+      {kState, {kResultElsewhere}, kUnsupported, "it must return to the source with each result"},
+      {kState, {kMixedSources, kCrops}, kInvalid, "they cannot share a state", kFleetTask},
+      {kDividedFeed, {kState, kSoundSource}, kInvalid, "the frames belong together; name one node as `source`"},
+      {kNodeCamera, {kState, kSound, kThen}, kInvalid,
+       "only the coordinator supports that; give the camera's address under `frames`"},
+      {kHwaccel, {kSoundSource}, kInvalid, "it decodes video"},
+      // Privacy
+      {kNoise, {kVerify}, kUnsupported, "no two runs agree; measure the accuracy with `tideline evaluate`"},
+      {kDeviceSource, {kNoise, kKeepOnSource}, kInvalid, "it only sends; give it tier edge, or make its gateway the source"},
+      {kVia, {kNoise, kKeepOnSource, kDevices}, kInvalid, "such a task needs a direct link to its `node`"},
+      {kNoise, {kSecondElsewhere}, kUnsupported,
+       "crops are raw pixels; give the second model `noise` too, or keep it on the source (no cuts; in a fleet, its `node`)",
+       kNone, kSecondNoise},
+      {kNoise, {kSecondSharedCache}, kUnsupported, "other callers could probe the crops; remove `shared`", kNone, kSecondNoise},
+      {kLeakageLimit, {kSecondElsewhere}, kInvalid, "crops are raw pixels; leave out --then-cuts"},
+      {kLeakageLimit, {kSecondSharedCache}, kUnsupported, "other callers could probe the crops; remove `shared`"},
+      {kPrivate, {kNodeGates}, kUnsupported, "they need plain features on a node; remove these gates from model.yaml"},
+      // Results
+      {kResultNowhere, {kVerify, kSaveOutput, kEvents, kThen}, kInvalid, "it discards the results"},
+      {kNodeSinks, {kDevices}, kInvalid, "the coordinator builds a group's events; give this task other sinks"},
+  };
+  // clang-format on
+  return kRules;
+}
+
+Error Conflict::error() const {
+  return {rule->effect <= OnConflict::kInvalid ? ErrorCode::kInvalidArgument : ErrorCode::kUnsupported,
+          fmt::format("{} cannot be used with {}: {}", feature_name(rule->subject), feature_name(other), rule->reason)};
+}
+
+std::vector<Conflict> conflicts_of(Features features) {
+  std::vector<Conflict> conflicts;
+  for (const TaskRule& rule : task_rules()) {
+    if (!features.has(rule.subject) || features.has(rule.unless)) continue;
+    if (rule.only_in != Feature::kNone && !features.has(rule.only_in)) continue;
+    const auto other = std::ranges::find_if(rule.excludes, [&](Feature feature) { return features.has(feature); });
+    if (other != rule.excludes.end()) conflicts.push_back({&rule, *other});
+  }
+  return conflicts;
+}
+
+Status check_features(Features features) {
+  ErrorList errors;
+  for (const Conflict& conflict : conflicts_of(features))
+    if (conflict.rule->effect != OnConflict::kGateOff) errors.add(conflict.error());
+  return errors.status();
+}
+
+}  // namespace tideline

@@ -1,0 +1,85 @@
+// The tables of docs/reference/feature-support.md and the keys of the fleet schema follow from the tables of options and rules.
+// With TIDELINE_UPDATE=1 the page is written instead of compared.
+#include <cstdlib>
+#include <regex>
+#include <set>
+#include <string>
+#include <vector>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
+
+#include "core/platform/files.h"
+#include "planning/task/options.h"
+#include "planning/task/rules.h"
+
+namespace tideline {
+namespace {
+
+std::string source_path(const std::string& name) {
+  const char* const root = std::getenv("TIDELINE_SOURCE_DIR");
+  return fmt::format("{}/{}", root != nullptr ? root : ".", name);
+}
+
+std::string options_table() {
+  std::string table = "| Option | `run` | `serve` | `detector` | C++, Python | `watch` | Fleet | Needs | With `--private` |\n";
+  table += "|---|---|---|---|---|---|---|---|---|\n";
+  for (const TaskOption& option : task_options()) {
+    if (option.read == nullptr) continue;
+    table += fmt::format("| `{}`{} |", option.flag, option.other_flag.empty() ? "" : fmt::format(", `{}`", option.other_flag));
+    for (const unsigned entry :
+         std::initializer_list<unsigned>{kAtRun, kAtServe, kAtDetector, kAtLibrary, kAtWatch, kAtFleet | kAtThen})
+      table += (option.where & entry) != 0 ? " yes |" : " |";
+    table += fmt::format(" {} |{} |\n", feature_name(option.needs), option.is_private_safe ? " yes" : "");
+  }
+  return table;
+}
+
+std::string rules_table() {
+  std::string table = "| Feature | Cannot be used with | Reason |\n|---|---|---|\n";
+  for (const TaskRule& rule : task_rules()) {
+    std::vector<std::string_view> others;
+    for (const Feature other : rule.excludes) others.push_back(feature_name(other));
+    table += fmt::format("| {}", feature_name(rule.subject));
+    if (rule.effect == OnConflict::kGateOff) table += " (gate)";
+    if (rule.only_in != Feature::kNone) table += fmt::format(", in {}", feature_name(rule.only_in));
+    if (rule.unless != Feature::kNone) table += fmt::format(", without {}", feature_name(rule.unless));
+    table += fmt::format(" | {} | {} |\n", fmt::join(others, "; "), rule.reason);
+  }
+  return table;
+}
+
+TEST(SupportPage, HasTheTablesOfOptionsAndRules) {
+  const std::string path = source_path("docs/reference/feature-support.md");
+  const std::string page = read_file(path, 1 << 20).value();
+  std::string wanted = page;
+  for (const auto& [head, table] : {std::pair{"| Option |", options_table()}, {"| Feature |", rules_table()}}) {
+    const std::size_t begin = wanted.find(head);
+    ASSERT_NE(begin, std::string::npos) << head;
+    wanted.replace(begin, wanted.find("\n\n", begin) + 1 - begin, std::regex_replace(table, std::regex(" (--[a-z-]+)"), " `$1`"));
+  }
+  if (std::getenv("TIDELINE_UPDATE") != nullptr)
+    ASSERT_TRUE(write_file_atomic(path, wanted));
+  else
+    EXPECT_EQ(page, wanted) << "run task_test with TIDELINE_UPDATE=1";
+}
+
+TEST(SupportPage, TheFleetSchemaHasTheKeysOfTheTable) {
+  const auto schema = nlohmann::json::parse(read_file(source_path("docs/formats/fleet.schema.json"), 1 << 20).value());
+  const auto properties_of = [&](const nlohmann::json& node) {
+    const std::string reference = node.value("$ref", "");
+    return (reference.empty() ? node : schema.at(nlohmann::json::json_pointer(reference.substr(1)))).at("properties");
+  };
+  const nlohmann::json task = properties_of(schema.at("properties").at("tasks").at("items"));
+  for (const auto& [part, properties] : {std::pair{kAtFleet, task}, {kAtThen, properties_of(task.at("then"))}}) {
+    std::set<std::string> keys;
+    for (const auto& entry : properties.items()) keys.insert(entry.key() == "answers" ? "events" : entry.key());
+    const std::vector<std::string> wanted = task_keys(part);
+    EXPECT_EQ(keys, std::set(wanted.begin(), wanted.end()));
+  }
+}
+
+}  // namespace
+}  // namespace tideline

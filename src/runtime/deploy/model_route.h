@@ -1,0 +1,46 @@
+// ModelRoute: where and how the requests of a model run. A value; what it points to must outlive the host.
+#pragma once
+
+#include <memory>
+#include <variant>
+
+#include "models/engine/engine.h"
+#include "net/client/client.h"
+#include "planning/choose/plan_answer.h"
+
+namespace tideline {
+
+struct PrivateRun;
+
+// The whole model in this process.
+struct LocalRoute {
+  EngineOptions engine = {};
+};
+
+// One plan, with cuts or tiles, and what it has reserved of its nodes.
+struct PlanRoute {
+  Plan plan;
+  NodeShares shares = {};
+};
+
+// Begins with the chosen plan, moves the split when nodes or links change, and retries failed requests on another plan.
+struct AdaptiveRoute {
+  const PlanAnswer* chosen = nullptr;
+  Millis switch_interval{0};
+  double rate_per_s = 0;  // that plans should keep up with; 0: unknown
+};
+
+// Each request takes the most accurate exit that is predicted to meet the deadline.
+struct DeadlineRoute {
+  const PlanAnswer* chosen = nullptr;
+  Millis deadline{0};
+};
+
+// Two-party inference with this process as the device.
+struct PrivateRoute {
+  std::shared_ptr<const PrivateRun> run;
+};
+
+using ModelRoute = std::variant<LocalRoute, PlanRoute, AdaptiveRoute, DeadlineRoute, PrivateRoute>;
+
+}  // namespace tideline

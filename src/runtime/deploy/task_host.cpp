@@ -1,0 +1,126 @@
+#include "runtime/deploy/task_host.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "runtime/cascade/cascade_executor.h"
+#include "runtime/executors/replica_executor.h"
+#include "runtime/executors/stateful_executor.h"
+
+namespace tideline {
+namespace {
+
+constexpr int kWarmUps = 2;
+
+bool is_on_same_nodes(const ModelRoute& present, const ModelRoute& next) {
+  const auto *const was = std::get_if<PlanRoute>(&present), *const now = std::get_if<PlanRoute>(&next);
+  return was != nullptr && now != nullptr && was->plan.route == now->plan.route && was->plan.tiling == now->plan.tiling;
+}
+
+}  // namespace
+
+TaskHost::TaskHost(const LoadedModel& loaded, Transport& transport, TaskHostOptions options)
+    : loaded_(loaded),
+      transport_(transport),
+      options_(std::move(options)),
+      switching_(options_.switching ? std::make_shared<adapt::SwitchingExecutor>(*options_.switching) : nullptr) {}
+
+Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, const Cluster& cluster, const Control& control) {
+  Replicas replicas;
+  // On the same nodes the replicas stay, with their gates' state, and each node exchanges the shares of the two plans itself.
+  if (std::ranges::equal(routes_, routes, is_on_same_nodes)) {
+    const MutexLock lock(mutex_);
+    replicas = replicas_;
+  }
+  const bool is_new = replicas.empty();
+  Result<DeployReport> report = DeployReport();
+  for (std::size_t i = 0; i < routes.size(); ++i) {
+    if (is_new) {
+      TIDELINE_TRY(replicas.emplace_back(), ModelExecutor::make(loaded_, cluster, transport_, options_.model, routes[i]));
+    }
+    report = deploy(*replicas[i], routes[i], control);
+    if (!report && is_new && report.error().code == ErrorCode::kOverloaded) (void)retire();
+    if (!report) return report;
+  }
+  auto next = std::make_shared<adapt::Route>(adapt::Route{.id = ++installations_, .executor = replicas.front()});
+  if (replicas.size() > 1)
+    next->executor = std::make_shared<ReplicaExecutor>(std::vector<std::shared_ptr<Executor>>(replicas.begin(), replicas.end()));
+  if (is_new)
+    adopt(std::move(replicas));
+  else
+    next->abort = installed_->abort;
+  installed_ = std::move(next);
+  if (switching_) switching_->set_routes({installed_});
+  routes_ = routes;
+  return report;
+}
+
+Result<DeployReport> TaskHost::deploy(ModelExecutor& replica, const ModelRoute& route, const Control& control) const {
+  TIDELINE_TRY(const DeployReport report, replica.deploy(route, control));
+  if (!options_.warm_up) return report;
+  InferRequest request = *options_.warm_up;
+  request.cancel = control.cancel;
+  for (int n = 0; n < kWarmUps; ++n) TIDELINE_CHECK_OK(replica.warm_up(request));
+  return report;
+}
+
+void TaskHost::adopt(Replicas replicas) {
+  const MutexLock lock(mutex_);
+  for (const auto& replica : replicas_) add_counts(earlier_gates_, replica->tally().counts());
+  // The previous ones are destroyed after the lock.
+  replicas_.swap(replicas);
+}
+
+std::shared_ptr<const adapt::Route> TaskHost::retire() {
+  if (switching_) switching_->set_routes({});
+  routes_.clear();
+  adopt({});
+  return std::exchange(installed_, nullptr);
+}
+
+void TaskHost::abort() {
+  if (const auto route = retire()) route->abort.cancel();
+}
+
+std::shared_ptr<Executor> TaskHost::open_stream(std::optional<cascade::Cascade> second) const {
+  std::shared_ptr<Executor> executor = switching_ ? switching_ : installed_->executor;
+  // In front of the retries and of every plan, so that the state survives both.
+  if (options_.keeps_state && !loaded_.chain.state.empty())
+    executor = std::make_shared<StatefulExecutor>(std::move(executor), state_slots(loaded_));
+  if (!second) return executor;
+  return std::make_shared<cascade::CascadeExecutor>(std::move(executor), signature_of(loaded_), std::move(*second));
+}
+
+cascade::SecondModel TaskHost::as_second() const {
+  return {.loaded = &loaded_,
+          .signature = std::make_shared<const ModelSignature>(signature_of(loaded_)),
+          .takes_pixels = takes_pixels(),
+          .run = [executor = open_stream()](const InferRequest& request) { return executor->run(request); }};
+}
+
+std::shared_ptr<ModelExecutor> TaskHost::model() const {
+  const MutexLock lock(mutex_);
+  return replicas_.front();
+}
+
+bool TaskHost::takes_pixels() const {
+  const MutexLock lock(mutex_);
+  return !replicas_.empty() && std::ranges::all_of(replicas_, &ModelExecutor::takes_pixels);
+}
+
+std::vector<GateCount> TaskHost::gates() const {
+  const MutexLock lock(mutex_);
+  std::vector<GateCount> sum = earlier_gates_;
+  for (const auto& replica : replicas_) add_counts(sum, replica->tally().counts());
+  return sum;
+}
+
+std::vector<std::string> TaskHost::notes() const {
+  const MutexLock lock(mutex_);
+  std::vector<std::string> all;
+  for (const auto& replica : replicas_)
+    for (std::string& note : replica->notes()) all.push_back(std::move(note));
+  return all;
+}
+
+}  // namespace tideline

@@ -1,0 +1,190 @@
+#!/usr/bin/python3
+"""An option or a file means the same at every entry point. The judges are Python's onnxruntime and numpy."""
+import http.client
+import json
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import unittest
+import wave
+
+import numpy
+import onnx
+import onnx.parser
+
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent.parent / name) for name in ("cascade", "chaos")]
+
+import reference
+from deployment import own_loopback_address, write_json
+from second_model_test import BINARY, EXAMPLES, Site, outcomes
+
+THEN = {"then": reference.CLASSIFIER, "then_config": EXAMPLES / "cls-label.yaml", "then_classes": "line", "then_score": 0.5}
+THEN_FLAGS = [word for key, value in THEN.items() for word in ("--" + key.replace("_", "-"), str(value))]
+WATCH = ["--dashboard", "off", "--profile-time", "100ms", "--events", "events.jsonl"]
+SERVE_PORT, DEALER_PORT = 27451, 27452
+
+
+class Task(Site):
+    def model(self, name, graph, config=None):
+        onnx.save(onnx.parser.parse_model(f'<ir_version: 8, opset_import: ["": 13]> {name} {graph}'), self.folder / f"{name}.onnx")
+        if config:
+            write_json(self.folder / f"{name}.yaml", config)
+
+    def library(self, settings, model, cluster=""):
+        words = [word for key, value in settings.items() for word in ("--set", f"{key}={value}")]
+        return subprocess.run([BINARY.with_name("matrix_driver"), *words, f"{model}.onnx", f"{model}.yaml", cluster, "auto", "both.png"],
+                              cwd=self.folder, capture_output=True, text=True, timeout=120)
+
+    def serve(self, *arguments):
+        service = self.service("serve", "serving at", "serve", *arguments, "--listen", f"{own_loopback_address()}:{SERVE_PORT}")
+        service.start()
+        return service
+
+    def request(self, path, body=None):
+        client = http.client.HTTPConnection(own_loopback_address(), SERVE_PORT, 60)
+        self.addCleanup(client.close)
+        client.request("POST" if body else "GET", f"/v2/models/{path}", body)
+        response = client.getresponse()
+        return response.status, json.loads(response.read() or "{}")
+
+
+class SecondModel(Task):
+    def assert_read(self, event):
+        self.assertEqual(outcomes(event), ["upright", "upside down", None, None])
+        self.assert_classified(self.both, event["answer"]["boxes"][:2])
+
+    def test_run_without_a_cluster(self):
+        self.tideline("run", "fixed.onnx", "--input", "both.png", "-n", 1, "--verify", "--events", "events.jsonl", *THEN_FLAGS)
+        self.assert_read(*self.events())
+
+    def test_serve_with_one_file(self):
+        self.serve("fixed.onnx", *THEN_FLAGS)
+        self.assert_read({"answer": self.request("fixed/infer", (self.folder / "both.png").read_bytes())[1]["result"]})
+
+    def test_the_library_returns_labels_and_publishes_events(self):
+        done = self.library(THEN | {"events": "events.jsonl"}, "fixed")
+        self.assertEqual(json.loads(done.stdout)["labels"], ["line: upright", "line: upside down", "word", "line"])
+        self.assertEqual(done.stderr, "log: events to events.jsonl: 1 delivered\n")
+        self.assert_read(*self.events())
+
+    def test_watch_ends_with_its_video(self):
+        subprocess.run("ffmpeg -v error -loop 1 -i both.png -t 4 -r 2 -pix_fmt yuv420p page.mp4".split(), cwd=self.folder, check=True)
+        self.tideline("watch", "fixed.onnx", "page.mp4", "--rate", "2/s", "--camera-timeout", 30, *WATCH, *THEN_FLAGS)
+        self.assertIn(["upright", "upside down", None, None], [outcomes(event) for event in self.events()])
+
+
+class Routes(Task):
+    def test_serve_takes_cuts_tiles_and_private_inference(self):
+        self.model("edge", """(float[1, 1, 8, 8] x) => (float[1, 1, 7, 7] y) <float[1, 1, 2, 2] w = {1.0, 0.0, 0.0, -1.0}> {
+            c = Conv(x, w)  y = Relu(c) }""")
+        dealer = f"{own_loopback_address()}:{DEALER_PORT}"
+        site = json.loads((self.folder / "site.yaml").read_text())
+        site["nodes"].append({"name": "dealer", "tier": "cloud", "address": dealer})
+        site["links"] += [site["links"][0] | {"from": node, "to": "dealer"} for node in ("gateway", "server")]
+        write_json(self.folder / "three.yaml", site)
+        self.service("dealer", "listening", "node", "--name", "dealer", "--listen", dealer, "--store", "dealer", "--dealer").start()
+        self.gateway.start()
+        self.server.start()
+        x = numpy.random.default_rng(1).random((8, 8), numpy.float32)
+        body = json.dumps({"inputs": [{"name": "x", "datatype": "FP32", "shape": [1, 1, 8, 8], "data": x.ravel().tolist()}]})
+        for options, tolerance in ((["three.yaml", "--private"], 0.01),
+                                   (["site.yaml", "--tiles", "2x2", "--measure-here", "--profile-time", "0.1"], 1e-6),
+                                   (["site.yaml", "--cuts", "0"], 1e-6)):
+            service = self.serve("edge.onnx", "--cluster", *options)
+            self.assertEqual(self.request("edge/ready")[0], 200, self.lines)
+            found = self.request("edge/infer", body)[1]["outputs"][0]["data"]
+            numpy.testing.assert_allclose(found, numpy.maximum(x[:-1, :-1] - x[1:, 1:], 0).ravel(), atol=tolerance)
+            if "--cuts" in options:
+                self.server.stop(signal.SIGKILL)
+                self.assertNotEqual(self.request("edge/ready")[0], 200)
+            service.stop(signal.SIGTERM)
+
+    def test_a_conflict_is_spelled_as_it_was_written(self):
+        reason = "cannot be used with {}: tiles send parts of the frame"
+        for command in ("run", "serve", "detector"):
+            done = self.tideline(command, "fixed.onnx", "--cluster", "site.yaml", "--tiles", "2x2", "--keep-on-source", 1, exit_code=3)
+            self.assertIn("--tiles " + reason.format("--keep-on-source"), done.stderr)
+        keys = {"tiles": "2x2", "keep_on_source": 1}
+        self.assertIn("`tiles` " + reason.format("`keep_on_source`"), self.library(keys, "fixed", "site.yaml").stderr)
+        write_json(self.folder / "fleet.yaml", {"version": 1, "cluster": "site.yaml", "models": [{"name": "m", "file": "fixed.onnx"}],
+                                                "tasks": [{"name": "a", "model": "m", "source": "gateway", "rate": 1, "deadline": 1} | keys]})
+        self.assertIn("`tiles` " + reason.format("`keep_on_source`"), self.tideline("config", "validate", "fleet.yaml", exit_code=3).stderr)
+
+
+class Sources(Task):
+    def levels(self):
+        levels = [event["answer"]["values"]["level"] for event in self.events()]
+        (self.folder / "events.jsonl").unlink()
+        return levels
+
+    def test_readings_need_neither_a_cluster_nor_a_named_config(self):
+        self.model("pump", "(float[1, 2, 1] x) => (float[1, 1] y) { y = ReduceMean<axes = [1], keepdims = 0>(x) }",
+                   {"input": {"window": {"length": 2, "hop": 1}, "fields": ["v"]}, "values": [{"name": "level"}]})
+        (self.folder / "pump.csv").write_text("v\n1\n3\n7\n9\n")
+        self.tideline("run", "pump.onnx", "--input", "pump.csv", "--events", "events.jsonl", "--report", "pump.html")
+        self.assertEqual(self.levels(), [2, 5, 8])
+        self.assertIn("local computes", (self.folder / "pump.html").read_text())
+        self.tideline("watch", "pump.onnx", "pump.csv", *WATCH)
+        self.assertEqual(self.levels(), [2, 5, 8])
+
+    def test_sound_likewise(self):
+        self.model("hum", "(float[1, 4000] x) => (float[1, 1] y) { y = ReduceMean<axes = [1]>(x) }",
+                   {"input": {"type": "sound", "rate": 8000, "window": {"length": 4000, "hop": 4000}}, "values": [{"name": "level"}]})
+        with wave.open(str(self.folder / "hum.wav"), "wb") as file:
+            file.setparams((1, 2, 8000, 0, "NONE", ""))
+            file.writeframes(numpy.repeat([4096, 8192, 16384], 4000).astype("<i2").tobytes())
+        for command in (["run", "hum.onnx", "--input", "hum.wav", "--events", "events.jsonl"], ["watch", "hum.onnx", "hum.wav", *WATCH]):
+            self.tideline(*command)
+            self.assertEqual(self.levels(), [0.125, 0.25, 0.5])
+
+
+class Files(Task):
+    def validate(self, tasks, exit_code):
+        write_json(self.folder / "one.yaml", {"version": 2, "nodes": [{"name": "gateway", "tier": "edge", "address": "127.0.0.1:1"}]})
+        write_json(self.folder / "fleet.yaml", {"version": 1, "cluster": "one.yaml", "tasks": tasks,
+                                                "models": [{"name": "m", "file": "fixed.onnx", "input": "both.png"}]})
+        return self.tideline("config", "validate", "fleet.yaml", exit_code=exit_code).stderr
+
+    def test_a_fleet_reports_all_errors(self):
+        errors = self.validate([{"name": "a", "model": "m"}, {"name": "b", "model": "m", "rate": 5, "deadline": 200, "prio": 1}], 3)
+        self.assertRegex(errors, r"tasks\[0\].rate.*\n.*tasks\[0\].deadline.*\n.*write 200ms or 200s\n.*unknown key 'prio'")
+
+    def test_a_fleet_finds_the_config_and_checks_its_classes(self):
+        task = {"name": "a", "model": "m", "rate": 5, "deadline": 0.5}
+        self.validate([task | {"events": [{"file": "e.jsonl", "classes": ["word", 7]}]}], 0)
+        self.assertRegex(self.validate([task | {"events": [{"file": "e.jsonl", "classes": ["words"]}]}], 3), "'words'.*did you mean 'word'")
+
+    def test_a_broken_config_is_reported_and_a_foreign_file_is_not_used(self):
+        self.tideline("zoo", "lenet5", "-o", "digits.onnx")
+        (self.folder / "digits.yaml").write_text("input: {sise: [32, 32]}\n")
+        self.assertIn("digits.yaml:1:", self.tideline("inspect", "digits.onnx", "--input", "both.png", exit_code=3).stderr)
+        (self.folder / "digits.yaml").write_text("nc: 80\nbackbone: []\n")
+        self.assertIn("no model.yaml given", self.tideline("inspect", "digits.onnx", "--input", "both.png").stderr)
+
+    def test_a_compressed_model_in_another_folder_takes_images(self):
+        self.tideline("zoo", "lenet5", "-o", "digits.onnx")
+        self.tideline("init", "digits.onnx")
+        (self.folder / "names.txt").write_text("".join(f"digit {n}\n" for n in range(10)))
+        config = (self.folder / "digits.yaml").read_text().replace("\noutput:", "\n# names.txt\noutput:\n  labels: 'names.txt'")
+        (self.folder / "digits.yaml").write_text(config)
+        for name in ("photos", "out"):
+            (self.folder / name).mkdir()
+        for n in range(16):
+            self.both.rotate(10 * n).save(self.folder / f"photos/{n}.jpg")
+        compress = ["compress", "digits.onnx", "--method", "int8", "--input", "photos", "--out", "out/small.onnx"]
+        self.tideline(*compress)
+        self.tideline("run", "out/small.onnx", "--input", "both.png", "-n", 1, "--events", "events.jsonl")
+        self.assertRegex(self.events()[0]["answer"]["classes"][0]["label"], r"digit \d")
+        shutil.copy(self.folder / "fixed.yaml", self.folder / "out/small.yaml")
+        self.assertIn("exists with other settings", self.tideline(*compress).stderr)
+        self.assertEqual((self.folder / "out/small.yaml").read_text(), (self.folder / "fixed.yaml").read_text())
+
+    def test_a_file_name_that_suggests_another_sink_gets_a_warning(self):
+        done = self.tideline("run", "fixed.onnx", "--input", "both.png", "-n", 1, "--events", "127.0.0.1:1883", "--events", "r.csv")
+        self.assertRegex(done.stderr, "write mqtt://127.0.0.1:1883\n.*'r.csv' gets one JSON event per line")
+
+
+if __name__ == "__main__":
+    unittest.main()
