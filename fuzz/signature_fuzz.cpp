@@ -1,5 +1,5 @@
 // A line of JSON as a model signature, and the bytes after it as that model's outputs. What is accepted reads back equal, and
-// every result of it can be written as an event. Also all bytes as a stored frame with its position.
+// every result of it can be written as an event.
 #include <algorithm>
 #include <cstdint>
 #include <cstdlib>
@@ -7,14 +7,11 @@
 #include <string_view>
 
 #include "runtime/events/make_event.h"
-#include "runtime/events/position_comment.h"
 
 using namespace tideline;
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
-  std::string frame(text);
-  if (const auto position_ms = take_position(frame); position_ms && frame.size() >= size) std::abort();
   const std::size_t line = std::min(text.find('\n'), text.size());
   const auto signature = parse_signature(text.substr(0, line));
   if (!signature) return 0;

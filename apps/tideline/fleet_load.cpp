@@ -36,7 +36,7 @@ Result<std::vector<FoundConfig>> infer_configs(const Context& context, fleet::Fl
     const std::string photo = first_image(model.input);
     const bool has_cameras = std::ranges::any_of(fleet.tasks, [&](const fleet::FleetTask& task) {
       return task.model == m && task.frames.kind != fleet::FrameOrigin::Kind::kModel &&
-             task.frames.kind != fleet::FrameOrigin::Kind::kReadings;
+             !task.frames.has_readings();
     });
     // A model with an array as its sample takes arrays, which need no model.yaml.
     if (photo.empty() && (!has_cameras || (!model.input.empty() && is_array_file(model.input)))) continue;

@@ -12,14 +12,15 @@ namespace tideline::fleet {
 CameraGates::CameraGates(const LoadedModel& loaded, std::vector<std::size_t> positions)
     : exits_(gated_exits(loaded)), positions_(std::move(positions)), tally_(loaded, exits_, positions_) {}
 
-Result<std::unique_ptr<CameraGates>> CameraGates::make(const LoadedModel& loaded) {
+Result<std::unique_ptr<CameraGates>> CameraGates::make(const LoadedModel& loaded, bool takes_crops) {
   std::vector<std::size_t> positions;
   for (const std::size_t position : source_gate_positions(loaded))
-    if (!std::holds_alternative<ModelGate>(loaded.gates[position])) positions.push_back(position);
+    if (const GateSection& gate = loaded.gates[position]; !std::holds_alternative<ModelGate>(gate) && !(takes_crops && std::holds_alternative<MotionGate>(gate))) positions.push_back(position);
   std::unique_ptr<CameraGates> gates(new CameraGates(loaded, std::move(positions)));
   TIDELINE_TRY(gates->caches_, gated_caches(loaded));
   for (const std::size_t position : gates->positions_) {
     const GateSection& gate = loaded.gates[position];
+    if (std::holds_alternative<SilenceGate>(gate)) continue;  // it is in the task's program
     wire::PictureGate& told = gates->of_pictures_.emplace_back();
     if (const auto* motion = std::get_if<MotionGate>(&gate)) {
       told = {.least = motion->least, .cells = motion->cells, .threshold = motion->threshold, .max_age_ms = motion->max_age_ms};

@@ -31,7 +31,7 @@ class CameraGates {
   };
 
   // `loaded` must outlive it. kInvalidArgument for a cache at a cut that there is not.
-  static Result<std::unique_ptr<CameraGates>> make(const LoadedModel& loaded);
+  static Result<std::unique_ptr<CameraGates>> make(const LoadedModel& loaded, bool takes_crops = false);
 
   const std::vector<GatedExit>& exits() const { return exits_; }
   std::vector<GatedCache> caches(Use use) const;

@@ -265,7 +265,7 @@ Status Coordinator::feed(Task& task) {
   if (task.task.devices.empty() && model.group != nullptr) return lacks_devices(setup_.fleet, task.task);
   const ModelInputs& inputs = model.inputs;
   TIDELINE_CHECK_OK(check_kept_inputs(setup_.fleet, task.task, *inputs.loaded));
-  if (task.task.frames.kind != FrameOrigin::Kind::kCamera) {
+  if (!task.task.frames.is_on_node()) {
     TIDELINE_TRY(task.feed, feeds_.feed_of(task.task, inputs));
     return {};
   }
@@ -299,7 +299,8 @@ Status Coordinator::feed(Task& task) {
                                                 .fallback = fallback,
                                                 .streams = *streams_,
                                                 .sink = sink_of(task, cluster),
-                                                .in_flight_max = in_flight_max_of(setup_.fleet, setup_.profiles)}));
+                                                .in_flight_max = in_flight_max_of(setup_.fleet, setup_.profiles),
+.owner = owner_}));
   return {};
 }
 

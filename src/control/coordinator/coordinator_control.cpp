@@ -9,6 +9,7 @@
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "planning/fleet/second_task.h"
+#include "control/coordinator/node_cameras.h"
 #include "planning/fleet/variant_admission.h"
 
 namespace tideline::fleet {
@@ -116,11 +117,10 @@ Status Coordinator::begin_submission(Asked& asked) {
   for (const FleetTask& task : tasks) TIDELINE_CHECK_OK(check_kept_inputs(all, task, *models_[task.model]->inputs.loaded));
   for (const FleetTask& task : tasks) TIDELINE_CHECK_OK(watch(task));
   // Whether its frames can be had at all.
-  if (tasks.front().frames.kind != FrameOrigin::Kind::kCamera) {
-    TIDELINE_TRY([[maybe_unused]] const auto feed, feeds_.feed_of(tasks.front(), models_[tasks.front().model]->inputs));
-  }
-  if (tasks.front().then) {
-    TIDELINE_TRY([[maybe_unused]] const auto feed, feeds_.feed_of(tasks[1], models_[tasks[1].model]->inputs));
+  for (const FleetTask& task : std::span(tasks).first(tasks.front().then ? 2 : 1)) {
+    const ModelInputs& inputs = models_[task.model]->inputs;
+    if (!task.frames.is_on_node()) TIDELINE_CHECK_OK(feeds_.feed_of(task, inputs));
+    if (task.frames.is_on_node() && tasks.front().then) TIDELINE_CHECK_OK(NodeCameras::check(task, *inputs.loaded));
   }
   asked.tasks = std::move(tasks);
   asked.settled_by = setup_.clock->now() + kSettleTime;

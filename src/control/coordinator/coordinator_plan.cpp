@@ -28,6 +28,8 @@ bool needs_more_servers(const Fleet& site, const FleetProfiles& profiles, FleetT
 bool can_lower_rate(const FleetTask& task, const Fleet& fleet) {
   if (task.frames.kind == FrameOrigin::Kind::kReadings && task.drop == "none") return false;
   if (reads_whole_video(task)) return false;
+  // A node sends every window.
+  if (task.frames.is_on_node() && (task.frames.has_readings() || task.window_hz > 0)) return false;
   return !task.frames.is_submitted() && !fleet.models[task.model].is_live && task.devices.empty() &&
          task.frames.video_bytes_per_s == 0 && task.frames.key_frame_bytes == 0;
 }

@@ -176,7 +176,7 @@ Result<std::vector<Coordinator::EditedTask>> Coordinator::prepare_tasks(const Ed
     if (!task.devices.empty()) return {};
     if (model.group != nullptr) return lacks_devices(edit.setup.fleet, task);
     TIDELINE_CHECK_OK(check_kept_inputs(edit.setup.fleet, task, *model.inputs.loaded));
-    if (task.frames.kind == FrameOrigin::Kind::kCamera) return NodeCameras::check(task, *model.inputs.loaded);
+    if (task.frames.is_on_node()) return NodeCameras::check(task, *model.inputs.loaded);
     TIDELINE_TRY(edited.feed, feeds_.feed_of(task, model.inputs));
     return {};
   };
@@ -319,7 +319,7 @@ void Coordinator::replace_site(Edit& edit) {
   for (const auto& task : tasks_) {
     warn_if_failed(watch(task->task));
     // After a failure begin() tries again, and reports why.
-    if (!task->removed && !task->cameras && task->task.frames.kind == FrameOrigin::Kind::kCamera) warn_if_failed(feed(*task));
+    if (!task->removed && !task->cameras && task->task.frames.is_on_node()) warn_if_failed(feed(*task));
   }
   begin_streams();
 }

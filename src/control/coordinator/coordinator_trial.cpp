@@ -30,7 +30,7 @@ void Coordinator::begin_trial() {
 }
 
 bool Coordinator::is_held_back(const Task& task) const {
-  return setup_.trial && task.cameras && trial_.phase == TrialPhase::kDeploying;
+  return setup_.trial && task.cameras && !task.task.frames.is_submitted() && trial_.phase == TrialPhase::kDeploying;
 }
 
 void Coordinator::advance_trial() {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "control/coordinator/result_format.h"
 #include "core/base/limits.h"
@@ -20,6 +21,9 @@
 #include "runtime/events/stream_format.h"
 #include "runtime/gating/cache_placement.h"
 #include "runtime/gating/gate_tally.h"
+#include "models/load/signal_input.h"
+#include "planning/fleet/second_task.h"
+#include "runtime/events/task_program.h"
 #include "runtime/pipeline/scaled_input.h"
 
 namespace tideline::fleet {
@@ -32,6 +36,8 @@ std::vector<std::string> unused_settings(const FleetTask& task, const LoadedMode
     if (std::holds_alternative<ModelGate>(gate))
       notes.push_back(
           fmt::format("the gate `{}` is skipped: filter models do not run on cameras that nodes read", printable(name_of(gate))));
+  if (task.frames.is_cropped_on_node && features_of(loaded).has(Feature::kMotionGate))
+    notes.emplace_back("the gate `filter motion` is skipped: crops have no previous frame");
   const bool has_video = task.frames.video_bytes_per_s > 0 || task.frames.key_frame_bytes > 0;
   if (has_video && (task.has_image_gates || sinks_want_images))
     notes.push_back(fmt::format("`{}` is not used: {} images, so frames are planned and sent as JPEG",
@@ -49,6 +55,30 @@ StreamFormat stream_format_of(const FleetTask& task, const ModelSignature& signa
   format.zones = task.zones.items();
   for (const answers::NodeSink& sink : task.node_sinks) format.filters.push_back(sink.filter);
   return format;
+}
+
+TaskProgram task_program_of(const NodeCameras::Setup& setup, const ModelSignature& signature) {
+  const FleetTask& task = setup.task;
+  TaskProgram program{.signal = setup.loaded.chain.signal, .drop = task.drop, .signature = signature};
+  for (const StateLink& link : state_links(setup.loaded.chain)) program.state.push_back(static_cast<std::uint32_t>(link.input));
+  for (const GateSection& gate : setup.loaded.gates)
+    if (const auto* silence = std::get_if<SilenceGate>(&gate)) program.silence = *silence;
+  if (task.frames.is_cropped_on_node) program.crops_key = setup.owner + " " + task.name;
+  if (task.then) {
+    program.crops_key = setup.owner + " " + second_task_name(task.name);
+    program.then = task.then->crops;
+    program.then_deadline = task.then->deadline;
+  }
+  return program;
+}
+
+void add_readings(series::ReadingCounts& sum, const series::ReadingCounts& more) {
+  using Counts = series::ReadingCounts;
+  for (const auto count : {&Counts::read, &Counts::waiting, &Counts::repeated, &Counts::gaps, &Counts::sensors})
+    sum.*count += more.*count;
+  std::ranges::transform(sum.outcomes, more.outcomes, sum.outcomes.begin(), std::plus());
+  if (sum.last_problem.empty()) sum.last_problem = more.last_problem;
+  if (sum.warning.empty()) sum.warning = more.warning;
 }
 
 }  // namespace
@@ -79,15 +109,15 @@ class NodeCameras::Source final : public SiteStreams::Listener {
       last_frame_ms_ = answer.taken_ms;
     }
     if (answer.failed > 0) return {};
-    Result<RunAnswer> stored = read_stored_result(answer, payload, *format_);
+    Result<StoredResult> stored = read_stored_result(answer, payload, *format_);
     if (!stored) {
       sink_.failed(stored.error());
       return stored.error();
     }
-    InferResponse made(std::move(*stored));
+    InferResponse& made = stored->response;
     if (gates_) gates_->add(answer, made);
     if (inputs_.publisher)
-      inputs_.publisher->publish(events_, request_of_result(answer, payload), made, made.latency, event_id_of(run, answer));
+      inputs_.publisher->publish(events_, stored->request, made, made.latency, event_id_of(run, answer));
     sink_.answered(made.latency, made, true);
     return {};
   }
@@ -104,6 +134,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
     counts_.read = news->pictures;
     counts_.bad = news->damaged;
     counts_.load = news->load;
+    read_source_counts(news->counts, counts_);
     counts_.ended = news->has_ended;
     is_on_fallback_ = news->is_on_fallback;
     lacks_fallback_ = news->lacks_fallback;
@@ -158,9 +189,10 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   bool lacks_fallback_ = false;
 };
 
-NodeCameras::NodeCameras(Setup setup) : setup_(std::move(setup)), picture_(*picture_tensor(setup_.loaded.chain)) {
+NodeCameras::NodeCameras(Setup setup) : setup_(std::move(setup)), picture_(input_template(setup_.loaded).position) {
   ResultFormat format = result_format_of(setup_.loaded);
-  format.with_pictures = std::any_of(setup_.task.answers.begin(), setup_.task.answers.end(),
+  format.is_of_crops = setup_.task.frames.is_cropped_on_node;
+  format.with_pictures = format.input && std::any_of(setup_.task.answers.begin(), setup_.task.answers.end(),
                                      [](const answers::AnswerSink& sink) { return sink.wants_pictures(); });
   notes_ = unused_settings(setup_.task, setup_.loaded, format.with_pictures);
   if (setup_.cluster.result_to != ResultTo::kSource.place)
@@ -173,6 +205,11 @@ Status NodeCameras::check(const FleetTask& task, const LoadedModel& loaded) {
   const auto wrong = [&](std::string_view why) {
     return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] task '{}' reads camera frames, but {}", task.name, why)};
   };
+  Status fits;
+  if (task.then) fits = cascade::check_first_model(loaded, task.then->crops);
+  if (task.frames.is_cropped_on_node) fits = cascade::check_second_model(loaded);
+  if (!fits) return with_context(fits.error(), fmt::format("[fleet] task '{}'", task.name));
+  if (chain.signal) return {};
   if (!picture_tensor(chain)) return wrong("its model does not accept images: give the model a `config` with an input section");
   if (chain.input->batch > 1) return wrong(fmt::format("its model takes {} at a time: set batch: 1", chain.input->batch));
   return {};
@@ -185,7 +222,7 @@ Result<std::shared_ptr<NodeCameras>> NodeCameras::make(Setup setup) {
     const LoadedModel& loaded = cameras->setup_.loaded;
     std::unique_ptr<CameraGates> gates;
     if (!loaded.gates.empty()) {
-      TIDELINE_TRY(gates, CameraGates::make(loaded));
+      TIDELINE_TRY(gates, CameraGates::make(loaded, cameras->format_->is_of_crops));
     }
     auto source = std::make_shared<Source>(*cameras, i, std::move(gates));
     TIDELINE_TRY(source->id, cameras->setup_.streams.listen({.task = cameras->setup_.task.name,
@@ -270,6 +307,14 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   const auto exits = with_gates ? gates->exits() : std::vector<GatedExit>();
   const auto caches = with_gates ? for_member(gates->caches(use), own.id.bytes) : std::vector<GatedCache>();
   ClusterClient client(setup_.transport, seen);
+  TIDELINE_TRY(const auto peer, client.peer(own.node(), {deadline_in(limits::kForwardTimeout), cancel}));
+  TaskProgram program = task_program_of(setup_, *format_);
+  program.takes_pixels = program.takes_crops() && takes_pixels_at_source(setup_.loaded, plan, seen);
+  const std::string program_bytes = write_task_program(program);
+  if (!program_bytes.empty() && !peer->knows(wire::kCapTaskPrograms))
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("[fleet] node '{}' is too old to host this task ({}): update it, or give the source's address under `frames`",
+                             seen.nodes[own.node()].name, fmt::join(program.needs(), ", "))};
   const auto push = [&](const Plan& wanted, const NodeShares& reserved) -> Result<PlanParts> {
     TIDELINE_TRY(const LoadedModel* runs, variant_of(setup_.loaded, wanted.variant));
     TIDELINE_CHECK_OK(SourcePolicy{.kept_blocks = task.keep_on_source}.check_plan(wanted, seen, runs->chain));
@@ -282,7 +327,7 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   wire::StartStream stream{.id = own.id, .task = task.name, .camera = task.frames.text};
   stream.interval_us = static_cast<std::uint64_t>(std::max(1.0, 1e6 / rate_hz));
   stream.patience_us = static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(patience).count());
-  stream.in_flight = pace_of(task, source, {.in_flight_max = setup_.in_flight_max}).in_flight;
+  stream.in_flight = format_->is_of_crops ? setup_.in_flight_max : pace_of(task, source, {.in_flight_max = setup_.in_flight_max}).in_flight;
   stream.wants_pictures = format_->with_pictures;
   stream.picture = static_cast<std::uint16_t>(picture_);
   std::vector<std::span<const std::byte>> inputs;
@@ -293,6 +338,8 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
     stream.tensors.push_back(std::move(tensor));
     inputs.push_back(value.data.span());
   }
+  stream.program_bytes = static_cast<std::uint32_t>(program_bytes.size());
+  if (!program_bytes.empty()) inputs.push_back(std::as_bytes(std::span(program_bytes)));
   for (const answers::NodeSink& sink : task.node_sinks)
     stream.sinks.push_back(
         {.name = sink.name, .classes = sink.filter.classes, .score = sink.filter.score, .changes = sink.filter.changes});
@@ -304,7 +351,6 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   if (!format.empty()) inputs.push_back(std::as_bytes(std::span(format)));
   if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(plan, seen, use));
   if (use == CameraGates::Use::kAll || use == CameraGates::Use::kPrivate) stream.gates = gates->of_pictures();
-  TIDELINE_TRY(const auto peer, client.peer(own.node(), {deadline_in(limits::kForwardTimeout), cancel}));
   if (node_tracks && !peer->knows(wire::kCapStreamVisits))
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[fleet] node '{}' is too old for `zones` and `visits` with a `node_sink`: update it",
@@ -384,6 +430,9 @@ FrameCounts NodeCameras::counts() const {
     const FrameCounts counts = source->counts();
     sum.read += counts.read;
     sum.bad += counts.bad;
+    sum.dropped += counts.dropped;
+    if (counts.readings) add_readings(sum.readings ? *sum.readings : sum.readings.emplace(), *counts.readings);
+    if (!sum.is_away && setup_.loaded.chain.signal && !counts.why.empty()) sum.why = counts.why;
     // All sources are planned like the heaviest.
     const auto pixels = [](const camera::FrameFormat& format) { return std::uint64_t{format.width} * format.height; };
     if (pixels(counts.load.format) > pixels(sum.load.format)) sum.load.format = counts.load.format;

@@ -43,8 +43,8 @@ class RetiredResults final : public SiteStreams::Listener {
     const bool is_group = !format_.devices.empty();
     if (!is_group) count_unanswered(answer, sink_);
     if (answer.failed > 0) return {};
-    TIDELINE_TRY(RunAnswer stored, read_stored_result(answer, payload, format_));
-    InferResponse result(std::move(stored));
+    TIDELINE_TRY(StoredResult stored, read_stored_result(answer, payload, format_));
+    InferResponse& result = stored.response;
     if (is_group) {
       TIDELINE_TRY(result.outputs, group_outputs(format_, result));
       std::erase_if(result.stages, [](const StageReport& stage) { return stage.compute.count() <= 0; });
@@ -53,7 +53,7 @@ class RetiredResults final : public SiteStreams::Listener {
           result.missing.push_back({one.node, one.message});
     }
     if (publisher_)
-      publisher_->publish(events_, request_of_result(answer, payload), result, result.latency, event_id_of(run, answer));
+      publisher_->publish(events_, stored.request, result, result.latency, event_id_of(run, answer));
     sink_.answered(result.latency, result, true);
     return {};
   }

@@ -84,7 +84,7 @@ Result<camera::CameraLoad> parse_camera_load(std::string_view json, std::string_
 
 bool has_camera_load(const FleetTask& task) {
   return task.devices.empty() && task.frames.kind != FrameOrigin::Kind::kModel && !task.frames.is_submitted() &&
-         task.frames.kind != FrameOrigin::Kind::kReadings;
+         !task.frames.has_readings();
 }
 
 CameraLoads CameraLoads::read(const std::string& folder, const Fleet& fleet) {

@@ -10,7 +10,7 @@ namespace {
 // A sink waits three periods for an event, and must not give up on readings before their `timeout`.
 std::int64_t longest_period_ms(const FleetTask& task, const FleetSource& source) {
   const auto period_ms = static_cast<std::int64_t>(1e3 / (task.rate_hz * source.share));
-  if (task.frames.kind != FrameOrigin::Kind::kReadings) return period_ms;
+  if (!task.frames.has_readings()) return period_ms;
   return std::max<std::int64_t>(period_ms, task.frames.readings.timeout.count() / 3);
 }
 

@@ -101,10 +101,10 @@ Result<PostedFeeds::Place*> PostedFeeds::listen(const FleetTask& task, std::stri
 
 Result<std::shared_ptr<FrameFeed>> PostedFeeds::readings_of(const FleetTask& task, const LoadedModel& loaded,
                                                             const ReadingFeedOptions& options) {
-  TIDELINE_TRY(const series::ReadingSource source, fit_source(task.frames.readings, loaded, options));
+  TIDELINE_TRY(const series::ReadingSource source, fit_source(task.frames.readings, input_template(loaded), options));
   TIDELINE_TRY(Place* const place, listen(task, "the endpoint for readings"));
   const auto feed = std::make_shared<ReadingFeed>(
-      source, loaded, options, fmt::format("nothing is posted to {}/v1/readings/{}", source.target, task.name));
+      source, input_template(loaded), options, fmt::format("nothing is posted to {}/v1/readings/{}", source.target, task.name));
   place->readings->add(task.name, feed);
   return std::shared_ptr<FrameFeed>(feed);
 }

@@ -44,13 +44,6 @@ const TaskFeeds::Demand& TaskFeeds::add_demand(const FleetTask& task) {
   return demand;
 }
 
-std::shared_ptr<CropFeed> TaskFeeds::crop_feed(const std::string& second_task) {
-  std::erase_if(crops_, [](const auto& entry) { return entry.second.expired(); });
-  std::shared_ptr<CropFeed> feed = crops_[second_task].lock();
-  if (!feed) crops_[second_task] = feed = std::make_shared<CropFeed>(second_task);
-  return feed;
-}
-
 std::shared_ptr<CropFeed> TaskFeeds::crops_of(const FleetTask& task) {
   return task.then ? crop_feed(second_task_name(task.name)) : nullptr;
 }
@@ -76,13 +69,13 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
     series::ReadingSource source = task.frames.readings;
     if (source.kind == series::ReadingSource::Kind::kCommand) source.target = command_in_folder(source.target, folder_);
     auto feed = task.frames.listens() ? posted_.readings_of(task, *inputs.loaded, options)
-                                      : readings_.open(source, *inputs.loaded, options);
+                                      : readings_.open(source, input_template(*inputs.loaded), options);
     return feed ? std::move(feed) : with_context(std::move(feed).error(), context());
   }
   if (!is_shared(task.frames)) return Error{ErrorCode::kUnsupported, fmt::format("{}: its camera is read by a node", context())};
   if (task.frames.kind == FrameOrigin::Kind::kAddress && takes_sound(inputs.loaded->chain)) {
     auto feed =
-        sounds_.open(*inputs.loaded, {.address = task.frames.text, .timeout = add_demand(task).timeout, .logs = false}, drop);
+        sounds_.open(input_template(*inputs.loaded), {.address = task.frames.text, .timeout = add_demand(task).timeout, .logs = false}, drop);
     return feed ? std::move(feed) : with_context(std::move(feed).error(), context());
   }
   if (task.frames.kind == FrameOrigin::Kind::kAddress && !picture_tensor(inputs.loaded->chain))

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "control/tasks/crop_feed.h"
+#include "runtime/cascade/crop_feed.h"
 #include "control/tasks/posted_frames.h"
 #include "control/tasks/shared_frames.h"
 #include "control/tasks/task_source.h"
@@ -57,12 +57,12 @@ class TaskFeeds {
     std::string hwaccel = {};  // of the first task that names one
   };
   const Demand& add_demand(const FleetTask& task);
-  std::shared_ptr<CropFeed> crop_feed(const std::string& second_task);
+  std::shared_ptr<CropFeed> crop_feed(const std::string& second_task) { return crops_.open(second_task, second_task); }
 
   const std::string folder_;
   std::map<Key, Demand> demands_;
   std::map<Key, std::weak_ptr<SharedFrames>> open_;
-  std::map<std::string, std::weak_ptr<CropFeed>> crops_;  // by the name of the second task
+  CropFeeds crops_;
   PostedFeeds posted_;
   SoundFeeds sounds_;
   ReadingFeeds readings_;

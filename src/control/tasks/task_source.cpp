@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "control/tasks/crop_feed.h"
 #include "control/tasks/posted_frames.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
@@ -364,7 +363,8 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
   // The pipeline keeps this alive.
   if (cropped != nullptr)
     cropped->route_to(task_.sources[source_].node, {.pipeline = pipeline,
-                                                    .loaded = inputs_.loaded,
+                                                    .inputs = input_template(*inputs_.loaded),
+.signature = std::make_shared<const ModelSignature>(signature_of(*inputs_.loaded)),
                                                     .rate_hz = task_.rate_hz * task_.sources[source_].share,
                                                     .has_plan = [this] { return host_.switching().active().has_value(); },
                                                     .takes_pixels = [this] { return host_.takes_pixels(); },

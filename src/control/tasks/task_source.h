@@ -23,11 +23,10 @@
 #include "planning/fleet/plan_fleet.h"
 #include "runtime/deploy/task_host.h"
 #include "runtime/gating/gated_reference.h"
+#include "runtime/cascade/crop_feed.h"
 #include "runtime/pipeline/pipeline.h"
 
 namespace tideline::fleet {
-
-class CropFeed;
 
 // A late answer is worth counting; the same for all tasks, so that nodes order requests by their deadlines.
 inline constexpr Nanos kGrace = std::chrono::seconds(5);

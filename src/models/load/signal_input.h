@@ -1,6 +1,5 @@
 // Requests of a loaded model that takes a series or sound (`loaded.chain.signal`), or has recurrent state (`loaded.chain.state`).
 //
-//   TIDELINE_TRY(std::vector<Tensor> inputs, window_inputs(loaded, window));
 //   for (const StateLink& link : state_links(loaded.chain)) inputs[link.input].data = std::move(previous[link.output].data);
 #pragma once
 
@@ -16,10 +15,6 @@ namespace tideline {
 
 // The tensor of cut 0 that is a window of readings or a WAV file, if there is one.
 std::optional<std::size_t> signal_tensor(const Chain& chain);
-
-// The tensors of cut 0 for one window (as window_tensor() takes it). The other inputs have their values of `loaded.sample`: the
-// constants, and the initial state. kInvalidArgument when the model has no such input section or the window has another size.
-Result<std::vector<Tensor>> window_inputs(const LoadedModel& loaded, std::span<const float> window);
 
 // Positions of one entry of `state`, whose two tensors have the same type and shape.
 struct StateLink {

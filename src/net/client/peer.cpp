@@ -142,7 +142,7 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
   auto channel = std::make_unique<Channel>(std::move(connection));
   const EndsWith ending(*channel, patience);
   wire::Hello hello;
-  hello.capabilities |= wire::kCapSharedCaches | wire::kCapHealth | wire::kCapStreamVariants;
+  hello.capabilities |= wire::kCapSharedCaches | wire::kCapHealth | wire::kCapStreamVariants | wire::kCapTaskPrograms;
   hello.role = options_.role;
   hello.kind = kind;
   hello.session = options_.session;

@@ -159,14 +159,19 @@ template <class Codec>
 void visit(Codec& codec, Ref<Codec, StartStream> message) {
   visit_stream_settings<Codec>(codec, message);
   const auto has_variant = [&] { return !message.variant.empty() || !message.fallback_variant.empty(); };
-  if (!has_trailer(codec, has_variant() || message.every_frame)) return;
+  const auto has_more = [&] { return message.every_frame || message.program_bytes > 0; };
+  if (!has_trailer(codec, has_variant() || has_more())) return;
   visit_variant<Codec>(codec, message.variant);
   visit_variant<Codec>(codec, message.fallback_variant);
-  if (has_trailer(codec, message.every_frame)) {
+  if (has_trailer(codec, has_more())) {
     codec.flag(message.every_frame);
-    codec.require(message.every_frame, "has an unset flag at its end");
+    if (has_trailer(codec, message.program_bytes > 0)) {
+      codec.number(message.program_bytes);
+      codec.require(message.program_bytes > 0 && message.moment_age_ms == 0, "has an empty program, or one for a group");
+    }
+    codec.require(has_more(), "has an unset flag at its end");
   }
-  codec.require(has_variant() || message.every_frame, "has only empty variants");
+  codec.require(has_variant() || has_more(), "has only empty variants");
   codec.require(message.fallback_variant.empty() || !message.fallback_parts.empty(), "has a fall-back variant without a plan");
 }
 
@@ -275,8 +280,12 @@ bool has_loads(const StreamNews& message) {
   return std::ranges::any_of(message.streams, [](const StreamNews::Stream& stream) { return stream.load.format.width > 0; });
 }
 
-bool has_variants(const StreamNews& message) {
-  return std::ranges::any_of(message.streams, [](const StreamNews::Stream& stream) {
+bool has_counts(const StreamNews& message) {
+  return std::ranges::any_of(message.streams, [](const StreamNews::Stream& stream) { return !stream.counts.empty(); });
+}
+
+bool has_variants_or_counts(const StreamNews& message) {
+  return has_counts(message) || std::ranges::any_of(message.streams, [](const StreamNews::Stream& stream) {
     return std::ranges::any_of(stream.answers, [](const StreamAnswer& answer) { return !answer.variant.empty(); });
   });
 }
@@ -292,15 +301,17 @@ void visit_list_and_refusal(Codec& codec, Ref<Codec, StreamNews> message) {
     codec.number(held.term);
     codec.flag(held.is_holder_newer);
   }
-  if (!has_trailer(codec, has_loads(message) || has_variants(message))) {
+  if (!has_trailer(codec, has_loads(message) || has_variants_or_counts(message))) {
     codec.require(is_refused || !message.listed.empty(), "has an empty list of streams");
     return;
   }
   for (auto& stream : message.streams) visit_load<Codec>(codec, stream.load);
-  if (!has_trailer(codec, has_variants(message))) return codec.require(has_loads(message), "has only empty camera loads");
+  if (!has_trailer(codec, has_variants_or_counts(message))) return codec.require(has_loads(message), "has only empty camera loads");
   for (auto& stream : message.streams)
     for (auto& answer : stream.answers) visit_variant<Codec>(codec, answer.variant);
-  codec.require(has_variants(message), "has only empty variants");
+  if (!has_trailer(codec, has_counts(message))) return codec.require(has_variants_or_counts(message), "has only empty variants");
+  for (auto& stream : message.streams) codec.blob(stream.counts);
+  codec.require(has_counts(message), "has only empty counts");
 }
 
 template <class Codec>
@@ -338,7 +349,7 @@ void visit(Codec& codec, Ref<Codec, StreamNews> message) {
     c.require((flags & 32) == 0 || std::any_of(stream.answers.begin(), stream.answers.end(), says_absent),
               "has the flag for missing nodes but lists none");
   });
-  const bool has_more = !message.listed.empty() || message.refused.has_value() || has_loads(message) || has_variants(message);
+  const bool has_more = !message.listed.empty() || message.refused.has_value() || has_loads(message) || has_variants_or_counts(message);
   if (!has_trailer(codec, has_more || !message.sinks.empty())) return;
   codec.list(message.sinks, limits::kAnswerSinksMax, [](Codec& c, auto& sink) {
     c.name(sink.name);
@@ -354,6 +365,8 @@ void visit(Codec& codec, Ref<Codec, StreamNews> message) {
 }
 
 void cut_for(std::uint64_t capabilities, StreamNews& news) {
+  if ((capabilities & kCapTaskPrograms) == 0)
+ for (StreamNews::Stream& stream : news.streams) stream.counts.clear();
   for (StreamNews::Stream& stream : news.streams)
     for (StreamAnswer& answer : stream.answers) {
       if ((capabilities & kCapAsks) == 0) answer.absent.clear();
@@ -376,7 +389,7 @@ std::uint64_t payload_bytes_of(const StreamAnswer& answer) { return sum_of_bytes
 template <>
 bool fits_payload(const StartStream& message, std::uint64_t payload_bytes) {
   return payload_bytes <= limits::kPingPayloadBytesMax &&
-         payload_bytes == sum_of_bytes(message.tensors) + message.description_bytes + message.format_bytes;
+         payload_bytes == sum_of_bytes(message.tensors) + message.program_bytes + message.description_bytes + message.format_bytes;
 }
 template <>
 bool fits_payload(const EndStream&, std::uint64_t payload_bytes) {

@@ -31,6 +31,8 @@ inline constexpr std::uint64_t kCapStreamVariants = 1U << 29U;
 inline constexpr std::uint64_t kCapStreamVisits = std::uint64_t{1} << 40U;
 // StartStream::every_frame.
 inline constexpr std::uint64_t kCapStreamEveryFrame = std::uint64_t{1} << 47U;
+// StartStream::program_bytes, and StreamNews::Stream::counts. Later features of tasks are named in the program, and need no bit.
+inline constexpr std::uint64_t kCapTaskPrograms = std::uint64_t{1} << 54U;
 
 // A coordinator's claim to lead its fleet. A node accepts it if it is from the present holder, or has a higher term.
 struct FleetClaim {
@@ -121,6 +123,8 @@ struct StartStream {
   // Only to a peer with kCapStreamVariants: the variants that the two plans run. Empty: the full model.
   std::string variant = {};
   std::string fallback_variant = {};
+  // Only to a peer with kCapTaskPrograms: a TaskProgram (runtime/events/task.proto) follows the tensors' bytes.
+  std::uint32_t program_bytes = 0;
   bool operator==(const StartStream&) const = default;
 };
 
@@ -215,6 +219,7 @@ struct StreamNews {
     bool is_on_fallback = false;
     bool lacks_fallback = false;   // it has a fall-back plan, which could not be installed
     camera::CameraLoad load = {};  // if the request wants it; cores travel in millionths
+    std::vector<std::byte> counts = {};  // only to a peer with kCapTaskPrograms: SourceCounts of task.proto
     bool operator==(const Stream&) const = default;
   };
   std::vector<Stream> streams;

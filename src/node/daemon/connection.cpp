@@ -145,7 +145,7 @@ Status NodeConnection::greet() {
   ours.capabilities |= wire::kCapPrivate | (core_.options.is_dealer ? wire::kCapDealer : 0);
   if (core_.options.streams != nullptr)
     ours.capabilities |= wire::kCapStreamCursor | wire::kCapStreamSinks | wire::kCapStreamScale | wire::kCapCameraLoads |
-                         wire::kCapStreamFallback | wire::kCapStreamVisits | wire::kCapStreamEveryFrame;
+                         wire::kCapStreamFallback | wire::kCapStreamVisits | wire::kCapStreamEveryFrame | wire::kCapTaskPrograms;
   ours.capabilities |= wire::kCapResultTypes;
   ours.role = wire::Role::kNode;
   ours.capabilities |= wire::kCapStrings | (core_.options.streams != nullptr ? wire::kCapZoneStays : 0);

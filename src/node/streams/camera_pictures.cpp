@@ -11,7 +11,6 @@
 #include <fmt/format.h>
 
 #include "core/base/guard.h"
-#include "core/base/suggest.h"
 #include "core/endpoints/camera_limits.h"
 
 namespace tideline::streams {
@@ -130,23 +129,14 @@ CameraPictures::CameraPictures(NamedCameras cameras, OpenCamera open) : cameras_
 CameraPictures::~CameraPictures() = default;
 
 Result<std::shared_ptr<CameraPictures::Watch>> CameraPictures::watch(const camera::CameraMoment& moment) {
-  const auto found = cameras_.find(moment.camera);
-  if (found == cameras_.end()) {
-    std::vector<std::string_view> names;
-    for (const auto& [name, settings] : cameras_) names.push_back(name);
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[streams] that node's cameras file (`tideline node --cameras`) has no camera '{}'{}", moment.camera,
-                             instead_of(moment.camera, names))};
-  }
+  TIDELINE_TRY(const NodeSource named, find_source(cameras_, moment.camera, Content::kImages));
   const std::lock_guard lock(mutex_);
   std::shared_ptr<Watch>& watch = watches_[moment.camera];
   if (watch && watch->serves(moment.age_max)) return watch;
   // A camera may take one caller at a time.
   watch.reset();
   const auto age = moment.age_max.count() > 0 ? moment.age_max : std::chrono::milliseconds(limits::kPictureAgeMax);
-  camera::CameraSettings settings = found->second;
-  settings.rate_hz = std::min(1e3 * kPicturesPerAge / static_cast<double>(age.count()), limits::kCameraRateMax);
-  TIDELINE_TRY(auto source, open_(settings));
+  TIDELINE_TRY(auto source, open_(named.settings(1e3 * kPicturesPerAge / static_cast<double>(age.count()))));
   try {
     watch = std::make_shared<Watch>(moment.camera, age, std::move(source));
   } catch (const std::system_error&) {

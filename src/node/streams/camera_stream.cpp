@@ -8,18 +8,18 @@
 
 #include "core/base/guard.h"
 #include "core/base/limits.h"
-#include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "core/codec/video.h"
 #include "core/endpoints/camera_limits.h"
 #include "core/tensor/lists.h"
 #include "net/wire/string_tensors.h"
-#include "node/daemon/streams.h"
 #include "node/streams/moment_source.h"
 #include "runtime/camera/picture_head.h"
 #include "runtime/camera/video_piece.h"
-#include "runtime/events/position_comment.h"
 #include "runtime/gating/source_rules.h"
+#include "node/daemon/authorisation.h"
+#include "runtime/events/result_details.h"
+#include "runtime/events/stored_result.h"
 #include "runtime/pipeline/camera_feed.h"
 
 namespace tideline::streams {
@@ -35,28 +35,9 @@ constexpr std::chrono::milliseconds kRoomDelay{100}, kRoomDelayMax{500};
 // One missing stage is installed again by the client. When that helps nothing, a node lacks the segment itself.
 constexpr int kPlansMissingMax = 3;
 
-Result<std::vector<Tensor>> as_input(std::string_view frame) {
-  Tensor picture{{"picture", DType::kUint8, {static_cast<std::int64_t>(frame.size())}}, {}};
-  picture.data = Buffer::copy_of(std::as_bytes(std::span(frame)));
-  std::vector<Tensor> inputs;
-  inputs.push_back(std::move(picture));
-  return inputs;
-}
+std::string session_owner(const StreamStore::Stream& stream) { return Principal{stream.owner, trust::Role::kCaller}.on_behalf_of(); }
 
-// The frame among the stream's constant inputs.
-SharedInputs with_constants(const StreamStore::Stream& stream, SharedInputs frame) {
-  if (stream.request.tensors.empty()) return frame;
-  std::vector<Tensor> inputs;
-  std::span<const std::byte> rest = std::as_bytes(std::span(stream.inputs));
-  for (const wire::WireTensor& tensor : stream.request.tensors) {
-    Buffer data = Buffer::copy_of(rest.first(tensor.bytes));
-    inputs.push_back({{"input", tensor.dtype, tensor.shape}, std::move(data)});
-    rest = rest.subspan(tensor.bytes);
-  }
-  const std::size_t position = std::min<std::size_t>(stream.request.picture, inputs.size());
-  inputs.insert(inputs.begin() + static_cast<std::ptrdiff_t>(position), std::move(copies_of(*frame).front()));
-  return share_inputs(std::move(inputs));
-}
+double rate_of(const wire::StartStream& request) { return 1e6 / static_cast<double>(request.interval_us); }
 
 // How the pictures leave this node, where another one decodes them.
 Codec codec_of(const wire::StartStream& request) {
@@ -65,8 +46,12 @@ Codec codec_of(const wire::StartStream& request) {
 }
 
 // `publisher` may be null.
-bool needs_images(const wire::StartStream& request, const StreamPublisher* publisher) {
-  return request.wants_pictures || (publisher != nullptr && publisher->wants_images());
+bool sinks_need_images(const EventSource* publisher) {
+  return publisher != nullptr && std::ranges::any_of(publisher->sinks, &answers::AnswerSink::wants_pictures);
+}
+
+bool needs_images(const wire::StartStream& request, const EventSource* publisher, const TaskProgram& task) {
+  return request.wants_pictures || sinks_need_images(publisher) || task.then;
 }
 
 wire::StartStream without_shares(wire::StartStream request) {
@@ -75,10 +60,11 @@ wire::StartStream without_shares(wire::StartStream request) {
   return request;
 }
 
-// The outputs, and the picture behind them.
-Result<KeptAnswer> keep(const RunAnswer& result, const std::string& picture, wire::StreamAnswer answer) {
-  Bytes bytes = picture.size();
-  for (const Tensor& output : result.outputs) bytes += output.data.size();
+// The outputs, then the details and the picture.
+Result<KeptAnswer> keep(const RunAnswer& result, std::span<const Tensor> outputs, const std::string& details, const std::string& picture,
+                        wire::StreamAnswer answer) {
+  Bytes bytes = details.size() + picture.size();
+  for (const Tensor& output : outputs) bytes += output.data.size();
   if (bytes > limits::kPingPayloadBytesMax)
     return Error{ErrorCode::kUnsupported, fmt::format("[streams] a result of {} is too large to store", format_bytes(bytes))};
   answer.ending = result.ending;
@@ -92,14 +78,18 @@ Result<KeptAnswer> keep(const RunAnswer& result, const std::string& picture, wir
                              .bytes = stage.bytes});
   std::string payload;
   payload.reserve(bytes);
-  for (const Tensor& output : result.outputs) {
+  for (const Tensor& output : outputs) {
     const auto index = static_cast<std::uint16_t>(answer.tensors.size());
     TIDELINE_TRY(wire::WireTensor tensor, wire::raw_tensor(index, view(output)));
     answer.tensors.push_back(std::move(tensor));
     payload.append(reinterpret_cast<const char*>(output.data.data()), output.data.size());
   }
+  if (!details.empty()) {
+    const std::vector shape{static_cast<std::int64_t>(details.size())};
+    TIDELINE_TRY(answer.tensors.emplace_back(), wire::wire_tensor(kDetailsTensor, DType::kUint8, shape));
+  }
   answer.picture_bytes = static_cast<std::uint32_t>(picture.size());
-  return KeptAnswer{std::move(answer), payload + picture};
+  return KeptAnswer{std::move(answer), payload + details + picture};
 }
 
 }  // namespace
@@ -108,6 +98,31 @@ Result<std::unique_ptr<camera::FrameReader>> open_camera(const camera::CameraSet
   TIDELINE_TRY(auto opened, camera::Camera::open(settings));
   return std::unique_ptr<camera::FrameReader>(std::move(opened));
 }
+
+// The stream's gates and plans, as they are when a request starts.
+class CameraStream::Routes final : public Executor {
+ public:
+  explicit Routes(CameraStream& stream) : stream_(stream) {}
+
+  // The next request takes this plan instead. Only where requests start on the calling thread.
+  void pin(std::shared_ptr<Executor> plan) { pinned_ = std::move(plan); }
+
+  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
+    InferRequest timed = request;
+    std::unique_lock lock(stream_.mutex_);
+    timed.timeout = std::chrono::microseconds(stream_.now_->request.patience_us);
+    // A replaced client must end with its last request: the next plan may need its shares.
+    const std::shared_ptr<Executor> plan = pinned_ ? std::move(pinned_) : stream_.plans_.executor();
+    const std::shared_ptr<SourceGates> gates = stream_.gates_;
+    lock.unlock();
+    if (!plan) return Error{ErrorCode::kOverloaded, "[streams] the task is being moved"};
+    return gates ? gates->start(plan, timed) : plan->start(timed);
+  }
+
+ private:
+  CameraStream& stream_;
+  std::shared_ptr<Executor> pinned_;
+};
 
 // What the pipeline sees of a stream whose camera and plan change. A frame is started under the plan that it was taken for.
 class CameraStream::Current final : public Source, public Executor {
@@ -121,19 +136,17 @@ class CameraStream::Current final : public Source, public Executor {
     Poll polled = source_->poll(stop);
     // A later request may name another camera.
     if (!polled.again) polled.again = Clock::now() + kLook;
-    if (polled.frame && polled.frame->inputs)
-      complete(*polled.frame);
-    else
+    if (!polled.frame || !polled.frame->inputs)
       executor_.reset();
+    else if (camera_)
+      complete(*polled.frame);
     return polled;
   }
 
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
-    InferRequest timed = request;
-    timed.timeout = std::chrono::microseconds(now_->request.patience_us);
-    // A replaced client must end with its last request: the next plan may need its shares.
-    const std::shared_ptr<Executor> executor = std::move(executor_);
-    return gates_ ? gates_->start(executor, timed) : executor->start(timed);
+    // A request with state waits for its turn, and takes the plan of that moment.
+    if (auto plan = std::move(executor_); hosted_->program.task.state.empty()) routes_->pin(std::move(plan));
+    return start_keeping(front_, request);
   }
 
   std::uint32_t max_in_flight() const override {
@@ -143,26 +156,36 @@ class CameraStream::Current final : public Source, public Executor {
 
  private:
   void follow() {
+    // Its end may wait for a reader, so it comes after the lock.
+    const auto was_hosted = hosted_;
     std::unique_lock lock(stream_.mutex_);
     now_ = stream_.now_;
-    gates_ = stream_.gates_;
-    const bool wanted_images = std::exchange(wants_images_, needs_images(now_->request, stream_.publisher_.get()));
+    hosted_ = stream_.hosted_;
+    const StreamProgram& program = hosted_->program;
+    if (program.task.takes_crops()) return;
+    const bool wanted_images = std::exchange(wants_images_, needs_images(now_->request, stream_.publisher_.get(), program.task));
     executor_ = stream_.plans_.executor();
     const std::uint64_t interval_us = std::exchange(interval_us_, now_->request.interval_us);
-    if (camera_ == stream_.camera_ && wanted_images == wants_images_ && interval_us == interval_us_) return;
+    if (hosted_ == was_hosted && camera_ == stream_.camera_ && wanted_images == wants_images_ && interval_us == interval_us_) return;
     const auto previous = std::exchange(camera_, stream_.camera_);
     lock.unlock();
     if (camera_ != previous) first_ms_.reset();
-    source_ = std::make_unique<LiveSource>(
-        std::make_shared<CameraFeed>(camera_, as_input, camera::kDefaultTimeout,
-                                     [this] { return camera::demand_for(now_->request.frame_scale, wants_images_); }),
-        SourceOptions{.rate_per_s = 1e6 / static_cast<double>(now_->request.interval_us)}, Clock::now(),
+    const double rate_hz = rate_of(now_->request);
+    if (hosted_ != was_hosted || program.task.state.empty()) {
+      routes_ = std::make_shared<Routes>(stream_);
+      front_ = program.open_stream(routes_, stream_.pool_, hosted_->crops, Millis(1e3 / rate_hz));
+    }
+    std::shared_ptr<FrameFeed> feed = hosted_->windows;
+    if (camera_)
+      feed = std::make_shared<CameraFeed>(camera_, [inputs = program.inputs](std::string_view image) { return inputs.with_image(image); },
+          camera::kDefaultTimeout, [this] { return camera::demand_for(now_->request.frame_scale, wants_images_); }, program.inputs.position);
+    source_ = std::make_unique<LiveSource>(feed, SourceOptions{.rate_per_s = feed->is_paced() ? rate_hz : 0}, Clock::now(),
         [this] { return now_->request.takes_pixels; });
   }
 
   // Adds what the plan and the store need.
   void complete(SourceFrame& frame) {
-    const Buffer& data = (*frame.inputs)->front().data;
+    const Buffer& data = (**frame.inputs)[hosted_->program.inputs.position].data;
     const std::string_view bytes(reinterpret_cast<const char*>(data.data()), data.size());
     const auto video = camera::parse_video_piece(bytes);
     FrameInfo& info = frame.info;
@@ -182,7 +205,6 @@ class CameraStream::Current final : public Source, public Executor {
       const std::lock_guard lock(stream_.mutex_);
       stream_.key_frame_ = info.number;
     }
-    frame.inputs = with_constants(*now_, std::move(*frame.inputs));
   }
 
   CameraStream& stream_;
@@ -192,7 +214,9 @@ class CameraStream::Current final : public Source, public Executor {
   bool wants_images_ = false;
   std::uint64_t interval_us_ = 0;
   std::unique_ptr<LiveSource> source_;
-  std::shared_ptr<SourceGates> gates_;
+  std::shared_ptr<const Hosted> hosted_;
+  std::shared_ptr<Routes> routes_;
+  std::shared_ptr<Executor> front_;
   std::shared_ptr<Executor> executor_;  // between poll() and start()
   std::uint64_t requests_ = 0;
 };
@@ -205,7 +229,7 @@ void CameraStream::stop(Nanos patience) {
   std::shared_ptr<Pipeline> pipeline;
   {
     const std::lock_guard lock(mutex_);
-    pipeline = pipeline_;
+    pipeline = crop_pipeline_ ? crop_pipeline_ : pipeline_;
   }
   if (pipeline) {
     pipeline->stop();
@@ -215,7 +239,59 @@ void CameraStream::stop(Nanos patience) {
   // A change that is in progress ends first, and starts no pipeline any more.
   const std::lock_guard changing(change_mutex_);
   if (pipeline_) pipeline_->stop();
+  // Its requests run on the threads of the first task.
+  if (crop_pipeline_) {
+    crop_pipeline_->stop();
+    crop_pipeline_->wait();
+  }
   pool_.finish();
+}
+
+PipelineOptions CameraStream::pipeline_options() {
+  const auto on_result = [this](Completion& done) {
+    if (!guarded("storing a camera's result", [&] { store(done); })) place_.store.count_lost(id_);
+    place_.has_news();
+  };
+  return {.source = nullptr, .executor = nullptr, .in_flight = limits::kStreamInFlightMax, .cancel = give_up_,
+          .on_result = on_result, .on_dropped = [dropped = dropped_](std::uint64_t count) { *dropped += count; }};
+}
+
+Status CameraStream::take_crops() {
+  if (stop_.cancelled()) return Error{ErrorCode::kCancelled, "[streams] the stream is ending"};
+  PipelineOptions options = pipeline_options();
+  if (!crop_pipeline_) {
+    options.executor = std::make_shared<Routes>(*this);
+    options.in_flight = now_->request.in_flight;
+    TIDELINE_TRY(auto pipeline, Pipeline::start(pool_, options));
+    const std::lock_guard lock(mutex_);
+    crop_pipeline_ = std::move(pipeline);
+  }
+  // The first task may call these after this stream has ended.
+  hosted_->crops->route_to(0, {.pipeline = crop_pipeline_,
+                               .inputs = hosted_->program.inputs,
+                               .signature = std::make_shared<const ModelSignature>(hosted_->program.task.signature),
+                               .rate_hz = rate_of(now_->request),
+                               .has_plan = [] { return true; },
+                               .takes_pixels = [takes = hosted_->program.task.takes_pixels] { return takes; },
+                               .dropped = options.on_dropped});
+  return {};
+}
+
+Result<std::shared_ptr<const CameraStream::Hosted>> CameraStream::host(const StreamStore::Stream& next) const {
+  const wire::StartStream &was = now_->request, &request = next.request;
+  if (hosted_ && next.owner == now_->owner && request.camera == was.camera && request.picture == was.picture &&
+      request.tensors == was.tensors && program_part(request, next.inputs) == program_part(was, now_->inputs))
+    return hosted_;
+  Hosted hosted;
+  TIDELINE_TRY(hosted.program, StreamProgram::read(request, next.inputs));
+  const TaskProgram& task = hosted.program.task;
+  if (hosted_ && hosted_->program.task.takes_crops() != task.takes_crops())
+    return Error{ErrorCode::kInvalidArgument, "[streams] a stream cannot change between crops and a source"};
+  if (task.signal) {
+    TIDELINE_TRY(hosted.windows, place_.feeds.windows(place_.cameras, request, hosted.program));
+  }
+  hosted.crops = place_.feeds.crops(next.owner, request.task, task);
+  return std::make_shared<const Hosted>(std::move(hosted));
 }
 
 // REQUIRES: change_mutex_.
@@ -223,15 +299,10 @@ Status CameraStream::start_pipeline() {
   if (stop_.cancelled()) return Error{ErrorCode::kCancelled, "[streams] the stream is ending"};
   if (pipeline_) return {};
   const auto current = std::make_shared<Current>(*this);
-  const auto on_result = [this](Completion& done) {
-    if (!guarded("storing a camera's result", [&] { store(done); })) place_.store.count_lost(id_);
-    place_.has_news();
-  };
-  TIDELINE_TRY(auto pipeline, Pipeline::start(pool_, {.source = current,
-                                                      .executor = current,
-                                                      .in_flight = std::numeric_limits<std::uint32_t>::max(),
-                                                      .cancel = give_up_,
-                                                      .on_result = on_result}));
+  PipelineOptions options = pipeline_options();
+  options.source = current;
+  options.executor = current;
+  TIDELINE_TRY(auto pipeline, Pipeline::start(pool_, std::move(options)));
   const std::lock_guard lock(mutex_);
   pipeline_ = std::move(pipeline);
   return {};
@@ -267,7 +338,7 @@ bool CameraStream::lacks_room(const Status& changed, const StreamStore::Stream& 
   if (changed || changed.error().code != ErrorCode::kOverloaded || !plans_.first) return false;
   // Within one session the client makes room itself.
   const auto cluster = cluster_of(place_.node, place_.address, next.request.parts);
-  return cluster && !plans_.first->has_session_for(*cluster, next.owner);
+  return cluster && !plans_.first->has_session_for(*cluster, session_owner(next));
 }
 
 Status CameraStream::hand_over(const Begun& next) {
@@ -296,12 +367,12 @@ Status CameraStream::hand_over(const Begun& next) {
 Status CameraStream::try_change(const Begun& next, Start start) {
   const wire::StartStream& request = next->request;
   std::shared_ptr<camera::FrameReader> camera;
-  std::shared_ptr<StreamPublisher> publisher;
+  std::shared_ptr<const EventSource> publisher;
   {
     const std::lock_guard lock(mutex_);
     // Whoever has lost sight of it asks for the same again.
     const bool is_same = request == now_->request && next->inputs == now_->inputs && next->owner == now_->owner;
-    if (plans_.first && camera_ && !lacks_segment() && is_same) return {};
+    if (plans_.first && !lacks_segment() && is_same) return {};
     // A file that is read in full has no rate of its own, and would begin again.
     const bool keeps_rate = request.interval_us == now_->request.interval_us || (camera_ && camera_->is_lossless());
     if (request.camera == now_->request.camera && keeps_rate && request.every_frame == now_->request.every_frame &&
@@ -311,29 +382,35 @@ Status CameraStream::try_change(const Begun& next, Start start) {
     if (request.task == now_->request.task && request.sinks == now_->request.sinks && next->inputs == now_->inputs)
       publisher = publisher_;
   }
-  if (!publisher && !request.sinks.empty()) {
-    TIDELINE_TRY(publisher, StreamPublisher::make(place_.sinks, place_.node, request, next->inputs));
+  TIDELINE_TRY(std::shared_ptr<const Hosted> hosted, host(*next));
+  const TaskProgram& task = hosted->program.task;
+  if (!publisher && !request.sinks.empty() && !task.takes_crops()) {
+    TIDELINE_TRY(publisher, place_.sinks.subscribe(request, next->inputs));
   }
-  if (publisher && publisher->wants_images() && is_video(codec_of(request)))
+  if (sinks_need_images(publisher.get()) && is_video(codec_of(request)))
     return Error{ErrorCode::kInvalidArgument,
                  "[streams] a sink of the node needs images, but this node forwards the camera's video without decoding it: "
                  "remove `video` or `key_frames` from the task"};
-  if (!camera) {
-    TIDELINE_TRY(camera, open(request, camera::demand_for(request.frame_scale, needs_images(request, publisher.get()))));
+  if (task.signal || task.takes_crops()) {
+ camera.reset();
+} else if (!camera) {
+    TIDELINE_TRY(camera, open(request, camera::demand_for(request.frame_scale, needs_images(request, publisher.get(), task))));
   }
-  TIDELINE_TRY(std::shared_ptr<SourceGates> gates, make_source_gates(request));
+  TIDELINE_TRY(std::shared_ptr<SourceGates> gates, hosted->program.make_gates(request));
   // After the swap it holds the previous plans, whose end must not happen under the lock.
-  TIDELINE_TRY(Plans plans, install(*next, start));
-  const std::lock_guard lock(mutex_);
+  TIDELINE_TRY(Plans plans, plans_.successors(request, {place_.transport, place_.node, place_.address, session_owner(*next)}, start, stop_));
+  std::unique_lock lock(mutex_);
   publisher_ = std::move(publisher);
   std::swap(plans_, plans);
   camera_ = std::move(camera);
   // What is known of other pictures holds as long as the same is asked of them.
-  if (!gates_ || request.gates != now_->request.gates || request.outputs != now_->request.outputs) gates_ = std::move(gates);
+  if (hosted != hosted_ || request.gates != now_->request.gates || request.outputs != now_->request.outputs) gates_ = std::move(gates);
+  hosted_.swap(hosted);
   now_ = next;
   trouble_.reset();
   plans_missing_ = 0;
-  return {};
+  lock.unlock();
+  return task.takes_crops() ? take_crops() : Status();
 }
 
 Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::StartStream& request,
@@ -346,17 +423,8 @@ Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::Star
                    fmt::format("[streams] a frame's age is at most {} minutes", limits::kPictureAgeMax.count())};
     return std::unique_ptr<camera::FrameReader>(std::make_unique<MomentSource>(request.camera, age_max, interval));
   }
-  if (place_.cameras.empty()) return reads_no_cameras(request.camera);
-  const auto found = place_.cameras.find(request.camera);
-  if (found == place_.cameras.end()) {
-    std::vector<std::string_view> names;
-    for (const auto& [name, settings] : place_.cameras) names.push_back(name);
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[streams] that node's cameras file (`tideline node --cameras`) has no camera '{}'{}",
-                             request.camera, instead_of(request.camera, names))};
-  }
-  camera::CameraSettings settings = found->second;
-  settings.rate_hz = std::min(1e6 / static_cast<double>(interval.count()), limits::kCameraRateMax);
+  TIDELINE_TRY(const NodeSource source, find_source(place_.cameras, request.camera, Content::kImages));
+  camera::CameraSettings settings = source.settings(rate_of(request));
   // Whole pictures beside the answers are made here, and then there is nothing left to gain.
   const Codec codec = codec_of(request);
   settings.video = is_video(codec) && !request.wants_pictures;
@@ -366,38 +434,10 @@ Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::Star
   return place_.open(settings);
 }
 
-Result<CameraStream::Plans> CameraStream::install(const StreamStore::Stream& stream, Start start) {
-  const wire::StartStream& request = stream.request;
-  TIDELINE_TRY(Cluster cluster, cluster_of(place_.node, place_.address, request.parts));
-  PlanParts parts{.parts = request.parts,
-                  .roots = request.roots,
-                  .outputs = request.outputs,
-                  .endings = request.endings,
-                  .variant = request.variant};
-  // Only a change writes plans_.
-  Plans plans{.first = plans_.first};
-  Status installed;
-  if (plans.first && plans.first->has_session_for(cluster, stream.owner)) {
-    installed = plans.first->replace(parts, stop_);
-  } else {
-    plans.first = std::make_shared<StreamPlan>(place_.transport, std::move(cluster), parts, stream.owner);
-    installed = plans.first->install(stop_);
-  }
-  if (!installed && (start == Start::kFirstPlan || request.fallback_parts.empty())) return installed.error();
-  if (request.fallback_parts.empty()) return plans;
-  TIDELINE_TRY(Cluster remaining, cluster_of(place_.node, place_.address, request.fallback_parts));
-  parts.parts = request.fallback_parts;
-  parts.roots = request.fallback_roots;
-  parts.variant = request.fallback_variant;
-  const auto fallback = std::make_shared<StreamPlan>(place_.transport, std::move(remaining), std::move(parts), stream.owner);
-  TIDELINE_TRY(plans.both, FallbackExecutor::open(place_.transport, request.task, plans.first, fallback, stop_));
-  return plans;
-}
-
 std::optional<SteadyTime> CameraStream::prepare() {
   {
     const std::lock_guard lock(mutex_);
-    if (plans_.first && camera_) return std::nullopt;
+    if (plans_.first) return std::nullopt;
   }
   {
     const std::unique_lock changing(change_mutex_, std::try_to_lock);
@@ -422,21 +462,26 @@ void CameraStream::store(Completion& done) {
   const FrameInfo& frame = done.request.frame;
   Result<InferResponse>& result = done.response;
   Begun now;
-  std::shared_ptr<StreamPublisher> publisher;
+  bool is_crop = false;
+  std::shared_ptr<const EventSource> publisher;
   {
     const std::lock_guard lock(mutex_);
     now = now_;
+    is_crop = hosted_->program.task.takes_crops();
     publisher = publisher_;
   }
   KeptAnswer kept;
   kept.answer.taken_ms = frame.taken_ms;
   kept.answer.dropped =
-      static_cast<std::uint32_t>(std::min<std::uint64_t>(frame.dropped, std::numeric_limits<std::uint32_t>::max()));
+      static_cast<std::uint32_t>(std::min<std::uint64_t>(dropped_->exchange(0), std::numeric_limits<std::uint32_t>::max()));
   kept.answer.latency_us = static_cast<std::uint64_t>(1e3 * done.latency().count());
   if (result) {
     kept.answer.gates = gate_words(now->request.gates, *result);
-    std::string jpeg = now->request.wants_pictures ? *frame.snapshot : camera::picture_head(*frame.snapshot);
-    auto whole = keep(*result, with_position(std::move(jpeg), frame.position_ms), kept.answer);
+    std::string jpeg;
+    if (frame.snapshot) jpeg = now->request.wants_pictures ? *frame.snapshot : camera::picture_head(*frame.snapshot);
+    // The outputs of a crop are stored with its box.
+    const std::span<const Tensor> outputs(result->outputs.data(), is_crop ? 0 : result->outputs.size());
+    auto whole = keep(*result, outputs, write_result_details(frame, *result), jpeg, kept.answer);
     if (whole)
       kept = std::move(*whole);
     else
@@ -456,9 +501,7 @@ void CameraStream::store(Completion& done) {
     plans_missing_ = is_missing ? plans_missing_ + 1 : 0;
   }
   const auto stored = place_.store.add(id_, std::move(kept.answer), std::move(kept.payload));
-  if (!publisher || !stored || !result) return;
-  publisher->publish(*stored, camera::is_picture_head(*frame.snapshot) ? std::span<const std::byte>()
-                                                                       : std::as_bytes(std::span(*frame.snapshot)));
+  if (publisher && stored && result) place_.sinks.publish(*publisher, *stored, frame.snapshot);
 }
 
 bool CameraStream::lacks_segment() const {
@@ -468,7 +511,13 @@ bool CameraStream::lacks_segment() const {
 CameraStream::State CameraStream::state() const {
   const std::lock_guard lock(mutex_);
   State state{.name = now_->request.camera, .camera = {}};
-  if (camera_) state.camera = camera_->state();
+  if (camera_) {
+    state.camera = camera_->state();
+  } else if (hosted_) {
+    const FrameCounts counts = hosted_->windows ? hosted_->windows->counts() : hosted_->crops->counts();
+    state.camera = {.frames = counts.read, .bad = counts.bad, .is_up = !counts.is_away && !counts.ended, .has_ended = counts.ended, .trouble = counts.why};
+    state.counts = write_source_counts(counts);
+  }
   state.lacks_plan = lacks_segment() || (trouble_ && trouble_->code == ErrorCode::kNotFound);
   state.is_on_fallback = plans_.both && plans_.both->is_on_fallback();
   state.lacks_fallback = plans_.both && plans_.both->lacks_fallback();

@@ -1,9 +1,10 @@
-// CameraStream: one camera of this node whose pictures are answered under a plan. The node is its own caller: it installs the
-// plan over loopback in a session of its own, as any caller would, so that stages, shares and deadlines need no second way.
+// CameraStream: a task that this node hosts. Its source is a camera, a microphone, a sensor, or the crops of another stream. The
+// node installs the plan over loopback in a session of its own, as any caller would, so stages, shares and deadlines work as usual.
 //
 // It is the source and the executor of a Pipeline, whose results go to the store and to the node's sinks. Thread-safe.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -14,13 +15,13 @@
 #include "core/base/backoff.h"
 #include "core/base/log.h"
 #include "node/streams/cameras_file.h"
-#include "node/streams/fallback_executor.h"
-#include "node/streams/stream_plan.h"
-#include "node/streams/stream_publisher.h"
+#include "runtime/deploy/fallback_executor.h"
 #include "node/streams/stream_store.h"
 #include "runtime/camera/camera.h"
 #include "runtime/gating/source_gates.h"
 #include "runtime/pipeline/live_source.h"
+#include "node/streams/node_feeds.h"
+#include "node/streams/node_sinks.h"
 #include "runtime/pipeline/pipeline.h"
 
 namespace tideline::streams {
@@ -38,6 +39,7 @@ struct StreamPlace {
   const OpenCamera& open;
   StreamStore& store;
   NodeSinks& sinks;
+  NodeFeeds& feeds;
   std::function<void()> has_news;
 };
 
@@ -61,22 +63,22 @@ class CameraStream {
     bool lacks_plan = false;     // a node has lost a segment
     bool is_on_fallback = false;
     bool lacks_fallback = false;
+    std::vector<std::byte> counts = {};  // write_source_counts()
   };
   State state() const;
 
  private:
   class Current;
+  class Routes;
   using Begun = std::shared_ptr<const StreamStore::Stream>;
-  struct Plans {
-    std::shared_ptr<StreamPlan> first = {};       // null: none is installed
-    std::shared_ptr<FallbackExecutor> both = {};  // null: there is no fall-back plan
-    std::shared_ptr<Executor> executor() const {
-      if (both) return both;
-      return first ? first->executor() : nullptr;
-    }
+  using Plans = StreamPlans;
+  using Start = StreamPlans::Start;
+  // What outlasts a change of the plan.
+  struct Hosted {
+    StreamProgram program = {};
+    std::shared_ptr<FrameFeed> windows = nullptr;  // of sound or readings
+    std::shared_ptr<CropFeed> crops = nullptr;     // that it sends or takes
   };
-  // What must be installed for a change to succeed.
-  enum class Start : std::uint8_t { kFirstPlan, kAnyPlan };
   // With change_mutex_:
   Status change(const Begun& next, Start start);
   Status try_change(const Begun& next, Start start);
@@ -84,17 +86,22 @@ class CameraStream {
   bool lacks_room(const Status& changed, const StreamStore::Stream& next) const;
   // Make before break for that case: `next` runs without shares until the present plan has ended.
   Status hand_over(const Begun& next);
-  Result<Plans> install(const StreamStore::Stream& stream, Start start);
+  Result<std::shared_ptr<const Hosted>> host(const StreamStore::Stream& next) const;
+  // Has the crops of the first task sent here.
+  Status take_crops();
 
   bool lacks_segment() const;  // with mutex_
   Result<std::unique_ptr<camera::FrameReader>> open(const wire::StartStream& request, const camera::FrameDemand& demand) const;
   Status start_pipeline();
+  PipelineOptions pipeline_options();
   // Nothing if there is a plan to send by. Otherwise tries to install it; after a failure, when to try again.
   std::optional<SteadyTime> prepare();
   void store(Completion& done);
 
   const StreamPlace& place_;
   const Sha256 id_;
+  // Frames that no stored result has reported yet.
+  const std::shared_ptr<std::atomic<std::uint64_t>> dropped_ = std::make_shared<std::atomic<std::uint64_t>>(0);
   CancelToken stop_;         // nothing new
   CancelToken give_up_;      // nor what is in flight
   std::mutex change_mutex_;  // held while a plan is installed
@@ -102,13 +109,15 @@ class CameraStream {
   // Guarded by mutex_:
   Begun now_;
   Plans plans_;
+  std::shared_ptr<const Hosted> hosted_;
   std::shared_ptr<camera::FrameReader> camera_;
   std::shared_ptr<SourceGates> gates_;          // null: there are none
-  std::shared_ptr<StreamPublisher> publisher_;  // null: the stream has no sinks
+  std::shared_ptr<const EventSource> publisher_;  // null: the stream has no sinks
   std::optional<Error> trouble_;                // why there is no plan
   std::uint64_t key_frame_ = 0;                 // the number of the last request whose video began with a key frame
   int plans_missing_ = 0;                       // requests in a row whose stages were not there
   std::shared_ptr<Pipeline> pipeline_;
+  std::shared_ptr<Pipeline> crop_pipeline_;  // of a second task, whose `pipeline_` only retries the installation
   // Of the pipeline's source:
   Backoff install_backoff_{std::chrono::seconds(1), std::chrono::seconds(30)};
   LogLimit refusal_log_;

@@ -1,6 +1,9 @@
 #include "node/streams/cameras_file.h"
 
+#include <algorithm>
+#include <array>
 #include <filesystem>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -12,6 +15,10 @@
 #include "core/endpoints/reading_source.h"
 #include "core/endpoints/timeouts.h"
 #include "core/platform/environment.h"
+#include "core/base/suggest.h"
+#include "core/endpoints/camera_limits.h"
+#include "core/platform/command_folder.h"
+#include "node/daemon/streams.h"
 #include "core/platform/files.h"
 
 namespace tideline::streams {
@@ -22,9 +29,13 @@ std::string no_camera(std::string_view written) {
                      camera::without_credentials(written));
 }
 
-Result<camera::CameraSettings> read_camera(const YamlNode& node) {
-  if (series::names_readings(node)) return node.error(fmt::format("a node reads only cameras; {}", series::kReadingsElsewhere));
-  camera::CameraSettings settings;
+Result<NodeSource> read_camera(const YamlNode& node) {
+  NodeSource settings;
+  if (auto keys = node.map(); series::names_readings(node) || (keys && keys->optional("command").present())) {
+    TIDELINE_TRY(settings.readings, series::read_reading_source(node));
+    if (settings.readings->kind != series::ReadingSource::Kind::kListen) return settings;
+    return node.error("a node takes readings from `mqtt`, `command` or `file`; put `listen` under the task's `frames`");
+  }
   if (const auto address = node.text()) {
     settings.address = *address;
   } else {
@@ -45,6 +56,31 @@ Result<camera::CameraSettings> read_camera(const YamlNode& node) {
 
 }  // namespace
 
+camera::CameraSettings NodeSource::settings(double rate_hz) const {
+  camera::CameraSettings made{.address = address, .timeout = timeout, .hwaccel = hwaccel};
+  made.rate_hz = std::min(rate_hz, limits::kCameraRateMax);
+  made.key_frames = key_frames;
+  return made;
+}
+
+Result<NodeSource> find_source(const NamedCameras& sources, const std::string& name, Content wanted) {
+  if (sources.empty()) return reads_no_cameras(name);
+  const auto found = sources.find(name);
+  if (found == sources.end()) {
+    std::vector<std::string_view> names;
+    for (const auto& [known, source] : sources) names.push_back(known);
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("[streams] that node's cameras file (`tideline node --cameras`) has no camera '{}'{}", name,
+                             instead_of(name, names))};
+  }
+  const NodeSource& source = found->second;
+  if (source.readings.has_value() == (wanted == Content::kReadings) && !(wanted == Content::kImages && camera::is_sound_only(source.address)))
+    return source;
+  constexpr std::array kContents{"images", "sound", "readings"};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("[streams] the model takes {}, and the node's source '{}' has none",
+                                                        kContents[static_cast<std::size_t>(wanted)], name)};
+}
+
 Result<NamedCameras> parse_cameras(std::string_view yaml, const std::string& name) {
   TIDELINE_TRY(const YamlNode root, parse_yaml(yaml, name));
   TIDELINE_TRY(const YamlMap map, root.map());
@@ -64,6 +100,12 @@ Result<NamedCameras> load_cameras(const std::string& path) {
   TIDELINE_TRY(NamedCameras cameras, parse_cameras(text, path));
   const std::filesystem::path folder = std::filesystem::absolute(path).parent_path();
   for (auto& [name, settings] : cameras) {
+    if (auto& readings = settings.readings) {
+      series::resolve_paths(*readings, folder.string());
+      if (readings->kind == series::ReadingSource::Kind::kCommand)
+        readings->target = fmt::format("cd {} || exit; {}", shell_word(folder.string()), readings->target);
+      continue;
+    }
     // The operator learns of a missing variable now, and not a caller later.
     const std::string where = fmt::format("{}: {}", path, name);
     const auto address = with_environment(settings.address);

@@ -16,6 +16,11 @@
 #include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "core/base/guard.h"
+#include "core/base/name.h"
+#include "models/model/trackable.h"
+#include "runtime/events/stored_result.h"
+#include "runtime/events/stream_format.h"
 #include "runtime/sinks/destination.h"
 
 namespace tideline::streams {
@@ -42,7 +47,8 @@ bool has_task_in_host(const answers::AnswerSink& sink) {
 }  // namespace
 
 Result<std::unique_ptr<NodeSinks>> NodeSinks::open(const Options& options) {
-  std::unique_ptr<NodeSinks> sinks(new NodeSinks(options.store + ".counters"));
+  std::unique_ptr<NodeSinks> sinks(new NodeSinks(options));
+  std::vector<answers::AnswerSink> distinct;
   for (const auto& [name, sink] : options.sinks) {
     if (has_task_in_host(sink))
       return Error{ErrorCode::kInvalidArgument,
@@ -52,6 +58,7 @@ Result<std::unique_ptr<NodeSinks>> NodeSinks::open(const Options& options) {
     const answers::Destination destination = answers::destination_of(sink, options.store);
     sinks->names_.push_back(name);
     sinks->configs_.push_back(sink);
+    if (std::ranges::count(distinct, sink) == 0) distinct.push_back(sink);
     sinks->ids_.push_back(destination.key + "-" + destination.access);
   }
   // Also without any sink: the spools of earlier ones are reported.
@@ -59,15 +66,8 @@ Result<std::unique_ptr<NodeSinks>> NodeSinks::open(const Options& options) {
   outlet.is_site = true;
   outlet.folder = options.folder;
   outlet.node = options.node;
-  TIDELINE_TRY(sinks->outlet_, answers::Outlet::open(sinks->configs_, options.store, outlet));
-  NodeSinks* const self = sinks.get();
-  tracking::TrackingStep::Host host{
-      .publish = [self](const answers::Event& event, const auto& entries) { self->publish_visit(event, entries); },
-      .published = [self] { return self->outlet_->published(); },
-      .secured = [self] { return self->outlet_->secured(); }};
-  sinks->tracking_ = std::make_unique<tracking::TrackingStep>(std::move(host), options.store);
+  TIDELINE_TRY(sinks->publisher_, EventPublisher::open(std::move(distinct), options.store, outlet));
   if (options.sinks.empty()) return sinks;
-  sinks->tracking_->recover(sinks->configs_);
   try {
     sinks->changes_ = std::make_unique<answers::FilterState>(options.store + ".task-changes");
   } catch (const std::system_error& failure) {
@@ -78,65 +78,90 @@ Result<std::unique_ptr<NodeSinks>> NodeSinks::open(const Options& options) {
   return sinks;
 }
 
-Result<NodeSinks::Subscription> NodeSinks::subscribe(const wire::StreamSink& wanted,
-                                                     const std::optional<answers::AnswerFilter>& whole_filter) {
+Status NodeSinks::add_sink(EventSource& source, const std::string& name, const answers::AnswerFilter& filter) {
   const auto refused = [](std::string_view why) { return Error{ErrorCode::kInvalidArgument, fmt::format("[streams] {}", why)}; };
   if (names_.empty())
     return refused(fmt::format("the node has no sinks: name '{}' in a file there and start it with `tideline node --sinks FILE`",
-                               wanted.name));
-  const auto found = std::find(names_.begin(), names_.end(), wanted.name);
+                               name));
+  const auto found = std::find(names_.begin(), names_.end(), name);
   if (found == names_.end()) {
     const std::vector<std::string_view> known(names_.begin(), names_.end());
-    return refused(fmt::format("that node's sinks file (`tideline node --sinks`) has no sink '{}'{}", wanted.name,
-                               instead_of(wanted.name, known)));
+    return refused(fmt::format("that node's sinks file (`tideline node --sinks`) has no sink '{}'{}", name,
+                               instead_of(name, known)));
   }
   const auto index = static_cast<std::size_t>(found - names_.begin());
-  const answers::AnswerFilter filter =
-      whole_filter.value_or(answers::AnswerFilter{.classes = wanted.classes, .score = wanted.score, .changes = wanted.changes});
   // Behind another filter, `changes` and Home Assistant's sensors would never see an empty frame.
   const answers::AnswerSink& sink = configs_[index];
   if (filter != answers::AnswerFilter{} && (sink.home_assistant || sink.filter != answers::AnswerFilter{}))
     return refused(fmt::format("the node's sink '{}' has {}, so the task cannot add a filter: set it in the node's file of sinks",
-                               wanted.name, sink.home_assistant ? "`home_assistant`" : "its own filter"));
-  Subscription subscription{.sink = index, .filter = std::make_unique<answers::EventFilter>(filter), .entry = sink};
-  if (filter != answers::AnswerFilter{}) subscription.entry.filter = filter;
-  subscription.filter->remember_in(changes_->memory(fmt::format("{} {} {}{}", wanted.name, fmt::join(filter.classes, ","),
+                               name, sink.home_assistant ? "`home_assistant`" : "its own filter"));
+  // The coordinator has checked the task's own filter.
+  const std::string_view untrackable = why_untrackable(source.signature.input, source.signature.steps);
+  if (sink.filter.needs_tracking() && !untrackable.empty())
+    return refused(fmt::format("the node's sink '{}' has `visits` or `zones`, which need boxes, but the model {}", name, untrackable));
+  if (sink.kind == answers::AnswerSink::Kind::kPictures && !source.signature.input)
+    return refused(fmt::format("the node's sink '{}' saves images, and the task has none", name));
+  if (const Status known = check_zone_names(sink.filter.zones, source.zones); !known)
+    log(LogLevel::kWarning, fmt::format("task '{}', sink '{}': {}", source.task, name, known.error().message));
+  source.sinks.push_back(sink);
+  if (filter != answers::AnswerFilter{}) source.sinks.back().filter = filter;
+  source.added_filters.push_back(std::make_shared<answers::EventFilter>(filter));
+  source.added_filters.back()->remember_in(changes_->memory(fmt::format("{} {} {}{}", name, fmt::join(filter.classes, ","),
                                                                 fmt::join(filter.zones, ","), filter.zones.empty() ? "" : " ")));
-  return subscription;
+  return {};
 }
 
-void NodeSinks::publish(const Subscription& subscription, const answers::Event& event) {
-  if (auto passed = subscription.filter->pass(event)) outlet_->publish(subscription.sink, std::move(*passed));
-}
-
-// Filters of visits have no state, so they need no subscription.
-void NodeSinks::publish_visit(const answers::Event& event, const std::vector<answers::AnswerSink>& entries) {
-  for (answers::AnswerSink entry : entries) {
-    std::optional<answers::Event> passed = event;
-    if (std::ranges::count(configs_, entry) == 0) passed = answers::EventFilter(std::exchange(entry.filter, {})).pass(event);
-    if (passed)
-      outlet_->publish(static_cast<std::size_t>(std::ranges::find(configs_, entry) - configs_.begin()), std::move(*passed));
+Result<std::shared_ptr<const EventSource>> NodeSinks::subscribe(const wire::StartStream& request, std::string_view payload) {
+  // It becomes a part of URLs, where ".." would lead to another path.
+  if (!is_name(request.task))
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[streams] the name of a task with sinks must be {}", kNameRule)};
+  if (request.format_bytes > payload.size())
+    return Error{ErrorCode::kInvalidArgument, "[streams] the request is shorter than its model signature"};
+  TIDELINE_TRY(const StreamFormat format, parse_stream_format(payload.substr(payload.size() - request.format_bytes)));
+  const auto source = std::make_shared<EventSource>(
+      EventSource{.task = request.task, .source = node_, .signature = format.signature, .zones = format.zones, .is_camera = true});
+  for (std::size_t i = 0; i < request.sinks.size(); ++i) {
+    const wire::StreamSink& sink = request.sinks[i];
+    const answers::AnswerFilter filter{.classes = sink.classes, .score = sink.score, .changes = sink.changes};
+    TIDELINE_CHECK_OK(add_sink(*source, sink.name, i < format.filters.size() ? format.filters[i] : filter));
   }
+  count_subscriber(source->task, true);
+  return std::shared_ptr<const EventSource>(source.get(), [this, source](const EventSource* /*same*/) {
+    guarded("ending a stream's visits", [&] { count_subscriber(source->task, false); });
+  });
 }
 
-void NodeSinks::count_publisher(const std::string& task, bool is_added) {
+void NodeSinks::count_subscriber(const std::string& task, bool is_added) {
   const std::lock_guard lock(mutex_);
   if (is_added)
     publishing_.insert(task);
   else
     publishing_.erase(publishing_.find(task));
-  tracking_->set_running({publishing_.begin(), publishing_.end()});
+  publisher_->set_running({publishing_.begin(), publishing_.end()});
 }
 
-void NodeSinks::count_lost(const Subscription& subscription, const std::string& why) {
+void NodeSinks::publish(const EventSource& from, const KeptAnswer& stored, const std::shared_ptr<const std::string>& image) {
+  const auto publish = [&]() -> Status {
+    TIDELINE_TRY(StoredResult result, read_stored_result(stored.answer, std::as_bytes(std::span(stored.payload)), from.signature, true));
+    if (image && publisher_->wants_pictures(from.sinks)) result.request.frame.snapshot = image;
+    publisher_->publish(from, result.request, result.response, result.response.latency, event_id_of(stored.run, stored.answer));
+    return {};
+  };
+  Status done = Error{ErrorCode::kInternal, "an internal error; see the node's log"};
+  guarded("publishing an event", [&] { done = publish(); });
+  if (done) return;
   const std::lock_guard lock(mutex_);
-  Counters& counters = carried_[ids_[subscription.sink]];
-  ++counters.lost;
-  counters.last_error = why;
+  loss_log_.log(LogLevel::kWarning, fmt::format("task '{}': an event is lost: {}", from.task, done.error().message));
+  for (answers::AnswerSink sink : from.sinks) {
+    if (std::ranges::count(configs_, sink) == 0) sink.filter = {};
+    Counters& counters = carried_[ids_[static_cast<std::size_t>(std::ranges::find(configs_, sink) - configs_.begin())]];
+    ++counters.lost;
+    counters.last_error = done.error().message;
+  }
 }
 
 std::vector<answers::SinkStatus> NodeSinks::totals() const {
-  std::vector<answers::SinkStatus> totals = outlet_->sink_statuses();
+  std::vector<answers::SinkStatus> totals = publisher_->sink_statuses();
   const std::lock_guard lock(mutex_);
   for (answers::SinkStatus& total : totals) {
     const auto carried = carried_.find(total.id);
@@ -169,15 +194,13 @@ std::vector<wire::StreamNews::Sink> NodeSinks::statuses() const {
 }
 
 void NodeSinks::tick() {
-  for (const std::string& line : outlet_->take_news()) log(LogLevel::kWarning, line);
+  for (const std::string& line : publisher_->take_news()) log(LogLevel::kWarning, line);
   save_counters(false);
 }
 
 void NodeSinks::close() {
-  tracking_->stop();
-  outlet_->close();
-  tracking_->tick();
-  for (const std::string& line : outlet_->take_news()) log(LogLevel::kWarning, line);
+  (void)publisher_->finish();
+  for (const std::string& line : publisher_->take_news()) log(LogLevel::kWarning, line);
   save_counters(true);
 }
 

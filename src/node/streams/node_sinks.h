@@ -1,5 +1,5 @@
 // NodeSinks: the sinks that a node's operator allows, open for as long as the node runs. Streams publish to them by name, with or
-// without a coordinator. Queues, spools and retries are those of an Outlet; the counters survive a restart.
+// without a coordinator. An EventPublisher does the work; the counters survive a restart.
 //
 // Thread-safe. Only open(), tick() and close() wait, and they are called from one thread at a time.
 #pragma once
@@ -9,19 +9,19 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/result.h"
 #include "core/base/units.h"
 #include "net/wire/stream_messages.h"
 #include "node/streams/sinks_file.h"
-#include "runtime/sinks/event_filter.h"
 #include "runtime/sinks/filter_state.h"
-#include "runtime/sinks/outlet.h"
-#include "runtime/tracking/tracking_step.h"
+#include "core/base/log.h"
+#include "node/streams/stream_file.h"
+#include "runtime/events/event_publisher.h"
 
 namespace tideline::streams {
 
@@ -36,22 +36,13 @@ class NodeSinks {
   // An error names the sink whose configuration cannot work, or whose host a caller could choose.
   static Result<std::unique_ptr<NodeSinks>> open(const Options& options);
 
-  // One sink as one stream uses it. Not thread-safe.
-  struct Subscription {
-    std::size_t sink = 0;
-    std::unique_ptr<answers::EventFilter> filter;  // the task's
-    answers::AnswerSink entry = {};                // the sink with the filter that applies: the task's, or its own
-  };
-  // kInvalidArgument for an unknown name, and for a filter where the sink has its own. `whole_filter`: replaces that of `wanted`.
-  Result<Subscription> subscribe(const wire::StreamSink& wanted, const std::optional<answers::AnswerFilter>& whole_filter = {});
-  const answers::AnswerSink& config(const Subscription& subscription) const { return configs_[subscription.sink]; }
-  void publish(const Subscription& subscription, const answers::Event& event);
-  // Tracks and visits outlive a stream's publisher, which a new plan may replace.
-  tracking::TrackingStep& tracking() { return *tracking_; }
-  // Each publisher counts its task in and out. The visits of a task without any end.
-  void count_publisher(const std::string& task, bool is_added);
-  // Counts a result from which no event could be built.
-  void count_lost(const Subscription& subscription, const std::string& why);
+  // The events of one stream; the visits of a task end with its last one. `payload`: of the request. kInvalidArgument for an
+  // unknown name, a filter where the sink has its own, and a damaged signature. This must outlive it.
+  Result<std::shared_ptr<const EventSource>> subscribe(const wire::StartStream& request, std::string_view payload);
+  // Builds the event from the stored result, as the coordinator does, so both have the same id and content. `image`: the whole
+  // frame, of which the store may keep only the header. A result that gives no event is counted as lost. One call at a time for
+  // each source. REQUIRES: its request did not fail.
+  void publish(const EventSource& from, const KeptAnswer& stored, const std::shared_ptr<const std::string>& image = nullptr);
 
   // One for each destination, under the first name that has it; then orphan spools. The counters that it returns survive
   // a crash of the process.
@@ -67,8 +58,9 @@ class NodeSinks {
     std::uint64_t lost = 0;
     std::string last_error;
   };
-  explicit NodeSinks(std::string counters_file) : counters_file_(std::move(counters_file)) {}
-  void publish_visit(const answers::Event& event, const std::vector<answers::AnswerSink>& entries);
+  explicit NodeSinks(const Options& options) : node_(options.node), counters_file_(options.store + ".counters") {}
+  Status add_sink(EventSource& source, const std::string& name, const answers::AnswerFilter& filter);
+  void count_subscriber(const std::string& task, bool is_added);
   // Those of the outlet, plus `carried_`.
   std::vector<answers::SinkStatus> totals() const;
   std::string counters_text(const std::vector<answers::SinkStatus>& totals) const;
@@ -76,12 +68,12 @@ class NodeSinks {
   void note_reported(std::string text) const;
   void save_counters(bool is_forced);
 
+  const std::string node_;
   const std::string counters_file_;
-  // By position in the outlet's configuration:
+  // By position in the file:
   std::vector<std::string> names_;
   std::vector<answers::AnswerSink> configs_;
   std::vector<std::string> ids_;  // as SinkStatus::id
-  std::unique_ptr<answers::Outlet> outlet_;
   std::unique_ptr<answers::FilterState> changes_;  // of the tasks' filters; null without sinks
   mutable std::mutex mutex_;
   std::multiset<std::string> publishing_;    // guarded by mutex_; tasks
@@ -93,8 +85,8 @@ class NodeSinks {
   std::string saved_;
   std::uint64_t saved_lost_ = 0;
   SteadyTime saved_at_ = std::chrono::steady_clock::now();
-  // The last member: its thread and its destructor publish.
-  std::unique_ptr<tracking::TrackingStep> tracking_;
+  LogLimit loss_log_;  // guarded by mutex_
+  std::unique_ptr<EventPublisher> publisher_;
 };
 
 }  // namespace tideline::streams

@@ -9,7 +9,6 @@
 
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
-#include "node/streams/stream_publisher.h"
 
 namespace tideline::streams {
 namespace {
@@ -27,12 +26,12 @@ class NodeSinksTest : public testing::Test {
     return result ? "no error" : result.error().message;
   }
   // Of a model with one output of one number.
-  Result<std::shared_ptr<StreamPublisher>> publisher(NodeSinks& sinks, const std::string& task) const {
+  Result<std::shared_ptr<const EventSource>> publisher(NodeSinks& sinks, const std::string& task, const wire::StreamSink& sink = {.name = "log"}) const {
     wire::StartStream request;
     request.task = task;
-    request.sinks.push_back({.name = "log"});
+    request.sinks.push_back(sink);
     request.format_bytes = static_cast<std::uint32_t>(signature_.size());
-    return StreamPublisher::make(sinks, "gw", request, "constant inputs" + signature_);
+    return sinks.subscribe(request, "constant inputs" + signature_);
   }
   static KeptAnswer result(DType dtype) {
     KeptAnswer kept{.answer = {}, .payload = std::string(4, '\0'), .run = 0xab};
@@ -67,14 +66,14 @@ TEST_F(NodeSinksTest, ATaskNameCannotChooseTheHostOrLeaveThePath) {
 TEST_F(NodeSinksTest, UnknownNamesSecondFiltersAndDamagedSignaturesAreRefused) {
   using testing::HasSubstr;
   const auto sinks = open("log: {file: log.jsonl}\npeople: {file: people.jsonl, classes: [person]}").value();
-  EXPECT_THAT(error_of(sinks->subscribe({.name = "peple"})), HasSubstr("has no sink 'peple'"));
-  EXPECT_THAT(error_of(sinks->subscribe({.name = "people", .changes = true})), HasSubstr("its own filter"));
-  EXPECT_EQ(error_of(sinks->subscribe({.name = "people"})), "no error");
-  EXPECT_EQ(error_of(sinks->subscribe({.name = "log", .changes = true})), "no error");
+  EXPECT_THAT(error_of(publisher(*sinks, "door", {.name = "peple"})), HasSubstr("has no sink 'peple'"));
+  EXPECT_THAT(error_of(publisher(*sinks, "door", {.name = "people", .changes = true})), HasSubstr("its own filter"));
+  EXPECT_EQ(error_of(publisher(*sinks, "door", {.name = "people"})), "no error");
+  EXPECT_EQ(error_of(publisher(*sinks, "door", {.name = "log", .changes = true})), "no error");
+  const auto none = NodeSinks::open({.node = "gw", .sinks = {}, .folder = "", .store = path("other.events")}).value();
+  EXPECT_THAT(error_of(publisher(*none, "door", {.name = "log"})), HasSubstr("tideline node --sinks"));
   signature_ = "{}";
   EXPECT_THAT(error_of(publisher(*sinks, "door")), HasSubstr("signature is damaged"));
-  const auto none = NodeSinks::open({.node = "gw", .sinks = {}, .folder = "", .store = path("other.events")}).value();
-  EXPECT_THAT(error_of(none->subscribe({.name = "log"})), HasSubstr("tideline node --sinks"));
 }
 
 TEST_F(NodeSinksTest, DeliveriesAndLossesAreCountedAcrossRestarts) {
@@ -82,8 +81,8 @@ TEST_F(NodeSinksTest, DeliveriesAndLossesAreCountedAcrossRestarts) {
   for (std::uint64_t start = 1; start <= 2; ++start) {
     const auto sinks = open("log: {file: log.jsonl}").value();
     const auto door = publisher(*sinks, "door").value();
-    door->publish(result(DType::kFloat32), {});
-    door->publish(result(DType::kInt32), {});
+    sinks->publish(*door, result(DType::kFloat32), {});
+    sinks->publish(*door, result(DType::kInt32), {});
     sinks->close();
     const auto statuses = sinks->statuses();
     ASSERT_EQ(statuses.size(), 1U);
@@ -99,7 +98,7 @@ TEST_F(NodeSinksTest, ReportedCountersSurviveACrashAndAStartWithoutTheSink) {
   {
     // Without close(), as after a crash.
     const auto sinks = open("log: {file: log.jsonl}").value();
-    publisher(*sinks, "door").value()->publish(result(DType::kInt32), {});
+    sinks->publish(*publisher(*sinks, "door").value(), result(DType::kInt32), {});
     ASSERT_EQ(sinks->statuses().at(0).lost, 1U);
   }
   {

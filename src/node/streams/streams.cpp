@@ -82,6 +82,7 @@ void Streams::serve(Address node) {
                              .open = options_.open,
                              .store = *store_,
                              .sinks = *sinks_,
+.feeds = feeds_,
                              .has_news = [this] {
                                const std::lock_guard news(mutex_);
                                ++news_;
@@ -181,6 +182,8 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
   std::size_t meta_left = limits::kFrameMetaBytesMax - 1024 - count * (64 + kTroubleBytesMax);
   if (wanted.wants_sinks) reading.news.sinks = sinks_->statuses();
   meta_left -= reading.news.sinks.size() * kSinkMetaBytesMax;
+  std::size_t counts_left = meta_left / 4;
+  meta_left -= counts_left;
   Bytes left = limits::kPingPayloadBytesMax;
   bool is_full = false;
   std::vector<bool> is_granted(count);
@@ -211,6 +214,9 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
       told.pictures = state.camera.frames;
       told.damaged = state.camera.bad;
       if (wanted.wants_loads) told.load = state.camera.load;
+      // Results come first; the counts of the other streams have their turn in later replies.
+      if (state.counts.size() <= counts_left) told.counts = state.counts;
+      counts_left -= told.counts.size();
       told.lacks_plan = state.lacks_plan;
       // Callers without terms cannot decode these.
       told.is_on_fallback = wanted.claim && state.is_on_fallback;

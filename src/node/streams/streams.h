@@ -74,6 +74,7 @@ class Streams final : public NodeStreams {
   const StreamsOptions options_;
   const std::unique_ptr<StreamStore> store_;
   const std::unique_ptr<NodeSinks> sinks_;
+  NodeFeeds feeds_;
   Transport& transport_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:

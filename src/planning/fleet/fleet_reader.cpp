@@ -433,6 +433,7 @@ Result<FleetTask> read_second_keys(YamlMap& map, const Fleet& fleet, const Fleet
   FleetTask task;
   task.sources = first.sources;
   task.frames.kind = FrameOrigin::Kind::kCrops;
+  task.frames.is_cropped_on_node = first.frames.is_on_node();
   task.deadline = first.deadline;
   // It is useless without the first task, so it must not take that one's capacity.
   task.priority = std::max<std::int64_t>(first.priority - 1, -1000);

@@ -18,7 +18,7 @@ struct FrameOrigin {
   enum class Kind : std::uint8_t {
     kModel,     // as the model says: its `input` in turn, or standard input
     kAddress,   // an IP camera, a device or a video file, which the process that runs the fleet reads
-    kCamera,    // a camera that the source's node knows by this name
+    kCamera,    // a camera, microphone or sensor that the source's node knows by this name
     kCommand,   // what a command on this machine writes on its standard output
     kListen,    // pictures that others bring by HTTP to this host:port
     kCrops,     // the boxes of the task with this name; made by its `then`, and never written
@@ -37,6 +37,10 @@ struct FrameOrigin {
   std::string hwaccel = {};             // of kAddress (core/endpoints/hwaccel.h); empty: software decoding
   series::ReadingSource readings = {};  // of kReadings
   bool every_frame = false;  // the task says `drop: none`: a video file is then read in full, and not played in real time
+  bool is_cropped_on_node = false;  // of kCrops: a node hosts the first task, and so this one too
+  bool has_node_readings = false;   // of kCamera: the model takes readings
+  bool is_on_node() const { return kind == Kind::kCamera || is_cropped_on_node; }
+  bool has_readings() const { return kind == Kind::kReadings || has_node_readings; }
   // Others bring its frames when they have some, and wait for the results.
   bool is_submitted() const { return kind == Kind::kListen || kind == Kind::kCrops; }
   // It has an HTTP server at `text`.

@@ -17,21 +17,23 @@ namespace tideline::fleet {
 namespace {
 
 std::string sound_conflict(const FleetModel& model, const FleetTask& task) {
-  if (task.frames.kind != FrameOrigin::Kind::kAddress) return "";
+  if (task.frames.kind != FrameOrigin::Kind::kAddress && task.frames.kind != FrameOrigin::Kind::kCamera) return "";
   if (!model.features.has(Feature::kSound)) {
-    if (!camera::is_sound_only(task.frames.text)) return "";
+    if (task.frames.is_on_node() || !camera::is_sound_only(task.frames.text)) return "";
     return fmt::format("its frames are sound, so model '{}' needs a `config` with `input: {{type: sound, ...}}`", model.name);
   }
-  if (task.rate_hz >= model.window_hz * (1 - limits::kWindowRateSlack)) return "";
+  // Each source has a microphone of its own.
+const double needed_hz = model.window_hz / std::ranges::min(task.sources, {}, &FleetSource::share).share;
+if (task.rate_hz >= needed_hz * (1 - limits::kWindowRateSlack)) return "";
   return fmt::format("model '{}' takes {:.6g} windows of sound a second: write `rate: {:.6g}/s`, or set a longer `hop`",
-                     model.name, model.window_hz, model.window_hz);
+                     model.name, model.window_hz, needed_hz);
 }
 
 // A task of sound or readings has no images, so it leaves out the fleet's `pictures` sinks.
 Status leave_out_image_sinks(const Fleet& fleet, FleetTask& task, bool may_add_sinks) {
   using answers::AnswerSink;
   const bool takes_sound = fleet.models[task.model].features.has(Feature::kSound);
-  if (!takes_sound && task.frames.kind != FrameOrigin::Kind::kReadings) return {};
+  if (!takes_sound && !task.frames.has_readings()) return {};
   if (std::ranges::none_of(task.answers, &AnswerSink::wants_pictures)) return {};
   if (task.answers != fleet.answers)
     return Error{ErrorCode::kInvalidArgument,
@@ -70,6 +72,7 @@ Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second,
     if (!conflict.empty()) return Error{ErrorCode::kInvalidArgument, conflict};
   task.has_image_gates = features.has(Feature::kImageGates);
   task.has_state = features.has(Feature::kState);
+  task.frames.has_node_readings = features.has(Feature::kNodeCamera) && features.has(Feature::kSeries);
   task.window_hz = model.window_hz;
   if (features.has(Feature::kNoise)) TIDELINE_CHECK_OK(follow_noise(fleet, task));
   return leave_out_image_sinks(fleet, task, may_add_sinks);
@@ -92,7 +95,8 @@ Features features_of(const Fleet& fleet, const FleetTask& task) {
       .set(kMixedSources, frames == Kind::kListen)
       .set(kCrops, frames == Kind::kCrops);
   features.set(kSoundSource, frames == Kind::kAddress && features.has(kSound)).set(kHwaccel, !task.frames.hwaccel.empty());
-  features.set(kSeveralSources, task.sources.size() > 1).set(kDividedFeed, task.sources.size() > 1 && frames != Kind::kModel);
+  features.set(kSeveralSources, task.sources.size() > 1).set(kDividedFeed, task.sources.size() > 1 && frames != Kind::kModel && !task.frames.is_on_node());
+  features.set(kCameraVideo, task.frames.video_bytes_per_s > 0 || task.frames.key_frame_bytes > 0);
   return features.set(kDeviceSource, std::ranges::any_of(task.sources, is_device));
 }
 

@@ -19,6 +19,7 @@ Features model_features(const Sections& model, const std::vector<GateSection>& g
     if (is_shared_cache(gate)) features.set(kSharedCache);
   }
   features.set(kVariableSize, model.input && model.input->follow);
+  features.set(kSeries, model.signal && !model.signal->is_sound());
   features.set(kSound, model.signal && model.signal->is_sound());
   return features.set(kState, !model.state.empty()).set(kNoise, model.noise.has_value()).set(kVariants, has_variants);
 }
@@ -68,6 +69,8 @@ std::string_view feature_name(Feature feature) {
     case kNoise: return "the model's `noise`";
     case kState: return "the model's `state`";
     case kVariants: return "the model's `variants`";
+    case kSeries: return "a model that takes readings";
+    case kCameraVideo: return "`video` or `key_frames`";
     case kSound: return "a model that takes sound";
     case kVariableSize: return "an input size that follows the image";
     case kSourceGates: return "gates at the source";

@@ -46,6 +46,7 @@ enum class Feature : std::uint8_t {
   // Sources
   kFleetTask,
   kNodeCamera,
+  kCameraVideo,
   kMixedSources,
   kCrops,
   kSeveralSources,
@@ -58,6 +59,7 @@ enum class Feature : std::uint8_t {
   kState,
   kVariants,
   kSound,
+  kSeries,
   kVariableSize,
   kNumericResult,
   kSourceGates,

@@ -47,8 +47,8 @@ std::span<const TaskRule> task_rules() {
       {kState, {kResultElsewhere}, kUnsupported, "it must return to the source with each result"},
       {kState, {kMixedSources, kCrops}, kInvalid, "they cannot share a state", kFleetTask},
       {kDividedFeed, {kState, kSoundSource}, kInvalid, "the frames belong together; name one node as `source`"},
-      {kNodeCamera, {kState, kSound, kThen}, kInvalid,
-       "only the coordinator supports that; give the camera's address under `frames`"},
+      {kCameraVideo, {kThen, kSound, kSeries, kState}, kInvalid, "the node forwards video without decoding it"},
+      {kDevices, {kThen, kSound, kSeries, kState}, kInvalid, "a group classifies single images, which stay on its devices"},
       {kHwaccel, {kSoundSource}, kInvalid, "it decodes video"},
       // Privacy
       {kNoise, {kVerify}, kUnsupported, "no two runs agree; measure the accuracy with `tideline evaluate`"},

@@ -90,8 +90,7 @@ class FrameCrops {
 
   Result<ModelResult> infer(const Crop& crop) const {
     TIDELINE_TRY(const std::string file, file_of(crop.image, second_));
-    TIDELINE_TRY(std::vector<Tensor> values, read_input_bytes(*second_.loaded, file, "a crop"));
-    const InferRequest request{.inputs = share_inputs(std::move(values)),
+    const InferRequest request{.inputs = share_inputs(second_.inputs.with_image(file)),
                                .frame = {.arrived = began_},
                                .timeout = deadline_ - began_,
                                .cancel = cancel_};

@@ -22,6 +22,7 @@
 #include "net/results/model_result.h"
 #include "runtime/events/decode_result.h"
 #include "runtime/events/model_signature.h"
+#include "models/load/input_template.h"
 #include "runtime/executors/executor.h"
 
 namespace tideline::cascade {
@@ -36,7 +37,7 @@ inline constexpr std::string_view kSkippedFailed = "failed";
 
 // Where crops go. Copies are used on other threads, also after Cascade::run() has given up on them.
 struct SecondModel {
-  const LoadedModel* loaded = nullptr;  // valid as long as a copy of `run` exists
+  InputTemplate inputs = {};  // valid as long as a copy of `run` exists
   std::shared_ptr<const ModelSignature> signature = nullptr;
   bool takes_pixels = false;  // crops cross no link, so they need no compression
   std::function<Result<InferResponse>(const InferRequest&)> run = {};

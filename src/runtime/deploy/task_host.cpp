@@ -5,7 +5,6 @@
 
 #include "runtime/cascade/cascade_executor.h"
 #include "runtime/executors/replica_executor.h"
-#include "runtime/executors/stateful_executor.h"
 
 namespace tideline {
 namespace {
@@ -82,17 +81,22 @@ void TaskHost::abort() {
   if (const auto route = retire()) route->abort.cancel();
 }
 
-std::shared_ptr<Executor> TaskHost::open_stream(std::optional<cascade::Cascade> second) const {
-  std::shared_ptr<Executor> executor = switching_ ? switching_ : installed_->executor;
+std::shared_ptr<Executor> stream_over(std::shared_ptr<Executor> routes, std::vector<StateSlot> state,
+                                      const ModelSignature& signature, std::optional<cascade::Cascade> second) {
   // In front of the retries and of every plan, so that the state survives both.
-  if (options_.keeps_state && !loaded_.chain.state.empty())
-    executor = std::make_shared<StatefulExecutor>(std::move(executor), state_slots(loaded_));
-  if (!second) return executor;
-  return std::make_shared<cascade::CascadeExecutor>(std::move(executor), signature_of(loaded_), std::move(*second));
+  if (!state.empty()) routes = std::make_shared<StatefulExecutor>(std::move(routes), std::move(state));
+  if (!second) return routes;
+  return std::make_shared<cascade::CascadeExecutor>(std::move(routes), signature, std::move(*second));
+}
+
+std::shared_ptr<Executor> TaskHost::open_stream(std::optional<cascade::Cascade> second) const {
+  const ModelSignature signature = second ? signature_of(loaded_) : ModelSignature();
+  return stream_over(switching_ ? switching_ : installed_->executor,
+                     options_.keeps_state ? state_slots(loaded_) : std::vector<StateSlot>(), signature, std::move(second));
 }
 
 cascade::SecondModel TaskHost::as_second() const {
-  return {.loaded = &loaded_,
+  return {.inputs = input_template(loaded_),
           .signature = std::make_shared<const ModelSignature>(signature_of(loaded_)),
           .takes_pixels = takes_pixels(),
           .run = [executor = open_stream()](const InferRequest& request) { return executor->run(request); }};

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "runtime/cascade/cascade.h"
+#include "runtime/executors/stateful_executor.h"
 #include "runtime/deploy/model_executor.h"
 
 namespace tideline {
@@ -25,6 +26,10 @@ struct TaskHostOptions {
   // Runs on each route before requests do, so that connections are made and engines are warm.
   std::optional<InferRequest> warm_up = {};
 };
+
+// The front of every task's chain, in this process or on a node: second model, then state. `signature`: of the first model.
+std::shared_ptr<Executor> stream_over(std::shared_ptr<Executor> routes, std::vector<StateSlot> state,
+                                      const ModelSignature& signature, std::optional<cascade::Cascade> second);
 
 class TaskHost {
  public:

@@ -36,6 +36,7 @@ Result<std::unique_ptr<EventPublisher>> EventPublisher::open(std::vector<answers
   TIDELINE_TRY(publisher->outlet_, answers::Outlet::open(sinks, store, options));
   publisher->sinks_ = std::move(sinks);
   publisher->store_ = store;
+  publisher->publishes_for_node_ = !options.node.empty();
   publisher->options_ = options;
   publisher->watcher_ = std::move(watcher);
   publisher->run_ = fmt::format("{:x}", wall_ms());
@@ -80,7 +81,7 @@ void EventPublisher::publish(const EventSource& from, const InferRequest& reques
   if (id.empty() && !from.sinks.empty()) id = fmt::format("{}-{:x}", run_, events_++);
   if (id.empty() && tracking.is_needed) id = fmt::format("{}-w{:x}", run_, unpublished_events_++);
   answers::Event event = make_event(from, request, response, latency, std::move(id), with_picture);
-  event.has_upstream_copy = !stored_id.empty();
+  event.has_upstream_copy = !stored_id.empty() && !publishes_for_node_;
   if (tracking.is_needed) tracking_->see(event, tracking.zones, tracking.sinks);
   route(event, from.sinks, &from);
   if (is_watched) watcher_->see(std::move(event));
@@ -95,9 +96,23 @@ void EventPublisher::route(const answers::Event& event, const std::vector<answer
       if (from != nullptr) check_classes(i, *from);
       outlet_->publish(i, event);
     }
+    if (publishes_for_node_) route_filtered(event, own, from);
   } else if (!own.empty()) {
     const std::lock_guard lock(mutex_);
     held_.push_back({event, own});
+  }
+}
+
+void EventPublisher::route_filtered(const answers::Event& event, const std::vector<answers::AnswerSink>& own,
+                                    const EventSource* from) {
+  for (std::size_t k = 0; k < own.size(); ++k) {
+    if (std::ranges::count(sinks_, own[k]) > 0) continue;
+    answers::AnswerSink plain = own[k];
+    plain.filter = {};
+    const auto sink = static_cast<std::size_t>(std::ranges::find(sinks_, plain) - sinks_.begin());
+    // Filters of visits have no state.
+    auto passed = from != nullptr ? from->added_filters[k]->pass(event) : answers::EventFilter(own[k].filter).pass(event);
+    if (passed && sink < sinks_.size()) outlet_->publish(sink, std::move(*passed));
   }
 }
 

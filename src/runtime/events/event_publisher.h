@@ -114,7 +114,8 @@ class EventPublisher {
   void watch_visit(const answers::Event& event, bool has_sinks);
   // To the task's present sinks, of a visit to `own`, or to `held_`. `from`: to check the classes of filters; may be null.
   void route(const answers::Event& event, const std::vector<answers::AnswerSink>& own, const EventSource* from);
-  // These two require outlet_mutex_.
+  // These three require outlet_mutex_. The first serves EventSource::added_filters.
+  void route_filtered(const answers::Event& event, const std::vector<answers::AnswerSink>& own, const EventSource* from);
   const std::vector<answers::AnswerSink>& sinks_of(const std::string& task, const std::vector<answers::AnswerSink>& own) const;
   std::vector<answers::SinkStatus> with_earlier_counts(std::vector<answers::SinkStatus> statuses) const;
   // Events are held from now on.
@@ -128,6 +129,7 @@ class EventPublisher {
   };
 
   std::string store_;
+  bool publishes_for_node_ = false;
   answers::OutletOptions options_;
   mutable std::shared_mutex outlet_mutex_;
   // Guarded by outlet_mutex_:

@@ -1,6 +1,7 @@
 // From a request and its response to an event. Pure but for the wall clock; thread-safe.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -10,6 +11,7 @@
 #include "runtime/events/decode_result.h"
 #include "runtime/events/model_signature.h"
 #include "runtime/executors/executor.h"
+#include "runtime/sinks/event_filter.h"
 #include "runtime/sinks/event.h"
 
 namespace tideline {
@@ -24,6 +26,8 @@ struct EventSource {
   std::vector<Zone> zones = {};
   // Its frames are those of one camera or video, so boxes are always tracked. Others are tracked only for zones and visits.
   bool is_camera = false;
+  // On a node, a task may add a filter to a sink that has none. By position in `sinks`: that filter, with its state.
+  std::vector<std::shared_ptr<answers::EventFilter>> added_filters = {};
 };
 
 // The images of a request, at the size that the camera took them.

@@ -9,7 +9,7 @@
 
 #include "models/output/output_steps.h"
 #include "net/client/stage_cache.h"
-#include "runtime/events/position_comment.h"
+#include "runtime/events/result_details.h"
 
 namespace tideline {
 namespace {
@@ -24,7 +24,7 @@ Error unexpected_result(std::string_view what) { return {ErrorCode::kCorrupt, fm
 
 // A signature knows its gates by the names that name_of() gives them.
 bool is_feature_cache(const std::string& gate) { return gate.starts_with("cache features at "); }
-bool is_stream_gate(const std::string& gate) { return gate == "filter motion" || gate == "cache picture"; }
+bool is_stream_gate(const std::string& gate) { return gate == "filter motion" || gate == "cache picture" || gate == "filter silence"; }
 
 // `words` number the gates of one kind, in the order of the model's file.
 void note_repeat(const std::vector<wire::CacheWord>& words, const ModelSignature& signature,
@@ -42,16 +42,16 @@ void note_repeat(const std::vector<wire::CacheWord>& words, const ModelSignature
 
 }  // namespace
 
-Result<RunAnswer> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
+Result<StoredResult> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
                                      const ModelSignature& signature, bool has_run_steps) {
   if (answer.ending >= signature.endings.size()) return unexpected_result("is from an exit that its model does not have");
   const std::vector<ModelSignature::Output>& expected = signature.endings[answer.ending];
-  if (answer.tensors.size() != expected.size())
+  const bool has_details = !answer.tensors.empty() && answer.tensors.back().index == kDetailsTensor;
+  if (answer.tensors.size() != expected.size() + (has_details ? 1 : 0))
     return unexpected_result(fmt::format("has {} outputs, and its model has {}", answer.tensors.size(), expected.size()));
   const bool has_steps = has_run_steps && !signature.steps.empty();
   const std::int64_t width = has_steps ? row_width_of(signature.steps.back().kind) : 0;
-  RunAnswer made{.outputs = {}, .stages = {}};
-  made.latency = Millis(static_cast<double>(answer.latency_us) / 1e3);
+  InferResponse made(stored_times(answer));
   made.ending = answer.ending;
   made.absent = answer.absent;
   made.origin.variant = answer.variant;
@@ -72,6 +72,16 @@ Result<RunAnswer> read_stored_result(const wire::StreamAnswer& answer, std::span
     for (const Tensor& output : made.outputs) views.push_back(view(output));
     TIDELINE_CHECK_OK(check_answer(signature.steps.back().kind, views));
   }
+  FrameInfo frame{.number = answer.number, .taken_ms = answer.taken_ms};
+  const std::span<const std::byte> image = payload.last(answer.picture_bytes);
+  frame.snapshot = std::make_shared<const std::string>(reinterpret_cast<const char*>(image.data()), image.size());
+  if (has_details) TIDELINE_CHECK_OK(read_result_details(payload.first(answer.tensors.back().bytes), frame, made));
+  return StoredResult{{.inputs = nullptr, .frame = std::move(frame)}, std::move(made)};
+}
+
+RunAnswer stored_times(const wire::StreamAnswer& answer) {
+  RunAnswer made{.outputs = {}, .stages = {}};
+  made.latency = Millis(static_cast<double>(answer.latency_us) / 1e3);
   for (const wire::StreamAnswer::Stage& stage : answer.stages) {
     StageReport report{.node = stage.node, .compute = Millis(static_cast<double>(stage.compute_ns) / 1e6)};
     report.decode = Millis(static_cast<double>(stage.coding_ns) / 1e6);
@@ -79,17 +89,6 @@ Result<RunAnswer> read_stored_result(const wire::StreamAnswer& answer, std::span
     made.stages.push_back(std::move(report));
   }
   return made;
-}
-
-InferRequest request_of_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload) {
-  const std::span<const std::byte> frame = payload.last(answer.picture_bytes);
-  std::string jpeg(reinterpret_cast<const char*>(frame.data()), frame.size());
-  const std::optional<double> position_ms = take_position(jpeg);
-  return {.inputs = nullptr,
-          .frame = {.number = answer.number,
-                    .taken_ms = answer.taken_ms,
-                    .snapshot = std::make_shared<const std::string>(std::move(jpeg)),
-                    .position_ms = position_ms}};
 }
 
 std::string event_id_of(std::uint64_t run, const wire::StreamAnswer& answer) {

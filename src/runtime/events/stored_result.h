@@ -12,12 +12,20 @@
 
 namespace tideline {
 
+// The index of a last tensor that holds a result's details (result_details.h), and is no output.
+inline constexpr std::uint16_t kDetailsTensor = 0xffff;
+
+struct StoredResult {
+  InferRequest request;  // without inputs
+  InferResponse response;
+};
+
 // `payload`: of this result, whose frame follows its tensors. `has_run_steps`: false where the output steps are still to be
 // applied. kCorrupt when it does not fit the signature. REQUIRES: answer.failed == 0.
-Result<RunAnswer> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
+Result<StoredResult> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
                                      const ModelSignature& signature, bool has_run_steps);
-// What events need of its request: the frame's number and time, and the frame or its header.
-InferRequest request_of_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload);
+// Only its latency and stages, which is all that the result of a crop has.
+RunAnswer stored_times(const wire::StreamAnswer& answer);
 // The event's id, which is the same each time that the result is read.
 std::string event_id_of(std::uint64_t run, const wire::StreamAnswer& answer);
 

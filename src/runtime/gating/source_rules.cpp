@@ -10,7 +10,6 @@
 #include "core/platform/host.h"
 #include "core/tensor/lists.h"
 #include "models/gates/result_age.h"
-#include "models/load/signal_input.h"
 #include "models/output/agreement.h"
 #include "models/signal/wav.h"
 #include "net/wire/cache_rule.h"
@@ -44,21 +43,21 @@ Result<PictureGates::Cache> picture_cache_rule(const LoadedModel& loaded, const 
                              .is_classification = is_classification(same_rule(loaded.result_parts).by)};
 }
 
+}  // namespace
+
 // model.yaml allows it only for sound, and then no other gate at the source.
-SourceGates::Rules silence_rules(const Chain& chain, const SilenceGate& gate) {
-  const auto filter = std::make_shared<SilenceFilter>(gate, Millis(1e3 * chain.signal->hop / chain.signal->rate));
+std::shared_ptr<SourceGates> make_silence_gate(const InputTemplate& model, const SilenceGate& gate) {
+  const auto filter = std::make_shared<SilenceFilter>(gate, Millis(1e3 * model.signal->hop / model.signal->rate));
   SourceGates::Rules made;
-  made.decide = [filter, input = *signal_tensor(chain), channel = chain.signal->channel](const InferRequest& request,
+  made.decide = [filter, input = model.position, channel = model.signal->channel](const InferRequest& request,
                                                                                          SteadyTime now) {
     if (input >= request.inputs->size()) return PictureGates::Decision();
     // Sound that cannot be decoded is sent, and the node refuses it.
     const auto clip = decode_wav((*request.inputs)[input].data.span(), channel);
     return filter->decide(clip ? std::span<const float>(clip->samples) : std::span<const float>(), request.frame, now);
   };
-  return made;
+  return std::make_shared<SourceGates>(std::move(made));
 }
-
-}  // namespace
 
 std::vector<std::size_t> source_gate_positions(const LoadedModel& loaded) {
   std::vector<std::size_t> positions;
@@ -70,7 +69,7 @@ std::vector<std::size_t> source_gate_positions(const LoadedModel& loaded) {
 Result<std::shared_ptr<SourceGates>> make_source_gates(const LoadedModel& loaded, const std::vector<std::size_t>& positions) {
   if (positions.empty()) return std::shared_ptr<SourceGates>();
   if (const auto* silence = std::get_if<SilenceGate>(&loaded.gates[positions.front()]))
-    return std::make_shared<SourceGates>(silence_rules(loaded.chain, *silence));
+    return make_silence_gate(input_template(loaded), *silence);
   const std::optional<std::size_t> picture = picture_tensor(loaded.chain);
   if (!picture || !loaded.chain.input || loaded.chain.input->batch != 1)
     return Error{ErrorCode::kInvalidArgument,
@@ -138,13 +137,13 @@ Result<std::shared_ptr<SourceGates>> make_source_gates(const wire::StartStream& 
 
 std::vector<wire::CacheWord> gate_words(const std::vector<wire::PictureGate>& gates, const InferResponse& response) {
   using What = wire::CacheWord::What;
-  if (!response.at_source || response.at_source->rule >= gates.size()) return {};
+  if (!response.at_source) return {};
   const SourceGateOutcome& outcome = *response.at_source;
   wire::CacheWord word{static_cast<std::uint8_t>(outcome.rule), What::kAnswered};
   if (outcome.is_checked) word.what = outcome.is_wrong ? What::kWrong : What::kRight;
   // A caller that states no maximum age is of a release that reads no ages.
-  const wire::PictureGate& gate = gates[outcome.rule];
-  if (!outcome.is_checked && response.origin.age && (gate.cache ? gate.cache->max_age_ms : gate.max_age_ms) > 0)
+  const auto has_age = [](const wire::PictureGate& gate) { return (gate.cache ? gate.cache->max_age_ms : gate.max_age_ms) > 0; };
+  if (!outcome.is_checked && response.origin.age && (outcome.rule >= gates.size() || has_age(gates[outcome.rule])))
     word.age_ms = whole_ms(std::chrono::duration_cast<Nanos>(*response.origin.age));
   word.is_shared = word.age_ms && response.origin.is_shared;
   return {word};

@@ -9,6 +9,7 @@
 
 #include "models/load/load.h"
 #include "net/wire/stream_messages.h"
+#include "models/load/input_template.h"
 #include "runtime/gating/source_gates.h"
 
 namespace tideline {
@@ -21,6 +22,8 @@ std::vector<std::size_t> source_gate_positions(const LoadedModel& loaded);
 Result<std::shared_ptr<SourceGates>> make_source_gates(const LoadedModel& loaded, const std::vector<std::size_t>& positions);
 // The same on a node, which has no model.
 Result<std::shared_ptr<SourceGates>> make_source_gates(const wire::StartStream& request);
+// REQUIRES: the model takes sound.
+std::shared_ptr<SourceGates> make_silence_gate(const InputTemplate& model, const SilenceGate& gate);
 
 // StreamAnswer::gates of a response, and back.
 std::vector<wire::CacheWord> gate_words(const std::vector<wire::PictureGate>& gates, const InferResponse& response);

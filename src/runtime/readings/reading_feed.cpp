@@ -10,7 +10,6 @@
 #include "core/base/log.h"
 #include "core/platform/wall_time.h"
 #include "core/series/reading_parser.h"
-#include "models/load/signal_input.h"
 #include "runtime/readings/field_topics.h"
 
 namespace tideline {
@@ -33,9 +32,9 @@ series::WindowShape window_shape(const SignalSection& signal) {
 
 }  // namespace
 
-Result<series::ReadingSource> fit_source(series::ReadingSource source, const LoadedModel& loaded,
+Result<series::ReadingSource> fit_source(series::ReadingSource source, const InputTemplate& model,
                                          const ReadingFeedOptions& options) {
-  const auto& signal = loaded.chain.signal;
+  const auto& signal = model.signal;
   if (!signal || signal->is_sound())
     return Error{ErrorCode::kInvalidArgument,
                  "readings need a model.yaml with a window, such as `input: {window: {length: 128, hop: 64}}`; for a model that "
@@ -68,15 +67,15 @@ series::ReadingArrival arriving_now(std::string_view sensor) {
   return {.sensor = sensor, .at = std::chrono::steady_clock::now(), .wall_ms = static_cast<double>(wall_ms())};
 }
 
-ReadingFeed::ReadingFeed(const series::ReadingSource& source, const LoadedModel& loaded, const ReadingFeedOptions& options,
+ReadingFeed::ReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options,
                          std::string silence)
     : QueueFeed(queue_options(source, options, silence)),
-      loaded_(loaded),
+      model_(model),
       format_(source.format),
       silence_(std::move(silence)),
       logs_(options.logs),
       clock_(source.format),
-      windows_(window_shape(*loaded.chain.signal), source.format.fields, source.rules,
+      windows_(window_shape(*model.signal), source.format.fields, source.rules,
                camera::frame_gap_max(source.timeout, options.rate_hz)) {}
 
 bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArrival& arrival) {
@@ -85,7 +84,7 @@ bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArriv
   FedFrame frame;
   std::unique_lock lock(windows_mutex_);
   const bool is_taken = windows_.add(reading, arrival, [&](const std::string& sensor, const series::SampleWindow& window) {
-    inputs = window_inputs(loaded_, window.values);
+    inputs = model_.with_window(window.values);
     frame.source = sensor;
     frame.sequence = window.sequence;
     frame.follows_gap = window.follows_gap;

@@ -11,7 +11,7 @@
 #include "core/endpoints/reading_source.h"
 #include "core/series/sensor_windows.h"
 #include "core/series/source_clock.h"
-#include "models/load/load.h"
+#include "models/load/input_template.h"
 #include "runtime/pipeline/queue_feed.h"
 
 namespace tideline {
@@ -23,7 +23,7 @@ struct ReadingFeedOptions {
 };
 
 // The source with the field names, ranges and rate of the model. kInvalidArgument when the two do not fit.
-Result<series::ReadingSource> fit_source(series::ReadingSource source, const LoadedModel& loaded,
+Result<series::ReadingSource> fit_source(series::ReadingSource source, const InputTemplate& model,
                                          const ReadingFeedOptions& options);
 
 // An arrival at this moment.
@@ -31,8 +31,8 @@ series::ReadingArrival arriving_now(std::string_view sensor);
 
 class ReadingFeed : public QueueFeed {
  public:
-  // `source`: of fit_source(). `loaded` must outlive it. `silence`: why it is away when nothing arrives.
-  ReadingFeed(const series::ReadingSource& source, const LoadedModel& loaded, const ReadingFeedOptions& options,
+  // `source`: of fit_source(). `silence`: why it is away when nothing arrives.
+  ReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options,
               std::string silence);
 
   const series::ReadingFormat& format() const { return format_; }
@@ -60,7 +60,7 @@ class ReadingFeed : public QueueFeed {
   const std::string& silence() const { return silence_; }
 
  private:
-  const LoadedModel& loaded_;
+  const InputTemplate model_;
   const series::ReadingFormat format_;
   const std::string silence_;
   const bool logs_;

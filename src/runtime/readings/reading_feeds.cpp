@@ -37,8 +37,8 @@ Status check_reading_file(const std::string& path) {
 
 class FileReadingFeed final : public ReadingFeed {
  public:
-  FileReadingFeed(const series::ReadingSource& source, const LoadedModel& loaded, const ReadingFeedOptions& options)
-      : ReadingFeed(source, loaded, options, "its file is still being read"), path_(source.target) {}
+  FileReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options)
+      : ReadingFeed(source, model, options, "its file is still being read"), path_(source.target) {}
   ~FileReadingFeed() override {
     close();
     if (thread_.joinable()) thread_.join();
@@ -75,9 +75,9 @@ class FileReadingFeed final : public ReadingFeed {
 
 class CommandReadingFeed final : public ReadingFeed, private CommandReader::Listener {
  public:
-  CommandReadingFeed(const series::ReadingSource& source, const LoadedModel& loaded, const ReadingFeedOptions& options,
+  CommandReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options,
                      std::shared_ptr<CommandReader> reader, bool runs_once)
-      : ReadingFeed(source, loaded, options,
+      : ReadingFeed(source, model, options,
                     "the command writes no reading: expected lines of CSV or JSON on its standard output"),
         reader_(std::move(reader)),
         runs_once_(runs_once) {
@@ -146,9 +146,9 @@ class CommandReadingFeed final : public ReadingFeed, private CommandReader::List
 
 class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener {
  public:
-  MqttReadingFeed(const series::ReadingSource& source, const LoadedModel& loaded, const ReadingFeedOptions& options,
+  MqttReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options,
                   std::shared_ptr<BrokerReader> reader, std::vector<std::string> filters, std::optional<FieldTopics> field_topics)
-      : ReadingFeed(source, loaded, options,
+      : ReadingFeed(source, model, options,
                     fmt::format("no message arrives on '{}' from the MQTT broker {}", printable(source.topic),
                                 answers::shown(source.broker))),
         reader_(std::move(reader)),
@@ -197,11 +197,12 @@ class ReadingInput final : public LiveInput {
   std::string first() const override { return {}; }
 
   Result<std::shared_ptr<FrameFeed>> start(const LoadedModel& loaded, const LiveInputOptions& given) const override {
+const InputTemplate model = input_template(loaded);
     const ReadingFeedOptions options{.rate_hz = given.rate_hz, .drop = given.drop, .logs = true};
-    if (source_.kind != series::ReadingSource::Kind::kCommand) return ReadingFeeds().open(source_, loaded, options);
-    TIDELINE_TRY(const series::ReadingSource source, fit_source(source_, loaded, options));
+    if (source_.kind != series::ReadingSource::Kind::kCommand) return ReadingFeeds().open(source_, model, options);
+    TIDELINE_TRY(const series::ReadingSource source, fit_source(source_, model, options));
     return std::shared_ptr<FrameFeed>(std::make_shared<CommandReadingFeed>(
-        source, loaded, options, std::make_shared<CommandReader>(source.target, false), true));
+        source, model, options, std::make_shared<CommandReader>(source.target, false), true));
   }
 
  private:
@@ -223,9 +224,9 @@ Result<std::shared_ptr<BrokerReader>> ReadingFeeds::broker_for(const answers::An
   return broker;
 }
 
-Result<std::shared_ptr<FrameFeed>> ReadingFeeds::open(const series::ReadingSource& given, const LoadedModel& loaded,
+Result<std::shared_ptr<FrameFeed>> ReadingFeeds::open(const series::ReadingSource& given, const InputTemplate& model,
                                                       const ReadingFeedOptions& options) {
-  TIDELINE_TRY(const series::ReadingSource source, fit_source(given, loaded, options));
+  TIDELINE_TRY(const series::ReadingSource source, fit_source(given, model, options));
   if (source.kind == series::ReadingSource::Kind::kMqtt) {
     std::optional<FieldTopics> field_topics;
     if (has_field_topics(source.topic)) {
@@ -233,18 +234,18 @@ Result<std::shared_ptr<FrameFeed>> ReadingFeeds::open(const series::ReadingSourc
     }
     std::vector<std::string> filters = field_topics ? field_topics->filters() : std::vector{source.topic};
     TIDELINE_TRY(auto broker, broker_for(source.broker, filters));
-    return std::shared_ptr<FrameFeed>(std::make_shared<MqttReadingFeed>(source, loaded, options, std::move(broker),
+    return std::shared_ptr<FrameFeed>(std::make_shared<MqttReadingFeed>(source, model, options, std::move(broker),
                                                                         std::move(filters), std::move(field_topics)));
   }
   if (source.kind == series::ReadingSource::Kind::kFile) {
     TIDELINE_CHECK_OK(check_reading_file(source.target));
-    return std::shared_ptr<FrameFeed>(std::make_shared<FileReadingFeed>(source, loaded, options));
+    return std::shared_ptr<FrameFeed>(std::make_shared<FileReadingFeed>(source, model, options));
   }
   std::erase_if(commands_, [](const auto& command) { return command.second.expired(); });
   std::shared_ptr<CommandReader> command = commands_[source.target].lock();
   if (!command) command = std::make_shared<CommandReader>(source.target, true);
   commands_[source.target] = command;
-  return std::shared_ptr<FrameFeed>(std::make_shared<CommandReadingFeed>(source, loaded, options, std::move(command), false));
+  return std::shared_ptr<FrameFeed>(std::make_shared<CommandReadingFeed>(source, model, options, std::move(command), false));
 }
 
 Result<std::unique_ptr<LiveInput>> open_reading_input(const std::string& input) {

@@ -1,7 +1,7 @@
 // ReadingFeeds: opens the feeds of files, commands and MQTT topics. Feeds of one command share its process, and feeds of one
 // broker its connection. Not thread-safe; its feeds are, and may outlive it.
 //
-//   TIDELINE_TRY(const auto feed, feeds.open(source, loaded, {.rate_hz = 10}));
+//   TIDELINE_TRY(const auto feed, feeds.open(source, model, {.rate_hz = 10}));
 #pragma once
 
 #include <map>
@@ -20,9 +20,9 @@ class CommandReader;
 
 class ReadingFeeds {
  public:
-  // `loaded` must outlive the feed. An error for what can never be read; a broker that does not answer is none.
+  // An error for what can never be read; a broker that does not answer is none.
   // REQUIRES: the source does not listen.
-  Result<std::shared_ptr<FrameFeed>> open(const series::ReadingSource& source, const LoadedModel& loaded,
+  Result<std::shared_ptr<FrameFeed>> open(const series::ReadingSource& source, const InputTemplate& model,
                                           const ReadingFeedOptions& options);
 
  private:

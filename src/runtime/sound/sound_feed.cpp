@@ -10,7 +10,6 @@
 #include <fmt/format.h>
 
 #include "core/series/windower.h"
-#include "models/load/signal_input.h"
 #include "models/signal/resampler.h"
 #include "models/signal/wav.h"
 #include "runtime/pipeline/queue_feed.h"
@@ -19,19 +18,19 @@
 namespace tideline {
 namespace {
 
-QueueFeedOptions sound_queue(const LoadedModel& loaded, const SharedSound& sound, DropRule drop) {
+QueueFeedOptions sound_queue(const InputTemplate& model, const SharedSound& sound, DropRule drop) {
   // Enough to keep a pipeline busy, since nothing is gained by reading further ahead.
   constexpr std::size_t kReadAheadWindows = 64;
   if (!sound.settings().real_time) return {.waiting_max = kReadAheadWindows, .can_block = true, .is_paced = true};
-  return {.drop = drop, .waiting_max = backlog_for(window_rate_hz(loaded.chain))};
+  return {.drop = drop, .waiting_max = backlog_for(window_rate_hz(*model.signal))};
 }
 
 class SoundFeed final : public QueueFeed, private camera::SoundListener {
  public:
-  SoundFeed(const LoadedModel& loaded, std::shared_ptr<SharedSound> sound, DropRule drop)
-      : QueueFeed(sound_queue(loaded, *sound, drop)),
-        loaded_(loaded),
-        section_(*loaded.chain.signal),
+  SoundFeed(const InputTemplate& model, std::shared_ptr<SharedSound> sound, DropRule drop)
+      : QueueFeed(sound_queue(model, *sound, drop)),
+        model_(model),
+        section_(*model_.signal),
         sound_(std::move(sound)),
         windower_({.length = section_.length, .hop = section_.hop, .context = section_.context}) {}
   ~SoundFeed() override {
@@ -132,7 +131,7 @@ class SoundFeed final : public QueueFeed, private camera::SoundListener {
   }
 
   void emit(const series::SampleWindow& window) {
-    auto inputs = window_inputs(loaded_, window.values);
+    auto inputs = model_.with_window(window.values);
     if (!inputs) return reject(inputs.error());
     const double start_ms = 1e3 * static_cast<double>(window.start) / section_.rate;
     (void)push({.values = std::move(*inputs),
@@ -152,13 +151,13 @@ class SoundFeed final : public QueueFeed, private camera::SoundListener {
 
   void count_loss(double ms) {
     const std::lock_guard lock(loss_mutex_);
-    lost_windows_ += static_cast<std::uint64_t>(std::max(1.0, std::round(ms / 1e3 * window_rate_hz(loaded_.chain))));
+    lost_windows_ += static_cast<std::uint64_t>(std::max(1.0, std::round(ms / 1e3 * window_rate_hz(section_))));
     lost_ms_ += ms;
     ++gaps_;
     problem_ = fmt::format("{} of sound lost in {} gap{}", format_millis(Millis(lost_ms_)), gaps_, gaps_ == 1 ? "" : "s");
   }
 
-  const LoadedModel& loaded_;
+  const InputTemplate model_;
   const SignalSection& section_;
   const std::shared_ptr<SharedSound> sound_;
   const CancelToken closing_;
@@ -186,11 +185,11 @@ class SoundFeed final : public QueueFeed, private camera::SoundListener {
 
 }  // namespace
 
-Result<std::shared_ptr<FrameFeed>> SoundFeeds::open(const LoadedModel& loaded, camera::CameraSettings source, DropRule drop) {
+Result<std::shared_ptr<FrameFeed>> SoundFeeds::open(const InputTemplate& model, camera::CameraSettings source, DropRule drop) {
   const bool is_file = is_recording(source.address);
   source.sound = true;
   source.rate_hz = 0;
-  source.channel = loaded.chain.signal->channel;
+  source.channel = model.signal->channel;
   source.real_time = !is_file || drop != DropRule::kNone;
   std::erase_if(live_, [](const auto& entry) { return entry.second.expired(); });
   const std::string key = fmt::format("{} {}", source.channel, source.address);
@@ -201,7 +200,7 @@ Result<std::shared_ptr<FrameFeed>> SoundFeeds::open(const LoadedModel& loaded, c
     TIDELINE_TRY(sound, SharedSound::open(source));
     if (!is_file) live_[key] = sound;
   }
-  return std::shared_ptr<FrameFeed>(std::make_shared<SoundFeed>(loaded, std::move(sound), drop));
+  return std::shared_ptr<FrameFeed>(std::make_shared<SoundFeed>(model, std::move(sound), drop));
 }
 
 }  // namespace tideline

@@ -2,7 +2,7 @@
 // lost sound counts as the windows that it would have filled. The last window of each file is padded with zeros.
 //
 //   SoundFeeds feeds;
-//   TIDELINE_TRY(const auto feed, feeds.open(loaded, {.address = "alsa:default"}, DropRule::kNone));
+//   TIDELINE_TRY(const auto feed, feeds.open(model, {.address = "alsa:default"}, DropRule::kNone));
 #pragma once
 
 #include <map>
@@ -13,6 +13,7 @@
 #include "models/load/load.h"
 #include "runtime/camera/camera.h"
 #include "runtime/pipeline/frame_feed.h"
+#include "models/load/input_template.h"
 #include "runtime/pipeline/stream.h"
 
 namespace tideline {
@@ -20,16 +21,16 @@ namespace tideline {
 class SharedSound;
 
 inline bool takes_sound(const Chain& chain) { return chain.signal && chain.signal->is_sound(); }
-// Windows a second. REQUIRES: takes_sound().
-inline double window_rate_hz(const Chain& chain) { return chain.signal->rate / chain.signal->hop; }
+// Windows a second.
+inline double window_rate_hz(const SignalSection& sound) { return sound.rate / sound.hop; }
 
 // Feeds of the same live source share one connection. Each feed of a file or a folder reads all of it by itself: without a drop
 // rule as fast as its windows are taken, and with one in real time. Not thread-safe; its feeds are, and may outlive it.
 class SoundFeeds {
  public:
   // Returns at once; the feed begins with the sound that follows its first wait(). Of `source`, the address, the timeout and
-  // `logs` count. `loaded` must outlive the feed. Errors as of Camera::open(). REQUIRES: takes_sound().
-  Result<std::shared_ptr<FrameFeed>> open(const LoadedModel& loaded, camera::CameraSettings source, DropRule drop);
+  // `logs` count. Errors as of Camera::open(). REQUIRES: takes_sound().
+  Result<std::shared_ptr<FrameFeed>> open(const InputTemplate& model, camera::CameraSettings source, DropRule drop);
 
  private:
   std::map<std::string, std::weak_ptr<SharedSound>> live_;  // by channel and address

@@ -31,14 +31,14 @@ class SoundInput final : public LiveInput {
   Result<std::shared_ptr<FrameFeed>> start(const LoadedModel& loaded, const LiveInputOptions& options) const override {
     if (!takes_sound(loaded.chain))
       return Error{ErrorCode::kInvalidArgument, "--input is sound: model.yaml needs `input: {type: sound, ...}`"};
-    const double needed_hz = window_rate_hz(loaded.chain);
+    const double needed_hz = window_rate_hz(*loaded.chain.signal);
     const bool waits_for_reader = is_recording(source_.address) && options.drop == DropRule::kNone;
     if (!waits_for_reader && options.rate_hz > 0 && options.rate_hz < needed_hz * (1 - limits::kWindowRateSlack))
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("the model takes {:.6g} windows of sound a second, and --rate is lower: leave it out, or set a "
                                "longer `hop` in model.yaml",
                                needed_hz)};
-    return SoundFeeds().open(loaded, source_, options.drop);
+    return SoundFeeds().open(input_template(loaded), source_, options.drop);
   }
 
  private:

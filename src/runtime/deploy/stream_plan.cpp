@@ -1,10 +1,9 @@
-#include "node/streams/stream_plan.h"
+#include "runtime/deploy/stream_plan.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "core/base/limits.h"
-#include "node/daemon/authorisation.h"
 #include "runtime/executors/cut_executor.h"
 
 namespace tideline::streams {
@@ -38,7 +37,7 @@ StreamPlan::StreamPlan(Transport& transport, Cluster cluster, PlanParts parts, c
     : cluster_(std::move(cluster)),
       owner_(owner),
       client_(std::make_shared<ClusterClient>(transport, cluster_, limits::kRequestDeadlineDefault,
-                                              Principal{owner, trust::Role::kCaller}.on_behalf_of())),
+                                              owner)),
       parts_(std::move(parts)) {}
 
 Status StreamPlan::install(const CancelToken& cancel) {

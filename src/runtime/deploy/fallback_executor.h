@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "node/streams/stream_plan.h"
+#include "runtime/deploy/stream_plan.h"
 #include "runtime/executors/executor.h"
 
 namespace tideline::adapt {
@@ -40,5 +40,29 @@ class FallbackExecutor final : public Executor {
   const std::shared_ptr<StreamPlan> fallback_;
   const std::shared_ptr<adapt::AdaptiveExecutor> adaptive_;
 };
+
+// The plans of one stream.
+struct StreamPlans {
+  std::shared_ptr<StreamPlan> first = {};       // null: none is installed
+  std::shared_ptr<FallbackExecutor> both = {};  // null: there is no fall-back plan
+  std::shared_ptr<Executor> executor() const {
+    if (both) return both;
+    return first ? first->executor() : nullptr;
+  }
+
+  struct Caller {
+    Transport& transport;
+    std::string node;
+    Address address;
+    std::string owner;  // as StreamPlan takes it
+  };
+  // What must be installed for a change to succeed.
+  enum class Start : std::uint8_t { kFirstPlan, kAnyPlan };
+  // Installs the request's plans, within the present session where that is possible.
+  Result<StreamPlans> successors(const wire::StartStream& request, const Caller& caller, Start start, const CancelToken& stop) const;
+};
+
+// The pending request keeps the executor.
+Result<std::unique_ptr<Executor::Pending>> start_keeping(std::shared_ptr<Executor> executor, const InferRequest& request);
 
 }  // namespace tideline::streams

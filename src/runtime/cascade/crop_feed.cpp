@@ -1,11 +1,11 @@
-#include "control/tasks/crop_feed.h"
+#include "runtime/cascade/crop_feed.h"
 
 #include <algorithm>
 #include <cmath>
 
 #include <fmt/format.h>
 
-namespace tideline::fleet {
+namespace tideline {
 namespace {
 
 // Unused rate is saved up for this long, or for two frames if that is longer: objects come and go, and frames jitter.
@@ -17,7 +17,7 @@ constexpr Millis kCropBurstTime{1000};
 class CropFeed::Lane {
  public:
   explicit Lane(Route given)
-      : route(std::move(given)), signature(std::make_shared<const ModelSignature>(signature_of(*route.loaded))) {}
+      : route(std::move(given)) {}
 
   std::size_t admit(std::size_t wanted, Millis frame_period) {
     const double capacity = std::max(1.0, route.rate_hz * std::max(kCropBurstTime, 2 * frame_period).count() / 1e3);
@@ -30,7 +30,6 @@ class CropFeed::Lane {
   }
 
   const Route route;
-  const std::shared_ptr<const ModelSignature> signature;
 
  private:
   std::mutex mutex_;
@@ -56,8 +55,8 @@ Result<cascade::SecondModel> CropFeed::model_at(std::size_t node, Millis frame_p
   if (!pipeline || pipeline->is_stopped() || !lane->route.has_plan())
     return Error{ErrorCode::kDisconnected, fmt::format("task '{}' is not running; `tideline fleet status` says why", task_)};
   return cascade::SecondModel{
-      .loaded = lane->route.loaded,
-      .signature = lane->signature,
+      .inputs = lane->route.inputs,
+      .signature = lane->route.signature,
       .takes_pixels = lane->route.takes_pixels(),
       .run = [pipeline](const InferRequest& request) { return pipeline->submit(request.inputs, request.frame); },
       .admit =
@@ -68,10 +67,17 @@ Result<cascade::SecondModel> CropFeed::model_at(std::size_t node, Millis frame_p
       .dropped = lane->route.dropped};
 }
 
+std::shared_ptr<CropFeed> CropFeeds::open(const std::string& key, const std::string& second_task) {
+  std::erase_if(feeds_, [](const auto& entry) { return entry.second.expired(); });
+  std::shared_ptr<CropFeed> feed = feeds_[key].lock();
+  if (!feed) feeds_[key] = feed = std::make_shared<CropFeed>(second_task);
+  return feed;
+}
+
 FrameCounts CropFeed::counts() const {
   FrameCounts counts;
   counts.read = *offered_;
   return counts;
 }
 
-}  // namespace tideline::fleet
+}  // namespace tideline

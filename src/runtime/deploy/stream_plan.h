@@ -19,7 +19,7 @@ Result<Cluster> cluster_of(const std::string& node, const Address& address, cons
 
 class StreamPlan {
  public:
-  // Installs nothing. `transport` must outlive it. The session belongs to `owner`, or to this node if that is empty.
+  // Installs nothing. `transport` must outlive it. The session is opened on behalf of `owner`, as ClusterClient takes it.
   StreamPlan(Transport& transport, Cluster cluster, PlanParts parts, const std::string& owner);
 
   const Cluster& cluster() const { return cluster_; }

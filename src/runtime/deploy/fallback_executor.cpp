@@ -1,4 +1,4 @@
-#include "node/streams/fallback_executor.h"
+#include "runtime/deploy/fallback_executor.h"
 
 #include <atomic>
 #include <utility>
@@ -78,8 +78,38 @@ Result<std::shared_ptr<FallbackExecutor>> FallbackExecutor::open(Transport& tran
 }
 
 Result<std::unique_ptr<Executor::Pending>> FallbackExecutor::start(const InferRequest& request) {
-  TIDELINE_TRY(auto pending, adaptive_->start(request));
-  return std::unique_ptr<Pending>(std::make_unique<PendingOnEither>(adaptive_, std::move(pending)));
+  return start_keeping(adaptive_, request);
+}
+
+Result<std::unique_ptr<Executor::Pending>> start_keeping(std::shared_ptr<Executor> executor, const InferRequest& request) {
+  TIDELINE_TRY(auto pending, executor->start(request));
+  return std::unique_ptr<Executor::Pending>(std::make_unique<PendingOnEither>(std::move(executor), std::move(pending)));
+}
+
+Result<StreamPlans> StreamPlans::successors(const wire::StartStream& request, const Caller& caller, Start start, const CancelToken& stop) const {
+  TIDELINE_TRY(Cluster cluster, cluster_of(caller.node, caller.address, request.parts));
+  PlanParts parts{.parts = request.parts,
+                  .roots = request.roots,
+                  .outputs = request.outputs,
+                  .endings = request.endings,
+                  .variant = request.variant};
+StreamPlans plans{.first = first};
+  Status installed;
+  if (plans.first && plans.first->has_session_for(cluster, caller.owner)) {
+    installed = plans.first->replace(parts, stop);
+  } else {
+    plans.first = std::make_shared<StreamPlan>(caller.transport, std::move(cluster), parts, caller.owner);
+    installed = plans.first->install(stop);
+  }
+  if (!installed && (start == Start::kFirstPlan || request.fallback_parts.empty())) return installed.error();
+  if (request.fallback_parts.empty()) return plans;
+  TIDELINE_TRY(Cluster remaining, cluster_of(caller.node, caller.address, request.fallback_parts));
+  parts.parts = request.fallback_parts;
+  parts.roots = request.fallback_roots;
+  parts.variant = request.fallback_variant;
+  const auto fallback = std::make_shared<StreamPlan>(caller.transport, std::move(remaining), std::move(parts), caller.owner);
+  TIDELINE_TRY(plans.both, FallbackExecutor::open(caller.transport, request.task, plans.first, fallback, stop));
+  return plans;
 }
 
 bool FallbackExecutor::is_on_fallback() const { return adaptive_->active() == kFallbackPlanId; }

@@ -1,7 +1,7 @@
 // CropFeed: the frames of a task that `then:` has made, which are the crops of another task's boxes. Both tasks hold it, so
 // either can be moved or restarted without the other. Thread-safe.
 //
-//   crops->route_to(node, {.pipeline = pipeline, .loaded = &loaded, .rate_hz = 10});   // the second task
+//   crops->route_to(node, {.pipeline = pipeline, .rate_hz = 10});   // the second task
 //   TIDELINE_TRY(const cascade::SecondModel second, crops->model_at(node, period));   // the first, for each frame
 #pragma once
 
@@ -20,14 +20,15 @@
 #include "runtime/pipeline/frame_feed.h"
 #include "runtime/pipeline/pipeline.h"
 
-namespace tideline::fleet {
+namespace tideline {
 
 class CropFeed final : public FrameFeed {
  public:
-  // One source of the second task. `loaded` and the functions are used only while the pipeline exists.
+  // One source of the second task. `inputs` and the functions are used only while the pipeline exists.
   struct Route {
     std::weak_ptr<Pipeline> pipeline = {};
-    const LoadedModel* loaded = nullptr;
+    InputTemplate inputs = {};
+std::shared_ptr<const ModelSignature> signature = nullptr;
     double rate_hz = 0;
     std::function<bool()> has_plan = {};
     std::function<bool()> takes_pixels = {};
@@ -54,4 +55,13 @@ class CropFeed final : public FrameFeed {
   std::map<std::size_t, std::shared_ptr<Lane>> lanes_;  // by node; guarded by mutex_
 };
 
-}  // namespace tideline::fleet
+// Gives both tasks the same feed. Not thread-safe.
+class CropFeeds {
+ public:
+  std::shared_ptr<CropFeed> open(const std::string& key, const std::string& second_task);
+
+ private:
+  std::map<std::string, std::weak_ptr<CropFeed>> feeds_;
+};
+
+}  // namespace tideline

@@ -1,0 +1,52 @@
+#include "runtime/deploy/stream_program.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "core/tensor/lists.h"
+#include "runtime/deploy/task_host.h"
+#include "runtime/gating/source_rules.h"
+
+namespace tideline::streams {
+
+std::string_view program_part(const wire::StartStream& request, std::string_view payload) {
+  return payload.substr(0, payload.size() - request.description_bytes - request.format_bytes);
+}
+
+Result<StreamProgram> StreamProgram::read(const wire::StartStream& request, std::string_view payload) {
+  std::vector<Tensor> values;
+  for (const wire::WireTensor& tensor : request.tensors) {
+    Buffer data = Buffer::copy_of(std::as_bytes(std::span(payload)).first(tensor.bytes));
+    values.push_back({{"input", tensor.dtype, tensor.shape}, std::move(data)});
+    payload.remove_prefix(tensor.bytes);
+  }
+  const std::size_t position = std::min<std::size_t>(request.picture, values.size());
+  values.emplace(values.begin() + static_cast<std::ptrdiff_t>(position))->spec.name = "picture";
+  TIDELINE_TRY(const TaskProgram task, parse_task_program(payload.substr(0, request.program_bytes)));
+  std::set<std::size_t> used{position};
+  for (const std::size_t input : task.state)
+    if (input >= values.size() || !used.insert(input).second)
+      return Error{ErrorCode::kInvalidArgument, "[streams] the task's state does not match its inputs"};
+  return StreamProgram{task, {.values = share_inputs(std::move(values)), .position = position, .signal = task.signal}};
+}
+
+Result<std::shared_ptr<SourceGates>> StreamProgram::make_gates(const wire::StartStream& request) const {
+  if (task.silence) return make_silence_gate(inputs, *task.silence);
+  return make_source_gates(request);
+}
+
+std::shared_ptr<Executor> StreamProgram::open_stream(std::shared_ptr<Executor> routes, ThreadPool& pool,
+                                                     const std::shared_ptr<CropFeed>& crops, Millis period) const {
+  std::vector<StateSlot> state;
+  for (const std::size_t input : task.state) state.push_back({input, copy_of((*inputs.values)[input])});
+  std::optional<cascade::Cascade> second;
+  if (task.then)
+    second.emplace(pool, cascade::CascadeOptions{.crops = *task.then,
+                                                 .deadline = std::chrono::duration_cast<Nanos>(task.then_deadline),
+                                                 .second = [crops, period] { return crops->model_at(0, period); }});
+  return stream_over(std::move(routes), std::move(state), task.signature, std::move(second));
+}
+
+}  // namespace tideline::streams

@@ -1,0 +1,33 @@
+// StreamProgram: a task as a node hosts it: what TaskHost takes from a loaded model, read from START_STREAM instead. A value.
+#pragma once
+
+#include <memory>
+#include <string_view>
+
+#include "core/platform/thread_pool.h"
+#include "models/load/input_template.h"
+#include "net/wire/stream_messages.h"
+#include "runtime/cascade/crop_feed.h"
+#include "runtime/events/task_program.h"
+#include "runtime/gating/source_gates.h"
+
+namespace tideline::streams {
+
+struct StreamProgram {
+  TaskProgram task = {};
+  InputTemplate inputs = {};
+
+  // Errors of parse_task_program(). REQUIRES: the payload fits the request.
+  static Result<StreamProgram> read(const wire::StartStream& request, std::string_view payload);
+
+  // Null if there are none.
+  Result<std::shared_ptr<SourceGates>> make_gates(const wire::StartStream& request) const;
+  // stream_over() for these routes. `crops`, `period`: of a task with a second model, whose crops `pool` runs.
+  std::shared_ptr<Executor> open_stream(std::shared_ptr<Executor> routes, ThreadPool& pool,
+                                        const std::shared_ptr<CropFeed>& crops, Millis period) const;
+};
+
+// The part of the payload that read() depends on.
+std::string_view program_part(const wire::StartStream& request, std::string_view payload);
+
+}  // namespace tideline::streams

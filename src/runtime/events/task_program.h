@@ -1,0 +1,50 @@
+// TaskProgram: what a node needs beyond START_STREAM's plans to host a whole task. It has no weights, and names no address, file
+// or command. A value; the functions are pure, and the readers are safe for untrusted bytes.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/base/result.h"
+#include "core/endpoints/crop_rule.h"
+#include "models/model/gate_section.h"
+#include "models/signal/signal_section.h"
+#include "runtime/events/model_signature.h"
+#include "runtime/pipeline/frame_feed.h"
+
+namespace tideline {
+
+struct TaskProgram {
+  std::optional<SignalSection> signal = {};  // none: it takes images
+  std::string drop = "none";                 // of windows that wait
+  std::vector<std::uint32_t> state = {};     // positions among the inputs
+  std::optional<SilenceGate> silence = {};
+  // Of a task with a second model, and of its second task. The key joins their streams.
+  std::string crops_key = {};
+  ModelSignature signature = {};
+  // Of the first of the two.
+  std::optional<CropRule> then = {};
+  Millis then_deadline{0};
+  bool takes_pixels = false;  // of the second: crops cross no link, so they need no compression
+
+  bool takes_crops() const { return !crops_key.empty() && !then; }
+  // What a node must support, for messages too. Empty: every node that reads cameras runs the task.
+  std::vector<std::string> needs() const;
+  bool operator==(const TaskProgram&) const = default;
+};
+
+// Empty for a program that needs nothing.
+std::string write_task_program(const TaskProgram& program);
+// kUnsupported names a feature of a later release; kInvalidArgument for anything else.
+Result<TaskProgram> parse_task_program(std::string_view bytes);
+
+// The counts of a node's source that STREAM_NEWS has no fields for. Damaged bytes change nothing.
+std::vector<std::byte> write_source_counts(const FrameCounts& counts);
+void read_source_counts(std::span<const std::byte> bytes, FrameCounts& counts);
+
+}  // namespace tideline
