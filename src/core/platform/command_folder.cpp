@@ -84,7 +84,7 @@ std::vector<std::string> files_named(const std::string& word, const std::string&
   return files;
 }
 
-// Whether the word names a script, or an executable file in the folder or in the working directory.
+// Whether the word names a script, or by a path an executable file in the folder or in the working directory.
 bool names_program(const std::string& word, const std::string& folder) {
   const auto is_executable = [](const std::string& file) {
     std::error_code ignored;
@@ -92,7 +92,7 @@ bool names_program(const std::string& word, const std::string& folder) {
   };
   return std::ranges::any_of(std::array{".py", ".sh", ".js", ".pl", ".rb"},
                              [&](const char* end) { return word.ends_with(end); }) ||
-         is_executable(word) || is_executable(fmt::format("{}/{}", folder, word));
+         (word.find('/') != std::string::npos && (is_executable(word) || is_executable(fmt::format("{}/{}", folder, word))));
 }
 
 // Words such as `.`, `..` and `*` match in any folder.
@@ -106,9 +106,15 @@ bool belongs_to_user_or_root(const std::string& file) {
   });
 }
 
+// Nobody else can have put a Makefile or a module there.
+bool is_working_directory_private() {
+  struct stat facts {};
+  return belongs_to_user_or_root(".") && ::stat(".", &facts) == 0 && (facts.st_mode & S_IWOTH) == 0;
+}
+
 }  // namespace
 
-std::string command_folder(std::string_view command, const std::string& beside) {
+std::string command_folder(std::string_view command, const std::string& beside, bool is_source) {
   std::error_code ignored;
   if (beside.empty() || std::filesystem::equivalent(beside, ".", ignored)) return ".";
   std::string folder = beside.starts_with('/') ? beside : "./" + beside;
@@ -130,7 +136,7 @@ std::string command_folder(std::string_view command, const std::string& beside) 
     }
     if (missing.empty() && !files.empty()) missing = word;
   }
-  if (missing.empty()) return folder;
+  if (missing.empty()) return is_source && is_working_directory_private() ? "." : folder;
   log(LogLevel::kWarning,
       fmt::format("a command names '{}', which is not in {}, so it runs in the working directory: move the file "
                   "there, or give its full path",
@@ -139,7 +145,7 @@ std::string command_folder(std::string_view command, const std::string& beside) 
 }
 
 std::string command_in_folder(const std::string& command, const std::string& beside) {
-  const std::string folder = command_folder(command, beside);
+  const std::string folder = command_folder(command, beside, true);
   return folder == "." ? command : fmt::format("cd {} || exit; {}", shell_word(folder), command);
 }
 

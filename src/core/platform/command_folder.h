@@ -9,9 +9,10 @@ namespace tideline {
 // `beside`, the folder of the file that names the command (empty: the working directory). Earlier releases ran commands in the
 // working directory, so that is returned, with a warning in the log, if the first file that the command reads or runs is absent
 // from `beside`, exists in the working directory, and belongs to this user or to root. Programs count before other files.
-std::string command_folder(std::string_view command, const std::string& beside);
+// A source that names no file of either folder also keeps the working directory, unless others can write to it.
+std::string command_folder(std::string_view command, const std::string& beside, bool is_source = false);
 
-// A shell command that runs `command` in its command_folder().
+// A shell command that runs a source's `command` in its command_folder().
 std::string command_in_folder(const std::string& command, const std::string& beside);
 
 // The text as one word of a shell command.

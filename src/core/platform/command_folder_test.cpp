@@ -46,6 +46,18 @@ TEST_F(CommandFolder, IsTheWorkingDirectoryIfOnlyThatHasTheFile) {
     EXPECT_EQ(command_folder(command, site_), ".") << command;
 }
 
+TEST_F(CommandFolder, ASourceThatNamesNoFileKeepsAPrivateWorkingDirectory) {
+  for (const char* command : {"make -s feed", "python3 -c 'import grab'", "PATH=bin:$PATH cam"})
+    EXPECT_EQ(command_in_folder(command, site_), command);
+  std::filesystem::permissions(work_, std::filesystem::perms::all);
+  EXPECT_EQ(command_folder("make -s feed", site_, true), site_);
+}
+
+TEST_F(CommandFolder, AnExecutableLogIsNoProgram) {
+  std::filesystem::permissions("here", std::filesystem::perms::owner_all);
+  EXPECT_EQ(command_folder("awk -f beside | tee -a here", site_), site_);
+}
+
 TEST_F(CommandFolder, FindsModulesAndNumberedFilesAndIgnoresDots) {
   ASSERT_TRUE(write_file_atomic("frames/grab.py", "x"));
   for (const char* command : {"PYTHONPATH=. ./here", "grep . | ./here", "grep '.*' here", "python3 -m frames.grab",
