@@ -75,6 +75,7 @@ tideline_fuzz(frigate SOURCES frigate_fuzz.cpp DEPENDS tideline_frigate_protocol
 tideline_fuzz(stream_list SOURCES stream_list_fuzz.cpp DEPENDS tideline_wire)
 tideline_fuzz(tls SOURCES tls_fuzz.cpp DEPENDS tideline_transport)
 tideline_fuzz(task_program SOURCES task_program_fuzz.cpp DEPENDS tideline_events)
+tideline_fuzz(box_labels SOURCES box_labels_fuzz.cpp DEPENDS tideline_evaluate)
 tideline_fuzz(signature SOURCES signature_fuzz.cpp DEPENDS tideline_events)
 tideline_fuzz(visits SOURCES visits_fuzz.cpp DEPENDS tideline_events)
 tideline_fuzz(camera SOURCES camera_fuzz.cpp DEPENDS tideline_camera)

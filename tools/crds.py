@@ -119,7 +119,7 @@ def fleet_spec() -> Schema:
 
 def task_spec() -> Schema:
     fleet = file_keys("fleet")
-    keys = without(fleet["tasks"]["items"]["properties"], "name", "events", "answers")
+    keys = without(fleet["tasks"]["items"]["properties"], "name", "events", "answers", "limit")
     keys["source"]["description"] = "A node, or nodes with shares that add up to 1."
     keys["frames"]["description"] = "A camera of the source node, or a URL. Default: the model's input."
     spec = record({"fleet": {"description": "The name of a Fleet in this namespace.", **STRING, "minLength": 1}, **keys},

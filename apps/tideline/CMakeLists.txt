@@ -40,7 +40,7 @@ add_executable(tideline
   cmd_evaluate.cpp evaluate_exits.cpp evaluate_page.cpp evaluate_targets.cpp
   add_exit.cpp cmd_train.cpp
   cmd_run.cpp
-  cmd_fleet.cpp fleet_delivery.cpp fleet_devices.cpp fleet_load.cpp fleet_page.cpp fleet_print.cpp fleet_profiles.cpp fleet_reload.cpp fleet_run_page.cpp fleet_up.cpp task_notes.cpp
+  cmd_fleet.cpp fleet_delivery.cpp fleet_page.cpp fleet_print.cpp fleet_run_page.cpp fleet_up.cpp task_notes.cpp
   local_fleet.cpp trial_nodes.cpp trial_report.cpp
   cmd_tiles.cpp tiles_report.cpp tiles_sources.cpp tiles_sources_report.cpp
   cmd_together.cpp together_cluster.cpp together_run.cpp
@@ -57,7 +57,7 @@ target_link_libraries(tideline PRIVATE
   tideline_schedule tideline_schedule_online tideline_schedule_extended tideline_schedule_measured tideline_schedule_queueing tideline_fleet tideline_tasks tideline_coordinator tideline_trial tideline_dashboard
   tideline_sim tideline_multiview tideline_reproduce tideline_report tideline_data tideline_evaluate tideline_train_exits tideline_train_job tideline_train_report tideline_train_transfer
   tideline_authority
-  tideline_hub tideline_watch
+  tideline_hub tideline_launch tideline_watch
   tideline_serve tideline_sound
   tideline_frigate
   tideline_operator

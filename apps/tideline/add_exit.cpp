@@ -6,6 +6,7 @@
 #include "core/base/text.h"
 #include "core/platform/writable.h"
 #include "hub_models.h"
+#include "model_options.h"
 #include "train/exits/add_exit.h"
 #include "train/job/job_models.h"
 #include "train_job.h"
@@ -31,7 +32,7 @@ Status run_add_exit(const Context& context, const AddExitArguments& arguments, c
   TIDELINE_TRY(const std::string program, training_program());
   train::AddExitRequest request{.cut = arguments.cut, .joint = arguments.joint, .out = out};
   TIDELINE_TRY(request.job, train::load_job(job));
-  TIDELINE_CHECK_OK(train::resolve_models(request.job, DownloadBar(context).control()));
+  TIDELINE_CHECK_OK(train::resolve_models(request.job, caller_of(context).control));
   TIDELINE_CHECK_OK(check_writable(out, 0));
   const train::AddExitControl control{
       .train = [&](const train::Job& each,

@@ -9,6 +9,7 @@
 #include "commands.h"
 #include "compress_command.h"
 #include "control/api/found_config.h"
+#include "control/api/window_samples.h"
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/reading_source.h"
 #include "core/platform/temp_folder.h"
@@ -17,19 +18,31 @@
 #include "models/compress/run/methods.h"
 #include "runtime/camera/video_sample.h"
 #include "runtime/pipeline/live_input.h"
+#include "runtime/sound/sound_input.h"
 #include "train_options.h"
 #include "trainer_child.h"
 
 namespace tideline::app {
 namespace {
 
-// Replaces the name of a video by a folder of its frames, which lives as long as the result.
-Result<std::optional<TempFolder>> unpack_video(const Context& context, std::string& input, std::size_t most) {
-  if (input.empty() || !is_live_input(input)) return std::optional<TempFolder>();
-  if (series::names_readings(input) || camera::is_sound_only(input))
-    return Error{
-        ErrorCode::kInvalidArgument,
-        "compress does not cut readings or sound into windows: give --input a folder of .npy files with the model's inputs"};
+bool has_windows(const std::string& input, const std::string& config) {
+  return series::names_readings(input) ||
+         (is_live_input(input) ? reads_sound(input, config) : is_folder_of_recordings(input, config));
+}
+
+// Replaces the name of a video, a table or a recording by a folder of its samples, which lives as long as the result.
+Result<std::optional<TempFolder>> unpack(const Context& context, ModelArguments model, std::string& input, std::size_t most) {
+  if (input.empty() || !(is_live_input(input) || has_windows(input, model.config))) return std::optional<TempFolder>();
+  if (has_windows(input, model.config)) {
+    if (std::error_code ignored;
+        !std::filesystem::is_regular_file(input, ignored) && !std::filesystem::is_directory(input, ignored))
+      return Error{ErrorCode::kInvalidArgument, "compress takes readings and sound from an existing file"};
+    TIDELINE_TRY(TempFolder folder, TempFolder::make("tideline-windows"));
+    model.input = std::exchange(input, folder.path());
+    TIDELINE_TRY(const std::size_t windows, write_window_samples(model, most, input, caller_of(context)));
+    print_note(context, fmt::format("using {} evenly spaced windows", windows));
+    return std::optional(std::move(folder));
+  }
   if (const auto kind = camera::address_kind(input); kind != camera::AddressKind::kFile)
     return Error{ErrorCode::kInvalidArgument,
                  "compress takes no camera: record a video that shows its usual scenes, and give that"};
@@ -48,15 +61,25 @@ Status prepare_and_compress(Context& context, CompressArguments arguments) {
   }
   TIDELINE_CHECK_OK(fetch_model(context, arguments.model.model));
   compression::SampleSources& sources = arguments.sources;
-  TIDELINE_TRY(const auto frames, unpack_video(context, sources.input, sources.most.value_or(compression::kDefaultInputSamples)));
-  TIDELINE_TRY(const auto test_frames, unpack_video(context, sources.test_input, compression::kDefaultInputSamples));
+  arguments.model.input = sources.input.empty() ? sources.test_input : sources.input;
+  // FoundConfig reports on noise.
+  (void)use_config_beside(caller_of(context), arguments.model);
+  const bool is_windowed = has_windows(arguments.model.input, arguments.model.config);
+  TIDELINE_TRY(const auto frames,
+               unpack(context, arguments.model, sources.input, sources.most.value_or(compression::kDefaultInputSamples)));
+  TIDELINE_TRY(const auto test_frames, unpack(context, arguments.model, sources.test_input, compression::kDefaultInputSamples));
   arguments.model.input = sources.input.empty() ? sources.test_input : sources.input;
   const bool has_only_labelled_images = arguments.model.input.empty() && sources.data.starts_with("images:");
   TIDELINE_TRY(const FoundConfig found, has_only_labelled_images
                                             ? FoundConfig::for_pictures(caller_of(context), arguments.model, "")
                                             : FoundConfig::find(caller_of(context), arguments.model));
-  return trainer.empty() ? run_compress(context, arguments, nullptr)
-                         : run_in_trainer(context, trainer, "compress", compress_words(arguments), "--samples");
+  // Windows have passed the input steps already, so the model takes them as it is.
+  const CompressArguments named = arguments;
+  if (is_windowed) arguments.model.config.clear();
+  TIDELINE_CHECK_OK(trainer.empty() ? run_compress(context, arguments, nullptr)
+                                    : run_in_trainer(context, trainer, "compress", compress_words(arguments), "--samples"));
+  if (is_windowed && (context.exit_code == kExitOk || context.exit_code == kExitInfeasible)) write_config_beside(context, named);
+  return {};
 }
 
 std::string compress_footer() {

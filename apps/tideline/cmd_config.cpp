@@ -257,9 +257,9 @@ Validated validated(const streams::NamedCameras& cameras) {
   Validated result{.kind = "cameras", .config = Json::object()};
   for (const auto& [name, camera] : cameras) {
     if (camera.readings) {
- result.config[name] = to_json(*camera.readings);
- continue;
-}
+      result.config[name] = to_json(*camera.readings);
+      continue;
+    }
     result.config[name] = {{"address", camera::without_credentials(camera.address)}, {"key_frames", camera.key_frames}};
     if (camera.timeout != camera::kDefaultTimeout) result.config[name]["timeout_ms"] = camera.timeout.count();
     note_variables(camera.address, result);

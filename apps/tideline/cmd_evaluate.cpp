@@ -1,6 +1,7 @@
 // tideline evaluate: a classifier's accuracy, a regression's errors or an anomaly score's quality on a data set.
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <filesystem>
 #include <memory>
 #include <optional>
@@ -10,6 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
+#include "control/api/detector_accuracy.h"
 #include "control/api/found_config.h"
 #include "core/base/text.h"
 #include "core/platform/source.h"
@@ -22,6 +24,7 @@
 #include "models/data/recordings.h"
 #include "models/evaluate/evaluate.h"
 #include "models/input/normalisation.h"
+#include "models/load/config_lookup.h"
 #include "models/load/configured.h"
 #include "models/load/load.h"
 #include "models/model/noise_op.h"
@@ -168,6 +171,49 @@ ExitMeasure measure_named(const std::string& name) {
   return *std::find_if(kMeasures.begin(), kMeasures.end(), [&](ExitMeasure each) { return to_string(each) == name; });
 }
 
+constexpr std::string_view kBoxesPrefix = "boxes:";
+
+Status evaluate_boxes(const Context& context, const CLI::App& command, const EvaluateArguments& arguments) {
+  for (const std::string& flag : command.given_options())
+    if (flag != "--data" && flag != "--config" && flag != "--threads" && flag != "--output")
+      CLI::refuse(flag, "does not apply to boxes:");
+  const ModelArguments model{.model = arguments.model,
+                             .config = arguments.config,
+                             .input = arguments.data.substr(kBoxesPrefix.size()),
+                             .threads = arguments.threads};
+  TIDELINE_TRY(const DetectorAccuracy measured, measure_detector(model, caller_of(context)));
+  report::Table table({{"class", "class", report::Table::kLeft},
+                       {"labelled", "labelled"},
+                       {"found", "found"},
+                       {"matched", "matched"},
+                       {"AP50", "ap50"},
+                       {"AP", "ap"}});
+  nlohmann::json json{{"samples", measured.images}, {"map50", measured.map50}, {"map", measured.map}};
+  for (const auto& one : measured.classes) {
+    const auto id = static_cast<std::size_t>(one.class_id);
+    const std::string name = id < measured.labels.size() ? measured.labels[id] : std::to_string(one.class_id);
+    const auto share = [&](double value) { return one.labelled > 0 ? value : std::nan(""); };
+    const auto cell = [&](double value) {
+      return report::Table::Cell(one.labelled > 0 ? fmt::format("{:.3f}", value) : "-", share(value));
+    };
+    table.add({name, one.labelled, one.found, one.matched, cell(one.ap50), cell(one.ap)});
+    json["by_class"].push_back({{"class", name},
+                                {"labelled", one.labelled},
+                                {"found", one.found},
+                                {"matched", one.matched},
+                                {"ap50", share(one.ap50)},
+                                {"ap", share(one.ap)}});
+  }
+  if (context.output == Output::kJson)
+    fmt::print("{}\n", json.dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
+  else
+    print_table(context, table);
+  if (is_prose(context))
+    fmt::print("mAP50 {:.3f}, mAP {:.3f} on {} images, at the score threshold of model.yaml\n", measured.map50, measured.map,
+               measured.images);
+  return {};
+}
+
 Status run_evaluate(const Context& context, const EvaluateArguments& arguments) {
   if (!arguments.exits &&
       (!arguments.svg.empty() || !arguments.curve.empty() || measure_named(arguments.measure) != ExitMeasure::kEntropy))
@@ -178,6 +224,8 @@ Status run_evaluate(const Context& context, const EvaluateArguments& arguments) 
   if (arguments.data.starts_with("images:")) {
     TIDELINE_TRY(found, FoundConfig::for_pictures(caller_of(context), given, ""));
   }
+  if (given.config.empty() && arguments.data.starts_with(train::kRecordingsPrefix))
+    given.config = input_config_beside(given.model);
   TIDELINE_TRY(Configured configured, configure(given));
   const std::vector<std::string> labels = configured.output ? configured.output->labels : std::vector<std::string>();
   TIDELINE_TRY(const ModelOptions wanted, model_options(arguments, configured));
@@ -242,7 +290,8 @@ void add_evaluate_command(CLI::App& app, Context& context) {
   CLI::App& command = *app.add_subcommand("evaluate", "Measure a model's accuracy or error on a data set");
   const auto arguments = std::make_shared<EvaluateArguments>();
   command.add_option("model", arguments->model, std::string(kModelHelp) + "; -: standard input")->required()->type_name("MODEL");
-  command.add_option("--data", arguments->data, "idx:PREFIX, npy:FOLDER, or with --config images:FOLDER or csv:FOLDER")
+  command
+      .add_option("--data", arguments->data, "idx:PREFIX, npy:FOLDER, images:FOLDER, csv:FOLDER, or for a detector boxes:FOLDER")
       ->required()
       ->type_name("DATA");
   command.add_option("--config", arguments->config, "model.yaml: preprocessing, the output to evaluate, class names")
@@ -282,14 +331,15 @@ void add_evaluate_command(CLI::App& app, Context& context) {
       "accuracy, bytes}],\n"
       "flops, time_ms, speed_up}], and gates, the same for the gates of model.yaml; shares are {value, low, high}.\n"
       "With --target: samples, mae, rmse, and the same for baselines {mean, last_value}. With --anomaly: auc, baseline_auc,\n"
-      "suggested_threshold, false_alerts, detected.\n"
+      "suggested_threshold, false_alerts, detected. With boxes: samples, map50, map, by_class.\n"
       "Examples:\n"
       "  tideline evaluate trained/model.onnx --config trained/model.yaml --data csv:meter/test --target power --horizon 12\n"
       "  tideline evaluate with-exit/model.onnx --config with-exit/model.yaml --data idx:build/third_party/fashion-mnist/t10k "
       "--exits\n"
       "  tideline evaluate lenet5.onnx --data idx:build/third_party/fashion-mnist/t10k --mean 0.286 --std 0.353");
-  on_run(command, context, [&context, arguments]() -> Status {
+  on_run(command, context, [&context, &command, arguments]() -> Status {
     TIDELINE_CHECK_OK(fetch_model(context, arguments->model));
+    if (arguments->data.starts_with(kBoxesPrefix)) return evaluate_boxes(context, command, *arguments);
     return run_evaluate(context, *arguments);
   });
 }

@@ -6,10 +6,11 @@
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
+#include "control/launch/fleet_load.h"
 #include "core/base/limits.h"
 #include "core/platform/files.h"
-#include "fleet_load.h"
 #include "fleet_print.h"
+#include "model_options.h"
 #include "planning/fleet/plan_fleet.h"
 #include "planning/schedule/online/run.h"
 #include "planning/schedule/policy.h"
@@ -26,7 +27,8 @@ struct FleetArguments {
 
 Status write_fleet_instance(Context& context, const FleetArguments& arguments) {
   TIDELINE_TRY(fleet::Fleet fleet, fleet::load_fleet(arguments.file));
-  TIDELINE_TRY(const fleet::FleetProfiles profiles, load_fleet_to_plan(context, fleet, arguments.plan.profile_seconds));
+  TIDELINE_TRY(const fleet::FleetProfiles profiles,
+               load_fleet_to_plan(caller_of(context), fleet, arguments.plan.profile_seconds));
   TIDELINE_TRY(const fleet::SiteInstance site, fleet::site_instance(fleet, profiles));
   const std::string text = schedule::write_instance(site.instance);
   if (arguments.out.empty()) {
@@ -49,7 +51,8 @@ Status write_fleet_instance(Context& context, const FleetArguments& arguments) {
 
 Status plan(Context& context, const FleetArguments& arguments) {
   TIDELINE_TRY(fleet::Fleet fleet, fleet::load_fleet(arguments.file));
-  TIDELINE_TRY(const fleet::FleetProfiles profiles, load_fleet_to_plan(context, fleet, arguments.plan.profile_seconds));
+  TIDELINE_TRY(const fleet::FleetProfiles profiles,
+               load_fleet_to_plan(caller_of(context), fleet, arguments.plan.profile_seconds));
   TIDELINE_TRY(const fleet::FleetPlan planned,
                fleet::plan_fleet(fleet, profiles, plan_options(fleet, arguments.plan, context.interrupted)));
   if (context.output == Output::kJson)

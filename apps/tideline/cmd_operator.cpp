@@ -7,12 +7,12 @@
 #include <unistd.h>
 
 #include "commands.h"
+#include "control/launch/fleet_load.h"
 #include "control/operator/fleet_operator.h"
 #include "core/base/name.h"
 #include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/platform/heap.h"
-#include "fleet_load.h"
 #include "fleet_print.h"
 #include "metrics_option.h"
 #include "net/trust/credentials.h"
@@ -47,11 +47,11 @@ std::string own_host_name() {
 fleet_operator::FleetLoader operator_loader(const Context& context, const OperatorArguments& arguments, Millis switch_interval) {
   return
       [&context, &arguments, switch_interval](fleet::Fleet fleet, const CancelToken& cancel) -> Result<fleet::CoordinatorSetup> {
-        // Several fleets load at once, so none draws a progress bar.
-        const Context own{.quiet = true, .interrupted = cancel, .credentials = context.credentials};
+        const fleet::FleetPlanOptions plan = plan_options(fleet, arguments.plan, cancel);
+        const TaskCaller caller{.control = {.cancel = cancel}, .credentials = context.credentials};
         TIDELINE_TRY(fleet::CoordinatorSetup setup,
-                     load_coordinator_setup(own, std::move(fleet), arguments.plan, arguments.cache, cancel));
-        setup.readmit = kRecoveryLimits;
+                     load_coordinator_setup(caller, std::move(fleet), plan, arguments.plan.profile_seconds, arguments.cache));
+        setup.readmit = fleet::kRecoveryLimits;
         setup.switch_interval = switch_interval;
         return setup;
       };

@@ -20,6 +20,7 @@
 #include "planning/choose/choose.h"
 #include "planning/choose/read_inputs.h"
 #include "planning/cluster/routes.h"
+#include "planning/cluster/this_machine.h"
 #include "task_options.h"
 #include "trust_option.h"
 
@@ -44,7 +45,7 @@ Status print_notes(const Context& context, const Options& options, const PlanAns
 }
 
 Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoice choice) {
-  if (options.cluster.empty()) CLI::refuse("--cluster", "no cluster given: add --cluster FILE (docs/formats/cluster.md)");
+  if (options.cluster.empty()) print_note(context, "no --cluster given: planning for this machine alone");
   const bool is_front = !choice.question.pareto.empty();
   if (is_front && (choice.with_pairs || !options.plan_out.empty()))
     CLI::refuse("--pareto",
@@ -57,7 +58,7 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
                    fmt::format("--video '{}': expected bytes per frame, such as 20kB", printable(options.video))};
     choice.video_bytes = *bytes;
   }
-  TIDELINE_TRY(Cluster idle, read_cluster(options.cluster));
+  TIDELINE_TRY(Cluster idle, options.cluster.empty() ? this_machine() : read_cluster(options.cluster));
   TIDELINE_TRY(choice.loads, loads_of(context, options.question, idle));
   PlanInputArguments arguments = options.inputs;
   arguments.compares_host = !is_front;
@@ -132,7 +133,9 @@ void add_plan_command(CLI::App& app, Context& context) {
   const auto options = std::make_shared<Options>();
   add_model_options(*command, options->inputs.model);
   command->get_option("model")->required(false);
-  command->add_option("--cluster", options->cluster, "Cluster file with the nodes and links (docs/formats/cluster.md)")
+  command
+      ->add_option("--cluster", options->cluster,
+                   "Cluster file with the nodes and links (docs/formats/cluster.md); default: this machine")
       ->type_name("FILE");
   options->entry = kAtPlan;
   options->choice = {.with_candidates = true, .with_routes = true, .with_changes = true};

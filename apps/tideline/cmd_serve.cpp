@@ -15,6 +15,8 @@
 #include "hub_models.h"
 #include "models/hub/reference.h"
 #include "planning/choose/read_inputs.h"
+#include "planning/task/rules.h"
+#include "run_answers.h"
 #include "task_options.h"
 #include "trust_option.h"
 
@@ -87,10 +89,7 @@ Result<serve::Repository> served_models(const ServeArguments& arguments, const C
   return repository;
 }
 
-Status run_serve(const ServeArguments& arguments, Context& context) {
-  if (arguments.model.empty() == arguments.models.empty()) CLI::refuse("--models", "give either a MODEL or --models");
-  set_log_level(context.quiet ? LogLevel::kError : LogLevel::kInfo);
-  TIDELINE_TRY(const serve::ServeOptions options, serve_options_of(arguments, context));
+Status serve_models(const ServeArguments& arguments, const serve::ServeOptions& options, const Context& context) {
   TIDELINE_TRY(const Address listen, parse_address(arguments.listen));
   TIDELINE_TRY(http::Security security, http::open_security(arguments.http));
   security.is_public = serve::InferenceService::is_public;
@@ -117,6 +116,21 @@ Status run_serve(const ServeArguments& arguments, Context& context) {
   // Open connections pin the heap between the engine's freed buffers, and glibc keeps those: gigabytes after an overload.
   while (!context.interrupted.wait_for(std::chrono::seconds(1))) trim_heap();
   log(LogLevel::kInfo, "draining");
+  return {};
+}
+
+Status run_serve(const ServeArguments& arguments, Context& context) {
+  if (arguments.model.empty() == arguments.models.empty()) CLI::refuse("--models", "give either a MODEL or --models");
+  set_log_level(context.quiet ? LogLevel::kError : LogLevel::kInfo);
+  TIDELINE_TRY(serve::ServeOptions options, serve_options_of(arguments, context));
+  TIDELINE_TRY(RunAnswers events, RunAnswers::open(context, options.task.events, "serve"));
+  options.publisher = events.publisher();
+  const auto tracks = [](const answers::AnswerSink& sink) { return sink.filter.needs_tracking(); };
+  if (options.publisher != nullptr && std::ranges::any_of(options.publisher->sinks(), tracks))
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("`visits` and `zones` do not apply here: {}", why_absent("--zone", kAtServe))};
+  TIDELINE_CHECK_OK(serve_models(arguments, options, context));
+  events.finish(context);
   return {};
 }
 

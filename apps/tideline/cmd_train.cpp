@@ -13,6 +13,7 @@
 #include "core/platform/files.h"
 #include "core/platform/source.h"
 #include "hub_models.h"
+#include "model_options.h"
 #include "new_head.h"
 #include "page_file.h"
 #include "train/job/job_models.h"
@@ -34,7 +35,7 @@ struct TrainCommandArguments {
 Status become_trainer(const Context& context, const TrainArguments& arguments) {
   TIDELINE_TRY(const std::string program, training_program());
   // Into the cache: that program cannot be interrupted before it has started its workers. It reports errors of the job itself.
-  if (auto job = train::load_job(arguments.job)) TIDELINE_CHECK_OK(train::resolve_models(*job, DownloadBar(context).control()));
+  if (auto job = train::load_job(arguments.job)) TIDELINE_CHECK_OK(train::resolve_models(*job, caller_of(context).control));
   std::vector<std::string> words{
       program, "run", arguments.job, "--out", arguments.out, "-o", std::string(output_name(context.output))};
   if (arguments.resume) words.emplace_back("--resume");

@@ -1,4 +1,4 @@
-// tideline watch: a model on cameras or videos, as a one-node fleet in a temporary folder.
+// tideline watch: a model on cameras or videos, as a fleet in a temporary folder.
 #include <algorithm>
 #include <filesystem>
 #include <memory>
@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "commands.h"
-#include "control/local/local_cluster.h"
+#include "control/launch/fleet_load.h"
 #include "control/watch/site.h"
 #include "core/base/address_parts.h"
 #include "core/base/limits.h"
@@ -19,7 +19,6 @@
 #include "core/platform/files.h"
 #include "core/platform/host.h"
 #include "device_option.h"
-#include "fleet_load.h"
 #include "fleet_up.h"
 #include "hub_models.h"
 #include "model_options.h"
@@ -32,6 +31,7 @@
 #include "runtime/camera/first_frame.h"
 #include "runtime/sound/sound_input.h"
 #include "task_options.h"
+#include "trust_option.h"
 
 namespace tideline::app {
 namespace {
@@ -40,7 +40,6 @@ namespace {
 constexpr const char* kSavedNodeAddress = "127.0.0.1:7411";
 // The dashboard takes its title from this name.
 constexpr const char* kWatchFleetFile = "watch.yaml";
-constexpr std::chrono::seconds kPaceReviewPeriod{5};
 
 struct WatchArguments {
   std::string model;
@@ -66,7 +65,7 @@ std::string pace_text(const watch::Pace& pace) {
 
 // Replaces the name with one that works from any folder and always means the same model. Returns the model's file.
 Result<std::string> pin_model(const Context& context, std::string& name) {
-  TIDELINE_TRY(const hub::ResolvedModel model, hub::resolve_model(name, DownloadBar(context).control()));
+  TIDELINE_TRY(const hub::ResolvedModel model, hub::resolve_model(name, caller_of(context).control));
   // Before the wait for a camera.
   if (std::error_code ignored; !std::filesystem::is_regular_file(model.file, ignored))
     return Error{ErrorCode::kNotFound, fmt::format("there is no model file '{}'", shown_value(model.file, 400))};
@@ -116,16 +115,15 @@ Result<std::string> inferred_config(const Context& context, const std::string& m
 }
 
 // Starts the node, and writes its address to the cluster file in `folder`.
-Result<std::unique_ptr<LocalCluster>> start_watch_node(const Context& context, const watch::Site& site,
-                                                       const std::string& folder) {
+Result<std::unique_ptr<fleet::OwnNode>> start_watch_node(const Context& context, const watch::Site& site,
+                                                         const std::string& folder) {
+  if (!site.task.cluster.empty()) return std::unique_ptr<fleet::OwnNode>();
   const std::string file = fmt::format("{}/{}", folder, watch::kClusterFile);
   TIDELINE_TRY(Cluster cluster, parse_cluster(watch::cluster_yaml(site, kSavedNodeAddress), file));
   // As `tideline node` does by default.
   cluster.nodes.front().workers = site.device.empty() ? allowed_cores() : 1;
-  const LocalOptions options{
-      .store_folder = folder + "/segments", .emulation = LinkEmulation::kNone, .log_folder = folder + "/logs", .cameras = {}};
-  TIDELINE_TRY(auto local, LocalCluster::start(cluster, options, context.interrupted));
-  const Node& node = local->cluster().nodes.front();
+  TIDELINE_TRY(auto local, fleet::start_own_node(cluster, context.interrupted));
+  const Node& node = local->node();
   TIDELINE_CHECK_OK(write_file_atomic(file, watch::cluster_yaml(site, fmt::format("{}:{}", node.host, node.port))));
   return local;
 }
@@ -133,12 +131,11 @@ Result<std::unique_ptr<LocalCluster>> start_watch_node(const Context& context, c
 // The profile stays beside the cluster file, where the coordinator finds it.
 Result<watch::Pace> measure_pace(const Context& context, const WatchArguments& arguments, const watch::Site& site,
                                  const std::string& file) {
-  print_note(context, "measuring the model on this machine");
-  Context silent = context;
-  silent.quiet = true;
+  print_note(context, site.task.cluster.empty() ? "measuring the model on this machine" : "measuring the model on the nodes");
+  const TaskCaller silent{.control = {.cancel = context.interrupted}, .credentials = context.credentials};
   TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(file));
-  TIDELINE_TRY(const LoadedFleet loaded,
-               load_fleet_to_run(silent, std::move(parsed), Profiling::kToStart, arguments.plan.profile_seconds));
+  TIDELINE_TRY(const fleet::LoadedFleet loaded,
+               load_fleet_to_run(silent, std::move(parsed), fleet::Profiling::kToStart, arguments.plan.profile_seconds));
   if (site.fixed_rate_hz == 0) return watch::choose_pace(loaded.fleet, loaded.profiles, arguments.max_rate_hz);
   TIDELINE_TRY(const watch::Pace pace, watch::choose_pace(loaded.fleet, loaded.profiles, site.fixed_rate_hz));
   if (pace.rate_hz >= site.fixed_rate_hz) return pace;
@@ -148,16 +145,16 @@ Result<watch::Pace> measure_pace(const Context& context, const WatchArguments& a
 }
 
 Status save_site(const Context& context, const std::string& folder, const watch::Site& site, watch::Files files) {
-  files[watch::kClusterFile] = watch::cluster_yaml(site, kSavedNodeAddress);
+  if (site.task.cluster.empty()) files[watch::kClusterFile] = watch::cluster_yaml(site, kSavedNodeAddress);
   files[watch::kFleetFile] = watch::fleet_yaml(site);
   TIDELINE_CHECK_OK(watch::write_new_files(folder, files));
   std::string steps;
   for (const watch::Secret& secret : site.secrets)
     steps += fmt::format("\n  export {}=...   # {}", secret.variable, secret.meaning);
-  print_note(context, fmt::format("saved the site in {0}, readable only by you; to run it:{1}\n  tideline node --name {2}{3} &\n "
-                                  " tideline fleet up {0}/{4}",
-                                  printable(folder, 400), steps, watch::kNodeName,
-                                  site.device.empty() ? "" : " --device " + site.device, watch::kFleetFile));
+  if (site.task.cluster.empty())
+    steps += fmt::format("\n  tideline node --name {}{} &", site.node, site.device.empty() ? "" : " --device " + site.device);
+  print_note(context, fmt::format("saved the site in {0}, readable only by you; to run it:{1}\n  tideline fleet up {0}/{2}",
+                                  printable(folder, 400), steps, watch::kFleetFile));
   return {};
 }
 
@@ -168,80 +165,21 @@ bool has_lost_its_only_reader(const watch::Site& site) {
   return ::poll(&output, 1, 0) > 0;
 }
 
-// Ends the fleet with its node, its videos or its only reader, and lowers the rate when a task has had no capacity for a while.
-class WatchOwner {
- public:
-  WatchOwner(const Context& context, watch::Site site, std::string file, LocalCluster& node, bool has_dashboard)
-      : context_(context), site_(std::move(site)), file_(std::move(file)), node_(node), has_dashboard_(has_dashboard) {}
-
-  Result<FleetStep> operator()(const fleet::FleetView& view) {
-    if (const std::vector<std::string> ended = node_.news(); !ended.empty())
+// `node`: null with --cluster.
+Status supervise(Context& context, const WatchArguments& arguments, watch::Site site, const std::string& file,
+                 const fleet::OwnNode* node) {
+  watch::Supervisor supervisor(std::move(site), std::chrono::steady_clock::now());
+  return run_owned_fleet(context, file, arguments.page, arguments.plan, [&](const fleet::FleetView& view) -> Result<FleetStep> {
+    if (const auto ended = node != nullptr ? node->process->news() : std::vector<std::string>(); !ended.empty())
       return Error{ErrorCode::kDisconnected, ended.front()};
-    // The coordinator does not retry a video whose reader cannot start.
-    for (const fleet::TaskView& task : view.tasks)
-      if (task.state == fleet::TaskState::kEnded && task.frames && task.frames->read == 0)
-        return Error{ErrorCode::kDisconnected,
-                     fmt::format("cannot read the {} of task {}: {}", site_.has_images ? "video" : "file", task.task.name,
-                                 task.frames->why.empty() ? "it has no frames" : task.frames->why)};
-    if (!has_dashboard_ && has_lost_its_only_reader(site_)) return FleetStep::kStop;
-    const SteadyTime now = std::chrono::steady_clock::now();
-    const auto count = [&](fleet::TaskState state) {
-      return static_cast<std::size_t>(std::ranges::count(view.tasks, state, &fleet::TaskView::state));
-    };
-    // The last results are due one deadline after the last frame.
-    const auto is_reading = [](const fleet::TaskView& task) {
-      return task.state != fleet::TaskState::kEnded && task.task.frames.kind != fleet::FrameOrigin::Kind::kCrops;
-    };
-    if (std::ranges::any_of(view.tasks, is_reading)) last_active_ = now;
-    if (now - last_active_ > site_.pace.deadline) return FleetStep::kStop;
-    if (std::ranges::all_of(view.tasks, &fleet::TaskView::runs)) last_complete_ = now;
-    if (site_.fixed_rate_hz > 0 || now - last_complete_ < kPaceReviewPeriod) return FleetStep::kContinue;
-    last_complete_ = now;
-    const watch::Pace pace = count(fleet::TaskState::kRefused) > 0 ? measured_pace(view) : slowed_pace(view);
-    if (pace == site_.pace) return FleetStep::kContinue;
-    site_.pace = pace;
-    print_note(context_, "not all sources fit any more: changing to " + pace_text(site_.pace));
-    TIDELINE_CHECK_OK(write_file_atomic(file_, watch::fleet_yaml(site_)));
-    return FleetStep::kReload;
-  }
-
- private:
-  // By the profile and the cost of decoding as they are known now. If nothing fits, the coordinator has logged why.
-  watch::Pace measured_pace(const fleet::FleetView& view) const {
-    if (!view.site || !view.profiles) return site_.pace;
-    fleet::Fleet measured = *view.site;
-    measured.tasks.clear();
-    for (const fleet::TaskView& task : view.tasks)
-      if (!task.submitted) measured.tasks.push_back(task.task);
-    if (measured.tasks.empty()) return site_.pace;
-    const auto pace = watch::choose_pace(std::move(measured), *view.profiles, site_.pace.rate_hz);
-    return pace ? watch::Pace{.rate_hz = pace->rate_hz, .deadline = std::max(pace->deadline, site_.pace.deadline)} : site_.pace;
-  }
-
-  // On a slow node the controller keeps the first tasks at their rates and stops the last. Once for each of its plans, so that a
-  // task that is down for another reason does not lower the rate again and again.
-  watch::Pace slowed_pace(const fleet::FleetView& view) {
-    if (view.switches.empty() || view.switches.back().at <= handled_switch_) return site_.pace;
-    double total_hz = 0;
-    for (const fleet::TaskView& task : view.tasks) {
-      if (task.is_starting) return site_.pace;
-      if (task.runs()) total_hz += task.rate_share * std::min(task.task.rate_hz, site_.pace.rate_hz);
-    }
-    if (total_hz <= 0) return site_.pace;
-    handled_switch_ = view.switches.back().at;
-    return {.rate_hz = std::min(site_.pace.rate_hz, watch::equal_rate_hz(total_hz, view.tasks.size())),
-            .deadline = site_.pace.deadline};
-  }
-
-  const Context& context_;
-  watch::Site site_;
-  const std::string file_;
-  LocalCluster& node_;
-  const bool has_dashboard_;
-  SteadyTime last_active_ = std::chrono::steady_clock::now();
-  SteadyTime last_complete_ = last_active_;
-  Millis handled_switch_{0};
-};
+    TIDELINE_TRY(const FleetStep step, supervisor.step(view, std::chrono::steady_clock::now()));
+    if (arguments.page.address == "off" && has_lost_its_only_reader(supervisor.site())) return FleetStep::kStop;
+    if (step != FleetStep::kReload) return step;
+    print_note(context, "not all sources fit any more: changing to " + pace_text(supervisor.site().pace));
+    TIDELINE_CHECK_OK(write_file_atomic(file, watch::fleet_yaml(supervisor.site())));
+    return step;
+  });
+}
 
 Status run_watch(Context& context, const WatchArguments& arguments) {
   if (arguments.model == "-" || arguments.config == "-")
@@ -262,6 +200,12 @@ Status run_watch(Context& context, const WatchArguments& arguments) {
     if (!site.config.empty()) print_note(context, fmt::format("using {}; --config selects another", printable(site.config, 400)));
   }
   site.task = arguments.task;
+  site.task.cluster = absolute_path_of(site.task.cluster);
+  if (site.task.cluster.empty() && context.credentials) return Error{ErrorCode::kInvalidArgument, "--trust needs --cluster"};
+  if (!site.task.cluster.empty()) {
+    TIDELINE_TRY(const Cluster cluster, load_cluster(site.task.cluster));
+    site.node = cluster.nodes[static_cast<std::size_t>(cluster.source)].name;
+  }
   TIDELINE_CHECK_OK(settle_kind_of_input(site));
   if (site.fixed_rate_hz > 0 && arguments.has_rate)
     return Error{ErrorCode::kInvalidArgument, "sound has a fixed rate: leave out --rate, or set `hop` in model.yaml"};
@@ -298,15 +242,13 @@ Status run_watch(Context& context, const WatchArguments& arguments) {
                  (site.fixed_rate_hz == 0 && site.pace.rate_hz < arguments.max_rate_hz ? ": this machine sustains no more" : ""));
   if (!arguments.save.empty()) TIDELINE_CHECK_OK(save_site(context, arguments.save, site, std::move(files)));
   print_note(context, "Ctrl-C stops; for counters run: tideline fleet status " + printable(file, 400));
-  return run_owned_fleet(context, file, arguments.page, arguments.plan,
-                         WatchOwner(context, std::move(site), file, *node, arguments.page.address != "off"));
+  return supervise(context, arguments, std::move(site), file, node.get());
 }
 
 }  // namespace
 
 void add_watch_command(CLI::App& app, Context& context) {
-  CLI::App& command =
-      *app.add_subcommand("watch", "Run a model on cameras, videos, sound or readings on this machine, with a dashboard");
+  CLI::App& command = *app.add_subcommand("watch", "Run a model on cameras, videos, sound or readings, with a dashboard");
   const auto arguments = std::make_shared<WatchArguments>();
   command.add_option("model", arguments->model, kModelHelp)->required()->type_name("MODEL");
   command
@@ -316,6 +258,9 @@ void add_watch_command(CLI::App& app, Context& context) {
       ->type_name("SOURCE");
   command.add_option("--config", arguments->config, "model.yaml (default: NAME.yaml beside NAME.onnx, or else inferred)")
       ->type_name("FILE");
+  command.add_option("--cluster", arguments->task.cluster, "Run the model on these nodes (default: on this machine)")
+      ->type_name("FILE");
+  add_trust_option(command, context);
   add_task_options(command, arguments->task);
   add_rate_option(
       command, arguments->max_rate_hz,
@@ -325,7 +270,7 @@ void add_watch_command(CLI::App& app, Context& context) {
                   "Also write the files for `tideline node` and `tideline fleet up` to this folder. Passwords become environment "
                   "variables, and no file is overwritten")
       ->type_name("DIR");
-  add_device_option(command, arguments->device);
+  add_device_option(command, arguments->device)->excludes("--cluster");
   add_page_option(command, arguments->page);
   add_seconds_option(command, "--profile-time", arguments->plan.profile_seconds, 3600,
                      "Approximate time of the background profiling");

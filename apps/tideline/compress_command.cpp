@@ -50,6 +50,8 @@ Status check_outputs(const CompressArguments& arguments) {
   return {};
 }
 
+}  // namespace
+
 // So that the next command finds it. The model is written already, so a failure is only reported.
 void write_config_beside(const Context& context, const CompressArguments& arguments) {
   if (arguments.model.config.empty()) return;
@@ -59,8 +61,6 @@ void write_config_beside(const Context& context, const CompressArguments& argume
   else if (!context.quiet)
     fmt::print(stderr, "wrote {}\n", printable(path, 400));
 }
-
-}  // namespace
 
 void add_compress_options(CLI::App& command, CompressArguments& arguments, Context& context) {
   compression::SampleSources& sources = arguments.sources;
@@ -76,7 +76,9 @@ void add_compress_options(CLI::App& command, CompressArguments& arguments, Conte
   command.add_option("--shape", arguments.model.shapes, "Size of a dynamic input; only bottleneck fixes it in the written model")
       ->further(CLI::has_equals)
       ->type_name("NAME=1,3,224,224");
-  command.add_option("--input", sources.input, "Unlabelled samples: a folder of images or .npy files, or a video file")
+  command
+      .add_option("--input", sources.input,
+                  "Unlabelled samples: a folder of images or .npy files, a video, a recording or a CSV file")
       ->type_name("FOLDER|VIDEO");
   command
       .add_option("--data", sources.data, "Labelled samples: idx:PREFIX, npy:FOLDER or images:FOLDER; beside --input, held out")

@@ -30,4 +30,7 @@ Result<compression::Request> compress_request(const CompressArguments& arguments
 // Sets the exit code of a missed loss limit.
 Status run_compress(Context& context, const CompressArguments& arguments, compression::Trainer* trainer);
 
+// Copies model.yaml, if there is one, beside the compressed model.
+void write_config_beside(const Context& context, const CompressArguments& arguments);
+
 }  // namespace tideline::app

@@ -15,6 +15,8 @@
 #include <nlohmann/json.hpp>
 
 #include "control/coordinator/coordinator.h"
+#include "control/launch/fleet_load.h"
+#include "control/launch/fleet_reload.h"
 #include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
@@ -25,10 +27,9 @@
 #include "core/platform/local_socket.h"
 #include "core/report/svg.h"
 #include "fleet_delivery.h"
-#include "fleet_load.h"
 #include "fleet_page.h"
 #include "fleet_print.h"
-#include "fleet_reload.h"
+#include "model_options.h"
 #include "net/trust/credentials.h"
 #include "planning/fleet/fleet_loader.h"
 #include "runtime/sinks/sink_summary.h"
@@ -58,7 +59,7 @@ struct UpArguments {
   std::string socket;  // empty: FILE.sock
   PageArguments page;
   fleet::ReadmitLimits of_submission = {};
-  fleet::ReadmitLimits of_recovery = kRecoveryLimits;
+  fleet::ReadmitLimits of_recovery = fleet::kRecoveryLimits;
   std::string switch_interval = "5s";
   FleetPlanArguments plan;
   std::string name;
@@ -76,17 +77,27 @@ std::string socket_of(const UpArguments& arguments) {
 
 // `running`: the cluster of the coordinator that reloads; null at the start. `stop` ends searches for a plan.
 Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArguments& arguments, const Cluster* running,
-                                           const CancelToken& stop) {
+                                           std::unique_ptr<fleet::OwnNode>& own, const CancelToken& stop) {
   TIDELINE_TRY(const Millis switch_interval, parse_seconds(arguments.switch_interval));
   TIDELINE_TRY(const std::string text, read_file(arguments.file, limits::kYamlFileBytesMax));
   TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(arguments.file));
   if (running != nullptr) TIDELINE_CHECK_OK(fleet::check_sink_classes(parsed));
+  if (parsed.is_local && context.credentials)
+    return Error{ErrorCode::kInvalidArgument, "--trust needs a `cluster` in the fleet file"};
+  if (parsed.is_local && running == nullptr) {
+    TIDELINE_TRY(own, fleet::start_own_node(parsed.cluster, stop));
+  }
+  if (parsed.is_local != (own != nullptr))
+    return Error{ErrorCode::kInvalidArgument, "restart `fleet up` to add or remove `cluster`"};
+  if (own) parsed.cluster.nodes.front() = own->node();
   if (running != nullptr) parsed = fleet::with_node_indices_of(*running, std::move(parsed));
   auto files = std::make_shared<const fleet::SiteFiles>(fleet::stamp_files(arguments.file, parsed));
   const std::string state = arguments.state.empty() ? arguments.file + ".state" : arguments.state;
   const std::string folder = std::filesystem::path(state).parent_path().string();
+  const fleet::FleetPlanOptions plan = plan_options(parsed, arguments.plan, stop);
   TIDELINE_TRY(fleet::CoordinatorSetup setup,
-               load_coordinator_setup(context, std::move(parsed), arguments.plan, folder.empty() ? "." : folder, stop));
+               load_coordinator_setup(caller_of(context), std::move(parsed), plan, arguments.plan.profile_seconds,
+                                      folder.empty() ? "." : folder));
   setup.file_sha256 = sha256(text).hex();
   setup.readmit = arguments.of_recovery;
   setup.state_file = state;
@@ -116,6 +127,17 @@ std::uint64_t print_final_counters(const Context& context, const fleet::FleetVie
   return lost;
 }
 
+void print_reload(const nlohmann::json& reply) {
+  constexpr std::size_t kStoppedTasksShown = 8;
+  for (const std::string& line : fleet::change_lines(reply)) fmt::print("{}\n", printable(line, kMessageBytesMax));
+  const nlohmann::json& stopped = reply.at("not_running");
+  for (std::size_t n = 0; n < std::min(stopped.size(), kStoppedTasksShown); ++n)
+    fmt::print("{} ({}): {}\n", stopped[n].value("name", ""), stopped[n].value("state", ""),
+               printable(stopped[n].value("why", ""), 400));
+  if (stopped.size() > kStoppedTasksShown)
+    fmt::print("and {} more tasks do not run (-o json has all)\n", stopped.size() - kStoppedTasksShown);
+}
+
 Status up(Context& context, const UpArguments& arguments, const FleetOwner& owner = {}) {
   if (context.credentials && context.credentials->identity().role == trust::Role::kObserver)
     return Error{ErrorCode::kPermissionDenied, "an observer's certificate reads status only; issue one with --role caller"};
@@ -124,7 +146,8 @@ Status up(Context& context, const UpArguments& arguments, const FleetOwner& owne
   // On a terminal, SIGHUP means that the terminal has been closed.
   if (!owner && ::isatty(STDIN_FILENO) == 0 && ::isatty(STDOUT_FILENO) == 0 && ::isatty(STDERR_FILENO) == 0) catch_hang_ups();
   TIDELINE_TRY(const http::Security security, http::open_security(arguments.page.http));
-  TIDELINE_TRY(fleet::CoordinatorSetup setup, load_setup(context, arguments, nullptr, context.interrupted));
+  std::unique_ptr<fleet::OwnNode> own;
+  TIDELINE_TRY(fleet::CoordinatorSetup setup, load_setup(context, arguments, nullptr, own, context.interrupted));
   setup.http_security = security;
   // First, so that a second coordinator of the same fleet ends here.
   TIDELINE_TRY(const auto listener, LocalListener::open(socket_of(arguments), {.line_bytes_max = limits::kControlLineBytesMax,
@@ -137,9 +160,12 @@ Status up(Context& context, const UpArguments& arguments, const FleetOwner& owne
                fleet::Coordinator::start(std::move(setup), *transport, Control{.cancel = context.interrupted}));
   PageFollower follower(page.get(), *coordinator,
                         [&](const fleet::Fleet& site) { return plan_options(site, arguments.plan, context.interrupted); });
-  auto reloader = std::make_unique<Reloader>(
-      context, arguments.file, *coordinator,
-      [&](const Context& own, const Cluster& running) { return load_setup(own, arguments, &running, context.interrupted); },
+  auto reloader = std::make_unique<fleet::Reloader>(
+      arguments.file, *coordinator,
+      [&](const CancelToken& stop, const Cluster& running) {
+        const Context reloading{.quiet = context.quiet, .interrupted = stop, .credentials = context.credentials};
+        return load_setup(reloading, arguments, &running, own, context.interrupted);
+      },
       [&](const std::string& line) { report_news({line}, page.get()); });
   const auto answer = [&](std::string_view line) {
     const auto request = fleet::parse_control(line);
@@ -157,6 +183,8 @@ Status up(Context& context, const UpArguments& arguments, const FleetOwner& owne
     listener->serve(kServePeriod, answer);
     if (take_hang_up()) (void)reloader->reload(arguments.file);
     if (const auto failure = coordinator->failure()) return *failure;
+    if (const auto ended = own ? own->process->news() : std::vector<std::string>(); !ended.empty())
+      return Error{ErrorCode::kDisconnected, ended.front()};
     if (!is_said && coordinator->has_started()) {
       is_said = true;
       next_trim = {};

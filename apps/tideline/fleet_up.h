@@ -6,12 +6,13 @@
 #include <string>
 
 #include "command.h"
+#include "control/watch/supervisor.h"
 #include "fleet_page.h"
 #include "fleet_print.h"
 
 namespace tideline::app {
 
-enum class FleetStep : std::uint8_t { kContinue, kReload, kStop };
+using watch::FleetStep;
 
 // Called about ten times a second once the fleet has started. An error ends the fleet.
 using FleetOwner = std::function<Result<FleetStep>(const fleet::FleetView& view)>;

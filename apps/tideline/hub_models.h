@@ -11,18 +11,6 @@ namespace tideline::app {
 
 inline constexpr const char* kModelHelp = "The model: an .onnx file, or hf:OWNER/NAME[/FILE][@REVISION] (docs/formats/hub.md)";
 
-// A StepBar for downloads. Without a terminal it prints a note for each file.
-class DownloadBar {
- public:
-  explicit DownloadBar(const Context& context) : context_(context), bar_(context) {}
-  // Refers to this.
-  Control control();
-
- private:
-  const Context& context_;
-  StepBar bar_;
-};
-
 // Replaces a name of the hub with its file in the cache. Other names stay.
 Status fetch_model(const Context& context, std::string& model);
 

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
+#include "control/launch/fleet_load.h"
 #include "control/trial/run_trial.h"
 #include "control/trial/simulate_run.h"
 #include "control/trial/stretched.h"
@@ -16,11 +17,11 @@
 #include "core/base/text.h"
 #include "core/codec/video.h"
 #include "core/platform/temp_folder.h"
-#include "fleet_load.h"
 #include "fleet_page.h"
 #include "fleet_print.h"
 #include "fleet_run_page.h"
 #include "http_options.h"
+#include "model_options.h"
 #include "page_file.h"
 #include "trial_nodes.h"
 #include "trial_report.h"
@@ -99,8 +100,8 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
   TIDELINE_TRY(const http::Security security, http::open_security(arguments.page.http));
   state_local_workers(parsed.cluster);
   TIDELINE_CHECK_OK(fleet::check_trial(parsed, settings));
-  TIDELINE_TRY(const LoadedFleet loaded,
-               load_fleet_to_run(context, std::move(parsed), Profiling::kLocal, arguments.plan.profile_seconds));
+  TIDELINE_TRY(const fleet::LoadedFleet loaded, load_fleet_to_run(caller_of(context), std::move(parsed), fleet::Profiling::kLocal,
+                                                                  arguments.plan.profile_seconds));
   const fleet::Fleet fleet = fleet::stretched(loaded.fleet, arguments.time_scale);
   const fleet::FleetPlanOptions options = plan_options(fleet, arguments.plan, context.interrupted);
   TIDELINE_TRY(const fleet::FleetPlan plan, fleet::plan_fleet(fleet, loaded.profiles, options));

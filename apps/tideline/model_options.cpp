@@ -88,7 +88,12 @@ void print_note(const Context& context, const std::string& text) {
 
 TaskCaller caller_of(const Context& context) {
   const auto bar = std::make_shared<std::optional<StepBar>>(std::in_place, context);
-  return {.control = {.cancel = context.interrupted, .on_progress = [bar](const Step& step) { (*bar)->control().report(step); }},
+  const auto show = [bar, &context](const Step& step) {
+    if (step.done == 0 && !shows_progress(context) && step.what.starts_with("Downloading"))
+      print_note(context, fmt::format("{} ({} {})", step.what, step.total, step.note));
+    (*bar)->control().report(step);
+  };
+  return {.control = {.cancel = context.interrupted, .on_progress = show},
           .note =
               [bar, &context](const std::string& text) {
                 bar->emplace(context);

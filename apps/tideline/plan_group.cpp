@@ -34,7 +34,7 @@ Result<Profile> profile_at(const std::string& found, const Cluster& cluster, std
 
 Result<std::optional<GroupInPlan>> find_group(const Context& context, PlanInputArguments& arguments, const Cluster& cluster,
                                               const std::string& cluster_file) {
-  if (cluster_file == "-" || !is_multi_view(arguments.model.model)) return std::optional<GroupInPlan>();
+  if (cluster_file.empty() || cluster_file == "-" || !is_multi_view(arguments.model.model)) return std::optional<GroupInPlan>();
   const SiteProfileOptions options{
       .folder = profiles_folder(cluster_file), .time = Millis{arguments.profile_seconds * 1e3}, .codecs = {}};
   fleet::FleetModel model{.name = std::filesystem::path(arguments.model.model).stem().string(),

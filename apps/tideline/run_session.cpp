@@ -195,9 +195,12 @@ Status RunSession::finish(const RunReport& report, const std::string& emulation,
 
 Status run_task(Context& context, const RunArguments& arguments) {
   TIDELINE_TRY(RunSession run, RunSession::open(context, arguments));
-  TIDELINE_CHECK_OK(run.plan());
-  TIDELINE_TRY(const RunReport report, run.measure({.nodes = run.task->cluster}));
-  return run.finish(report);
+  while (true) {
+    TIDELINE_CHECK_OK(run.plan());
+    const Result<RunReport> report = run.measure({.nodes = run.task->cluster});
+    if (report) return run.finish(*report);
+    if (!avoid_old_node(*run.task, report.error(), caller_of(context))) return report.error();
+  }
 }
 
 }  // namespace tideline::app

@@ -50,6 +50,9 @@ void add_task_options(CLI::App& command, TaskSpec& spec, std::initializer_list<s
   for (const TaskOption& option : task_options())
     if ((option.where & spec.entry) != 0 && (only.size() == 0 || std::ranges::count(only, option.flag) > 0))
       add_task_option(command, spec, *added.emplace_back(&option));
+  for (const TaskOption& option : task_options())
+    if (const std::string_view why = why_absent(option.flag, spec.entry); !why.empty())
+      command.explain_absent(std::string(option.flag), std::string(why));
   for (const TaskRule& rule : task_rules()) {
     const auto subject = std::ranges::find(added, rule.subject, &TaskOption::feature);
     if (rule.effect != OnConflict::kUsage || subject == added.end()) continue;

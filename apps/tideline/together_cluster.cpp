@@ -15,6 +15,7 @@
 #include "planning/choose/read_inputs.h"
 #include "planning/plan/plan.h"
 #include "run_answers.h"
+#include "runtime/deploy/task_host.h"
 #include "runtime/multiview/group_answers.h"
 #include "runtime/multiview/group_executor.h"
 #include "runtime/multiview/group_reference.h"
@@ -248,10 +249,14 @@ Status run_group(Context& context, const TogetherArguments& arguments) {
     print_unread(*folder, printed);
   }
   const auto transport = make_node_transport(context.credentials);
-  TIDELINE_TRY(const std::shared_ptr<GroupExecutor> group,
-               GroupExecutor::open(model, cluster, *transport, choice, StepBar(context).control()));
-  const PipelineOptions options{
-      .source = nullptr, .executor = group, .timeout = timeout, .cancel = context.interrupted, .is_sequential = true};
+  TaskHost host(model.behind, *transport, {});
+  TIDELINE_CHECK_OK(host.apply({GroupRoute{&model, &choice}}, cluster, StepBar(context).control()));
+  const std::shared_ptr<GroupExecutor> group = host.model()->reporters().group;
+  const PipelineOptions options{.source = nullptr,
+                                .executor = host.open_stream(),
+                                .timeout = timeout,
+                                .cancel = context.interrupted,
+                                .is_sequential = true};
   TIDELINE_CHECK_OK(is_live ? run_group_cameras(context, arguments, *group, choice, options, results)
                             : run_group_files(context, arguments, *group, *folder, options, results));
   const int stopped = context.exit_code;

@@ -1,6 +1,7 @@
 add_subdirectory(local)
 add_subdirectory(tasks)
 add_subdirectory(coordinator)
+add_subdirectory(launch)
 add_subdirectory(trial)
 add_subdirectory(watch)
 add_subdirectory(dashboard)

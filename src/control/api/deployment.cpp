@@ -61,6 +61,14 @@ class NamedSource final : public Source {
   const bool has_windows_;
 };
 
+Result<std::unique_ptr<HostedTask>> plan_and_host(Task& task, const TaskCaller& caller) {
+  while (true) {
+    TIDELINE_CHECK_OK(plan_task(task, caller));
+    auto hosted = HostedTask::open(task, {.nodes = task.cluster}, caller.control);
+    if (hosted || !avoid_old_node(task, hosted.error(), caller)) return hosted;
+  }
+}
+
 void note_unused(const Task& task, const TaskCaller& caller) {
   const bool allows_variants = task.spec.choice.question.limits.of(Objective::kAccuracy).has_value();
   if (task.spec.is_shared && !task.loaded.chain.state.empty())
@@ -78,7 +86,7 @@ void note_unused(const Task& task, const TaskCaller& caller) {
 struct Deployment::State {
   explicit State(std::unique_ptr<const Task> planned) : task(std::move(planned)) {}
   ~State() {
-    if (!publisher) return;
+    if (!own_publisher) return;
     for (const std::string& line : publisher->finish()) log(LogLevel::kInfo, "events to " + line);
     log_sink_news();
   }
@@ -95,7 +103,8 @@ struct Deployment::State {
   std::vector<TensorSpec> outputs = {};
   ModelSignature signature = {};  // for the caller's inputs; that of `events` is for all
   EventSource events = {};
-  std::unique_ptr<EventPublisher> publisher = nullptr;
+  std::unique_ptr<EventPublisher> own_publisher = nullptr;
+  EventPublisher* publisher = nullptr;
   std::unique_ptr<HostedTask> hosted = nullptr;
   const adapt::AdaptiveExecutor* adaptive = nullptr;
   std::unique_ptr<ClusterClient> prober = nullptr;  // null without a cluster
@@ -136,7 +145,7 @@ struct Deployment::State {
   // Also publishes it.
   Answer answer_of(const InferRequest& request, InferResponse response) const {
     if (response.origin.exit.empty() && !task->spec.exit_deadline) response.origin.exit = chosen.plan.exit.value_or("");
-    if (publisher) {
+    if (publisher != nullptr) {
       publisher->publish(events, request, response, response.latency);
       log_sink_news();
     }
@@ -163,18 +172,22 @@ Deployment::Deployment(Deployment&&) noexcept = default;
 Deployment& Deployment::operator=(Deployment&&) noexcept = default;
 Deployment::~Deployment() = default;
 
-Result<Deployment> open_deployment(const TaskSpec& spec, const TaskCaller& caller) {
+Result<Deployment> open_deployment(const TaskSpec& spec, const TaskCaller& caller, const SharedEvents& shared) {
   std::vector<std::string> notes;
   TaskCaller noting = caller;
   noting.note = [&](const std::string& note) { notes.push_back(respelled(note, spec.entry)); };
   TIDELINE_TRY(auto sinks, answers::parse_sink_options(spec.events));
   TIDELINE_TRY(std::unique_ptr<Task> planned, load_task(spec, noting));
-  TIDELINE_CHECK_OK(plan_task(*planned, noting));
+  TIDELINE_TRY(auto hosted, plan_and_host(*planned, noting));
   auto state = std::make_unique<Deployment::State>(std::move(planned));
+  state->hosted = std::move(hosted);
   const Task& task = *state->task;
-  TIDELINE_TRY(state->publisher, open_task_publisher(std::move(sinks), task.spec.inputs.model.model));
-  TIDELINE_TRY(state->events, event_source_of(task, state->publisher.get()));
-  TIDELINE_TRY(state->hosted, HostedTask::open(task, {.nodes = task.cluster}, caller.control));
+  if (shared.publisher == nullptr) {
+    TIDELINE_TRY(state->own_publisher, open_task_publisher(std::move(sinks), task.spec.inputs.model.model));
+  }
+  state->publisher = shared.publisher != nullptr ? shared.publisher : state->own_publisher.get();
+  TIDELINE_TRY(state->events, event_source_of(task, state->publisher));
+  if (shared.publisher != nullptr) state->events.task = task_name_of(shared.task + ".onnx");
   state->adaptive = state->hosted->model().reporters().adaptive.get();
   if (!spec.cluster.empty())
     state->prober = std::make_unique<ClusterClient>(state->hosted->transport(), task.cluster, state->timeout);

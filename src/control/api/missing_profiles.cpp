@@ -15,7 +15,7 @@ namespace tideline {
 
 FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine) {
   // Nothing can be kept beside standard input.
-  if (spec.cluster == "-" || spec.profile_source == ProfileSource::kThisHost) return {};
+  if (spec.cluster.empty() || spec.cluster == "-" || spec.profile_source == ProfileSource::kThisHost) return {};
   const bool is_local = spec.profile_source == ProfileSource::kEmulation;
   // A service starts without a node that denies it.
   const bool needs_all = !spec.takes_requests();

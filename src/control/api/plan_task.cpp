@@ -10,6 +10,7 @@
 #include "models/load/config_lookup.h"
 #include "models/load/configured.h"
 #include "models/load/sample_picture.h"
+#include "net/client/old_nodes.h"
 #include "planning/task/rules.h"
 #include "runtime/cascade/cascade.h"
 
@@ -152,6 +153,19 @@ Result<std::string> write_sample_crop(const TempFolder& folder) {
   std::string path = folder.path() + "/crop.jpg";
   TIDELINE_CHECK_OK(write_file_atomic(path, {reinterpret_cast<const char*>(jpeg.data()), jpeg.size()}));
   return path;
+}
+
+bool avoid_old_node(Task& task, const Error& refusal, const TaskCaller& caller) {
+  const Features given = features_of(task.spec);
+  using enum Feature;
+  for (const Feature manual : {kPlan, kCuts, kCodec, kSplit, kTiles, kPrivate, kExit})
+    if (given.has(manual)) return false;
+  const std::optional<std::size_t> node = too_old_node(refusal, task.cluster);
+  if (!node || static_cast<NodeId>(*node) == task.cluster.source || !task.spec.then.cuts.empty()) return false;
+  if (std::erase_if(task.cluster.links, [&](const Link& link) { return link.to == static_cast<NodeId>(*node); }) == 0)
+    return false;
+  caller.note("planning again without a node: " + refusal.message);
+  return true;
 }
 
 Status plan_task(Task& task, const TaskCaller& caller) {

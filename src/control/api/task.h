@@ -45,6 +45,10 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
 // Profiles and plans the model, and loads and plans its second model. kInfeasible names the limits that no plan keeps.
 Status plan_task(Task& task, const TaskCaller& caller);
 
+// If a node of an automatic plan has refused it for lack of a feature: removes the links to that node, so that plan_task() can be
+// called again, and returns true.
+bool avoid_old_node(Task& task, const Error& refusal, const TaskCaller& caller);
+
 // Writes a synthetic crop to the folder, to load and profile a model with, and returns its path.
 Result<std::string> write_sample_crop(const TempFolder& folder);
 

@@ -15,7 +15,9 @@ CameraGates::CameraGates(const LoadedModel& loaded, std::vector<std::size_t> pos
 Result<std::unique_ptr<CameraGates>> CameraGates::make(const LoadedModel& loaded, bool takes_crops) {
   std::vector<std::size_t> positions;
   for (const std::size_t position : source_gate_positions(loaded))
-    if (const GateSection& gate = loaded.gates[position]; !std::holds_alternative<ModelGate>(gate) && !(takes_crops && std::holds_alternative<MotionGate>(gate))) positions.push_back(position);
+    if (const GateSection& gate = loaded.gates[position];
+        !std::holds_alternative<ModelGate>(gate) && !(takes_crops && std::holds_alternative<MotionGate>(gate)))
+      positions.push_back(position);
   std::unique_ptr<CameraGates> gates(new CameraGates(loaded, std::move(positions)));
   TIDELINE_TRY(gates->caches_, gated_caches(loaded));
   for (const std::size_t position : gates->positions_) {

@@ -17,6 +17,7 @@
 #include "core/base/log.h"
 #include "core/platform/open_files.h"
 #include "models/tiles/tile_crew.h"
+#include "net/client/old_nodes.h"
 #include "planning/fleet/site_schedule.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
@@ -212,7 +213,7 @@ void Coordinator::make_watch() {
   const auto renew_term = [term = streams_->term()](const std::string& node, Peer& peer, SteadyTime deadline) {
     (void)term->renew(node, peer, deadline);
   };
-  watch_ = std::make_unique<NodeWatch>(transport_, setup_.fleet.cluster, renew_term);
+  watch_ = std::make_unique<NodeWatch>(transport_, setup_.fleet.cluster, renew_term, setup_.probe);
 }
 
 void Coordinator::begin_streams() {
@@ -261,6 +262,10 @@ Status Coordinator::adopt(const ListedTask& listed) {
 }
 
 Status Coordinator::feed(Task& task) {
+  if (setup_.host_of) {
+    task.cameras = setup_.host_of(task.task);
+    return {};
+  }
   const HeldModel& model = *models_[task.task.model];
   if (task.task.devices.empty() && model.group != nullptr) return lacks_devices(setup_.fleet, task.task);
   const ModelInputs& inputs = model.inputs;
@@ -300,7 +305,7 @@ Status Coordinator::feed(Task& task) {
                                                 .streams = *streams_,
                                                 .sink = sink_of(task, cluster),
                                                 .in_flight_max = in_flight_max_of(setup_.fleet, setup_.profiles),
-.owner = owner_}));
+                                                .owner = owner_}));
   return {};
 }
 
@@ -607,6 +612,7 @@ bool Coordinator::take_results() {
       task->state = TaskState::kDown;
       task->why = done.error().message;
       task->why_code = done.error().code;
+      avoid_old_node(*task, done.error());
       if (done.error().code == ErrorCode::kOverloaded && now - task->failing_since.value_or(now) < kRoomPatience) {
         task->failing_since = task->failing_since.value_or(now);
         task->again = now + kRoomRetry;
@@ -620,10 +626,22 @@ bool Coordinator::take_results() {
   return has_ended;
 }
 
+void Coordinator::avoid_old_node(Task& task, const Error& refusal) const {
+  const std::optional<std::size_t> node = too_old_node(refusal, setup_.fleet.cluster);
+  if (!node || std::ranges::count(task.task.avoided, *node) > 0) return;
+  task.task.avoided.push_back(*node);
+  task.home.reset();
+  log(LogLevel::kWarning, fmt::format("task '{}' avoids a node where it can: {}", task.task.name, refusal.message));
+}
+
 void Coordinator::mend() {
   const std::set<std::size_t> restarted = watch_->take_restarted();
   const SteadyTime now = setup_.clock->now();
   for (const auto& task : tasks_) {
+    // It may have been updated. One that could not profile the model gets its profile at the next reload.
+    std::erase_if(task->task.avoided, [&](std::size_t node) {
+      return restarted.contains(node) && setup_.profiles.of[task->task.model][node] != nullptr;
+    });
     if (task->runner && !task->deployment) {
       const bool was_on =
           std::any_of(task->runner_nodes.begin(), task->runner_nodes.end(), [&](auto node) { return restarted.contains(node); });

@@ -95,6 +95,9 @@ struct CoordinatorSetup {
   // Tasks that exist and cannot be part of `fleet` yet. Their results stay on the nodes.
   std::set<std::string> withheld_tasks = {};
   std::shared_ptr<trust::Credentials> credentials = nullptr;  // of the transport, for the view; null without TLS
+  // In place of the nodes, for tests of the decisions: who hosts a task, and who answers probes.
+  std::function<std::shared_ptr<TaskCameras>(const FleetTask& task)> host_of = nullptr;
+  NodeWatch::Probe probe = nullptr;
 };
 
 class Coordinator {
@@ -289,6 +292,7 @@ class Coordinator {
   // These say whether anything has changed.
   bool take_results();
   bool retry();
+  void avoid_old_node(Task& task, const Error& refusal) const;
   // Tasks on nodes that have lost what was installed.
   void mend();
 

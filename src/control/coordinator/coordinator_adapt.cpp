@@ -69,8 +69,8 @@ void Coordinator::expect_traffic(Task& task) const {
 
 bool Coordinator::is_stalled(const Task& task) const {
   // A window may take any time to fill.
-  const bool sends_by_itself = !task.task.frames.has_readings() && !task.task.frames.is_submitted() &&
-                               !setup_.fleet.models[task.task.model].is_live;
+  const bool sends_by_itself =
+      !task.task.frames.has_readings() && !task.task.frames.is_submitted() && !setup_.fleet.models[task.task.model].is_live;
   const Millis limit = kStallFactor * (task.task.deadline + Millis(1e3 / (task.task.rate_hz * task.rate_share)));
   if (task.traffic->silence() < limit) return false;
   const FrameCounts frames = task.cameras ? task.cameras->counts() : task.feed ? task.feed->counts() : FrameCounts();

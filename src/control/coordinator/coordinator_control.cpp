@@ -5,11 +5,11 @@
 #include <nlohmann/json.hpp>
 
 #include "control/coordinator/coordinator.h"
+#include "control/coordinator/node_cameras.h"
 #include "control/tasks/fleet_models.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "planning/fleet/second_task.h"
-#include "control/coordinator/node_cameras.h"
 #include "planning/fleet/variant_admission.h"
 
 namespace tideline::fleet {

@@ -23,6 +23,7 @@ constexpr std::chrono::seconds kReloadDeployTime{60};
 FleetTask numbered_like(FleetTask task, const FleetTask& next) {
   task.model = next.model;
   task.camera = next.camera;
+  task.avoided = next.avoided;
   task.devices_take = next.devices_take;
   return task;
 }

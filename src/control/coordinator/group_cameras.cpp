@@ -156,9 +156,13 @@ void GroupCameras::work(const GroupChoice& choice, const Cluster& cluster, const
 }
 
 Status GroupCameras::query_devices(const GroupChoice& choice, const Cluster& cluster, const CancelToken& stop) {
-  PipelineOptions options{
-      .source = nullptr, .executor = nullptr, .timeout = patience_for(setup_.task), .cancel = stop, .is_sequential = true};
-  TIDELINE_TRY(options.executor, GroupExecutor::open(*setup_.group.model, cluster, setup_.transport, choice, {.cancel = stop}));
+  TaskHost host(setup_.behind, setup_.transport, {});
+  TIDELINE_CHECK_OK(host.apply({GroupRoute{&*setup_.group.model, &choice}}, cluster, {.cancel = stop}));
+  PipelineOptions options{.source = nullptr,
+                          .executor = host.open_stream(),
+                          .timeout = patience_for(setup_.task),
+                          .cancel = stop,
+                          .is_sequential = true};
   options.source = camera_moments(choice, setup_.task.rate_hz);
   const auto publish = [&](Completion& done) -> Status {
     if (!done.response) {

@@ -12,18 +12,18 @@
 #include "core/base/text.h"
 #include "core/codec/video.h"
 #include "core/platform/wall_time.h"
+#include "models/load/signal_input.h"
 #include "models/load/variants.h"
 #include "net/client/stage_cache.h"
 #include "net/wire/string_tensors.h"
 #include "net/wire/zone_stays.h"
 #include "planning/choose/source_policy.h"
+#include "planning/fleet/second_task.h"
 #include "runtime/events/event_publisher.h"
 #include "runtime/events/stream_format.h"
+#include "runtime/events/task_program.h"
 #include "runtime/gating/cache_placement.h"
 #include "runtime/gating/gate_tally.h"
-#include "models/load/signal_input.h"
-#include "planning/fleet/second_task.h"
-#include "runtime/events/task_program.h"
 #include "runtime/pipeline/scaled_input.h"
 
 namespace tideline::fleet {
@@ -116,8 +116,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
     }
     InferResponse& made = stored->response;
     if (gates_) gates_->add(answer, made);
-    if (inputs_.publisher)
-      inputs_.publisher->publish(events_, stored->request, made, made.latency, event_id_of(run, answer));
+    if (inputs_.publisher) inputs_.publisher->publish(events_, stored->request, made, made.latency, event_id_of(run, answer));
     sink_.answered(made.latency, made, true);
     return {};
   }
@@ -193,7 +192,7 @@ NodeCameras::NodeCameras(Setup setup) : setup_(std::move(setup)), picture_(input
   ResultFormat format = result_format_of(setup_.loaded);
   format.is_of_crops = setup_.task.frames.is_cropped_on_node;
   format.with_pictures = format.input && std::any_of(setup_.task.answers.begin(), setup_.task.answers.end(),
-                                     [](const answers::AnswerSink& sink) { return sink.wants_pictures(); });
+                                                     [](const answers::AnswerSink& sink) { return sink.wants_pictures(); });
   notes_ = unused_settings(setup_.task, setup_.loaded, format.with_pictures);
   if (setup_.cluster.result_to != ResultTo::kSource.place)
     notes_.emplace_back("`result_to` has no effect: the node that reads the camera stores its results until they are fetched");
@@ -312,9 +311,10 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   program.takes_pixels = program.takes_crops() && takes_pixels_at_source(setup_.loaded, plan, seen);
   const std::string program_bytes = write_task_program(program);
   if (!program_bytes.empty() && !peer->knows(wire::kCapTaskPrograms))
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] node '{}' is too old to host this task ({}): update it, or give the source's address under `frames`",
-                             seen.nodes[own.node()].name, fmt::join(program.needs(), ", "))};
+    return Error{
+        ErrorCode::kInvalidArgument,
+        fmt::format("[fleet] node '{}' is too old to host this task ({}): update it, or give the source's address under `frames`",
+                    seen.nodes[own.node()].name, fmt::join(program.needs(), ", "))};
   const auto push = [&](const Plan& wanted, const NodeShares& reserved) -> Result<PlanParts> {
     TIDELINE_TRY(const LoadedModel* runs, variant_of(setup_.loaded, wanted.variant));
     TIDELINE_CHECK_OK(SourcePolicy{.kept_blocks = task.keep_on_source}.check_plan(wanted, seen, runs->chain));
@@ -327,7 +327,8 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   wire::StartStream stream{.id = own.id, .task = task.name, .camera = task.frames.text};
   stream.interval_us = static_cast<std::uint64_t>(std::max(1.0, 1e6 / rate_hz));
   stream.patience_us = static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(patience).count());
-  stream.in_flight = format_->is_of_crops ? setup_.in_flight_max : pace_of(task, source, {.in_flight_max = setup_.in_flight_max}).in_flight;
+  stream.in_flight =
+      format_->is_of_crops ? setup_.in_flight_max : pace_of(task, source, {.in_flight_max = setup_.in_flight_max}).in_flight;
   stream.wants_pictures = format_->with_pictures;
   stream.picture = static_cast<std::uint16_t>(picture_);
   std::vector<std::span<const std::byte>> inputs;

@@ -37,7 +37,7 @@ class NodeCameras final : public TaskCameras {
     SiteStreams& streams;
     RequestSink sink;
     std::uint32_t in_flight_max = limits::kFleetInFlightMax;  // of each source
-    std::string owner = {};  // of the fleet, as StoredFleet has it
+    std::string owner = {};                                   // of the fleet, as StoredFleet has it
   };
   // What `setup` refers to must outlive it. kUnsupported for a model that no camera's picture can be sent to.
   static Result<std::shared_ptr<NodeCameras>> make(Setup setup);

@@ -1,12 +1,10 @@
 #include "control/coordinator/node_watch.h"
 
 #include <algorithm>
-#include <system_error>
 
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
-#include "net/client/client.h"
 
 namespace tideline::fleet {
 namespace {
@@ -47,29 +45,17 @@ bool StartTime::has_restarted(SteadyTime asked, SteadyTime answered, Millis upti
   return later;
 }
 
-NodeWatch::NodeWatch(Transport& transport, Cluster cluster, OnSource on_source)
-    : transport_(transport), cluster_(std::move(cluster)), on_source_(std::move(on_source)) {}
+NodeWatch::NodeWatch(Transport& transport, Cluster cluster, OnSource on_source, Probe probe)
+    : transport_(transport), cluster_(std::move(cluster)), on_source_(std::move(on_source)), probe_(std::move(probe)) {}
 
 NodeWatch::~NodeWatch() {
-  stop_.cancel();
-  for (auto& [way, watched] : watched_) watched->thread.join();
+  for (auto& [way, watched] : watched_) watched->monitor->stop();
+  for (auto& [way, watched] : watched_) watched->monitor.reset();
 }
 
 Status NodeWatch::add(const WatchedWay& way) {
   const std::lock_guard lock(mutex_);
-  auto& watched = watched_[way];
-  if (watched) return {};
-  watched = std::make_unique<Watched>();
-  try {
-    watched->thread = std::thread([this, &one = *watched, way] { watch(one, way); });
-  } catch (const std::system_error&) {
-    watched_.erase(way);
-    return Error{ErrorCode::kOverloaded, "[fleet] cannot start a thread to monitor the nodes"};
-  }
-  return {};
-}
-
-void NodeWatch::watch(Watched& watched, const WatchedWay& way) {
+  if (watched_.contains(way)) return {};
   Cluster seen = cluster_;
   seen.source = static_cast<NodeId>(way.source);
   if (way.gateway != WatchedWay::kStraight)
@@ -77,12 +63,22 @@ void NodeWatch::watch(Watched& watched, const WatchedWay& way) {
       const auto from = static_cast<std::size_t>(link.from), to = static_cast<std::size_t>(link.to);
       return !(from == way.source && to == way.gateway) && !(from == way.gateway && to == way.node);
     });
-  ClusterClient client(transport_, seen, kAskTimeout);
-  StartTime started;
+  auto watched = std::make_unique<Watched>();
+  watched->client = std::make_unique<ClusterClient>(transport_, seen, kAskTimeout);
+  watched->monitor = std::make_unique<HealthMonitor>([this, &one = *watched, way](const CancelToken&) { return check(one, way); },
+                                                     HealthSchedule{kAskPeriod, kAskPeriod, kAskPeriod});
+  if (watched_.emplace(way, std::move(watched)).first->second->monitor->check_now()) return {};
+  watched_.erase(way);
+  return Error{ErrorCode::kOverloaded, "[fleet] cannot start a thread to monitor the nodes"};
+}
+
+Status NodeWatch::check(Watched& watched, const WatchedWay& way) {
+  ClusterClient& client = *watched.client;
+  const auto status_of = [&](std::size_t node) { return probe_ ? probe_(node) : client.status(node, deadline_in(kAskTimeout)); };
   bool was_late = false;
   const auto ask = [&](bool& restarted) {
     const SteadyTime asked = std::chrono::steady_clock::now();
-    const auto status = client.status(way.node, deadline_in(kAskTimeout));
+    const auto status = status_of(way.node);
     was_late = std::chrono::steady_clock::now() - asked >= kAskTimeout + kAskPeriod;
     {
       const bool is_denied = !status && is_denial(status.error().code);
@@ -93,39 +89,36 @@ void NodeWatch::watch(Watched& watched, const WatchedWay& way) {
     // Nodes that are too busy live, and what this process lacks says nothing of them.
     if (!status) return status.error().code == ErrorCode::kOverloaded;
     const Millis uptime(static_cast<double>(status->uptime_ms));
-    restarted = started.has_restarted(asked, std::chrono::steady_clock::now(), uptime);
+    restarted = watched.started.has_restarted(asked, std::chrono::steady_clock::now(), uptime);
     const std::lock_guard lock(mutex_);
     watched.status = *status;
     return true;
   };
-  const auto gateway_responds = [&] {
-    return way.gateway == WatchedWay::kStraight || static_cast<bool>(client.status(way.gateway, deadline_in(kAskTimeout)));
-  };
-  do {
-    bool restarted = false;
-    Answers answers = true;
-    try {
+  const auto gateway_responds = [&] { return way.gateway == WatchedWay::kStraight || static_cast<bool>(status_of(way.gateway)); };
+  bool restarted = false;
+  Answers answers = true;
+  try {
+    answers = ask(restarted);
+    // A failure counts only if the gateway responds before and after it: one that has just come back was the cause itself.
+    const bool is_gateway_silent = !*answers && !gateway_responds();
+    for (int asked = 1; !*answers && !is_gateway_silent && (asked < kAskedTimes || was_late) && asked < kAskedTimesMax; ++asked)
       answers = ask(restarted);
-      // A failure counts only if the gateway responds before and after it: one that has just come back was the cause itself.
-      const bool is_gateway_silent = !*answers && !gateway_responds();
-      for (int asked = 1; !*answers && !is_gateway_silent && (asked < kAskedTimes || was_late) && asked < kAskedTimesMax; ++asked)
-        answers = ask(restarted);
-      if (*answers && on_source_ && way.node == way.source) {
-        const SteadyTime deadline = deadline_in(kAskTimeout);
-        if (const auto peer = client.peer(way.node, deadline)) on_source_(cluster_.nodes[way.node].name, **peer, deadline);
-      }
-      if (!*answers && (is_gateway_silent || !gateway_responds())) answers = std::nullopt;
-    } catch (const std::exception&) {
-      // A fault of this process says nothing about the node.
-      report_exception("probing a node");
-      answers = std::nullopt;
+    if (*answers && on_source_ && !probe_ && way.node == way.source) {
+      const SteadyTime deadline = deadline_in(kAskTimeout);
+      if (const auto peer = client.peer(way.node, deadline)) on_source_(cluster_.nodes[way.node].name, **peer, deadline);
     }
-    const std::lock_guard lock(mutex_);
-    watched.answers = answers;
-    watched.restarted = watched.restarted || restarted;
-    watched.asked = true;
-    changed_.notify_all();
-  } while (!stop_.wait_for(kAskPeriod));
+    if (!*answers && (is_gateway_silent || !gateway_responds())) answers = std::nullopt;
+  } catch (const std::exception&) {
+    // A fault of this process says nothing about the node.
+    report_exception("probing a node");
+    answers = std::nullopt;
+  }
+  const std::lock_guard lock(mutex_);
+  watched.answers = answers;
+  watched.restarted = watched.restarted || restarted;
+  watched.asked = true;
+  changed_.notify_all();
+  return answers.value_or(true) ? Status() : Error{ErrorCode::kDisconnected, "no response"};
 }
 
 bool NodeWatch::all_asked() const {

@@ -1,7 +1,7 @@
-// NodeWatch: whether the nodes of a site answer, asked a few times a second by the ways that requests take, each way by a thread
-// of its own. A node is dead when there are ways to it whose other nodes live and it answers on none of them: of a gateway whose
-// only camera does not answer nothing is known, nor of a cloud whose gateways do not. Nodes that have started anew are noticed by
-// how long they say they have been up.
+// NodeWatch: whether the nodes of a site answer, asked a few times a second by the ways that requests take, each way by a
+// HealthMonitor. A node is dead when there are ways to it whose other nodes live and it answers on none of them: of a gateway
+// whose only camera does not answer nothing is known, nor of a cloud whose gateways do not. Nodes that have started anew are
+// noticed by how long they say they have been up.
 //
 // Thread-safe; nothing but settle() waits.
 //
@@ -18,12 +18,13 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "core/base/cancel.h"
 #include "core/base/result.h"
+#include "net/client/client.h"
 #include "net/client/peer.h"
+#include "net/health/health_monitor.h"
 #include "net/transport/transport.h"
 #include "net/wire/messages.h"
 #include "planning/cluster/cluster.h"
@@ -61,8 +62,10 @@ class NodeWatch {
  public:
   // Called after each successful probe of a source, on the probe's thread and with its connection.
   using OnSource = std::function<void(const std::string& node, Peer& peer, SteadyTime deadline)>;
+  // In place of a status request over `transport`.
+  using Probe = std::function<Result<wire::NodeStatus>(std::size_t node)>;
   // `transport` must outlive it.
-  NodeWatch(Transport& transport, Cluster cluster, OnSource on_source = nullptr);
+  NodeWatch(Transport& transport, Cluster cluster, OnSource on_source = nullptr, Probe probe = nullptr);
   ~NodeWatch();
   NodeWatch(const NodeWatch&) = delete;
   NodeWatch& operator=(const NodeWatch&) = delete;
@@ -96,15 +99,18 @@ class NodeWatch {
     bool restarted = false;
     std::optional<wire::NodeStatus> status;
     std::optional<Error> denial;  // of the last probe
-    std::thread thread;
+    // Of the checks:
+    StartTime started;
+    std::unique_ptr<ClusterClient> client;
+    std::unique_ptr<HealthMonitor> monitor;
   };
-  void watch(Watched& watched, const WatchedWay& way);
+  Status check(Watched& watched, const WatchedWay& way);
   bool all_asked() const;  // with mutex_
 
   Transport& transport_;
   const Cluster cluster_;
   const OnSource on_source_;
-  CancelToken stop_;
+  const Probe probe_;
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::map<WatchedWay, std::unique_ptr<Watched>> watched_;  // guarded by mutex_

@@ -51,7 +51,7 @@ Result<ResultFormat> parse_result_format(std::string_view text) {
 }
 
 Result<StoredResult> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
-                                     const ResultFormat& format) {
+                                        const ResultFormat& format) {
   if (format.is_of_crops) return StoredResult{{}, InferResponse(stored_times(answer))};
   return tideline::read_stored_result(answer, payload, format, format.devices.empty());
 }

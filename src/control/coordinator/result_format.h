@@ -17,7 +17,7 @@ namespace tideline::fleet {
 
 struct ResultFormat : ModelSignature {
   bool with_pictures = false;  // results have their whole frame, and not only its size
-  bool is_of_crops = false;  // results have no outputs, which are in those of the first task
+  bool is_of_crops = false;    // results have no outputs, which are in those of the first task
   // Of a group. Its results are the scores of an exit, to which `steps` are still to be applied.
   std::vector<std::string> devices;
   std::vector<bool> is_probability;  // by ending
@@ -33,6 +33,6 @@ Result<ResultFormat> parse_result_format(std::string_view text);
 
 // As in runtime/events/stored_result.h, also for a group's results.
 Result<StoredResult> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
-                                     const ResultFormat& format);
+                                        const ResultFormat& format);
 
 }  // namespace tideline::fleet

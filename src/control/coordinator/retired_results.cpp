@@ -52,8 +52,7 @@ class RetiredResults final : public SiteStreams::Listener {
         if (one.gate <= kFetchesFeatures && std::count(format_.devices.begin(), format_.devices.end(), one.node) > 0)
           result.missing.push_back({one.node, one.message});
     }
-    if (publisher_)
-      publisher_->publish(events_, stored.request, result, result.latency, event_id_of(run, answer));
+    if (publisher_) publisher_->publish(events_, stored.request, result, result.latency, event_id_of(run, answer));
     sink_.answered(result.latency, result, true);
     return {};
   }

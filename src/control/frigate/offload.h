@@ -11,8 +11,7 @@
 #include <vector>
 
 #include "control/api/open_deployment.h"
-#include "core/base/backoff.h"
-#include "core/platform/thread_pool.h"
+#include "net/health/health_monitor.h"
 
 namespace tideline::frigate {
 
@@ -20,30 +19,22 @@ class Offload {
  public:
   // `name` is for the log.
   Offload(TaskSpec task, std::shared_ptr<trust::Credentials> credentials, Millis timeout, std::string name);
-  ~Offload();
-  Offload(const Offload&) = delete;
-  Offload& operator=(const Offload&) = delete;
 
   // Nothing: run it locally.
   std::optional<Deployment::Answer> run(const std::vector<Tensor>& inputs);
-  bool is_up() const { return is_up_; }
+  bool is_up() const { return !health_.failure(); }
 
  private:
-  void schedule_probe(SteadyTime at);
-  void probe();
-  Status try_cluster();
+  Status probe(const CancelToken& stop);
+  Status try_cluster(const CancelToken& stop);
 
   const TaskSpec task_;
   const std::shared_ptr<trust::Credentials> credentials_;
   const Millis timeout_;
   const std::string name_;
-  const CancelToken stop_;
-  std::atomic<bool> is_up_{false};  // while it is false, exactly one probe is scheduled or running
-  // Of the probe, and of whoever clears is_up_:
-  std::optional<Deployment> deployment_;  // set once, before is_up_
-  Backoff backoff_{std::chrono::milliseconds(250), std::chrono::seconds(10)};
-  bool has_warned_ = false;
-  ThreadPool pool_{1};  // last: its jobs use the members above
+  std::optional<Deployment> deployment_;  // set once, before the first probe succeeds
+  std::atomic<bool> has_warned_ = false;
+  HealthMonitor health_{[this](const CancelToken& stop) { return probe(stop); }};
 };
 
 }  // namespace tideline::frigate

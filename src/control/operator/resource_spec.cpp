@@ -36,7 +36,7 @@ constexpr std::string_view kFileKeys[]{"name", "url", "sha256", "token_file", "c
 constexpr std::string_view kSinkKeys[]{"mqtt",    "post",  "node_sink",  "topic",        "picture", "home_assistant",
                                        "version", "user",  "ca",         "classes",      "score",   "changes",
                                        "visits",  "zones", "token_file", "password_file"};
-constexpr std::string_view kNodeCameraKeys[]{"camera", "video", "key_frames"};
+constexpr std::string_view kNodeCameraKeys[]{"camera", "node_source", "video", "key_frames"};
 constexpr std::string_view kAddressKeys[]{"address", "timeout", "user", "password_file"};
 constexpr std::string_view kReadingKeys[]{
     "mqtt",    "topic",   "fields",  "user",  "password_file", "ca",        "version",   "time",          "gap",    "sensor",
@@ -168,7 +168,7 @@ Status resolve_camera_login(Json& frames, const std::string& secrets) {
 Status resolve_frames(Json& frames, const std::string& secrets) {
   const std::string place = "spec.frames";
   if (frames.is_string()) return check_url(frames.get_ref<const std::string&>(), kCameraSchemes, place);
-  if (frames.contains("camera")) return check_keys(frames, kNodeCameraKeys, place);
+  if (frames.contains("camera") || frames.contains("node_source")) return check_keys(frames, kNodeCameraKeys, place);
   if (frames.contains("mqtt")) {
     TIDELINE_CHECK_OK(check_keys(frames, kReadingKeys, place));
     return resolve_secrets(frames, secrets, place);

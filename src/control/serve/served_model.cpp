@@ -94,7 +94,8 @@ Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const st
   task.inputs.model = {.model = entry_.model, .config = config};
   // A sample serves planning and the probe of model.yaml; the file alone needs neither.
   if (!config.empty() || !task.cluster.empty()) task.inputs.model.input = sample;
-  TIDELINE_TRY(Deployment deployment, open_deployment(task, {.control = control, .credentials = options_.credentials}));
+  TIDELINE_TRY(Deployment deployment,
+               open_deployment(task, {.control = control, .credentials = options_.credentials}, {options_.publisher, name()}));
   for (const std::vector<TensorSpec>* specs : {&deployment.inputs(), &deployment.outputs()})
     for (const TensorSpec& spec : *specs)
       if (kserve::datatype_name(spec.dtype).empty())

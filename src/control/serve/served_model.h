@@ -25,8 +25,9 @@ namespace tideline::serve {
 struct ServeOptions {
   TaskSpec task = {};  // for every model; without its files
   std::shared_ptr<trust::Credentials> credentials = nullptr;
-  RequestQueue::Load queue = {};  // the limits of each model
-  Bytes request_bytes_max = 0;    // after decompression
+  RequestQueue::Load queue = {};        // the limits of each model
+  Bytes request_bytes_max = 0;          // after decompression
+  EventPublisher* publisher = nullptr;  // of task.events
 };
 
 class ServedModel {

@@ -7,7 +7,9 @@
 #include "core/base/text.h"
 #include "models/load/sample_picture.h"
 #include "models/load/variants.h"
+#include "planning/choose/leakage_limit.h"
 #include "planning/fleet/task_variants.h"
+#include "planning/task/options.h"
 
 namespace tideline::fleet {
 namespace {
@@ -91,6 +93,10 @@ SourcePolicy sample_policy_of(const Fleet& fleet, std::size_t model) {
 }
 
 Status check_kept_inputs(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded) {
+  const Chain& chain = loaded.chain;
+  if (const LeakageSubject subject{chain.model_sha256, chain.sha256, chain.structure_sha256, chain.cuts.size()}; task.max_leakage)
+    if (const auto measured = read_leakage_of(&subject, arguments_of(fleet.models[task.model]), ""); !measured)
+      return with_context(respelled(measured.error(), kAtFleet), fmt::format("[fleet] task '{}'", task.name));
   // No input bypasses the noise, and the inputs behind a group's devices are features.
   if (loaded.chain.noise || !task.devices.empty()) return {};
   TIDELINE_TRY(const KeptInputs kept, keep_inputs(loaded.chain, fleet.models[task.model].config, task.keep_on_source));

@@ -74,8 +74,8 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
   }
   if (!is_shared(task.frames)) return Error{ErrorCode::kUnsupported, fmt::format("{}: its camera is read by a node", context())};
   if (task.frames.kind == FrameOrigin::Kind::kAddress && takes_sound(inputs.loaded->chain)) {
-    auto feed =
-        sounds_.open(input_template(*inputs.loaded), {.address = task.frames.text, .timeout = add_demand(task).timeout, .logs = false}, drop);
+    auto feed = sounds_.open(input_template(*inputs.loaded),
+                             {.address = task.frames.text, .timeout = add_demand(task).timeout, .logs = false}, drop);
     return feed ? std::move(feed) : with_context(std::move(feed).error(), context());
   }
   if (task.frames.kind == FrameOrigin::Kind::kAddress && !picture_tensor(inputs.loaded->chain))

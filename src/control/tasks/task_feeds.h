@@ -12,12 +12,12 @@
 #include <utility>
 #include <vector>
 
-#include "runtime/cascade/crop_feed.h"
 #include "control/tasks/posted_frames.h"
 #include "control/tasks/shared_frames.h"
 #include "control/tasks/task_source.h"
 #include "core/base/result.h"
 #include "planning/fleet/fleet.h"
+#include "runtime/cascade/crop_feed.h"
 #include "runtime/pipeline/frame_feed.h"
 #include "runtime/readings/reading_feeds.h"
 #include "runtime/sound/sound_feed.h"

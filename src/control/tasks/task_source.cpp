@@ -362,13 +362,14 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
   if (posted != nullptr) posted->route_to(source_, task_.sources[source_].share, pipeline);
   // The pipeline keeps this alive.
   if (cropped != nullptr)
-    cropped->route_to(task_.sources[source_].node, {.pipeline = pipeline,
-                                                    .inputs = input_template(*inputs_.loaded),
-.signature = std::make_shared<const ModelSignature>(signature_of(*inputs_.loaded)),
-                                                    .rate_hz = task_.rate_hz * task_.sources[source_].share,
-                                                    .has_plan = [this] { return host_.switching().active().has_value(); },
-                                                    .takes_pixels = [this] { return host_.takes_pixels(); },
-                                                    .dropped = on_dropped});
+    cropped->route_to(task_.sources[source_].node,
+                      {.pipeline = pipeline,
+                       .inputs = input_template(*inputs_.loaded),
+                       .signature = std::make_shared<const ModelSignature>(signature_of(*inputs_.loaded)),
+                       .rate_hz = task_.rate_hz * task_.sources[source_].share,
+                       .has_plan = [this] { return host_.switching().active().has_value(); },
+                       .takes_pixels = [this] { return host_.takes_pixels(); },
+                       .dropped = on_dropped});
   return pipeline;
 }
 

@@ -21,9 +21,9 @@
 #include "net/transport/transport.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/plan_fleet.h"
+#include "runtime/cascade/crop_feed.h"
 #include "runtime/deploy/task_host.h"
 #include "runtime/gating/gated_reference.h"
-#include "runtime/cascade/crop_feed.h"
 #include "runtime/pipeline/pipeline.h"
 
 namespace tideline::fleet {

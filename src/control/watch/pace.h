@@ -16,7 +16,7 @@ struct Pace {
 
 // The highest rate up to `max_rate_hz` at which half as many frames again would still be admitted; the reserve is for decoding
 // and for the error of a short profile. The deadline is a whole number of seconds. kInfeasible says why no rate fits.
-// REQUIRES: the fleet has at least one task, and one node.
+// REQUIRES: the fleet has at least one task.
 Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles, double max_rate_hz);
 
 // The crops that a second model is admitted for: `max_boxes` of each frame, or else four.

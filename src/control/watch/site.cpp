@@ -22,6 +22,7 @@
 #include "core/platform/command_folder.h"
 #include "core/platform/environment.h"
 #include "core/platform/files.h"
+#include "planning/task/options.h"
 
 namespace tideline::watch {
 namespace {
@@ -136,9 +137,24 @@ std::string frames_yaml(const TaskSpec& task, const Source& source) {
   return keys.empty() ? yaml_text(source.address) : fmt::format("{{address: {}{}}}", yaml_text(source.address), keys);
 }
 
-std::string then_yaml(const CropRule& crops, const Pace& pace) {
-  std::string keys = fmt::format("model: second, node: {}, rate: {}/s, score: {}, pad: {}", kNodeName,
-                                 crop_rate_hz(crops, pace.rate_hz), crops.score, crops.pad);
+// The options that place the model, under their keys of a fleet.
+std::string placement_yaml(const TaskSpec& task) {
+  std::map<std::string, std::string> values;
+  for (const auto& [option, text] : task.texts)
+    if (option->needs == Feature::kCluster) values[option->key()] += (values[option->key()].empty() ? "" : ",") + text;
+  std::string keys;
+  for (const auto& [key, text] : values)
+    keys += fmt::format("    {}: {}\n", key, text.find_first_not_of("0123456789.") == std::string::npos ? text : yaml_text(text));
+  return keys;
+}
+
+std::string then_yaml(const Site& site) {
+  const CropRule& crops = site.task.then.crops;
+  std::string keys = fmt::format("model: second, rate: {}/s, score: {}, pad: {}", crop_rate_hz(crops, site.pace.rate_hz),
+                                 crops.score, crops.pad);
+  // Crops are raw pixels.
+  if (site.task.cluster.empty() || site.task.keeps_blocks() || site.task.choice.question.limits.leakage)
+    keys += fmt::format(", node: {}{}", yaml_text(site.node), site.task.cluster.empty() ? "" : ", keep_on_source: 1");
   if (crops.max_boxes > 0) keys += fmt::format(", max_boxes: {}", crops.max_boxes);
   if (!crops.classes.empty()) keys += ", classes: " + yaml_text(crops.classes);
   return "{" + keys + "}";
@@ -196,8 +212,9 @@ std::string cluster_yaml(const Site& site, const std::string& address) {
 std::string fleet_yaml(const Site& site) {
   std::string text = "# Written by `tideline watch`; docs/formats/fleet.md describes the keys.\n";
   for (const Secret& secret : site.secrets) text += fmt::format("# Set {} to {}.\n", secret.variable, secret.meaning);
-  text += fmt::format("version: 1\ncluster: {}\nmodels:\n  - name: model\n    file: {}\n    config: {}\n", kClusterFile,
-                      yaml_text(site.model), site.config.empty() ? kConfigFile : yaml_text(site.config));
+  text += fmt::format("version: 1\ncluster: {}\nmodels:\n  - name: model\n    file: {}\n    config: {}\n",
+                      site.task.cluster.empty() ? kClusterFile : yaml_text(site.task.cluster), yaml_text(site.model),
+                      site.config.empty() ? kConfigFile : yaml_text(site.config));
   if (site.has_images) text += fmt::format("    input: {}\n", kSampleFile);
   const TaskSpec::Second& then = site.task.then;
   if (!then.model.empty()) text += fmt::format("  - name: second\n    file: {}\n", yaml_text(then.model));
@@ -207,9 +224,10 @@ std::string fleet_yaml(const Site& site) {
   text += "tasks:\n";
   for (const Source& source : site.sources) {
     text += fmt::format("  - name: {}\n    model: model\n    source: {}\n    rate: {}/s\n    deadline: {}s\n    frames: {}\n",
-                        yaml_text(source.task), kNodeName, site.pace.rate_hz, site.pace.deadline.count() / 1e3,
+                        yaml_text(source.task), site.node, site.pace.rate_hz, site.pace.deadline.count() / 1e3,
                         frames_yaml(site.task, source));
-    if (!then.model.empty()) text += fmt::format("    then: {}\n", then_yaml(then.crops, site.pace));
+    if (!then.model.empty()) text += fmt::format("    then: {}\n", then_yaml(site));
+    text += placement_yaml(site.task);
     if (!site.zones.empty()) text += fmt::format("    zones: {}\n", write_zones(site.zones));
   }
   return text;

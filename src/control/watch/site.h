@@ -35,8 +35,9 @@ struct Site {
   std::string device = {};                      // empty: the processor
   Pace pace = {};
   std::vector<Zone> zones = {};  // of every source
-  TaskSpec task = {};            // its second model, named like the first, and its options for cameras
+  TaskSpec task = {};            // with absolute paths
   bool has_images = true;        // and so kSampleFile
+  std::string node = kNodeName;  // where the frames enter
   double fixed_rate_hz = 0;      // of sound
 };
 

@@ -9,6 +9,7 @@
 #include "core/base/characters.h"
 #include "core/base/suggest.h"
 #include "core/base/text.h"
+#include "core/base/yaml.h"
 
 namespace tideline {
 
@@ -24,6 +25,13 @@ Result<Millis> parse_latency(std::string_view text) {
   TIDELINE_TRY(const Millis time, parse_seconds(text));
   if (time < std::chrono::seconds(10) || parse_duration(text)) return time;
   return Error{ErrorCode::kInvalidArgument, fmt::format("'{0}' needs a unit: write {0}ms or {0}s", printable(text))};
+}
+
+Result<Millis> read_time(const YamlNode& node, Millis fallback) {
+  if (!node.present()) return fallback;
+  TIDELINE_TRY(const std::string text, node.text());
+  const Result<Millis> time = parse_latency(text);
+  return time ? time : node.error(time.error().message);
 }
 
 Result<double> parse_frequency(std::string_view text, double least, double most) {

@@ -15,4 +15,8 @@ Result<Millis> parse_latency(std::string_view text);
 // "5", "5/s", "5fps", "30/min", "0.5/h" -> per second, from `least` to `most`.
 Result<double> parse_frequency(std::string_view text, double least, double most);
 
+class YamlNode;
+// parse_latency() for a key of a file.
+Result<Millis> read_time(const YamlNode& node, Millis fallback);
+
 }  // namespace tideline

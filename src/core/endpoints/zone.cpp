@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/name.h"
+#include "core/base/quantities.h"
 #include "core/base/suggest.h"
 #include "core/base/text.h"
 
@@ -72,7 +73,7 @@ Result<Zone> read_zone(const std::string& name, const YamlNode& node) {
   TIDELINE_TRY(zone.points, read_polygon(map ? map->required("points") : node));
   if (!map) return zone;
   const YamlNode min_stay = map->optional("min_stay");
-  TIDELINE_TRY(const Millis stay, min_stay.duration_or(Millis(0)));
+  TIDELINE_TRY(const Millis stay, read_time(min_stay, Millis(0)));
   if (stay.count() < 0 || stay > kMinStayMax) return min_stay.error("expected a duration of at most 30 days, such as 5s");
   zone.min_stay_ms = std::llround(stay.count());
   TIDELINE_CHECK_OK(map->finish());

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/series/time_cells.h"
 
@@ -42,7 +43,7 @@ Result<std::string> read_key_name(const YamlNode& node) {
 Result<Millis> read_limit(const YamlNode& node) {
   TIDELINE_TRY(const std::string text, node.text());
   if (text == "never") return Millis(std::numeric_limits<double>::infinity());
-  const auto gap = parse_duration(text);
+  const auto gap = parse_latency(text);
   if (!gap || gap->count() <= 0)
     return node.error(fmt::format("expected a duration above 0, such as 500ms or 90s, or `never`; found '{}'", printable(text)));
   return *gap;

@@ -1,5 +1,5 @@
 tideline_library(evaluate
-  SOURCES evaluate.cpp exits.cpp regression.cpp
+  SOURCES box_accuracy.cpp evaluate.cpp exits.cpp regression.cpp
   DEPENDS tideline_base tideline_platform tideline_tensor tideline_model tideline_engine tideline_data tideline_report
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json onnx_proto)
 

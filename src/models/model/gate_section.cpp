@@ -11,6 +11,7 @@
 #include "core/base/characters.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
+#include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "models/model/hub_layout.h"
 
@@ -26,7 +27,7 @@ Result<double> read_share(const YamlNode& node, std::string_view what) {
 }
 
 Result<std::uint32_t> read_max_age(const YamlNode& node) {
-  TIDELINE_TRY(const Millis age, node.duration_or(Millis(kMaxAgeDefaultMs)));
+  TIDELINE_TRY(const Millis age, read_time(node, Millis(kMaxAgeDefaultMs)));
   if (!(age >= Millis(1) && age <= Millis(kMaxAgeLimitMs)))
     return node.error(fmt::format("max_age must be 1ms to {}h, as in max_age: 10s", kMaxAgeLimitMs / 3'600'000));
   return static_cast<std::uint32_t>(std::llround(age.count()));
@@ -202,7 +203,7 @@ Result<GateSection> read_silence_filter(YamlMap& map) {
   if (gate.threshold_dbfs < -150 || gate.threshold_dbfs >= 0)
     return threshold.error(
         fmt::format("expected a level in dBFS from -150 to below 0, such as -50; found {:g}", gate.threshold_dbfs));
-  TIDELINE_TRY(const Millis time, hold.duration_or(Millis(gate.hold_ms)));
+  TIDELINE_TRY(const Millis time, read_time(hold, Millis(gate.hold_ms)));
   if (!(time >= Millis(0) && time <= std::chrono::hours(1))) return hold.error("hold must be 0s to 1h, as in hold: 500ms");
   gate.hold_ms = static_cast<std::uint32_t>(std::llround(time.count()));
   return GateSection(gate);

@@ -286,8 +286,8 @@ bool has_counts(const StreamNews& message) {
 
 bool has_variants_or_counts(const StreamNews& message) {
   return has_counts(message) || std::ranges::any_of(message.streams, [](const StreamNews::Stream& stream) {
-    return std::ranges::any_of(stream.answers, [](const StreamAnswer& answer) { return !answer.variant.empty(); });
-  });
+           return std::ranges::any_of(stream.answers, [](const StreamAnswer& answer) { return !answer.variant.empty(); });
+         });
 }
 
 // What follows the sinks, for a caller that knows terms.
@@ -306,7 +306,8 @@ void visit_list_and_refusal(Codec& codec, Ref<Codec, StreamNews> message) {
     return;
   }
   for (auto& stream : message.streams) visit_load<Codec>(codec, stream.load);
-  if (!has_trailer(codec, has_variants_or_counts(message))) return codec.require(has_loads(message), "has only empty camera loads");
+  if (!has_trailer(codec, has_variants_or_counts(message)))
+    return codec.require(has_loads(message), "has only empty camera loads");
   for (auto& stream : message.streams)
     for (auto& answer : stream.answers) visit_variant<Codec>(codec, answer.variant);
   if (!has_trailer(codec, has_counts(message))) return codec.require(has_variants_or_counts(message), "has only empty variants");
@@ -349,7 +350,8 @@ void visit(Codec& codec, Ref<Codec, StreamNews> message) {
     c.require((flags & 32) == 0 || std::any_of(stream.answers.begin(), stream.answers.end(), says_absent),
               "has the flag for missing nodes but lists none");
   });
-  const bool has_more = !message.listed.empty() || message.refused.has_value() || has_loads(message) || has_variants_or_counts(message);
+  const bool has_more =
+      !message.listed.empty() || message.refused.has_value() || has_loads(message) || has_variants_or_counts(message);
   if (!has_trailer(codec, has_more || !message.sinks.empty())) return;
   codec.list(message.sinks, limits::kAnswerSinksMax, [](Codec& c, auto& sink) {
     c.name(sink.name);
@@ -366,7 +368,7 @@ void visit(Codec& codec, Ref<Codec, StreamNews> message) {
 
 void cut_for(std::uint64_t capabilities, StreamNews& news) {
   if ((capabilities & kCapTaskPrograms) == 0)
- for (StreamNews::Stream& stream : news.streams) stream.counts.clear();
+    for (StreamNews::Stream& stream : news.streams) stream.counts.clear();
   for (StreamNews::Stream& stream : news.streams)
     for (StreamAnswer& answer : stream.answers) {
       if ((capabilities & kCapAsks) == 0) answer.absent.clear();
@@ -388,8 +390,8 @@ std::uint64_t payload_bytes_of(const StreamAnswer& answer) { return sum_of_bytes
 
 template <>
 bool fits_payload(const StartStream& message, std::uint64_t payload_bytes) {
-  return payload_bytes <= limits::kPingPayloadBytesMax &&
-         payload_bytes == sum_of_bytes(message.tensors) + message.program_bytes + message.description_bytes + message.format_bytes;
+  return payload_bytes <= limits::kPingPayloadBytesMax && payload_bytes == sum_of_bytes(message.tensors) + message.program_bytes +
+                                                                               message.description_bytes + message.format_bytes;
 }
 template <>
 bool fits_payload(const EndStream&, std::uint64_t payload_bytes) {

@@ -217,8 +217,8 @@ struct StreamNews {
     std::vector<StreamAnswer> answers;  // at most limits::kAnswersKeptPerSession
     // These two only in the reply to a request with a claim:
     bool is_on_fallback = false;
-    bool lacks_fallback = false;   // it has a fall-back plan, which could not be installed
-    camera::CameraLoad load = {};  // if the request wants it; cores travel in millionths
+    bool lacks_fallback = false;         // it has a fall-back plan, which could not be installed
+    camera::CameraLoad load = {};        // if the request wants it; cores travel in millionths
     std::vector<std::byte> counts = {};  // only to a peer with kCapTaskPrograms: SourceCounts of task.proto
     bool operator==(const Stream&) const = default;
   };

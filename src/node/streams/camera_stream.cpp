@@ -13,13 +13,13 @@
 #include "core/endpoints/camera_limits.h"
 #include "core/tensor/lists.h"
 #include "net/wire/string_tensors.h"
+#include "node/daemon/authorisation.h"
 #include "node/streams/moment_source.h"
 #include "runtime/camera/picture_head.h"
 #include "runtime/camera/video_piece.h"
-#include "runtime/gating/source_rules.h"
-#include "node/daemon/authorisation.h"
 #include "runtime/events/result_details.h"
 #include "runtime/events/stored_result.h"
+#include "runtime/gating/source_rules.h"
 #include "runtime/pipeline/camera_feed.h"
 
 namespace tideline::streams {
@@ -35,7 +35,9 @@ constexpr std::chrono::milliseconds kRoomDelay{100}, kRoomDelayMax{500};
 // One missing stage is installed again by the client. When that helps nothing, a node lacks the segment itself.
 constexpr int kPlansMissingMax = 3;
 
-std::string session_owner(const StreamStore::Stream& stream) { return Principal{stream.owner, trust::Role::kCaller}.on_behalf_of(); }
+std::string session_owner(const StreamStore::Stream& stream) {
+  return Principal{stream.owner, trust::Role::kCaller}.on_behalf_of();
+}
 
 double rate_of(const wire::StartStream& request) { return 1e6 / static_cast<double>(request.interval_us); }
 
@@ -61,8 +63,8 @@ wire::StartStream without_shares(wire::StartStream request) {
 }
 
 // The outputs, then the details and the picture.
-Result<KeptAnswer> keep(const RunAnswer& result, std::span<const Tensor> outputs, const std::string& details, const std::string& picture,
-                        wire::StreamAnswer answer) {
+Result<KeptAnswer> keep(const RunAnswer& result, std::span<const Tensor> outputs, const std::string& details,
+                        const std::string& picture, wire::StreamAnswer answer) {
   Bytes bytes = details.size() + picture.size();
   for (const Tensor& output : outputs) bytes += output.data.size();
   if (bytes > limits::kPingPayloadBytesMax)
@@ -166,7 +168,8 @@ class CameraStream::Current final : public Source, public Executor {
     const bool wanted_images = std::exchange(wants_images_, needs_images(now_->request, stream_.publisher_.get(), program.task));
     executor_ = stream_.plans_.executor();
     const std::uint64_t interval_us = std::exchange(interval_us_, now_->request.interval_us);
-    if (hosted_ == was_hosted && camera_ == stream_.camera_ && wanted_images == wants_images_ && interval_us == interval_us_) return;
+    if (hosted_ == was_hosted && camera_ == stream_.camera_ && wanted_images == wants_images_ && interval_us == interval_us_)
+      return;
     const auto previous = std::exchange(camera_, stream_.camera_);
     lock.unlock();
     if (camera_ != previous) first_ms_.reset();
@@ -177,10 +180,12 @@ class CameraStream::Current final : public Source, public Executor {
     }
     std::shared_ptr<FrameFeed> feed = hosted_->windows;
     if (camera_)
-      feed = std::make_shared<CameraFeed>(camera_, [inputs = program.inputs](std::string_view image) { return inputs.with_image(image); },
-          camera::kDefaultTimeout, [this] { return camera::demand_for(now_->request.frame_scale, wants_images_); }, program.inputs.position);
+      feed = std::make_shared<CameraFeed>(
+          camera_, [inputs = program.inputs](std::string_view image) { return inputs.with_image(image); },
+          camera::kDefaultTimeout, [this] { return camera::demand_for(now_->request.frame_scale, wants_images_); },
+          program.inputs.position);
     source_ = std::make_unique<LiveSource>(feed, SourceOptions{.rate_per_s = feed->is_paced() ? rate_hz : 0}, Clock::now(),
-        [this] { return now_->request.takes_pixels; });
+                                           [this] { return now_->request.takes_pixels; });
   }
 
   // Adds what the plan and the store need.
@@ -252,8 +257,12 @@ PipelineOptions CameraStream::pipeline_options() {
     if (!guarded("storing a camera's result", [&] { store(done); })) place_.store.count_lost(id_);
     place_.has_news();
   };
-  return {.source = nullptr, .executor = nullptr, .in_flight = limits::kStreamInFlightMax, .cancel = give_up_,
-          .on_result = on_result, .on_dropped = [dropped = dropped_](std::uint64_t count) { *dropped += count; }};
+  return {.source = nullptr,
+          .executor = nullptr,
+          .in_flight = limits::kStreamInFlightMax,
+          .cancel = give_up_,
+          .on_result = on_result,
+          .on_dropped = [dropped = dropped_](std::uint64_t count) { *dropped += count; }};
 }
 
 Status CameraStream::take_crops() {
@@ -392,19 +401,21 @@ Status CameraStream::try_change(const Begun& next, Start start) {
                  "[streams] a sink of the node needs images, but this node forwards the camera's video without decoding it: "
                  "remove `video` or `key_frames` from the task"};
   if (task.signal || task.takes_crops()) {
- camera.reset();
-} else if (!camera) {
+    camera.reset();
+  } else if (!camera) {
     TIDELINE_TRY(camera, open(request, camera::demand_for(request.frame_scale, needs_images(request, publisher.get(), task))));
   }
   TIDELINE_TRY(std::shared_ptr<SourceGates> gates, hosted->program.make_gates(request));
   // After the swap it holds the previous plans, whose end must not happen under the lock.
-  TIDELINE_TRY(Plans plans, plans_.successors(request, {place_.transport, place_.node, place_.address, session_owner(*next)}, start, stop_));
+  TIDELINE_TRY(Plans plans,
+               plans_.successors(request, {place_.transport, place_.node, place_.address, session_owner(*next)}, start, stop_));
   std::unique_lock lock(mutex_);
   publisher_ = std::move(publisher);
   std::swap(plans_, plans);
   camera_ = std::move(camera);
   // What is known of other pictures holds as long as the same is asked of them.
-  if (hosted != hosted_ || request.gates != now_->request.gates || request.outputs != now_->request.outputs) gates_ = std::move(gates);
+  if (hosted != hosted_ || request.gates != now_->request.gates || request.outputs != now_->request.outputs)
+    gates_ = std::move(gates);
   hosted_.swap(hosted);
   now_ = next;
   trouble_.reset();
@@ -515,7 +526,11 @@ CameraStream::State CameraStream::state() const {
     state.camera = camera_->state();
   } else if (hosted_) {
     const FrameCounts counts = hosted_->windows ? hosted_->windows->counts() : hosted_->crops->counts();
-    state.camera = {.frames = counts.read, .bad = counts.bad, .is_up = !counts.is_away && !counts.ended, .has_ended = counts.ended, .trouble = counts.why};
+    state.camera = {.frames = counts.read,
+                    .bad = counts.bad,
+                    .is_up = !counts.is_away && !counts.ended,
+                    .has_ended = counts.ended,
+                    .trouble = counts.why};
     state.counts = write_source_counts(counts);
   }
   state.lacks_plan = lacks_segment() || (trouble_ && trouble_->code == ErrorCode::kNotFound);

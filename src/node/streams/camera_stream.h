@@ -1,5 +1,6 @@
 // CameraStream: a task that this node hosts. Its source is a camera, a microphone, a sensor, or the crops of another stream. The
-// node installs the plan over loopback in a session of its own, as any caller would, so stages, shares and deadlines work as usual.
+// node installs the plan over loopback in a session of its own, as any caller would, so stages, shares and deadlines work as
+// usual.
 //
 // It is the source and the executor of a Pipeline, whose results go to the store and to the node's sinks. Thread-safe.
 #pragma once
@@ -15,13 +16,13 @@
 #include "core/base/backoff.h"
 #include "core/base/log.h"
 #include "node/streams/cameras_file.h"
-#include "runtime/deploy/fallback_executor.h"
-#include "node/streams/stream_store.h"
-#include "runtime/camera/camera.h"
-#include "runtime/gating/source_gates.h"
-#include "runtime/pipeline/live_source.h"
 #include "node/streams/node_feeds.h"
 #include "node/streams/node_sinks.h"
+#include "node/streams/stream_store.h"
+#include "runtime/camera/camera.h"
+#include "runtime/deploy/fallback_executor.h"
+#include "runtime/gating/source_gates.h"
+#include "runtime/pipeline/live_source.h"
 #include "runtime/pipeline/pipeline.h"
 
 namespace tideline::streams {
@@ -111,11 +112,11 @@ class CameraStream {
   Plans plans_;
   std::shared_ptr<const Hosted> hosted_;
   std::shared_ptr<camera::FrameReader> camera_;
-  std::shared_ptr<SourceGates> gates_;          // null: there are none
+  std::shared_ptr<SourceGates> gates_;            // null: there are none
   std::shared_ptr<const EventSource> publisher_;  // null: the stream has no sinks
-  std::optional<Error> trouble_;                // why there is no plan
-  std::uint64_t key_frame_ = 0;                 // the number of the last request whose video began with a key frame
-  int plans_missing_ = 0;                       // requests in a row whose stages were not there
+  std::optional<Error> trouble_;                  // why there is no plan
+  std::uint64_t key_frame_ = 0;                   // the number of the last request whose video began with a key frame
+  int plans_missing_ = 0;                         // requests in a row whose stages were not there
   std::shared_ptr<Pipeline> pipeline_;
   std::shared_ptr<Pipeline> crop_pipeline_;  // of a second task, whose `pipeline_` only retries the installation
   // Of the pipeline's source:

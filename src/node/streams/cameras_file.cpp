@@ -10,16 +10,16 @@
 #include "core/base/address_parts.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
+#include "core/base/suggest.h"
 #include "core/base/yaml.h"
+#include "core/endpoints/camera_limits.h"
 #include "core/endpoints/hwaccel.h"
 #include "core/endpoints/reading_source.h"
 #include "core/endpoints/timeouts.h"
-#include "core/platform/environment.h"
-#include "core/base/suggest.h"
-#include "core/endpoints/camera_limits.h"
 #include "core/platform/command_folder.h"
-#include "node/daemon/streams.h"
+#include "core/platform/environment.h"
 #include "core/platform/files.h"
+#include "node/daemon/streams.h"
 
 namespace tideline::streams {
 namespace {
@@ -74,7 +74,8 @@ Result<NodeSource> find_source(const NamedCameras& sources, const std::string& n
                              instead_of(name, names))};
   }
   const NodeSource& source = found->second;
-  if (source.readings.has_value() == (wanted == Content::kReadings) && !(wanted == Content::kImages && camera::is_sound_only(source.address)))
+  if (source.readings.has_value() == (wanted == Content::kReadings) &&
+      !(wanted == Content::kImages && camera::is_sound_only(source.address)))
     return source;
   constexpr std::array kContents{"images", "sound", "readings"};
   return Error{ErrorCode::kInvalidArgument, fmt::format("[streams] the model takes {}, and the node's source '{}' has none",

@@ -10,14 +10,14 @@
 #include <unistd.h>
 #include <nlohmann/json.hpp>
 
+#include "core/base/guard.h"
 #include "core/base/json.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "core/base/name.h"
 #include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
-#include "core/base/guard.h"
-#include "core/base/name.h"
 #include "models/model/trackable.h"
 #include "runtime/events/stored_result.h"
 #include "runtime/events/stream_format.h"
@@ -81,13 +81,13 @@ Result<std::unique_ptr<NodeSinks>> NodeSinks::open(const Options& options) {
 Status NodeSinks::add_sink(EventSource& source, const std::string& name, const answers::AnswerFilter& filter) {
   const auto refused = [](std::string_view why) { return Error{ErrorCode::kInvalidArgument, fmt::format("[streams] {}", why)}; };
   if (names_.empty())
-    return refused(fmt::format("the node has no sinks: name '{}' in a file there and start it with `tideline node --sinks FILE`",
-                               name));
+    return refused(
+        fmt::format("the node has no sinks: name '{}' in a file there and start it with `tideline node --sinks FILE`", name));
   const auto found = std::find(names_.begin(), names_.end(), name);
   if (found == names_.end()) {
     const std::vector<std::string_view> known(names_.begin(), names_.end());
-    return refused(fmt::format("that node's sinks file (`tideline node --sinks`) has no sink '{}'{}", name,
-                               instead_of(name, known)));
+    return refused(
+        fmt::format("that node's sinks file (`tideline node --sinks`) has no sink '{}'{}", name, instead_of(name, known)));
   }
   const auto index = static_cast<std::size_t>(found - names_.begin());
   // Behind another filter, `changes` and Home Assistant's sensors would never see an empty frame.
@@ -98,7 +98,8 @@ Status NodeSinks::add_sink(EventSource& source, const std::string& name, const a
   // The coordinator has checked the task's own filter.
   const std::string_view untrackable = why_untrackable(source.signature.input, source.signature.steps);
   if (sink.filter.needs_tracking() && !untrackable.empty())
-    return refused(fmt::format("the node's sink '{}' has `visits` or `zones`, which need boxes, but the model {}", name, untrackable));
+    return refused(
+        fmt::format("the node's sink '{}' has `visits` or `zones`, which need boxes, but the model {}", name, untrackable));
   if (sink.kind == answers::AnswerSink::Kind::kPictures && !source.signature.input)
     return refused(fmt::format("the node's sink '{}' saves images, and the task has none", name));
   if (const Status known = check_zone_names(sink.filter.zones, source.zones); !known)
@@ -106,8 +107,8 @@ Status NodeSinks::add_sink(EventSource& source, const std::string& name, const a
   source.sinks.push_back(sink);
   if (filter != answers::AnswerFilter{}) source.sinks.back().filter = filter;
   source.added_filters.push_back(std::make_shared<answers::EventFilter>(filter));
-  source.added_filters.back()->remember_in(changes_->memory(fmt::format("{} {} {}{}", name, fmt::join(filter.classes, ","),
-                                                                fmt::join(filter.zones, ","), filter.zones.empty() ? "" : " ")));
+  source.added_filters.back()->remember_in(changes_->memory(fmt::format(
+      "{} {} {}{}", name, fmt::join(filter.classes, ","), fmt::join(filter.zones, ","), filter.zones.empty() ? "" : " ")));
   return {};
 }
 
@@ -118,8 +119,8 @@ Result<std::shared_ptr<const EventSource>> NodeSinks::subscribe(const wire::Star
   if (request.format_bytes > payload.size())
     return Error{ErrorCode::kInvalidArgument, "[streams] the request is shorter than its model signature"};
   TIDELINE_TRY(const StreamFormat format, parse_stream_format(payload.substr(payload.size() - request.format_bytes)));
-  const auto source = std::make_shared<EventSource>(
-      EventSource{.task = request.task, .source = node_, .signature = format.signature, .zones = format.zones, .is_camera = true});
+  const auto source = std::make_shared<EventSource>(EventSource{
+      .task = request.task, .source = node_, .signature = format.signature, .zones = format.zones, .is_camera = true});
   for (std::size_t i = 0; i < request.sinks.size(); ++i) {
     const wire::StreamSink& sink = request.sinks[i];
     const answers::AnswerFilter filter{.classes = sink.classes, .score = sink.score, .changes = sink.changes};
@@ -142,7 +143,8 @@ void NodeSinks::count_subscriber(const std::string& task, bool is_added) {
 
 void NodeSinks::publish(const EventSource& from, const KeptAnswer& stored, const std::shared_ptr<const std::string>& image) {
   const auto publish = [&]() -> Status {
-    TIDELINE_TRY(StoredResult result, read_stored_result(stored.answer, std::as_bytes(std::span(stored.payload)), from.signature, true));
+    TIDELINE_TRY(StoredResult result,
+                 read_stored_result(stored.answer, std::as_bytes(std::span(stored.payload)), from.signature, true));
     if (image && publisher_->wants_pictures(from.sinks)) result.request.frame.snapshot = image;
     publisher_->publish(from, result.request, result.response, result.response.latency, event_id_of(stored.run, stored.answer));
     return {};

@@ -14,14 +14,14 @@
 #include <string_view>
 #include <vector>
 
+#include "core/base/log.h"
 #include "core/base/result.h"
 #include "core/base/units.h"
 #include "net/wire/stream_messages.h"
 #include "node/streams/sinks_file.h"
-#include "runtime/sinks/filter_state.h"
-#include "core/base/log.h"
 #include "node/streams/stream_file.h"
 #include "runtime/events/event_publisher.h"
+#include "runtime/sinks/filter_state.h"
 
 namespace tideline::streams {
 
@@ -73,7 +73,7 @@ class NodeSinks {
   // By position in the file:
   std::vector<std::string> names_;
   std::vector<answers::AnswerSink> configs_;
-  std::vector<std::string> ids_;  // as SinkStatus::id
+  std::vector<std::string> ids_;                   // as SinkStatus::id
   std::unique_ptr<answers::FilterState> changes_;  // of the tasks' filters; null without sinks
   mutable std::mutex mutex_;
   std::multiset<std::string> publishing_;    // guarded by mutex_; tasks

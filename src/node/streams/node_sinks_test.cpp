@@ -26,7 +26,8 @@ class NodeSinksTest : public testing::Test {
     return result ? "no error" : result.error().message;
   }
   // Of a model with one output of one number.
-  Result<std::shared_ptr<const EventSource>> publisher(NodeSinks& sinks, const std::string& task, const wire::StreamSink& sink = {.name = "log"}) const {
+  Result<std::shared_ptr<const EventSource>> publisher(NodeSinks& sinks, const std::string& task,
+                                                       const wire::StreamSink& sink = {.name = "log"}) const {
     wire::StartStream request;
     request.task = task;
     request.sinks.push_back(sink);

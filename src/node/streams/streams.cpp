@@ -82,7 +82,7 @@ void Streams::serve(Address node) {
                              .open = options_.open,
                              .store = *store_,
                              .sinks = *sinks_,
-.feeds = feeds_,
+                             .feeds = feeds_,
                              .has_news = [this] {
                                const std::lock_guard news(mutex_);
                                ++news_;

@@ -33,27 +33,6 @@ std::string privacy_command(const ModelArguments& model, const std::string& file
   return printable(command, 1000);
 }
 
-Result<CutLeakages> read_leakage_of(const Profile& profile, const ModelArguments& model, const std::string& given) {
-  const auto refused = [&](ErrorCode code, const std::string& why) {
-    return Error{code, fmt::format("--limit leakage: {}; measure with `{}`", why, privacy_command(model, given))};
-  };
-  if (given.empty() && (model.model.empty() || model.model == "-"))
-    return refused(ErrorCode::kInvalidArgument, "without a MODEL file, name the measurement with --leakage-file");
-  const std::string file = given.empty() ? leakage_file_beside(model.model) : given, shown = printable(file, 400);
-  const auto text = read_file(file, limits::kConfigFileBytesMax);
-  if (!text) return refused(text.error().code, text.error().message);
-  auto read = parse_leakage(*text, file);
-  if (!read) return refused(ErrorCode::kInvalidArgument, read.error().message);
-  if (read->model_sha256 != profile.model_sha256)
-    return refused(ErrorCode::kInvalidArgument, fmt::format("{} is of another model, or of other weights", shown));
-  // The chain's hash also covers the number of boxes in the sample image, which changes no cut of the network.
-  const bool is_same_chain = read->chain_sha256 == profile.chain_sha256 || read->structure_sha256 == profile.structure_sha256;
-  if (!is_same_chain || read->by_cut.size() != profile.cuts.size())
-    return refused(ErrorCode::kInvalidArgument,
-                   fmt::format("{} was measured with other settings (model.yaml, shapes or cut width)", shown));
-  return read;
-}
-
 // A result that is delivered to a node leaves the source too.
 Status check_delivered_leakage(const CutLeakages& leakages, const std::string& exit, const Question& question) {
   const double limit = *question.limits.leakage;
@@ -100,6 +79,28 @@ Result<CutLeakages> parse_leakage(std::string_view json, std::string_view name) 
   return read;
 }
 
+Result<CutLeakages> read_leakage_of(const LeakageSubject* subject, const ModelArguments& model, const std::string& given) {
+  const auto refused = [&](ErrorCode code, const std::string& why) {
+    return Error{code, fmt::format("--limit leakage: {}; measure with `{}`", why, privacy_command(model, given))};
+  };
+  if (given.empty() && (model.model.empty() || model.model == "-"))
+    return refused(ErrorCode::kInvalidArgument, "without a MODEL file, name the measurement with --leakage-file");
+  const std::string file = given.empty() ? leakage_file_beside(model.model) : given, shown = printable(file, 400);
+  const auto text = read_file(file, limits::kConfigFileBytesMax);
+  if (!text) return refused(text.error().code, text.error().message);
+  auto read = parse_leakage(*text, file);
+  if (!read) return refused(ErrorCode::kInvalidArgument, read.error().message);
+  if (subject == nullptr) return read;
+  if (read->model_sha256 != subject->model_sha256)
+    return refused(ErrorCode::kInvalidArgument, fmt::format("{} is of another model, or of other weights", shown));
+  // The chain's hash also covers the number of boxes in the sample image, which changes no cut of the network.
+  const bool is_same_chain = read->chain_sha256 == subject->chain_sha256 || read->structure_sha256 == subject->structure_sha256;
+  if (!is_same_chain || read->by_cut.size() != subject->cuts)
+    return refused(ErrorCode::kInvalidArgument,
+                   fmt::format("{} was measured with other settings (model.yaml, shapes or cut width)", shown));
+  return read;
+}
+
 std::string leakage_file_beside(const std::string& model) {
   return std::filesystem::path(model).replace_extension(".leakage.json").string();
 }
@@ -115,7 +116,8 @@ Status apply_leakage_limit(const PlanInputArguments& arguments, const std::strin
   if (!limits.leakage && limits.leakage_file.empty()) return {};
   if (!limits.leakage) return Error{ErrorCode::kInvalidArgument, "--leakage-file needs a limit, as in --limit leakage=0.5"};
   const Profile& profile = *inputs.by_node[0];
-  TIDELINE_TRY(const CutLeakages leakages, read_leakage_of(profile, arguments.model, limits.leakage_file));
+  const LeakageSubject subject{profile.model_sha256, profile.chain_sha256, profile.structure_sha256, profile.cuts.size()};
+  TIDELINE_TRY(const CutLeakages leakages, read_leakage_of(&subject, arguments.model, limits.leakage_file));
   if (inputs.result_to.is_node()) TIDELINE_CHECK_OK(check_delivered_leakage(leakages, exit, question));
   const auto blocks = static_cast<std::uint32_t>(profile.blocks.size());
   std::uint32_t keep = std::min(first_cut_within(leakages.by_cut, *limits.leakage), blocks);

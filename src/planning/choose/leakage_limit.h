@@ -32,6 +32,13 @@ struct CutLeakages {
 };
 Result<CutLeakages> parse_leakage(std::string_view json, std::string_view name);
 
+struct LeakageSubject {
+  Sha256 model_sha256, chain_sha256, structure_sha256;
+  std::size_t cuts = 0;
+};
+// Reads the file `given`, or else the one beside the model, and checks that it is of `subject`, unless that is null.
+Result<CutLeakages> read_leakage_of(const LeakageSubject* subject, const ModelArguments& model, const std::string& given);
+
 // NAME.leakage.json beside NAME.onnx.
 std::string leakage_file_beside(const std::string& model);
 

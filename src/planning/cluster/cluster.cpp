@@ -164,7 +164,11 @@ Result<Link> read_link(const YamlNode& yaml, const std::vector<Node>& nodes, boo
   Link link;
   link.from = static_cast<NodeId>(from_index);
   link.to = static_cast<NodeId>(to_index);
-  TIDELINE_TRY(link.bytes_per_s, map.required("bandwidth").bandwidth_bytes_per_s());
+  const YamlNode bandwidth = map.required("bandwidth");
+  if (auto missing = bandwidth.text(); !bandwidth.present())
+    return Error{missing.error().code,
+                 missing.error().message + "; write an estimate, which `tideline status --links` then checks"};
+  TIDELINE_TRY(link.bytes_per_s, bandwidth.bandwidth_bytes_per_s());
   const YamlNode back = map.optional("bandwidth_back");
   link.back_bytes_per_s = link.bytes_per_s;
   if (back.present()) {

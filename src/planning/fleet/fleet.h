@@ -136,6 +136,8 @@ struct FleetTask {
   std::optional<WorkStealing> stealing = {};  // only with a grid in `forced_tiling`
   // Only with `node`: the gateway that forwards to it, by name as in WorkStealing. Empty: the direct link.
   std::optional<std::string> via = {};
+  std::optional<double> max_leakage = {};  // below 1. Loading the fleet raises `keep_on_source` to the first cut within it
+  std::vector<std::size_t> avoided = {};   // nodes that have turned out to be too old for it; used only if no path is left
 
   // From one request of a sensor to its next. Without `window_hz` all of the task's requests may be one sensor's.
   Millis period() const { return Millis(1e3 / (window_hz > 0 ? std::min(window_hz, rate_hz) : rate_hz)); }
@@ -163,6 +165,7 @@ struct Fleet {
   bool periodic = true;                 // requests come evenly spaced, else at random
   std::vector<SiteResource> down = {};  // links that `cluster` lacks because they failed, and unreachable sources (outage.h)
   double profile_margin = kProfileMargin;
+  bool is_local = false;  // it names no cluster: its node is this machine, and `cluster_file` the fleet file
   bool operator==(const Fleet&) const = default;
 };
 

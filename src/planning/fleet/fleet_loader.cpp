@@ -79,7 +79,7 @@ std::string beside_fleet(const std::string& path, const std::string& file) {
 Result<Fleet> resolve_fleet(Fleet fleet, const std::string& path) {
   const auto beside = [&](const std::string& file) { return beside_fleet(path, file); };
   fleet.folder = std::filesystem::path(path).parent_path().string();
-  fleet.cluster_file = beside(fleet.cluster_file);
+  fleet.cluster_file = fleet.is_local ? path : beside(fleet.cluster_file);
   for (FleetModel& model : fleet.models) {
     if (!hub::is_reference(model.file)) model.file = beside(model.file);
     for (std::string* file : {&model.config, &model.input, &model.profile}) *file = beside(*file);

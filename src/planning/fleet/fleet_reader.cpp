@@ -17,6 +17,7 @@
 #include "core/endpoints/camera_address.h"
 #include "models/hub/reference.h"
 #include "planning/choose/tiled_choice.h"
+#include "planning/cluster/this_machine.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/plan_fleet.h"
 #include "planning/fleet/second_task.h"
@@ -238,6 +239,8 @@ Status check_group(YamlMap& map, const FleetTask& task) {
   if (task.frames.video_bytes_per_s > 0 || task.frames.key_frame_bytes > 0)
     return map.required("frames").error(
         "video is not supported with `devices`: they send scores and features, never frames; write frames: {camera: NAME}");
+  errors.add(read_leakage_limit(map.optional("limit"), task));
+  refuse_absent_options(map, errors);
   if (const YamlNode drop = map.optional("drop"); drop.present() && task.drop != "oldest")
     return drop.error("a task with `devices` always uses its cameras' newest frames: write `oldest`, or remove the key");
   TIDELINE_TRY(const YamlNode own, sinks_node(map));
@@ -357,7 +360,8 @@ Status read_priority(const YamlNode& priority, FleetTask& task) {
 }
 
 Status read_kept_blocks(const YamlNode& keep, FleetTask& task) {
-  TIDELINE_TRY(const std::int64_t kept, keep.integer_or(0));
+  const auto word = keep.text();
+  TIDELINE_TRY(const std::int64_t kept, word&&* word == "input" ? Result<std::int64_t>(1) : keep.integer_or(0));
   if (kept < 0 || kept > static_cast<std::int64_t>(limits::kInstanceLayersMax))
     return keep.error(fmt::format("expected how many blocks stay at the source, 0 or more, found {}", kept));
   task.keep_on_source = static_cast<std::uint32_t>(kept);
@@ -372,14 +376,24 @@ Status read_min_accuracy(const YamlNode& accuracy, FleetTask& task) {
   return {};
 }
 
-// The spellings that users of `--limit leakage` try.
-Status refuse_leakage_limit(const YamlMap& map) {
-  for (const auto& [key, value] : map.entries())
-    if (key == "limit" || key == "limits" || key.find("leakage") != std::string::npos)
-      return value.error(
-          "a task takes no `--limit`, and a fleet reads no leakage measurement: set `keep_on_source`, or add `noise` to "
-          "model.yaml (docs/guides/privacy.md)");
+Status read_leakage_limit(const YamlNode& limit, FleetTask& task) {
+  if (!limit.present()) return {};
+  const auto text = limit.text();
+  Limits limits;
+  if (!text || !add_limit(*text, limits) || !limits.leakage)
+    return limit.error("expected leakage=0 to 1, such as leakage=0.5; a task's other limits are `deadline` and `min_accuracy`");
+  if (*limits.leakage < 1) task.max_leakage = limits.leakage;
+  if (task.max_leakage) task.keep_on_source = std::max(task.keep_on_source, 1U);
   return {};
+}
+
+// Options of other entry points get their reason instead of "unknown key".
+void refuse_absent_options(YamlMap& map, ErrorList& errors) {
+  for (const auto& [key, value] : map.entries()) {
+    std::string_view why = why_absent(key, kAtFleet);
+    if (why.empty() && (key == "limits" || key.find("leakage") != std::string::npos)) why = "write `limit: leakage=0.5`";
+    if (!why.empty()) errors.add(map.optional(key).error(fmt::format("does not apply here: {}", why)));
+  }
 }
 
 Status read_task_model(const YamlNode& model, const Fleet& fleet, FleetTask& task) {
@@ -429,7 +443,6 @@ Status check_keys(const YamlNode& entry, const YamlMap& map, const Fleet& fleet,
 
 // Of `then`, which has only the keys that place a model. read_entry() names the task.
 Result<FleetTask> read_second_keys(YamlMap& map, const Fleet& fleet, const FleetTask& first) {
-  TIDELINE_CHECK_OK(refuse_leakage_limit(map));
   FleetTask task;
   task.sources = first.sources;
   task.frames.kind = FrameOrigin::Kind::kCrops;
@@ -449,7 +462,6 @@ Result<FleetTask> read_second_keys(YamlMap& map, const Fleet& fleet, const Fleet
 }
 
 Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
-  TIDELINE_CHECK_OK(refuse_leakage_limit(map));
   FleetTask task{.sources = {{}}, .answers = fleet.answers, .node_sinks = fleet.node_sinks};
   ErrorList errors;
   const auto take = [&](auto& target, auto read) {
@@ -463,6 +475,8 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   const FrameOrigin::Kind kind = task.frames.kind;
   if (kind == FrameOrigin::Kind::kListen) task.deadline = kListenDeadline;
   read_demand(map, fleet, task, errors);
+  errors.add(read_leakage_limit(map.optional("limit"), task));
+  refuse_absent_options(map, errors);
   if (const YamlNode drop = map.optional("drop"); drop.present()) {
     if (const auto rule = one_of(drop, kDropNames); errors.add(rule)) task.drop = kDropNames[*rule];
     task.frames.every_frame = task.drop == "none" && (kind == FrameOrigin::Kind::kAddress || kind == FrameOrigin::Kind::kCamera);
@@ -565,7 +579,7 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   const YamlNode version = map.required("version");
   TIDELINE_TRY(const std::int64_t number, version.integer());
   if (number != 1) return version.error(fmt::format("this build reads version 1, found {}", number));
-  const YamlNode cluster = map.required("cluster");
+  const YamlNode cluster = map.optional("cluster");
   const YamlNode models = map.required("models");
   const YamlNode tasks = map.required("tasks");
   const YamlNode policy = map.optional("policy");
@@ -575,8 +589,11 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   TIDELINE_TRY(const YamlNode answers, sinks_node(map));
   TIDELINE_CHECK_OK(map.finish());
   Fleet fleet;
-  TIDELINE_TRY(fleet.cluster_file, cluster.text());
-  auto site = cluster_of(fleet.cluster_file);
+  TIDELINE_TRY(fleet.cluster_file, cluster.text_or(""));
+  // An empty value must not move the tasks to this machine.
+  fleet.is_local = std::ranges::none_of(map.entries(), [](const auto& entry) { return entry.first == "cluster"; });
+  if (!fleet.is_local && fleet.cluster_file.empty()) return cluster.error("expected the name of a cluster file");
+  auto site = fleet.is_local ? this_machine() : cluster_of(fleet.cluster_file);
   if (!site) return cluster.error(site.error().message);
   fleet.cluster = std::move(site).value();
   TIDELINE_TRY(fleet.policy, policy.text_or("price"));

@@ -65,7 +65,7 @@ Result<FrameOrigin> read_address(const YamlNode& node) {
 Result<FrameOrigin> read_named_origin(const YamlNode& node, YamlMap& map) {
   const YamlNode address = map.optional("address"), timeout = map.optional("timeout"), hwaccel = map.optional("hwaccel");
   const YamlNode camera = map.optional(map.optional("node_source").present() ? "node_source" : "camera");
-const YamlNode command = map.optional("command"), listen = map.optional("listen");
+  const YamlNode command = map.optional("command"), listen = map.optional("listen");
   FrameOrigin origin{.kind = FrameOrigin::Kind::kCamera, .text = {}};
   if (camera.present()) TIDELINE_CHECK_OK(read_video(map, origin));
   for (const std::string_view key : {"mqtt", "file", "fields"}) (void)map.optional(key);  // to suggest them for a misspelt key

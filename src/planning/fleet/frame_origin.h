@@ -36,7 +36,7 @@ struct FrameOrigin {
   std::chrono::milliseconds timeout = camera::kDefaultTimeout;
   std::string hwaccel = {};             // of kAddress (core/endpoints/hwaccel.h); empty: software decoding
   series::ReadingSource readings = {};  // of kReadings
-  bool every_frame = false;  // the task says `drop: none`: a video file is then read in full, and not played in real time
+  bool every_frame = false;         // the task says `drop: none`: a video file is then read in full, and not played in real time
   bool is_cropped_on_node = false;  // of kCrops: a node hosts the first task, and so this one too
   bool has_node_readings = false;   // of kCamera: the model takes readings
   bool is_on_node() const { return kind == Kind::kCamera || is_cropped_on_node; }

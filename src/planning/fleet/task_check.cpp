@@ -8,6 +8,7 @@
 
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/camera_limits.h"
+#include "planning/choose/leakage_limit.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/task/options.h"
@@ -23,8 +24,8 @@ std::string sound_conflict(const FleetModel& model, const FleetTask& task) {
     return fmt::format("its frames are sound, so model '{}' needs a `config` with `input: {{type: sound, ...}}`", model.name);
   }
   // Each source has a microphone of its own.
-const double needed_hz = model.window_hz / std::ranges::min(task.sources, {}, &FleetSource::share).share;
-if (task.rate_hz >= needed_hz * (1 - limits::kWindowRateSlack)) return "";
+  const double needed_hz = model.window_hz / std::ranges::min(task.sources, {}, &FleetSource::share).share;
+  if (task.rate_hz >= needed_hz * (1 - limits::kWindowRateSlack)) return "";
   return fmt::format("model '{}' takes {:.6g} windows of sound a second: write `rate: {:.6g}/s`, or set a longer `hop`",
                      model.name, model.window_hz, needed_hz);
 }
@@ -70,6 +71,13 @@ Status settle_task(const Fleet& fleet, FleetTask& task, const FleetTask* second,
   TIDELINE_CHECK_OK(check_features(features));
   for (const std::string& conflict : {min_accuracy_conflict(fleet, task), sound_conflict(model, task)})
     if (!conflict.empty()) return Error{ErrorCode::kInvalidArgument, conflict};
+  if (task.max_leakage) {
+    // check_kept_inputs() compares the file with the loaded model.
+    TIDELINE_TRY(const CutLeakages measured, read_leakage_of(nullptr, {.model = model.file, .config = model.config}, ""));
+    const std::span<const double> cuts(measured.by_cut);
+    task.keep_on_source = std::max(
+        task.keep_on_source, std::min(first_cut_within(cuts, *task.max_leakage), static_cast<std::uint32_t>(cuts.size() - 1)));
+  }
   task.has_image_gates = features.has(Feature::kImageGates);
   task.has_state = features.has(Feature::kState);
   task.frames.has_node_readings = features.has(Feature::kNodeCamera) && features.has(Feature::kSeries);
@@ -88,6 +96,7 @@ Features features_of(const Fleet& fleet, const FleetTask& task) {
   Features features = fleet.models[task.model].features;
   features.set(kFleetTask).set(kThen, task.then.has_value()).set(kNodeSinks, !task.node_sinks.empty());
   features.set(kTiles, task.forced_tiling.has_value()).set(kCodec, task.codec != "raw").set(kDevices, !task.devices.empty());
+  features.set(kLeakageLimit, task.max_leakage.has_value());
   features.set(kPin, task.node.has_value()).set(kVia, task.via && !task.via->empty());
   features.set(kKeepOnSource, task.keep_on_source > 0).set(kMinAccuracy, task.min_accuracy.has_value());
   features.set(kResultElsewhere, fleet.cluster.result_to != "source").set(kResultNowhere, fleet.cluster.result_to == "nowhere");
@@ -95,7 +104,8 @@ Features features_of(const Fleet& fleet, const FleetTask& task) {
       .set(kMixedSources, frames == Kind::kListen)
       .set(kCrops, frames == Kind::kCrops);
   features.set(kSoundSource, frames == Kind::kAddress && features.has(kSound)).set(kHwaccel, !task.frames.hwaccel.empty());
-  features.set(kSeveralSources, task.sources.size() > 1).set(kDividedFeed, task.sources.size() > 1 && frames != Kind::kModel && !task.frames.is_on_node());
+  features.set(kSeveralSources, task.sources.size() > 1)
+      .set(kDividedFeed, task.sources.size() > 1 && frames != Kind::kModel && !task.frames.is_on_node());
   features.set(kCameraVideo, task.frames.video_bytes_per_s > 0 || task.frames.key_frame_bytes > 0);
   return features.set(kDeviceSource, std::ranges::any_of(task.sources, is_device));
 }

@@ -146,7 +146,17 @@ std::vector<SitePath> paths_of(const Fleet& fleet, const FleetTask& task, std::s
   for (std::size_t rank = 0; rank < kPathsMax; ++rank)
     for (const std::vector<SitePath>& list : lists)
       if (rank < list.size() && paths.size() < kPathsMax) paths.push_back(list[rank]);
-  return paths;
+  if (task.avoided.empty()) return paths;
+  std::vector<SitePath> others;
+  for (SitePath path : paths) {
+    if (std::ranges::count(task.avoided, path.gateway) > 0) continue;
+    if (std::ranges::count(task.avoided, path.cloud) > 0) {
+      if (!path.gateway_computes) continue;
+      path = ending_at(path.gateway, path.access);
+    }
+    if (std::ranges::count(others, path) == 0) others.push_back(path);
+  }
+  return others.empty() ? paths : others;
 }
 
 std::vector<SitePath> measured_paths_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task,
@@ -263,7 +273,9 @@ TaskKind kind_of(const FleetTask& task) {
                 .tiles = task.allows_tiles ? "auto" : "off",
                 .frames = task.frames.kind,
                 .devices = task.devices,
-                .camera = task.camera};
+                .camera = task.camera,
+                .avoided = task.avoided,
+                .is_on_node = task.frames.is_on_node()};
   if (task.forced_tiling) kind.tiles = tiles_word(*task.forced_tiling);
   if (task.stealing) {
     kind.tiles += " to " + task.stealing->gateway;

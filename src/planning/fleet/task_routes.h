@@ -83,6 +83,8 @@ struct TaskKind {
   FrameOrigin::Kind frames{};
   std::vector<std::size_t> devices;
   TaskCamera camera;
+  std::vector<std::size_t> avoided;
+  bool is_on_node = false;
   auto operator<=>(const TaskKind&) const = default;
 };
 TaskKind kind_of(const FleetTask& task);

@@ -129,7 +129,7 @@ Rows placement_rows() {
        [](Spec spec, Text text) { return store(spec.choice.tiles, text); }, kTiles},
       {"--split", kSingle, kSwitch, "", "Use the best plan with two or more nodes, even if not splitting is better",
        [](Spec spec, Text text) { return store(spec.choice.split, text); }, kSplit, kCluster},
-      {"--codec", kSingle | kTask | kAtThen, kList, codec_choices(),
+      {"--codec", kSingle | kAtWatch | kTask | kAtThen, kList, codec_choices(),
        "Set the codecs manually (`tideline codec --list`): one for all hops up to the last block, or one per hop",
        [](Spec spec, Text text) -> Status {
          TIDELINE_CHECK_OK(find_codec(text));
@@ -146,14 +146,14 @@ Rows placement_rows() {
 
 Rows goal_rows() {
   return {
-      {"--limit", kSingle, kPairs, "LIMIT",
+      {"--limit", kSingle | kAtWatch | kAtFleet, kPairs, "LIMIT",
        "Constraint on the plan (repeatable): latency=200ms, energy=0.5J, period=50ms, upload=20kB, accuracy=0.85, leakage=0.5, "
        "memory",
        [](Spec spec, Text text) { return add_limit(text, spec.choice.question.limits); }, kLimit, kCluster, false, "", "limits"},
       {"--leakage-file", kSingle, kWord, "FILE",
        "For --limit leakage: the file that `tideline privacy` wrote (default: NAME.leakage.json beside the model)",
        [](Spec spec, Text text) { return store(spec.choice.question.limits.leakage_file, text); }, kNone, kCluster},
-      {"--min-accuracy", kSingle | kTask | kAtThen, kSetting, "SHARE",
+      {"--min-accuracy", kSingle | kAtWatch | kTask | kAtThen, kSetting, "SHARE",
        "Allow the variants of model.yaml with at least this accuracy; with re-planning, only while the full model is too slow",
        [](Spec spec, Text text) -> Status {
          TIDELINE_TRY(const double accuracy, number_in(text, 0.0, 1.0));
@@ -172,7 +172,7 @@ Rows goal_rows() {
        read_exit_deadline, kExitDeadline, kCluster},
       {"--rate", kServices, kWord, "RATE", "Requests that plans should keep up with, such as 5/s", read_rate, kPlannedRate,
        kCluster},
-      {"--keep-on-source", kSingle | kTask | kAtThen, kWord, "BLOCKS",
+      {"--keep-on-source", kSingle | kAtWatch | kTask | kAtThen, kWord, "BLOCKS",
        "Blocks that every plan runs on the source: a number, `input` for the first, or up to the block of that name",
        [](Spec spec, Text text) { return store(spec.choice.keep_on_source, text); }, kKeepOnSource, kCluster},
       {"--private", kButDetector | kAtPlan, kSwitch, "",
@@ -221,7 +221,7 @@ Rows result_rows() {
   constexpr unsigned kPublishers = kAtRun | kAtLibrary | kAtTiles | kAtWatch | kTask;
   constexpr unsigned kCascades = kButDetector | kAtWatch;
   return {
-      {"--events", kPublishers, kRepeated, "SINK",
+      {"--events", kPublishers | kAtServe, kRepeated, "SINK",
        "Publish each result as a JSON event to this sink (repeatable): a file, - for standard output, mqtt://HOST:PORT/TOPIC, "
        "http://.., or a sink as in fleet.yaml, such as '{pictures: seen, classes: [person]}'",
        [](Spec spec, Text text) { return store(spec.events, text); }, kEvents, kNone, kPrivateSafe, "--answers"},

@@ -6,6 +6,7 @@
 
 #include "core/base/suggest.h"
 #include "core/base/text.h"
+#include "planning/task/rules.h"
 
 namespace tideline {
 namespace {
@@ -50,6 +51,7 @@ Status set_option(TaskSpec& spec, const TaskOption& option, const std::string& t
   if (text.empty() && option.form == OptionForm::kSetting) return {};
   const bool is_given = text != (option.form == OptionForm::kSwitch ? "false" : "");
   if (is_given && std::ranges::count(spec.given, &option) == 0) spec.given.push_back(&option);
+  if (is_given) spec.texts.emplace_back(&option, text);
   if (option.form != OptionForm::kList) return option.read(spec, text);
   for (const std::string& item : split(text, ',')) TIDELINE_CHECK_OK(option.read(spec, item));
   return {};
@@ -58,6 +60,10 @@ Status set_option(TaskSpec& spec, const TaskOption& option, const std::string& t
 void set_option(TaskSpec& spec, std::string_view name, const std::string& text) {
   if (const TaskOption* const option = find_option(name, spec.entry)) {
     if (const Status read = set_option(spec, *option, text); !read) spec.bad_values.add(with_context(read.error(), option->flag));
+    return;
+  }
+  if (const std::string_view why = why_absent(name, spec.entry); !why.empty()) {
+    spec.bad_values.add(Error{ErrorCode::kInvalidArgument, fmt::format("`{}` does not apply here: {}", name, why)});
     return;
   }
   std::vector<std::string> keys;

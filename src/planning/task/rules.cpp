@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/error_list.h"
+#include "planning/task/options.h"
 
 namespace tideline {
 
@@ -18,7 +19,7 @@ std::span<const TaskRule> task_rules() {
        "a plan file leaves nothing to choose"},
       {kCuts, {kLimit, kMinAccuracy, kLatency, kPlannedRate, kKeepOnSource}, kUsage, "manual cuts are not planned"},
       {kAdapt, {kPlan, kPlanner, kSplit, kCodec, kExitDeadline}, kUsage, "re-planning makes its own plans"},
-      {kAdapt, {kTiles}, kUnsupported, "re-planning moves only cuts"},
+      {kAdapt, {kTiles}, kUnsupported, "tiles have no cut to move, and fail over by themselves"},
       {kExitDeadline, {kPlan, kCuts, kExit, kPlanner, kSplit, kCodec, kMinAccuracy, kLatency}, kUsage,
        "it chooses a plan for each request"},
       {kExitDeadline, {kCostLimit, kTiles}, kInvalid, "it chooses an exit and cuts for each request"},
@@ -52,14 +53,18 @@ std::span<const TaskRule> task_rules() {
       {kHwaccel, {kSoundSource}, kInvalid, "it decodes video"},
       // Privacy
       {kNoise, {kVerify}, kUnsupported, "no two runs agree; measure the accuracy with `tideline evaluate`"},
-      {kDeviceSource, {kNoise, kKeepOnSource}, kInvalid, "it only sends; give it tier edge, or make its gateway the source"},
+      {kDeviceSource, {kNoise, kLeakageLimit, kKeepOnSource}, kInvalid,
+       "it only sends; give it tier edge, or make its gateway the source"},
       {kVia, {kNoise, kKeepOnSource, kDevices}, kInvalid, "such a task needs a direct link to its `node`"},
       {kNoise, {kSecondElsewhere}, kUnsupported,
        "crops are raw pixels; give the second model `noise` too, or keep it on the source (no cuts; in a fleet, its `node`)",
        kNone, kSecondNoise},
       {kNoise, {kSecondSharedCache}, kUnsupported, "other callers could probe the crops; remove `shared`", kNone, kSecondNoise},
-      {kLeakageLimit, {kSecondElsewhere}, kInvalid, "crops are raw pixels; leave out --then-cuts"},
+      {kLeakageLimit, {kSecondElsewhere}, kInvalid,
+       "crops are raw pixels; keep it on the source (no cuts; in a fleet, its `node`)"},
       {kLeakageLimit, {kSecondSharedCache}, kUnsupported, "other callers could probe the crops; remove `shared`"},
+      {kLeakageLimit, {kSharedCache, kResultElsewhere, kMinAccuracy, kDevices}, kInvalid,
+       "the measurement covers only the cuts of the full model", kFleetTask},
       {kPrivate, {kNodeGates}, kUnsupported, "they need plain features on a node; remove these gates from model.yaml"},
       // Results
       {kResultNowhere, {kVerify, kSaveOutput, kEvents, kThen}, kInvalid, "it discards the results"},
@@ -67,6 +72,47 @@ std::span<const TaskRule> task_rules() {
   };
   // clang-format on
   return kRules;
+}
+
+std::span<const AbsentOptions> absent_options() {
+  constexpr unsigned kSites = kAtWatch | kAtFleet, kServers = kAtServe | kAtDetector;
+  // clang-format off
+  static const std::vector<AbsentOptions> kRows{
+      {{"--plan", "--planner", "--cuts", "--split", "--then-cuts"}, kSites,
+       "admission places all tasks together; a fleet's `node` and `keep_on_source` constrain it"},
+      {{"--profile", "--measure-here", "--profile-out", "--profile-time"}, kSites,
+       "tasks share the profiles of their model: see `profiles` under a fleet's `models`"},
+      {{"--profile-out"}, kServers, "it loads several models; use `tideline profile`"},
+      {{"--exit", "--exit-deadline"}, kSites, "admission reserves for the whole model; use an exit gate in model.yaml"},
+      {{"--exit", "--exit-deadline", "--then", "--events"}, kAtDetector,
+       "Frigate takes only boxes, and publishes its own events"},
+      {{"--result-to"}, kServers | kAtLibrary, "the caller waits for the result"},
+      {{"--result-to"}, kSites, "the cluster file sets it for all tasks"},
+      {{"--adapt"}, kServers | kSites, "it re-plans by itself"},
+      {{"--tiles"}, kAtWatch, "a grid reserves whole nodes for one source; set `tiles` in the saved fleet"},
+      {{"--leakage-file"}, kSites, "it reads NAME.leakage.json beside each model"},
+      {{"--deadline", "--drop"}, kAtWatch, "it runs in real time, at a pace that it chooses; edit the saved fleet"},
+      {{"--private"}, kSites, "admission has no cost model for two-party inference"},
+      {{"--private"}, kAtDetector, "its local fallback needs the weights"},
+      {{"--timeout", "--in-flight"}, kSites, "it follows from the rate and the deadline"},
+      {{"--in-flight", "--camera-timeout", "--hwaccel", "--drop"}, kServers | kAtLibrary, "the caller sends the inputs"},
+      {{"--camera-timeout", "--hwaccel"}, kAtFleet, "write `timeout` or `hwaccel` under `frames`"},
+      {{"--then-config"}, kAtFleet, "write `config` under `models`"},
+      {{"--zone"}, kAtServe, "objects cannot be tracked across unrelated clients"},
+  };
+  // clang-format on
+  return kRows;
+}
+
+std::string_view why_absent(std::string_view name, unsigned entry) {
+  // `run` has every option, but one under another name.
+  const TaskOption* option = find_option(name, kAtServe);
+  if (option == nullptr) option = find_option(name, kAtRun);
+  if (option == nullptr || find_option(name, entry) != nullptr) return {};
+  const auto names = [&](std::string_view flag) { return flag == option->flag || flag == feature_name(option->needs); };
+  for (const AbsentOptions& row : absent_options())
+    if ((row.where & entry) != 0 && std::ranges::any_of(row.flags, names)) return row.reason;
+  return {};
 }
 
 Error Conflict::error() const {

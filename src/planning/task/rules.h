@@ -31,6 +31,16 @@ struct TaskRule {
 };
 std::span<const TaskRule> task_rules();
 
+// Why entry points lack options. The first row that fits counts, and a test allows no gap.
+struct AbsentOptions {
+  std::vector<std::string_view> flags;  // also those that need the feature of one of these
+  unsigned where = 0;                   // EntryPoint bits
+  std::string_view reason;
+};
+std::span<const AbsentOptions> absent_options();
+// `name`: a flag or a key. Empty if the entry point has the option, or none has.
+std::string_view why_absent(std::string_view name, unsigned entry);
+
 struct Conflict {
   const TaskRule* rule = nullptr;
   Feature other = Feature::kNone;

@@ -1,5 +1,6 @@
 // The tables of docs/reference/feature-support.md and the keys of the fleet schema follow from the tables of options and rules.
 // With TIDELINE_UPDATE=1 the page is written instead of compared.
+#include <array>
 #include <cstdlib>
 #include <regex>
 #include <set>
@@ -51,11 +52,40 @@ std::string rules_table() {
   return table;
 }
 
+constexpr std::array<std::pair<unsigned, std::string_view>, 5> kEntryNames{{{kAtServe, "`serve`"},
+                                                                            {kAtDetector, "`detector`"},
+                                                                            {kAtLibrary, "C++, Python"},
+                                                                            {kAtWatch, "`watch`"},
+                                                                            {kAtFleet, "Fleet"}}};
+
+std::string absent_table() {
+  std::string table = "| Absent options | From | Reason |\n|---|---|---|\n";
+  for (const AbsentOptions& row : absent_options()) {
+    std::vector<std::string_view> entries;
+    for (const auto& [entry, name] : kEntryNames)
+      if ((row.where & entry) != 0) entries.push_back(name);
+    table += fmt::format("| {} | {} | {} |\n", fmt::join(row.flags, "; "), fmt::join(entries, "; "), row.reason);
+  }
+  return table;
+}
+
+TEST(SupportPage, EveryAbsentOptionHasAReason) {
+  const std::set<std::pair<std::string_view, unsigned>> own{{"--rate", kAtWatch}, {"--timeout", kAtDetector}};
+  for (const TaskOption& option : task_options())
+    for (const auto& [entry, name] : kEntryNames) {
+      const bool is_present = find_option(option.flag, entry == kAtFleet ? kAtFleet | kAtThen : entry) != nullptr ||
+                              own.contains({option.flag, entry});
+      EXPECT_TRUE(option.read == nullptr || is_present || !why_absent(option.flag, entry).empty())
+          << option.flag << " in " << name;
+    }
+}
+
 TEST(SupportPage, HasTheTablesOfOptionsAndRules) {
   const std::string path = source_path("docs/reference/feature-support.md");
   const std::string page = read_file(path, 1 << 20).value();
   std::string wanted = page;
-  for (const auto& [head, table] : {std::pair{"| Option |", options_table()}, {"| Feature |", rules_table()}}) {
+  for (const auto& [head, table] :
+       {std::pair{"| Option |", options_table()}, {"| Absent options |", absent_table()}, {"| Feature |", rules_table()}}) {
     const std::size_t begin = wanted.find(head);
     ASSERT_NE(begin, std::string::npos) << head;
     wanted.replace(begin, wanted.find("\n\n", begin) + 1 - begin, std::regex_replace(table, std::regex(" (--[a-z-]+)"), " `$1`"));

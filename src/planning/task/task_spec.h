@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "core/base/error_list.h"
@@ -74,7 +75,8 @@ struct TaskSpec {
   std::vector<std::string> zones = {};
 
   std::vector<const TaskOption*> given = {};
-  ErrorList bad_values = {};  // of those
+  std::vector<std::pair<const TaskOption*, std::string>> texts = {};  // each value as it was written
+  ErrorList bad_values = {};                                          // of those
 
   // Whether a caller submits the inputs, instead of the task reading a source.
   bool takes_requests() const { return (entry & (kAtServe | kAtDetector | kAtLibrary)) != 0; }

@@ -19,10 +19,10 @@
 #include "core/base/units.h"
 #include "core/endpoints/crop_rule.h"
 #include "core/platform/thread_pool.h"
+#include "models/load/input_template.h"
 #include "net/results/model_result.h"
 #include "runtime/events/decode_result.h"
 #include "runtime/events/model_signature.h"
-#include "models/load/input_template.h"
 #include "runtime/executors/executor.h"
 
 namespace tideline::cascade {

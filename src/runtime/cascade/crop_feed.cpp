@@ -16,8 +16,7 @@ constexpr Millis kCropBurstTime{1000};
 // A route, and the token bucket that holds it to the rate for which it was admitted.
 class CropFeed::Lane {
  public:
-  explicit Lane(Route given)
-      : route(std::move(given)) {}
+  explicit Lane(Route given) : route(std::move(given)) {}
 
   std::size_t admit(std::size_t wanted, Millis frame_period) {
     const double capacity = std::max(1.0, route.rate_hz * std::max(kCropBurstTime, 2 * frame_period).count() / 1e3);

@@ -28,7 +28,7 @@ class CropFeed final : public FrameFeed {
   struct Route {
     std::weak_ptr<Pipeline> pipeline = {};
     InputTemplate inputs = {};
-std::shared_ptr<const ModelSignature> signature = nullptr;
+    std::shared_ptr<const ModelSignature> signature = nullptr;
     double rate_hz = 0;
     std::function<bool()> has_plan = {};
     std::function<bool()> takes_pixels = {};

@@ -86,14 +86,15 @@ Result<std::unique_ptr<Executor::Pending>> start_keeping(std::shared_ptr<Executo
   return std::unique_ptr<Executor::Pending>(std::make_unique<PendingOnEither>(std::move(executor), std::move(pending)));
 }
 
-Result<StreamPlans> StreamPlans::successors(const wire::StartStream& request, const Caller& caller, Start start, const CancelToken& stop) const {
+Result<StreamPlans> StreamPlans::successors(const wire::StartStream& request, const Caller& caller, Start start,
+                                            const CancelToken& stop) const {
   TIDELINE_TRY(Cluster cluster, cluster_of(caller.node, caller.address, request.parts));
   PlanParts parts{.parts = request.parts,
                   .roots = request.roots,
                   .outputs = request.outputs,
                   .endings = request.endings,
                   .variant = request.variant};
-StreamPlans plans{.first = first};
+  StreamPlans plans{.first = first};
   Status installed;
   if (plans.first && plans.first->has_session_for(cluster, caller.owner)) {
     installed = plans.first->replace(parts, stop);

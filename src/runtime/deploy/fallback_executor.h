@@ -59,7 +59,8 @@ struct StreamPlans {
   // What must be installed for a change to succeed.
   enum class Start : std::uint8_t { kFirstPlan, kAnyPlan };
   // Installs the request's plans, within the present session where that is possible.
-  Result<StreamPlans> successors(const wire::StartStream& request, const Caller& caller, Start start, const CancelToken& stop) const;
+  Result<StreamPlans> successors(const wire::StartStream& request, const Caller& caller, Start start,
+                                 const CancelToken& stop) const;
 };
 
 // The pending request keeps the executor.

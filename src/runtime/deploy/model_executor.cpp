@@ -20,6 +20,7 @@
 #include "runtime/executors/tiling_executor.h"
 #include "runtime/gating/cache_placement.h"
 #include "runtime/gating/source_rules.h"
+#include "runtime/multiview/group_executor.h"
 #include "runtime/pipeline/scaled_input.h"
 
 namespace tideline {
@@ -218,6 +219,12 @@ Result<DeployReport> ModelExecutor::open(const PrivateRoute& route, const Contro
   return DeployReport();
 }
 
+Result<DeployReport> ModelExecutor::open(const GroupRoute& route, const Control& control) {
+  TIDELINE_TRY(reporters_.group, GroupExecutor::open(*route.model, cluster_, transport_, *route.choice, control));
+  use(reporters_.group, {});
+  return DeployReport();
+}
+
 Result<DeployReport> ModelExecutor::deploy_cuts(ClusterClient& client, const Plan& plan, const NodeShares& shares,
                                                 const Control& control, ActiveGates& active, bool is_standby) {
   TIDELINE_TRY(const LoadedModel* runs, variant_of(loaded_, plan.variant));
@@ -337,6 +344,8 @@ Result<std::unique_ptr<Executor::Pending>> ModelExecutor::start(const InferReque
     is_gated = is_gated_;
   }
   TIDELINE_TRY(auto pending, is_gated ? source_gates_->start(executor, request) : executor->start(request));
+  // A group's exits are not those of this model, and its results name them already.
+  if (reporters_.group) return pending;
   return std::unique_ptr<Pending>(std::make_unique<Counted>(tally_, std::move(executor), std::move(pending)));
 }
 

@@ -23,6 +23,7 @@
 
 namespace tideline {
 
+class GroupExecutor;
 class PrivateExecutor;
 
 struct ModelExecutorOptions {
@@ -43,6 +44,7 @@ struct RouteReporters {
   std::shared_ptr<adapt::ModelReplanner> plans = nullptr;  // RunAnswer::plan is one of its ids
   std::shared_ptr<DeadlineExecutor> by_deadline = nullptr;
   std::shared_ptr<PrivateExecutor> two_party = nullptr;
+  std::shared_ptr<GroupExecutor> group = nullptr;
 };
 
 class ModelExecutor final : public Executor {
@@ -78,6 +80,7 @@ class ModelExecutor final : public Executor {
   Result<DeployReport> open(const AdaptiveRoute& route, const Control& control);
   Result<DeployReport> open(const DeadlineRoute& route, const Control& control);
   Result<DeployReport> open(const PrivateRoute& route, const Control& control);
+  Result<DeployReport> open(const GroupRoute& route, const Control& control);
   // Applies the table of rules to a route with these features, and returns the gates that work on it.
   Result<ActiveGates> gates_for(Features route);
   // `is_standby`: a node that refuses a shared cache gets a private one, as it does when unattended.

@@ -10,6 +10,8 @@
 
 namespace tideline {
 
+struct GroupChoice;
+struct GroupModel;
 struct PrivateRun;
 
 // The whole model in this process.
@@ -41,6 +43,12 @@ struct PrivateRoute {
   std::shared_ptr<const PrivateRun> run;
 };
 
-using ModelRoute = std::variant<LocalRoute, PlanRoute, AdaptiveRoute, DeadlineRoute, PrivateRoute>;
+// Several devices that see one scene. The host's model is the part behind them.
+struct GroupRoute {
+  const GroupModel* model = nullptr;
+  const GroupChoice* choice = nullptr;
+};
+
+using ModelRoute = std::variant<LocalRoute, PlanRoute, AdaptiveRoute, DeadlineRoute, PrivateRoute, GroupRoute>;
 
 }  // namespace tideline

@@ -36,8 +36,7 @@ Result<Cluster> cluster_of(const std::string& node, const Address& address, cons
 StreamPlan::StreamPlan(Transport& transport, Cluster cluster, PlanParts parts, const std::string& owner)
     : cluster_(std::move(cluster)),
       owner_(owner),
-      client_(std::make_shared<ClusterClient>(transport, cluster_, limits::kRequestDeadlineDefault,
-                                              owner)),
+      client_(std::make_shared<ClusterClient>(transport, cluster_, limits::kRequestDeadlineDefault, owner)),
       parts_(std::move(parts)) {}
 
 Status StreamPlan::install(const CancelToken& cancel) {

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "runtime/cascade/cascade.h"
-#include "runtime/executors/stateful_executor.h"
 #include "runtime/deploy/model_executor.h"
+#include "runtime/executors/stateful_executor.h"
 
 namespace tideline {
 

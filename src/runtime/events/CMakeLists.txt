@@ -12,5 +12,5 @@ tideline_library(events
 target_include_directories(tideline_events SYSTEM PRIVATE "${generated}")
 set_source_files_properties("${generated}/task.pb.cc" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -w)
 tideline_test(events_test
-  SOURCES decode_result_test.cpp event_publisher_test.cpp named_values_test.cpp saved_answers_test.cpp
+  SOURCES decode_result_test.cpp event_publisher_test.cpp named_values_test.cpp saved_answers_test.cpp task_program_test.cpp
   DEPENDS tideline_events tideline_zoo onnx_proto nlohmann_json::nlohmann_json)

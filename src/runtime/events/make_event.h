@@ -11,8 +11,8 @@
 #include "runtime/events/decode_result.h"
 #include "runtime/events/model_signature.h"
 #include "runtime/executors/executor.h"
-#include "runtime/sinks/event_filter.h"
 #include "runtime/sinks/event.h"
+#include "runtime/sinks/event_filter.h"
 
 namespace tideline {
 

@@ -24,7 +24,9 @@ Error unexpected_result(std::string_view what) { return {ErrorCode::kCorrupt, fm
 
 // A signature knows its gates by the names that name_of() gives them.
 bool is_feature_cache(const std::string& gate) { return gate.starts_with("cache features at "); }
-bool is_stream_gate(const std::string& gate) { return gate == "filter motion" || gate == "cache picture" || gate == "filter silence"; }
+bool is_stream_gate(const std::string& gate) {
+  return gate == "filter motion" || gate == "cache picture" || gate == "filter silence";
+}
 
 // `words` number the gates of one kind, in the order of the model's file.
 void note_repeat(const std::vector<wire::CacheWord>& words, const ModelSignature& signature,
@@ -43,7 +45,7 @@ void note_repeat(const std::vector<wire::CacheWord>& words, const ModelSignature
 }  // namespace
 
 Result<StoredResult> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
-                                     const ModelSignature& signature, bool has_run_steps) {
+                                        const ModelSignature& signature, bool has_run_steps) {
   if (answer.ending >= signature.endings.size()) return unexpected_result("is from an exit that its model does not have");
   const std::vector<ModelSignature::Output>& expected = signature.endings[answer.ending];
   const bool has_details = !answer.tensors.empty() && answer.tensors.back().index == kDetailsTensor;

@@ -23,7 +23,7 @@ struct StoredResult {
 // `payload`: of this result, whose frame follows its tensors. `has_run_steps`: false where the output steps are still to be
 // applied. kCorrupt when it does not fit the signature. REQUIRES: answer.failed == 0.
 Result<StoredResult> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
-                                     const ModelSignature& signature, bool has_run_steps);
+                                        const ModelSignature& signature, bool has_run_steps);
 // Only its latency and stages, which is all that the result of a crop has.
 RunAnswer stored_times(const wire::StreamAnswer& answer);
 // The event's id, which is the same each time that the result is read.

@@ -79,10 +79,14 @@ Result<TaskProgram> parse_task_program(std::string_view bytes) {
   proto::TaskProgram message;
   if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return damaged_program("is damaged");
   const auto too_old = [](std::string_view what) {
-    return Error{ErrorCode::kUnsupported, fmt::format("[streams] the node is too old for the task's {}: update it", printable(what))};
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("[streams] the node is too old for the task's {}: update it", printable(what))};
   };
   if (message.version() != kTaskProgramVersion) return too_old(fmt::format("version {}", message.version()));
-  TaskProgram program{.drop = message.drop(), .state = {message.state().begin(), message.state().end()}, .crops_key = message.crops_key(), .takes_pixels = message.takes_pixels()};
+  TaskProgram program{.drop = message.drop(),
+                      .state = {message.state().begin(), message.state().end()},
+                      .crops_key = message.crops_key(),
+                      .takes_pixels = message.takes_pixels()};
   if (!message.signal().empty()) {
     TIDELINE_TRY(program.signal, parse_signal_section_json(message.signal()));
   }
@@ -126,10 +130,15 @@ void read_source_counts(std::span<const std::byte> bytes, FrameCounts& counts) {
   counts.dropped = message.dropped();
   if (!message.has_readings()) return;
   const auto& from = message.readings();
-  series::ReadingCounts to{.read = from.read(), .waiting = from.waiting(), .repeated = from.repeated(), .gaps = from.gaps(),
-                           .sensors = from.sensors(), .last_problem = printable(from.last_problem(), kSourceProblemBytesMax),
+  series::ReadingCounts to{.read = from.read(),
+                           .waiting = from.waiting(),
+                           .repeated = from.repeated(),
+                           .gaps = from.gaps(),
+                           .sensors = from.sensors(),
+                           .last_problem = printable(from.last_problem(), kSourceProblemBytesMax),
                            .warning = printable(from.warning(), kSourceProblemBytesMax)};
-  std::copy_n(from.outcomes().begin(), std::min(to.outcomes.size(), static_cast<std::size_t>(from.outcomes_size())), to.outcomes.begin());
+  std::copy_n(from.outcomes().begin(), std::min(to.outcomes.size(), static_cast<std::size_t>(from.outcomes_size())),
+              to.outcomes.begin());
   counts.readings = to;
 }
 

@@ -89,7 +89,7 @@ DividedExecutor::DividedExecutor(const Site& site, std::uint32_t first_block, st
       worker_count_(site.nodes.size()),
       usage_(worker_count_) {}
 
-DividedExecutor::~DividedExecutor() { stop_.cancel(); }
+DividedExecutor::~DividedExecutor() = default;
 
 // In blocks per second, whatever they are. Only with a profile of each node can profiles be compared.
 std::vector<double> DividedExecutor::expected_speeds(const Site& site) {
@@ -202,7 +202,8 @@ Status DividedExecutor::deploy_nodes(const Control& control, DeployReport& repor
 Status DividedExecutor::recover_workers(SteadyTime deadline, const CancelToken& cancel) {
   bool has_worker = false;
   for (std::size_t i = 0; i < worker_count_; ++i) has_worker = has_worker || !nodes_[i]->failure();
-  for (const auto& node : nodes_) node->recover(pool_, stop_, !has_worker);
+  if (!has_worker)
+    for (const auto& node : nodes_) node->recover_now();
   Status back;
   for (std::size_t i = 0; i < worker_count_ && !has_worker; ++i) {
     back = nodes_[i]->await(deadline, cancel);
@@ -232,7 +233,7 @@ Result<std::vector<Tensor>> DividedExecutor::run_undivided(const Undivided& bloc
   if (blocks.here) return run_here(*blocks.here, inputs, deadline, cancel);
   TilingNode& node = *nodes_[blocks.node];
   const auto attempt = [&]() -> Result<RunAnswer> {
-    node.recover(pool_, stop_, true);
+    node.recover_now();
     TIDELINE_CHECK_OK(node.await(deadline, cancel));
     // A frame that cannot be decoded is no failure of the node.
     return node.run(blocks.part, views_of(inputs), {.timeout = deadline - std::chrono::steady_clock::now(), .cancel = cancel},

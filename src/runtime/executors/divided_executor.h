@@ -102,8 +102,7 @@ class DividedExecutor : public BlockingExecutor {
   std::vector<Behind> behind_;
   Mutex mutex_;
   std::vector<Usage> usage_ TIDELINE_GUARDED_BY(mutex_);  // by worker, since the last response
-  const CancelToken stop_;
-  ThreadPool pool_;  // last: its jobs use the nodes
+  ThreadPool pool_;                                       // last: its jobs use the nodes
 };
 
 }  // namespace tideline

@@ -5,22 +5,15 @@
 #include <fmt/format.h>
 
 #include "core/base/error_kinds.h"
-#include "core/base/guard.h"
 #include "core/base/log.h"
 #include "runtime/executors/cut_executor.h"
 
 namespace tideline {
-namespace {
-
-constexpr std::chrono::milliseconds kFirstRedeploy{200};
-constexpr std::chrono::milliseconds kLongestRedeploy{10'000};
-
-}  // namespace
 
 TilingNode::TilingNode(Transport& transport, const Cluster& cluster, Setup setup)
-    : transport_(transport), cluster_(cluster), setup_(std::move(setup)), backoff_(kFirstRedeploy, kLongestRedeploy) {}
+    : transport_(transport), cluster_(cluster), setup_(std::move(setup)) {}
 
-Result<std::shared_ptr<ClusterClient>> TilingNode::connect(const Control& control, DeployReport& report) const {
+Status TilingNode::connect(const Control& control, DeployReport& report) {
   auto client = std::make_shared<ClusterClient>(transport_, cluster_, setup_.connect_timeout);
   const ClusterClient::Progress progress = push_progress(control);
   for (const NodePart& part : setup_.parts) {
@@ -36,35 +29,27 @@ Result<std::shared_ptr<ClusterClient>> TilingNode::connect(const Control& contro
     TIDELINE_TRY([[maybe_unused]] const std::uint32_t number,
                  client->deploy_beside(*part.model, chain, plan, control.cancel, progress, report, part.staying, setup_.shares));
   }
-  return client;
-}
-
-Status TilingNode::deploy(const Control& control, DeployReport& report) {
-  Result<std::shared_ptr<ClusterClient>> client = Error{ErrorCode::kOverloaded, "[tiles] out of memory or threads"};
-  try {
-    client = connect(control, report);
-  } catch (const std::exception&) {
-    report_exception("deploying tiles");
-  }
   const MutexLock lock(mutex_);
-  is_recovering_ = false;
-  changed_.notify_all();
-  if (!client) {
-    fail(client.error());
-    return client.error();
-  }
-  client_ = std::move(*client);
+  client_.swap(client);
   return {};
 }
 
-void TilingNode::fail(const Error& error) {
-  failure_ = error;
-  retry_at_ = deadline_in(backoff_.next());
+Status TilingNode::deploy(const Control& control, DeployReport& report) {
+  Status connected = connect(control, report);
+  if (!connected) health_.report_failure(connected.error());
+  return connected;
+}
+
+Status TilingNode::reconnect(const CancelToken& stop) {
+  DeployReport report;
+  TIDELINE_CHECK_OK(connect({.cancel = stop}, report));
+  log(LogLevel::kInfo, fmt::format("[tiles] node '{}' is back", setup_.name));
+  return {};
 }
 
 std::optional<Error> TilingNode::failure() const {
   const MutexLock lock(mutex_);
-  return client_ ? std::nullopt : std::optional(failure_);
+  return client_ ? std::nullopt : health_.failure();
 }
 
 Result<RunAnswer> TilingNode::run(std::size_t part, const std::vector<TensorView>& inputs, RunRequest request, Drop drop) {
@@ -72,48 +57,39 @@ Result<RunAnswer> TilingNode::run(std::size_t part, const std::vector<TensorView
   std::shared_ptr<ClusterClient> client;
   {
     const MutexLock lock(mutex_);
-    if (!client_) return failure_;
+    if (!client_) return health_.failure().value_or(Error{});
     client = client_;
   }
   request.plan = static_cast<std::uint32_t>(part + 1);
   Result<RunAnswer> answer = client->run(inputs, request);
   const MutexLock lock(mutex_);
   if (answer) {
-    backoff_.reset();
+    health_.report_success();
     return answer;
   }
   const ErrorCode code = answer.error().code;
   const bool has_lost_plan = code == ErrorCode::kDisconnected || code == ErrorCode::kNotFound || is_denial(code);
   if (client == client_ && !request.cancel.cancelled() && (has_lost_plan || drop == Drop::kOnAnyError)) {
     client_ = nullptr;
-    fail(answer.error());
-    log(LogLevel::kWarning, fmt::format("[tiles] node '{}' failed: {}", setup_.name, failure_.message));
+    health_.report_failure(answer.error());
+    log(LogLevel::kWarning, fmt::format("[tiles] node '{}' failed: {}", setup_.name, answer.error().message));
   }
   return answer;
 }
 
-void TilingNode::recover(ThreadPool& pool, const CancelToken& stop, bool is_urgent) {
+void TilingNode::recover_now() {
   const MutexLock lock(mutex_);
-  if (client_ || is_recovering_ || (!is_urgent && std::chrono::steady_clock::now() < retry_at_)) return;
-  is_recovering_ = pool.post([this, stop] {
-    DeployReport report;
-    if (deploy({.cancel = stop}, report)) log(LogLevel::kInfo, fmt::format("[tiles] node '{}' is back", setup_.name));
-  });
+  if (!client_) health_.check_now();
 }
 
 Status TilingNode::await(SteadyTime deadline, const CancelToken& cancel) {
-  const auto woken = cancel.watch([this] {
-    const MutexLock lock(mutex_);
-    changed_.notify_all();
-  });
-  MutexLock lock(mutex_);
-  bool is_in_time = true;
-  while (is_in_time && is_recovering_ && !cancel.cancelled()) is_in_time = changed_.wait_until(lock, deadline);
-  if (client_) return {};
+  const bool has_ended = health_.await(deadline, cancel);
+  const std::optional<Error> error = failure();
+  if (!error) return {};
   if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[tiles] interrupted"};
-  if (!is_recovering_) return failure_;
+  if (has_ended) return *error;
   return Error{ErrorCode::kDeadlineExceeded,
-               fmt::format("[tiles] node '{}' did not recover before the deadline: {}", setup_.name, failure_.message)};
+               fmt::format("[tiles] node '{}' did not recover before the deadline: {}", setup_.name, error->message)};
 }
 
 }  // namespace tideline

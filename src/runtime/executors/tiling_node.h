@@ -7,11 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "core/base/backoff.h"
 #include "core/base/control.h"
 #include "core/base/mutex.h"
-#include "core/platform/thread_pool.h"
 #include "net/client/client.h"
+#include "net/health/health_monitor.h"
 
 namespace tideline {
 
@@ -36,7 +35,7 @@ class TilingNode {
 
   const std::string& name() const { return setup_.name; }
   const std::vector<std::string>& route() const { return setup_.route; }
-  // Opens a new session and pushes what the node lacks. Not while recover() may run.
+  // Opens a new session and pushes what the node lacks. Once; after a failure it is repeated in the background.
   Status deploy(const Control& control, DeployReport& report);
   // Why it has no session; nothing: it has one.
   std::optional<Error> failure() const;
@@ -45,25 +44,21 @@ class TilingNode {
   // Runs Setup::parts[part]. An error of the given kind ends the session.
   Result<RunAnswer> run(std::size_t part, const std::vector<TensorView>& inputs, RunRequest request, Drop drop);
 
-  // Without a session: deploys on `pool`, unless the back-off has not passed and it is not urgent. `stop` cancels that.
-  void recover(ThreadPool& pool, const CancelToken& stop, bool is_urgent);
+  // Without a session: deploys now, instead of after the back-off.
+  void recover_now();
   // Waits for the end of a recovery that is running. The node's failure, kDeadlineExceeded or kCancelled.
   Status await(SteadyTime deadline, const CancelToken& cancel);
 
  private:
-  Result<std::shared_ptr<ClusterClient>> connect(const Control& control, DeployReport& report) const;
-  void fail(const Error& error) TIDELINE_REQUIRES(mutex_);
+  Status connect(const Control& control, DeployReport& report);
+  Status reconnect(const CancelToken& stop);
 
   Transport& transport_;
   const Cluster& cluster_;
   const Setup setup_;
   mutable Mutex mutex_;
-  Condition changed_;
-  std::shared_ptr<ClusterClient> client_ TIDELINE_GUARDED_BY(mutex_);  // null: see failure_
-  Error failure_ TIDELINE_GUARDED_BY(mutex_);
-  bool is_recovering_ TIDELINE_GUARDED_BY(mutex_) = false;
-  Backoff backoff_ TIDELINE_GUARDED_BY(mutex_);
-  SteadyTime retry_at_ TIDELINE_GUARDED_BY(mutex_);
+  std::shared_ptr<ClusterClient> client_ TIDELINE_GUARDED_BY(mutex_);  // null: health_ has a failure
+  HealthMonitor health_{[this](const CancelToken& stop) { return reconnect(stop); }};
 };
 
 }  // namespace tideline

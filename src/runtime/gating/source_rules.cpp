@@ -49,8 +49,7 @@ Result<PictureGates::Cache> picture_cache_rule(const LoadedModel& loaded, const 
 std::shared_ptr<SourceGates> make_silence_gate(const InputTemplate& model, const SilenceGate& gate) {
   const auto filter = std::make_shared<SilenceFilter>(gate, Millis(1e3 * model.signal->hop / model.signal->rate));
   SourceGates::Rules made;
-  made.decide = [filter, input = model.position, channel = model.signal->channel](const InferRequest& request,
-                                                                                         SteadyTime now) {
+  made.decide = [filter, input = model.position, channel = model.signal->channel](const InferRequest& request, SteadyTime now) {
     if (input >= request.inputs->size()) return PictureGates::Decision();
     // Sound that cannot be decoded is sent, and the node refuses it.
     const auto clip = decode_wav((*request.inputs)[input].data.span(), channel);

@@ -7,9 +7,9 @@
 #include <optional>
 #include <vector>
 
+#include "models/load/input_template.h"
 #include "models/load/load.h"
 #include "net/wire/stream_messages.h"
-#include "models/load/input_template.h"
 #include "runtime/gating/source_gates.h"
 
 namespace tideline {

@@ -17,6 +17,8 @@ namespace {
 
 Bytes bytes_of(const TensorSpec& spec) { return byte_size(spec.dtype, spec.shape).value(); }
 
+Error upstream_is_down() { return {ErrorCode::kDisconnected, "an upstream node is unreachable"}; }
+
 }  // namespace
 
 Result<GroupResult> read_group_answer(const GroupModel& model, const LoadedModel& behind, const std::vector<std::string>& devices,
@@ -77,6 +79,7 @@ Result<std::unique_ptr<JoinedGroup>> JoinedGroup::open(const GroupModel& model, 
   std::unique_ptr<JoinedGroup> group(new JoinedGroup(model, behind, plan, cluster, transport, choice));
   control.report({"Deploying to the nodes", 0, 1, ""});
   TIDELINE_CHECK_OK(group->deploy(true, control));
+  if (group->ends_at_source_) group->health_.report_failure(upstream_is_down());
   return group;
 }
 
@@ -114,29 +117,32 @@ Result<GroupResult> JoinedGroup::ask(const Moment& pictures, SteadyTime deadline
   if (!result) {
     Error error = result.error();
     // The source, or all devices, may have restarted without their segments.
-    if (error.code == ErrorCode::kNotFound || error.code == ErrorCode::kDisconnected || is_denial(error.code)) repair(true);
+    if (error.code == ErrorCode::kNotFound || error.code == ErrorCode::kDisconnected || is_denial(error.code))
+      report_lost_parts();
     error.message = explain_zero_features(std::move(error.message));
     return error;
   }
   RunAnswer& came = *result;
   const bool has_lost_parts = std::any_of(came.absent.begin(), came.absent.end(),
                                           [](const wire::Absent& one) { return one.code == ErrorCode::kNotFound; });
-  if (has_lost_parts || ends_at_source_)
-    repair(has_lost_parts);
-  else
-    repair_delay_.reset();
+  if (has_lost_parts)
+    report_lost_parts();
+  else if (!ends_at_source_)
+    health_.report_success();
   for (std::size_t i = 0; i < pictures.size(); ++i)
     if (!has_image(pictures[i])) came.absent.push_back({.gate = kAsksDevices, .node = choice_.devices[i], .message = kNoPicture});
   const std::lock_guard lock(mutex_);
   return read_group_answer(model_, behind_, choice_.devices, came, upstream_error_);
 }
 
-void JoinedGroup::repair(bool has_lost_parts) {
-  const SteadyTime now = std::chrono::steady_clock::now();
-  const bool is_repaired = !repaired_.valid() || repaired_.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
-  if (!is_repaired || now < may_repair_) return;
-  may_repair_ = now + repair_delay_.next();
-  repaired_ = std::async(std::launch::async, [this, has_lost_parts] { return deploy(has_lost_parts, {.cancel = stop_}); });
+void JoinedGroup::report_lost_parts() {
+  has_lost_parts_ = true;
+  health_.report_failure({ErrorCode::kNotFound, "a node has lost its part"});
+}
+
+Status JoinedGroup::repair(const CancelToken& stop) {
+  TIDELINE_CHECK_OK(deploy(has_lost_parts_.exchange(false), {.cancel = stop}));
+  return ends_at_source_ ? upstream_is_down() : Status();
 }
 
 }  // namespace tideline

@@ -2,13 +2,12 @@
 #pragma once
 
 #include <atomic>
-#include <future>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <vector>
 
-#include "core/base/backoff.h"
+#include "net/health/health_monitor.h"
 #include "runtime/multiview/asked_group.h"
 #include "runtime/multiview/group_program.h"
 
@@ -25,9 +24,6 @@ class JoinedGroup final : public AskedGroup {
   static Result<std::unique_ptr<JoinedGroup>> open(const GroupModel& model, const LoadedModel& behind, const Plan& plan,
                                                    const Cluster& cluster, Transport& transport, const GroupChoice& choice,
                                                    const Control& control);
-  ~JoinedGroup() override { stop_.cancel(); }
-  JoinedGroup(const JoinedGroup&) = delete;
-  JoinedGroup& operator=(const JoinedGroup&) = delete;
 
   Result<GroupResult> ask(const Moment& pictures, SteadyTime deadline, const CancelToken& cancel) override;
 
@@ -39,7 +35,8 @@ class JoinedGroup final : public AskedGroup {
   // second time only if `has_lost_parts`.
   Status deploy(bool has_lost_parts, const Control& control);
   // The same in the background, while requests go on.
-  void repair(bool has_lost_parts);
+  Status repair(const CancelToken& stop);
+  void report_lost_parts();
 
   const GroupModel& model_;
   const LoadedModel& behind_;
@@ -48,13 +45,12 @@ class JoinedGroup final : public AskedGroup {
   const GroupChoice choice_;
   const NodeShares shares_;
   ClusterClient client_;
-  const CancelToken stop_;
+  std::atomic<bool> has_lost_parts_ = false;
   std::atomic<bool> ends_at_source_ = false;
   std::mutex mutex_;
   std::string upstream_error_;  // of the last deploy() that ended at the source; guarded by mutex_
-  Backoff repair_delay_{std::chrono::milliseconds(500), std::chrono::seconds(4)};
-  SteadyTime may_repair_{};
-  std::future<Status> repaired_;  // last: its thread uses the rest
+  HealthMonitor health_{[this](const CancelToken& stop) { return repair(stop); },
+                        {.first_retry = std::chrono::milliseconds(20), .longest_retry = std::chrono::seconds(4)}};
 };
 
 }  // namespace tideline

@@ -197,7 +197,7 @@ class ReadingInput final : public LiveInput {
   std::string first() const override { return {}; }
 
   Result<std::shared_ptr<FrameFeed>> start(const LoadedModel& loaded, const LiveInputOptions& given) const override {
-const InputTemplate model = input_template(loaded);
+    const InputTemplate model = input_template(loaded);
     const ReadingFeedOptions options{.rate_hz = given.rate_hz, .drop = given.drop, .logs = true};
     if (source_.kind != series::ReadingSource::Kind::kCommand) return ReadingFeeds().open(source_, model, options);
     TIDELINE_TRY(const series::ReadingSource source, fit_source(source_, model, options));

@@ -10,10 +10,10 @@
 #include <string>
 
 #include "core/base/result.h"
+#include "models/load/input_template.h"
 #include "models/load/load.h"
 #include "runtime/camera/camera.h"
 #include "runtime/pipeline/frame_feed.h"
-#include "models/load/input_template.h"
 #include "runtime/pipeline/stream.h"
 
 namespace tideline {

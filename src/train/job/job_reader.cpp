@@ -9,6 +9,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/name.h"
+#include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/base/yaml.h"
 #include "core/platform/files.h"
@@ -397,7 +398,7 @@ Status read_deadlines(const YamlNode& yaml, DeadlineSettings& deadlines) {
   TIDELINE_TRY(deadlines.quorum, within(map.optional("quorum"), 1, 1e-6, 1));
   TIDELINE_TRY(deadlines.spread, within(map.optional("spread"), 5, 0, 1e6));
   const YamlNode patience = map.optional("patience");
-  TIDELINE_TRY(deadlines.patience, patience.duration_or(deadlines.patience));
+  TIDELINE_TRY(deadlines.patience, read_time(patience, deadlines.patience));
   if (deadlines.patience < Millis(10) || deadlines.patience > Millis(limits::kTrainPatienceMax))
     return patience.error("expected 10ms to 1440min");
   TIDELINE_TRY(deadlines.norm_factor, within(map.optional("norm_factor"), 100, 0, 1e12));
@@ -540,7 +541,9 @@ Result<Job> parse_job(std::string_view yaml, std::string_view name) {
   TIDELINE_CHECK_OK(read_data(map.required("data"), job));
   const YamlNode processes = map.optional("processes");
   TIDELINE_TRY(job.processes, whole(processes, std::min(job.workers, limits::kTrainProcessesDefault), 1, job.workers));
-  TIDELINE_CHECK_OK(read_strategy(map.required("strategy"), job));
+  TIDELINE_TRY(const YamlNode single, parse_yaml("{name: single}", "the default strategy"));
+  TIDELINE_CHECK_OK(
+      read_strategy(job.workers == 1 && !map.optional("strategy").present() ? single : map.required("strategy"), job));
   job.divide.workers = workers_with_samples(job);
   if (find_strategy_form(job.strategy.name)->has_stages) TIDELINE_CHECK_OK(check_stages(root, job));
   TIDELINE_CHECK_OK(read_rest(root, map, job));

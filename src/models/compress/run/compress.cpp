@@ -99,8 +99,9 @@ class Compression {
     has_own_label_ = own_label(loaded.model).has_value();
     if (loaded.chain.signal || !loaded.chain.state.empty())
       return Error{ErrorCode::kUnsupported,
-                   "compress does not support a model.yaml with a series or sound as input, or with `state`: leave out --config, "
-                   "and give the model's own inputs as .npy"};
+                   "compress takes a series or sound as a CSV file or a recording in --input. For .npy files, and with `state`: "
+                   "leave out --config, "
+                   "and give the model's own inputs"};
     if (loaded.chain.noise)
       return Error{ErrorCode::kUnsupported,
                    "compress judges a model by its results, which `noise` makes random: compress it without that section of "

@@ -1,4 +1,4 @@
-#include "fleet_devices.h"
+#include "control/launch/fleet_devices.h"
 
 #include <algorithm>
 #include <set>
@@ -10,33 +10,30 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
-#include "model_options.h"
 #include "models/load/sample_picture.h"
+#include "net/transport/tls.h"
 #include "planning/profile/profile.h"
-#include "trust_option.h"
 
-namespace tideline::app {
+namespace tideline::fleet {
 namespace {
 
 // By node of the cluster: how long it computes its part of the model; 0: nobody knows.
-Result<std::vector<Millis>> measure_devices(const Context& context, const fleet::Fleet& fleet, std::size_t model,
-                                            const fleet::FleetGroup& group, bool is_local, double seconds) {
+Result<std::vector<Millis>> measure_devices(const TaskCaller& caller, const Fleet& fleet, std::size_t model,
+                                            const FleetGroup& group, bool is_local, double seconds) {
   std::set<std::size_t> devices;
-  for (const fleet::FleetTask& task : fleet.tasks)
+  for (const FleetTask& task : fleet.tasks)
     if (task.model == model) devices.insert(task.devices.begin(), task.devices.end());
   const std::vector<std::size_t> nodes(devices.begin(), devices.end());
-  TIDELINE_TRY(const LoadedModel loaded, load_camera_model(group.device, StepBar(context).control()));
+  TIDELINE_TRY(const LoadedModel loaded, load_camera_model(group.device, caller.control));
   const SiteProfileOptions options{.folder = profiles_folder(fleet.cluster_file), .time = Millis{seconds * 1e3}, .codecs = {}};
-  const auto transport = make_node_transport(context.credentials);
+  const auto transport = make_node_transport(caller.credentials);
   TIDELINE_TRY(const std::vector<SiteProfile> found,
-               is_local
-                   ? local_profiles(fleet.cluster, nodes, loaded, options, StepBar(context).control())
-                   : site_profiles(fleet.cluster, nodes, group.device, loaded, *transport, options, StepBar(context).control()));
+               is_local ? local_profiles(fleet.cluster, nodes, loaded, options, caller.control)
+                        : site_profiles(fleet.cluster, nodes, group.device, loaded, *transport, options, caller.control));
   std::vector<Millis> busy(fleet.cluster.nodes.size(), Millis(0));
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     if (found[i].error) {
-      print_note(context,
-                 fmt::format("{}; its group continues without it until it responds", printable(found[i].error->message, 800)));
+      caller.note(fmt::format("{}; its group continues without it until it responds", printable(found[i].error->message, 800)));
       continue;
     }
     TIDELINE_TRY(const std::string text, read_file(found[i].file, limits::kConfigFileBytesMax));
@@ -56,13 +53,12 @@ Millis round_trip(const Cluster& cluster, std::size_t from, std::size_t to) {
 
 }  // namespace
 
-Result<fleet::FleetGroups> take_groups(const Context& context, fleet::Fleet& fleet, bool is_local, double seconds) {
-  TIDELINE_TRY(fleet::FleetGroups groups,
-               fleet::take_groups_apart(fleet, profiles_folder(fleet.cluster_file), StepBar(context).control()));
+Result<FleetGroups> take_groups(const TaskCaller& caller, Fleet& fleet, bool is_local, double seconds) {
+  TIDELINE_TRY(FleetGroups groups, take_groups_apart(fleet, profiles_folder(fleet.cluster_file), caller.control));
   std::vector<double> load(fleet.cluster.nodes.size());
   for (const auto& [model, group] : groups) {
-    TIDELINE_TRY(const std::vector<Millis> busy, measure_devices(context, fleet, model, group, is_local, seconds));
-    for (fleet::FleetTask& task : fleet.tasks) {
+    TIDELINE_TRY(const std::vector<Millis> busy, measure_devices(caller, fleet, model, group, is_local, seconds));
+    for (FleetTask& task : fleet.tasks) {
       if (task.model != model) continue;
       for (const std::size_t device : task.devices) {
         task.devices_take =
@@ -83,4 +79,4 @@ Result<fleet::FleetGroups> take_groups(const Context& context, fleet::Fleet& fle
   return groups;
 }
 
-}  // namespace tideline::app
+}  // namespace tideline::fleet

@@ -1,4 +1,4 @@
-#include "fleet_profiles.h"
+#include "control/launch/fleet_profiles.h"
 
 #include <set>
 #include <utility>
@@ -9,22 +9,20 @@
 #include "control/tasks/fleet_models.h"
 #include "core/base/error_kinds.h"
 #include "core/base/text.h"
-#include "model_options.h"
 #include "models/load/variants.h"
+#include "net/transport/tls.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
-#include "trust_option.h"
 
-namespace tideline::app {
+namespace tideline::fleet {
 namespace {
 
-// Without a progress bar, a note at the first step explains the wait.
-Control announced(const Context& context, Control control, const std::string& model) {
-  if (shows_progress(context)) return control;
-  control.on_progress = [&context, model, is_announced = false](const Step&) mutable {
-    if (!std::exchange(is_announced, true)) print_note(context, fmt::format("profiling model '{}'...", printable(model)));
-  };
-  return control;
+// A note at the first step explains the wait.
+Control announced(const TaskCaller& caller, const std::string& model) {
+  return {.cancel = caller.control.cancel, .on_progress = [&caller, model, is_announced = false](const Step& step) mutable {
+            if (!std::exchange(is_announced, true)) caller.note(fmt::format("profiling model '{}'...", printable(model)));
+            caller.control.report(step);
+          }};
 }
 
 // Nodes without a profile of a model, and the codecs that its tasks send in.
@@ -34,15 +32,15 @@ struct Missing {
   std::set<std::string> codecs;
 };
 
-Missing missing_of(const fleet::Fleet& fleet, std::size_t model) {
+Missing missing_of(const Fleet& fleet, std::size_t model) {
   const Cluster& cluster = fleet.cluster;
   const auto has_profile = [&](std::size_t node) {
-    const fleet::FleetModel& of = fleet.models[model];
+    const FleetModel& of = fleet.models[model];
     return !of.profile.empty() || of.profiles.contains(cluster.nodes[node].name);
   };
   Missing missing;
-  for (const fleet::FleetTask& task : fleet.tasks) {
-    if (!fleet::may_run_model(fleet, task, model)) continue;
+  for (const FleetTask& task : fleet.tasks) {
+    if (!may_run_model(fleet, task, model)) continue;
     missing.codecs.insert(task.codec);
     if (const auto& stealing = task.stealing) {
       missing.needed.insert(task.sources.front().node);
@@ -52,7 +50,7 @@ Missing missing_of(const fleet::Fleet& fleet, std::size_t model) {
     for (std::size_t i = 0; i < task.sources.size(); ++i) {
       // The first path is needed, and the others are optional.
       auto* nodes = &missing.needed;
-      for (const fleet::SitePath& way : fleet::paths_of(fleet, task, i)) {
+      for (const SitePath& way : paths_of(fleet, task, i)) {
         nodes->insert({way.gateway_computes ? way.gateway : way.cloud, way.cloud});
         nodes = &missing.others;
       }
@@ -63,18 +61,25 @@ Missing missing_of(const fleet::Fleet& fleet, std::size_t model) {
   return missing;
 }
 
+// Whether all tasks of the model have a path without that node.
+bool avoid(Fleet& fleet, std::size_t model, std::size_t node) {
+  for (FleetTask& task : fleet.tasks)
+    if (may_run_model(fleet, task, model)) task.avoided.push_back(node);
+  return !missing_of(fleet, model).needed.contains(node);
+}
+
 }  // namespace
 
-Result<AddedProfiles> add_missing_profiles(const Context& context, fleet::Fleet& fleet, Profiling profiling, double seconds) {
+Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& fleet, Profiling profiling, double seconds) {
   const std::string folder = profiles_folder(fleet.cluster_file);
-  const auto transport = make_node_transport(context.credentials);
+  const auto transport = make_node_transport(caller.credentials);
   AddedProfiles added;
   added.models.resize(fleet.models.size());
   for (std::size_t m = 0; m < fleet.models.size(); ++m) {
-    const fleet::FleetModel& model = fleet.models[m];
+    const FleetModel& model = fleet.models[m];
     const Missing missing = missing_of(fleet, m);
     if (missing.needed.empty()) continue;
-    TIDELINE_TRY(added.models[m], fleet::load_model_of(fleet, m, StepBar(context).control()));
+    TIDELINE_TRY(added.models[m], load_model_of(fleet, m, caller.control));
     const LoadedModel& loaded = *added.models[m];
     if (const auto& full = added.models[model.full_model]; !model.variant.empty() && full)
       TIDELINE_CHECK_OK(check_variant(*full, loaded));
@@ -84,14 +89,13 @@ Result<AddedProfiles> add_missing_profiles(const Context& context, fleet::Fleet&
                                      .time = Millis{seconds * 1e3},
                                      .codecs = {missing.codecs.begin(), missing.codecs.end()},
                                      .may_be_short = profiling == Profiling::kToStart && seconds > kWaitedSecondsMax,
-                                     .policy = fleet::sample_policy_of(fleet, m)};
-    TIDELINE_TRY(
-        const std::vector<SiteProfile> found,
-        profiling == Profiling::kLocal
-            ? local_profiles(fleet.cluster, nodes, loaded, options, announced(context, StepBar(context).control(), model.name))
-            : site_profiles(fleet.cluster, nodes, fleet::arguments_of(model), loaded, *transport, options,
-                            announced(context, StepBar(context).control(), model.name)));
-    fleet::PendingProfiles pending{.model = m, .options = options};
+                                     .policy = sample_policy_of(fleet, m)};
+    TIDELINE_TRY(const std::vector<SiteProfile> found,
+                 profiling == Profiling::kLocal
+                     ? local_profiles(fleet.cluster, nodes, loaded, options, announced(caller, model.name))
+                     : site_profiles(fleet.cluster, nodes, arguments_of(model), loaded, *transport, options,
+                                     announced(caller, model.name)));
+    PendingProfiles pending{.model = m, .options = options};
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       const std::string& name = fleet.cluster.nodes[nodes[i]].name;
       const bool is_needed = missing.needed.contains(nodes[i]);
@@ -99,20 +103,22 @@ Result<AddedProfiles> add_missing_profiles(const Context& context, fleet::Fleet&
         fleet.models[m].profiles[name] = found[i].file;
         if (found[i].is_short) pending.short_nodes.push_back(nodes[i]);
       } else if (profiling == Profiling::kToStart && is_offline(*found[i].error)) {
-        print_note(context,
-                   fmt::format("node '{}' is unreachable and has no profile of {}; starting without it", name, model.name));
+        caller.note(fmt::format("node '{}' is unreachable and has no profile of {}; starting without it", name, model.name));
         pending.missing_nodes.push_back(nodes[i]);
         if (is_needed) pending.needed_nodes.push_back(nodes[i]);
+      } else if (is_needed && found[i].error->code == ErrorCode::kInvalidArgument && avoid(fleet, m, nodes[i])) {
+        caller.note(fmt::format("planning {} without node '{}', which cannot load it and may need an update: {}", model.name,
+                                name, printable(found[i].error->message, 800)));
       } else if (is_needed) {
         return *found[i].error;
       } else {
-        print_note(context, fmt::format("{}; until then no task can move there", printable(found[i].error->message, 800)));
+        caller.note(fmt::format("{}; until then no task can move there", printable(found[i].error->message, 800)));
       }
     }
-    note_profiles(caller_of(context), found, folder, model.name, options.may_be_short);
+    note_profiles(caller, found, folder, model.name, options.may_be_short);
     if (profiling == Profiling::kToStart) added.pending.push_back(std::move(pending));
   }
   return added;
 }
 
-}  // namespace tideline::app
+}  // namespace tideline::fleet

@@ -1,4 +1,4 @@
-#include "fleet_reload.h"
+#include "control/launch/fleet_reload.h"
 
 #include <algorithm>
 #include <array>
@@ -7,7 +7,6 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "core/base/guard.h"
 #include "core/base/limits.h"
@@ -15,10 +14,9 @@
 #include "core/base/yaml.h"
 #include "core/platform/files.h"
 
-namespace tideline::app {
+namespace tideline::fleet {
 namespace {
 
-constexpr std::size_t kStoppedTasksShown = 8;
 // Keys of the fleet file whose values errors quote.
 constexpr std::array<std::string_view, 14> kQuotedKeys{"cluster",       "file",       "config",   "input", "profiles",
                                                        "frames",        "listen",     "pictures", "mqtt",  "post",
@@ -70,12 +68,8 @@ Error with_position(Error error, const std::string& file) {
 
 }  // namespace
 
-Reloader::Reloader(const Context& context, std::string file, fleet::Coordinator& coordinator, Load load,
-                   std::function<void(const std::string& line)> report)
-    : file_(std::move(file)), coordinator_(coordinator), load_(std::move(load)), report_(std::move(report)) {
-  context_.quiet = context.quiet;
-  context_.credentials = context.credentials;
-}
+Reloader::Reloader(std::string file, Coordinator& coordinator, Load load, std::function<void(const std::string& line)> report)
+    : file_(std::move(file)), coordinator_(coordinator), load_(std::move(load)), report_(std::move(report)) {}
 
 std::future<std::string> Reloader::reload(const std::string& file) {
   const auto reply = std::make_shared<std::promise<std::string>>();
@@ -84,36 +78,26 @@ std::future<std::string> Reloader::reload(const std::string& file) {
   const bool is_posted = pool_.post([this, file, reply, shortage] {
     Result<std::string> result = shortage;
     guarded("reloading the fleet", [&] { result = run(file); });
-    reply->set_value(fleet::write_answer(result));
+    reply->set_value(write_answer(result));
     if (!result && result.error().code != ErrorCode::kCancelled)
       report_(fmt::format("reload rejected, the fleet runs on unchanged: {}", result.error().message));
   });
-  if (!is_posted) reply->set_value(fleet::write_answer(shortage));
+  if (!is_posted) reply->set_value(write_answer(shortage));
   return future;
 }
 
 Result<std::string> Reloader::run(const std::string& file) {
-  if (context_.interrupted.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] the coordinator is stopping"};
+  if (stop_.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] the coordinator is stopping"};
   // If its own file is missing, loading says so.
   std::error_code error;
   if (std::filesystem::exists(file_, error) && !std::filesystem::equivalent(file, file_, error))
     return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] this coordinator runs {}, not {}: edit and reload that file",
                                                           printable(file_, 400), printable(file, 400))};
-  auto setup = load_(context_, coordinator_.view()->site->cluster);
+  auto setup = load_(stop_, coordinator_.view()->site->cluster);
   if (!setup) return with_position(setup.error(), file_);
-  auto changes = coordinator_.reload(std::move(*setup), context_.interrupted);
+  auto changes = coordinator_.reload(std::move(*setup), stop_);
   if (!changes) return with_position(changes.error(), file_);
   return changes;
 }
 
-void print_reload(const nlohmann::json& reply) {
-  for (const std::string& line : fleet::change_lines(reply)) fmt::print("{}\n", printable(line, kMessageBytesMax));
-  const nlohmann::json& stopped = reply.at("not_running");
-  for (std::size_t n = 0; n < std::min(stopped.size(), kStoppedTasksShown); ++n)
-    fmt::print("{} ({}): {}\n", stopped[n].value("name", ""), stopped[n].value("state", ""),
-               printable(stopped[n].value("why", ""), 400));
-  if (stopped.size() > kStoppedTasksShown)
-    fmt::print("and {} more tasks do not run (-o json has all)\n", stopped.size() - kStoppedTasksShown);
-}
-
-}  // namespace tideline::app
+}  // namespace tideline::fleet

@@ -5,11 +5,11 @@
 #include <optional>
 #include <vector>
 
-#include "command.h"
+#include "control/api/caller.h"
 #include "control/coordinator/profile_refiner.h"
 #include "planning/fleet/fleet.h"
 
-namespace tideline::app {
+namespace tideline::fleet {
 
 enum class Profiling : std::uint8_t {
   kOnNodes,
@@ -20,10 +20,10 @@ enum class Profiling : std::uint8_t {
 
 struct AddedProfiles {
   std::vector<std::optional<LoadedModel>> models = {};  // by model: those that had to be loaded
-  std::vector<fleet::PendingProfiles> pending = {};     // with kToStart
+  std::vector<PendingProfiles> pending = {};            // with kToStart
 };
 // Supplies the profiles that tasks need and the fleet file does not name. A full measurement takes about `seconds`.
 // An error names the node that cannot be asked, and what to type there.
-Result<AddedProfiles> add_missing_profiles(const Context& context, fleet::Fleet& fleet, Profiling profiling, double seconds);
+Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& fleet, Profiling profiling, double seconds);
 
-}  // namespace tideline::app
+}  // namespace tideline::fleet

@@ -1,0 +1,127 @@
+#include "control/launch/fleet_load.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "control/launch/fleet_devices.h"
+#include "control/tasks/camera_loads.h"
+#include "control/tasks/fleet_models.h"
+#include "control/tasks/frame_profiles.h"
+#include "core/base/log.h"
+#include "models/hub/resolve.h"
+#include "models/load/config_lookup.h"
+#include "models/load/inputs.h"
+#include "models/model/weight_file.h"
+#include "planning/fleet/task_variants.h"
+
+namespace tideline::fleet {
+namespace {
+
+Status fetch_fleet_models(const TaskCaller& caller, Fleet& fleet) {
+  for (FleetModel& model : fleet.models) TIDELINE_CHECK_OK(hub::resolve_in_place(model.file, caller.control));
+  return {};
+}
+
+// For each model without a config whose frames are images.
+Result<std::vector<FoundConfig>> infer_configs(const TaskCaller& caller, Fleet& fleet) {
+  std::vector<FoundConfig> found;
+  for (std::size_t m = 0; m < fleet.models.size(); ++m) {
+    FleetModel& model = fleet.models[m];
+    if (!model.config.empty()) continue;
+    if (const Status used = check_noise_is_used(model.file, model.config); !used)
+      return with_context(used.error(), fmt::format("model '{}'", model.name));
+    const std::string photo = first_image(model.input);
+    const bool has_cameras = std::ranges::any_of(fleet.tasks, [&](const FleetTask& task) {
+      return task.model == m && task.frames.kind != FrameOrigin::Kind::kModel && !task.frames.has_readings();
+    });
+    // A model with an array as its sample takes arrays, which need no model.yaml.
+    if (photo.empty() && (!has_cameras || (!model.input.empty() && is_array_file(model.input)))) continue;
+    ModelArguments named{.model = model.file};
+    TIDELINE_TRY(found.emplace_back(), FoundConfig::for_pictures(caller, named, photo));
+    model.config = named.config;
+  }
+  return found;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<OwnNode>> start_own_node(const Cluster& cluster, const CancelToken& cancel) {
+  TIDELINE_TRY(TempFolder folder, TempFolder::make("tideline-node"));
+  const LocalOptions options{.store_folder = folder.path() + "/segments",
+                             .emulation = LinkEmulation::kNone,
+                             .log_folder = folder.path() + "/logs",
+                             .cameras = {}};
+  TIDELINE_TRY(auto process, LocalCluster::start(cluster, options, cancel));
+  return std::make_unique<OwnNode>(OwnNode{std::move(folder), std::move(process)});
+}
+
+Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Profiling profiling, double profile_seconds) {
+  TIDELINE_CHECK_OK(fetch_fleet_models(caller, fleet));
+  TIDELINE_TRY(FleetGroups groups, take_groups(caller, fleet, profiling == Profiling::kLocal, profile_seconds));
+  TIDELINE_TRY(auto found, infer_configs(caller, fleet));
+  TIDELINE_TRY(AddedProfiles added, add_missing_profiles(caller, fleet, profiling, profile_seconds));
+  // Tasks that wait for a node's profile are checked by the coordinator.
+  Fleet measured = fleet;
+  for (const PendingProfiles& pending : added.pending)
+    if (!pending.needed_nodes.empty())
+      std::erase_if(measured.tasks, [&](const FleetTask& task) { return task.model == pending.model; });
+  TIDELINE_TRY(FleetProfiles profiles, load_profiles(measured));
+  TIDELINE_TRY(std::vector<LoadedModel> models, load_models(fleet, profiles, caller.control, std::move(added.models)));
+  return LoadedFleet{std::move(fleet),    std::move(groups), std::move(found),
+                     std::move(profiles), std::move(models), std::move(added.pending)};
+}
+
+Result<CoordinatorSetup> load_coordinator_setup(const TaskCaller& caller, Fleet fleet, const FleetPlanOptions& plan,
+                                                double profile_seconds, const std::string& weights_folder) {
+  TIDELINE_TRY(LoadedFleet read, load_fleet_to_run(caller, std::move(fleet), Profiling::kToStart, profile_seconds));
+  const auto loaded = std::make_shared<LoadedFleet>(std::move(read));
+  // A coordinator needs weights only while it pushes segments. The folder for temporary files may be in memory itself.
+  for (LoadedModel& model : loaded->models)
+    if (const Status moved = move_weights_to_file(model.model, weights_folder); !moved)
+      log(LogLevel::kWarning, fmt::format("{}; they stay in memory", moved.error().message));
+  return CoordinatorSetup{.fleet = std::move(loaded->fleet),
+                          .profiles = std::move(loaded->profiles),
+                          .models = loaded->models,
+                          .groups = loaded->groups,
+                          .plan = plan,
+                          .pending_profiles = loaded->pending,
+                          .owner = loaded,
+                          .credentials = caller.credentials};
+}
+
+Result<FleetProfiles> load_fleet_to_plan(const TaskCaller& caller, Fleet& fleet, double profile_seconds) {
+  TIDELINE_CHECK_OK(fetch_fleet_models(caller, fleet));
+  TIDELINE_CHECK_OK(take_groups(caller, fleet, false, profile_seconds));
+  TIDELINE_TRY(const auto found, infer_configs(caller, fleet));
+  TIDELINE_TRY(AddedProfiles added,
+               add_missing_profiles(caller, fleet, fleet.is_local ? Profiling::kLocal : Profiling::kOnNodes, profile_seconds));
+  TIDELINE_TRY(FleetProfiles profiles, load_profiles(fleet));
+  std::vector<FleetTask*> tasks;
+  tasks.reserve(fleet.tasks.size());
+  for (FleetTask& task : fleet.tasks) tasks.push_back(&task);
+  CameraLoads::read(profiles_folder(fleet.cluster_file), fleet).apply(fleet, tasks);
+  std::size_t unknown = 0;
+  for (const FleetTask& task : fleet.tasks) {
+    if (task.camera.format.width == 0) {
+      unknown += has_camera_load(task) ? 1 : 0;
+      continue;
+    }
+    for (const std::size_t model : models_of(fleet, profiles, task)) {
+      std::optional<LoadedModel>& loaded = added.models[model];
+      if (!loaded) {
+        TIDELINE_TRY(loaded, load_model_of(fleet, model, caller.control, profiles.of[model]));
+      }
+      TIDELINE_CHECK_OK(add_frame_profiles(profiles, model, *loaded, task.camera.format));
+    }
+  }
+  if (unknown > 0)
+    caller.note(
+        fmt::format("`fleet up` has not yet measured the camera of {} task{}: planning with the model's `input`, "
+                    "or 640 x 360, and without decoding",
+                    unknown, unknown == 1 ? "" : "s"));
+  return profiles;
+}
+
+}  // namespace tideline::fleet
