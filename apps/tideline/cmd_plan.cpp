@@ -67,8 +67,9 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
   const bool has_profile = !arguments.profiles.empty() || std::any_of(idle.nodes.begin(), idle.nodes.end(),
                                                                       [](const Node& node) { return !node.profile.empty(); });
   // Nodes that measure a model without its noise get the sample. Given profiles and --measure-here send nothing.
-  const Status used = has_profile ? check_noise_is_used(arguments.model.model, arguments.model.config)
-                                  : use_config_beside(caller_of(context), arguments.model);
+  const Status used = has_profile && arguments.model.input.empty()
+                          ? check_noise_is_used(arguments.model.model, arguments.model.config)
+                          : use_config_beside(caller_of(context), arguments.model);
   if (!used)
     arguments.find_profiles = [used](const auto&...) -> Result<std::vector<std::string>> {
       return with_context(used.error(), "cannot profile on the nodes");

@@ -312,12 +312,7 @@ void App::parse(int argc, char** argv) {
   try {
     app_->parse(std::move(words));
   } catch (const ::CLI::ParseError& error) {
-    std::string message = without_secrets(error.what(), {argv, argv + argc});
-    for (const auto& command : subcommands_)
-      for (const std::string& word : command->app_->remaining())
-        if (const auto absent = command->absent_.find(word.substr(0, word.find('=')));
-            absent != command->absent_.end() && error.get_exit_code() != 0)
-          message = fmt::format("{} does not apply here: {}", absent->first, absent->second);
+    const std::string message = without_secrets(error.what(), {argv, argv + argc});
     throw ParseError(message, error.get_exit_code(),
                      message == error.what() ? std::current_exception()
                                              : std::make_exception_ptr(::CLI::ParseError(message, error.get_exit_code())));

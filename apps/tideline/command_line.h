@@ -5,7 +5,6 @@
 
 #include <deque>
 #include <functional>
-#include <map>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -106,8 +105,6 @@ class App {
   std::vector<std::string> given_options() const;
   // After parse(): the words that were given for an option or a positional argument; empty if the command has no such one.
   std::vector<std::string> given_values(const std::string& name) const;
-  // If a command line has this flag, which the command lacks, its error gives the reason.
-  void explain_absent(const std::string& flag, const std::string& reason) { absent_[flag] = reason; }
   // Another name for this subcommand.
   App* alias(const std::string& name);
   // In the help, lists the subcommands that were added since the last call under this heading.
@@ -133,7 +130,6 @@ class App {
   ::CLI::App* app_;
   std::deque<std::unique_ptr<App>> subcommands_;
   std::deque<Option> options_;
-  std::map<std::string, std::string> absent_;
 };
 
 }  // namespace tideline::app::cli

@@ -8,6 +8,8 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.h"
+#include "planning/task/rules.h"
+#include "planning/task/task_spec.h"
 
 namespace tideline::app {
 namespace {
@@ -230,14 +232,11 @@ std::string unknown_option(const ::CLI::App& app, const std::vector<std::string>
     if (argument == "--") break;
     const std::string option = argument.substr(0, argument.find('='));
     if (!option.starts_with("--") || std::find(known.begin(), known.end(), option) != known.end()) continue;
-    const auto names_leakage = [](const std::string& word) {
-      return word.starts_with("leakage=") || word.starts_with("--limit=leakage=");
-    };
-    if (option.starts_with("--leakage") || (option == "--limit" && std::ranges::any_of(arguments, names_leakage)))
-      return fmt::format(
-          "there is no option {} here: only plan, sweep, run and local run read a leakage measurement; keep the first blocks on "
-          "the source, or add `noise` to model.yaml (docs/guides/privacy.md)",
-          printable(option));
+    for (const auto& [command, entry] : {std::pair{"serve", kAtServe}, {"detector", kAtDetector}, {"watch", kAtWatch}})
+      if (const std::string_view why = path == command ? why_absent(option, entry) : ""; !why.empty())
+        return fmt::format("{} does not apply here: {}", option, why);
+    if (option == "--limit" && path.find("fleet") != std::string::npos)
+      return "there is no option --limit here: write `limit: leakage=0.5` in the fleet's task";
     const std::vector<std::string_view> candidates(known.begin(), known.end());
     const std::string_view near = nearest(option, candidates);
     return fmt::format("there is no option {} here{}; see tideline {}--help", printable(option),

@@ -11,6 +11,7 @@
 #include "core/version/version.h"
 #include "output.h"
 #include "signals.h"
+#include "task_options.h"
 #include "usage_secrets.h"
 
 namespace tideline::app {
@@ -66,6 +67,7 @@ int run(int argc, char** argv) {
     if (error.get_exit_code() == 0) return app.exit(error);
     std::string word = unknown_command(app.tree(), {argv + 1, argv + argc});
     if (word.empty()) word = unknown_option(app.tree(), {argv + 1, argv + argc});
+    if (word.empty()) word = explained_exclusion(error.what());
     word = without_secrets(std::move(word), {argv, argv + argc});
     if (wants_json(argc, argv)) print_error_json("USAGE", word.empty() ? error.what() : word);
     if (word.empty())

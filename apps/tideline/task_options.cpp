@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/quantities.h"
+#include "core/base/text.h"
 #include "planning/task/rules.h"
 
 namespace tideline::app {
@@ -45,14 +46,22 @@ void add_task_option(CLI::App& command, TaskSpec& spec, const TaskOption& option
 
 }  // namespace
 
+std::string explained_exclusion(const std::string& message) {
+  const std::vector<std::string> words = split(message, ' ');
+  if (words.size() != 3 || words[1] != "excludes") return {};
+  for (const EntryPoint entry : {kAtRun, kAtServe}) {
+    const TaskOption *const one = find_option(words[0], entry), *const other = find_option(words[2], entry);
+    if (one == nullptr || other == nullptr) continue;
+    if (const auto found = conflicts_of({one->feature, other->feature}); !found.empty()) return fmt::format("{}: {}", message, found.front().rule->reason);
+  }
+  return {};
+}
+
 void add_task_options(CLI::App& command, TaskSpec& spec, std::initializer_list<std::string_view> only) {
   std::vector<const TaskOption*> added;
   for (const TaskOption& option : task_options())
     if ((option.where & spec.entry) != 0 && (only.size() == 0 || std::ranges::count(only, option.flag) > 0))
       add_task_option(command, spec, *added.emplace_back(&option));
-  for (const TaskOption& option : task_options())
-    if (const std::string_view why = why_absent(option.flag, spec.entry); !why.empty())
-      command.explain_absent(std::string(option.flag), std::string(why));
   for (const TaskRule& rule : task_rules()) {
     const auto subject = std::ranges::find(added, rule.subject, &TaskOption::feature);
     if (rule.effect != OnConflict::kUsage || subject == added.end()) continue;

@@ -20,4 +20,7 @@ Status check_private_flags(const CLI::App& command, const TaskSpec& spec, std::i
 void add_seconds_option(CLI::App& command, const std::string& flag, double& seconds, double most, const std::string& help);
 void add_rate_option(CLI::App& command, double& per_s, const std::string& help);
 
+// The parser's "--plan excludes --cuts" with the reason of its rule. Empty for any other message.
+std::string explained_exclusion(const std::string& message);
+
 }  // namespace tideline::app

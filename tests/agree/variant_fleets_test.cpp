@@ -13,6 +13,7 @@
 #include "core/base/rounds_fixture.h"
 #include "planning/fleet/outage.h"
 #include "planning/fleet/replan.h"
+#include "planning/fleet/task_check.h"
 #include "planning/fleet/task_variants.h"
 
 namespace tideline::fleet::variant_fleets {
@@ -155,7 +156,8 @@ TEST(VariantFleets, ALimitThatCannotTakeEffectIsRefused) {
     return min_accuracy_conflict(site.fleet, site.fleet.tasks[0]);
   };
   EXPECT_EQ(conflict("min_accuracy: 0.9"), "");
-  EXPECT_NE(conflict("min_accuracy: 0.9, keep_on_source: 1").find("keep_on_source"), std::string::npos);
+  const Site kept({"rate: 1/s, deadline: 1s, keep_on_source: 1"});
+  EXPECT_NE(conflict_with(kept.fleet, kept.fleet.tasks[0], Feature::kMinAccuracy).find("keep_on_source"), std::string::npos);
   Site site({"rate: 1/s, deadline: 1s, min_accuracy: 0.9"});
   EXPECT_FALSE(plan_fleet(site.fleet, site.profiles, {.model = FleetModelKind::kPaper}));
   site.fleet.models.resize(1);

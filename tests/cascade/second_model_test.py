@@ -204,7 +204,7 @@ class Fleet(Site):
         self.assertEqual(list(self.tasks()), ["more-2", "more-2.then"])
 
     def test_what_cannot_work_is_refused(self):
-        for then, keys, reason in (({}, {"frames": {"camera": "door"}}, "stay on that node"),
+        for then, keys, reason in (({}, {"frames": {"camera": "door", "video": "1Mbit/s"}}, "without decoding"),
                                    ({}, {"keep_on_source": 3}, "crops are raw pixels"),
                                    ({"pad": 10}, {}, "from 0 to 2"),
                                    ({"then": self.THEN}, {}, "unknown key"),

@@ -223,7 +223,7 @@ TEST_F(Answers, NoneWhereNoneIsWanted) {
   EXPECT_EQ(loud.json()["result_to"], "source");
   const Outcome both = run(det(path("text.jpg"), "--cuts 3 --result-to nowhere --verify"));
   EXPECT_NE(both.exit_code, 0);
-  EXPECT_THAT(both.err, HasSubstr("leave out --result-to nowhere"));
+  EXPECT_THAT(both.err, HasSubstr("--result-to nowhere cannot be used with"));
   const Outcome mars = run(det(path("text.jpg"), "--cuts 3 --result-to mars"));
   EXPECT_EQ(mars.exit_code, 3);
   EXPECT_THAT(mars.err, HasSubstr("there are source, nowhere, camera, gateway"));

@@ -153,12 +153,12 @@ TEST_F(DeadlineCli, SaysWhatDoesNotGoTogether) {
     EXPECT_EQ(outcome.exit_code, exit_code) << rest << outcome.err;
     EXPECT_THAT(outcome.err, HasSubstr(sentence));
   };
-  refused("--deadline 0ms", 3, "--deadline must be above 0");
+  refused("--deadline 0ms", 3, "--deadline: must be above 0");
   refused("--deadline 100", 3, "unit");
   refused("--deadline 1s --exit exit1", 2, "--exit");
-  refused("--deadline 1s --result-to server", 3, "leave out --result-to");
+  refused("--deadline 1s --result-to server", 3, "cannot be used with --result-to");
   write("model.yaml", std::string(kExits) + "gates: [{exit: exit1, entropy: 0.5}]\n");
-  refused("--deadline 1s", 3, "--deadline chooses the exit of each request");
+  refused("--deadline 1s", 3, "it chooses the exit itself");
 }
 
 }  // namespace

@@ -447,9 +447,9 @@ TEST_F(GatesCli, OneSentenceSaysWhatIsWrong) {
   refused(input + "gates: [{exit: exit9, entropy: 0.5}]\n", "an exit is 'exit9', but the outputs are: exit1, exit2, prob");
   refused(input + "gates: [{cache: picture, size: 1000000000}]\n", "a cache holds 1 to 1000000 results");
   refused(input + "gates: [{cache: features, at: nowhere}]\n", "no such cut; a cache can be placed after: decode, resize");
-  refused(input + "gates: [{cache: features, at: 8}]\n", "--result-to, or", "--result-to gateway");
-  refused(input + "gates: [{exit: exit1, entropy: 0.5}]\n", "--result-to, or", "--result-to gateway");
-  refused(input + "gates: [{cache: picture}]\n", "leave out --result-to", "--result-to gateway");
+  refused(input + "gates: [{cache: features, at: 8}]\n", "cannot be used with --result-to", "--result-to gateway");
+  refused(input + "gates: [{exit: exit1, entropy: 0.5}]\n", "cannot be used with --result-to", "--result-to gateway");
+  refused(input + "gates: [{cache: picture}]\n", "cannot be used with --result-to", "--result-to gateway");
 }
 
 }  // namespace

@@ -310,7 +310,7 @@ TEST_F(RunCli, TheModelAndTheClusterStandInAnyOrder) {
   // No node is up there, and that is found out after the files were read.
   for (const std::string& words : {cluster + " " + model, model + " " + cluster, model + " --cluster " + cluster})
     EXPECT_EQ(run("run " + words + " --cuts 3,6 --quiet").exit_code, 5) << words;
-  for (const std::string& words : {model, cluster + " " + model + " --cluster " + cluster, std::string()})
+  for (const std::string& words : {model + " --cluster ''", cluster + " " + model + " --cluster " + cluster, std::string()})
     for (const char* command : {"run ", "local run "})
       EXPECT_EQ(run(command + words + " --quiet").exit_code, 2) << command << words;
 }

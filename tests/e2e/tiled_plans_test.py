@@ -128,7 +128,7 @@ class TiledPlans(unittest.TestCase):
         for command in planned + run:
             with self.subTest(command):
                 self.assertNotIn("tiling", self.json(command))
-                self.assertIn("cannot be combined", self.tideline(f"{command} --tiles 2x2", 3).stderr)
+                self.assertIn("cannot be used with", self.tideline(f"{command} --tiles 2x2", 3).stderr)
         self.assertIn("--tiles takes auto, off", self.tideline(f"{PLAN} --tiles 0x2", 3).stderr)
 
     def test_every_mode_returns_results_and_events(self):

@@ -34,13 +34,13 @@ class Resources(unittest.TestCase):
 
     def test_a_task_has_the_keys_of_the_fleet_file(self):
         task = json.loads((ROOT / "docs/formats/fleet.schema.json").read_text())["properties"]["tasks"]["items"]["properties"]
-        self.assertEqual(schema_of("Task")["properties"]["spec"]["properties"].keys() ^ task.keys(), {"name", "fleet"})
+        self.assertEqual(schema_of("Task")["properties"]["spec"]["properties"].keys() ^ task.keys(), {"name", "fleet", "limit"})
 
     def test_the_operator_accepts_the_same_keys(self):
+        """Those of a task come from the table of options, which task_test compares with the resource."""
         source = (ROOT / "src/control/operator/resource_spec.cpp").read_text()
         fleet, task = (schema_of(kind)["properties"]["spec"] for kind in ("Fleet", "Task"))
-        parts = {"Fleet": fleet, "Task": task, "Sink": task["properties"]["events"]["items"],
-                 "Then": task["properties"]["then"],
+        parts = {"Fleet": fleet, "Sink": task["properties"]["events"]["items"],
                  **{name: fleet["properties"][name.lower() + "s"]["items"] for name in ("Node", "Link", "Model")}}
         for name, part in parts.items():
             with self.subTest(name):

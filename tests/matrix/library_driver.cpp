@@ -33,12 +33,13 @@ nlohmann::json event_of(const Deployment& deployment, std::uint64_t number, cons
   nlohmann::json event{{"number", number}, {"nodes", nodes}};
   if (!answer.variant.empty()) event["variant"] = answer.variant;
   if (!answer.exit.empty()) event["exit"] = answer.exit;
-  if (answer.left_by != answer.exit) event["gate"] = answer.left_by;
+  if (!answer.left_by.empty() && answer.left_by != answer.exit) event["gate"] = answer.left_by;
   if (answer.is_repeated) event["repeated"] = true;
   if (const std::vector<Detection>* const boxes = boxes_of(answer.result.value())) {
     for (const Detection& box : *boxes)
-      event["labels"].push_back(box.prediction.name() +
-                                (box.second ? ": " + classes_of(box.second->result.value())->at(0).name() : ""));
+      event["labels"].push_back(box.prediction.name() + (box.second && box.second->result
+                                                             ? ": " + classes_of(box.second->result.value())->at(0).name()
+                                                             : ""));
     return event;
   }
   const std::vector<float> scores = elements_of<float>(answer.outputs.at(0));

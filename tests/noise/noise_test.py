@@ -250,7 +250,7 @@ class Plans(Case):
         run = f"run {self.model} --cluster site.yaml -n 1"
         for option in ("--cuts 0", "--cuts 2", "--plan plan.json"):
             self.refused(f"{run} {option}", "in front of the noise")
-        self.refused(f"{run} --profile p.json --tiles 2x2", "`noise` in model.yaml")
+        self.refused(f"{run} --profile p.json --tiles 2x2", "the model's `noise`")
         self.refused(f"{run} --cuts 3 --verify", "`noise` in model.yaml")
         self.tideline(f"{run} --profile p.json --keep-on-source 0 --split")
         self.write("other.yaml", {"noise": {**NOISE, "after": "map"}})
@@ -350,7 +350,7 @@ class Plans(Case):
         fleet["models"].append({"name": "plain", "file": "m.onnx"})
         self.write("shared.yaml", {"gates": [SHARED_CACHE]})
         fleet["models"].append({"name": "shared", "file": "m.onnx", "config": "shared.yaml"})
-        for keys, reason in (({"tiles": "2x2", "source": "left"}, "`tiles` send parts"),
+        for keys, reason in (({"tiles": "2x2", "source": "left"}, "tiles send parts"),
                              ({"then": {"model": "plain", "rate": "1/s"}}, "raw pixels"),
                              ({"then": {"model": "shared", "rate": "1/s", "node": "left"}, "source": "left"}, "shared cache")):
             self.write("fleet.yaml", {**fleet, "tasks": [{**task, **keys}]})

@@ -288,18 +288,27 @@ links:
         plan(["hidden"], 0)
         self.assertIn("shared cache after flat", plan(["hidden", "flat"], 3))
 
-    def test_fleets_and_serve_refuse_it_with_a_reason(self):
-        for words in ("serve --models none", "fleet plan fleet.yaml"):
-            self.assertIn("read a leakage measurement", self.tideline(f"{words} {self.limit}", 2).stderr)
-        task = {"name": "door", "model": "net", "source": "camera", "rate": "1/s", "deadline": "1s"}
-        for keys in ({"leakage": 0.5}, {"limit": "leakage=0.5"}):
+    def test_a_fleet_keeps_the_blocks_that_a_plan_keeps(self):
+        def fleet(command, code=0, config="net.yaml", **keys):
+            model = {"name": "net", "file": "net.onnx", "config": config} | ({} if code else {"profiles": "net.profile.json"})
+            task = {"name": "door", "model": "net", "source": "camera", "node": "server", "rate": "1/s", "deadline": "1s"}
             (self.folder / "fleet.yaml").write_text(json.dumps(
-                {"version": 1, "cluster": "site.yaml", "models": [{"name": "net", "file": "net.onnx"}], "tasks": [task | keys]}))
-            self.assertIn("reads no leakage measurement", self.tideline("fleet plan fleet.yaml", 3).stderr)
+                {"version": 1, "cluster": "site.yaml", "models": [model], "tasks": [task | keys]}))
+            done = self.tideline(f"{command} fleet.yaml -o json", code)
+            return done.stderr if code else json.loads(done.stdout)["tasks"][0]["cut"]
+
+        limit = self.limit.split()[1]
+        self.assertEqual(fleet("fleet plan", limit=limit), fleet("fleet plan", keep_on_source=self.kept(self.limit)))
+        self.assertNotEqual(fleet("fleet plan", limit=limit), fleet("fleet plan", keep_on_source="input"))
+        self.assertIn("write `limit: leakage=0.5`", fleet("fleet plan", 3, leakage=0.5))
+        self.assertIn("other limits are", fleet("fleet plan", 3, limit="upload=1kB"))
+        self.assertIn("in the fleet's task", fleet(f"fleet plan {self.limit}", 2))
+        (self.folder / "other.yaml").write_text("output: {steps: [softmax, argmax], tensor: scores}\n")
+        self.assertIn("measured with other settings", fleet("local fleet --profile-time 0.1", 3, "other.yaml", limit=limit))
 
     def test_a_deadline_refuses_the_limits_that_it_cannot_keep(self):
         done = self.tideline(f"local run {self.MODEL} --cluster site.yaml --deadline 10s --limit upload=1B", 3)
-        self.assertIn("takes no --limit but leakage", done.stderr)
+        self.assertIn("any --limit but leakage", done.stderr)
 
     def test_an_infeasible_limit_is_named(self):
         for words in ("--cluster small.yaml", "--cluster site.yaml --limit latency=5ms"):

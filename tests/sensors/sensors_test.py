@@ -141,9 +141,9 @@ class Sensors(unittest.TestCase):
         for text, message in (("a;b\n1.234;1\n", "wrong.csv:2: '1.234' may be"), ("a,b\n1,2\n", "no window of 4 readings")):
             (self.folder / "wrong.csv").write_text(text)
             self.assertIn(message, self.run_on("wrong.csv", code=3).stderr)
-        (self.folder / "cameras.yaml").write_text("pump: {mqtt: '127.0.0.1:1', topic: pump}\n")
-        for command in (("watch", "sum.onnx", "wrong.csv"), ("node", "--name", "n", "--listen", NODE, "--cameras", "cameras.yaml")):
-            self.assertIn("sensor readings work as", self.tideline(*command, code=3).stderr)
+        (self.folder / "cameras.yaml").write_text("pump: {listen: '127.0.0.1:1', fields: [a]}\n")
+        done = self.tideline("node", "--name", "n", "--listen", NODE, "--cameras", "cameras.yaml", code=3)
+        self.assertIn("put `listen` under", done.stderr)
 
     def test_mqtt(self):
         (self.folder / "passwords").write_text("")

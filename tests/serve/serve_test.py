@@ -409,7 +409,7 @@ class Local(Case):
         (self.folder / "bad").mkdir()
         self.assertIn("has no model", self.tideline("serve", "--models", "bad").stderr)
         shutil.copy(self.models / "broken.onnx", self.folder / "bad")
-        for text, *options in (("model 'broken'",), ("need --cluster", "--keep-on-source", "1")):
+        for text, *options in (("model 'broken'",), ("needs --cluster", "--keep-on-source", "1")):
             done = self.tideline("serve", "--models", "bad", "--listen", "127.0.0.1:0", *options)
             self.assertEqual(done.returncode, 3, done.stderr)
             self.assertIn(text, done.stderr)

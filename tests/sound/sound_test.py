@@ -285,8 +285,8 @@ class Recordings(Site):
         task = {"model": "silero", "rate": "31.25/s", "frames": "alsa:default"}
         for change, reason in (({"rate": "10/s"}, "write `rate: 31.25/s`"),
                                ({"answers": [{"pictures": "seen"}]}, "reads sound, so it has no images"),
-                               ({"frames": {"camera": "door"}}, "does not read the sound of its cameras"),
-                               ({"frames": {"address": "alsa:default", "hwaccel": "vaapi"}}, "`hwaccel` decodes video")):
+                               ({"frames": {"camera": "door"}, "rate": 10}, "write `rate: 31.25/s`"),
+                               ({"frames": {"address": "alsa:default", "hwaccel": "vaapi"}}, "it decodes video")):
             self.write_fleet([task | change])
             self.assertIn(reason, self.tideline("fleet plan fleet.yaml", 3).stderr)
         # Overlapping requests would meet the deadline over this link.

@@ -18,7 +18,8 @@ sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent.parent / name) for n
 
 import reference
 from deployment import own_loopback_address, write_json
-from second_model_test import BINARY, EXAMPLES, Site, outcomes
+from processes import wait_for
+from second_model_test import BINARY, BOXES, EXAMPLES, Site, outcomes
 
 THEN = {"then": reference.CLASSIFIER, "then_config": EXAMPLES / "cls-label.yaml", "then_classes": "line", "then_score": 0.5}
 THEN_FLAGS = [word for key, value in THEN.items() for word in ("--" + key.replace("_", "-"), str(value))]
@@ -129,6 +130,18 @@ class Sources(Task):
         self.tideline("watch", "pump.onnx", "pump.csv", *WATCH)
         self.assertEqual(self.levels(), [2, 5, 8])
 
+    def test_compress_takes_a_table_and_its_result_does_too(self):
+        weights = numpy.random.default_rng(1).random(64).round(3)
+        self.model("load", f"""(float[1, 8] x) => (float[1, 1] y) <float[8, 8] w = {{{", ".join(map(str, weights))}}}> {{
+            h = MatMul(x, w)  y = ReduceMean<axes = [1]>(h) }}""",
+                   {"input": {"window": {"length": 8, "hop": 8}, "fields": ["v"], "std": 100}, "values": [{"name": "level"}]})
+        readings = numpy.random.default_rng(2).integers(0, 100, (200, 8))
+        (self.folder / "load.csv").write_text("\n".join(map(str, ["v", *readings.ravel(), ""])))
+        done = self.tideline("compress", "load.onnx", "--method", "int8", "--input", "load.csv", "--samples", 90, "--out", "small.onnx")
+        self.assertIn("using 90 evenly spaced windows", done.stderr)
+        self.tideline("run", "small.onnx", "--input", "load.csv", "--events", "events.jsonl")
+        numpy.testing.assert_allclose(self.levels(), (readings / 100 @ weights.reshape(8, 8)).mean(1), rtol=0.05)
+
     def test_sound_likewise(self):
         self.model("hum", "(float[1, 4000] x) => (float[1, 1] y) { y = ReduceMean<axes = [1]>(x) }",
                    {"input": {"type": "sound", "rate": 8000, "window": {"length": 4000, "hop": 4000}}, "values": [{"name": "level"}]})
@@ -146,6 +159,38 @@ class Files(Task):
         write_json(self.folder / "fleet.yaml", {"version": 1, "cluster": "one.yaml", "tasks": tasks,
                                                 "models": [{"name": "m", "file": "fixed.onnx", "input": "both.png"}]})
         return self.tideline("config", "validate", "fleet.yaml", exit_code=exit_code).stderr
+
+    def test_a_fleet_and_a_plan_without_a_cluster_use_this_machine(self):
+        done = self.tideline("plan", "fixed.onnx", "--input", "both.png", "--profile-time", 0.1, "-o", "json")
+        self.assertEqual([segment["node"] for segment in json.loads(done.stdout)["segments"]], ["local"])
+        fleet = {"version": 1, "models": [{"name": "m", "file": "fixed.onnx", "input": "both.png"}],
+                 "events": [{"file": "events.jsonl"}], "tasks": [{"name": "a", "model": "m", "rate": 5, "deadline": 5}]}
+        write_json(self.folder / "fleet.yaml", fleet)
+        self.tideline("fleet", "plan", "fleet.yaml", "--profile-time", 0.1)
+        self.service("up", "tasks run", "fleet", "up", "fleet.yaml", "--profile-time", "0.1", "--dashboard", "off").start()
+        fleet["tasks"].append(fleet["tasks"][0] | {"name": "b"})
+        write_json(self.folder / "fleet.yaml", fleet)
+        self.tideline("fleet", "reload", "fleet.yaml")
+        wait_for("a task has no events", lambda: self.events("a") and self.events("b"))
+        for cluster, reason in ((None, "name of a cluster file"), ("site.yaml", "restart `fleet up`")):
+            write_json(self.folder / "fleet.yaml", fleet | {"cluster": cluster, "tasks": [fleet["tasks"][0] | {"source": "gateway"}]})
+            self.assertIn(reason, self.tideline("fleet", "reload", "fleet.yaml", exit_code=3).stderr)
+        self.tideline("fleet", "down", "fleet.yaml")
+
+    def test_evaluate_measures_a_detector(self):
+        for name in ("images", "labels"):
+            (self.folder / name).mkdir()
+        self.both.save(self.folder / "images/a.png")
+        evaluate = ["evaluate", "fixed.onnx", "--data", "boxes:images", "-o", "json"]
+        self.assertIn("no image has a NAME.txt", self.tideline(*evaluate, exit_code=3).stderr)
+        # Of the lines, the first and the third by score are right. The word overlaps its label by 0.72.
+        rows = [f"{label} {(x1 + x2) / 2} {(y1 + y2) / 2} {(x2 - x1) * (0.72 if label else 1)} {y2 - y1}\r\n"
+                for x1, y1, x2, y2, _, label in (BOXES[0], *BOXES[2:])]
+        (self.folder / "labels/a.txt").write_text("".join(rows), "utf-8-sig")
+        found, lines = json.loads(self.tideline(*evaluate).stdout), (51 + 50 * 2 / 3) / 101
+        numpy.testing.assert_allclose([found["map50"], found["map"]], [(lines + 1) / 2, (lines + 0.5) / 2])
+        (self.folder / "labels/a.txt").write_text("0 120 80 40 20\n")
+        self.assertIn("a.txt:1: expected", self.tideline(*evaluate, exit_code=3).stderr)
 
     def test_a_fleet_reports_all_errors(self):
         errors = self.validate([{"name": "a", "model": "m"}, {"name": "b", "model": "m", "rate": 5, "deadline": 200, "prio": 1}], 3)

@@ -180,7 +180,7 @@ class Visits(unittest.TestCase):
         self.assertIn("separate entry", of_fleet([{"file": "a", "visits": True, "changes": True}]))
         run = ["local", "run", "site.yaml", "detector.onnx", "--input", "sample.jpg", "--cuts", "1"]
         self.assertIn("need boxes", refusal(*run, "--config", "plain.yaml", "--events", "{file: a, visits: true}"))
-        self.assertIn("add --events", refusal(*run, "--config", "model.yaml", "--zone", "a=0,0,1,0,1,1"))
+        self.assertIn("needs --events", refusal(*run, "--config", "model.yaml", "--zone", "a=0,0,1,0,1,1"))
         watch = ["watch", "detector.onnx", self.site.cameras.url(0)]
         self.assertIn("not defined", refusal(*watch, "--events", "{file: a, zones: [a]}"))
 

@@ -29,6 +29,7 @@
 namespace tideline {
 
 // Internal.
+struct SharedEvents;
 struct TaskCaller;
 struct ModelSignature;
 struct TaskSpec;
@@ -170,7 +171,7 @@ class Deployment {
   Result<std::vector<Tensor>> run_unsplit(const std::vector<Tensor>& inputs) const;
 
  private:
-  friend Result<Deployment> open_deployment(const TaskSpec& spec, const TaskCaller& caller);
+  friend Result<Deployment> open_deployment(const TaskSpec& spec, const TaskCaller& caller, const SharedEvents& shared);
   struct State;
   explicit Deployment(std::unique_ptr<State> state);
   std::unique_ptr<State> state_;

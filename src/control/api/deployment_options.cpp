@@ -26,8 +26,10 @@ TaskSpec spec_of(const DeploymentOptions& options) {
   const auto set = [&](bool is_given, std::string_view name, const auto& value, std::string_view unit = "") {
     if (is_given) set_option(spec, name, fmt::format("{}{}", value, unit));
   };
-  // The members allow both, and the cuts win.
-  set(options.cuts.empty(), "plan", options.plan);
+  // The library allows both, and the cuts win.
+  const bool has_cuts =
+      !options.cuts.empty() || std::ranges::any_of(options.settings, [](const auto& entry) { return entry.first == "cuts"; });
+  set(!has_cuts, "plan", options.plan);
   for (const std::uint32_t cut : options.cuts) set(true, "cuts", cut);
   for (const std::string& codec : options.codecs) set(true, "codecs", codec);
   for (const std::string& profile : options.profiles) set(true, "profiles", profile);
@@ -38,7 +40,7 @@ TaskSpec spec_of(const DeploymentOptions& options) {
   set(options.min_accuracy.has_value(), "min_accuracy", options.min_accuracy.value_or(0));
   set(options.deadline.has_value(), "deadline", std::min(options.deadline.value_or(Millis()), Millis::max()).count(), "ms");
   set(options.rate_per_s != 0, "rate", options.rate_per_s);
-  for (const auto& [name, value] : options.settings) set_option(spec, name, value);
+  for (const auto& [name, value] : options.settings) set(name != "plan" || !has_cuts, name, value);
 
   const auto refuse = [&](bool is_wrong, const char* why) {
     if (is_wrong) spec.bad_values.add(Error{ErrorCode::kInvalidArgument, why});

@@ -94,7 +94,7 @@ Result<Task> load_second(const Task& first, const TaskCaller& caller) {
       .profile_source = given.profile_source == ProfileSource::kNodeQuickly ? ProfileSource::kNode : given.profile_source,
       .engine = given.engine,
       .timeout = given.timeout,
-      .adapts = given.adapts,
+      .adapts = given.adapts && given.then.cuts.empty(),
       .switch_interval = given.switch_interval};
   spec.choice = {.cuts = given.then.cuts, .result_to = "source", .tiles = "off"};
   spec.inputs.profile_seconds = given.inputs.profile_seconds;

@@ -351,7 +351,7 @@ Result<UnsplitModels> prepare_verification(const RunSettings& settings, const Lo
 // What the route has counted, and the plans that the results took.
 void report_route(const RouteReporters& route, const LoadedModel& loaded, const PlanAnswer& chosen, SteadyTime began,
                   RunReport& report) {
-  const auto& [adaptive, plans, by_deadline, two_party] = route;
+  const auto& [adaptive, plans, by_deadline, two_party, group] = route;
   if (two_party) report.two_party = std::make_shared<const PrivateReport>(two_party->report());
   if (by_deadline) {
     report.deadline = by_deadline->finish();

@@ -12,9 +12,11 @@ Result<FleetStep> Supervisor::step(const fleet::FleetView& view, SteadyTime now)
   // The coordinator does not retry a video whose reader cannot start.
   for (const fleet::TaskView& task : view.tasks)
     if (task.state == fleet::TaskState::kEnded && task.frames && task.frames->read == 0)
-      return Error{ErrorCode::kDisconnected,
-                   fmt::format("cannot read the {} of task {}: {}", site_.has_images ? "video" : "file", task.task.name,
-                               task.frames->why.empty() ? "it has no frames" : task.frames->why)};
+      return Error{
+          ErrorCode::kDisconnected,
+          fmt::format("cannot read the {} of task {}: {}", site_.has_images ? "video" : "file", task.task.name,
+                      task.frames->why.empty() ? (site_.has_images ? "it has no frames" : "it fills no window of the model")
+                                               : task.frames->why)};
   const auto count = [&](fleet::TaskState state) {
     return static_cast<std::size_t>(std::ranges::count(view.tasks, state, &fleet::TaskView::state));
   };

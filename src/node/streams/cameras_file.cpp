@@ -25,8 +25,10 @@ namespace tideline::streams {
 namespace {
 
 std::string no_camera(std::string_view written) {
-  return fmt::format("expected rtsp://HOST/PATH, http://HOST/PATH, /dev/videoN or a video file, found '{}'",
-                     camera::without_credentials(written));
+  return fmt::format(
+      "expected rtsp://HOST/PATH, http://HOST/PATH, /dev/videoN or a video file, or else alsa:DEVICE, a recording or readings, "
+      "found '{}'",
+      camera::without_credentials(written));
 }
 
 Result<NodeSource> read_camera(const YamlNode& node) {

@@ -29,7 +29,7 @@ TEST(CamerasFile, ACameraHasItsOwnTimeout) {
   ASSERT_TRUE(cameras) << cameras.error().message;
   EXPECT_EQ(cameras->at("door").timeout, std::chrono::seconds(30));
   EXPECT_EQ(cameras->at("yard").timeout, std::chrono::seconds(10));
-  EXPECT_FALSE(parse_cameras("door: {address: /dev/video0, timeout: 30}", "c"));
+  EXPECT_FALSE(parse_cameras("door: {address: /dev/video0, timeout: soon}", "c"));
 }
 
 TEST(CamerasFile, MistakesAreNamedWithoutPasswords) {

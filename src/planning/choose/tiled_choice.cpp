@@ -29,7 +29,7 @@ std::string question_conflict(const Question& question) {
 }
 
 std::string answer_conflict(const PlanAnswer& answer) {
-  if (answer.inputs.result_to != ResultTo::kSource) return "a result that is not returned to the source";
+  if (answer.inputs.result_to != ResultTo::kSource) return "--result-to: tiles return their result at the source";
   if (answer.profile().exit) return "--exit";
   if (answer.profile().noise_cut > 0) return "`noise` in model.yaml";
   return question_conflict(answer.question);
@@ -46,8 +46,8 @@ std::string choice_conflict(const PlanChoice& choice) {
   return choice.planner == "auto" ? "" : "--planner";
 }
 
-Error tiles_conflict(const PlanChoice& choice, const std::string& other) {
-  return Error{ErrorCode::kInvalidArgument, fmt::format("--tiles {} cannot be combined with {}", choice.tiles, other)};
+Error tiles_conflict(const std::string& other) {
+  return Error{ErrorCode::kInvalidArgument, fmt::format("--tiles cannot be used with {}", other)};
 }
 
 Values values_with(const TileOffer& offer) {
@@ -78,8 +78,8 @@ class TiledChoice {
         cost_(answer.inputs.cost(answer.cluster)) {}
 
   Status force(const TileConstraints& constraints) {
-    if (const std::string other = answer_conflict(answer_); !other.empty()) return tiles_conflict(choice_, other);
-    if (has_node_gates()) return tiles_conflict(choice_, "early exits and feature caches in model.yaml");
+    if (const std::string other = answer_conflict(answer_); !other.empty()) return tiles_conflict(other);
+    if (has_node_gates()) return tiles_conflict("early exits and feature caches in model.yaml");
     TIDELINE_TRY(const TileOffer offer, checked_offer(constraints));
     if (!keeps_limits(answer_.question, values_with(offer)))
       return Error{ErrorCode::kInfeasible, fmt::format("--tiles {} would take {}, which is above the limit", choice_.tiles,
@@ -213,7 +213,7 @@ Result<TilesMode> tiles_mode_of(const PlanChoice& choice) {
             "--tiles takes auto, off, strips, neurons, strips+neurons or ROWSxCOLUMNS, each 1 to {}, as in 3x4; found '{}'",
             kTileGridMax, printable(choice.tiles))};
   for (const std::string& other : {choice_conflict(choice), question_conflict(choice.question)})
-    if (!other.empty()) return tiles_conflict(choice, other);
+    if (!other.empty()) return tiles_conflict(other);
   return TilesMode{.forced = forced};
 }
 

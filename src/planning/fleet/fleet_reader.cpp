@@ -239,8 +239,6 @@ Status check_group(YamlMap& map, const FleetTask& task) {
   if (task.frames.video_bytes_per_s > 0 || task.frames.key_frame_bytes > 0)
     return map.required("frames").error(
         "video is not supported with `devices`: they send scores and features, never frames; write frames: {camera: NAME}");
-  errors.add(read_leakage_limit(map.optional("limit"), task));
-  refuse_absent_options(map, errors);
   if (const YamlNode drop = map.optional("drop"); drop.present() && task.drop != "oldest")
     return drop.error("a task with `devices` always uses its cameras' newest frames: write `oldest`, or remove the key");
   TIDELINE_TRY(const YamlNode own, sinks_node(map));

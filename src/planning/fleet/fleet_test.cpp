@@ -69,7 +69,7 @@ TEST(FleetFile, EveryWrongTaskNamesKeyAndRemedy) {
               HasSubstr("the shares add up to 1.2; write shares that add up to 1"));
   EXPECT_THAT(refusal("name: a, model: net, source: {gw1: 1.6, gw2: -0.6}, rate: 1/s, deadline: 1s"), HasSubstr("above 0"));
   EXPECT_THAT(refusal("name: a, model: net, source: {gw1: 0.5, cam1: 0.5}, rate: 1/s, deadline: 1s"), HasSubstr("same gateway"));
-  EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 5, deadline: 1s"),
+  EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 5/week, deadline: 1s"),
               HasSubstr("tasks[0].rate: expected a rate such as 5/s"));
   EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 0/s, deadline: 1s"), HasSubstr("a rate must be"));
   EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 1/s, deadline: 0"), HasSubstr("a deadline must be above 0"));
@@ -82,7 +82,7 @@ TEST(FleetFile, EveryWrongTaskNamesKeyAndRemedy) {
   EXPECT_THAT(refusal(good + ", codec: int9"), HasSubstr("tasks[0].codec:"));
   EXPECT_THAT(refusal(good + ", codec: int8c+zstd"), HasSubstr("tasks[0].codec: codec 'int8c+zstd' is lossy"));
   EXPECT_THAT(refusal(good + ", tolerance: 2"), HasSubstr("tasks[0].tolerance: expected the allowed error"));
-  EXPECT_THAT(refusal(good + ", keep_on_source: 1"), HasSubstr("'cam1' is a device, which only sends"));
+  EXPECT_THAT(refusal(good + ", keep_on_source: 1"), HasSubstr("tier device cannot be used with `keep_on_source`"));
   EXPECT_THAT(refusal(good + "}\n  - {" + good), HasSubstr("the task 'a' appears twice"));
 }
 

@@ -240,7 +240,7 @@ TEST(Question, LimitsAreReadStrictly) {
   EXPECT_THAT(add_limit("latency=1s", limits).error().message, HasSubstr("two limits on latency"));
   Limits none;
   for (const char* text :
-       {"latency", "latncy=1s", "latency=1", "latency=-1s", "energy=3W", "accuracy=1.5", "accuracy=nan", "upload=x", "="})
+       {"latency", "latncy=1s", "latency=200", "latency=-1s", "energy=3W", "accuracy=1.5", "accuracy=nan", "upload=x", "="})
     EXPECT_FALSE(add_limit(text, none)) << text;
   EXPECT_FALSE(none.any());
   EXPECT_TRUE(parse_objectives("latency,energy,period"));

@@ -71,6 +71,7 @@ std::string_view feature_name(Feature feature) {
     case kVariants: return "the model's `variants`";
     case kSeries: return "a model that takes readings";
     case kCameraVideo: return "`video` or `key_frames`";
+    case kSharedCache: return "a shared cache";
     case kSound: return "a model that takes sound";
     case kVariableSize: return "an input size that follows the image";
     case kSourceGates: return "gates at the source";

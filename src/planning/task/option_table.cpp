@@ -129,7 +129,7 @@ Rows placement_rows() {
        [](Spec spec, Text text) { return store(spec.choice.tiles, text); }, kTiles},
       {"--split", kSingle, kSwitch, "", "Use the best plan with two or more nodes, even if not splitting is better",
        [](Spec spec, Text text) { return store(spec.choice.split, text); }, kSplit, kCluster},
-      {"--codec", kSingle | kAtWatch | kTask | kAtThen, kList, codec_choices(),
+      {"--codec", kSingle | kTask | kAtThen, kList, codec_choices(),
        "Set the codecs manually (`tideline codec --list`): one for all hops up to the last block, or one per hop",
        [](Spec spec, Text text) -> Status {
          TIDELINE_CHECK_OK(find_codec(text));

@@ -30,6 +30,7 @@ std::span<const TaskRule> task_rules() {
       // Tiles, strips and divided layers
       {kTiles, {kLocal, kPin, kDevices}, kInvalid, "tiles need nodes of their own"},
       {kTiles, {kKeepOnSource, kLeakageLimit, kNoise}, kInvalid, "tiles send parts of the frame to other nodes"},
+      {kTiles, {kPlan, kCuts, kExit, kSplit}, kInvalid, "that asks for another plan"},
       {kTiles, {kCodec}, kInvalid, "tiles are sent uncompressed"},
       {kTiles, {kResultElsewhere}, kInvalid, "tiles return their result at the source"},
       {kTiles, {kNodeCamera}, kInvalid, "a node does not coordinate tiles; give the camera's address under `frames`"},
@@ -90,6 +91,7 @@ std::span<const AbsentOptions> absent_options() {
       {{"--result-to"}, kSites, "the cluster file sets it for all tasks"},
       {{"--adapt"}, kServers | kSites, "it re-plans by itself"},
       {{"--tiles"}, kAtWatch, "a grid reserves whole nodes for one source; set `tiles` in the saved fleet"},
+      {{"--codec"}, kAtWatch, "a fleet admits a lossy codec only with a `tolerance`; set both in the saved fleet"},
       {{"--leakage-file"}, kSites, "it reads NAME.leakage.json beside each model"},
       {{"--deadline", "--drop"}, kAtWatch, "it runs in real time, at a pace that it chooses; edit the saved fleet"},
       {{"--private"}, kSites, "admission has no cost model for two-party inference"},

@@ -12,6 +12,7 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include "core/base/yaml.h"
 #include "core/platform/files.h"
 #include "planning/task/options.h"
 #include "planning/task/rules.h"
@@ -107,6 +108,24 @@ TEST(SupportPage, TheFleetSchemaHasTheKeysOfTheTable) {
     std::set<std::string> keys;
     for (const auto& entry : properties.items()) keys.insert(entry.key() == "answers" ? "events" : entry.key());
     const std::vector<std::string> wanted = task_keys(part);
+    EXPECT_EQ(keys, std::set(wanted.begin(), wanted.end()));
+  }
+}
+
+TEST(SupportPage, TheKubernetesResourceHasTheKeysThatTheTableAllows) {
+  YamlNode node = parse_yaml(read_file(source_path("deploy/helm/tideline/crds/task.yaml"), 1 << 20).value(), "task.yaml").value();
+  const auto descend = [&](std::initializer_list<const char*> path) {
+    for (const char* key : path) node = node.map().value().required(key);
+  };
+  descend({"spec", "versions"});
+  node = node.list().value().front();
+  descend({"schema", "openAPIV3Schema", "properties"});
+  for (const auto& [part, name] : {std::pair{kAtFleet, "spec"}, {kAtThen, "then"}}) {
+    descend({name, "properties"});
+    std::set<std::string> keys;
+    for (const YamlMap map = node.map().value(); const auto& [key, value] : map.entries())
+      if (key != "fleet" && key != "answers") keys.insert(key);
+    const std::vector<std::string> wanted = task_keys(part | kAtResource);
     EXPECT_EQ(keys, std::set(wanted.begin(), wanted.end()));
   }
 }

@@ -59,7 +59,8 @@ TEST(StartTimeout, GrowsWithFailuresAndFollowsTheCamera) {
 
 TEST(Timeout, IsADurationWithinLimits) {
   EXPECT_EQ(*parse_timeout("1.5min"), 90s);
-  for (const char* text : {"", "30", "0s", "-1s", "99ms", "25h", "soon"}) EXPECT_FALSE(parse_timeout(text)) << text;
+  EXPECT_EQ(*parse_timeout("30"), 30s);
+  for (const char* text : {"", "0", "0s", "-1s", "99ms", "25h", "soon"}) EXPECT_FALSE(parse_timeout(text)) << text;
 }
 
 constexpr std::int64_t kSomeDayMs = 1'798'083'708'000;

@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "core/tensor/lists.h"
 #include "runtime/deploy/task_host.h"
 #include "runtime/gating/source_rules.h"
 
@@ -40,7 +39,11 @@ Result<std::shared_ptr<SourceGates>> StreamProgram::make_gates(const wire::Start
 std::shared_ptr<Executor> StreamProgram::open_stream(std::shared_ptr<Executor> routes, ThreadPool& pool,
                                                      const std::shared_ptr<CropFeed>& crops, Millis period) const {
   std::vector<StateSlot> state;
-  for (const std::size_t input : task.state) state.push_back({input, copy_of((*inputs.values)[input])});
+  for (const std::size_t input : task.state) {
+    const Tensor& initial = (*inputs.values)[input];
+    Buffer data = Buffer::copy_of(initial.data.span());
+    state.push_back({input, {initial.spec, std::move(data)}});
+  }
   std::optional<cascade::Cascade> second;
   if (task.then)
     second.emplace(pool, cascade::CascadeOptions{.crops = *task.then,

@@ -98,9 +98,10 @@ spec:
                 maximum: 1000
                 type: integer
               keep_on_source:
+                pattern: ^input$
                 minimum: 0
                 maximum: 10000
-                type: integer
+                x-kubernetes-int-or-string: true
               node:
                 description: Pins the task to this node.
                 type: string
