@@ -18,6 +18,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import wave
 
 import onnx
 from onnx import TensorProto, helper
@@ -37,13 +38,34 @@ NODES = ("gateway", "server")
 MIXES = [mix for mix in itertools.product(PROGRAMS, repeat=3) if len(set(mix)) > 1]
 DENIED = 6
 # Capability bits (docs/internals/protocol.md), and the words with which `doctor` names them.
-EVERY_FRAME, RESULT_TYPES, STRINGS, ZONE_STAYS = 47, 48, 52, 53
-FEATURES = {EVERY_FRAME: "`drop: none`", RESULT_TYPES: "magnitudes", STRINGS: "string tensors", ZONE_STAYS: "minimum stay"}
+EVERY_FRAME, RESULT_TYPES, STRINGS, ZONE_STAYS, TASK_PROGRAMS = 47, 48, 52, 53, 54
+FEATURES = {EVERY_FRAME: "`drop: none`", RESULT_TYPES: "magnitudes", STRINGS: "string tensors", ZONE_STAYS: "minimum stay",
+            TASK_PROGRAMS: "second models on its own sources"}
 NODE_SINK = "http-a"
 FLEET = Fleet(sinks=("file", "mqtt-a"), tasks=(Task("door", 0, "gateway", ("file", "mqtt-a", NODE_SINK)),
                                                Task("hall", 2, "coordinator", ("file", "http-b"))))
 RUN = "--cluster site.yaml --profile-time 0.1 --warmup 0 -n 3"
 SPLIT = f"run lenet5.onnx {RUN} --cuts 3 --verify"
+
+
+def write_string_model(folder):
+    graph = helper.make_graph(
+        [helper.make_node("Relu", ["x"], ["scores"]), helper.make_node("ArgMax", ["scores"], ["best"], axis=1),
+         helper.make_node("Gather", ["names", "best"], ["name"])], "names",
+        [helper.make_tensor_value_info("x", TensorProto.FLOAT, [1, 2])],
+        [helper.make_tensor_value_info("name", TensorProto.STRING, [1, 1])],
+        [helper.make_tensor("names", TensorProto.STRING, [2], [b"left", b"right"])])
+    onnx.save(helper.make_model(graph, ir_version=7, opset_imports=[helper.make_opsetid("", 13)]), folder / "names.onnx")
+
+
+def write_sound_model(folder, **keys):
+    """A model with state, and a recording of three windows."""
+    subprocess.run([pathlib.Path(__file__).resolve().parent.parent / "sound/probe_model.py", folder / "probe.onnx"], check=True)
+    write_json(folder / "probe.yaml", {"input": {"type": "sound", "tensor": "x", "rate": 8000, "window": {"length": 400}, **keys},
+                                       "state": [{"input": "before", "output": "after"}]})
+    with wave.open(str(folder / "hall.wav"), "wb") as file:
+        file.setparams((2, 2, 8000, 0, "NONE", ""))
+        file.writeframes(struct.pack("<2h", 1024, 2048) * 1200)
 
 
 class Site(Deployment):
@@ -276,17 +298,10 @@ class PreviousRelease(unittest.TestCase):
                 self.assertEqual(said[new], "")
 
     def test_newer_features_of_run_work_or_name_the_node(self):
-        graph = helper.make_graph(
-            [helper.make_node("Relu", ["x"], ["scores"]), helper.make_node("ArgMax", ["scores"], ["best"], axis=1),
-             helper.make_node("Gather", ["names", "best"], ["name"])], "names",
-            [helper.make_tensor_value_info("x", TensorProto.FLOAT, [1, 2])],
-            [helper.make_tensor_value_info("name", TensorProto.STRING, [1, 1])],
-            [helper.make_tensor("names", TensorProto.STRING, [2], [b"left", b"right"])])
         for mix in (mix for mix in MIXES if mix[0] == "new"):
             with self.site(*mix) as site:
                 site.start_nodes()
-                onnx.save(helper.make_model(graph, ir_version=7, opset_imports=[helper.make_opsetid("", 13)]),
-                          site.folder / "names.onnx")
+                write_string_model(site.folder)
                 done = site.call(f"run names.onnx {RUN} --cuts 1 --verify")
                 lacking = [name for name in NODES if STRINGS not in site.capabilities(name)]
                 self.assertEqual(done.returncode != 0, bool(lacking), done.stderr)
@@ -330,6 +345,66 @@ class PreviousRelease(unittest.TestCase):
                 else:
                     wait_for("no note", lambda: "node 'gateway' is too old to read every frame" in str(site.task("clip")["notes"]))
                     wait_for("the video gives no result", lambda: site.events("file", "clip"))
+
+    def test_only_the_source_node_must_know_task_programs(self):
+        for mix in (("new", "old", "new"), ("new", "new", "old")):
+            with self.site(*mix) as site:
+                write_sound_model(site.folder)
+                write_json(site.folder / "cameras.yaml", {"camera-0": site.cameras.url(0), "hall": "hall.wav"})
+                site.write_model(swapped=False)
+                site.write_fleet(Fleet(sinks=("file",), tasks=(Task("door", 0, "gateway"),)))
+                fleet = json.loads((site.folder / "fleet.yaml").read_text())
+                (door,) = fleet["tasks"]
+                fleet["models"].append({"name": "probe", "file": "probe.onnx", "config": "probe.yaml"})
+                fleet["tasks"] = [
+                    door | {"name": "hall", "model": "probe", "frames": {"node_source": "hall"}, "rate": "20/s",
+                            "node": "server"},
+                    door | {"name": "crops", "then": {"model": "detector", "rate": "40/s", "node": "server"}}]
+                write_json(site.folder / "fleet.yaml", fleet)
+                site.start_nodes()
+                site.services["coordinator"].start("--profile-time", "0.1")
+                if TASK_PROGRAMS in site.capabilities("gateway"):
+                    wait_for("windows are missing", lambda: len(site.events("file", "hall")) == 3)
+                    wait_for("no crop has a result", lambda: any("boxes" in each.event["answer"]["boxes"][0]["then"]
+                                                                 for each in site.events("file", "crops")))
+                    continue
+                for name, needs in (("hall", "sound, state"), ("crops", "second model")):
+                    reason = f"node 'gateway' is too old to host this task ({needs}): update it"
+                    wait_for(reason, lambda name=name, reason=reason: reason in (site.task(name)["why"] or ""))
+                    self.assertEqual(site.events("file", name), [])
+
+    def test_plans_avoid_a_server_that_lacks_a_feature(self):
+        # With profiles the server is far faster and refuses its segment; without them it is asked to measure the model.
+        for model, has_profiles in itertools.product(("names", "probe"), (True, False)):
+            with self.subTest(model=model, has_profiles=has_profiles), self.site("new", "new", "old") as site:
+                write_string_model(site.folder)
+                write_sound_model(site.folder, channel=2)
+                site.start_nodes()
+                profiles = {node: f"{node}.json" for node in NODES if has_profiles}
+                source = "--input hall.wav" if model == "probe" else ""
+                site.json(f"profile {model}.onnx {source} --time 0.05s --codecs none --out measured.json")
+                profile = json.loads((site.folder / "measured.json").read_text())
+                for file, whole_ms in zip(profiles.values(), (10, 0.1)):
+                    for block in profile["blocks"]:
+                        block.update(time_ms=whole_ms / len(profile["blocks"]), spread_ms=0)
+                    write_json(site.folder / file, profile | {"whole_ms": whole_ms, "whole_wall_ms": whole_ms,
+                                                              "whole_spread_ms": 0, "segment_overhead_ms": 0})
+                options = [f"--profile {node}={file}" for node, file in profiles.items()]
+                task = {"name": "task", "model": model, "source": "gateway", "rate": "20/s", "deadline": "30s"}
+                if source:
+                    task["frames"] = "hall.wav"
+                report = site.json(f"run {model}.onnx {RUN} {source} --verify {' '.join(options)}")
+                self.assertEqual((report["requests"], report["verified"]), (3, True))
+
+                write_json(site.folder / "fleet.yaml", {
+                    "version": 1, "cluster": "site.yaml", "events": [site.sink("file")], "tasks": [task],
+                    "models": [{"name": model, "file": f"{model}.onnx"} | ({"profiles": profiles} if profiles else {})]})
+                site.services["coordinator"].start("--profile-time", "0.1")
+                wait_for(lambda: site.task("task"), lambda: len(site.events("file", "task")) >= 3)
+                # The `channel` of sound came with string tensors.
+                if STRINGS not in site.capabilities("server"):
+                    self.assertEqual({stage["node"] for stage in report["stages"]}, {"gateway"})
+                    self.assertEqual({tuple(each.event["nodes"]) for each in site.events("file", "task")}, {("gateway",)})
 
 
 if __name__ == "__main__":
