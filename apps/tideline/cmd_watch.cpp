@@ -187,7 +187,7 @@ Status run_watch(Context& context, const WatchArguments& arguments) {
   if (is_live_input(arguments.model) && !hub::is_reference(arguments.model))
     return Error{ErrorCode::kInvalidArgument, "the model comes first: tideline watch MODEL SOURCE..."};
   // The dashboard shows its events.
-  TIDELINE_CHECK_OK(check_task(arguments.task, {Feature::kEvents}));
+  TIDELINE_CHECK_OK(check_task(arguments.task, {Feature::kEvents, Feature::kFleetTask}));
   TIDELINE_TRY(watch::Site site, watch::site_of(arguments.sources, arguments.task.events));
   TIDELINE_TRY(site.zones, parse_zone_options(arguments.task.zones));
   for (const answers::AnswerSink& sink : site.sinks) TIDELINE_CHECK_OK(check_zone_names(sink.filter.zones, site.zones));

@@ -37,7 +37,8 @@ def settings_of(options: Mapping[str, Option]) -> list[tuple[str, str]]:
             raise TypeError(f"unexpected keyword argument {name!r}")
         for value in given if isinstance(given, Iterable) and not isinstance(given, (str, bytes)) else [given]:
             if isinstance(value, (str, bytes, os.PathLike)):
-                settings.append((name, "" if (name, value) == ("keep_on_source", "") else path_of(name, value)))
+                text = os.fsdecode(value)
+                settings.append((name, "" if (name, text) == ("keep_on_source", "") else path_of(name, text)))
             elif value is not None:
                 settings.append((name, str(value).lower()))
     return settings

@@ -14,7 +14,7 @@ import numpy
 import onnx
 import onnx.parser
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent.parent / name) for name in ("cascade", "chaos")]
+sys.path.extend(str(pathlib.Path(__file__).resolve().parent.parent / name) for name in ("cascade", "chaos"))
 
 import reference
 from deployment import own_loopback_address, write_json

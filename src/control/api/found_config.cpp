@@ -32,9 +32,12 @@ bool is_folder_of_clips(const std::string& input) {
 
 Status use_config_beside(const TaskCaller& caller, ModelArguments& arguments) {
   const std::string& input = arguments.input;
-  const std::string file = arguments.config.empty() && !input.empty() ? input_config_beside(arguments.model) : "";
-  const bool needs_it = !file.empty() && (is_live_input(input) || !first_image(input).empty() || is_folder_of_clips(input) ||
-                                          is_folder_of_recordings(input, file));
+  const std::string file = arguments.config.empty() ? input_config_beside(arguments.model) : "";
+  if (!file.empty() && input.empty() && arguments.values.empty())
+    caller.note(fmt::format("{} is not used without --input; --config selects it", printable(file, 400)));
+  const bool needs_it =
+      !file.empty() && !input.empty() &&
+      (is_live_input(input) || !first_image(input).empty() || is_folder_of_clips(input) || is_folder_of_recordings(input, file));
   if (!needs_it) return check_noise_is_used(arguments.model, arguments.config);
   take_config(caller, arguments, file);
   return find_config(arguments.model).noise;

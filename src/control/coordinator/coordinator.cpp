@@ -628,7 +628,9 @@ bool Coordinator::take_results() {
 
 void Coordinator::avoid_old_node(Task& task, const Error& refusal) const {
   const std::optional<std::size_t> node = too_old_node(refusal, setup_.fleet.cluster);
-  if (!node || std::ranges::count(task.task.avoided, *node) > 0) return;
+  if (!node ||
+      std::ranges::count(task.task.avoided, *node) + std::ranges::count(task.task.sources, *node, &FleetSource::node) > 0)
+    return;
   task.task.avoided.push_back(*node);
   task.home.reset();
   log(LogLevel::kWarning, fmt::format("task '{}' avoids a node where it can: {}", task.task.name, refusal.message));

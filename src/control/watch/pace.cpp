@@ -56,7 +56,11 @@ Result<Pace> choose_pace(fleet::Fleet site, const fleet::FleetProfiles& profiles
   const auto fits = [&](double rate_hz, Millis deadline) {
     set_pace(site, {.rate_hz = kRateReserve * rate_hz, .deadline = deadline});
     const auto plan = fleet::plan_as(site, profiles, placement, options);
-    return plan && plan->has_value();
+    if (plan && plan->has_value()) return true;
+    // Under load, other nodes or a variant may fit where the placement of an idle site does not.
+    if (site.cluster.nodes.size() == 1 && !site.tasks.front().min_accuracy) return false;
+    const auto other = fleet::plan_fleet(site, profiles, options);
+    return other && std::ranges::all_of(other->tasks, &fleet::FleetTaskPlan::admitted);
   };
 
   const double turns = std::ceil(static_cast<double>(site.tasks.size()) / fleet::workers_of(site, profiles, 0));

@@ -32,6 +32,7 @@ constexpr std::chrono::milliseconds kLook{500};
 // The shares of a plan that has just gone may be free a little later.
 constexpr int kRoomTries = 8;
 constexpr std::chrono::milliseconds kRoomDelay{100}, kRoomDelayMax{500};
+constexpr std::chrono::seconds kSecondTaskWait{5};
 // One missing stage is installed again by the client. When that helps nothing, a node lacks the segment itself.
 constexpr int kPlansMissingMax = 3;
 
@@ -135,6 +136,11 @@ class CameraStream::Current final : public Source, public Executor {
     if (const auto retry = stream_.prepare()) return {.again = retry};
     follow();
     if (!executor_) return {.again = Clock::now() + kLook};
+    // The two streams of a task start in any order.
+    if (hosted_->crops && requests_ == 0 && Clock::now() < hosted_->since + kSecondTaskWait && !hosted_->crops->model_at(0, {})) {
+      executor_.reset();
+      return {.again = Clock::now() + kRoomDelay};
+    }
     Poll polled = source_->poll(stop);
     // A later request may name another camera.
     if (!polled.again) polled.again = Clock::now() + kLook;
@@ -297,7 +303,7 @@ Result<std::shared_ptr<const CameraStream::Hosted>> CameraStream::host(const Str
   if (hosted_ && hosted_->program.task.takes_crops() != task.takes_crops())
     return Error{ErrorCode::kInvalidArgument, "[streams] a stream cannot change between crops and a source"};
   if (task.signal) {
-    TIDELINE_TRY(hosted.windows, place_.feeds.windows(place_.cameras, request, hosted.program));
+    TIDELINE_TRY(hosted.windows, place_.feeds.windows(place_.cameras, request, next.inputs, hosted.program));
   }
   hosted.crops = place_.feeds.crops(next.owner, request.task, task);
   return std::make_shared<const Hosted>(std::move(hosted));

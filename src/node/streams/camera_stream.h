@@ -79,6 +79,7 @@ class CameraStream {
     StreamProgram program = {};
     std::shared_ptr<FrameFeed> windows = nullptr;  // of sound or readings
     std::shared_ptr<CropFeed> crops = nullptr;     // that it sends or takes
+    SteadyTime since = std::chrono::steady_clock::now();
   };
   // With change_mutex_:
   Status change(const Begun& next, Start start);

@@ -2,17 +2,41 @@
 
 #include <fmt/format.h>
 
+#include "runtime/sound/shared_sound.h"
+
 namespace tideline::streams {
 
 Result<std::shared_ptr<FrameFeed>> NodeFeeds::windows(const NamedCameras& sources, const wire::StartStream& request,
-                                                      const StreamProgram& program) {
+                                                      std::string_view payload, const StreamProgram& program) {
   const bool is_sound = program.task.signal->is_sound();
   TIDELINE_TRY(const NodeSource source, find_source(sources, request.camera, is_sound ? Content::kSound : Content::kReadings));
   TIDELINE_TRY(const DropRule drop, drop_rule_from(program.task.drop));
   const MutexLock lock(mutex_);
-  if (is_sound) return sounds_.open(program.inputs, {.address = source.address, .timeout = source.timeout}, drop);
-  return readings_.open(*source.readings, program.inputs,
-                        {.rate_hz = 1e6 / static_cast<double>(request.interval_us), .drop = drop, .logs = true});
+  const std::string definition = fmt::format("{} {} {}", request.camera, request.picture, program_part(request, payload));
+  if (const auto held = held_.find(request.id);
+      held != held_.end() && held->second.definition == definition && !held->second.feed->counts().ended)
+    return held->second.feed;
+  held_.erase(request.id);
+  const ReadingFeedOptions options{.rate_hz = 1e6 / static_cast<double>(request.interval_us), .drop = drop, .logs = true};
+  TIDELINE_TRY(auto feed, is_sound ? sounds_.open(program.inputs, {.address = source.address, .timeout = source.timeout}, drop)
+                                   : readings_.open(*source.readings, program.inputs, options));
+  // A microphone must not stay on, and a command would wait for its reader and so hold up the streams that share it.
+  if (is_sound ? is_recording(source.address) : source.readings->kind != series::ReadingSource::Kind::kCommand)
+    held_[request.id] = {definition, feed, std::chrono::steady_clock::now()};
+  return feed;
+}
+
+void NodeFeeds::close(const Sha256& stream) {
+  const MutexLock lock(mutex_);
+  held_.erase(stream);
+}
+
+void NodeFeeds::tick(SteadyTime now) {
+  constexpr std::chrono::hours kPauseMax{1};
+  const MutexLock lock(mutex_);
+  for (auto& [stream, held] : held_)
+    if (held.feed.use_count() > 1) held.used = now;
+  std::erase_if(held_, [&](const auto& entry) { return now - entry.second.used > kPauseMax; });
 }
 
 std::shared_ptr<CropFeed> NodeFeeds::crops(const std::string& owner, const std::string& task, const TaskProgram& program) {

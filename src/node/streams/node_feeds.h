@@ -2,6 +2,7 @@
 // Streams that name the same source share its connection. Thread-safe.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
 
@@ -15,14 +16,25 @@ namespace tideline::streams {
 
 class NodeFeeds {
  public:
-  // kInvalidArgument if the named source does not fit the model. REQUIRES: program.task.signal.
+  // kInvalidArgument if the named source does not fit the model. The feed of a file or a broker outlasts a pause of its stream,
+  // so that no window is lost or repeated. REQUIRES: program.task.signal.
   Result<std::shared_ptr<FrameFeed>> windows(const NamedCameras& sources, const wire::StartStream& request,
-                                             const StreamProgram& program);
+                                             std::string_view payload, const StreamProgram& program);
+  // For a stream that is removed.
+  void close(const Sha256& stream);
+  // Closes the feeds of streams that have been paused for long. Call it about once a minute.
+  void tick(SteadyTime now);
   // Streams of different owners never share one. Null for a program without crops.
   std::shared_ptr<CropFeed> crops(const std::string& owner, const std::string& task, const TaskProgram& program);
 
  private:
+  struct Held {
+    std::string definition;
+    std::shared_ptr<FrameFeed> feed;
+    SteadyTime used;
+  };
   Mutex mutex_;
+  std::map<Sha256, Held> held_ TIDELINE_GUARDED_BY(mutex_);  // by stream
   SoundFeeds sounds_ TIDELINE_GUARDED_BY(mutex_);
   ReadingFeeds readings_ TIDELINE_GUARDED_BY(mutex_);
   CropFeeds crops_ TIDELINE_GUARDED_BY(mutex_);

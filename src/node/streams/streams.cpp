@@ -171,7 +171,9 @@ void Streams::remove(const wire::EndStream& stream) {
     }
   }
   if (ending) ending->stop(stream.keeps_answers ? kFarewell : Nanos(0));
-  if (!stream.keeps_answers) store_->forget(stream.id);
+  if (stream.keeps_answers) return;
+  store_->forget(stream.id);
+  feeds_.close(stream.id);
 }
 
 Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t turn, const std::string& caller) {
@@ -348,6 +350,7 @@ void Streams::work() {
       }
       if (std::chrono::steady_clock::now() < look) return;
       end_forgotten();
+      feeds_.tick(look);
       look = deadline_in(kLookForForgotten);
     });
     lock.lock();

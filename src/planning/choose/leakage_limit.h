@@ -15,6 +15,7 @@
 
 namespace tideline {
 
+struct ModelArguments;
 struct PlanInputArguments;
 struct PlanInputs;
 struct Question;

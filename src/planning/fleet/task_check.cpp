@@ -98,7 +98,7 @@ Features features_of(const Fleet& fleet, const FleetTask& task) {
   features.set(kTiles, task.forced_tiling.has_value()).set(kCodec, task.codec != "raw").set(kDevices, !task.devices.empty());
   features.set(kLeakageLimit, task.max_leakage.has_value());
   features.set(kPin, task.node.has_value()).set(kVia, task.via && !task.via->empty());
-  features.set(kKeepOnSource, task.keep_on_source > 0).set(kMinAccuracy, task.min_accuracy.has_value());
+  features.set(kKeepOnSource, task.keep_on_source > 0 && !task.max_leakage).set(kMinAccuracy, task.min_accuracy.has_value());
   features.set(kResultElsewhere, fleet.cluster.result_to != "source").set(kResultNowhere, fleet.cluster.result_to == "nowhere");
   features.set(kNodeCamera, frames == Kind::kCamera)
       .set(kMixedSources, frames == Kind::kListen)

@@ -56,7 +56,7 @@ std::span<const TaskRule> task_rules() {
       {kNoise, {kVerify}, kUnsupported, "no two runs agree; measure the accuracy with `tideline evaluate`"},
       {kDeviceSource, {kNoise, kLeakageLimit, kKeepOnSource}, kInvalid,
        "it only sends; give it tier edge, or make its gateway the source"},
-      {kVia, {kNoise, kKeepOnSource, kDevices}, kInvalid, "such a task needs a direct link to its `node`"},
+      {kVia, {kNoise, kKeepOnSource, kLeakageLimit, kDevices}, kInvalid, "such a task needs a direct link to its `node`"},
       {kNoise, {kSecondElsewhere}, kUnsupported,
        "crops are raw pixels; give the second model `noise` too, or keep it on the source (no cuts; in a fleet, its `node`)",
        kNone, kSecondNoise},
