@@ -50,10 +50,12 @@ class Build:
         self.version = self.cache["CMAKE_PROJECT_VERSION"]
         self.time = int(time.time())
         # The commit's time orders the builds of one version for apt.
-        if (ROOT / ".git").exists():
-            seconds, commit = output("git", "log", "-1", "--abbrev=8", "--format=%ct %h", cwd=ROOT).split()
+        # `git archive` fills in the second form (.gitattributes).
+        stamp = output("git", "log", "-1", "--format=%ct %H", cwd=ROOT) if (ROOT / ".git").exists() else "$Format:%ct %H$"
+        seconds, commit = stamp.split()
+        if seconds.isdigit():
             self.time = int(seconds)
-            self.version += f"+git{time.strftime('%Y%m%d%H%M%S', time.gmtime(self.time))}.{commit}"
+            self.version += f"+git{time.strftime('%Y%m%d%H%M%S', time.gmtime(self.time))}.{commit[:8]}"
 
     def has(self, option: str) -> bool:
         return self.cache[option].upper() in ("ON", "TRUE", "YES", "1")

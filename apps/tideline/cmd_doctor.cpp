@@ -57,6 +57,7 @@ nlohmann::json doctor_json(const Cluster& cluster, const doctor::Report& report)
     json["nodes"].push_back(
         {{"name", cluster.nodes[i].name},
          {"up", seen.reply.has_value()},
+         {"version", seen.reply ? nlohmann::json(printable(seen.reply->status.version)) : nlohmann::json()},
          {"through", seen.route.empty() ? nlohmann::json() : nlohmann::json(forwarder_of(cluster, seen))},
          {"clock_offset_ms", health.clock_offset ? nlohmann::json(health.clock_offset->count()) : nlohmann::json()},
          {"disk_free_bytes", health.disk_free_bytes ? nlohmann::json(*health.disk_free_bytes) : nlohmann::json()},
@@ -83,7 +84,8 @@ void print_doctor_nodes(const Cluster& cluster, const doctor::Report& report) {
                {"reached", "reached", Table::kLeft},
                {"clock", "clock"},
                {"disk free", "disk_free"},
-               {"certificate until", "certificate", Table::kLeft}});
+               {"certificate until", "certificate", Table::kLeft},
+               {"version", "version", Table::kLeft}});
   for (std::size_t i = 0; i < cluster.nodes.size(); ++i) {
     const SurveyedNode& seen = report.survey.nodes[i];
     const doctor::NodeHealth& health = report.nodes[i];
@@ -91,7 +93,8 @@ void print_doctor_nodes(const Cluster& cluster, const doctor::Report& report) {
     table.add({cluster.nodes[i].name, seen.reply ? reached : "no",
                health.clock_offset ? fmt::format("{:+.1f} s", std::round(health.clock_offset->count() / 100) / 10 + 0.0) : "-",
                health.disk_free_bytes ? format_bytes(*health.disk_free_bytes) : "-",
-               health.certificate_expiry ? trust::format_time(*health.certificate_expiry) : "-"});
+               health.certificate_expiry ? trust::format_time(*health.certificate_expiry) : "-",
+               seen.reply ? printable(seen.reply->status.version) : "-"});
   }
   fmt::print("{}\n", table.text());
 }

@@ -6,3 +6,6 @@ version: 0.8.0
 appVersion: 0.8.0
 # The sleep action of preStop hooks.
 kubeVersion: ">=1.30.0-0"
+annotations:
+  # `git archive` fills this in.
+  commit: "$Format:%H$"
