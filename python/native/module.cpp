@@ -372,7 +372,9 @@ NB_MODULE(_native, module) {
   tideline::python::bind_session(module);
   tideline::set_log_handler(std::bind_front(&tideline::python::LogQueue::add, &tideline::python::log_queue()));
   module.def("flush_log", &tideline::python::flush_log);
-  module.def("has_option", [](const std::string& name) { return tideline::find_option(name, tideline::kAtLibrary) != nullptr; });
+  module.def("has_option", [](const std::string& name) {
+    return tideline::find_option(name, tideline::kAtLibrary | tideline::kAtRun) != nullptr;
+  });
   module.def("plan", &tideline::python::make_plan);
   module.attr("__version__") = tideline::version();
   module.attr("ERROR_CODES") = tideline::python::error_codes();

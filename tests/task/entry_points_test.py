@@ -172,7 +172,7 @@ class Files(Task):
         write_json(self.folder / "fleet.yaml", fleet)
         self.tideline("fleet", "reload", "fleet.yaml")
         wait_for("a task has no events", lambda: self.events("a") and self.events("b"))
-        for cluster, reason in ((None, "name of a cluster file"), ("site.yaml", "restart `fleet up`")):
+        for cluster, reason in ((None, "an empty value"), ("site.yaml", "restart `fleet up`")):
             write_json(self.folder / "fleet.yaml", fleet | {"cluster": cluster, "tasks": [fleet["tasks"][0] | {"source": "gateway"}]})
             self.assertIn(reason, self.tideline("fleet", "reload", "fleet.yaml", exit_code=3).stderr)
         self.tideline("fleet", "down", "fleet.yaml")

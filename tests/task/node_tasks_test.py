@@ -232,6 +232,25 @@ class Signals(SiteTest):
         send_until(24, "gateway")
         self.assert_coordinator_agrees("logger")
 
+    def test_readings_wait_while_the_task_is_down(self):
+        site = self.site
+        site.add_running_sum("sum", READINGS)
+        site.write("cameras.yaml", {"pump": {"mqtt": site.address("broker"), "topic": "pump", "fields": ["a", "b"]}})
+        site.write_tasks(pump={"model": "sum", "node": "server"})
+        site.broker.server.command.append("-v")
+        site.broker.start()
+        site.start()
+        site.wait_for("no subscription", lambda: any("Sending SUBACK to tideline" in line for line in site.lines))
+        site.run("fleet", "down", "fleet.yaml")
+        site.coordinator.process.wait(TIMEOUT_S)
+        site.coordinator.close()
+        rows = sensors.rows_from(0, 16)
+        subprocess.run(["mosquitto_pub", *site.broker.client, "-t", "pump", "-l"], text=True, check=True,
+                       input="".join(json.dumps({"a": a, "b": b}) + "\n" for a, b in rows), timeout=TIMEOUT_S)
+        site.coordinator.start()
+        expected = np.cumsum(sensors.expected(rows)).tolist()
+        self.assertEqual(sensors.results(site.wait_for_events(NODE, "pump", len(expected))), expected)
+
     def test_a_recording_with_the_silence_gate_equals_run(self):
         site = self.site
         with wave.open(SPEECH) as file:

@@ -588,8 +588,7 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   TIDELINE_CHECK_OK(map.finish());
   Fleet fleet;
   TIDELINE_TRY(fleet.cluster_file, cluster.text_or(""));
-  // An empty value must not move the tasks to this machine.
-  fleet.is_local = std::ranges::none_of(map.entries(), [](const auto& entry) { return entry.first == "cluster"; });
+  fleet.is_local = !cluster.present();
   if (!fleet.is_local && fleet.cluster_file.empty()) return cluster.error("expected the name of a cluster file");
   auto site = fleet.is_local ? this_machine() : cluster_of(fleet.cluster_file);
   if (!site) return cluster.error(site.error().message);
