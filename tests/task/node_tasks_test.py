@@ -232,6 +232,23 @@ class Signals(SiteTest):
         send_until(24, "gateway")
         self.assert_coordinator_agrees("logger")
 
+    def test_windows_and_state_outlast_a_pinned_server_without_the_coordinator(self):
+        site, rows = self.site, sensors.rows_from(0, 400)
+        site.add_running_sum("sum", READINGS)
+        log = self.enterContext(open(self.folder / "rows.log", "w", buffering=1))
+        site.write("cameras.yaml", {"logger": {"command": "exec tail -n +1 -f rows.log", "gap": "never"}})
+        site.write_tasks(logger={"model": "sum", "node": "server"})
+        site.start()
+        log.writelines(f"{a},{b}\n" for a, b in rows[:8])
+        site.wait_for_events(NODE, "logger", len(sensors.expected(rows[:8])))
+        site.coordinator.stop(signal.SIGKILL)
+        site.server.stop(signal.SIGKILL)
+        log.writelines(f"{a},{b}\n" for a, b in rows[8:])
+        site.wait_for("no outage is logged", lambda: any("windows wait" in line for line in site.lines))
+        site.server.start()
+        expected = np.cumsum(sensors.expected(rows))
+        np.testing.assert_allclose(sensors.results(site.wait_for_events(NODE, "logger", len(expected))), expected, rtol=1e-5)
+
     def test_readings_wait_while_the_task_is_down(self):
         site = self.site
         site.add_running_sum("sum", READINGS)
@@ -244,6 +261,8 @@ class Signals(SiteTest):
         site.run("fleet", "down", "fleet.yaml")
         site.coordinator.process.wait(TIMEOUT_S)
         site.coordinator.close()
+        # Another result format gives the task a new stream.
+        site.write("sum.yaml", json.loads((self.folder / "sum.yaml").read_text()) | {"values": [{"name": "total"}]})
         rows = sensors.rows_from(0, 16)
         subprocess.run(["mosquitto_pub", *site.broker.client, "-t", "pump", "-l"], text=True, check=True,
                        input="".join(json.dumps({"a": a, "b": b}) + "\n" for a, b in rows), timeout=TIMEOUT_S)

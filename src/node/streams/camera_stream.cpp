@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
@@ -32,12 +33,18 @@ constexpr std::chrono::milliseconds kLook{500};
 // The shares of a plan that has just gone may be free a little later.
 constexpr int kRoomTries = 8;
 constexpr std::chrono::milliseconds kRoomDelay{100}, kRoomDelayMax{500};
-constexpr std::chrono::seconds kSecondTaskWait{5};
+constexpr std::chrono::seconds kSecondTaskWait{5}, kRouteDelayMax{2};
 // One missing stage is installed again by the client. When that helps nothing, a node lacks the segment itself.
 constexpr int kPlansMissingMax = 3;
 
 std::string session_owner(const StreamStore::Stream& stream) {
   return Principal{stream.owner, trust::Role::kCaller}.on_behalf_of();
+}
+
+Error is_being_moved() { return {ErrorCode::kOverloaded, "[streams] the task is being moved"}; }
+
+std::string_view format_of(const StreamStore::Stream& stream) {
+  return std::string_view(stream.inputs).substr(stream.inputs.size() - stream.request.format_bytes);
 }
 
 double rate_of(const wire::StartStream& request) { return 1e6 / static_cast<double>(request.interval_us); }
@@ -102,10 +109,46 @@ Result<std::unique_ptr<camera::FrameReader>> open_camera(const camera::CameraSet
   return std::unique_ptr<camera::FrameReader>(std::move(opened));
 }
 
+// A window is not replaced by the next one, so it waits for a plan that works. Meanwhile it holds its place in the pipeline, and
+// later ones stay in their queue or file.
+class CameraStream::UntilRouted final : public BlockingExecutor {
+ public:
+  explicit UntilRouted(CameraStream& stream) : stream_(stream) {}
+
+ private:
+  Result<InferResponse> execute(const InferRequest& request) override {
+    Backoff backoff(kRoomDelay, kRouteDelayMax);
+    while (true) {
+      Result<InferResponse> response = attempt(request);
+      const ErrorCode code = response ? ErrorCode::kInternal : response.error().code;
+      const bool is_down = !response && (is_offline(response.error()) || is_denial(code) || code == ErrorCode::kNotFound);
+      {
+        const std::lock_guard lock(stream_.mutex_);
+        if (is_down && !stream_.outage_)
+          log(LogLevel::kWarning,
+              fmt::format("task '{}': its windows wait: {}", stream_.now_->request.task, response.error().message));
+        stream_.outage_ = is_down ? std::optional(response.error()) : std::nullopt;
+        if (code == ErrorCode::kNotFound) ++stream_.plans_missing_;
+      }
+      if (!(is_down || code == ErrorCode::kOverloaded) || stream_.stop_.wait_for(backoff.next())) return response;
+    }
+  }
+
+  Result<InferResponse> attempt(const InferRequest& request) const {
+    std::unique_lock lock(stream_.mutex_);
+    const std::shared_ptr<Executor> plan = stream_.plans_.executor();
+    lock.unlock();
+    return plan ? plan->run(request) : is_being_moved();
+  }
+
+  CameraStream& stream_;
+};
+
 // The stream's gates and plans, as they are when a request starts.
 class CameraStream::Routes final : public Executor {
  public:
-  explicit Routes(CameraStream& stream) : stream_(stream) {}
+  explicit Routes(CameraStream& stream, bool has_windows = false)
+      : stream_(stream), waiting_(has_windows ? std::make_shared<UntilRouted>(stream) : nullptr) {}
 
   // The next request takes this plan instead. Only where requests start on the calling thread.
   void pin(std::shared_ptr<Executor> plan) { pinned_ = std::move(plan); }
@@ -115,15 +158,16 @@ class CameraStream::Routes final : public Executor {
     std::unique_lock lock(stream_.mutex_);
     timed.timeout = std::chrono::microseconds(stream_.now_->request.patience_us);
     // A replaced client must end with its last request: the next plan may need its shares.
-    const std::shared_ptr<Executor> plan = pinned_ ? std::move(pinned_) : stream_.plans_.executor();
+    const std::shared_ptr<Executor> plan = waiting_ ? waiting_ : pinned_ ? std::move(pinned_) : stream_.plans_.executor();
     const std::shared_ptr<SourceGates> gates = stream_.gates_;
     lock.unlock();
-    if (!plan) return Error{ErrorCode::kOverloaded, "[streams] the task is being moved"};
+    if (!plan) return is_being_moved();
     return gates ? gates->start(plan, timed) : plan->start(timed);
   }
 
  private:
   CameraStream& stream_;
+  const std::shared_ptr<Executor> waiting_;
   std::shared_ptr<Executor> pinned_;
 };
 
@@ -152,8 +196,8 @@ class CameraStream::Current final : public Source, public Executor {
   }
 
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override {
-    // A request with state waits for its turn, and takes the plan of that moment.
-    if (auto plan = std::move(executor_); hosted_->program.task.state.empty()) routes_->pin(std::move(plan));
+    // A window, or a request with state, may wait, and takes the plan of that moment.
+    if (auto plan = std::move(executor_); camera_ && hosted_->program.task.state.empty()) routes_->pin(std::move(plan));
     return start_keeping(front_, request);
   }
 
@@ -181,7 +225,7 @@ class CameraStream::Current final : public Source, public Executor {
     if (camera_ != previous) first_ms_.reset();
     const double rate_hz = rate_of(now_->request);
     if (hosted_ != was_hosted || program.task.state.empty()) {
-      routes_ = std::make_shared<Routes>(stream_);
+      routes_ = std::make_shared<Routes>(stream_, hosted_->windows != nullptr);
       front_ = program.open_stream(routes_, stream_.pool_, hosted_->crops, Millis(1e3 / rate_hz));
     }
     std::shared_ptr<FrameFeed> feed = hosted_->windows;
@@ -303,7 +347,7 @@ Result<std::shared_ptr<const CameraStream::Hosted>> CameraStream::host(const Str
   if (hosted_ && hosted_->program.task.takes_crops() != task.takes_crops())
     return Error{ErrorCode::kInvalidArgument, "[streams] a stream cannot change between crops and a source"};
   if (task.signal) {
-    TIDELINE_TRY(hosted.windows, place_.feeds.windows(place_.cameras, request, next.inputs, hosted.program));
+    TIDELINE_TRY(hosted.windows, place_.feeds.windows(place_.cameras, next, hosted.program));
   }
   hosted.crops = place_.feeds.crops(next.owner, request.task, task);
   return std::make_shared<const Hosted>(std::move(hosted));
@@ -394,7 +438,7 @@ Status CameraStream::try_change(const Begun& next, Start start) {
         codec_of(request) == codec_of(now_->request))
       camera = camera_;
     // Its filters keep their state across a change of the plan.
-    if (request.task == now_->request.task && request.sinks == now_->request.sinks && next->inputs == now_->inputs)
+    if (request.task == now_->request.task && request.sinks == now_->request.sinks && format_of(*next) == format_of(*now_))
       publisher = publisher_;
   }
   TIDELINE_TRY(std::shared_ptr<const Hosted> hosted, host(*next));
@@ -538,6 +582,10 @@ CameraStream::State CameraStream::state() const {
                     .has_ended = counts.ended,
                     .trouble = counts.why};
     state.counts = write_source_counts(counts);
+    if (outage_) {
+      state.camera.is_up = state.camera.has_ended = false;
+      state.camera.trouble = "its windows wait: " + outage_->message;
+    }
   }
   state.lacks_plan = lacks_segment() || (trouble_ && trouble_->code == ErrorCode::kNotFound);
   state.is_on_fallback = plans_.both && plans_.both->is_on_fallback();

@@ -71,6 +71,7 @@ class CameraStream {
  private:
   class Current;
   class Routes;
+  class UntilRouted;
   using Begun = std::shared_ptr<const StreamStore::Stream>;
   using Plans = StreamPlans;
   using Start = StreamPlans::Start;
@@ -116,6 +117,7 @@ class CameraStream {
   std::shared_ptr<SourceGates> gates_;            // null: there are none
   std::shared_ptr<const EventSource> publisher_;  // null: the stream has no sinks
   std::optional<Error> trouble_;                  // why there is no plan
+  std::optional<Error> outage_;                   // why windows wait
   std::uint64_t key_frame_ = 0;                   // the number of the last request whose video began with a key frame
   int plans_missing_ = 0;                         // requests in a row whose stages were not there
   std::shared_ptr<Pipeline> pipeline_;

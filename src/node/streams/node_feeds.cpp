@@ -1,21 +1,35 @@
 #include "node/streams/node_feeds.h"
 
+#include <algorithm>
+#include <chrono>
+
 #include <fmt/format.h>
 
 #include "runtime/sound/shared_sound.h"
 
 namespace tideline::streams {
 
-Result<std::shared_ptr<FrameFeed>> NodeFeeds::windows(const NamedCameras& sources, const wire::StartStream& request,
-                                                      std::string_view payload, const StreamProgram& program) {
+constexpr std::chrono::minutes kPauseMax{60}, kSuccessorWait{1};
+
+Result<std::shared_ptr<FrameFeed>> NodeFeeds::windows(const NamedCameras& sources, const StreamStore::Stream& stream,
+                                                      const StreamProgram& program) {
+  const wire::StartStream& request = stream.request;
   const bool is_sound = program.task.signal->is_sound();
   TIDELINE_TRY(const NodeSource source, find_source(sources, request.camera, is_sound ? Content::kSound : Content::kReadings));
   TIDELINE_TRY(const DropRule drop, drop_rule_from(program.task.drop));
   const MutexLock lock(mutex_);
-  const std::string definition = fmt::format("{} {} {}", request.camera, request.picture, program_part(request, payload));
-  if (const auto held = held_.find(request.id);
-      held != held_.end() && held->second.definition == definition && !held->second.feed->counts().ended)
-    return held->second.feed;
+  const std::string definition = fmt::format("{} {} {} {} {}", stream.owner, request.task, request.camera, request.picture,
+                                             program_part(request, stream.inputs));
+  // An edit of the model's results gives a task a new stream.
+  const auto held = std::ranges::find_if(held_, [&](const auto& entry) {
+    const auto& [id, known] = entry;
+    return known.definition == definition && (id == request.id || known.feed.use_count() == 1) && !known.feed->counts().ended;
+  });
+  if (held != held_.end()) {
+    const std::shared_ptr<FrameFeed> feed = held_.extract(held).mapped().feed;
+    held_[request.id] = {definition, feed, std::chrono::steady_clock::now()};
+    return feed;
+  }
   held_.erase(request.id);
   const ReadingFeedOptions options{.rate_hz = 1e6 / static_cast<double>(request.interval_us), .drop = drop, .logs = true};
   TIDELINE_TRY(auto feed, is_sound ? sounds_.open(program.inputs, {.address = source.address, .timeout = source.timeout}, drop)
@@ -28,11 +42,11 @@ Result<std::shared_ptr<FrameFeed>> NodeFeeds::windows(const NamedCameras& source
 
 void NodeFeeds::close(const Sha256& stream) {
   const MutexLock lock(mutex_);
-  held_.erase(stream);
+  if (const auto held = held_.find(stream); held != held_.end())
+    held->second.used = std::chrono::steady_clock::now() - kPauseMax + kSuccessorWait;
 }
 
 void NodeFeeds::tick(SteadyTime now) {
-  constexpr std::chrono::hours kPauseMax{1};
   const MutexLock lock(mutex_);
   for (auto& [stream, held] : held_)
     if (held.feed.use_count() > 1) held.used = now;

@@ -8,6 +8,7 @@
 
 #include "core/base/mutex.h"
 #include "node/streams/cameras_file.h"
+#include "node/streams/stream_store.h"
 #include "runtime/deploy/stream_program.h"
 #include "runtime/readings/reading_feeds.h"
 #include "runtime/sound/sound_feed.h"
@@ -18,9 +19,9 @@ class NodeFeeds {
  public:
   // kInvalidArgument if the named source does not fit the model. The feed of a file or a broker outlasts a pause of its stream,
   // so that no window is lost or repeated. REQUIRES: program.task.signal.
-  Result<std::shared_ptr<FrameFeed>> windows(const NamedCameras& sources, const wire::StartStream& request,
-                                             std::string_view payload, const StreamProgram& program);
-  // For a stream that is removed.
+  Result<std::shared_ptr<FrameFeed>> windows(const NamedCameras& sources, const StreamStore::Stream& stream,
+                                             const StreamProgram& program);
+  // For a stream that is removed. Its successor has a minute to take the feed over.
   void close(const Sha256& stream);
   // Closes the feeds of streams that have been paused for long. Call it about once a minute.
   void tick(SteadyTime now);
