@@ -33,6 +33,7 @@ constexpr std::chrono::hours kServeDrainMax{24};
 struct ServeArguments {
   std::string model;
   std::string models;
+  std::string config;
   TaskSpec task{.entry = kAtServe, .dynamic_shapes = true, .is_shared = true};
   std::string listen = "127.0.0.1:8000";
   std::string public_url;
@@ -83,6 +84,13 @@ Result<serve::Repository> served_models(const ServeArguments& arguments, const C
   if (std::error_code ignored; !arguments.model.empty() && !std::filesystem::exists(path, ignored))
     return Error{ErrorCode::kNotFound, fmt::format("there is no model file '{}'", shown_value(path, 400))};
   TIDELINE_TRY(serve::Repository repository, serve::scan_repository(path, !arguments.task.cluster.empty()));
+  if (!arguments.config.empty()) {
+    if (std::error_code ignored; std::filesystem::is_directory(path, ignored)) CLI::refuse("--config", "needs one MODEL");
+    // What the lookup has to say concerns files that are not used.
+    repository.notes.clear();
+    repository.entries.front().error.reset();
+    repository.entries.front().config = arguments.config;
+  }
   // Most files of the hub are called model.onnx.
   if (const auto reference = hub::parse_reference(given); reference && hub::is_reference(given))
     repository.entries.front().name = reference->name;
@@ -147,6 +155,8 @@ void add_serve_command(CLI::App& app, Context& context) {
   command
       ->add_option("--cluster", arguments->task.cluster,
                    "Split the models over these nodes, with re-planning and fail-over (default: run them in this process)")
+      ->type_name("FILE");
+  command->add_option("--config", arguments->config, "model.yaml of MODEL (default: NAME.yaml beside NAME.onnx)")
       ->type_name("FILE");
   command->add_option("--listen", arguments->listen, "Address to listen on")->type_name("HOST:PORT")->capture_default_str();
   command

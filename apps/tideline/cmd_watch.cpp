@@ -10,6 +10,7 @@
 
 #include "commands.h"
 #include "control/launch/fleet_load.h"
+#include "control/tasks/fleet_models.h"
 #include "control/watch/site.h"
 #include "core/base/address_parts.h"
 #include "core/base/limits.h"
@@ -28,6 +29,7 @@
 #include "models/load/config_lookup.h"
 #include "models/load/configured.h"
 #include "net/http/security.h"
+#include "planning/task/options.h"
 #include "runtime/camera/first_frame.h"
 #include "runtime/sound/sound_input.h"
 #include "task_options.h"
@@ -114,6 +116,22 @@ Result<std::string> inferred_config(const Context& context, const std::string& m
   return write_model_yaml(*reading);
 }
 
+// A fleet file takes the number of blocks, and no name.
+Status count_kept_blocks(const Context& context, const ModelArguments& model, TaskSpec& task) {
+  for (auto& [option, text] : task.texts) {
+    if (option->feature != Feature::kKeepOnSource) continue;
+    TIDELINE_TRY(const LoadedModel loaded,
+                 load_model(fleet::arguments_of({.file = model.model, .config = model.config, .input = model.input}),
+                            caller_of(context).control));
+    std::vector<std::string> names;
+    for (const Block& block : loaded.chain.blocks) names.push_back(block.name);
+    Question question;
+    TIDELINE_CHECK_OK(keep_blocks(text, names, question));
+    text = std::to_string(question.keep_on_source.value_or(0));
+  }
+  return {};
+}
+
 // Starts the node, and writes its address to the cluster file in `folder`.
 Result<std::unique_ptr<fleet::OwnNode>> start_watch_node(const Context& context, const watch::Site& site,
                                                          const std::string& folder) {
@@ -188,6 +206,10 @@ Status run_watch(Context& context, const WatchArguments& arguments) {
     return Error{ErrorCode::kInvalidArgument, "the model comes first: tideline watch MODEL SOURCE..."};
   // The dashboard shows its events.
   TIDELINE_CHECK_OK(check_task(arguments.task, {Feature::kEvents, Feature::kFleetTask}));
+  for (const auto& [option, text] : arguments.task.texts)
+    if (option->feature == Feature::kLimit && !text.starts_with("leakage="))
+      return Error{ErrorCode::kInvalidArgument,
+                   "--limit takes only leakage here: admission sets the others for all sources together"};
   TIDELINE_TRY(watch::Site site, watch::site_of(arguments.sources, arguments.task.events));
   TIDELINE_TRY(site.zones, parse_zone_options(arguments.task.zones));
   for (const answers::AnswerSink& sink : site.sinks) TIDELINE_CHECK_OK(check_zone_names(sink.filter.zones, site.zones));
@@ -204,7 +226,9 @@ Status run_watch(Context& context, const WatchArguments& arguments) {
   if (site.task.cluster.empty() && context.credentials) return Error{ErrorCode::kInvalidArgument, "--trust needs --cluster"};
   if (!site.task.cluster.empty()) {
     TIDELINE_TRY(const Cluster cluster, load_cluster(site.task.cluster));
-    site.node = cluster.nodes[static_cast<std::size_t>(cluster.source)].name;
+    const Node& source = cluster.nodes[static_cast<std::size_t>(cluster.source)];
+    if (source.tier == Tier::kDevice) TIDELINE_CHECK_OK(check_task(site.task, {Feature::kEvents, Feature::kDeviceSource}));
+    site.node = source.name;
   }
   TIDELINE_CHECK_OK(settle_kind_of_input(site));
   if (site.fixed_rate_hz > 0 && arguments.has_rate)
@@ -229,6 +253,11 @@ Status run_watch(Context& context, const WatchArguments& arguments) {
     TIDELINE_TRY(files[watch::kConfigFile], inferred_config(context, model, path_of(watch::kSampleFile)));
     TIDELINE_CHECK_OK(write_file_atomic(path_of(watch::kConfigFile), files[watch::kConfigFile]));
   }
+  TIDELINE_CHECK_OK(count_kept_blocks(context,
+                                      {.model = model,
+                                       .config = site.config.empty() ? path_of(watch::kConfigFile) : site.config,
+                                       .input = site.has_images ? path_of(watch::kSampleFile) : ""},
+                                      site.task));
   TIDELINE_TRY(const auto node, start_watch_node(context, site, folder.path()));
   const std::string file = path_of(kWatchFleetFile);
   TIDELINE_CHECK_OK(write_file_atomic(file, watch::fleet_yaml(site)));
@@ -262,6 +291,7 @@ void add_watch_command(CLI::App& app, Context& context) {
       ->type_name("FILE");
   add_trust_option(command, context);
   add_task_options(command, arguments->task);
+  command.get_option("--limit")->description("leakage=0.5: keep blocks on the source, by NAME.leakage.json beside the model");
   add_rate_option(
       command, arguments->max_rate_hz,
       "Frames, or windows of readings, per second for each source; lowered to what this machine sustains (default: 5)");

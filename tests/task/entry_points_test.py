@@ -61,7 +61,8 @@ class SecondModel(Task):
         self.assert_read(*self.events())
 
     def test_serve_with_one_file(self):
-        self.serve("fixed.onnx", *THEN_FLAGS)
+        (self.folder / "fixed.yaml").rename(self.folder / "other.yaml")
+        self.serve("fixed.onnx", "--config", "other.yaml", *THEN_FLAGS)
         self.assert_read({"answer": self.request("fixed/infer", (self.folder / "both.png").read_bytes())[1]["result"]})
 
     def test_the_library_returns_labels_and_publishes_events(self):
@@ -72,6 +73,7 @@ class SecondModel(Task):
 
     def test_watch_ends_with_its_video(self):
         subprocess.run("ffmpeg -v error -loop 1 -i both.png -t 4 -r 2 -pix_fmt yuv420p page.mp4".split(), cwd=self.folder, check=True)
+        self.assertIn("decode", self.tideline("inspect", "fixed.onnx", "--input", "page.mp4").stdout)
         self.tideline("watch", "fixed.onnx", "page.mp4", "--rate", "2/s", "--camera-timeout", 30, *WATCH, *THEN_FLAGS)
         self.assertIn(["upright", "upside down", None, None], [outcomes(event) for event in self.events()])
 
@@ -127,6 +129,7 @@ class Sources(Task):
         self.tideline("run", "pump.onnx", "--input", "pump.csv", "--events", "events.jsonl", "--report", "pump.html")
         self.assertEqual(self.levels(), [2, 5, 8])
         self.assertIn("local computes", (self.folder / "pump.html").read_text())
+        self.tideline("plan", "pump.onnx", "--input", "pump.csv", "--profile-time", 0.1)
         self.tideline("watch", "pump.onnx", "pump.csv", *WATCH)
         self.assertEqual(self.levels(), [2, 5, 8])
 
@@ -207,6 +210,12 @@ class Files(Task):
         self.assertIn("digits.yaml:1:", self.tideline("inspect", "digits.onnx", "--input", "both.png", exit_code=3).stderr)
         (self.folder / "digits.yaml").write_text("nc: 80\nbackbone: []\n")
         self.assertIn("no model.yaml given", self.tideline("inspect", "digits.onnx", "--input", "both.png").stderr)
+
+    def test_a_shape_comes_before_a_config_of_another_size(self):
+        shutil.copy(reference.CLASSIFIER, self.folder / "turn.onnx")
+        write_json(self.folder / "turn.yaml", {"input": {"size": [192, 48]}})
+        for width, note in ((192, "using turn.yaml"), (320, "turn.yaml is not used")):
+            self.assertIn(note, self.tideline("inspect", "turn.onnx", "--shape", f"x=1,3,48,{width}", "--input", "both.png").stderr)
 
     def test_a_compressed_model_in_another_folder_takes_images(self):
         self.tideline("zoo", "lenet5", "-o", "digits.onnx")

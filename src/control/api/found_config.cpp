@@ -1,6 +1,7 @@
 #include "control/api/found_config.h"
 
 #include <algorithm>
+#include <filesystem>
 
 #include <fmt/format.h>
 
@@ -10,6 +11,7 @@
 #include "models/autoconfig/reading.h"
 #include "models/load/config_lookup.h"
 #include "models/load/configured.h"
+#include "runtime/readings/reading_feeds.h"
 #include "runtime/sound/sound_input.h"
 
 namespace tideline {
@@ -18,6 +20,19 @@ namespace {
 void take_config(const TaskCaller& caller, ModelArguments& arguments, const std::string& file) {
   arguments.config = file;
   if (!file.empty()) caller.note(fmt::format("using {}; --config selects another", printable(file, 400)));
+}
+
+// --shape comes first: a file for another size of image is left out.
+std::string fitting_config(const ModelArguments& arguments) {
+  std::string file = input_config_beside(arguments.model);
+  if (file.empty() || arguments.shapes.size() != 1) return file;
+  const auto given = configure({.shapes = arguments.shapes}), beside = configure({.config = file});
+  if (!given || given->shapes.empty() || !beside || !beside->section || beside->noise) return file;
+  const std::vector<std::int64_t>& shape = given->shapes.begin()->second;
+  const bool is_other =
+      shape.size() == 4 && std::ranges::count(shape, kUnknownDim) == 0 && !beside->section->follow &&
+      std::ranges::search(shape, std::vector<std::int64_t>{beside->section->height, beside->section->width}).empty();
+  return is_other ? "" : file;
 }
 
 bool is_folder_of_clips(const std::string& input) {
@@ -32,12 +47,12 @@ bool is_folder_of_clips(const std::string& input) {
 
 Status use_config_beside(const TaskCaller& caller, ModelArguments& arguments) {
   const std::string& input = arguments.input;
-  const std::string file = arguments.config.empty() ? input_config_beside(arguments.model) : "";
-  if (!file.empty() && input.empty() && arguments.values.empty())
-    caller.note(fmt::format("{} is not used without --input; --config selects it", printable(file, 400)));
+  const std::string file = arguments.config.empty() ? fitting_config(arguments) : "";
   const bool needs_it =
       !file.empty() && !input.empty() &&
       (is_live_input(input) || !first_image(input).empty() || is_folder_of_clips(input) || is_folder_of_recordings(input, file));
+  if (!needs_it && !file.empty())
+    caller.note(fmt::format("{} is not used for arrays or without --input; --config selects it", printable(file, 400)));
   if (!needs_it) return check_noise_is_used(arguments.model, arguments.config);
   take_config(caller, arguments, file);
   return find_config(arguments.model).noise;
@@ -45,8 +60,12 @@ Status use_config_beside(const TaskCaller& caller, ModelArguments& arguments) {
 
 Result<FoundConfig> FoundConfig::for_pictures(const TaskCaller& caller, ModelArguments& arguments, const std::string& photo) {
   FoundConfig found;
-  if (arguments.config.empty()) take_config(caller, arguments, input_config_beside(arguments.model));
+  if (arguments.config.empty()) take_config(caller, arguments, fitting_config(arguments));
   if (!arguments.config.empty() || arguments.model == "-") return found;
+  const std::string beside = std::filesystem::path(arguments.model).replace_extension(".yaml").string();
+  if (std::error_code ignored; std::filesystem::exists(beside, ignored))
+    caller.note(fmt::format("{} is not used: it has no `input` section{}", printable(beside, 400),
+                            arguments.shapes.empty() ? "" : " for this --shape"));
   TIDELINE_TRY(const Configured given, configure(arguments));
   auto reading = read_a_model(
       arguments.model, {.photo = photo, .shapes = given.shapes, .threads = arguments.threads, .needs_fixed_size = photo.empty()},
@@ -63,8 +82,22 @@ Result<FoundConfig> FoundConfig::for_pictures(const TaskCaller& caller, ModelArg
 
 Result<FoundConfig> FoundConfig::find(const TaskCaller& caller, ModelArguments& arguments) {
   if (const Status used = use_config_beside(caller, arguments); !used) caller.note(used.error().message);
+  std::shared_ptr<LiveInput> live;
+  // A window's values change neither shapes nor times, so a synthetic one stands for it. A clip is a sample itself.
+  if (std::string& input = arguments.input; is_live_input(input) && !lower_case(input).ends_with(".wav")) {
+    const bool has_readings = series::names_readings(input), has_sound = !has_readings && reads_sound(input, arguments.config);
+    if ((has_readings || has_sound) && arguments.config.empty())
+      return Error{ErrorCode::kInvalidArgument,
+                   "--input has readings or sound: give --config a model.yaml with such an input section"};
+    TIDELINE_TRY(live, has_readings ? open_reading_input(input)
+                       : has_sound  ? open_sound_input({.address = input}, caller.control)
+                                    : LiveInput::open({.address = input}, caller.control));
+    input = live->first();
+  }
   const std::string photo = arguments.config.empty() ? first_image(arguments.input) : std::string();
-  return photo.empty() ? Result<FoundConfig>(FoundConfig()) : for_pictures(caller, arguments, photo);
+  TIDELINE_TRY(FoundConfig found, photo.empty() ? Result<FoundConfig>(FoundConfig()) : for_pictures(caller, arguments, photo));
+  found.first_frame_ = std::move(live);
+  return found;
 }
 
 }  // namespace tideline

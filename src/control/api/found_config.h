@@ -4,6 +4,7 @@
 //   TIDELINE_TRY(const FoundConfig found, FoundConfig::find(caller, arguments.model));   // before the model is loaded
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -20,13 +21,14 @@ Status use_config_beside(const TaskCaller& caller, ModelArguments& arguments);
 // An inferred file lives as long as this.
 class FoundConfig {
  public:
-  // Sets an empty `arguments.config` by `arguments.input`.
+  // Sets an empty `arguments.config` by `arguments.input`, and replaces a live source there with its first frame.
   static Result<FoundConfig> find(const TaskCaller& caller, ModelArguments& arguments);
   // For pictures that somebody else reads; `photo`: one of them, or empty.
   static Result<FoundConfig> for_pictures(const TaskCaller& caller, ModelArguments& arguments, const std::string& photo);
 
  private:
   std::optional<TempFolder> folder_;
+  std::shared_ptr<const void> first_frame_;
 };
 
 }  // namespace tideline

@@ -585,7 +585,9 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   const YamlNode arrivals = map.optional("arrivals");
   const YamlNode margin = map.optional("profile_margin");
   TIDELINE_TRY(const YamlNode answers, sinks_node(map));
-  TIDELINE_CHECK_OK(map.finish());
+  ErrorList errors;
+  // With a misspelt section, all other errors would only follow from that.
+  if (!errors.add(map.finish()) && !(cluster.present() && models.present() && tasks.present())) return errors.status().error();
   Fleet fleet;
   TIDELINE_TRY(fleet.cluster_file, cluster.text_or(""));
   fleet.is_local = !cluster.present();
@@ -611,7 +613,6 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   TIDELINE_TRY(const std::vector<YamlNode> model_list, models.list());
   if ((model_list.empty() && !may_be_empty) || model_list.size() > limits::kFleetModelsMax)
     return models.error(fmt::format("expected 1 to {} models, found {}", limits::kFleetModelsMax, model_list.size()));
-  ErrorList errors;
   for (const YamlNode& entry : model_list)
     if (auto model = read_model(entry, fleet.models, fleet.cluster); errors.add(model)) fleet.models.push_back(std::move(*model));
   if (answers.present()) errors.add(read_answers(answers, fleet));
