@@ -92,7 +92,9 @@ void EventPublisher::route(const answers::Event& event, const std::vector<answer
   if (outlet_) {
     const std::vector<answers::AnswerSink>& wanted = event.visit ? own : sinks_of(event.task, own);
     for (std::size_t i = 0; i < sinks_.size(); ++i) {
-      if (std::ranges::find(wanted, sinks_[i]) == wanted.end() || (event.visit && !sinks_[i].filter.visits)) continue;
+      if (std::ranges::find(wanted, sinks_[i]) == wanted.end()) continue;
+      // On a node, `visits` may have come from a task's added filter, which is unknown when a crash is recovered.
+      if (event.visit && !sinks_[i].filter.visits && !publishes_for_node_) continue;
       if (from != nullptr) check_classes(i, *from);
       outlet_->publish(i, event);
     }
