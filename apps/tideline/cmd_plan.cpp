@@ -107,6 +107,8 @@ Status plan(Context& context, const Options& options) {
     CLI::refuse("--compare", "needs a single plan to compare with: remove --pareto");
   const bool is_table = !options.table.empty();
   const bool has_model = !options.inputs.model.model.empty() || !options.inputs.profiles.empty() || !options.cluster.empty();
+  if (!is_table && !has_model)
+    CLI::refuse("MODEL", "give a MODEL and its --cluster FILE (docs/formats/cluster.md), or a --table");
   if (is_table && has_model) CLI::refuse("--table", "plan either a MODEL or a --table, not both");
   if (is_table && choice.question.tolerance)
     CLI::refuse("--tolerance", "needs a MODEL: a table states the accuracy loss of its own codecs");

@@ -52,7 +52,8 @@ std::string explained_exclusion(const std::string& message) {
   for (const EntryPoint entry : {kAtRun, kAtServe}) {
     const TaskOption *const one = find_option(words[0], entry), *const other = find_option(words[2], entry);
     if (one == nullptr || other == nullptr) continue;
-    if (const auto found = conflicts_of({one->feature, other->feature}); !found.empty()) return fmt::format("{}: {}", message, found.front().rule->reason);
+    if (const auto found = conflicts_of({one->feature, other->feature}); !found.empty())
+      return fmt::format("{}: {}", message, found.front().rule->reason);
   }
   return {};
 }

@@ -65,7 +65,7 @@ TEST_F(EmbedTest, AnInstalledFolderRunsWhereItIsCopiedAndCanBeBuiltUpon) {
   EXPECT_THAT(named, testing::IsSupersetOf({"docs/formats/cluster.md", "examples/tables/alexnet.json"}));
   for (const std::string& page : named) EXPECT_TRUE(std::filesystem::exists(pages + page)) << page;
   EXPECT_THAT(help, HasSubstr("docs/ and examples/ are in " + moved + "/share/doc/tideline"));
-  EXPECT_THAT(run("plan model.onnx").err, HasSubstr("docs/ and examples/ are in " + moved + "/share/doc/tideline"));
+  EXPECT_THAT(run("plan").err, HasSubstr("docs/ and examples/ are in " + moved + "/share/doc/tideline"));
   for (const auto& entry : std::filesystem::recursive_directory_iterator(pages)) {
     if (entry.path().extension() != ".md") continue;
     for (const std::string& link : matches(slurp(entry.path()), R"(\]\([^):#]+\.md)"))

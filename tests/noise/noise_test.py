@@ -251,7 +251,7 @@ class Plans(Case):
         for option in ("--cuts 0", "--cuts 2", "--plan plan.json"):
             self.refused(f"{run} {option}", "in front of the noise")
         self.refused(f"{run} --profile p.json --tiles 2x2", "the model's `noise`")
-        self.refused(f"{run} --cuts 3 --verify", "`noise` in model.yaml")
+        self.refused(f"{run} --cuts 3 --verify", "the model's `noise`")
         self.tideline(f"{run} --profile p.json --keep-on-source 0 --split")
         self.write("other.yaml", {"noise": {**NOISE, "after": "map"}})
         self.refused("plan m.onnx --config other.yaml --cluster site.yaml --profile p.json", "measure it again")
