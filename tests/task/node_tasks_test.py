@@ -249,6 +249,24 @@ class Signals(SiteTest):
         expected = np.cumsum(sensors.expected(rows))
         np.testing.assert_allclose(sensors.results(site.wait_for_events(NODE, "logger", len(expected))), expected, rtol=1e-5)
 
+    def test_an_edit_during_an_outage_keeps_the_position_in_a_file(self):
+        site = self.site
+        site.add_running_sum("sum", READINGS)
+        (self.folder / "rows.csv").write_text("time,a,b\n" + "".join(f"{1_700_000_000 + i},1,1\n" for i in range(40_000)))
+        site.write("cameras.yaml", {"log": {"file": "rows.csv", "time": "time"}})
+        site.write_tasks(log={"model": "sum", "node": "server"})
+        site.start()
+        site.wait_for_events(NODE, "log", 2)
+        site.coordinator.stop(signal.SIGKILL)
+        site.server.process.send_signal(signal.SIGSTOP)
+        site.write("sum.yaml", json.loads((self.folder / "sum.yaml").read_text()) | {"values": [{"name": "sum", "above": 5}]})
+        site.write_tasks(log={"model": "sum", "node": "gateway"})
+        site.coordinator.start()
+        site.wait_for("the task has not moved", lambda: site.events(NODE, "log")[-1]["nodes"] == ["gateway"])
+        site.server.stop(signal.SIGKILL)
+        times = [event["time"] for event in site.events(NODE, "log")]
+        self.assertEqual(times, sorted(set(times)))
+
     def test_readings_wait_while_the_task_is_down(self):
         site = self.site
         site.add_running_sum("sum", READINGS)
@@ -262,7 +280,7 @@ class Signals(SiteTest):
         site.coordinator.process.wait(TIMEOUT_S)
         site.coordinator.close()
         # Another result format gives the task a new stream.
-        site.write("sum.yaml", json.loads((self.folder / "sum.yaml").read_text()) | {"values": [{"name": "total"}]})
+        site.write("sum.yaml", json.loads((self.folder / "sum.yaml").read_text()) | {"values": [{"name": "sum", "above": 5}]})
         rows = sensors.rows_from(0, 16)
         subprocess.run(["mosquitto_pub", *site.broker.client, "-t", "pump", "-l"], text=True, check=True,
                        input="".join(json.dumps({"a": a, "b": b}) + "\n" for a, b in rows), timeout=TIMEOUT_S)

@@ -86,7 +86,10 @@ Result<FoundConfig> FoundConfig::find(const TaskCaller& caller, ModelArguments& 
   // A window's values change neither shapes nor times, so a synthetic one stands for it. A clip is a sample itself.
   if (std::string& input = arguments.input; is_live_input(input) && !lower_case(input).ends_with(".wav")) {
     const bool has_readings = series::names_readings(input), has_sound = !has_readings && reads_sound(input, arguments.config);
-    if ((has_readings || has_sound) && arguments.config.empty())
+    const auto configured = arguments.config == "-" ? Result<Configured>(Error()) : configure(arguments);
+    if (configured && configured->signal && !has_readings && !has_sound)
+      return Error{ErrorCode::kInvalidArgument, "--input has images, and the model takes readings"};
+    if ((has_readings || has_sound) && configured && !(configured->signal && configured->signal->is_sound() == has_sound))
       return Error{ErrorCode::kInvalidArgument,
                    "--input has readings or sound: give --config a model.yaml with such an input section"};
     TIDELINE_TRY(live, has_readings ? open_reading_input(input)

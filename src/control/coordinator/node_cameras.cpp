@@ -59,7 +59,7 @@ StreamFormat stream_format_of(const FleetTask& task, const ModelSignature& signa
 
 TaskProgram task_program_of(const NodeCameras::Setup& setup, const ModelSignature& signature) {
   const FleetTask& task = setup.task;
-  TaskProgram program{.signal = setup.loaded.chain.signal, .drop = task.drop, .signature = signature};
+  TaskProgram program{.signal = setup.loaded.chain.signal, .drop = task.drop, .signature = signature, .fleet = setup.owner};
   for (const StateLink& link : state_links(setup.loaded.chain)) program.state.push_back(static_cast<std::uint32_t>(link.input));
   for (const GateSection& gate : setup.loaded.gates)
     if (const auto* silence = std::get_if<SilenceGate>(&gate)) program.silence = *silence;

@@ -20,11 +20,9 @@ Result<std::shared_ptr<FrameFeed>> NodeFeeds::windows(const NamedCameras& source
   const MutexLock lock(mutex_);
   const std::string definition = fmt::format("{} {} {} {} {}", stream.owner, request.task, request.camera, request.picture,
                                              program_part(request, stream.inputs));
-  // An edit of the model's results gives a task a new stream.
-  const auto held = std::ranges::find_if(held_, [&](const auto& entry) {
-    const auto& [id, known] = entry;
-    return known.definition == definition && (id == request.id || known.feed.use_count() == 1) && !known.feed->counts().ended;
-  });
+  // An edit of the model's results gives a task a new stream. Until the old one has stopped, each window goes to one of the two.
+  const auto held = std::ranges::find_if(
+      held_, [&](const auto& entry) { return entry.second.definition == definition && !entry.second.feed->counts().ended; });
   if (held != held_.end()) {
     const std::shared_ptr<FrameFeed> feed = held_.extract(held).mapped().feed;
     held_[request.id] = {definition, feed, std::chrono::steady_clock::now()};

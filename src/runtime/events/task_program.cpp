@@ -59,6 +59,7 @@ std::string write_task_program(const TaskProgram& program) {
     message.mutable_silence()->set_threshold_dbfs(program.silence->threshold_dbfs);
     message.mutable_silence()->set_hold_ms(program.silence->hold_ms);
   }
+  message.set_fleet(program.fleet);
   message.set_takes_pixels(program.takes_pixels);
   message.set_crops_key(program.crops_key);
   if (!program.crops_key.empty()) message.set_signature(write_signature(program.signature));
@@ -86,7 +87,8 @@ Result<TaskProgram> parse_task_program(std::string_view bytes) {
   TaskProgram program{.drop = message.drop(),
                       .state = {message.state().begin(), message.state().end()},
                       .crops_key = message.crops_key(),
-                      .takes_pixels = message.takes_pixels()};
+                      .takes_pixels = message.takes_pixels(),
+                      .fleet = message.fleet()};
   if (!message.signal().empty()) {
     TIDELINE_TRY(program.signal, parse_signal_section_json(message.signal()));
   }

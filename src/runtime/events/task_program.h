@@ -31,6 +31,7 @@ struct TaskProgram {
   std::optional<CropRule> then = {};
   Millis then_deadline{0};
   bool takes_pixels = false;  // of the second: crops cross no link, so they need no compression
+  std::string fleet = {};     // tells tasks of the same name apart, so that only a task's next stream takes over its source
 
   bool takes_crops() const { return !crops_key.empty() && !then; }
   // What a node must support, for messages too. Empty: every node that reads cameras runs the task.
