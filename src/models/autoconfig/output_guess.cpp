@@ -11,6 +11,7 @@
 #include "models/autoconfig/box_fit.h"
 #include "models/autoconfig/box_guess.h"
 #include "models/autoconfig/known_labels.h"
+#include "models/output/floats.h"
 #include "models/output/output_steps.h"
 
 namespace tideline {
