@@ -306,6 +306,8 @@ PipelineOptions CameraStream::pipeline_options() {
   const auto on_result = [this](Completion& done) {
     if (!guarded("storing a camera's result", [&] { store(done); })) place_.store.count_lost(id_);
     place_.has_news();
+    const std::lock_guard lock(mutex_);
+    if (hosted_->windows) hosted_->windows->finish_window();
   };
   return {.source = nullptr,
           .executor = nullptr,

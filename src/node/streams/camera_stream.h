@@ -78,7 +78,7 @@ class CameraStream {
   // What outlasts a change of the plan.
   struct Hosted {
     StreamProgram program = {};
-    std::shared_ptr<FrameFeed> windows = nullptr;  // of sound or readings
+    std::shared_ptr<FeedLease> windows = nullptr;  // of sound or readings
     std::shared_ptr<CropFeed> crops = nullptr;     // that it sends or takes
     SteadyTime since = std::chrono::steady_clock::now();
   };

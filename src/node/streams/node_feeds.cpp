@@ -11,7 +11,7 @@ namespace tideline::streams {
 
 constexpr std::chrono::minutes kPauseMax{60}, kSuccessorWait{1};
 
-Result<std::shared_ptr<FrameFeed>> NodeFeeds::windows(const NamedCameras& sources, const StreamStore::Stream& stream,
+Result<std::shared_ptr<FeedLease>> NodeFeeds::windows(const NamedCameras& sources, const StreamStore::Stream& stream,
                                                       const StreamProgram& program) {
   const wire::StartStream& request = stream.request;
   const bool is_sound = program.task.signal->is_sound();
@@ -20,22 +20,24 @@ Result<std::shared_ptr<FrameFeed>> NodeFeeds::windows(const NamedCameras& source
   const MutexLock lock(mutex_);
   const std::string definition = fmt::format("{} {} {} {} {}", stream.owner, request.task, request.camera, request.picture,
                                              program_part(request, stream.inputs));
-  // An edit of the model's results gives a task a new stream. Until the old one has stopped, each window goes to one of the two.
-  const auto held = std::ranges::find_if(
-      held_, [&](const auto& entry) { return entry.second.definition == definition && !entry.second.feed->counts().ended; });
+  // An edit of the model's results gives a task a new stream.
+  const auto held = std::ranges::find_if(held_, [&](const auto& entry) {
+    return entry.second.definition == definition && !entry.second.shared->feed->counts().ended;
+  });
   if (held != held_.end()) {
-    const std::shared_ptr<FrameFeed> feed = held_.extract(held).mapped().feed;
-    held_[request.id] = {definition, feed, std::chrono::steady_clock::now()};
-    return feed;
+    const auto shared = held_.extract(held).mapped().shared;
+    held_[request.id] = {definition, shared, std::chrono::steady_clock::now()};
+    return std::make_shared<FeedLease>(shared);
   }
   held_.erase(request.id);
   const ReadingFeedOptions options{.rate_hz = 1e6 / static_cast<double>(request.interval_us), .drop = drop, .logs = true};
-  TIDELINE_TRY(auto feed, is_sound ? sounds_.open(program.inputs, {.address = source.address, .timeout = source.timeout}, drop)
-                                   : readings_.open(*source.readings, program.inputs, options));
+  const auto shared = std::make_shared<FeedLease::Shared>();
+  TIDELINE_TRY(shared->feed, is_sound ? sounds_.open(program.inputs, {.address = source.address, .timeout = source.timeout}, drop)
+                                      : readings_.open(*source.readings, program.inputs, options));
   // A microphone must not stay on, and a command would wait for its reader and so hold up the streams that share it.
   if (is_sound ? is_recording(source.address) : source.readings->kind != series::ReadingSource::Kind::kCommand)
-    held_[request.id] = {definition, feed, std::chrono::steady_clock::now()};
-  return feed;
+    held_[request.id] = {definition, shared, std::chrono::steady_clock::now()};
+  return std::make_shared<FeedLease>(shared);
 }
 
 void NodeFeeds::close(const Sha256& stream) {
@@ -47,7 +49,7 @@ void NodeFeeds::close(const Sha256& stream) {
 void NodeFeeds::tick(SteadyTime now) {
   const MutexLock lock(mutex_);
   for (auto& [stream, held] : held_)
-    if (held.feed.use_count() > 1) held.used = now;
+    if (held.shared.use_count() > 1) held.used = now;
   std::erase_if(held_, [&](const auto& entry) { return now - entry.second.used > kPauseMax; });
 }
 

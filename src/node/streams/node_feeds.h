@@ -8,6 +8,7 @@
 
 #include "core/base/mutex.h"
 #include "node/streams/cameras_file.h"
+#include "node/streams/feed_lease.h"
 #include "node/streams/stream_store.h"
 #include "runtime/deploy/stream_program.h"
 #include "runtime/readings/reading_feeds.h"
@@ -19,7 +20,7 @@ class NodeFeeds {
  public:
   // kInvalidArgument if the named source does not fit the model. The feed of a file or a broker outlasts a pause of its stream,
   // so that no window is lost or repeated. REQUIRES: program.task.signal.
-  Result<std::shared_ptr<FrameFeed>> windows(const NamedCameras& sources, const StreamStore::Stream& stream,
+  Result<std::shared_ptr<FeedLease>> windows(const NamedCameras& sources, const StreamStore::Stream& stream,
                                              const StreamProgram& program);
   // For a stream that is removed. Its successor has a minute to take the feed over.
   void close(const Sha256& stream);
@@ -31,7 +32,7 @@ class NodeFeeds {
  private:
   struct Held {
     std::string definition;
-    std::shared_ptr<FrameFeed> feed;
+    std::shared_ptr<FeedLease::Shared> shared;
     SteadyTime used;
   };
   Mutex mutex_;
