@@ -1,6 +1,5 @@
 #include "node/streams/node_feeds.h"
 
-#include <algorithm>
 #include <chrono>
 
 #include <fmt/format.h>
@@ -21,12 +20,11 @@ Result<std::shared_ptr<FeedLease>> NodeFeeds::windows(const NamedCameras& source
   const std::string definition = fmt::format("{} {} {} {} {}", stream.owner, request.task, request.camera, request.picture,
                                              program_part(request, stream.inputs));
   // An edit of the model's results gives a task a new stream.
-  const auto held = std::ranges::find_if(held_, [&](const auto& entry) {
-    return entry.second.definition == definition && !entry.second.shared->feed->counts().ended;
-  });
-  if (held != held_.end()) {
-    const auto shared = held_.extract(held).mapped().shared;
-    held_[request.id] = {definition, shared, std::chrono::steady_clock::now()};
+  for (auto held = held_.begin(); held != held_.end(); ++held) {
+    const auto shared = held->second.definition == definition ? held->second.shared.lock() : nullptr;
+    if (!shared || shared->feed->counts().ended) continue;
+    auto kept = std::move(held_.extract(held).mapped().kept);
+    held_[request.id] = {definition, shared, std::move(kept), std::chrono::steady_clock::now()};
     return std::make_shared<FeedLease>(shared);
   }
   held_.erase(request.id);
@@ -35,8 +33,8 @@ Result<std::shared_ptr<FeedLease>> NodeFeeds::windows(const NamedCameras& source
   TIDELINE_TRY(shared->feed, is_sound ? sounds_.open(program.inputs, {.address = source.address, .timeout = source.timeout}, drop)
                                       : readings_.open(*source.readings, program.inputs, options));
   // A microphone must not stay on, and a command would wait for its reader and so hold up the streams that share it.
-  if (is_sound ? is_recording(source.address) : source.readings->kind != series::ReadingSource::Kind::kCommand)
-    held_[request.id] = {definition, shared, std::chrono::steady_clock::now()};
+  const bool is_kept = is_sound ? is_recording(source.address) : source.readings->kind != series::ReadingSource::Kind::kCommand;
+  held_[request.id] = {definition, shared, is_kept ? shared : nullptr, std::chrono::steady_clock::now()};
   return std::make_shared<FeedLease>(shared);
 }
 
@@ -49,7 +47,7 @@ void NodeFeeds::close(const Sha256& stream) {
 void NodeFeeds::tick(SteadyTime now) {
   const MutexLock lock(mutex_);
   for (auto& [stream, held] : held_)
-    if (held.shared.use_count() > 1) held.used = now;
+    if (held.shared.use_count() > (held.kept ? 1 : 0)) held.used = now;
   std::erase_if(held_, [&](const auto& entry) { return now - entry.second.used > kPauseMax; });
 }
 

@@ -32,7 +32,8 @@ class NodeFeeds {
  private:
   struct Held {
     std::string definition;
-    std::shared_ptr<FeedLease::Shared> shared;
+    std::weak_ptr<FeedLease::Shared> shared;
+    std::shared_ptr<FeedLease::Shared> kept;  // null if it closes with its last stream
     SteadyTime used;
   };
   Mutex mutex_;
