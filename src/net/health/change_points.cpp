@@ -4,6 +4,8 @@
 #include <cmath>
 #include <numbers>
 
+#include "core/base/log_gamma.h"
+
 namespace tideline {
 namespace {
 
@@ -17,7 +19,7 @@ double ChangePoints::Run::density(double value) const {
   const double freedom = 2 * shape;
   const double scale = rate * (weight + 1) / (shape * weight);
   const double distance = (value - mean) * (value - mean) / scale;
-  return std::exp(std::lgamma((freedom + 1) / 2) - std::lgamma(freedom / 2) - std::log(freedom * std::numbers::pi * scale) / 2 -
+  return std::exp(log_gamma((freedom + 1) / 2) - log_gamma(freedom / 2) - std::log(freedom * std::numbers::pi * scale) / 2 -
                   (freedom + 1) / 2 * std::log1p(distance / freedom));
 }
 

@@ -5,6 +5,8 @@
 #include <limits>
 #include <vector>
 
+#include "core/base/log_gamma.h"
+
 namespace tideline::train {
 namespace {
 
@@ -21,7 +23,7 @@ double sampled_gaussian_rdp(double q, double z, std::uint64_t order) {
   double largest = -std::numeric_limits<double>::infinity();
   for (std::uint64_t i = 0; i <= order; ++i) {
     const double k = static_cast<double>(i);
-    const double binomial = std::lgamma(alpha + 1) - std::lgamma(k + 1) - std::lgamma(alpha - k + 1);
+    const double binomial = log_gamma(alpha + 1) - log_gamma(k + 1) - log_gamma(alpha - k + 1);
     terms.push_back(binomial + (alpha - k) * std::log1p(-q) + k * std::log(q) + (k * k - k) / (2 * z * z));
     largest = std::max(largest, terms.back());
   }

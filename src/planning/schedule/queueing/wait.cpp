@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cmath>
 
+#include "core/base/log_gamma.h"
+
 namespace tideline::schedule {
 namespace {
 
@@ -40,7 +42,7 @@ class WaitingCounts {
   double above(std::size_t m) {
     while (above_.size() <= m) {
       const double count = static_cast<double>(above_.size()) + 1;
-      double term = std::exp(count * std::log(rho_) - rho_ - std::lgamma(count + 1));
+      double term = std::exp(count * std::log(rho_) - rho_ - log_gamma(count + 1));
       double sum = 0;
       for (double j = count + 1; term > 0 && term > 1e-18 * sum; j += 1) {
         sum += term;
