@@ -105,7 +105,10 @@ class InferenceSession:
     def __init__(self, path_or_bytes: Path | bytes, sess_options: SessionOptions | None = None,
                  providers: Providers | None = None, provider_options: Sequence[Mapping[str, Any]] | None = None, *,
                  cluster: Path | None = None, trust: Path | None = None, config: Path | None = None,
-                 sample: Path | None = None, shapes: Shapes | None = None, timeout: float = 30, **task_options: Option) -> None:
+                 sample: Path | None = None, shapes: Shapes | None = None, plan: Path | None = None,
+                 cuts: Iterable[int] = (), codecs: str | Iterable[str] = (), profiles: Path | Iterable[Path] = (),
+                 profile_time: float | str | None = None, tiles: str | None = None, keep_on_source: int | str | None = None,
+                 adapt: bool | None = None, timeout: float = 30, **task_options: Option) -> None:
         _check_providers(providers, provider_options, cluster is not None)
         self._timeout = seconds_of("timeout", timeout)
         options = _native.Options()
@@ -115,7 +118,9 @@ class InferenceSession:
         options.config = path_of("config", config)
         options.sample = path_of("sample", sample)
         options.shapes = shapes_of(shapes)
-        options.settings = settings_of(task_options)
+        options.settings = settings_of({
+            "plan": plan, "cuts": cuts, "codecs": codecs, "profiles": profiles, "profile_time": profile_time, "tiles": tiles,
+            "keep_on_source": keep_on_source, "adapt": adapt, **task_options})
 
         if isinstance(path_or_bytes, bytes):
             # In a folder of its own, where the model can name no other file as external data.
