@@ -127,8 +127,8 @@ Instance read_instance(const std::string& path) {
 // What the authors' own dynamic programme answered, and how long it took on two cores; not a number: it did not end in 150 s.
 struct Published {
   std::string_view file;
-  double period = std::nan("");
-  double seconds = std::nan("");
+  double period = NAN;
+  double seconds = NAN;
 };
 constexpr std::array kPublished{
     Published{"LayerGraphs_bert24_inference", 17.7899, 0.008},
