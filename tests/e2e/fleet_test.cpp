@@ -105,7 +105,8 @@ TEST_F(FleetCommand, ALocalFleetRunsWhatWasPlanned) {
     const Outcome ran = run("local fleet " + file + " --links transport --duration 3s --verify --simulate -o json --report " +
                             path("page.html") + more);
     ASSERT_EQ(ran.exit_code, 0) << ran.err;
-    EXPECT_THAT(text_of_page(path("page.html")), testing::AllOf(HasSubstr("4 tasks were admitted"), HasSubstr("door")));
+    EXPECT_THAT(text_of_page(path("page.html")),
+                testing::AllOf(testing::HasSubstr("4 tasks were admitted"), testing::HasSubstr("door")));
     const auto json = ran.json();
     EXPECT_EQ(json["admitted"], 4);
     EXPECT_GE(json["simulated"]["median_error_max"].get<double>(), json["simulated"]["median_error"].get<double>());
