@@ -63,7 +63,7 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
   PlanInputArguments arguments = options.inputs;
   arguments.compares_host = !is_front;
   arguments.find_profiles = profile_finder(caller_of(context), options);
-  // Where a profile stands in for the model, nobody reads the picture.
+  // With a profile, the sample image is not read.
   const bool has_profile = !arguments.profiles.empty() || std::any_of(idle.nodes.begin(), idle.nodes.end(),
                                                                       [](const Node& node) { return !node.profile.empty(); });
   // Nodes that measure a model without its noise get the sample. Given profiles and --measure-here send nothing.

@@ -34,7 +34,7 @@ Result<RunSettings> settings_of(const RunArguments& arguments) {
   return settings;
 }
 
-// As many requests under way as the source's rate asks for on the plan's route, where --in-flight does not say it.
+// Without --in-flight: enough requests in flight to sustain the source's rate on the plan's route.
 std::uint32_t in_flight_of(const Task& task) {
   const double rate_per_s = task.spec.choice.rate_per_s;
   if (task.spec.in_flight > 0 || rate_per_s == 0) return std::max(task.spec.in_flight, 1U);
@@ -140,7 +140,7 @@ Result<RunSession> RunSession::open(Context& context, RunArguments arguments, st
   settings.publisher = run.events_.publisher();
   TIDELINE_TRY(run.task, load_task(arguments, caller_of(context), settings.features()));
   const Task& task = *run.task;
-  // A camera's pictures come until somebody has seen enough.
+  // A live source has no default request limit.
   if (settings.requests == 0 && settings.duration.count() == 0 && !task.live) settings.requests = requests;
   // The warm-up would have a synthetic window, which need not be in the model's range.
   if (task.two_party && task.live && task.loaded.chain.signal) settings.warmup = 0;
