@@ -95,6 +95,18 @@ function(tideline_library name)
   tideline_use_unity(tideline_${name})
 endfunction()
 
+# Compiles NAME.proto of the current folder into a library, which can then include <NAME.pb.h>.
+function(tideline_proto library name)
+  set(generated "${CMAKE_CURRENT_BINARY_DIR}/${name}.pb")
+  add_custom_command(OUTPUT "${generated}.cc" "${generated}.h" DEPENDS ${name}.proto
+                     COMMAND "${TIDELINE_PROTOC}" "--cpp_out=${CMAKE_CURRENT_BINARY_DIR}" ${name}.proto
+                     WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}" VERBATIM)
+  target_sources(tideline_${library} PRIVATE "${generated}.cc")
+  target_include_directories(tideline_${library} SYSTEM PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
+  target_link_libraries(tideline_${library} PRIVATE protobuf::libprotobuf)
+  set_source_files_properties("${generated}.cc" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -w)
+endfunction()
+
 set(tideline_test_environment "TIDELINE_BINARY=${PROJECT_BINARY_DIR}/bin/tideline;TIDELINE_SOURCE_DIR=${PROJECT_SOURCE_DIR};TIDELINE_THIRD_PARTY=${TIDELINE_THIRD_PARTY};RC_PARAMS=seed=2018")
 if(TIDELINE_TESTS)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/serial.txt")

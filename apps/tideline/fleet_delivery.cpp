@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.h"
+#include "core/base/units.h"
 
 namespace tideline::app {
 namespace {
@@ -18,6 +19,26 @@ constexpr std::size_t kSinksShown = 12;
 constexpr std::size_t kLossesShown = 3;
 
 std::uint64_t lost_of(const nlohmann::ordered_json& entry) { return entry.value("lost", std::uint64_t{0}); }
+
+// Of tasks with readings, and before those of any task with a loss, a backlog or an outage.
+void print_accounts(const nlohmann::ordered_json& tasks) {
+  std::vector<std::pair<bool, std::string>> lines;
+  for (const auto& task : tasks) {
+    if (!task.contains("account")) continue;
+    const auto count = [&](const char* key) { return task["account"].value(key, std::uint64_t{0}); };
+    const Millis outage(task.value("outage_ms", 0.0));
+    const bool had_outage = outage >= std::chrono::seconds(1) && count("received") > 0;
+    const bool is_notable = had_outage || count("lost") + count("queued") > 0;
+    if (!is_notable && !task["frames"].contains("readings")) continue;
+    lines.emplace_back(is_notable, fmt::format("{}: {} received = {} answered + {} filtered + {} queued + {} lost{}",
+                                               task["name"].get<std::string>(), count("received"), count("answered"),
+                                               count("filtered"), count("queued"), count("lost"),
+                                               had_outage ? "; " + format_millis(outage) + " without results" : ""));
+  }
+  std::ranges::stable_partition(lines, [](const auto& line) { return line.first; });
+  for (std::size_t i = 0; i < std::min(lines.size(), kLossesShown); ++i) fmt::print("inputs      {}\n", lines[i].second);
+  if (lines.size() > kLossesShown) fmt::print("inputs      and {} more tasks (-o json has all)\n", lines.size() - kLossesShown);
+}
 
 }  // namespace
 
@@ -35,6 +56,7 @@ void print_delivery_summary(const nlohmann::ordered_json& status) {
   }
   const std::uint64_t results = lost_of(status);
   if (results > of_tasks) tasks.emplace_back("tasks that no longer exist");
+  print_accounts(status["tasks"]);
   if (results > 0) fmt::print("lost        {} results that nodes had stored, of {}\n", results, fmt::join(tasks, ", "));
   if (events > 0) fmt::print("lost        {} events before delivery to sinks\n", events);
   if (failing > 0) fmt::print("sinks       {} with an error\n", failing);

@@ -101,6 +101,7 @@ Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArgum
   setup.file_sha256 = sha256(text).hex();
   setup.readmit = arguments.of_recovery;
   setup.state_file = state;
+  setup.input_folder = state + ".inputs";
   setup.spool_prefix = state + ".answers";
   setup.switch_interval = switch_interval;
   setup.files = std::move(files);

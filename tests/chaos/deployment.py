@@ -131,18 +131,25 @@ class Deployment(contextlib.ExitStack):
             wait_for(f"the certificate of the {name} is not renewed", lambda name=name, first=first: serial(name) != first)
 
     def write_model(self, swapped):
-        """With profiles of fixed times, so that the plan does not depend on this machine's load. The gateway is the slower
-        node, and has room for every task when the server is down."""
         (self.folder / "detector.onnx").write_bytes(frames.detector(swapped))
         write_json(self.folder / "model.yaml", frames.model_config(swapped))
-        self.run("profile", "detector.onnx", "--config", "model.yaml", "--input", "sample.jpg", "--codecs", "none",
-                 "--time", "0.05s", "--out", "server.profile.json")
-        profile = json.loads((self.folder / "server.profile.json").read_text())
+        self.write_profiles("", "detector.onnx", "--config", "model.yaml", "--input", "sample.jpg")
+
+    @staticmethod
+    def profiles(prefix):
+        return {node: f"{prefix}{node}.profile.json" for node in ("gateway", "server")}
+
+    def write_profiles(self, prefix, *model):
+        """With fixed times, so that the plan does not depend on this machine's load. The gateway is the slower
+        node, and has room for every task when the server is down."""
+        files = self.profiles(prefix)
+        self.run("profile", *model, "--codecs", "none", "--time", "0.05s", "--out", files["server"])
+        profile = json.loads((self.folder / files["server"]).read_text())
         for node, block_ms in (("gateway", 0.5), ("server", 0.05)):
             for block in profile["blocks"]:
                 block["time_ms"] = block_ms
             profile.update(whole_ms=block_ms * len(profile["blocks"]), segment_overhead_ms=0)
-            write_json(self.folder / f"{node}.profile.json", profile)
+            write_json(self.folder / files[node], profile)
 
     def sink(self, destination):
         if destination == "file":
@@ -158,7 +165,7 @@ class Deployment(contextlib.ExitStack):
             if task.sinks:
                 tasks[-1]["answers"] = [self.sink(name) for name in task.sinks]
         model = {"name": "detector", "file": "detector.onnx", "config": "model.yaml", "input": "sample.jpg",
-                 "profiles": {node: f"{node}.profile.json" for node in ("gateway", "server")}}
+                 "profiles": self.profiles("")}
         write_json(self.folder / "fleet.yaml", {"version": 1, "cluster": "site.yaml", "models": [model],
                                                 "answers": [self.sink(name) for name in fleet.sinks], "tasks": tasks})
 

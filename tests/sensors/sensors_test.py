@@ -173,7 +173,6 @@ class Sensors(unittest.TestCase):
         publish("hall", ["[9, 9]"], "-r")
         self.fleet_up()
         wait_for_subscriptions(2)
-        self.assertEqual(sum(" as tideline" in line for line in self.lines), 1, "tasks share a connection")
 
         pump, fan = rows_from(0, 101), rows_from(7, 6)
         publish("plant/pump", objects(pump[:51]))

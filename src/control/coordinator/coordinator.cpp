@@ -21,7 +21,6 @@
 #include "planning/fleet/site_schedule.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
-#include "runtime/sound/shared_sound.h"
 
 namespace tideline::fleet {
 namespace {
@@ -71,7 +70,7 @@ Coordinator::Coordinator(CoordinatorSetup setup, Transport& transport, const Con
     : setup_(std::move(setup)),
       transport_(transport),
       control_(control),
-      feeds_(setup_.fleet.tasks, setup_.http_security, setup_.fleet.folder),
+      feeds_(setup_.fleet.tasks, setup_.http_security, setup_.fleet.folder, setup_.input_folder),
       started_(setup_.clock->now()),
       tile_pool_(std::make_shared<TilePool>()),
       deploying_(std::make_unique<ThreadPool>(kDeploymentsAtOnce)),
@@ -129,6 +128,7 @@ std::vector<std::string> Coordinator::stop() {
   // So that the counters of the sinks are final.
   std::vector<std::string> summary;
   if (publisher_) summary = publisher_->finish();
+  feeds_.kept().pause(publisher_ ? publisher_->secured() : 0);
   // What was not read in whole must not be written back, nor what has never run.
   if (!has_plan_) return summary;
   (void)save();
@@ -162,8 +162,9 @@ Status Coordinator::open() {
   owner_ = stored.owner;
   if (owner_.empty()) owner_ = setup_.leadership ? setup_.leadership->owner : new_owner(setup_.state_file);
   const auto term = std::make_shared<FleetTerm>(owner_, setup_.leadership);
-  TIDELINE_TRY(publisher_, open_publisher(setup_.fleet, setup_.spool_prefix, setup_.watcher,
-                                          stored.file_sha256 == setup_.file_sha256, [term] { return term->may_publish(); }));
+  TIDELINE_TRY(publisher_, open_publisher(
+                               setup_.fleet, setup_.spool_prefix, setup_.watcher, stored.file_sha256 == setup_.file_sha256,
+                               [term] { return term->may_publish(); }, [this] { return view()->accounts(); }));
   for (const auto& model : models_) {
     model->inputs.publisher = publisher_;
     if (!model->inputs.left_out.empty()) news_.push_back(model->inputs.left_out);
@@ -271,7 +272,8 @@ Status Coordinator::feed(Task& task) {
   const ModelInputs& inputs = model.inputs;
   TIDELINE_CHECK_OK(check_kept_inputs(setup_.fleet, task.task, *inputs.loaded));
   if (!task.task.frames.is_on_node()) {
-    TIDELINE_TRY(task.feed, feeds_.feed_of(task.task, inputs));
+    TIDELINE_TRY(auto opened, feeds_.feed_of(task.task, inputs));
+    task.feed = feeds_.adopt(task.task.name, std::move(opened));
     return {};
   }
   const auto cluster = std::make_shared<const Cluster>(setup_.fleet.cluster);
@@ -309,6 +311,14 @@ Status Coordinator::feed(Task& task) {
   return {};
 }
 
+void Coordinator::tend_inputs() {
+  std::set<std::string> fed;
+  for (const auto& task : tasks_)
+    if (task->feed) fed.insert(task->task.name);
+  feeds_.keep_only(fed);
+  feeds_.kept().tick(publisher_->secured());
+}
+
 std::optional<Plan> Coordinator::fallback_of(FleetTask task, const std::string& model, const Plan& plan,
                                              const Cluster& seen) const {
   std::unique_lock lock(mutex_);
@@ -323,6 +333,10 @@ std::optional<Plan> Coordinator::fallback_of(FleetTask task, const std::string& 
 
 RequestSink Coordinator::sink_of(const Task& task, std::shared_ptr<const Cluster> cluster) const {
   const auto observer = setup_.trial ? setup_.trial->on_result : nullptr;
+  const std::function retried = [tally = task.tally, traffic = task.traffic](const Error& error) {
+    tally->retried(error);
+    if (error.code == ErrorCode::kDeadlineExceeded) traffic->timed_out();
+  };
   return {.answered =
               [own = task.task, tally = task.tally, traffic = task.traffic, use = use_, model = models_[task.task.model],
                observer](Millis latency, const RunAnswer& answer, bool is_right) {
@@ -345,7 +359,8 @@ RequestSink Coordinator::sink_of(const Task& task, std::shared_ptr<const Cluster
                 for (std::size_t i = 0; i < cluster->links.size(); ++i)
                   if (cluster->links[i].from == link.from && cluster->links[i].to == link.to)
                     use->add(link_name(*cluster, i), static_cast<double>(bytes));
-              }};
+              },
+          .retried = setup_.trial ? nullptr : retried};
 }
 
 void Coordinator::rest(Task& task) {
@@ -473,15 +488,12 @@ void Coordinator::advance(Task& task) {
     let_go(std::move(task.predecessor), true);
     rest(task);
     // Nobody looks at what its camera sees. Standard input comes once, and who asks by HTTP is to hear why there is no answer.
-    // Readings go on being counted and queued, but a command would wait for them, and so hold up the tasks that share it.
-    const FrameOrigin& frames = task.task.frames;
-    const bool keeps_readings = frames.kind == FrameOrigin::Kind::kReadings &&
-                                frames.readings.kind != series::ReadingSource::Kind::kCommand && !task.removed;
-    // A recording of sound goes on where it was.
-    const bool keeps_sound = frames.kind == FrameOrigin::Kind::kAddress && !task.removed &&
-                             setup_.fleet.models[task.task.model].features.has(Feature::kSound) && is_recording(frames.text);
-    if (frames.kind != FrameOrigin::Kind::kModel && frames.kind != FrameOrigin::Kind::kListen && !keeps_readings && !keeps_sound)
-      task.feed.reset();
+    // A queue goes on filling, and a video continues where it was.
+    const FrameOrigin::Kind kind = task.task.frames.kind;
+    auto* const queue = dynamic_cast<QueueFeed*>(task.feed.get());
+    if (queue != nullptr && (!queue->is_paced() || kind == FrameOrigin::Kind::kCommand)) queue->set_unread();
+    const bool is_kept = !task.removed && (queue != nullptr || reads_whole_video(task.task));
+    if (kind != FrameOrigin::Kind::kModel && kind != FrameOrigin::Kind::kListen && !is_kept) task.feed.reset();
     return;
   }
   if (task.runner && !task.is_lost && task.runner->ways() == task.place->ways) {
@@ -720,6 +732,7 @@ bool Coordinator::save_if_due(bool is_requested) {
   // A client that polls causes two writes a second at most.
   const bool is_new = now - snapshot_at_ > kSnapshotPeriod || (is_requested && now - saved_ > kSnapshotPeriod);
   if (!is_new && !is_requested) return false;
+  tend_inputs();
   if (is_new) take_snapshot();
   if (is_requested || !state_error_.empty() || now - saved_ > kStatisticsPeriod || store_->differs_beyond_statistics(*told_))
     (void)write_snapshot();

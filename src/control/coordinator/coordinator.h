@@ -98,6 +98,7 @@ struct CoordinatorSetup {
   // In place of the nodes, for tests of the decisions: who hosts a task, and who answers probes.
   std::function<std::shared_ptr<TaskCameras>(const FleetTask& task)> host_of = nullptr;
   NodeWatch::Probe probe = nullptr;
+  std::string input_folder = {};  // of the input spools; empty: input is not stored
 };
 
 class Coordinator {
@@ -175,7 +176,7 @@ class Coordinator {
     std::shared_ptr<TaskTraffic> traffic = std::make_shared<TaskTraffic>();
     std::shared_ptr<TaskCameras> cameras;  // that its nodes read; null: its frames come from here
     bool rests = false;                    // those nodes have been told to leave them alone
-    std::shared_ptr<FrameFeed> feed;       // while it has a place; null: it sends its model's input in turn
+    std::shared_ptr<FrameFeed> feed;       // a camera only while it has a place; null: it sends its model's input in turn
   };
   // One that was submitted and that the fleet's file has no model or node for any more. It stays as it was stored.
   struct UnfitTask {
@@ -235,6 +236,8 @@ class Coordinator {
   bool is_in_file(const std::string& name) const;
   // Where the frames of a task come from.
   Status feed(Task& task);
+  // Closes the queues of tasks that are gone, and commits the others.
+  void tend_inputs();
   // Counts the task's requests, and what they use of the site. It keeps the task's model and `cluster` alive.
   RequestSink sink_of(const Task& task, std::shared_ptr<const Cluster> cluster) const;
   std::optional<Plan> fallback_of(FleetTask task, const std::string& model, const Plan& plan, const Cluster& seen) const;

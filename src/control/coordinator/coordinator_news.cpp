@@ -121,6 +121,8 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
     view.retries = task.runner->retries();
     view.stealing = task.runner->steal_counts();
   }
+  if (view.frames && !view.frames->spool_error.empty())
+    view.notes.push_back("its input cannot be stored: " + view.frames->spool_error);
   if (task.state != TaskState::kRunning) return view;
   view.rate_share = task.rate_share;
   if (!task.rate_note.empty()) view.notes.push_back(task.rate_note);
@@ -179,8 +181,11 @@ void Coordinator::make_known() {
     const Task& task = *tasks_[t];
     if (task.removed) continue;
     is_settled = is_settled && (!task.place || task.runner);
-    next->tasks.push_back(view_of(task, now));
-    next->tasks.back().stored = t;
+    TaskView& view = next->tasks.emplace_back(view_of(task, now));
+    view.stored = t;
+    const bool works = view.state == TaskState::kRunning || view.state == TaskState::kEnded || task.predecessor;
+    view.outage = task.tally->note_outage(has_started_ && !works, now);
+    if (const auto last = task.tally->last_result()) view.since_result = std::max<Nanos>(Nanos(0), now - *last);
   }
   for (std::size_t n = 0; n < unfit_.size(); ++n) {
     const auto spec = nlohmann::json::parse(unfit_[n].stored.spec, nullptr, false);

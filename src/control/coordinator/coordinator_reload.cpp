@@ -102,6 +102,7 @@ Result<nlohmann::json> Coordinator::apply_edit(Edit& edit) {
     for (const auto& task : tasks_) all.push_back(task->task);
     feeds_.set_tasks(all);
     feeds_.close_unused(all);
+    tend_inputs();
   };
   if (!edited) {
     settle_feeds();
@@ -247,7 +248,7 @@ void Coordinator::replace_tasks(std::vector<EditedTask> edited, const HeldModels
     task.spec = std::move(next.listed.spec);
     if (next.goes_on) continue;
     task.removed = next.listed.is_removed;
-    task.feed = std::move(next.feed);
+    task.feed = feeds_.adopt(task.task.name, std::move(next.feed));
     task.number = next_number_;
     next_number_ += task.task.sources.size();
     const StoredTask* const stored = next.listed.stored;

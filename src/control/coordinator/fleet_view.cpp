@@ -38,6 +38,8 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
                       {"server", route.server},
                       {"cut", route.cut},
                       {"rate_hz", route.rate_hz}});
+  Json account;
+  for (const auto& [name, count] : account_of(task, stored).entries()) account[name] = count;
   Json latency = nullptr;
   if (counters.latencies.count() > 0)
     latency = {{"median", counters.latencies.quantile(0.5)},
@@ -62,6 +64,9 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
           {"late", counters.late},
           {"dropped", counters.dropped},
           {"failed", counters.failed},
+          {"account", std::move(account)},
+          {"outage_ms", task.outage.count()},
+          {"since_result_ms", number_or_null(task.since_result)},
           {"retries", task.retries},
           {"lost", all.lost},
           {"on_time", task.runs() && all.on_time()},
@@ -95,6 +100,25 @@ Json segments_json(const std::optional<wire::NodeStatus>& status) {
 
 }  // namespace
 
+SourceAccount account_of(const TaskView& task, const StoredFleet& stored) {
+  const auto found = stored.lost.find(task.task.name);
+  const std::uint64_t lost_results = found == stored.lost.end() ? 0 : found->second;
+  if (task.frames && task.frames->account) {
+    // A node counts a window as answered when it has stored the result.
+    SourceAccount account = *task.frames->account;
+    const std::uint64_t unpublished = task.task.frames.is_on_node() ? std::min(account.answered, lost_results) : 0;
+    account.answered -= unpublished;
+    account.lost += unpublished;
+    return account;
+  }
+  if (task.stored >= stored.tasks.size()) return {};
+  const TaskCounters& counters = stored.tasks[task.stored].counters;
+  return {.received = counters.requests + lost_results,
+          .answered = counters.requests - std::min(counters.requests, counters.dropped + counters.failed),
+          .filtered = counters.dropped,
+          .lost = counters.failed + lost_results};
+}
+
 Json stealing_json(const std::optional<StealCounts>& counts) {
   if (!counts) return nullptr;
   return {{"own_tiles", counts->own}, {"stolen_tiles", counts->stolen}, {"taken_over", counts->repeated}};
@@ -122,6 +146,12 @@ std::string_view to_string(TaskState state) {
     case TaskState::kDown: break;
   }
   return "down";
+}
+
+std::map<std::string, SourceAccount> FleetView::accounts() const {
+  std::map<std::string, SourceAccount> all;
+  for (const TaskView& task : tasks) all[task.task.name] = account_of(task, *stored);
+  return all;
 }
 
 std::size_t FleetView::running() const {

@@ -70,6 +70,10 @@ struct TaskView {
   std::string variant = {};                  // of the plan; empty: the full model
   bool lacks_capacity = false;               // it does not run, and could on more servers
   std::optional<StealCounts> stealing = {};  // of a task with `work_stealing`, since it began here
+  // Since this process started:
+  Millis outage{0};  // in any state but running and ended
+  std::optional<Millis> since_result = {};
+
   bool runs() const { return state != TaskState::kRefused && state != TaskState::kDown; }
 };
 
@@ -123,7 +127,11 @@ struct FleetView {
   std::optional<trust::Standing> standing;      // the coordinator's; nothing without TLS
   std::vector<CertificateView> certificates;    // by expiry; of a silent node as it last reported
   std::size_t running() const;
+  std::map<std::string, SourceAccount> accounts() const;
 };
+
+// The one account that every report shows. A queue keeps its own; that of a camera follows from its requests.
+SourceAccount account_of(const TaskView& task, const StoredFleet& stored);
 
 // The keys of docs/guides/fleets.md, as JSON. `edited`: edited_files().
 std::string status_json(const FleetView& view, const std::vector<std::string>& edited = {});

@@ -432,6 +432,8 @@ FrameCounts NodeCameras::counts() const {
     sum.read += counts.read;
     sum.bad += counts.bad;
     sum.dropped += counts.dropped;
+    if (counts.account) sum.account = *counts.account + sum.account.value_or(SourceAccount());
+    if (!counts.spool_error.empty()) sum.spool_error = counts.spool_error;
     if (counts.readings) add_readings(sum.readings ? *sum.readings : sum.readings.emplace(), *counts.readings);
     if (!sum.is_away && setup_.loaded.chain.signal && !counts.why.empty()) sum.why = counts.why;
     // All sources are planned like the heaviest.

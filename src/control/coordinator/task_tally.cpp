@@ -55,6 +55,7 @@ void TaskTally::answered(Millis latency, Millis deadline, bool is_right) {
   if (!is_right) ++wrong_;
   counters_.latencies.add(latency.count());
   histogram_.observe(latency);
+  last_result_ = clock_.now();
   fails_since_.reset();
 }
 
@@ -71,6 +72,24 @@ void TaskTally::failed(const Error& error) {
   if (!first_failure_) first_failure_ = error;
   last_failure_ = error.message;
   if (!fails_since_) fails_since_ = now;
+}
+
+void TaskTally::retried(const Error& error) {
+  const std::lock_guard lock(mutex_);
+  last_failure_ = error.message;
+  if (!fails_since_) fails_since_ = clock_.now();
+}
+
+Nanos TaskTally::note_outage(bool is_out, SteadyTime now) {
+  const std::lock_guard lock(mutex_);
+  outage_ += now - outage_noted_.value_or(now);
+  outage_noted_ = is_out ? std::optional(now) : std::nullopt;
+  return outage_;
+}
+
+std::optional<SteadyTime> TaskTally::last_result() const {
+  const std::lock_guard lock(mutex_);
+  return last_result_;
 }
 
 void TaskTally::dropped(std::uint64_t count) {

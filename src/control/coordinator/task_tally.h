@@ -71,12 +71,17 @@ class TaskTally {
   // `is_right`: false if the result differs from the reference.
   void answered(Millis latency, Millis deadline, bool is_right = true);
   void failed(const Error& error);
+  // An attempt has failed, and is repeated.
+  void retried(const Error& error);
+  // Whether the task can give results from now on. Returns for how long it could not, since this process started.
+  Nanos note_outage(bool is_out, SteadyTime now);
   void dropped(std::uint64_t count);
   // Those of another model say nothing.
   void forget_latencies();
   TaskCounters counters() const;
   // Since this process started:
   TaskTotals totals() const;
+  std::optional<SteadyTime> last_result() const;
   std::uint64_t wrong() const;
   std::optional<Error> first_failure() const;
   std::string last_failure() const;
@@ -102,6 +107,9 @@ class TaskTally {
   std::optional<Error> first_failure_;
   std::string last_failure_;
   std::optional<SteadyTime> fails_since_;
+  std::optional<SteadyTime> last_result_;
+  std::optional<SteadyTime> outage_noted_;
+  Nanos outage_{0};
   std::array<Part, kRecent / kPart> parts_;
 };
 

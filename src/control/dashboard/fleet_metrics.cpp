@@ -50,6 +50,12 @@ void add_task_metrics(const fleet::TaskView& task, const fleet::StoredFleet& sto
     out.add(kHits, {{"task", name}, {"origin", "own"}}, gate.answered - *gate.shared_hits);
     out.add(kHits, {{"task", name}, {"origin", "shared"}}, *gate.shared_hits);
   }
+  // A gauge, since a crash takes the last results back into the queue.
+  for (const auto& [entry, count] : fleet::account_of(task, stored).entries())
+    out.add(GaugeName{"tideline_task_inputs", "Frames or windows of a task's account, across restarts."},
+            {{"task", name}, {"entry", std::string(entry)}}, static_cast<double>(count));
+  out.add(CounterName{"tideline_task_outage_seconds_total", "Time in which a task could give no results."}, {{"task", name}},
+          task.outage.count() / 1e3);
   if (!task.totals) return;
   const fleet::TaskTotals& totals = *task.totals;
   out.add(metrics::kRequests, {{"task", name}, {"outcome", metrics::kOutcomeOk}}, totals.latency.count());

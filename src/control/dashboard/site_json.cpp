@@ -126,6 +126,9 @@ class SiteWriter {
     if (view_.stored)
       if (const auto lost = view_.stored->lost.find(task.task.name); lost != view_.stored->lost.end() && lost->second > 0)
         json["lost"] = lost->second;
+    if (view_.stored)
+      for (const auto& [entry, count] : fleet::account_of(task, *view_.stored).entries()) json["account"].push_back(count);
+    if (task.outage >= std::chrono::seconds(1)) json["outage_ms"] = rounded(task.outage.count());
     if (task.is_starting) json["starting"] = true;
     const auto origin = task.task.frames.kind;
     if (origin == fleet::FrameOrigin::Kind::kAddress || origin == fleet::FrameOrigin::Kind::kCamera) json["camera"] = true;

@@ -6,11 +6,11 @@
 
 #include "control/tasks/shared_frames.h"
 #include "models/load/load.h"
-#include "runtime/pipeline/queue_feed.h"
+#include "runtime/pipeline/stored_feed.h"
 
 namespace tideline::fleet {
 
-class ArrayFeed final : public QueueFeed, private SharedFrames::Listener {
+class ArrayFeed final : public StoredFeed, private SharedFrames::Listener {
  public:
   // `loaded` must outlive it.
   ArrayFeed(std::shared_ptr<SharedFrames> frames, const LoadedModel& loaded, double rate_hz, DropRule drop);
@@ -18,16 +18,15 @@ class ArrayFeed final : public QueueFeed, private SharedFrames::Listener {
   ArrayFeed(const ArrayFeed&) = delete;
   ArrayFeed& operator=(const ArrayFeed&) = delete;
 
-  // The first call starts the command, so that nothing is lost while the task is deployed.
-  std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override;
+  bool stand_in_for(const StoredFeed& next) override;
   FrameCounts counts() const override;
 
  private:
+  void start() override { frames_->start(); }
   void on_frame(const camera::Frame& frame) override;
 
   const std::shared_ptr<SharedFrames> frames_;
   const LoadedModel& loaded_;
-  const CancelToken closed_;
 };
 
 }  // namespace tideline::fleet

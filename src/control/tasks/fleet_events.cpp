@@ -69,12 +69,14 @@ Status reconfigure_publisher(EventPublisher& publisher, const Fleet& fleet, cons
 
 Result<std::shared_ptr<EventPublisher>> open_publisher(const Fleet& fleet, const std::string& store,
                                                        std::shared_ptr<EventWatcher> watcher, bool is_same_file,
-                                                       std::function<bool()> may_send) {
+                                                       std::function<bool()> may_send,
+                                                       std::function<std::map<std::string, SourceAccount>()> accounts) {
   TIDELINE_CHECK_OK(check_results_reach_sinks(fleet));
   std::vector<answers::AnswerSink> all = sinks_of(fleet);
   // Also without any sink: the spools of earlier ones are reported.
   answers::OutletOptions options = outlet_options(fleet, all, is_same_file);
   options.may_send = std::move(may_send);
+  options.accounts = std::move(accounts);
   TIDELINE_TRY(auto publisher, EventPublisher::open(std::move(all), store, options, std::move(watcher)));
   return std::shared_ptr<EventPublisher>(std::move(publisher));
 }

@@ -99,14 +99,14 @@ Result<PostedFeeds::Place*> PostedFeeds::listen(const FleetTask& task, std::stri
   return &place;
 }
 
-Result<std::shared_ptr<FrameFeed>> PostedFeeds::readings_of(const FleetTask& task, const LoadedModel& loaded,
-                                                            const ReadingFeedOptions& options) {
+Result<std::shared_ptr<StoredFeed>> PostedFeeds::readings_of(const FleetTask& task, const LoadedModel& loaded,
+                                                             const ReadingFeedOptions& options) {
   TIDELINE_TRY(const series::ReadingSource source, fit_source(task.frames.readings, input_template(loaded), options));
   TIDELINE_TRY(Place* const place, listen(task, "the endpoint for readings"));
   const auto feed = std::make_shared<ReadingFeed>(
       source, input_template(loaded), options, fmt::format("nothing is posted to {}/v1/readings/{}", source.target, task.name));
   place->readings->add(task.name, feed);
-  return std::shared_ptr<FrameFeed>(feed);
+  return std::shared_ptr<StoredFeed>(feed);
 }
 
 Result<std::shared_ptr<FrameFeed>> PostedFeeds::feed_of(const FleetTask& task, const ModelInputs& inputs) {

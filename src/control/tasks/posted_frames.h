@@ -63,8 +63,8 @@ class PostedFeeds {
   // neither boxes nor classes, to verify, and for an address that cannot be listened at.
   Result<std::shared_ptr<FrameFeed>> feed_of(const FleetTask& task, const ModelInputs& inputs);
   // The same for a task that listens for readings.
-  Result<std::shared_ptr<FrameFeed>> readings_of(const FleetTask& task, const LoadedModel& loaded,
-                                                 const ReadingFeedOptions& options);
+  Result<std::shared_ptr<StoredFeed>> readings_of(const FleetTask& task, const LoadedModel& loaded,
+                                                  const ReadingFeedOptions& options);
   // Stops listening at the addresses that none of these tasks has.
   void close_unused(const std::vector<FleetTask>& tasks);
 

@@ -18,6 +18,12 @@ constexpr std::size_t kReadingsBodyBytesMax = 1 << 20;
 
 http::Response readings_error(int status, std::string_view message) { return http::DeepStack::error_reply(status, message); }
 
+http::Response retry_later(std::string_view why) {
+  http::Response refusal = readings_error(503, fmt::format("no reading was taken, because {}; retry", why));
+  refusal.headers.emplace_back("Retry-After", "2");
+  return refusal;
+}
+
 }  // namespace
 
 bool PostedReadings::is_for_readings(const http::Request& request) { return request.path.starts_with(kReadingsPath); }
@@ -30,10 +36,10 @@ void PostedReadings::add(std::string task, std::weak_ptr<ReadingFeed> feed) {
 
 std::shared_ptr<ReadingFeed> PostedReadings::feed_of(std::string_view task) const {
   const std::lock_guard lock(mutex_);
-  for (std::size_t i = feeds_.size(); i-- > 0;)
-    if (feeds_[i].first == task)
-      if (auto feed = feeds_[i].second.lock()) return feed;
-  return nullptr;
+  std::shared_ptr<ReadingFeed> found;
+  for (const auto& [name, weak] : feeds_)
+    if (auto feed = name == task ? weak.lock() : nullptr; feed && (!found || feed->is_open())) found = std::move(feed);
+  return found;
 }
 
 http::Response PostedReadings::handle(const http::Request& request) const {
@@ -52,10 +58,11 @@ http::Response PostedReadings::handle(const http::Request& request) const {
 
   const std::string sensor = percent_decoded(path.substr(std::min(slash + 1, path.size())));
   const series::ReadingArrival arrival = arriving_now(sensor);
-  std::size_t read = 0, accepted = 0, malformed = 0;
+  ReadingBatch batch;
+  batch.begin_message(arrival);
+  std::size_t malformed = 0;
   const auto take = [&](const series::Reading& reading) {
-    ++read;
-    accepted += feed->add(reading, arrival) ? 1U : 0U;
+    batch.add(reading);
     const bool has_other_width = reading.fault == series::ReadingFault::kNone && reading.values.size() != feed->format().width;
     malformed += reading.fault == series::ReadingFault::kMalformed || has_other_width ? 1U : 0U;
     return true;
@@ -70,6 +77,11 @@ http::Response PostedReadings::handle(const http::Request& request) const {
       return readings_error(400, checked.error().message);
     }
   }
+  if (!feed->has_room_for(batch)) return retry_later("the task's queue is full");
+  const std::size_t read = batch.readings();
+  const Result<std::size_t> taken = feed->take(batch, true);
+  if (!taken) return retry_later("the task cannot store readings at present (see `tideline fleet status`)");
+  const std::size_t accepted = *taken;
   const bool is_refused = read > 0 && malformed == read;
   nlohmann::ordered_json reply{{"success", !is_refused}, {"readings", read}, {"accepted", accepted}};
   if (accepted < read) reply["error"] = feed->counts().readings->last_problem;

@@ -18,7 +18,7 @@ class PostedReadings {
  public:
   static bool is_for_readings(const http::Request& request);
 
-  // The task is there as long as somebody keeps its feed. Of several feeds of one name, the newest gets the readings.
+  // The task is there as long as somebody keeps its feed. Of several feeds of one name, the open one gets the readings.
   void add(std::string task, std::weak_ptr<ReadingFeed> feed);
   http::Response handle(const http::Request& request) const;
 

@@ -48,6 +48,17 @@ std::shared_ptr<CropFeed> TaskFeeds::crops_of(const FleetTask& task) {
   return task.then ? crop_feed(second_task_name(task.name)) : nullptr;
 }
 
+std::shared_ptr<FrameFeed> TaskFeeds::adopt(const std::string& task, std::shared_ptr<FrameFeed> feed) {
+  if (auto queue = std::dynamic_pointer_cast<StoredFeed>(feed)) return kept_.adopt(task, task, std::move(queue));
+  kept_.close(task, StoredFeed::End::kRemoved);
+  return feed;
+}
+
+void TaskFeeds::keep_only(const std::set<std::string>& tasks) {
+  for (const std::string& task : kept_.keys())
+    if (!tasks.contains(task)) kept_.close(task, StoredFeed::End::kRemoved);
+}
+
 Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, const ModelInputs& inputs) {
   const auto context = [&] { return fmt::format("[fleet] task '{}'", task.name); };
   if (task.then)
@@ -70,13 +81,15 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
     if (source.kind == series::ReadingSource::Kind::kCommand) source.target = command_in_folder(source.target, folder_);
     auto feed = task.frames.listens() ? posted_.readings_of(task, *inputs.loaded, options)
                                       : readings_.open(source, input_template(*inputs.loaded), options);
-    return feed ? std::move(feed) : with_context(std::move(feed).error(), context());
+    if (!feed) return with_context(std::move(feed).error(), context());
+    return std::shared_ptr<FrameFeed>(std::move(*feed));
   }
   if (!is_shared(task.frames)) return Error{ErrorCode::kUnsupported, fmt::format("{}: its camera is read by a node", context())};
   if (task.frames.kind == FrameOrigin::Kind::kAddress && takes_sound(inputs.loaded->chain)) {
     auto feed = sounds_.open(input_template(*inputs.loaded),
                              {.address = task.frames.text, .timeout = add_demand(task).timeout, .logs = false}, drop);
-    return feed ? std::move(feed) : with_context(std::move(feed).error(), context());
+    if (!feed) return with_context(std::move(feed).error(), context());
+    return std::shared_ptr<FrameFeed>(std::move(*feed));
   }
   if (task.frames.kind == FrameOrigin::Kind::kAddress && !picture_tensor(inputs.loaded->chain))
     return Error{ErrorCode::kInvalidArgument,

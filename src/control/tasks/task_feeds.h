@@ -1,13 +1,14 @@
 // TaskFeeds: the feeds of a fleet's tasks. Tasks that name the same camera, or the same command, share one connection to it, and
 // each has all of its frames. Not thread-safe; its feeds are, and may outlive it.
 //
-//   TaskFeeds feeds(fleet.tasks);
+//   TaskFeeds feeds(fleet.tasks, {}, fleet.folder, "fleet.yaml.state.inputs");
 //   TIDELINE_TRY(const auto feed, feeds.feed_of(task, inputs));
 #pragma once
 
 #include <chrono>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -19,6 +20,7 @@
 #include "planning/fleet/fleet.h"
 #include "runtime/cascade/crop_feed.h"
 #include "runtime/pipeline/frame_feed.h"
+#include "runtime/pipeline/kept_feeds.h"
 #include "runtime/readings/reading_feeds.h"
 #include "runtime/sound/sound_feed.h"
 
@@ -31,9 +33,9 @@ class TaskFeeds {
  public:
   // `tasks`: those that are known already, so that a camera is opened once for the one that wants most frames.
   // `security`: of the tasks that listen for images.
-  // `folder`: of the fleet file, for commands.
-  explicit TaskFeeds(const std::vector<FleetTask>& tasks, http::Security security = {}, std::string folder = {})
-      : folder_(std::move(folder)), posted_(std::move(security)) {
+  // `folder`: of the fleet file, for commands. `spools`: as for KeptFeeds.
+  TaskFeeds(const std::vector<FleetTask>& tasks, http::Security security, std::string folder, std::string spools)
+      : folder_(std::move(folder)), posted_(std::move(security)), kept_(std::move(spools)) {
     set_tasks(tasks);
   }
   // The tasks after an edit. Feeds that exist keep their connections.
@@ -45,6 +47,11 @@ class TaskFeeds {
   // kNotFound for what can never be read, kUnsupported for frames that this process cannot get; a camera that does not answer is
   // no error.
   Result<std::shared_ptr<FrameFeed>> feed_of(const FleetTask& task, const ModelInputs& inputs);
+  // Puts a feed of feed_of() to use. A queue continues the task's previous one, which may be returned in its place.
+  std::shared_ptr<FrameFeed> adopt(const std::string& task, std::shared_ptr<FrameFeed> feed);
+  // Closes the queues of all other tasks.
+  void keep_only(const std::set<std::string>& tasks);
+  const KeptFeeds& kept() const { return kept_; }
   // Where a task with `then` sends its crops; null for others.
   std::shared_ptr<CropFeed> crops_of(const FleetTask& task);
 
@@ -66,6 +73,7 @@ class TaskFeeds {
   PostedFeeds posted_;
   SoundFeeds sounds_;
   ReadingFeeds readings_;
+  KeptFeeds kept_;
 };
 
 }  // namespace tideline::fleet

@@ -21,6 +21,7 @@
 #include "planning/schedule/random.h"
 #include "runtime/executors/tiling_executor.h"
 #include "runtime/pipeline/live_source.h"
+#include "runtime/pipeline/stored_feed.h"
 #include "runtime/pipeline/thinned_source.h"
 
 namespace tideline::fleet {
@@ -304,6 +305,15 @@ std::optional<cascade::Cascade> TaskSource::second_model(ThreadPool& pool) const
       pool, {.crops = task_.then->crops, .deadline = std::chrono::duration_cast<Nanos>(task_.then->deadline), .second = second});
 }
 
+std::shared_ptr<RecurrentStates> TaskSource::kept_states() const {
+  auto* const queue = dynamic_cast<StoredFeed*>(feed_.get());
+  if (queue == nullptr || inputs_.loaded->chain.state.empty()) return nullptr;
+  std::string model = inputs_.loaded->model.sha256().hex();
+  for (const StateSlot& slot : state_slots(*inputs_.loaded))
+    model += fmt::format(" {} {}", slot.input, describe(slot.initial.spec));
+  return queue->states_for(model);
+}
+
 std::shared_ptr<Source> TaskSource::make_source(SteadyTime start, const SourceTiming& timing, const SourcePace& pace) const {
   const auto rule = drop_rule_from(task_.drop);
   SourceOptions options{.rate_per_s = pace.rate_hz, .drop = rule ? *rule : DropRule::kNone, .duration = timing.duration};
@@ -352,7 +362,7 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
   };
   // The nodes run what is posted beyond the task's rate as far as they have capacity.
   TIDELINE_TRY(auto pipeline, Pipeline::start(pool, {.source = source,
-                                                     .executor = host_.open_stream(second_model(pool)),
+                                                     .executor = host_.open_stream(second_model(pool), kept_states()),
                                                      .in_flight = is_submitted ? timing.in_flight_max : pace.in_flight,
                                                      .timeout = timeout_of(task_),
                                                      .begin = start,
@@ -374,6 +384,11 @@ Result<std::shared_ptr<Pipeline>> TaskSource::stream(ThreadPool& pool, SteadyTim
 }
 
 void TaskSource::report(Completion& done, const RequestSink& sink) const {
+  if (sink.retried && done.requeue()) {
+    if (!done.response && !done.request.cancel.cancelled()) sink.retried(done.response.error());
+    return;
+  }
+  if (!sink.retried && done.ticket) (void)done.ticket->claim();
   const FrameInfo& frame = done.request.frame;
   const auto publish = [&] { inputs_.publisher->publish(events_, done); };
   // The result of a crop is in its box's event, and needs no view of its own on the dashboard.
@@ -389,6 +404,7 @@ void TaskSource::report(Completion& done, const RequestSink& sink) const {
       sink.dropped(1);
     return;
   }
+  if (done.ticket) done.ticket->answered(has_event ? inputs_.publisher->published() : 0);
   const InferResponse& response = *done.response;
   // What a gate repeats was compared when it was new.
   const bool is_right =

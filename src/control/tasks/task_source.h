@@ -81,6 +81,8 @@ struct RequestSink {
   std::function<void(std::uint64_t count)> dropped;
   // Bytes of tiles and strips, which no stage reports, by link; may be empty.
   std::function<void(const Link& link, Bytes bytes)> sent_tiles = {};
+  // An attempt has failed, and its window has returned to the queue. Empty: the request fails instead.
+  std::function<void(const Error& error)> retried = {};
 };
 
 class TaskSource : public std::enable_shared_from_this<TaskSource> {
@@ -109,6 +111,8 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
  private:
   std::shared_ptr<Source> make_source(SteadyTime start, const SourceTiming& timing, const SourcePace& pace) const;
   std::optional<cascade::Cascade> second_model(ThreadPool& pool) const;
+  // Null unless the model has state and the feed is a queue.
+  std::shared_ptr<RecurrentStates> kept_states() const;
   // Publishes the event of a request, and counts it.
   void report(Completion& done, const RequestSink& sink) const;
 

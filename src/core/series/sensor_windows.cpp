@@ -56,6 +56,23 @@ SensorWindows::SensorWindows(const WindowShape& shape, std::vector<std::string> 
   rules_.ranges.resize(shape.channels);
 }
 
+void SensorWindows::resume(std::list<Sensor> sensors, ReadingCounts counts) {
+  counts_ = std::move(counts);
+  const bool keeps_fields = rules_.on_invalid == OnInvalid::kRepeat || rules_.on_invalid == OnInvalid::kJoin;
+  for (Sensor& sensor : sensors) {
+    if (by_name_.contains(sensor.name)) continue;
+    Windower windower(shape_);
+    windower.resume(sensor.windower.state());
+    sensor.windower = std::move(windower);
+    if (sensor.is_joining != (rules_.on_invalid == OnInvalid::kJoin)) forget_values(sensor);
+    sensor.fields.resize(keeps_fields ? shape_.channels : 0);
+    if (!sensor.last.empty()) sensor.last.resize(shape_.channels);
+    sensors_.push_back(std::move(sensor));
+    by_name_.emplace(sensors_.back().name, std::prev(sensors_.end()));
+  }
+  counts_.sensors = sensors_.size();
+}
+
 bool SensorWindows::reject(Outcome outcome, std::string_view sensor, const Reading& reading, std::string_view why) {
   ++counts_[outcome];
   counts_.last_problem = sensor.empty() ? "" : printable(sensor) + ": ";

@@ -44,7 +44,6 @@ class SensorWindows {
   // How many sensors it keeps at most.
   std::size_t sensors_max() const { return sensors_max_; }
 
- private:
   // The latest usable value of one field of a sensor.
   struct Field {
     std::optional<float> value = {};      // nothing: none since the last gap, or since the last joined reading
@@ -77,6 +76,14 @@ class SensorWindows {
     std::vector<float> batch_first = {};
     std::optional<SteadyTime> resent = {};  // when that last happened
   };
+  const WindowShape& shape() const { return shape_; }
+  const ReadingRules& rules() const { return rules_; }
+  Millis arrival_gap() const { return arrival_gap_; }
+  const std::list<Sensor>& sensors() const { return sensors_; }
+  // Continues the sensors of another object, whose hop and rules may differ. REQUIRES: no reading has been added.
+  void resume(std::list<Sensor> sensors, ReadingCounts counts);
+
+ private:
   // Null: it is new.
   Sensor* find(std::string_view name);
   // Null: there is no room.

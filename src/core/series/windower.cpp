@@ -44,6 +44,15 @@ std::size_t Windower::restart() {
   return std::exchange(waiting_, 0);
 }
 
+void Windower::resume(const State& state) {
+  if (state.buffer.size() >= shape_.rows() * shape_.channels || state.buffer.size() % shape_.channels != 0) return;
+  buffer_.assign(state.buffer.begin(), state.buffer.end());
+  skip_ = state.skip;
+  waiting_ = state.waiting;
+  sequence_ = state.sequence;
+  start_ = state.start;
+}
+
 void Windower::flush(const Emit& emit) {
   // With a hop above the length, the waiting samples may all belong to the context.
   if (waiting_ > 0 && buffer_.size() > shape_.context * shape_.channels) {

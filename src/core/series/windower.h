@@ -43,6 +43,17 @@ class Windower {
   // The end of the stream: emits the waiting samples, if any, as a window that is padded with zeros, and restarts.
   void flush(const Emit& emit);
 
+  struct State {
+    std::span<const float> buffer;
+    std::size_t skip = 0;
+    std::size_t waiting = 0;
+    std::uint64_t sequence = 0;
+    std::uint64_t start = 0;
+  };
+  State state() const { return {buffer_, skip_, waiting_, sequence_, start_}; }
+  // Continues the stream of another windower, whose hop may differ. A state that does not fit the shape is ignored.
+  void resume(const State& state);
+
  private:
   void emit_window(const Emit& emit);
 

@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
@@ -33,7 +32,7 @@ constexpr std::chrono::milliseconds kLook{500};
 // The shares of a plan that has just gone may be free a little later.
 constexpr int kRoomTries = 8;
 constexpr std::chrono::milliseconds kRoomDelay{100}, kRoomDelayMax{500};
-constexpr std::chrono::seconds kSecondTaskWait{5}, kRouteDelayMax{2};
+constexpr std::chrono::seconds kSecondTaskWait{5};
 // One missing stage is installed again by the client. When that helps nothing, a node lacks the segment itself.
 constexpr int kPlansMissingMax = 3;
 
@@ -109,46 +108,10 @@ Result<std::unique_ptr<camera::FrameReader>> open_camera(const camera::CameraSet
   return std::unique_ptr<camera::FrameReader>(std::move(opened));
 }
 
-// A window is not replaced by the next one, so it waits for a plan that works. Meanwhile it holds its place in the pipeline, and
-// later ones stay in their queue or file.
-class CameraStream::UntilRouted final : public BlockingExecutor {
- public:
-  explicit UntilRouted(CameraStream& stream) : stream_(stream) {}
-
- private:
-  Result<InferResponse> execute(const InferRequest& request) override {
-    Backoff backoff(kRoomDelay, kRouteDelayMax);
-    while (true) {
-      Result<InferResponse> response = attempt(request);
-      const ErrorCode code = response ? ErrorCode::kInternal : response.error().code;
-      const bool is_down = !response && (is_offline(response.error()) || is_denial(code) || code == ErrorCode::kNotFound);
-      {
-        const std::lock_guard lock(stream_.mutex_);
-        if (is_down && !stream_.outage_)
-          log(LogLevel::kWarning,
-              fmt::format("task '{}': its windows wait: {}", stream_.now_->request.task, response.error().message));
-        stream_.outage_ = is_down ? std::optional(response.error()) : std::nullopt;
-        if (code == ErrorCode::kNotFound) ++stream_.plans_missing_;
-      }
-      if (!(is_down || code == ErrorCode::kOverloaded) || stream_.stop_.wait_for(backoff.next())) return response;
-    }
-  }
-
-  Result<InferResponse> attempt(const InferRequest& request) const {
-    std::unique_lock lock(stream_.mutex_);
-    const std::shared_ptr<Executor> plan = stream_.plans_.executor();
-    lock.unlock();
-    return plan ? plan->run(request) : is_being_moved();
-  }
-
-  CameraStream& stream_;
-};
-
 // The stream's gates and plans, as they are when a request starts.
 class CameraStream::Routes final : public Executor {
  public:
-  explicit Routes(CameraStream& stream, bool has_windows = false)
-      : stream_(stream), waiting_(has_windows ? std::make_shared<UntilRouted>(stream) : nullptr) {}
+  explicit Routes(CameraStream& stream) : stream_(stream) {}
 
   // The next request takes this plan instead. Only where requests start on the calling thread.
   void pin(std::shared_ptr<Executor> plan) { pinned_ = std::move(plan); }
@@ -158,7 +121,7 @@ class CameraStream::Routes final : public Executor {
     std::unique_lock lock(stream_.mutex_);
     timed.timeout = std::chrono::microseconds(stream_.now_->request.patience_us);
     // A replaced client must end with its last request: the next plan may need its shares.
-    const std::shared_ptr<Executor> plan = waiting_ ? waiting_ : pinned_ ? std::move(pinned_) : stream_.plans_.executor();
+    const std::shared_ptr<Executor> plan = pinned_ ? std::move(pinned_) : stream_.plans_.executor();
     const std::shared_ptr<SourceGates> gates = stream_.gates_;
     lock.unlock();
     if (!plan) return is_being_moved();
@@ -167,7 +130,6 @@ class CameraStream::Routes final : public Executor {
 
  private:
   CameraStream& stream_;
-  const std::shared_ptr<Executor> waiting_;
   std::shared_ptr<Executor> pinned_;
 };
 
@@ -225,8 +187,11 @@ class CameraStream::Current final : public Source, public Executor {
     if (camera_ != previous) first_ms_.reset();
     const double rate_hz = rate_of(now_->request);
     if (hosted_ != was_hosted || program.task.state.empty()) {
-      routes_ = std::make_shared<Routes>(stream_, hosted_->windows != nullptr);
-      front_ = program.open_stream(routes_, stream_.pool_, hosted_->crops, Millis(1e3 / rate_hz));
+      routes_ = std::make_shared<Routes>(stream_);
+      std::shared_ptr<RecurrentStates> states;
+      if (hosted_->windows && !program.task.state.empty())
+        states = hosted_->windows->feed().states_for(fmt::format("{} {}", stream_.id_.hex(), fmt::join(program.task.state, " ")));
+      front_ = program.open_stream(routes_, stream_.pool_, hosted_->crops, Millis(1e3 / rate_hz), std::move(states));
     }
     std::shared_ptr<FrameFeed> feed = hosted_->windows;
     if (camera_)
@@ -340,8 +305,9 @@ Status CameraStream::take_crops() {
 
 Result<std::shared_ptr<const CameraStream::Hosted>> CameraStream::host(const StreamStore::Stream& next) const {
   const wire::StartStream &was = now_->request, &request = next.request;
-  if (hosted_ && next.owner == now_->owner && request.camera == was.camera && request.picture == was.picture &&
-      request.tensors == was.tensors && program_part(request, next.inputs) == program_part(was, now_->inputs))
+  if (hosted_ && !hosted_->is_stale() && next.owner == now_->owner && request.camera == was.camera &&
+      request.picture == was.picture && request.tensors == was.tensors &&
+      program_part(request, next.inputs) == program_part(was, now_->inputs))
     return hosted_;
   Hosted hosted;
   TIDELINE_TRY(hosted.program, StreamProgram::read(request, next.inputs));
@@ -521,7 +487,19 @@ std::optional<SteadyTime> CameraStream::prepare() {
   return Clock::now() + install_backoff_.next();
 }
 
+void CameraStream::note_retry(const Error& error) {
+  if (error.code == ErrorCode::kOverloaded || error.code == ErrorCode::kCancelled) return;
+  const std::lock_guard lock(mutex_);
+  if (!std::exchange(outage_, error))
+    log(LogLevel::kWarning, fmt::format("task '{}': its windows wait: {}", now_->request.task, error.message));
+  if (error.code == ErrorCode::kNotFound) ++plans_missing_;
+}
+
 void CameraStream::store(Completion& done) {
+  if (done.requeue()) {
+    if (!done.response) note_retry(done.response.error());
+    return;
+  }
   const FrameInfo& frame = done.request.frame;
   Result<InferResponse>& result = done.response;
   Begun now;
@@ -532,6 +510,7 @@ void CameraStream::store(Completion& done) {
     now = now_;
     is_crop = hosted_->program.task.takes_crops();
     publisher = publisher_;
+    outage_.reset();
   }
   KeptAnswer kept;
   kept.answer.taken_ms = frame.taken_ms;
@@ -565,10 +544,11 @@ void CameraStream::store(Completion& done) {
   }
   const auto stored = place_.store.add(id_, std::move(kept.answer), std::move(kept.payload));
   if (publisher && stored && result) place_.sinks.publish(*publisher, *stored, frame.snapshot);
+  if (done.ticket && stored && result) done.ticket->answered(place_.store.mark());
 }
 
 bool CameraStream::lacks_segment() const {
-  return plans_missing_ >= kPlansMissingMax || (plans_.both && plans_.both->lacks_segment());
+  return plans_missing_ >= kPlansMissingMax || (plans_.both && plans_.both->lacks_segment()) || (hosted_ && hosted_->is_stale());
 }
 
 CameraStream::State CameraStream::state() const {

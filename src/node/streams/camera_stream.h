@@ -71,7 +71,6 @@ class CameraStream {
  private:
   class Current;
   class Routes;
-  class UntilRouted;
   using Begun = std::shared_ptr<const StreamStore::Stream>;
   using Plans = StreamPlans;
   using Start = StreamPlans::Start;
@@ -81,6 +80,9 @@ class CameraStream {
     std::shared_ptr<FeedLease> windows = nullptr;  // of sound or readings
     std::shared_ptr<CropFeed> crops = nullptr;     // that it sends or takes
     SteadyTime since = std::chrono::steady_clock::now();
+
+    // Another stream of the task has replaced its feed.
+    bool is_stale() const { return windows && windows->feed().is_closed(); }
   };
   // With change_mutex_:
   Status change(const Begun& next, Start start);
@@ -100,6 +102,8 @@ class CameraStream {
   // Nothing if there is a plan to send by. Otherwise tries to install it; after a failure, when to try again.
   std::optional<SteadyTime> prepare();
   void store(Completion& done);
+  // A window has returned to its queue, and waits for a plan that works.
+  void note_retry(const Error& error);
 
   const StreamPlace& place_;
   const Sha256 id_;

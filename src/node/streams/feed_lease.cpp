@@ -5,8 +5,6 @@
 
 namespace tideline::streams {
 
-// Without a coordinator nobody stops a predecessor whose windows wait for a dead node.
-constexpr std::chrono::seconds kHandOverMax{30};
 constexpr std::chrono::milliseconds kLeasePoll{20};
 
 FeedLease::~FeedLease() {
@@ -15,15 +13,11 @@ FeedLease::~FeedLease() {
 }
 
 bool FeedLease::begin_window() {
-  const SteadyTime now = std::chrono::steady_clock::now();
   const MutexLock lock(shared_->mutex);
-  if (std::ranges::count(shared_->readers, this) == 0) {
-    shared_->readers.push_back(this);
-    shared_->handed_over = now;
-  }
+  if (std::ranges::count(shared_->readers, this) == 0) shared_->readers.push_back(this);
   if (shared_->readers.back() != this) return false;
   const auto is_busy = [this](const FeedLease* other) { return other != this && other->in_flight_ > 0; };
-  if (now < shared_->handed_over + kHandOverMax && std::ranges::any_of(shared_->readers, is_busy)) return false;
+  if (std::ranges::any_of(shared_->readers, is_busy)) return false;
   ++in_flight_;
   return true;
 }

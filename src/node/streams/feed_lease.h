@@ -7,17 +7,16 @@
 #include <vector>
 
 #include "core/base/mutex.h"
-#include "runtime/pipeline/frame_feed.h"
+#include "runtime/pipeline/stored_feed.h"
 
 namespace tideline::streams {
 
 class FeedLease final : public FrameFeed {
  public:
   struct Shared {
-    std::shared_ptr<FrameFeed> feed;
+    std::shared_ptr<StoredFeed> feed;
     Mutex mutex;
     std::vector<const FeedLease*> readers TIDELINE_GUARDED_BY(mutex);  // in the order of their first wait()
-    SteadyTime handed_over TIDELINE_GUARDED_BY(mutex);
   };
 
   explicit FeedLease(std::shared_ptr<Shared> shared) : shared_(std::move(shared)) {}
@@ -25,6 +24,7 @@ class FeedLease final : public FrameFeed {
 
   // Call it when a window has been published or has failed.
   void finish_window();
+  StoredFeed& feed() const { return *shared_->feed; }
 
   std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override;
   FrameCounts counts() const override { return shared_->feed->counts(); }

@@ -5,8 +5,9 @@
 namespace tideline::streams {
 namespace {
 
-class NumberedFeed final : public FrameFeed {
+class NumberedFeed final : public StoredFeed {
  public:
+  NumberedFeed() : StoredFeed({}, {}) {}
   std::optional<FedFrame> wait(SteadyTime /*deadline*/, const CancelToken& /*cancel*/) override {
     return FedFrame{.values = {}, .sequence = ++taken_};
   }

@@ -9,6 +9,8 @@
 namespace tideline::streams {
 
 constexpr std::chrono::minutes kPauseMax{60}, kSuccessorWait{1};
+// Enough for the stream of an edited task to follow.
+constexpr std::chrono::seconds kLivePauseMax{3};
 
 Result<std::shared_ptr<FeedLease>> NodeFeeds::windows(const NamedCameras& sources, const StreamStore::Stream& stream,
                                                       const StreamProgram& program) {
@@ -17,38 +19,46 @@ Result<std::shared_ptr<FeedLease>> NodeFeeds::windows(const NamedCameras& source
   TIDELINE_TRY(const NodeSource source, find_source(sources, request.camera, is_sound ? Content::kSound : Content::kReadings));
   TIDELINE_TRY(const DropRule drop, drop_rule_from(program.task.drop));
   const MutexLock lock(mutex_);
-  const std::string definition = fmt::format("{} {} {} {} {}", stream.owner, request.task, request.camera, request.picture,
-                                             program_part(request, stream.inputs));
-  // An edit of the model's results gives a task a new stream.
-  for (auto held = held_.begin(); held != held_.end(); ++held) {
-    const auto shared = held->second.definition == definition ? held->second.shared.lock() : nullptr;
-    if (!shared || shared->feed->counts().ended) continue;
-    auto kept = std::move(held_.extract(held).mapped().kept);
-    held_[request.id] = {definition, shared, std::move(kept), std::chrono::steady_clock::now()};
-    return std::make_shared<FeedLease>(shared);
-  }
-  held_.erase(request.id);
   const ReadingFeedOptions options{.rate_hz = 1e6 / static_cast<double>(request.interval_us), .drop = drop, .logs = true};
-  const auto shared = std::make_shared<FeedLease::Shared>();
-  TIDELINE_TRY(shared->feed, is_sound ? sounds_.open(program.inputs, {.address = source.address, .timeout = source.timeout}, drop)
-                                      : readings_.open(*source.readings, program.inputs, options));
+  TIDELINE_TRY(auto feed, is_sound ? sounds_.open(program.inputs, {.address = source.address, .timeout = source.timeout}, drop)
+                                   : readings_.open(*source.readings, program.inputs, options));
+  const std::string key = fmt::format("{} {}{} {}", stream.owner.size(), stream.owner, program.task.fleet, request.task);
+  feed = kept_.adopt(key, request.task, std::move(feed));
+  auto shared = held_[key].shared;
+  if (!shared || shared->feed != feed) {
+    shared = std::make_shared<FeedLease::Shared>();
+    shared->feed = feed;
+  }
   // A microphone must not stay on, and a command would wait for its reader and so hold up the streams that share it.
   const bool is_kept = is_sound ? is_recording(source.address) : source.readings->kind != series::ReadingSource::Kind::kCommand;
-  held_[request.id] = {definition, shared, is_kept ? shared : nullptr, std::chrono::steady_clock::now()};
+  held_[key] = {request.id, shared, is_kept ? Nanos(kPauseMax) : Nanos(kLivePauseMax), std::chrono::steady_clock::now()};
   return std::make_shared<FeedLease>(shared);
 }
 
 void NodeFeeds::close(const Sha256& stream) {
   const MutexLock lock(mutex_);
-  if (const auto held = held_.find(stream); held != held_.end())
-    held->second.used = std::chrono::steady_clock::now() - kPauseMax + kSuccessorWait;
+  for (auto& [key, held] : held_) {
+    if (held.stream != stream) continue;
+    held.used = std::chrono::steady_clock::now();
+    held.pause_max = std::min<Nanos>(held.pause_max, kSuccessorWait);
+  }
 }
 
-void NodeFeeds::tick(SteadyTime now) {
+void NodeFeeds::tick(std::uint64_t secured) {
+  const SteadyTime now = std::chrono::steady_clock::now();
   const MutexLock lock(mutex_);
-  for (auto& [stream, held] : held_)
-    if (held.shared.use_count() > (held.kept ? 1 : 0)) held.used = now;
-  std::erase_if(held_, [&](const auto& entry) { return now - entry.second.used > kPauseMax; });
+  kept_.tick(secured);
+  for (auto entry = held_.begin(); entry != held_.end();) {
+    Held& held = entry->second;
+    if (held.shared.use_count() > 1) held.used = now;
+    if (now - held.used <= held.pause_max) {
+      ++entry;
+      continue;
+    }
+    // The spool stays, since a removed stream may be that of a task which was edited during an outage.
+    kept_.close(entry->first, StoredFeed::End::kPause);
+    entry = held_.erase(entry);
+  }
 }
 
 std::shared_ptr<CropFeed> NodeFeeds::crops(const std::string& owner, const std::string& task, const TaskProgram& program) {

@@ -433,6 +433,19 @@ std::vector<Sha256> StreamStore::silent_for(std::chrono::seconds time) const {
   return silent;
 }
 
+std::uint64_t StreamStore::mark() const { return static_cast<std::uint64_t>(clock_.now().time_since_epoch().count()); }
+
+std::uint64_t StreamStore::secured() const {
+  const std::lock_guard lock(mutex_);
+  // By then the node's own sinks have spooled it too.
+  SteadyTime oldest = clock_.now() - kWriteAfter;
+  for (const auto& [id, shelf] : shelves_) {
+    const auto result = std::ranges::find(shelf->fresh, 0U, [](const Shelf::Fresh& fresh) { return fresh.kept->answer.failed; });
+    if (result != shelf->fresh.end()) oldest = std::min(oldest, result->since);
+  }
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(0, oldest.time_since_epoch().count() - 1));
+}
+
 bool StreamStore::tick() {
   const std::lock_guard lock(mutex_);
   const SteadyTime now = clock_.now();

@@ -70,6 +70,9 @@ class StreamStore {
   // Gives the result its number: from 1 on, rising by one, also after a restart; a crash may leave some out. A failure is merged
   // with the failure before it until that one has been read. Returns the result with its id; null if there is no such stream.
   std::shared_ptr<const KeptAnswer> add(const Sha256& id, wire::StreamAnswer answer, std::string payload);
+  // A result is on the disk, acknowledged or counted as lost once secured() reaches the mark() that was read after its add().
+  std::uint64_t mark() const;
+  std::uint64_t secured() const;
   // Counts a result that could not be added.
   void count_lost(const Sha256& id);
   // The results after that position, oldest first and all of one run; at least one, if there is any. A position in an unknown run

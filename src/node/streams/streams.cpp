@@ -67,6 +67,14 @@ Result<std::unique_ptr<Streams>> Streams::open(StreamsOptions options, Transport
   return std::unique_ptr<Streams>(new Streams(std::move(options), std::move(store), std::move(sinks), transport));
 }
 
+Streams::Streams(StreamsOptions options, std::unique_ptr<StreamStore> store, std::unique_ptr<NodeSinks> sinks,
+                 Transport& transport)
+    : options_(std::move(options)),
+      store_(std::move(store)),
+      sinks_(std::move(sinks)),
+      feeds_(fmt::format("{}/{}.inputs", options_.folder, file_name_of_node(options_.node))),
+      transport_(transport) {}
+
 Streams::~Streams() { stop(); }
 
 void Streams::serve(Address node) {
@@ -147,7 +155,7 @@ Status Streams::start(const wire::StartStream& stream, std::span<const std::byte
   if (started && !is_new) return store_->keep(stream, next.inputs, caller);
   if (!started && is_new) remove({.id = stream.id, .keeps_answers = had_answers});
   if (started)
-    log(LogLevel::kInfo, fmt::format("camera '{}' is read for task '{}'", printable(stream.camera), printable(stream.task)));
+    log(LogLevel::kInfo, fmt::format("source '{}' is read for task '{}'", printable(stream.camera), printable(stream.task)));
   return started;
 }
 
@@ -343,6 +351,7 @@ void Streams::work() {
     changed_.wait_for(lock, was_idle ? Nanos(kIdleTick) : Nanos(kTick), [&] { return stop_ || (was_idle && !streams_.empty()); });
     lock.unlock();
     guarded("maintaining the node's sinks", [&] { sinks_->tick(); });
+    guarded("committing input", [&] { feeds_.tick(store_->secured()); });
     guarded("maintaining the result store", [&] {
       if (store_->tick()) {
         const std::lock_guard resuming(mutex_);
@@ -350,7 +359,6 @@ void Streams::work() {
       }
       if (std::chrono::steady_clock::now() < look) return;
       end_forgotten();
-      feeds_.tick(look);
       look = deadline_in(kLookForForgotten);
     });
     lock.lock();

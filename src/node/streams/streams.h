@@ -60,8 +60,7 @@ class Streams final : public NodeStreams {
   void add_metrics(metrics::Exposition& out) const;
 
  private:
-  Streams(StreamsOptions options, std::unique_ptr<StreamStore> store, std::unique_ptr<NodeSinks> sinks, Transport& transport)
-      : options_(std::move(options)), store_(std::move(store)), sinks_(std::move(sinks)), transport_(transport) {}
+  Streams(StreamsOptions options, std::unique_ptr<StreamStore> store, std::unique_ptr<NodeSinks> sinks, Transport& transport);
   // What there is now; `turn` says whose answers come first.
   Reading read_now(const wire::ReadStreams& wanted, std::size_t turn, const std::string& caller);
   Reading list(const wire::ReadStreams& wanted, const std::string& caller) const;

@@ -37,7 +37,8 @@ Result<std::shared_ptr<SourceGates>> StreamProgram::make_gates(const wire::Start
 }
 
 std::shared_ptr<Executor> StreamProgram::open_stream(std::shared_ptr<Executor> routes, ThreadPool& pool,
-                                                     const std::shared_ptr<CropFeed>& crops, Millis period) const {
+                                                     const std::shared_ptr<CropFeed>& crops, Millis period,
+                                                     std::shared_ptr<RecurrentStates> states) const {
   std::vector<StateSlot> state;
   for (const std::size_t input : task.state) {
     const Tensor& initial = (*inputs.values)[input];
@@ -49,7 +50,7 @@ std::shared_ptr<Executor> StreamProgram::open_stream(std::shared_ptr<Executor> r
     second.emplace(pool, cascade::CascadeOptions{.crops = *task.then,
                                                  .deadline = std::chrono::duration_cast<Nanos>(task.then_deadline),
                                                  .second = [crops, period] { return crops->model_at(0, period); }});
-  return stream_over(std::move(routes), std::move(state), task.signature, std::move(second));
+  return stream_over(std::move(routes), std::move(state), task.signature, std::move(second), std::move(states));
 }
 
 }  // namespace tideline::streams

@@ -9,6 +9,7 @@
 #include "net/wire/stream_messages.h"
 #include "runtime/cascade/crop_feed.h"
 #include "runtime/events/task_program.h"
+#include "runtime/executors/stateful_executor.h"
 #include "runtime/gating/source_gates.h"
 
 namespace tideline::streams {
@@ -24,7 +25,8 @@ struct StreamProgram {
   Result<std::shared_ptr<SourceGates>> make_gates(const wire::StartStream& request) const;
   // stream_over() for these routes. `crops`, `period`: of a task with a second model, whose crops `pool` runs.
   std::shared_ptr<Executor> open_stream(std::shared_ptr<Executor> routes, ThreadPool& pool,
-                                        const std::shared_ptr<CropFeed>& crops, Millis period) const;
+                                        const std::shared_ptr<CropFeed>& crops, Millis period,
+                                        std::shared_ptr<RecurrentStates> states = nullptr) const;
 };
 
 // The part of the payload that read() depends on.

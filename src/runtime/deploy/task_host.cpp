@@ -82,17 +82,21 @@ void TaskHost::abort() {
 }
 
 std::shared_ptr<Executor> stream_over(std::shared_ptr<Executor> routes, std::vector<StateSlot> state,
-                                      const ModelSignature& signature, std::optional<cascade::Cascade> second) {
+                                      const ModelSignature& signature, std::optional<cascade::Cascade> second,
+                                      std::shared_ptr<RecurrentStates> states) {
   // In front of the retries and of every plan, so that the state survives both.
-  if (!state.empty()) routes = std::make_shared<StatefulExecutor>(std::move(routes), std::move(state));
+  if (!state.empty())
+    routes = std::make_shared<StatefulExecutor>(std::move(routes), std::move(state), kStateBytesMax, std::move(states));
   if (!second) return routes;
   return std::make_shared<cascade::CascadeExecutor>(std::move(routes), signature, std::move(*second));
 }
 
-std::shared_ptr<Executor> TaskHost::open_stream(std::optional<cascade::Cascade> second) const {
+std::shared_ptr<Executor> TaskHost::open_stream(std::optional<cascade::Cascade> second,
+                                                std::shared_ptr<RecurrentStates> states) const {
   const ModelSignature signature = second ? signature_of(loaded_) : ModelSignature();
   return stream_over(switching_ ? switching_ : installed_->executor,
-                     options_.keeps_state ? state_slots(loaded_) : std::vector<StateSlot>(), signature, std::move(second));
+                     options_.keeps_state ? state_slots(loaded_) : std::vector<StateSlot>(), signature, std::move(second),
+                     std::move(states));
 }
 
 cascade::SecondModel TaskHost::as_second() const {

@@ -29,7 +29,8 @@ struct TaskHostOptions {
 
 // The front of every task's chain, in this process or on a node: second model, then state. `signature`: of the first model.
 std::shared_ptr<Executor> stream_over(std::shared_ptr<Executor> routes, std::vector<StateSlot> state,
-                                      const ModelSignature& signature, std::optional<cascade::Cascade> second);
+                                      const ModelSignature& signature, std::optional<cascade::Cascade> second,
+                                      std::shared_ptr<RecurrentStates> states);
 
 class TaskHost {
  public:
@@ -43,7 +44,8 @@ class TaskHost {
   void abort();
 
   // For requests that share one recurrent state. `second` runs on the boxes of each result. REQUIRES: apply().
-  std::shared_ptr<Executor> open_stream(std::optional<cascade::Cascade> second = {}) const;
+  std::shared_ptr<Executor> open_stream(std::optional<cascade::Cascade> second = {},
+                                        std::shared_ptr<RecurrentStates> states = nullptr) const;
   // This task as the second model of another. REQUIRES: apply().
   cascade::SecondModel as_second() const;
 

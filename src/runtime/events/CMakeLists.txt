@@ -1,16 +1,12 @@
 # From results to events, and what a node needs to build them.
-set(generated "${CMAKE_CURRENT_BINARY_DIR}")
-add_custom_command(OUTPUT "${generated}/task.pb.cc" "${generated}/task.pb.h" DEPENDS task.proto
-                   COMMAND "${TIDELINE_PROTOC}" "--cpp_out=${generated}" task.proto WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}" VERBATIM)
 tideline_library(events
   SOURCES decode_result.cpp event_publisher.cpp event_publisher_reconfigure.cpp make_event.cpp model_signature.cpp result_details.cpp
-          saved_answers.cpp stored_result.cpp stream_format.cpp task_program.cpp "${generated}/task.pb.cc"
+          saved_answers.cpp stored_result.cpp stream_format.cpp task_program.cpp
   DEPENDS tideline_base tideline_camera tideline_choose tideline_client tideline_executors tideline_image tideline_input
           tideline_load tideline_output tideline_pipeline tideline_platform tideline_results tideline_sinks
           tideline_tensor tideline_tracking tideline_wire
-  PRIVATE fmt::fmt nlohmann_json::nlohmann_json protobuf::libprotobuf)
-target_include_directories(tideline_events SYSTEM PRIVATE "${generated}")
-set_source_files_properties("${generated}/task.pb.cc" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -w)
+  PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
+tideline_proto(events task)
 tideline_test(events_test
   SOURCES decode_result_test.cpp event_publisher_test.cpp named_values_test.cpp saved_answers_test.cpp task_program_test.cpp
   DEPENDS tideline_events tideline_zoo onnx_proto nlohmann_json::nlohmann_json)

@@ -77,11 +77,11 @@ void EventPublisher::publish(const EventSource& from, const InferRequest& reques
   const bool with_picture =
       is_watched || tracking.is_watched || std::ranges::any_of(from.sinks, &answers::AnswerSink::wants_pictures);
   // Events that only the watcher sees leave no gaps in the ids.
-  std::string id = stored_id;
+  std::string id = request.frame.id.empty() ? stored_id : request.frame.id;
   if (id.empty() && !from.sinks.empty()) id = fmt::format("{}-{:x}", run_, events_++);
   if (id.empty() && tracking.is_needed) id = fmt::format("{}-w{:x}", run_, unpublished_events_++);
   answers::Event event = make_event(from, request, response, latency, std::move(id), with_picture);
-  event.has_upstream_copy = !stored_id.empty() && !publishes_for_node_;
+  event.has_upstream_copy = !(stored_id.empty() && request.frame.id.empty()) && !publishes_for_node_;
   if (tracking.is_needed) tracking_->see(event, tracking.zones, tracking.sinks);
   route(event, from.sinks, &from);
   if (is_watched) watcher_->see(std::move(event));

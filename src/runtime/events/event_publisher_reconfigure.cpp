@@ -21,6 +21,7 @@ auto announced_routes(const std::vector<answers::AnswerSink>& sinks, const std::
 Status EventPublisher::reconfigure(std::vector<answers::AnswerSink> sinks, answers::OutletOptions options,
                                    const SinksByTask& tasks) {
   options.may_send = options_.may_send;
+  options.accounts = options_.accounts;
   // This thread alone writes outlet_ and sinks_.
   if (outlet_) {
     TIDELINE_CHECK_OK(outlet_->check(sinks, store_, options));

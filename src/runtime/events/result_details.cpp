@@ -138,6 +138,7 @@ std::string write_result_details(const FrameInfo& frame, const InferResponse& re
   proto::ResultDetails message;
   message.set_sensor(frame.source);
   message.set_file(frame.file);
+  message.set_id(frame.id);
   if (frame.position_ms) message.set_position_ms(*frame.position_ms);
   if (!response.second) return message.SerializeAsString();
   for (const auto& second : response.second->by_box) {
@@ -157,6 +158,7 @@ Status read_result_details(std::span<const std::byte> bytes, FrameInfo& frame, I
     return Error{ErrorCode::kCorrupt, "[events] the details of a stored result are damaged or too large"};
   frame.source = message.sensor();
   frame.file = message.file();
+  frame.id = message.id();
   if (message.has_position_ms()) frame.position_ms = message.position_ms();
   SecondResults results;
   for (const SecondMessage& second : message.second()) results.by_box.push_back(value_in(second));

@@ -110,6 +110,9 @@ Result<TaskProgram> parse_task_program(std::string_view bytes) {
 std::vector<std::byte> write_source_counts(const FrameCounts& counts) {
   proto::SourceCounts message;
   message.set_dropped(counts.dropped);
+  if (counts.account)
+    for (const auto& [name, count] : counts.account->entries()) message.add_account(count);
+  message.set_spool_error(printable(counts.spool_error, kSourceProblemBytesMax));
   if (const auto& from = counts.readings) {
     auto& to = *message.mutable_readings();
     to.set_read(from->read);
@@ -130,6 +133,9 @@ void read_source_counts(std::span<const std::byte> bytes, FrameCounts& counts) {
   proto::SourceCounts message;
   if (bytes.empty() || !message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return;
   counts.dropped = message.dropped();
+  if (const auto& all = message.account(); all.size() >= std::ssize(SourceAccount().entries()))
+    counts.account = {all[0], all[1], all[2], all[3], all[4]};
+  counts.spool_error = printable(message.spool_error(), kSourceProblemBytesMax);
   if (!message.has_readings()) return;
   const auto& from = message.readings();
   series::ReadingCounts to{.read = from.read(),

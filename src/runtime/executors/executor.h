@@ -49,6 +49,7 @@ struct FrameInfo {
   bool follows_gap = false;    // readings or sound before this window are missing, or it is the first
   std::string file = {};       // of a recording: its name, without the folder
   std::optional<double> position_ms = {};  // ... and where in it the window begins
+  std::string id = {};                     // of a stored window: that of its event, also if it runs twice
 };
 
 struct InferRequest {

@@ -49,10 +49,10 @@ std::vector<StateSlot> state_slots(const LoadedModel& loaded) {
 class StatefulExecutor::Turn final : public Executor::Pending {
  public:
   Turn(StatefulExecutor& owner, InferRequest request) : owner_(owner), request_(std::move(request)) {
-    const std::lock_guard lock(owner_.mutex_);
-    stream_ = &owner_.streams_[request_.frame.source];
-    stream_->used = ++owner_.started_;
-    if (owner_.streams_.size() > owner_.streams_max_) owner_.evict_idle();
+    const std::lock_guard lock(owner_.states_->mutex_);
+    stream_ = &owner_.states_->streams_[request_.frame.source];
+    stream_->used = ++owner_.states_->started_;
+    if (owner_.states_->streams_.size() > owner_.streams_max_) owner_.evict_idle();
     position_ = stream_->turns.insert(stream_->turns.end(), this);
     was_first_ = stream_->turns.size() == 1;
   }
@@ -73,8 +73,9 @@ class StatefulExecutor::Turn final : public Executor::Pending {
   Result<InferResponse> run() {
     Millis waited{0};
     if (!sent_) {
-      std::unique_lock lock(owner_.mutex_);
-      if (!owner_.turn_ended_.wait(lock, request_.cancel.source().get_token(), [&] { return stream_->turns.front() == this; }))
+      std::unique_lock lock(owner_.states_->mutex_);
+      if (!owner_.states_->turn_ended_.wait(lock, request_.cancel.source().get_token(),
+                                            [&] { return stream_->turns.front() == this; }))
         return Error{ErrorCode::kCancelled, "interrupted"};
       lock.unlock();
       waited = std::chrono::steady_clock::now() - began_;
@@ -130,22 +131,26 @@ class StatefulExecutor::Turn final : public Executor::Pending {
   void end() {
     sent_.reset();
     if (stream_ == nullptr) return;
-    const std::lock_guard lock(owner_.mutex_);
+    const std::lock_guard lock(owner_.states_->mutex_);
     std::exchange(stream_, nullptr)->turns.erase(position_);
-    owner_.turn_ended_.notify_all();
+    owner_.states_->turn_ended_.notify_all();
   }
 
   StatefulExecutor& owner_;
   const InferRequest request_;
   const SteadyTime began_ = std::chrono::steady_clock::now();
   Stream* stream_ = nullptr;  // null after its turn
-  std::list<const Turn*>::iterator position_;
+  std::list<const Pending*>::iterator position_;
   bool was_first_ = false;
   std::unique_ptr<Pending> sent_;
 };
 
-StatefulExecutor::StatefulExecutor(std::shared_ptr<Executor> inner, std::vector<StateSlot> slots, Bytes bytes_max)
-    : inner_(std::move(inner)), slots_(std::move(slots)), streams_max_(streams_within(slots_, bytes_max)) {}
+StatefulExecutor::StatefulExecutor(std::shared_ptr<Executor> inner, std::vector<StateSlot> slots, Bytes bytes_max,
+                                   std::shared_ptr<RecurrentStates> states)
+    : inner_(std::move(inner)),
+      slots_(std::move(slots)),
+      streams_max_(streams_within(slots_, bytes_max)),
+      states_(states ? std::move(states) : std::make_shared<RecurrentStates>()) {}
 
 Result<std::unique_ptr<Executor::Pending>> StatefulExecutor::start(const InferRequest& request) {
   auto turn = std::make_unique<Turn>(*this, request);
@@ -156,12 +161,12 @@ Result<std::unique_ptr<Executor::Pending>> StatefulExecutor::start(const InferRe
 // An eighth at once, so that the scan is rare.
 void StatefulExecutor::evict_idle() {
   std::vector<std::uint64_t> uses;
-  for (const auto& [source, stream] : streams_)
-    if (stream.turns.empty() && stream.used != started_) uses.push_back(stream.used);
+  for (const auto& [source, stream] : states_->streams_)
+    if (stream.turns.empty() && stream.used != states_->started_) uses.push_back(stream.used);
   if (uses.empty()) return;
   const auto newest = uses.begin() + static_cast<std::ptrdiff_t>(uses.size() / 8);
   std::ranges::nth_element(uses, newest);
-  std::erase_if(streams_, [&](const auto& entry) { return entry.second.turns.empty() && entry.second.used <= *newest; });
+  std::erase_if(states_->streams_, [&](const auto& entry) { return entry.second.turns.empty() && entry.second.used <= *newest; });
 }
 
 }  // namespace tideline

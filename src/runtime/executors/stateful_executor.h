@@ -38,10 +38,28 @@ inline bool continues(const FrameInfo& frame, std::uint64_t previous) {
 // Of all sources together. Beyond it, the sources that have been idle longest lose their state.
 inline constexpr Bytes kStateBytesMax = 256 << 20;
 
+// The state of each source. One executor after another may use it.
+class RecurrentStates {
+  friend class StatefulExecutor;
+
+  struct Stream {
+    std::list<const Executor::Pending*> turns = {};  // the first one runs, and alone uses the next two members
+    std::vector<Tensor> state = {};                  // empty: the initial one
+    std::uint64_t sequence = 0;                      // of the frame that made it
+    std::uint64_t used = 0;                          // the value of started_ at its latest request
+  };
+  std::mutex mutex_;
+  // Guarded by mutex_:
+  std::condition_variable_any turn_ended_;
+  std::map<std::string, Stream> streams_;
+  std::uint64_t started_ = 0;
+};
+
 class StatefulExecutor final : public Executor {
  public:
-  // REQUIRES: at least one slot.
-  StatefulExecutor(std::shared_ptr<Executor> inner, std::vector<StateSlot> slots, Bytes bytes_max = kStateBytesMax);
+  // `states`: of an earlier executor with the same slots. REQUIRES: at least one slot.
+  StatefulExecutor(std::shared_ptr<Executor> inner, std::vector<StateSlot> slots, Bytes bytes_max = kStateBytesMax,
+                   std::shared_ptr<RecurrentStates> states = nullptr);
 
   // The state is reset when a frame does not continue the last successful one, and when the model has put a NaN into it.
   Result<std::unique_ptr<Pending>> start(const InferRequest& request) override;
@@ -49,23 +67,15 @@ class StatefulExecutor final : public Executor {
 
  private:
   class Turn;
-  struct Stream {
-    std::list<const Turn*> turns = {};  // the first one runs, and alone uses the next two members
-    std::vector<Tensor> state = {};     // empty: the initial one
-    std::uint64_t sequence = 0;         // of the frame that made it
-    std::uint64_t used = 0;             // the value of started_ at its latest request
-  };
-  // REQUIRES: mutex_ is held.
+  using Stream = RecurrentStates::Stream;
+
+  // REQUIRES: the states' mutex is held.
   void evict_idle();
 
   const std::shared_ptr<Executor> inner_;
   const std::vector<StateSlot> slots_;
   const std::size_t streams_max_;
-  std::mutex mutex_;
-  // Guarded by mutex_:
-  std::condition_variable_any turn_ended_;
-  std::map<std::string, Stream> streams_;
-  std::uint64_t started_ = 0;
+  const std::shared_ptr<RecurrentStates> states_;
 };
 
 }  // namespace tideline

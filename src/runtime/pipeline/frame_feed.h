@@ -12,7 +12,9 @@
 #include "core/base/units.h"
 #include "core/endpoints/camera_load.h"
 #include "core/series/reading_counts.h"
+#include "core/series/source_account.h"
 #include "core/tensor/tensor.h"
+#include "runtime/pipeline/frame_ticket.h"
 
 namespace tideline {
 
@@ -38,6 +40,8 @@ struct FedFrame {
   bool follows_gap = false;
   std::string file = {};
   std::optional<double> position_ms = {};
+  std::string id = {};
+  std::shared_ptr<FrameTicket> ticket = nullptr;
 };
 
 struct FrameCounts {
@@ -50,6 +54,8 @@ struct FrameCounts {
   std::int64_t away_since = 0;  // ... the time of the last usable one, in ms since 1970
   camera::CameraLoad load = {};
   std::optional<series::ReadingCounts> readings = {};  // of a feed whose frames are windows of readings
+  std::optional<SourceAccount> account = {};           // of a queue
+  std::string spool_error = {};
 };
 
 class FrameFeed {

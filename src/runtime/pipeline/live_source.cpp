@@ -102,7 +102,8 @@ SourceFrame LiveSource::release(SteadyTime now) {
   FedFrame frame = std::move(*held_);
   held_.reset();
   const bool is_throttled = frame.kind == FedFrame::Kind::kThrottled;
-  const SteadyTime arrived = std::max(frame.arrived, is_throttled ? opens_ : begin_);
+  // A task's queue has waited for this source too.
+  const SteadyTime arrived = std::max(frame.arrived, is_throttled ? opens_ : frame.ticket ? frame.arrived : begin_);
   // Such a frame arrives when the rate admits it, for its time as for its latency.
   if (is_throttled && !frame.has_own_time)
     frame.taken_ms += std::chrono::duration_cast<std::chrono::milliseconds>(arrived - frame.arrived).count();
@@ -124,7 +125,9 @@ SourceFrame LiveSource::release(SteadyTime now) {
            .sequence = frame.sequence,
            .follows_gap = frame.follows_gap,
            .file = std::move(frame.file),
-           .position_ms = frame.position_ms}};
+           .position_ms = frame.position_ms,
+           .id = std::move(frame.id)},
+          std::move(frame.ticket)};
 }
 
 }  // namespace tideline

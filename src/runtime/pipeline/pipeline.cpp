@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 
 namespace tideline {
@@ -17,6 +18,17 @@ constexpr std::chrono::milliseconds kSourceRetryDelay{500};
 Error out_of_resources() { return {ErrorCode::kOverloaded, "[pipeline] out of memory or threads"}; }
 
 }  // namespace
+
+bool Completion::requeue() const {
+  if (!ticket) return false;
+  const auto may_pass = [](const Error& error) {
+    return is_offline(error) || is_denial(error.code) || error.code == ErrorCode::kNotFound ||
+           error.code == ErrorCode::kOverloaded || error.code == ErrorCode::kCancelled;
+  };
+  if (response || !may_pass(response.error())) return !ticket->claim();
+  ticket->retry();
+  return true;
+}
 
 Pipeline::Pipeline(ThreadPool& pool, PipelineOptions options) : pool_(pool), options_(std::move(options)), due_(options_.begin) {}
 
@@ -68,6 +80,7 @@ Source::Poll Pipeline::poll() {
 std::unique_ptr<Executor::Pending> Pipeline::begin(SourceFrame frame, Completion& completion) const {
   completion.request = {
       .inputs = nullptr, .frame = std::move(frame.info), .timeout = options_.timeout, .cancel = options_.cancel};
+  completion.ticket = std::move(frame.ticket);
   completion.started = std::chrono::steady_clock::now();
   if (!frame.inputs) {
     completion.response = std::move(frame.inputs).error();

@@ -29,8 +29,12 @@ struct Completion {
   SteadyTime started = {};
   SteadyTime finished = {};
   Result<InferResponse> response = Error{};
+  std::shared_ptr<FrameTicket> ticket = nullptr;
   // From the frame's arrival.
   Millis latency() const { return finished - request.frame.arrived; }
+  // Claims the ticket, if there is one, or returns the frame to its queue because a later attempt may succeed. True in that case:
+  // the request is to be neither published nor counted.
+  bool requeue() const;
 };
 
 struct PipelineOptions {

@@ -7,10 +7,15 @@
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
+#include <functional>
+#include <limits>
+#include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
 
+#include "core/base/backoff.h"
 #include "core/endpoints/source_health.h"
 #include "runtime/pipeline/frame_feed.h"
 #include "runtime/pipeline/stream.h"
@@ -34,13 +39,22 @@ inline constexpr Bytes kQueueFeedBytesMax = 64 << 20;
 // The `waiting_max` of a task: a burst of half a minute's frames loses nothing.
 std::size_t backlog_for(double rate_hz);
 
-class QueueFeed : public FrameFeed {
+inline constexpr std::uint64_t kAllSecured = std::numeric_limits<std::uint64_t>::max();
+
+// Frames are numbered from 1. A frame is settled when it is filtered or lost, or when its result is secured.
+struct QueuePosition {
+  std::uint64_t settled_to = 0;
+  std::map<std::uint64_t, std::uint64_t> open = {};  // ranges below that which are not settled: the first number, by the last
+  SourceAccount account = {};                        // whatever is not settled counts as queued
+
+  bool is_settled(std::uint64_t number) const;
+};
+
+class QueueFeed : public FrameFeed, public std::enable_shared_from_this<QueueFeed> {
  public:
   explicit QueueFeed(QueueFeedOptions options);
-  // Logs how many frames were still waiting, unless they came from a source that waits.
-  ~QueueFeed() override;
 
-  // Sets the frame's kind and arrival, and its time if it has none. False: `cancel` came while it was blocked.
+  // Sets the frame's kind, and its arrival and time if it has none. False: `cancel` came while it was blocked.
   bool push(FedFrame frame, const CancelToken& cancel);
   // Input that is no usable frame.
   void push_bad(std::string why);
@@ -56,27 +70,88 @@ class QueueFeed : public FrameFeed {
   void set_sources(std::size_t count);
 
   bool counts_every_frame() const override { return true; }
-  bool is_paced() const override { return options_.is_paced; }
-  // No frame is ever dropped, so whoever takes them must drop none either.
-  bool is_lossless() const { return options_.drop == DropRule::kNone && options_.can_block; }
-
+  bool is_paced() const override { return is_paced_; }
+  // While its task is down, a command's frames fill kQueueFeedBytesMax before it waits, since other tasks may share the command.
+  // The next wait() ends that.
+  void set_unread();
   std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override;
   FrameCounts counts() const override;
   std::uint64_t take_dropped() override;
 
- private:
-  // These two require mutex_.
-  bool is_full() const;
-  FedFrame pop();
+ protected:
+  // From now on a frame stays until its ticket has an outcome, and with `until_secured` until release(). REQUIRES: a shared
+  // pointer owns this.
+  void issue_tickets(bool until_secured);
+  // A frame is not given out while another of its sensor is in flight.
+  void send_one_at_a_time();
+  void take_options_of(const QueueFeed& other);
+  // push() in two steps, for a writer that must not block under its own lock.
+  bool wait_for_room(const CancelToken& cancel);
+  void push_now(FedFrame frame);
+  // Whether frames of so many bytes would displace others, although the drop rule is kNone.
+  bool would_overflow(std::size_t frames, Bytes frame_bytes) const;
+  // Frames that never reached the queue.
+  void count_lost(std::uint64_t count);
 
-  const QueueFeedOptions options_;
+  // A frame's id is RUN-NUMBER. Empty: frames have none.
+  void set_run(std::string run);
+  std::string run() const;
+  // Settles the answered frames up to that mark, and returns the account of position().
+  SourceAccount release(std::uint64_t secured);
+  QueuePosition position() const;
+  // Visits the frames that are not settled, and returns the next number.
+  std::uint64_t each_unsettled(const std::function<void(std::uint64_t number, const FedFrame&)>& visit) const;
+  // Continues the account. The frames of `position` are pushed again, or restored, and its settled ones are left out then.
+  // REQUIRES: the queue is empty.
+  void resume(QueuePosition position, std::uint64_t next);
+  void restore_frame(std::uint64_t number, FedFrame frame);
+  // No frame enters or leaves any more, and results in flight are discarded.
+  void freeze();
+
+ private:
+  class Ticket;
+  using Frames = std::map<std::uint64_t, FedFrame>;  // by number
+
+  // All with mutex_:
+  bool is_lossless() const { return options_.drop == DropRule::kNone && options_.can_block; }
+  bool is_full() const;
+  bool has_next() const;
+  bool has_ended() const { return counts_.ended && waiting_.empty() && in_flight_.empty(); }
+  void enqueue(std::uint64_t number, FedFrame frame);
+  Frames::node_type pop(Frames::iterator frame);
+  void give_back(std::uint64_t number);
+  void settle(std::uint64_t number) { settled_to_ = std::max(settled_to_, number); }
+  void release_oldest();
+  SourceAccount settled_account() const;
+
+  const bool is_paced_;
   mutable std::mutex mutex_;
   std::condition_variable_any changed_;
   // Guarded by mutex_:
-  std::deque<FedFrame> waiting_;
+  QueueFeedOptions options_;
+  Frames waiting_;
   Bytes waiting_bytes_ = 0;
+  Frames in_flight_;
+  struct Unsecured {
+    std::uint64_t mark = 0;
+    Frames::node_type frame;
+  };
+  std::deque<Unsecured> unsecured_;  // answered
+  Bytes unsecured_bytes_ = 0;
+  std::uint64_t next_ = 1;
+  std::uint64_t settled_to_ = 0;
+  QueuePosition resumed_;
+  std::string run_;
+  bool has_tickets_ = false;
+  bool waits_until_secured_ = false;
+  bool is_serial_ = false;
+  bool is_unread_ = false;
+  bool is_frozen_ = false;
+  Backoff backoff_{std::chrono::milliseconds(100), std::chrono::seconds(2)};
+  SteadyTime retry_at_;
   std::size_t sources_ = 0;
   FrameCounts counts_;
+  SourceAccount account_;  // without `queued`
   std::uint64_t dropped_taken_ = 0;
   std::uint64_t dropped_in_backlog_ = 0;  // since wait() last found the queue empty
   camera::SourceHealth health_;

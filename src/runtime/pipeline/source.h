@@ -9,6 +9,7 @@
 #include "core/base/cancel.h"
 #include "core/base/result.h"
 #include "runtime/executors/executor.h"
+#include "runtime/pipeline/frame_ticket.h"
 #include "runtime/pipeline/stream.h"
 
 namespace tideline {
@@ -16,6 +17,7 @@ namespace tideline {
 struct SourceFrame {
   Result<SharedInputs> inputs;  // an error fails this frame's request
   FrameInfo info = {};
+  std::shared_ptr<FrameTicket> ticket = nullptr;
 };
 
 // Called by one thread at a time, and only while the pipeline has capacity for a frame.

@@ -9,15 +9,16 @@
 #include "core/base/backoff.h"
 #include "core/base/guard.h"
 #include "core/base/text.h"
-#include "core/endpoints/camera_limits.h"
 
 namespace tideline {
 namespace {
 
-// How long it takes at most to notice a new listener, or the end.
+// How long it takes at most to notice the end.
 constexpr int kBrokerPollMs = 100;
-
-bool has_wildcard(std::string_view filter) { return filter.find_first_of("+#") != std::string_view::npos; }
+// Short, because a broker that has lost its sessions discards messages until the next subscription.
+constexpr std::chrono::milliseconds kBrokerRetryMin{250}, kBrokerRetryMax{2'000};
+// With "tideline", the 23 characters that every broker accepts.
+constexpr std::size_t kSessionDigits = 15;
 
 // The connection's messages are worded for sinks.
 std::string without_area(std::string_view message) {
@@ -41,114 +42,66 @@ bool topic_filters_overlap(std::string_view first, std::string_view second) {
   }
 }
 
-BrokerReader::BrokerReader(const answers::AnswerSink& broker)
-    : settings_{.config = broker, .client_id = answers::random_client_id(), .will_topic = {}} {
-  settings_.on_message = [this](const answers::MqttMessage& message) {
-    has_received_ = true;
-    dispatch(message);
-  };
+Status BrokerReader::check(const answers::AnswerSink& broker) {
+  const Status checked = answers::MqttConnection::check({.config = broker, .client_id = "tideline", .will_topic = {}});
+  return checked ? checked : Error{checked.error().code, without_area(checked.error().message)};
 }
 
-Result<std::shared_ptr<BrokerReader>> BrokerReader::open(const answers::AnswerSink& broker) {
-  std::shared_ptr<BrokerReader> reader(new BrokerReader(broker));
-  if (const Status checked = answers::MqttConnection::check(reader->settings_); !checked)
-    return Error{checked.error().code, without_area(checked.error().message)};
-  try {
-    reader->thread_ = std::thread([raw = reader.get()] { raw->run(); });
-  } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, "cannot start a thread to read from the MQTT broker"};
-  }
-  return reader;
+BrokerReader::BrokerReader(const answers::AnswerSink& broker, std::vector<std::string> filters, const std::string& session,
+                           Listener& listener)
+    : settings_{.config = broker,
+                .client_id = session.empty() ? answers::random_client_id() : "tideline" + session.substr(0, kSessionDigits),
+                .will_topic = {},
+                .on_message = [&listener](const answers::MqttMessage& message) { listener.on_message(message); },
+                .on_accepted = [&listener](bool has_session) { listener.on_connected(has_session); }},
+      filters_(std::move(filters)),
+      listener_(listener) {
+  if (!session.empty()) settings_.before_ack = [&listener] { return listener.on_group_end(); };
+  thread_ = std::thread([this] { run(); });
 }
 
 BrokerReader::~BrokerReader() {
   stop_.cancel();
-  if (thread_.joinable()) thread_.join();
+  thread_.join();
 }
 
-bool BrokerReader::can_add(const std::string& filter) const {
-  const std::lock_guard lock(mutex_);
-  return std::ranges::none_of(
-      wanted_, [&](const auto& other) { return other.first != filter && topic_filters_overlap(other.first, filter); });
-}
-
-void BrokerReader::add(const std::string& filter, Listener& listener) {
-  const std::lock_guard lock(mutex_);
-  if (!failure_.empty()) listener.on_failure(failure_);
-  Group& group = wanted_[filter];
-  if (!group) group = std::make_shared<Listeners<Listener>>();
-  joined_.insert(filter);
-  group->add(listener);
-  has_changed_ = true;
-}
-
-void BrokerReader::remove(const std::string& filter, const Listener& listener) {
-  const std::lock_guard lock(mutex_);
-  const auto group = wanted_.find(filter);
-  if (group == wanted_.end()) return;
-  group->second->remove(listener);
-  if (group->second->empty()) wanted_.erase(group);
-  has_changed_ = true;
-}
-
-void BrokerReader::dispatch(const answers::MqttMessage& message) const {
-  const auto hand_over = [&](Listener& listener) { listener.on_message(message); };
-  if (const auto exact = topics_.find(message.topic); exact != topics_.end()) return exact->second->each(hand_over);
-  for (const auto& [filter, group] : wildcards_)
-    if (topic_filters_overlap(filter, message.topic)) return group->each(hand_over);
-}
-
-void BrokerReader::update_subscriptions(answers::MqttConnection& connection) {
-  std::unique_lock lock(mutex_);
-  const Groups wanted = wanted_;
-  const std::set<std::string> joined = std::exchange(joined_, {});
-  lock.unlock();
-  for (Groups* subscribed : {&topics_, &wildcards_})
-    std::erase_if(*subscribed, [&](const auto& entry) {
-      if (!wanted.contains(entry.first)) connection.unsubscribe(entry.first);
-      return !wanted.contains(entry.first);
-    });
-  for (const auto& [filter, group] : wanted) {
-    const bool is_new = (has_wildcard(filter) ? wildcards_ : topics_).insert_or_assign(filter, group).second;
-    // A new listener needs the retained messages, and the broker's verdict.
-    if (!is_new && !joined.contains(filter)) continue;
-    const bool is_granted = connection.subscribe(filter, stop_);
-    if (!connection.is_open()) return;
-    const std::string refusal = fmt::format("the MQTT broker {} refuses a subscription to '{}': check its access rules",
-                                            answers::shown(settings_.config), printable(filter));
-    group->each([&](Listener& listener) { is_granted ? listener.on_subscribed() : listener.on_failure(refusal); });
-  }
+void BrokerReader::stop(bool unsubscribes) {
+  unsubscribes_ = unsubscribes;
+  stop_.cancel();
 }
 
 std::string BrokerReader::read_connection() {
-  topics_.clear();
-  wildcards_.clear();
   const auto opened = answers::MqttConnection::open(settings_, stop_);
   if (!opened) return without_area(opened.error().message);
   answers::MqttConnection& connection = **opened;
-  {
-    const std::lock_guard lock(mutex_);
-    failure_.clear();
+  for (const std::string& filter : filters_) {
+    if (connection.subscribe(filter, stop_)) continue;
+    if (!connection.is_open()) return without_area(connection.failure());
+    connection.disconnect();
+    return fmt::format("the MQTT broker {} refuses a subscription to '{}': check its access rules",
+                       answers::shown(settings_.config), printable(filter));
   }
-  has_changed_ = true;
+  listener_.on_subscribed();
   while (connection.is_open() && !stop_.cancelled()) {
-    if (has_changed_.exchange(false)) update_subscriptions(connection);
     connection.poll(kBrokerPollMs);
+    if (!settings_.before_ack) (void)listener_.on_group_end();
   }
+  for (const std::string& filter : filters_)
+    if (unsubscribes_) connection.unsubscribe(filter);
   connection.disconnect();
   return without_area(connection.failure());
 }
 
 void BrokerReader::run() {
-  Backoff backoff(limits::kReconnectDelayMin, limits::kReconnectDelayMax);
+  Backoff backoff(kBrokerRetryMin, kBrokerRetryMax);
   while (!stop_.cancelled()) {
+    const SteadyTime began = std::chrono::steady_clock::now();
     guarded("reading from an MQTT broker", [&] {
       const std::string why = read_connection();
-      const std::lock_guard lock(mutex_);
-      failure_ = why;
-      for (const auto& [filter, group] : wanted_) group->each([&](Listener& listener) { listener.on_failure(why); });
+      (void)listener_.on_group_end();
+      listener_.on_failure(why);
     });
-    if (std::exchange(has_received_, false)) backoff.reset();
+    if (std::chrono::steady_clock::now() - began > kBrokerRetryMax) backoff.reset();
     (void)stop_.wait_for(backoff.next());
   }
 }

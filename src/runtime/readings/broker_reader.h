@@ -1,19 +1,15 @@
-// BrokerReader: one connection to an MQTT broker for all that read from it. It reconnects with a growing delay, and subscribes
-// again. Thread-safe; it has a thread of its own, which calls the listeners.
+// BrokerReader: one source's connection to an MQTT broker. It reconnects with a growing delay, and subscribes again. It has a
+// thread of its own, which calls the listener.
 #pragma once
 
 #include <atomic>
-#include <map>
-#include <memory>
-#include <mutex>
-#include <set>
 #include <string>
 #include <string_view>
 #include <thread>
+#include <vector>
 
 #include "core/base/cancel.h"
 #include "core/base/result.h"
-#include "runtime/pipeline/listeners.h"
 #include "runtime/sinks/mqtt_connection.h"
 
 namespace tideline {
@@ -23,51 +19,41 @@ bool topic_filters_overlap(std::string_view first, std::string_view second);
 
 class BrokerReader {
  public:
-  // Its calls must not block.
   class Listener {
    public:
     virtual ~Listener() = default;
+    // `has_session`: the broker has kept the messages of QoS 1 and 2 since the last connection.
+    virtual void on_connected(bool has_session) = 0;
     virtual void on_message(const answers::MqttMessage& message) = 0;
+    // Follows each group of messages. After an error they are not acknowledged.
+    virtual Status on_group_end() = 0;
     virtual void on_subscribed() = 0;
     virtual void on_failure(const std::string& why) = 0;
   };
 
-  // Returns at once. An error for an address, a password file or certificates that can never work.
-  static Result<std::shared_ptr<BrokerReader>> open(const answers::AnswerSink& broker);
+  // An error for an address, a password file or certificates that can never work.
+  static Status check(const answers::AnswerSink& broker);
+  // `session`: hexadecimal digits that name a persistent session; empty: it is clean. `listener` must outlive this. Throws
+  // std::system_error when the system has no thread.
+  BrokerReader(const answers::AnswerSink& broker, std::vector<std::string> filters, const std::string& session,
+               Listener& listener);
   ~BrokerReader();
   BrokerReader(const BrokerReader&) = delete;
   BrokerReader& operator=(const BrokerReader&) = delete;
 
-  const answers::AnswerSink& broker() const { return settings_.config; }
-  // Brokers differ in whether a message that matches two subscriptions of a connection arrives twice, so such filters need
-  // separate connections.
-  bool can_add(const std::string& filter) const;
-  // REQUIRES: can_add().
-  void add(const std::string& filter, Listener& listener);
-  void remove(const std::string& filter, const Listener& listener);
+  // Returns at once. `unsubscribes`: the broker is to keep no further messages.
+  void stop(bool unsubscribes);
 
  private:
-  using Group = std::shared_ptr<Listeners<Listener>>;
-  using Groups = std::map<std::string, Group, std::less<>>;  // by filter
-  explicit BrokerReader(const answers::AnswerSink& broker);
   void run();
   // One life of the connection; why it has ended.
   std::string read_connection();
-  void update_subscriptions(answers::MqttConnection& connection);
-  void dispatch(const answers::MqttMessage& message) const;
 
   answers::MqttConnection::Settings settings_;
+  const std::vector<std::string> filters_;
+  Listener& listener_;
   const CancelToken stop_;
-  std::atomic<bool> has_changed_ = false;
-  mutable std::mutex mutex_;
-  // Guarded by mutex_:
-  Groups wanted_;
-  std::set<std::string> joined_;  // filters with a new listener
-  std::string failure_;           // while there is no connection
-  // Of the thread:
-  Groups topics_;
-  Groups wildcards_;
-  bool has_received_ = false;
+  std::atomic<bool> unsubscribes_ = false;
   std::thread thread_;
 };
 

@@ -2,15 +2,19 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstring>
 #include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/hash.h"
 #include "core/base/log.h"
 #include "core/platform/wall_time.h"
 #include "core/series/reading_parser.h"
 #include "runtime/readings/field_topics.h"
+#include "runtime/readings/stored_windows.h"
+#include "runtime/sinks/mqtt_connection.h"
 
 namespace tideline {
 namespace {
@@ -28,6 +32,33 @@ QueueFeedOptions queue_options(const series::ReadingSource& source, const Readin
 
 series::WindowShape window_shape(const SignalSection& signal) {
   return {.length = signal.length, .hop = signal.hop, .context = signal.context, .channels = signal.fields};
+}
+
+// The keys are stored, so their texts never change.
+StoredFeed::Definition definition_of(const series::ReadingSource& source, const SignalSection& signal) {
+  // A file is known by its content, and a command's folder or an endpoint's address does not change the sensors.
+  std::string origin = fmt::format("{}\n{}\n{}", source.key(), source.format.sensor, fmt::join(source.format.fields, "\n"));
+  if (source.kind == SourceKind::kMqtt) origin += "\n" + source.topic;
+  std::string window = fmt::format("{} {} {}", signal.length, signal.fields, fmt::join(signal.field_names, "\n"));
+  if (source.kind != SourceKind::kFile) return {StoredFeed::Keeps::kReadings, sha256(origin).hex(), sha256(window).hex()};
+  // All that decides which windows a file has.
+  const series::ReadingFormat& format = source.format;
+  const series::ReadingRules& rules = source.rules;
+  window += fmt::format("\n{}\n{} {} {} {} {} {} {} {} {} {} {}", origin, format.time, static_cast<int>(format.decimal),
+                        static_cast<int>(format.dates), static_cast<int>(format.clock), format.time_unit_ms,
+                        format.zone_minutes.value_or(-1), signal.hop, rules.gap.value_or(Millis(-1)).count(),
+                        static_cast<int>(rules.on_invalid), rules.rate_hz, rules.max_age.value_or(Millis(-1)).count());
+  for (const series::ValueRange& range : rules.ranges) window += fmt::format(" {} {}", range.min, range.max);
+  return {StoredFeed::Keeps::kPosition, sha256(origin).hex(), sha256(window).hex()};
+}
+
+// A new SourceClock may give uptimes and times of day another origin or unit.
+void forget_undated_time(series::SensorWindows::Sensor& sensor) {
+  constexpr double kDateMsMin = 1e12;
+  if (sensor.part_ms < kDateMsMin) sensor.part_ms.reset();
+  if (!sensor.time_ms || *sensor.time_ms >= kDateMsMin) return;
+  sensor.time_ms.reset();
+  sensor.intervals = 0;
 }
 
 }  // namespace
@@ -67,34 +98,116 @@ series::ReadingArrival arriving_now(std::string_view sensor) {
   return {.sensor = sensor, .at = std::chrono::steady_clock::now(), .wall_ms = static_cast<double>(wall_ms())};
 }
 
+ReadingBatch::ReadingBatch() : record_(std::make_unique<proto::InputRecord>()) {}
+
+ReadingBatch::~ReadingBatch() = default;
+
+bool ReadingBatch::empty() const { return record_->messages().empty(); }
+
+void ReadingBatch::clear() {
+  // Clear() keeps the memory, which pays only for small batches.
+  constexpr std::size_t kReusedReadingsMax = 256;
+  if (std::exchange(readings_, 0) > kReusedReadingsMax) *record_ = {};
+  record_->Clear();
+}
+
+void ReadingBatch::begin_message(const series::ReadingArrival& arrival, std::uint64_t receipt) {
+  proto::InputMessage& message = *record_->add_messages();
+  message.mutable_sensor()->assign(arrival.sensor);
+  message.set_arrived_ns(stored_time(arrival.at.value_or(SteadyTime())));
+  message.set_is_retained(arrival.is_retained);
+  message.set_receipt(receipt);
+}
+
+void ReadingBatch::add(const series::Reading& reading) {
+  save_reading(reading, *record_->mutable_messages()->rbegin()->add_readings());
+  ++readings_;
+}
+
 ReadingFeed::ReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options,
                          std::string silence)
-    : QueueFeed(queue_options(source, options, silence)),
-      model_(model),
-      format_(source.format),
+    : StoredFeed(queue_options(source, options, silence), definition_of(source, *model.signal)),
+      model_(owning(model)),
+      source_(source),
+      arrival_gap_(camera::frame_gap_max(source.timeout, options.rate_hz)),
       silence_(std::move(silence)),
       logs_(options.logs),
       clock_(source.format),
-      windows_(window_shape(*model.signal), source.format.fields, source.rules,
-               camera::frame_gap_max(source.timeout, options.rate_hz)) {}
+      windows_(std::make_unique<series::SensorWindows>(window_shape(*model.signal), source.format.fields, source.rules,
+                                                       arrival_gap_)) {}
 
-bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArrival& arrival) {
-  const std::lock_guard in_order(order_);
-  std::optional<Result<std::vector<Tensor>>> inputs;
-  FedFrame frame;
+Bytes ReadingFeed::window_bytes() const { return Bytes{model_.signal->samples()} * model_.signal->fields * sizeof(float); }
+
+bool ReadingFeed::has_room_for(const ReadingBatch& batch) const {
   std::unique_lock lock(windows_mutex_);
-  const bool is_taken = windows_.add(reading, arrival, [&](const std::string& sensor, const series::SampleWindow& window) {
+  const std::size_t windows =
+      std::min<std::size_t>(batch.readings(), batch.readings() / model_.signal->hop + windows_->counts().sensors);
+  lock.unlock();
+  return !would_overflow(windows, window_bytes());
+}
+
+Result<std::size_t> ReadingFeed::take(ReadingBatch& batch, bool is_acknowledged) {
+  (void)wait_for_room(closed());
+  const std::lock_guard lock(log_mutex());
+  const Status stored = append(*batch.record_, is_acknowledged);
+  const std::size_t taken = stored ? apply(*batch.record_, Nanos(0)) : 0;
+  batch.clear();
+  TIDELINE_CHECK_OK(stored);
+  return taken;
+}
+
+void ReadingFeed::take_unstored(const series::Reading& reading) {
+  if (!wait_for_room(closed())) return;
+  const std::lock_guard lock(log_mutex());
+  (void)add(reading, {}, {});
+}
+
+void ReadingFeed::note_gap() {
+  proto::InputRecord record;
+  record.set_is_gap(true);
+  const std::lock_guard lock(log_mutex());
+  if (append(record, false)) (void)apply(record, Nanos(0));
+}
+
+bool ReadingFeed::has_taken(std::uint64_t receipt) const {
+  const std::lock_guard lock(log_mutex());
+  return std::ranges::find(receipts_, receipt) != receipts_.end();
+}
+
+std::size_t ReadingFeed::apply(const proto::InputRecord& record, Nanos shift) {
+  if (record.is_gap()) {
+    const std::lock_guard lock(windows_mutex_);
+    windows_->restart(true);
+  }
+  std::size_t taken = 0;
+  series::Reading reading;
+  for (const proto::InputMessage& message : record.messages()) {
+    if (message.receipt() != 0) receipts_.push_back(message.receipt());
+    if (receipts_.size() > answers::kMqttUnacknowledgedMax) receipts_.pop_front();
+    const series::ReadingArrival arrival{
+        .sensor = message.sensor(), .at = restored_time(message.arrived_ns(), shift), .is_retained = message.is_retained()};
+    for (const proto::InputMessage::Reading& stored : message.readings()) {
+      restore_reading(stored, reading);
+      if (add(reading, arrival, {.taken_ms = record.wall_ms(), .arrived = restored_time(record.clock_ns(), shift)})) ++taken;
+    }
+  }
+  return taken;
+}
+
+bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArrival& arrival, FedFrame frame) {
+  std::optional<Result<std::vector<Tensor>>> inputs;
+  std::unique_lock lock(windows_mutex_);
+  const bool is_taken = windows_->add(reading, arrival, [&](const std::string& sensor, const series::SampleWindow& window) {
     inputs = model_.with_window(window.values);
     frame.source = sensor;
     frame.sequence = window.sequence;
     frame.follows_gap = window.follows_gap;
   });
+  lock.unlock();
   if (!is_taken) {
-    if (!arrival.is_retained) rejected("no reading is usable: " + windows_.counts().last_problem);
+    if (!arrival.is_retained) rejected("no reading is usable: " + windows_->counts().last_problem);
     return false;
   }
-  const std::uint64_t sensors = windows_.counts().sensors;
-  lock.unlock();
   alive();
   if (!inputs) return true;
   if (!*inputs) {
@@ -103,8 +216,76 @@ bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArriv
   }
   frame.values = std::move(**inputs);
   if (reading.time && reading.time->is_date && reading.time->ms > 0) frame.taken_ms = std::llround(reading.time->ms);
-  set_sources(sensors);
-  (void)push(std::move(frame), closed_);
+  set_sources(windows_->counts().sensors);
+  push_now(std::move(frame));
+  return true;
+}
+
+void ReadingFeed::save(proto::InputCheckpoint& checkpoint) const {
+  save_windows(*windows_, *checkpoint.mutable_readings());
+  checkpoint.mutable_receipts()->Add(receipts_.begin(), receipts_.end());
+  checkpoint.set_next(each_unsettled([&](std::uint64_t number, const FedFrame& frame) {
+    proto::InputCheckpoint::Window& window = *checkpoint.add_windows();
+    const Buffer& data = frame.values[model_.position].data;
+    window.mutable_values()->Resize(static_cast<int>(data.size() / sizeof(float)), 0);
+    std::memcpy(window.mutable_values()->mutable_data(), data.data(), data.size());
+    window.set_number(number);
+    window.set_id(frame.id);
+    window.set_taken_ms(frame.taken_ms);
+    window.set_arrived_ns(stored_time(frame.arrived));
+    window.set_sensor(frame.source);
+    window.set_sequence(frame.sequence);
+    window.set_follows_gap(frame.follows_gap);
+  }));
+}
+
+void ReadingFeed::replay(const proto::InputLog& log, Nanos shift) {
+  const proto::InputCheckpoint& checkpoint = log.records(0).checkpoint();
+  for (const proto::InputCheckpoint::Window& window : checkpoint.windows()) {
+    auto inputs = model_.with_window({window.values().data(), static_cast<std::size_t>(window.values_size())});
+    if (!inputs) {
+      count_lost(1);
+      continue;
+    }
+    restore_frame(window.number(), {.values = std::move(*inputs),
+                                    .taken_ms = window.taken_ms(),
+                                    .arrived = restored_time(window.arrived_ns(), shift),
+                                    .source = window.sensor(),
+                                    .sequence = window.sequence(),
+                                    .follows_gap = window.follows_gap(),
+                                    .id = window.id()});
+  }
+  receipts_.assign(checkpoint.receipts().begin(), checkpoint.receipts().end());
+  // Under the rules of that time, so that the windows get the same numbers.
+  std::unique_lock lock(windows_mutex_);
+  windows_ = restore_windows(checkpoint.readings(), window_shape(*model_.signal), format().fields, shift);
+  lock.unlock();
+  for (const proto::InputRecord& record : log.records()) (void)apply(record, shift);
+
+  const bool is_same_source = checkpoint.source_key() == definition().source_key;
+  lock.lock();
+  if (!is_same_source || source_.kind == SourceKind::kCommand) windows_->restart(true);
+  lock.unlock();
+  auto sensors = is_same_source ? windows_->sensors() : std::list<series::SensorWindows::Sensor>();
+  std::ranges::for_each(sensors, forget_undated_time);
+  continue_sensors(std::move(sensors), arrival_gap_);
+}
+
+void ReadingFeed::continue_sensors(std::list<series::SensorWindows::Sensor> sensors, Millis arrival_gap) {
+  auto next = std::make_unique<series::SensorWindows>(window_shape(*model_.signal), format().fields, source_.rules, arrival_gap);
+  next->resume(std::move(sensors), windows_->counts());
+  const std::lock_guard lock(windows_mutex_);
+  windows_.swap(next);
+}
+
+bool ReadingFeed::stand_in_for(const StoredFeed& next) {
+  const auto* const other = dynamic_cast<const ReadingFeed*>(&next);
+  if (other == nullptr || other->source_ != source_ || !makes_same_requests(model_, other->model_)) return false;
+  take_options_of(next);
+  const std::lock_guard lock(log_mutex());
+  if (other->arrival_gap_ == windows_->arrival_gap()) return true;
+  continue_sensors(windows_->sensors(), other->arrival_gap_);
+  commit_checkpoint();
   return true;
 }
 
@@ -117,27 +298,20 @@ void ReadingFeed::parse_message(std::string_view payload, const series::ReadingF
 Status ReadingFeed::parse_text(std::string_view text, std::string_view name, const series::ReadingArrival& arrival,
                                const series::TakeReading& take) {
   const MutexLock lock(clock_mutex_);
-  const auto parsed = series::parse_readings(text, name, format_, clock_, arrival, take);
+  const auto parsed = series::parse_readings(text, name, format(), clock_, arrival, take);
   return parsed ? Status() : parsed.error();
-}
-
-void ReadingFeed::interrupt(std::string why) {
-  failed(std::move(why));
-  const std::lock_guard lock(windows_mutex_);
-  windows_.restart(true);
 }
 
 void ReadingFeed::finish(std::string why) {
   {
-    const std::lock_guard lock(windows_mutex_);
-    windows_.restart(false);
+    const std::scoped_lock lock(log_mutex(), windows_mutex_);
+    windows_->restart(false);
   }
   end(std::move(why));
 }
 
 std::optional<FedFrame> ReadingFeed::wait(SteadyTime deadline, const CancelToken& cancel) {
-  std::call_once(started_, [this] { start(); });
-  std::optional<FedFrame> frame = QueueFeed::wait(deadline, cancel);
+  std::optional<FedFrame> frame = StoredFeed::wait(deadline, cancel);
   if (!logs_) return frame;
   const FrameCounts state = QueueFeed::counts();
   if (was_away_.exchange(state.is_away) != state.is_away && !state.ended)
@@ -146,9 +320,9 @@ std::optional<FedFrame> ReadingFeed::wait(SteadyTime deadline, const CancelToken
 }
 
 FrameCounts ReadingFeed::counts() const {
-  FrameCounts counts = QueueFeed::counts();
+  FrameCounts counts = StoredFeed::counts();
   const std::lock_guard lock(windows_mutex_);
-  counts.readings = windows_.counts();
+  counts.readings = windows_->counts();
   return counts;
 }
 

@@ -3,6 +3,8 @@
 #pragma once
 
 #include <atomic>
+#include <deque>
+#include <memory>
 #include <mutex>
 #include <string>
 
@@ -12,7 +14,7 @@
 #include "core/series/sensor_windows.h"
 #include "core/series/source_clock.h"
 #include "models/load/input_template.h"
-#include "runtime/pipeline/queue_feed.h"
+#include "runtime/pipeline/stored_feed.h"
 
 namespace tideline {
 
@@ -29,49 +31,83 @@ Result<series::ReadingSource> fit_source(series::ReadingSource source, const Inp
 // An arrival at this moment.
 series::ReadingArrival arriving_now(std::string_view sensor);
 
-class ReadingFeed : public QueueFeed {
+// Messages that are stored together, and then taken together. Not thread-safe.
+class ReadingBatch {
+ public:
+  ReadingBatch();
+  ~ReadingBatch();
+  ReadingBatch(const ReadingBatch&) = delete;
+  ReadingBatch& operator=(const ReadingBatch&) = delete;
+
+  // `receipt`: see ReadingFeed::has_taken(); 0: none.
+  void begin_message(const series::ReadingArrival& arrival, std::uint64_t receipt = 0);
+  // REQUIRES: begin_message().
+  void add(const series::Reading& reading);
+  std::size_t readings() const { return readings_; }
+  bool empty() const;
+  void clear();
+
+ private:
+  friend class ReadingFeed;
+  const std::unique_ptr<proto::InputRecord> record_;
+  std::size_t readings_ = 0;
+};
+
+class ReadingFeed : public StoredFeed {
  public:
   // `source`: of fit_source(). `silence`: why it is away when nothing arrives.
   ReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options,
               std::string silence);
 
-  const series::ReadingFormat& format() const { return format_; }
-  // Whether the reading has entered a window. Blocks while a lossless queue is full, until close().
-  bool add(const series::Reading& reading, const series::ReadingArrival& arrival);
+  const series::ReadingFormat& format() const { return source_.format; }
+  // Empties the batch, and returns how many of its readings have entered a window. `is_acknowledged`: they are stored first, and
+  // after an error none is taken. Blocks while a lossless queue is full.
+  Result<std::size_t> take(ReadingBatch& batch, bool is_acknowledged);
+  // False if the batch's windows could displace queued ones, although the task drops none.
+  bool has_room_for(const ReadingBatch& batch) const;
   // These two parse with the source's clock, and call `take` before they return: one message, and a text of several lines.
   void parse_message(std::string_view payload, const series::ReadingFormat& format, const series::ReadingArrival& arrival,
                      const series::TakeReading& take);
   Status parse_text(std::string_view text, std::string_view name, const series::ReadingArrival& arrival,
                     const series::TakeReading& take);
-  // Readings may have been lost: every window restarts, and the feed is away until the next usable one.
-  void interrupt(std::string why);
   // No more readings follow. `why`: empty for the regular end.
   void finish(std::string why);
 
   std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override;
   FrameCounts counts() const override;
+  bool stand_in_for(const StoredFeed& next) override;
 
  protected:
-  // Before the first wait(), so that a file or a command loses nothing while its task is deployed.
-  virtual void start() {}
-  // Releases a blocked add(). A derived class calls it before it waits for its thread.
-  void close() { closed_.cancel(); }
-  const CancelToken& closed() const { return closed_; }
+  // For a file, whose readings are not stored. Blocks while the queue is full.
+  void take_unstored(const series::Reading& reading);
+  // Readings may have been lost: every window restarts.
+  void note_gap();
+  // Whether a message with this receipt is among the latest ones.
+  bool has_taken(std::uint64_t receipt) const;
+  Bytes window_bytes() const;
+  const series::ReadingSource& source() const { return source_; }
   const std::string& silence() const { return silence_; }
 
  private:
+  void save(proto::InputCheckpoint& checkpoint) const override;
+  void replay(const proto::InputLog& log, Nanos shift) override;
+  // These three require log_mutex(). `frame`: the times of a window that the reading completes.
+  std::size_t apply(const proto::InputRecord& record, Nanos shift);
+  bool add(const series::Reading& reading, const series::ReadingArrival& arrival, FedFrame frame);
+  // Under the present hop and rules.
+  void continue_sensors(std::list<series::SensorWindows::Sensor> sensors, Millis arrival_gap);
+
   const InputTemplate model_;
-  const series::ReadingFormat format_;
+  const series::ReadingSource source_;
+  const Millis arrival_gap_;  // of the task as it began
   const std::string silence_;
   const bool logs_;
-  const CancelToken closed_;
-  std::once_flag started_;
   std::atomic<bool> was_away_ = false;
-  Mutex clock_mutex_;  // taken before order_
+  Mutex clock_mutex_;
   series::SourceClock clock_ TIDELINE_GUARDED_BY(clock_mutex_);
-  std::mutex order_;  // held from a reading to its window's place in the queue
+  std::deque<std::uint64_t> receipts_;  // guarded by log_mutex()
   mutable std::mutex windows_mutex_;
-  series::SensorWindows windows_;  // guarded by windows_mutex_
+  std::unique_ptr<series::SensorWindows> windows_;  // changed with log_mutex() and windows_mutex_; either allows reading
 };
 
 }  // namespace tideline

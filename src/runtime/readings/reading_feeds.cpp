@@ -1,6 +1,7 @@
 #include "runtime/readings/reading_feeds.h"
 
 #include <algorithm>
+#include <cstring>
 #include <filesystem>
 #include <optional>
 #include <system_error>
@@ -10,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "core/base/guard.h"
+#include "core/base/hash.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/series/reading_parser.h"
@@ -22,6 +24,9 @@ namespace {
 
 // A file is read whole, since its last row may decide how the first is to be read. A command such as `cat` has no limit.
 constexpr Bytes kReadingFileBytesMax = Bytes{512} << 20;
+// A command's queue is overfilled by at most so many bytes of windows.
+constexpr Bytes kCommandBatchBytes = 4096;
+constexpr std::size_t kBrokerBatchReadings = 4096;
 constexpr const char* kNoReadingThread = "cannot start a thread to read readings";
 
 Status check_reading_file(const std::string& path) {
@@ -40,7 +45,7 @@ class FileReadingFeed final : public ReadingFeed {
   FileReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options)
       : ReadingFeed(source, model, options, "its file is still being read"), path_(source.target) {}
   ~FileReadingFeed() override {
-    close();
+    closed().cancel();
     if (thread_.joinable()) thread_.join();
   }
   FileReadingFeed(const FileReadingFeed&) = delete;
@@ -62,8 +67,9 @@ class FileReadingFeed final : public ReadingFeed {
 
   Status read() {
     TIDELINE_TRY(const std::string bytes, read_file(path_, kReadingFileBytesMax));
+    resume_file(bytes);
     const auto parsed = series::parse_readings(bytes, printable(path_, 400), format(), [this](const series::Reading& reading) {
-      (void)add(reading, {});
+      take_unstored(reading);
       return !closed().cancelled();
     });
     return parsed ? Status() : parsed.error();
@@ -84,7 +90,7 @@ class CommandReadingFeed final : public ReadingFeed, private CommandReader::List
     reader_->listeners().add(*this);
   }
   ~CommandReadingFeed() override {
-    close();
+    closed().cancel();
     guarded("closing a command", [this] { reader_->listeners().remove(*this); });
   }
   CommandReadingFeed(const CommandReadingFeed&) = delete;
@@ -102,7 +108,9 @@ class CommandReadingFeed final : public ReadingFeed, private CommandReader::List
     if (!stream_) {
       stream_.emplace("the command's output", format(), [this](const series::Reading& reading) {
         // A writer that was blocked has made no gap.
-        (void)add(reading, {.at = arrived_ - blocked_});
+        if (batch_.empty()) batch_.begin_message({.at = arrived_ - blocked_});
+        batch_.add(reading);
+        if (batch_.readings() * window_bytes() >= kCommandBatchBytes) (void)take(batch_, false);
         return !closed().cancelled();
       });
       is_mid_line_ = !is_line_start;
@@ -127,8 +135,14 @@ class CommandReadingFeed final : public ReadingFeed, private CommandReader::List
     if (std::exchange(error_, {}).empty()) interrupt(why + "; it is started again");
   }
 
-  // The rest of this run of the command cannot be read.
+  void interrupt(std::string why) {
+    failed(std::move(why));
+    note_gap();
+  }
+
+  // Takes what was parsed. After an error the rest of this run of the command cannot be read.
   void check(const Status& parsed) {
+    if (!batch_.empty()) (void)take(batch_, false);
     if (parsed) return;
     error_ = parsed.error().message;
     runs_once_ ? finish(error_) : interrupt(error_);
@@ -138,56 +152,109 @@ class CommandReadingFeed final : public ReadingFeed, private CommandReader::List
   const bool runs_once_;
   // Of the reader's thread:
   std::optional<series::ReadingStream> stream_;
+  ReadingBatch batch_;
   bool is_mid_line_ = false;
   std::string error_;
   SteadyTime arrived_;
   Nanos blocked_{0};
 };
 
+// A broker sends an unacknowledged message again under the same id.
+std::uint64_t receipt_of(const answers::MqttMessage& message) {
+  if (message.id == 0) return 0;
+  std::uint64_t receipt = 0;
+  std::memcpy(&receipt, sha256(fmt::format("{} {} {}", message.id, message.topic, message.payload)).bytes.data(), sizeof receipt);
+  return receipt;
+}
+
 class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener {
  public:
   MqttReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options,
-                  std::shared_ptr<BrokerReader> reader, std::vector<std::string> filters, std::optional<FieldTopics> field_topics)
+                  std::optional<FieldTopics> field_topics)
       : ReadingFeed(source, model, options,
                     fmt::format("no message arrives on '{}' from the MQTT broker {}", printable(source.topic),
                                 answers::shown(source.broker))),
-        reader_(std::move(reader)),
-        filters_(std::move(filters)),
         field_topics_(std::move(field_topics)),
-        names_sensors_(source.topic.find_first_of("+#") != std::string::npos) {
-    for (const std::string& filter : filters_) reader_->add(filter, *this);
-  }
-  ~MqttReadingFeed() override {
-    for (const std::string& filter : filters_) guarded("ending a subscription", [&] { reader_->remove(filter, *this); });
-  }
-  MqttReadingFeed(const MqttReadingFeed&) = delete;
-  MqttReadingFeed& operator=(const MqttReadingFeed&) = delete;
+        names_sensors_(source.topic.find_first_of("+#") != std::string::npos) {}
 
  private:
+  void on_open(const std::string& session) override {
+    // The session's name must not be forgotten.
+    commit_checkpoint();
+    const std::vector<std::string> filters = field_topics_ ? field_topics_->filters() : std::vector{source().topic};
+    BrokerReader::Listener& listener = *this;
+    if (!guarded("subscribing to readings", [&] { reader_.emplace(source().broker, filters, session, listener); }))
+      end(kNoReadingThread);
+  }
+
+  void on_close(End end) override {
+    is_abandoned_ = end != End::kPause;
+    if (reader_) reader_->stop(is_abandoned_);
+  }
+
+  void on_connected(bool has_session) override {
+    may_repeat_ = may_have_gap_ = has_session;
+    if (!has_session) note_gap();
+  }
+
   void on_message(const answers::MqttMessage& message) override {
+    const std::uint64_t receipt = message.retain ? 0 : receipt_of(message);
+    if (receipt != 0) {
+      may_repeat_ = may_repeat_ && has_taken(receipt);
+      if (may_repeat_) return;
+      needs_ack_ = true;
+    } else if (!message.retain && std::exchange(may_have_gap_, false)) {
+      // A session keeps no messages of QoS 0.
+      take_batch();
+      note_gap();
+    }
     const auto match = field_topics_ ? field_topics_->match(message.topic) : std::nullopt;
     series::ReadingArrival arrival = arriving_now(names_sensors_ ? message.topic : std::string_view());
     arrival.is_retained = message.retain;
     if (match) arrival.sensor = match->sensor;
+    batch_.begin_message(arrival, receipt);
     parse_message(message.payload, match ? field_topics_->value_format() : format(), arrival,
                   [&](const series::Reading& reading) {
-                    (void)(match ? add(field_topics_->reading_of(reading, match->field), arrival) : add(reading, arrival));
+                    match ? batch_.add(field_topics_->reading_of(reading, match->field)) : batch_.add(reading);
                     return true;
                   });
-  }
-  void on_subscribed() override {
-    if (has_failed_.exchange(false) && counts().is_away) failed(silence());
-  }
-  void on_failure(const std::string& why) override {
-    has_failed_ = true;
-    interrupt(why);
+    if (batch_.readings() >= kBrokerBatchReadings) take_batch();
   }
 
-  const std::shared_ptr<BrokerReader> reader_;
-  const std::vector<std::string> filters_;
+  // After an error the whole rest of the group stays with the broker, so that the order holds.
+  void take_batch() {
+    if (!stored_ || batch_.empty()) return batch_.clear();
+    if (const auto taken = take(batch_, std::exchange(needs_ack_, false)); !taken) stored_ = taken.error();
+  }
+
+  Status on_group_end() override {
+    take_batch();
+    const Status stored = std::exchange(stored_, {});
+    // The connection must last until it has unsubscribed.
+    return is_abandoned_ ? Status() : stored;
+  }
+
+  void on_subscribed() override {
+    if (std::exchange(has_failed_, false) && counts().is_away) failed(silence());
+  }
+
+  void on_failure(const std::string& why) override {
+    has_failed_ = true;
+    failed(why);
+  }
+
   const std::optional<FieldTopics> field_topics_;
   const bool names_sensors_;
-  std::atomic<bool> has_failed_ = false;
+  std::atomic<bool> is_abandoned_ = false;
+  // Of the reader's thread:
+  ReadingBatch batch_;
+  Status stored_;
+  bool needs_ack_ = false;
+  bool may_repeat_ = false;
+  bool may_have_gap_ = false;
+  bool has_failed_ = false;
+
+  std::optional<BrokerReader> reader_;  // last: its thread uses the others
 };
 
 class ReadingInput final : public LiveInput {
@@ -199,7 +266,11 @@ class ReadingInput final : public LiveInput {
   Result<std::shared_ptr<FrameFeed>> start(const LoadedModel& loaded, const LiveInputOptions& given) const override {
     const InputTemplate model = input_template(loaded);
     const ReadingFeedOptions options{.rate_hz = given.rate_hz, .drop = given.drop, .logs = true};
-    if (source_.kind != series::ReadingSource::Kind::kCommand) return ReadingFeeds().open(source_, model, options);
+    if (source_.kind != series::ReadingSource::Kind::kCommand) {
+      TIDELINE_TRY(auto feed, ReadingFeeds().open(source_, model, options));
+      feed->open_plain();
+      return std::shared_ptr<FrameFeed>(std::move(feed));
+    }
     TIDELINE_TRY(const series::ReadingSource source, fit_source(source_, model, options));
     return std::shared_ptr<FrameFeed>(std::make_shared<CommandReadingFeed>(
         source, model, options, std::make_shared<CommandReader>(source.target, false), true));
@@ -211,41 +282,26 @@ class ReadingInput final : public LiveInput {
 
 }  // namespace
 
-Result<std::shared_ptr<BrokerReader>> ReadingFeeds::broker_for(const answers::AnswerSink& address,
-                                                               const std::vector<std::string>& filters) {
-  std::erase_if(brokers_, [](const auto& broker) { return broker.expired(); });
-  for (const auto& known : brokers_)
-    if (auto broker = known.lock();
-        broker && broker->broker() == address &&
-        std::ranges::all_of(filters, [&](const std::string& filter) { return broker->can_add(filter); }))
-      return broker;
-  TIDELINE_TRY(auto broker, BrokerReader::open(address));
-  brokers_.push_back(broker);
-  return broker;
-}
-
-Result<std::shared_ptr<FrameFeed>> ReadingFeeds::open(const series::ReadingSource& given, const InputTemplate& model,
-                                                      const ReadingFeedOptions& options) {
+Result<std::shared_ptr<StoredFeed>> ReadingFeeds::open(const series::ReadingSource& given, const InputTemplate& model,
+                                                       const ReadingFeedOptions& options) {
   TIDELINE_TRY(const series::ReadingSource source, fit_source(given, model, options));
   if (source.kind == series::ReadingSource::Kind::kMqtt) {
     std::optional<FieldTopics> field_topics;
     if (has_field_topics(source.topic)) {
       TIDELINE_TRY(field_topics, FieldTopics::make(source.topic, source.format));
     }
-    std::vector<std::string> filters = field_topics ? field_topics->filters() : std::vector{source.topic};
-    TIDELINE_TRY(auto broker, broker_for(source.broker, filters));
-    return std::shared_ptr<FrameFeed>(std::make_shared<MqttReadingFeed>(source, model, options, std::move(broker),
-                                                                        std::move(filters), std::move(field_topics)));
+    TIDELINE_CHECK_OK(BrokerReader::check(source.broker));
+    return std::shared_ptr<StoredFeed>(std::make_shared<MqttReadingFeed>(source, model, options, std::move(field_topics)));
   }
   if (source.kind == series::ReadingSource::Kind::kFile) {
     TIDELINE_CHECK_OK(check_reading_file(source.target));
-    return std::shared_ptr<FrameFeed>(std::make_shared<FileReadingFeed>(source, model, options));
+    return std::shared_ptr<StoredFeed>(std::make_shared<FileReadingFeed>(source, model, options));
   }
   std::erase_if(commands_, [](const auto& command) { return command.second.expired(); });
   std::shared_ptr<CommandReader> command = commands_[source.target].lock();
   if (!command) command = std::make_shared<CommandReader>(source.target, true);
   commands_[source.target] = command;
-  return std::shared_ptr<FrameFeed>(std::make_shared<CommandReadingFeed>(source, model, options, std::move(command), false));
+  return std::shared_ptr<StoredFeed>(std::make_shared<CommandReadingFeed>(source, model, options, std::move(command), false));
 }
 
 Result<std::unique_ptr<LiveInput>> open_reading_input(const std::string& input) {

@@ -1,5 +1,5 @@
-// ReadingFeeds: opens the feeds of files, commands and MQTT topics. Feeds of one command share its process, and feeds of one
-// broker its connection. Not thread-safe; its feeds are, and may outlive it.
+// ReadingFeeds: opens the feeds of files, commands and MQTT topics. Feeds of one command share its process. Not
+// thread-safe; its feeds are, and may outlive it.
 //
 //   TIDELINE_TRY(const auto feed, feeds.open(source, model, {.rate_hz = 10}));
 #pragma once
@@ -15,20 +15,16 @@
 
 namespace tideline {
 
-class BrokerReader;
 class CommandReader;
 
 class ReadingFeeds {
  public:
   // An error for what can never be read; a broker that does not answer is none.
   // REQUIRES: the source does not listen.
-  Result<std::shared_ptr<FrameFeed>> open(const series::ReadingSource& source, const InputTemplate& model,
-                                          const ReadingFeedOptions& options);
+  Result<std::shared_ptr<StoredFeed>> open(const series::ReadingSource& source, const InputTemplate& model,
+                                           const ReadingFeedOptions& options);
 
  private:
-  Result<std::shared_ptr<BrokerReader>> broker_for(const answers::AnswerSink& address, const std::vector<std::string>& filters);
-
-  std::vector<std::weak_ptr<BrokerReader>> brokers_;
   std::map<std::string, std::weak_ptr<CommandReader>> commands_;
 };
 

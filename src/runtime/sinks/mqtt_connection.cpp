@@ -60,6 +60,17 @@ std::vector<std::string> hosts_to_try(const std::string& host) {
   return hosts.size() < 2 ? std::vector{host} : hosts;
 }
 
+// Under MQTT 5 a session ends with its connection unless CONNECT says otherwise.
+void ask_for_lasting_session(mosquitto* client) {
+  constexpr std::uint32_t kExpirySeconds = 7 * 24 * 3600;
+  mosquitto_property* properties = nullptr;
+  mosquitto_property_add_int32(&properties, MQTT_PROP_SESSION_EXPIRY_INTERVAL, kExpirySeconds);
+  mosquitto_property_add_int16(&properties, MQTT_PROP_RECEIVE_MAXIMUM, kMqttUnacknowledgedMax);
+  // Only the blocking call takes properties. Without a host it fails at once, and keeps them for the next connection.
+  mosquitto_connect_bind_v5(client, nullptr, 0, kKeepAliveSeconds, nullptr, properties);
+  mosquitto_property_free_all(&properties);
+}
+
 // No exception may pass through the library.
 template <typename Work>
 void in_callback(void* self, const Work& work) {
@@ -78,10 +89,12 @@ MqttConnection::MqttConnection(const Settings& settings, Features features)
     : broker_(shown(settings.config)),
       is_mqtt5_(settings.config.is_mqtt5),
       on_message_(settings.on_message),
+      before_ack_(settings.before_ack),
+      on_accepted_(settings.on_accepted),
       features_(features) {
   // Once, and never undone: neither call is thread-safe.
   [[maybe_unused]] static const int initialised = mosquitto_lib_init();
-  client_ = mosquitto_new(settings.client_id.c_str(), true, this);
+  client_ = mosquitto_new(settings.client_id.c_str(), !before_ack_, this);
 }
 
 MqttConnection::~MqttConnection() { mosquitto_destroy(client_); }
@@ -95,6 +108,7 @@ Status MqttConnection::configure(const Settings& settings) {
   const AnswerSink& config = settings.config;
   if (client_ == nullptr) return Error{ErrorCode::kOverloaded, "[answers] out of memory"};
   if (is_mqtt5_) mosquitto_int_option(client_, MOSQ_OPT_PROTOCOL_VERSION, MQTT_PROTOCOL_V5);
+  if (is_mqtt5_ && before_ack_) ask_for_lasting_session(client_);
   mosquitto_int_option(client_, MOSQ_OPT_TCP_NODELAY, 1);
   if (!config.user.empty() || !config.password_file.empty()) {
     TIDELINE_TRY(const std::string password, read_secret(config.password_file));
@@ -122,9 +136,10 @@ Status MqttConnection::configure(const Settings& settings) {
 }
 
 void MqttConnection::set_callbacks() {
-  mosquitto_connect_v5_callback_set(client_, [](mosquitto*, void* self, int code, int, const mosquitto_property* properties) {
-    in_callback(self, [&](MqttConnection& connection) { connection.on_connack(code, properties); });
-  });
+  mosquitto_connect_v5_callback_set(
+      client_, [](mosquitto*, void* self, int code, int flags, const mosquitto_property* properties) {
+        in_callback(self, [&](MqttConnection& connection) { connection.on_connack(code, flags, properties); });
+      });
   mosquitto_disconnect_v5_callback_set(client_, [](mosquitto*, void* self, int code, const mosquitto_property*) {
     const int error_number = errno;
     in_callback(self, [&](MqttConnection& connection) { connection.fail_with(code, error_number); });
@@ -146,14 +161,13 @@ void MqttConnection::set_callbacks() {
       ++connection.packets_;
       const std::string_view payload(static_cast<const char*>(message->payload), static_cast<std::size_t>(message->payloadlen));
       if (connection.on_message_)
-        connection.on_message_({.topic = message->topic, .payload = payload, .retain = message->retain});
-      else
-        connection.received_ = std::string(payload);
+        connection.on_message_(
+            {.topic = message->topic, .payload = payload, .retain = message->retain, .id = message->qos > 0 ? message->mid : 0});
     });
   });
 }
 
-void MqttConnection::on_connack(int code, const void* properties) {
+void MqttConnection::on_connack(int code, int flags, const void* properties) {
   ++packets_;
   if (code != 0) {
     fail(fmt::format("refused the connection: {}", is_mqtt5_ ? mosquitto_reason_string(code) : mosquitto_connack_string(code)),
@@ -162,6 +176,9 @@ void MqttConnection::on_connack(int code, const void* properties) {
     return;
   }
   is_accepted_ = true;
+  // In this mode the library writes only when it is asked to, so its acknowledgements wait in its queue.
+  if (before_ack_) mosquitto_threaded_set(client_, true);
+  if (on_accepted_) on_accepted_(flags % 2 == 1);
   const auto* const list = static_cast<const mosquitto_property*>(properties);
   std::uint8_t byte = 0;
   std::uint32_t number = 0;
@@ -264,6 +281,8 @@ void MqttConnection::pump(int timeout_ms) {
   // The library takes a refused connection for a TLS handshake that needs more time.
   if ((state.revents & (POLLERR | POLLHUP)) != 0 && packets_ == packets_before)
     return fail_with(MOSQ_ERR_ERRNO, is_accepted_ || socket_error != 0 ? ECONNRESET : ECONNREFUSED);
+  if (const Status stored = before_ack_ ? before_ack_() : Status(); !stored)
+    return fail("keeps the readings, because " + stored.error().message, false);
   if (mosquitto_want_write(client_) && !succeeds(mosquitto_loop_write(client_, 1))) return;
   succeeds(mosquitto_loop_misc(client_));
 }
@@ -336,7 +355,8 @@ std::vector<Reply> MqttConnection::publish(std::span<const MqttMessage> messages
 
 bool MqttConnection::subscribe(const std::string& topic, const CancelToken& cancel) {
   is_granted_.reset();
-  if (const int code = mosquitto_subscribe(client_, nullptr, topic.c_str(), 0); code != MOSQ_ERR_SUCCESS) fail_with(code, errno);
+  if (const int code = mosquitto_subscribe(client_, nullptr, topic.c_str(), before_ack_ ? 1 : 0); code != MOSQ_ERR_SUCCESS)
+    fail_with(code, errno);
   wait_until([this] { return is_granted_.has_value(); }, std::chrono::steady_clock::now() + kAckTimeout, cancel);
   return is_granted_.value_or(false);
 }
@@ -349,6 +369,7 @@ void MqttConnection::disconnect() {
   if (!is_open()) return;
   fail("was disconnected", false);
   mosquitto_disconnect(client_);
+  if (before_ack_) mosquitto_loop_write(client_, 1);
 }
 
 }  // namespace tideline::answers

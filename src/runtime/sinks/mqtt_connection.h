@@ -24,10 +24,14 @@ struct mosquitto;
 
 namespace tideline::answers {
 
+// Messages that a persistent session lets an MQTT 5 broker send ahead. Brokers of MQTT 3.1.1 usually send fewer.
+inline constexpr std::uint16_t kMqttUnacknowledgedMax = 1024;
+
 struct MqttMessage {
   std::string topic;
   std::string_view payload;
   bool retain = false;
+  int id = 0;  // of a received message that the broker sends again until it is acknowledged; otherwise 0
 };
 
 // Keep it across reconnections, so that the broker drops a stale connection, and publishes its will, before the new one is used.
@@ -45,8 +49,12 @@ class MqttConnection {
     AnswerSink config;
     std::string client_id;
     std::string will_topic;  // gets "offline" when the connection breaks; empty: no will
-    // Gets every message of the subscriptions, within any call of the connection. Empty: see take_received().
+    // Gets every message of the subscriptions, within any call of the connection.
     std::function<void(const MqttMessage&)> on_message = {};
+    // If set, the session is persistent and subscriptions have QoS 1. Messages are acknowledged after this has succeeded; an
+    // error ends the connection, and leaves them with the broker.
+    std::function<Status()> before_ack = {};
+    std::function<void(bool has_session)> on_accepted = {};  // before the first message
   };
 
   // Checks the address, the password file and the certificates without connecting.
@@ -65,8 +73,6 @@ class MqttConnection {
   // Waits for the broker's reply. False: it has refused, or the connection has ended.
   bool subscribe(const std::string& topic, const CancelToken& cancel);
   void unsubscribe(const std::string& topic);
-  // The payload that last came on a subscription, once.
-  std::optional<std::string> take_received() { return std::exchange(received_, std::nullopt); }
   // Reads what has come and keeps the connection alive. Waits so long for something to come.
   void poll(int timeout_ms = 0) { pump(timeout_ms); }
   void disconnect();
@@ -86,7 +92,7 @@ class MqttConnection {
                                                  const CancelToken& cancel);
   Status configure(const Settings& settings);
   void set_callbacks();
-  void on_connack(int code, const void* properties);
+  void on_connack(int code, int flags, const void* properties);
   void pump(int timeout_ms);
   void fail_with(int code, int error_number);
   void fail(const std::string& problem, bool by_broker);
@@ -98,6 +104,8 @@ class MqttConnection {
   const std::string broker_;
   const bool is_mqtt5_;
   const std::function<void(const MqttMessage&)> on_message_;
+  const std::function<Status()> before_ack_;
+  const std::function<void(bool)> on_accepted_;
   Features features_;
   mosquitto* client_ = nullptr;
   std::size_t packet_bytes_max_ = std::numeric_limits<std::size_t>::max();
@@ -109,7 +117,6 @@ class MqttConnection {
   std::uint64_t packets_ = 0;
   std::vector<std::pair<int, int>> acks_;  // message id and reason code
   std::optional<bool> is_granted_;         // the reply to the last subscription
-  std::optional<std::string> received_;
   std::string tls_error_;
 };
 

@@ -26,6 +26,8 @@ constexpr int kClosesToBlame = 3;
 constexpr std::chrono::hours kInferredLimitTime{1};
 // For the last retained messages at shutdown.
 constexpr std::chrono::seconds kFarewellTime{2};
+// Home Assistant records every change.
+constexpr std::chrono::seconds kBetweenAccounts{10};
 
 Error status_topic_clash(const std::string& task, const std::string& topic) {
   return {ErrorCode::kInvalidArgument,
@@ -57,16 +59,15 @@ class MqttSink : public Sink {
         topic_(entries_.front().topic),
         is_site_(settings.is_site),
         status_topic_(status_topic_of(topic_) + (settings.node.empty() ? "" : "/" + settings.node)),
+        accounts_(std::move(settings.accounts)),
         health_(health),
         settings_{.config = entries_.front(), .client_id = random_client_id(), .will_topic = status_topic_} {
     retain(status_topic_, "online");
-    if (!is_site_)
-      settings_.on_message = [this](const MqttMessage& message) {
-        if (message.retain && !has_announced_) was_online_ = message.payload == "online";
-      };
+    settings_.on_message = [this](const MqttMessage& message) { see_status(message); };
     for (const AnswerSink& entry : entries_) {
       states_.emplace_back();
       if (entry.home_assistant) states_.back().emplace(entry, is_site_ ? status_topic_ : "", settings.discovery_ids);
+      if (const auto& states = states_.back()) sensor_filter_ = states->sensor_status_filter();
     }
     for (const Route& route : settings.routes)
       if (auto& states = states_[route.sink]) states->expect(route.task, route.source, route.period_ms, route.is_numeric);
@@ -96,12 +97,13 @@ class MqttSink : public Sink {
   Status maintain(const CancelToken& cancel) override {
     if (connection_) connection_->poll();
     if (!connection_ || !connection_->is_open()) TIDELINE_CHECK_OK(connect(cancel));
+    const std::map<std::string, SourceAccount> accounts = due_accounts();
     {
       const std::lock_guard lock(mutex_);
-      // Another site with the same prefix has ended.
-      if (connection_->take_received() == "offline" && retained_[status_topic_].payload == "online") mark_pending(status_topic_);
-      for (auto& states : states_)
+      for (auto& states : states_) {
+        if (states && !accounts.empty()) states->see_accounts(accounts);
         if (states) states->look(std::chrono::steady_clock::now());
+      }
       collect_states();
     }
     // The broker sends the retained status ahead of its reply to the first message that follows the subscription.
@@ -209,10 +211,34 @@ class MqttSink : public Sink {
     std::erase(pending_, status_topic_);
   }
 
+  std::map<std::string, SourceAccount> due_accounts() {
+    const SteadyTime now = std::chrono::steady_clock::now();
+    if (!accounts_ || now < accounts_due_) return {};
+    accounts_due_ = now + kBetweenAccounts;
+    return accounts_();
+  }
+
+  // Of the site or of a sensor.
+  void see_status(const MqttMessage& message) {
+    if (!is_site_) {
+      if (message.retain && !has_announced_) was_online_ = message.payload == "online";
+      return;
+    }
+    const std::lock_guard lock(mutex_);
+    if (const auto own = retained_.find(message.topic); own != retained_.end()) {
+      // Another site with the same prefix has started or ended.
+      if (message.payload == "offline" && own->second.payload == "online") mark_pending(message.topic);
+    } else if (message.retain && message.payload == "online") {
+      for (auto& states : states_)
+        if (states) states->recall(message.topic);
+    }
+  }
+
   // Some brokers close the connection over a subscription that they do not allow; delivery matters more.
   void watch_status(const CancelToken& cancel) {
     if (settings_.will_topic.empty() || is_watching_status_ || subscribe_closes_ >= kClosesToBlame) return;
     (void)connection_->subscribe(status_topic_, cancel);
+    if (is_site_ && !sensor_filter_.empty()) (void)connection_->subscribe(sensor_filter_, cancel);
     is_watching_status_ = true;
     subscribe_closes_ = connection_->was_closed_by_broker() ? subscribe_closes_ + 1 : 0;
   }
@@ -319,6 +345,7 @@ class MqttSink : public Sink {
   const std::string topic_;
   const bool is_site_;
   const std::string status_topic_;
+  const std::function<std::map<std::string, SourceAccount>()> accounts_;
   SinkHealth& health_;
 
   // Of the delivery thread alone:
@@ -331,7 +358,9 @@ class MqttSink : public Sink {
   std::map<std::string, TopicHistory> topics_;
   InferredLimit picture_limit_;
   bool is_watching_status_ = false;
+  std::string sensor_filter_;
   int subscribe_closes_ = 0;
+  SteadyTime accounts_due_ = std::chrono::steady_clock::now() + kBetweenAccounts;
 
   mutable std::mutex mutex_;
   // Guarded by mutex_:

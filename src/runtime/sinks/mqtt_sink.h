@@ -1,6 +1,8 @@
 // The sink for an MQTT broker: events with QoS 1, and beside them the retained messages of docs/formats/events.md.
 #pragma once
 
+#include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -17,7 +19,8 @@ struct MqttSinkSettings {
   std::vector<Route> routes;  // `sink` is an index into `entries`
   bool is_site = false;       // as in OutletOptions
   std::shared_ptr<DiscoveryIds> discovery_ids;
-  std::string node = {};  // as in OutletOptions
+  std::string node = {};                                                     // as in OutletOptions
+  std::function<std::map<std::string, SourceAccount>()> accounts = nullptr;  // the same
 };
 
 // "PREFIX/status", where PREFIX is the topic template before its first placeholder.

@@ -225,6 +225,7 @@ class DeliveryOutlet final : public Outlet {
       }
       settings.entries.push_back(entries_[i]->config);
     }
+    settings.accounts = options.accounts;
     return open_mqtt_sink(std::move(settings), lane.health);
   }
 

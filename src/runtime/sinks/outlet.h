@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -16,6 +17,7 @@
 
 #include "core/base/result.h"
 #include "core/endpoints/answer_sink.h"
+#include "core/series/source_account.h"
 #include "runtime/sinks/event.h"
 #include "runtime/sinks/route.h"
 #include "runtime/sinks/sink_status.h"
@@ -32,6 +34,8 @@ struct OutletOptions {
   std::string node = {};        // set where a node publishes: its status is PREFIX/status/NODE, apart from the coordinator's
   // Asked before each send, on the delivery threads. While it returns false, events stay queued. Null: always true.
   std::function<bool()> may_send = nullptr;
+  // By task, for Home Assistant; called on the delivery threads. May be null.
+  std::function<std::map<std::string, SourceAccount>()> accounts = nullptr;
 };
 
 // Of the sinks that get one task's events.

@@ -17,6 +17,10 @@ constexpr sqlite::Format kSpoolFormat{
     .version = 2,
     .schema = "CREATE TABLE IF NOT EXISTS events (id INTEGER PRIMARY KEY, topic TEXT, line TEXT, task TEXT, source TEXT)",
     .sync_commits = true};
+constexpr sqlite::Format kInputSpoolFormat{.name = "input spool",
+                                           .application_id = 0x5464496e,  // "TdIn"
+                                           .version = kSpoolFormat.version,
+                                           .schema = kSpoolFormat.schema};
 
 // Rows of version 1 have task and source only in their line.
 std::string field_of_line(const char* key) {
@@ -42,8 +46,8 @@ Spool::Spool(Spool&&) noexcept = default;
 Spool& Spool::operator=(Spool&&) noexcept = default;
 Spool::~Spool() = default;
 
-Result<Spool> Spool::open(const std::string& path, const std::string& destination) {
-  TIDELINE_TRY(sqlite::Database database, sqlite::Database::open(path, kSpoolFormat));
+Result<Spool> Spool::open(const std::string& path, const std::string& destination, Use use) {
+  TIDELINE_TRY(sqlite::Database database, sqlite::Database::open(path, use == Use::kInput ? kInputSpoolFormat : kSpoolFormat));
   Spool spool(std::move(database), destination);
   // A damaged page must not cost the other pages: if the rows cannot be counted, a recorded or estimated size will do, and the
   // damage is reported by the read that meets it.

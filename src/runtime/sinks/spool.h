@@ -28,8 +28,10 @@ struct SpooledEvent {
 
 class Spool {
  public:
+  // The lines of an input spool are binary, and its commits survive a crash of the process but not a power cut.
+  enum class Use : std::uint8_t { kEvents, kInput };
   // Creates the file if it is missing. `destination` is recorded for messages about orphans; empty keeps the recorded one.
-  static Result<Spool> open(const std::string& path, const std::string& destination);
+  static Result<Spool> open(const std::string& path, const std::string& destination, Use use = Use::kEvents);
   Spool(Spool&& other) noexcept;
   Spool& operator=(Spool&& other) noexcept;
   ~Spool();

@@ -10,6 +10,7 @@
 
 #include "core/base/address_parts.h"
 #include "core/base/hash.h"
+#include "core/base/text.h"
 #include "runtime/sinks/event_json.h"
 #include "runtime/sinks/value_states.h"
 
@@ -20,6 +21,8 @@ namespace {
 constexpr std::chrono::milliseconds kPatienceLeast{30'000};
 constexpr int kPeriodsMissed = 3;
 constexpr std::chrono::milliseconds kFirstSensorPatience = std::chrono::hours(1);
+// Results within this time of its first are one batch, and show no interval.
+constexpr std::chrono::seconds kFirstBatchTime{1};
 // Of the patience with a sensor. It shrinks with time and not with results, since a batch gives many results at once.
 constexpr std::chrono::duration<double> kPatienceHalfLife{5};
 // Home Assistant refuses longer states.
@@ -91,7 +94,11 @@ TaskStates::Source& TaskStates::hear(const std::string& topic, Task& task, const
     const auto interval = std::chrono::duration_cast<std::chrono::milliseconds>(now - heard.heard);
     const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(
         heard.patience * std::exp2(-std::min(1.0, (now - heard.heard) / kPatienceHalfLife)));
-    heard.patience = heard.is_heard ? std::max({kPatienceLeast, left, kPeriodsMissed * interval}) : kFirstSensorPatience;
+    if (!heard.is_heard) heard.first_heard = now;
+    const auto has_interval = [&](Time at) { return at - heard.first_heard >= kFirstBatchTime; };
+    heard.patience = has_interval(now)
+                         ? std::max({kPatienceLeast, has_interval(heard.heard) ? left : interval, kPeriodsMissed * interval})
+                         : kFirstSensorPatience;
   }
   heard.heard = now;
   heard.is_heard = true;
@@ -131,7 +138,43 @@ void TaskStates::see(const Event& event, Time now) {
   if (seen || (is_first && counts_of(event))) set_state(topic, task);
 }
 
+void TaskStates::see_accounts(const std::map<std::string, SourceAccount>& accounts) {
+  for (auto& [topic, task] : tasks_) {
+    const auto found = task.is_sensor ? accounts.end() : accounts.find(task.name);
+    if (found == accounts.end() || task.account == found->second) continue;
+    Json state;
+    for (const auto& [entry, count] : found->second.entries()) state[entry] = count;
+    new_[topic + "/account"] = write_json(state);
+    if (std::exchange(task.account, found->second)) continue;
+    for (const auto& [entry, name] : {std::pair{"queued", "Queued inputs"}, std::pair{"lost", "Lost inputs"}})
+      announce(topic, task, "sensor", fmt::format("account-{}", entry),
+               {{"name", name},
+                {"state_topic", topic + "/account"},
+                {"value_template", fmt::format("{{{{ value_json.{} }}}}", entry)},
+                {"state_class", "measurement"},
+                {"entity_category", "diagnostic"}});
+  }
+}
+
+std::string TaskStates::sensor_status_filter() const {
+  std::string filter;
+  for (const std::string& level : split(sink_.topic, '/')) filter += (level.find('{') == std::string::npos ? level : "+") + "/";
+  return filter + "sensors/+/status";
+}
+
+void TaskStates::recall(const std::string& status_topic) {
+  std::string topic = status_topic.substr(0, status_topic.rfind('/'));
+  recalled_[topic.substr(0, topic.rfind("/sensors/"))].insert(topic);
+}
+
 void TaskStates::look(Time now) {
+  // Other sites may share the prefix, so only the sensors of known tasks are ours.
+  std::erase_if(recalled_, [&](const auto& entry) {
+    if (!tasks_.contains(entry.first)) return false;
+    for (const std::string& sensor : entry.second)
+      if (!tasks_.contains(sensor)) new_[sensor + "/status"] = "offline";
+    return true;
+  });
   for (auto& [topic, task] : tasks_) {
     bool is_heard = false;
     for (auto& [name, source] : task.sources) {
@@ -197,7 +240,8 @@ std::string TaskStates::announce(const std::string& topic, const Task& task, con
   const std::string id = ids_->id_of(topic);
   config["unique_id"] = id + "_" + object_id;
   if (!status_topic_.empty()) config["availability"].push_back(Json{{"topic", status_topic_}});
-  config["availability"].push_back(Json{{"topic", topic + "/status"}});
+  // Diagnostics matter most while the task is offline.
+  if (!config.contains("entity_category")) config["availability"].push_back(Json{{"topic", topic + "/status"}});
   config["availability_mode"] = "all";
   config["device"] = {{"identifiers", Json::array({id})}, {"name", task.name}, {"manufacturer", "Tideline"}};
   config["origin"] = {{"name", "Tideline"}};

@@ -16,6 +16,7 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include "core/endpoints/answer_sink.h"
+#include "core/series/source_account.h"
 #include "runtime/sinks/event.h"
 #include "runtime/sinks/event_filter.h"
 #include "runtime/sinks/zone_states.h"
@@ -46,6 +47,12 @@ class TaskStates {
   // Announces a task before its first event. It is offline until then. Numeric sensors are announced with their first value.
   void expect(const std::string& task, const std::string& source, std::int64_t period_ms, bool is_numeric = false);
   void see(const Event& event, Time now);
+  // By task.
+  void see_accounts(const std::map<std::string, SourceAccount>& accounts);
+  // Matches the status topics of all sensors.
+  std::string sensor_status_filter() const;
+  // The broker has "online" on that topic. If that is left from a process that crashed, look() corrects it.
+  void recall(const std::string& status_topic);
   // A task is offline when none of its sources has been heard of for long.
   void look(Time now);
   void end();  // all are offline
@@ -57,6 +64,7 @@ class TaskStates {
     Counts seen;
     std::chrono::milliseconds patience{0};
     Time heard;
+    Time first_heard;
     bool is_heard = false;
   };
   struct Task {
@@ -70,6 +78,7 @@ class TaskStates {
     bool has_new_values = false;     // that are not yet in its state
     std::optional<Time> values_sent;
     bool is_sensor = false;  // one of a task's sensors, each of which is a device
+    std::optional<SourceAccount> account;
     ZoneStates zones;
     std::set<std::string> zone_entities;  // their discovery topics
   };
@@ -91,6 +100,7 @@ class TaskStates {
   EventFilter filter_;
   std::map<std::string, Task> tasks_;  // by their topic
   std::map<std::string, std::string> new_;
+  std::map<std::string, std::set<std::string>> recalled_;  // sensors' topics, by that of their task
 };
 
 }  // namespace tideline::answers

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/guard.h"
+#include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -61,6 +62,20 @@ Result<Recordings> list_recordings(const std::string& folder) {
         fmt::format("{} of {} files in {} {} left out, such as {}: only sound and video files are taken", others.size(),
                     others.size() + found.names.size(), shown, others.size() == 1 ? "was" : "were", printable(others[0]));
   return found;
+}
+
+std::string SharedSound::listing() const {
+  // With its size, this tells recordings apart without reading them whole.
+  constexpr std::size_t kComparedBytes = 65'536;
+  const auto address = with_environment(settings_.address);
+  std::string lines;
+  for (const std::string& name : address ? files_ : std::vector<std::string>()) {
+    const std::string path = folder_.empty() ? *address : *address + "/" + name;
+    std::error_code unknown;
+    lines += fmt::format("{} {} {}\n", name, std::filesystem::file_size(path, unknown),
+                         sha256(first_bytes(path, kComparedBytes)).hex());
+  }
+  return lines;
 }
 
 Result<std::shared_ptr<SharedSound>> SharedSound::open(camera::CameraSettings settings) {

@@ -39,6 +39,8 @@ class SharedSound final : private camera::SoundListener {
   // Returns when no call of the listener is running.
   void unsubscribe(camera::SoundListener& listener);
   camera::CameraState state() const;
+  // A line for each recording, which changes when the file does.
+  std::string listing() const;
 
  private:
   explicit SharedSound(camera::CameraSettings settings) : settings_(std::move(settings)) {}

@@ -12,7 +12,6 @@
 #include "core/series/windower.h"
 #include "models/signal/resampler.h"
 #include "models/signal/wav.h"
-#include "runtime/pipeline/queue_feed.h"
 #include "runtime/sound/shared_sound.h"
 
 namespace tideline {
@@ -25,47 +24,58 @@ QueueFeedOptions sound_queue(const InputTemplate& model, const SharedSound& soun
   return {.drop = drop, .waiting_max = backlog_for(window_rate_hz(*model.signal))};
 }
 
-class SoundFeed final : public QueueFeed, private camera::SoundListener {
+StoredFeed::Definition sound_definition(const SignalSection& signal, const SharedSound& sound) {
+  if (sound.settings().real_time) return {};
+  return {.keeps = StoredFeed::Keeps::kPosition,
+          .window_key = fmt::format("sound {} {} {} {}", signal.rate, signal.length, signal.hop, signal.channel)};
+}
+
+class SoundFeed final : public StoredFeed, private camera::SoundListener {
  public:
   SoundFeed(const InputTemplate& model, std::shared_ptr<SharedSound> sound, DropRule drop)
-      : QueueFeed(sound_queue(model, *sound, drop)),
-        model_(model),
+      : StoredFeed(sound_queue(model, *sound, drop), sound_definition(*model.signal, *sound)),
+        model_(owning(model)),
         section_(*model_.signal),
         sound_(std::move(sound)),
         windower_({.length = section_.length, .hop = section_.hop, .context = section_.context}) {}
   ~SoundFeed() override {
-    closing_.cancel();
+    closed().cancel();
     sound_->unsubscribe(*this);
   }
   SoundFeed(const SoundFeed&) = delete;
   SoundFeed& operator=(const SoundFeed&) = delete;
 
-  std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override {
-    std::call_once(subscribed_, [this] { sound_->subscribe(*this); });
-    return QueueFeed::wait(deadline, cancel);
+  bool stand_in_for(const StoredFeed& next) override {
+    const auto* const other = dynamic_cast<const SoundFeed*>(&next);
+    const auto source = [](const SoundFeed& feed) {
+      const camera::CameraSettings& settings = feed.sound_->settings();
+      return std::tie(settings.address, settings.timeout, settings.real_time);
+    };
+    if (other == nullptr || source(*other) != source(*this) || !makes_same_requests(model_, other->model_)) return false;
+    take_options_of(next);
+    return true;
   }
 
   // The source's health replaces the queue's: a window may be longer than any timeout.
   FrameCounts counts() const override {
-    FrameCounts counts = QueueFeed::counts();
+    FrameCounts counts = StoredFeed::counts();
     camera::CameraState state = sound_->state();
     const std::lock_guard lock(loss_mutex_);
-    counts.read += lost_windows_ + state.bad;
-    counts.dropped += lost_windows_;
+    counts.read += state.bad;
     counts.bad += state.bad;
+    if (!is_open()) return counts;
     counts.away_since = state.away_since > 0 ? state.away_since : unusable_since_ms_;
     counts.is_away = counts.away_since > 0;
     counts.why = state.trouble.empty() ? problem_ : state.trouble;
     return counts;
   }
 
-  std::uint64_t take_dropped() override {
-    const std::uint64_t from_queue = QueueFeed::take_dropped();
-    const std::lock_guard lock(loss_mutex_);
-    return from_queue + lost_windows_ - std::exchange(lost_taken_, lost_windows_);
+ private:
+  void start() override {
+    if (definition().keeps == Keeps::kPosition) resume_file(sound_->listing());
+    sound_->subscribe(*this);
   }
 
- private:
   void take(const camera::SoundBlock& block) override {
     if (block.follows_gap || block.rate_hz != source_rate_hz_) restart(block);
     is_wide_ = is_wide_ || !fits_16_bits(block.samples);
@@ -140,7 +150,7 @@ class SoundFeed final : public QueueFeed, private camera::SoundListener {
                 .follows_gap = window.follows_gap,
                 .file = file_,
                 .position_ms = file_.empty() ? std::nullopt : std::optional(position_ms_ + start_ms)},
-               closing_);
+               closed());
   }
 
   void reject(const Error& error) {
@@ -150,8 +160,8 @@ class SoundFeed final : public QueueFeed, private camera::SoundListener {
   }
 
   void count_loss(double ms) {
+    count_lost(static_cast<std::uint64_t>(std::max(1.0, std::round(ms / 1e3 * window_rate_hz(section_)))));
     const std::lock_guard lock(loss_mutex_);
-    lost_windows_ += static_cast<std::uint64_t>(std::max(1.0, std::round(ms / 1e3 * window_rate_hz(section_))));
     lost_ms_ += ms;
     ++gaps_;
     problem_ = fmt::format("{} of sound lost in {} gap{}", format_millis(Millis(lost_ms_)), gaps_, gaps_ == 1 ? "" : "s");
@@ -160,8 +170,6 @@ class SoundFeed final : public QueueFeed, private camera::SoundListener {
   const InputTemplate model_;
   const SignalSection& section_;
   const std::shared_ptr<SharedSound> sound_;
-  const CancelToken closing_;
-  std::once_flag subscribed_;
   // Of the camera's thread:
   series::Windower windower_;
   const series::Windower::Emit emit_ = [this](const series::SampleWindow& window) { emit(window); };
@@ -175,8 +183,6 @@ class SoundFeed final : public QueueFeed, private camera::SoundListener {
   bool is_wide_ = false;              // the source has more than 16 bits
   mutable std::mutex loss_mutex_;
   // Guarded by loss_mutex_:
-  std::uint64_t lost_windows_ = 0;
-  std::uint64_t lost_taken_ = 0;
   std::uint64_t gaps_ = 0;
   double lost_ms_ = 0;
   std::int64_t unusable_since_ms_ = 0;  // of sound that cannot be resampled; 0: it can
@@ -185,7 +191,7 @@ class SoundFeed final : public QueueFeed, private camera::SoundListener {
 
 }  // namespace
 
-Result<std::shared_ptr<FrameFeed>> SoundFeeds::open(const InputTemplate& model, camera::CameraSettings source, DropRule drop) {
+Result<std::shared_ptr<StoredFeed>> SoundFeeds::open(const InputTemplate& model, camera::CameraSettings source, DropRule drop) {
   const bool is_file = is_recording(source.address);
   source.sound = true;
   source.rate_hz = 0;
@@ -200,7 +206,7 @@ Result<std::shared_ptr<FrameFeed>> SoundFeeds::open(const InputTemplate& model, 
     TIDELINE_TRY(sound, SharedSound::open(source));
     if (!is_file) live_[key] = sound;
   }
-  return std::shared_ptr<FrameFeed>(std::make_shared<SoundFeed>(model, std::move(sound), drop));
+  return std::shared_ptr<StoredFeed>(std::make_shared<SoundFeed>(model, std::move(sound), drop));
 }
 
 }  // namespace tideline

@@ -13,7 +13,7 @@
 #include "models/load/input_template.h"
 #include "models/load/load.h"
 #include "runtime/camera/camera.h"
-#include "runtime/pipeline/frame_feed.h"
+#include "runtime/pipeline/stored_feed.h"
 #include "runtime/pipeline/stream.h"
 
 namespace tideline {
@@ -30,7 +30,7 @@ class SoundFeeds {
  public:
   // Returns at once; the feed begins with the sound that follows its first wait(). Of `source`, the address, the timeout and
   // `logs` count. Errors as of Camera::open(). REQUIRES: takes_sound().
-  Result<std::shared_ptr<FrameFeed>> open(const InputTemplate& model, camera::CameraSettings source, DropRule drop);
+  Result<std::shared_ptr<StoredFeed>> open(const InputTemplate& model, camera::CameraSettings source, DropRule drop);
 
  private:
   std::map<std::string, std::weak_ptr<SharedSound>> live_;  // by channel and address

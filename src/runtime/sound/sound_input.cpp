@@ -38,7 +38,8 @@ class SoundInput final : public LiveInput {
                    fmt::format("the model takes {:.6g} windows of sound a second, and --rate is lower: leave it out, or set a "
                                "longer `hop` in model.yaml",
                                needed_hz)};
-    return SoundFeeds().open(input_template(loaded), source_, options.drop);
+    TIDELINE_TRY(std::shared_ptr<FrameFeed> feed, SoundFeeds().open(input_template(loaded), source_, options.drop));
+    return feed;
   }
 
  private:

@@ -4,7 +4,7 @@ import { showAnswers } from './answers.js';
 import { showEvents, showNotes } from './events.js';
 import { showMap, showNumbers } from './map.js';
 import { showSinks } from './sinks.js';
-import { certificates, follow, isInTime, runs } from './state.js';
+import { certificates, follow, isInTime } from './state.js';
 import { filterBy, showTasks } from './tasks.js';
 import { showVisits } from './visits.js';
 import { showWhatIf } from './what_if.js';
@@ -14,7 +14,7 @@ import { showWhatIf } from './what_if.js';
 /** @param {Site} site */
 function showSummary(site) {
   const tasks = Object.values(site.tasks);
-  const running = tasks.filter(runs);
+  const running = tasks.filter((task) => task.state === 'running');
   const inTime = running.filter(isInTime).length;
   say(byId('site'), site.site);
   document.title = `${site.site} - Tideline`;

@@ -17,6 +17,8 @@
  * @property {Record<string, [number, number][]>} [zones] polygons, in coordinates from 0 to 1
  * @property {number} [priority]
  * @property {number} [lost] results that nodes had stored
+ * @property {[received: number, answered: number, filtered: number, queued: number, lost: number]} [account]
+ * @property {number} [outage_ms] without results, since the coordinator started
  * @property {string[]} sources
  * @property {string[]} [gateways]
  * @property {string[]} [nodes] that compute

@@ -133,7 +133,22 @@ function whereOf({ tasks }) {
     const count = running.filter(({ task }) => task.variant === name).length;
     return count === running.length ? `variant ${name}` : `${count} on variant ${name}`;
   });
-  return [...trouble, ...(running.length > 0 ? [`on ${nodes}`, cuts, ...variants, ...earlyOf(running)] : [])].join('; ');
+  return [...trouble, ...(running.length > 0 ? [`on ${nodes}`, cuts, ...variants, ...earlyOf(running)] : [])]
+    .concat(accountOf(tasks.map(({ task }) => task)))
+    .join('; ');
+}
+
+/** What a healthy task does not have. @param {SiteTask[]} tasks @returns {string[]} */
+function accountOf(tasks) {
+  const total = (/** @type {number} */ entry) => tasks.reduce((sum, task) => sum + (task.account?.[entry] ?? 0), 0);
+  const [received, queued, lost] = [total(0), total(3), total(4)];
+  const outage = Math.max(...tasks.map((task) => task.outage_ms ?? 0));
+  const inFlight = tasks.reduce((sum, task) => sum + (task.state === 'running' ? 1 + (task.rate_hz * task.deadline_ms) / 1e3 : 0), 0);
+  return [
+    ...(queued > inFlight ? [`${queued} queued`] : []),
+    ...(lost > 0 ? [`${lost} of ${received} lost`] : []),
+    ...(outage > 0 ? [`${duration(outage)} without results`] : []),
+  ];
 }
 
 /**

@@ -1,0 +1,264 @@
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <map>
+#include <random>
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "core/platform/temp_folder.h"
+#include "runtime/pipeline/kept_feeds.h"
+#include "runtime/readings/reading_feeds.h"
+
+namespace tideline {
+namespace {
+
+namespace fs = std::filesystem;
+using testing::ElementsAre;
+using testing::IsEmpty;
+using Kind = series::ReadingSource::Kind;
+
+InputTemplate window_model(std::uint32_t length, std::uint32_t hop, std::uint32_t fields = 1) {
+  SignalSection signal;
+  signal.length = length;
+  signal.hop = hop;
+  signal.fields = fields;
+  return {.values = std::make_shared<const std::vector<Tensor>>(1), .signal = signal};
+}
+
+// "a: 1 2 3".
+std::string text_of(const FedFrame& frame) {
+  std::vector<float> values(frame.values[0].data.size() / sizeof(float));
+  std::memcpy(values.data(), frame.values[0].data.data(), frame.values[0].data.size());
+  return fmt::format("{}: {}", frame.source, fmt::join(values, " "));
+}
+
+Result<std::size_t> post(StoredFeed& feed, std::string_view sensor, const std::vector<series::Reading>& readings) {
+  ReadingBatch batch;
+  batch.begin_message(arriving_now(sensor));
+  for (const series::Reading& reading : readings) batch.add(reading);
+  return dynamic_cast<ReadingFeed&>(feed).take(batch, true);
+}
+
+std::vector<series::Reading> numbered(int first, int last) {
+  std::vector<series::Reading> readings;
+  for (int n = first; n <= last; ++n) readings.push_back({.values = {static_cast<double>(n)}});
+  return readings;
+}
+
+SourceAccount account_of(const StoredFeed& feed) { return feed.counts().account.value_or(SourceAccount()); }
+
+FedFrame next_of(StoredFeed& feed) {
+  return feed.wait(std::chrono::steady_clock::now() + std::chrono::minutes(1), CancelToken()).value_or(FedFrame());
+}
+
+std::string answer(const FedFrame& frame, std::uint64_t mark = 0) {
+  if (!frame.ticket || !frame.ticket->claim()) return "none";
+  frame.ticket->answered(mark);
+  return text_of(frame);
+}
+
+std::vector<std::string> drain(StoredFeed& feed) {
+  std::vector<std::string> windows(account_of(feed).queued);
+  for (std::string& window : windows) window = answer(next_of(feed));
+  return windows;
+}
+
+class StoredReadings : public testing::Test {
+ protected:
+  std::string folder() const { return fmt::format("{}/{}", root_.path(), crashes_); }
+  std::shared_ptr<StoredFeed> fresh() const {
+    if (source_.kind == Kind::kFile) return ReadingFeeds().open(source_, model_, options_).value();
+    return std::make_shared<ReadingFeed>(fit_source(source_, model_, options_).value(), model_, options_, "");
+  }
+  void reload() { feed_ = kept_->adopt("pumps", "pumps", fresh()); }
+  void restart() {
+    kept_.reset();
+    kept_ = std::make_unique<KeptFeeds>(folder());
+    reload();
+  }
+  // Continues with the files as they are now.
+  void crash() {
+    const std::string before = folder();
+    ++crashes_;
+    if (fs::exists(before)) fs::copy(before, folder());
+    restart();
+  }
+
+  const TempFolder root_ = TempFolder::make("inputs").value();
+  int crashes_ = 0;
+  InputTemplate model_ = window_model(2, 2);
+  series::ReadingSource source_{.kind = Kind::kListen, .timeout = std::chrono::hours(24 * 365 * 50)};
+  ReadingFeedOptions options_;
+  std::unique_ptr<KeptFeeds> kept_;
+  std::shared_ptr<StoredFeed> feed_;
+};
+
+TEST_F(StoredReadings, AResultThatIsNotSecuredRunsAgainUnderItsId) {
+  restart();
+  ASSERT_TRUE(post(*feed_, "a", numbered(1, 7)));
+  EXPECT_EQ(answer(next_of(*feed_), 1), "a: 1 2");
+  const FedFrame second = next_of(*feed_);
+  EXPECT_EQ(answer(second, 2), "a: 3 4");
+  feed_->tick(1);
+  crash();
+  EXPECT_EQ(account_of(*feed_), (SourceAccount{.received = 3, .answered = 1, .queued = 2}));
+  const FedFrame again = next_of(*feed_);
+  EXPECT_EQ(std::pair(answer(again), again.id), std::pair(text_of(second), second.id));
+  ASSERT_TRUE(post(*feed_, "a", numbered(8, 8)));
+  EXPECT_THAT(drain(*feed_), ElementsAre("a: 5 6", "a: 7 8"));
+}
+
+TEST_F(StoredReadings, ARetryKeepsTheOrderOfEachSensor) {
+  restart();
+  ASSERT_TRUE(post(*feed_, "a", numbered(1, 4)) && post(*feed_, "b", numbered(1, 2)));
+  const FedFrame first = next_of(*feed_), second = next_of(*feed_), other = next_of(*feed_);
+  first.ticket->retry();
+  EXPECT_EQ(answer(second), "none");
+  EXPECT_EQ(answer(other), "b: 1 2");
+  feed_->tick(0);
+  crash();
+  EXPECT_THAT(drain(*feed_), ElementsAre("a: 1 2", "a: 3 4"));
+}
+
+TEST_F(StoredReadings, StateOutlastsAnEditAndHasOneWindowInFlight) {
+  restart();
+  const auto states = feed_->states_for("model");
+  options_.rate_hz = 5;
+  reload();
+  EXPECT_EQ(feed_->states_for("model"), states);
+  EXPECT_NE(feed_->states_for("other"), states);
+  ASSERT_TRUE(post(*feed_, "a", numbered(1, 4)));
+  const FedFrame first = next_of(*feed_);
+  EXPECT_FALSE(feed_->wait({}, CancelToken()));
+  EXPECT_EQ(answer(first), "a: 1 2");
+  EXPECT_THAT(drain(*feed_), ElementsAre("a: 3 4"));
+}
+
+TEST_F(StoredReadings, AnotherHopKeepsTheWindowsAndAnotherLengthCountsThem) {
+  restart();
+  ASSERT_TRUE(post(*feed_, "a", numbered(1, 5)));
+  model_ = window_model(2, 1);
+  crash();
+  ASSERT_TRUE(post(*feed_, "a", numbered(6, 7)));
+  EXPECT_THAT(drain(*feed_), ElementsAre("a: 1 2", "a: 3 4", "a: 5 6", "a: 6 7"));
+  ASSERT_TRUE(post(*feed_, "a", numbered(8, 9)));
+  model_ = window_model(3, 1);
+  reload();
+  EXPECT_EQ(account_of(*feed_), (SourceAccount{.received = 6, .answered = 4, .lost = 2}));
+}
+
+TEST_F(StoredReadings, WhatCannotBeStoredIsNotTaken) {
+  restart();
+  ASSERT_TRUE(post(*feed_, "a", numbered(1, 3)));
+  fs::remove_all(folder());
+  std::ofstream(folder()) << "no folder";
+  EXPECT_FALSE(post(*feed_, "a", numbered(4, 9)));
+  fs::remove(folder());
+  restart();
+  ASSERT_TRUE(post(*feed_, "a", numbered(4, 4)));
+  EXPECT_THAT(drain(*feed_), ElementsAre("a: 1 2", "a: 3 4"));
+}
+
+TEST_F(StoredReadings, ADamagedSpoolIsSetAsideAndCounted) {
+  restart();
+  kept_.reset();
+  const fs::path spool = *fs::directory_iterator(folder());
+  std::ofstream(spool) << "damage";
+  restart();
+  EXPECT_TRUE(fs::exists(spool.string() + ".damaged"));
+  ASSERT_TRUE(post(*feed_, "a", numbered(1, 2)));
+  EXPECT_EQ(account_of(*feed_), (SourceAccount{.received = 2, .queued = 1, .lost = 1}));
+}
+
+TEST_F(StoredReadings, AFileContinuesUnlessItWasReplaced) {
+  source_ = {.target = root_.path() + "/rows.csv"};
+  std::ofstream(source_.target) << "n\n1\n2\n3\n4\n5\n";
+  restart();
+  EXPECT_EQ(answer(next_of(*feed_)), ": 1 2");
+  feed_->tick(0);
+  crash();
+  EXPECT_EQ(answer(next_of(*feed_)), ": 3 4");
+  restart();
+  EXPECT_EQ(answer(next_of(*feed_)), "none");
+  std::ofstream(source_.target, std::ios::app) << "6\n";
+  restart();
+  EXPECT_EQ(answer(next_of(*feed_)), ": 5 6");
+  std::ofstream(source_.target) << "n\n7\n8\n";
+  restart();
+  EXPECT_EQ(answer(next_of(*feed_)), ": 7 8");
+  EXPECT_EQ(account_of(*feed_), (SourceAccount{.received = 4, .answered = 4}));
+}
+
+TEST_F(StoredReadings, TheLogDoesNotGrowWithTheReadings) {
+  model_ = window_model(100, 100);
+  restart();
+  for (int i = 0; i < 300; ++i) {
+    ASSERT_TRUE(post(*feed_, "a", numbered(1, 1000)));
+    (void)drain(*feed_);
+    feed_->tick(0);
+  }
+  kept_.reset();
+  EXPECT_LT(fs::file_size(*fs::directory_iterator(folder())), 1U << 20);
+}
+
+// Late, repeated and partial readings under each rule.
+TEST_F(StoredReadings, CrashesAndRestartsChangeNoWindow) {
+  for (std::uint32_t seed = 0; seed < 12; ++seed) {
+    SCOPED_TRACE(seed);
+    std::mt19937 random(seed);
+    model_ = window_model(3, 1 + seed % 3 * 2, 2);
+    source_.rules.on_invalid = static_cast<series::OnInvalid>(seed % 4);
+    ++crashes_;
+    restart();
+    KeptFeeds in_memory("");
+    const auto steady = in_memory.adopt("pumps", "pumps", fresh());
+    std::map<std::string, std::string> by_id;
+    std::vector<std::string> windows;
+    const auto answer_next = [&] {
+      const FedFrame frame = next_of(*feed_);
+      const auto [known, is_new] = by_id.try_emplace(frame.id, answer(frame));
+      EXPECT_EQ(known->second, text_of(frame));
+      if (is_new) windows.push_back(known->second);
+    };
+    double time_ms = 1.7e12;
+    for (int step = 0; step < 400; ++step) {
+      time_ms += std::array{1e3, 1e3, 1e3, 2e3, 0.0, -1e3}[random() % 6] + (random() % 50 == 0 ? 1e6 : 0);
+      series::Reading reading{.values = {std::floor(step / 3.0), 1}, .time = series::ReadingTime{time_ms, true}};
+      if (random() % 5 == 0) {
+        reading.values[random() % 2] = std::numeric_limits<double>::quiet_NaN();
+        reading.fault = series::ReadingFault::kMissing;
+      }
+      const std::string sensor = std::to_string(random() % 2);
+      ASSERT_EQ(post(*feed_, sensor, {reading}).value(), post(*steady, sensor, {reading}).value());
+      if (account_of(*feed_).queued > 0 && random() % 3 == 0) answer_next();
+      if (random() % 10 == 0) feed_->tick(0);
+      if (random() % 40 == 0) random() % 2 == 0 ? crash() : restart();
+    }
+    while (account_of(*feed_).queued > 0) answer_next();
+    EXPECT_THAT(windows, Not(IsEmpty()));
+    EXPECT_EQ(windows, drain(*steady));
+    EXPECT_EQ(account_of(*feed_), account_of(*steady));
+    const auto summary = [](const StoredFeed& feed) {
+      return describe(feed.counts().readings.value_or(series::ReadingCounts()));
+    };
+    EXPECT_EQ(summary(*feed_), summary(*steady));
+  }
+}
+
+TEST_F(StoredReadings, TheStoredSampleOpens) {
+  const char* const source_folder = std::getenv("TIDELINE_SOURCE_DIR");
+  ASSERT_NE(source_folder, nullptr);
+  fs::copy(fmt::format("{}/tests/stored/input-spool-2", source_folder), folder());
+  source_.format.fields = {"n"};
+  restart();
+  ASSERT_TRUE(post(*feed_, "a", numbered(10, 10)));
+  EXPECT_THAT(drain(*feed_), ElementsAre("a: 3 4", "a: 5 6", "a: 7 8", "a: 9 10"));
+  EXPECT_EQ(account_of(*feed_), (SourceAccount{.received = 5, .answered = 5}));
+}
+
+}  // namespace
+}  // namespace tideline
