@@ -201,12 +201,12 @@ class Signals(SiteTest):
         site.wait_for_task("plant", lambda task: task["nodes"] == ["gateway"] and task["state"] in ("running", "fallback"))
         send_and_check("gateway")
 
-        # A restart is a gap, so windows and state begin anew.
+        # A restart keeps the partial windows, and resets the state.
         site.coordinator.stop(signal.SIGKILL)
         site.gateway.stop(signal.SIGTERM)
         site.gateway.start()
         wait_for_subscriptions(2)
-        sent = {topic: [] for topic in sent}
+        sent = {topic: rows[sensors.HOP - sensors.LENGTH:] for topic, rows in sent.items()}
         send_and_check("gateway", earlier=len(site.events(NODE, "plant")))
         site.coordinator.start()
         self.assert_coordinator_agrees("plant")
