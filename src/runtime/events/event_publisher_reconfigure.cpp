@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "runtime/events/event_publisher.h"
+#include "runtime/sinks/backlog.h"
 
 namespace tideline {
 namespace {
@@ -16,29 +17,42 @@ auto announced_routes(const std::vector<answers::AnswerSink>& sinks, const std::
   return announced;
 }
 
+// Whether a task that stays loses one of its sinks, where its events may be queued.
+bool changes_destinations(const std::vector<answers::Route>& before, const std::vector<answers::Route>& after) {
+  std::map<std::string, std::set<std::size_t>> sinks;
+  for (const answers::Route& route : after) sinks[route.task].insert(route.sink);
+  return std::ranges::any_of(before, [&](const answers::Route& route) {
+    return sinks.contains(route.task) && !sinks.at(route.task).contains(route.sink);
+  });
+}
+
 }  // namespace
 
 Status EventPublisher::reconfigure(std::vector<answers::AnswerSink> sinks, answers::OutletOptions options,
                                    const SinksByTask& tasks) {
   options.may_send = options_.may_send;
   options.accounts = options_.accounts;
+  options.owed_leaves = options_.owed_leaves;
+  answers::Backlog backlog;
   // This thread alone writes outlet_ and sinks_.
   if (outlet_) {
     TIDELINE_CHECK_OK(outlet_->check(sinks, store_, options));
-    if (sinks == sinks_ && announced_routes(sinks, options.routes) == announced_routes(sinks_, options_.routes)) {
+    if (sinks == sinks_ && announced_routes(sinks, options.routes) == announced_routes(sinks_, options_.routes) &&
+        !changes_destinations(options_.routes, options.routes)) {
       std::unique_lock writing(outlet_mutex_);
       for (const auto& [task, wanted] : tasks) task_sinks_[task] = wanted;
       writing.unlock();
       tracking_->set_sinks(tasks, sinks_);
+      options_.routes = std::move(options.routes);
       return {};
     }
     tracking_->announce_closing(tasks, sinks);
     // A spool has one owner at a time.
-    close_outlet();
+    backlog = close_outlet();
   }
-  auto opened = answers::Outlet::open(sinks, store_, options);
+  auto opened = answers::Outlet::open(sinks, store_, options, &backlog);
   if (!opened) {
-    if (auto previous = answers::Outlet::open(sinks_, store_, options_)) use_outlet(std::move(*previous), sinks_, {});
+    if (auto previous = answers::Outlet::open(sinks_, store_, options_, &backlog)) use_outlet(std::move(*previous), sinks_, {});
     return opened.error();
   }
   options_ = std::move(options);
@@ -58,21 +72,23 @@ void EventPublisher::set_zones(std::map<std::string, std::vector<Zone>> tasks) {
   task_zones_ = std::move(tasks);
 }
 
-void EventPublisher::close_outlet() {
+answers::Backlog EventPublisher::close_outlet() {
   const std::uint64_t mark = secured();
   std::unique_lock writing(outlet_mutex_);
   const std::unique_ptr<answers::Outlet> outlet = std::move(outlet_);
   secured_before_ = mark;
   base_ += outlet->published() + 1;
   writing.unlock();
-  outlet->close();
+  answers::Backlog backlog = outlet->hand_over();
+  backlog.routing = {sinks_, options_.routes};
   writing.lock();
-  secured_before_ = base_ - 1;
+  if (std::ranges::all_of(backlog.queues, [](const auto& queue) { return queue.unspooled.empty(); })) secured_before_ = base_ - 1;
   for (const answers::SinkStatus& sink : with_earlier_counts(outlet->sink_statuses()))
     if (!sink.id.empty()) earlier_[sink.id] = sink;
   writing.unlock();
   const std::lock_guard lock(mutex_);
   std::ranges::move(outlet->take_news(), std::back_inserter(notes_));
+  return backlog;
 }
 
 void EventPublisher::use_outlet(std::unique_ptr<answers::Outlet> outlet, std::vector<answers::AnswerSink> sinks,

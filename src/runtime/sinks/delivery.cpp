@@ -69,10 +69,10 @@ void Delivery::end_drain() {
   stopped_.cancel();
 }
 
-void Delivery::close() {
+void Delivery::close(std::vector<Event>* unspooled) {
   end_drain();
   if (thread_.joinable()) thread_.join();
-  queue_.close();
+  queue_.close(unspooled);
 }
 
 void Delivery::run() {
@@ -128,8 +128,6 @@ Reply Delivery::step() {
     backoff_.reset();
     return Reply::accepted();
   }
-  // The process may have been frozen while it waited.
-  if (is_fenced()) return Reply::accepted();
   Reply outcome = attempt(entries);
   const EventQueue::Entry& first = *entries.front();
   const bool needs_probe =
@@ -141,8 +139,12 @@ Reply Delivery::step() {
 Reply Delivery::attempt(const EventQueue::Entries& entries) {
   std::vector<const Event*> events;
   for (const auto& entry : entries) events.push_back(&entry->event);
+  OwedLeaves* const owed = settings_.owed_leaves.get();
+  const EventBatch batch = owed != nullptr ? owed->before_send(settings_.destination, events) : EventBatch(events);
+  // The process may have been frozen while it waited for events, or for that record.
+  if (is_fenced()) return Reply::accepted();
   health_.set_busy_since(std::chrono::steady_clock::now());
-  const std::vector<Reply> replies = sink_->send(events, stopped_);
+  const std::vector<Reply> replies = sink_->send(batch, stopped_);
   health_.set_busy_since(std::nullopt);
 
   Reply failure;
@@ -162,6 +164,7 @@ Reply Delivery::attempt(const EventQueue::Entries& entries) {
       health_.count_rejected(reply.reason);
     }
     entry.suspect_failures = 0;
+    if (owed != nullptr) owed->after_send(settings_.destination, entry.event);
     finished.push_back(entries[i]);
   }
   if (finished.empty()) return failure;

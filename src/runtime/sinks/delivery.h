@@ -19,6 +19,7 @@
 #include "core/base/backoff.h"
 #include "core/base/cancel.h"
 #include "runtime/sinks/event_queue.h"
+#include "runtime/sinks/owed_leaves.h"
 #include "runtime/sinks/sink.h"
 #include "runtime/sinks/sink_health.h"
 
@@ -33,7 +34,9 @@ struct DeliverySettings {
   std::chrono::milliseconds drain{3'000};
   std::chrono::milliseconds drain_idle{3'000};
   std::chrono::milliseconds grace{3'000};
-  std::function<bool()> may_send = nullptr;  // as in OutletOptions
+  std::function<bool()> may_send = nullptr;  // these two as in OutletOptions
+  std::shared_ptr<OwedLeaves> owed_leaves = nullptr;
+  std::string destination = {};  // its key there
 };
 
 class Delivery {
@@ -51,7 +54,8 @@ class Delivery {
   // Shutdown has three steps, so that many deliveries share the waiting time. Each implies those before it. From one thread.
   void begin_drain();
   void end_drain();
-  void close();
+  // `unspooled`: see EventQueue::close().
+  void close(std::vector<Event>* unspooled = nullptr);
 
  private:
   bool is_fenced() const { return settings_.may_send && !settings_.may_send(); }

@@ -124,7 +124,7 @@ void EventQueue::set_unloaded(std::uint64_t count) {
   while (unloaded_sequences_.size() > count) unloaded_sequences_.pop_front();
 }
 
-void EventQueue::close() {
+void EventQueue::close(std::vector<Event>* unspooled) {
   {
     const std::lock_guard lock(mutex_);
     if (std::exchange(is_closed_, true)) return;
@@ -135,6 +135,11 @@ void EventQueue::close() {
   const std::optional<std::uint64_t> first = first_unsecured();
   const std::lock_guard lock(mutex_);
   first_abandoned_ = first;
+  if (unspooled != nullptr)
+    for (const auto& entry : std::exchange(memory_, {})) {
+      unspooled->push_back(entry->event);
+      if (entry->sequence_ == 0) unspooled->back().has_upstream_copy = false;
+    }
   // One that returned from a damaged spool has been acknowledged.
   const auto is_lost = [](const auto& entry) { return !entry->event.has_upstream_copy || entry->sequence_ == 0; };
   health_.count_lost(

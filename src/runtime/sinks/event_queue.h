@@ -81,7 +81,8 @@ class EventQueue {
   std::optional<std::uint64_t> first_undelivered() const;
 
   // Spools what is left, or counts it as lost. Later events are lost as well. REQUIRES: the consumer has ended.
-  void close();
+  // `unspooled`, if given, takes what would be lost.
+  void close(std::vector<Event>* unspooled = nullptr);
 
  private:
   void run();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <iterator>
 #include <mutex>
 #include <set>
 #include <system_error>
@@ -12,6 +13,7 @@
 
 #include "core/base/guard.h"
 #include "core/base/log.h"
+#include "runtime/sinks/backlog.h"
 #include "runtime/sinks/delivery.h"
 #include "runtime/sinks/destination.h"
 #include "runtime/sinks/event_filter.h"
@@ -21,6 +23,8 @@
 
 namespace tideline::answers {
 namespace {
+
+constexpr const char* kSinkRemoved = "an edit removed the sink, and no new sink of the same kind and filter took its events";
 
 // A run has no successor that would deliver what is left, so it is more patient than a site.
 DeliverySettings delivery_settings(bool is_site, bool has_spool) {
@@ -46,7 +50,7 @@ class DeliveryOutlet final : public Outlet {
   DeliveryOutlet(const DeliveryOutlet&) = delete;
   DeliveryOutlet& operator=(const DeliveryOutlet&) = delete;
 
-  Status start(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options) {
+  Status start(const std::vector<AnswerSink>& sinks, const std::string& store, const OutletOptions& options, Backlog& backlog) {
     add_entries(sinks, store);
     const auto discovery_ids = reserve_discovery_ids(options.routes);
     // All are checked before any of them touches a spool or a broker.
@@ -57,9 +61,11 @@ class DeliveryOutlet final : public Outlet {
       opened.push_back(std::move(*sink));
     }
     for (const Route& route : options.routes) entries_.at(route.sink)->lane->tasks.insert(route.task);
+    const Replacements replacements(backlog.routing, {sinks, options.routes}, store);
+    move_spools(backlog, replacements, options.owed_leaves.get());
     SpoolMigration migration = migrate_spools(store, sinks, options.routes, options.is_same_config);
     orphans_ = std::move(migration.orphans);
-    news_ = std::move(migration.news);
+    news_.insert(news_.end(), migration.news.begin(), migration.news.end());
     try {
       if (options.is_site && std::any_of(sinks.begin(), sinks.end(), [](const AnswerSink& sink) { return sink.filter.changes; }))
         remember_changes(store + ".changes");
@@ -68,12 +74,17 @@ class DeliveryOutlet final : public Outlet {
         const bool has_spool = needs_spool(lane.config, options.is_site);
         DeliverySettings settings = delivery_settings(options.is_site, has_spool);
         settings.may_send = options.may_send;
-        lane.delivery = std::make_unique<Delivery>(std::move(opened[i]), has_spool ? spool_path(store, lane.destination) : "",
-                                                   settings, lane.health);
+        if (has_spool) settings.owed_leaves = options.owed_leaves;
+        settings.destination = lane.destination.key;
+        lane.delivery = std::make_unique<Delivery>(std::move(opened[i]), has_spool ? lane.path : "", settings, lane.health);
       }
     } catch (const std::system_error& failure) {
       return Error{ErrorCode::kOverloaded, fmt::format("[answers] cannot start a delivery thread: {}", failure.what())};
     }
+    if (options.owed_leaves)
+      for (const auto& lane : lanes_)
+        for (Event& event : options.owed_leaves->take_inherited(lane->destination.key)) enqueue(*lane, std::move(event));
+    adopt(backlog, replacements, options.routes);
     return {};
   }
 
@@ -107,8 +118,7 @@ class DeliveryOutlet final : public Outlet {
         passed->picture = nullptr;
         passed->result = nullptr;
       }
-      lane.tasks.insert(passed->task);
-      lane.delivery->queue().push(std::move(*passed), ++published_);
+      enqueue(lane, std::move(*passed));
     });
     if (!is_queued) lane.health.count_lost(1, "an internal error; see the log");
   }
@@ -149,6 +159,8 @@ class DeliveryOutlet final : public Outlet {
       statuses.back().id = lane->destination.key + "-" + lane->destination.access;
     }
     statuses.insert(statuses.end(), orphans_.begin(), orphans_.end());
+    if (lost_with_sinks_ > 0)
+      statuses.push_back({.name = "removed sinks", .kind = "orphan", .lost = lost_with_sinks_, .last_error = kSinkRemoved});
     return statuses;
   }
 
@@ -160,19 +172,36 @@ class DeliveryOutlet final : public Outlet {
   }
 
   void close() override {
-    for (const auto step : {&Delivery::begin_drain, &Delivery::end_drain, &Delivery::close})
-      for (const auto& lane : lanes_)
-        if (lane->delivery) (*lane->delivery.*step)();
+    drain();
+    for (const auto& lane : lanes_)
+      if (lane->delivery) lane->delivery->close();
     is_closed_ = true;
+  }
+
+  Backlog hand_over() override {
+    drain();
+    Backlog backlog{.lost = lost_with_sinks_};
+    for (const auto& lane : lanes_) {
+      Backlog::Queue queue{.path = lane->path, .key = lane->destination.key, .name = lane->health.name(), .tasks = lane->tasks};
+      lane->delivery->close(&queue.unspooled);
+      queue.spooled = lane->delivery->queue().size();
+      if (queue.spooled > 0 || !queue.unspooled.empty()) backlog.queues.push_back(std::move(queue));
+    }
+    is_closed_ = true;
+    return backlog;
   }
 
  private:
   // One destination.
   struct Lane {
-    Lane(AnswerSink first, Destination where, std::string name)
-        : config(std::move(first)), destination(std::move(where)), health(std::move(name), kind_name(config.kind)) {}
+    Lane(AnswerSink first, Destination where, const std::string& store, std::string name)
+        : config(std::move(first)),
+          destination(std::move(where)),
+          path(spool_path(store, destination)),
+          health(std::move(name), kind_name(config.kind)) {}
     const AnswerSink config;  // of its first entry
     const Destination destination;
+    const std::string path;  // of its spool, if it has one
     SinkHealth health;
     std::unique_ptr<Delivery> delivery;
     std::mutex mutex;             // orders publishers, and guards `tasks` and the filters of its entries
@@ -185,6 +214,66 @@ class DeliveryOutlet final : public Outlet {
     EventFilter filter;
   };
 
+  // REQUIRES: the lane's mutex is held, or start() is running.
+  void enqueue(Lane& lane, Event event) {
+    lane.tasks.insert(event.task);
+    lane.delivery->queue().push(std::move(event), ++published_);
+  }
+
+  void drain() {
+    for (const auto step : {&Delivery::begin_drain, &Delivery::end_drain})
+      for (const auto& lane : lanes_)
+        if (lane->delivery) (*lane->delivery.*step)();
+  }
+
+  // Null: there is none.
+  Lane* lane_at(const std::string& path) const {
+    const auto found = std::ranges::find_if(lanes_, [&](const auto& lane) { return lane->path == path; });
+    return found == lanes_.end() ? nullptr : found->get();
+  }
+
+  void count_removed(Backlog& backlog, const std::string& sink, std::uint64_t count) {
+    backlog.lost += count;
+    if (count > 0) news_.push_back(fmt::format("{}: {} events lost: {}", sink, count, kSinkRemoved));
+  }
+
+  // Before the spools are opened.
+  void move_spools(Backlog& backlog, const Replacements& replacements, OwedLeaves* owed_leaves) {
+    for (Backlog::Queue& queue : backlog.queues) {
+      const std::uint64_t before = queue.spooled;
+      if (const Status moved = replacements.move_spooled(queue); !moved)
+        news_.push_back(fmt::format("{}: cannot move its queued events: {}", queue.name, moved.error().message));
+      if (queue.spooled < before)
+        news_.push_back(fmt::format("{}: {} queued events go to the sink that replaces it", queue.name, before - queue.spooled));
+      if (owed_leaves == nullptr) continue;
+      for (const std::string& task : queue.tasks)
+        if (const Lane* const next = lane_at(replacements.target(queue.path, task)))
+          owed_leaves->redirect(task, queue.key, next->destination.key);
+      if (queue.spooled == 0 || lane_at(queue.path) != nullptr) continue;
+      count_removed(backlog, queue.name, std::exchange(queue.spooled, 0));
+      if (auto spool = Spool::open(queue.path, "")) spool->discard();
+    }
+  }
+
+  void adopt(Backlog& backlog, const Replacements& replacements, const std::vector<Route>& routes) {
+    std::set<std::string> routed;
+    for (const Route& route : routes) routed.insert(route.task);
+    for (Backlog::Queue& queue : std::exchange(backlog.queues, {})) {
+      // The results of a task that has left the configuration stay on their node until these events are delivered.
+      if (Lane* const same = lane_at(queue.path))
+        std::ranges::set_difference(queue.tasks, routed, std::inserter(same->tasks, same->tasks.end()));
+      std::uint64_t lost = 0;
+      for (Event& event : queue.unspooled) {
+        if (Lane* const lane = lane_at(replacements.target(queue.path, event.task)))
+          enqueue(*lane, std::move(event));
+        else
+          ++lost;
+      }
+      count_removed(backlog, queue.name, lost);
+    }
+    lost_with_sinks_ = backlog.lost;
+  }
+
   void add_entries(const std::vector<AnswerSink>& sinks, const std::string& store) {
     const std::vector<std::string> names = distinct_sink_names(sinks, store);
     for (std::size_t i = 0; i < sinks.size(); ++i) add_entry(sinks[i], names[i], store);
@@ -193,7 +282,7 @@ class DeliveryOutlet final : public Outlet {
   void add_entry(const AnswerSink& sink, const std::string& name, const std::string& store) {
     Destination destination = destination_of(sink, store);
     auto lane = std::find_if(lanes_.begin(), lanes_.end(), [&](const auto& each) { return each->destination == destination; });
-    if (lane == lanes_.end()) lane = lanes_.insert(lane, std::make_unique<Lane>(sink, std::move(destination), name));
+    if (lane == lanes_.end()) lane = lanes_.insert(lane, std::make_unique<Lane>(sink, std::move(destination), store, name));
     entries_.push_back(std::make_unique<Entry>(Entry{.config = sink, .lane = lane->get(), .filter = EventFilter(sink.filter)}));
   }
 
@@ -244,6 +333,7 @@ class DeliveryOutlet final : public Outlet {
   std::vector<std::unique_ptr<Lane>> lanes_;
   std::vector<std::unique_ptr<Entry>> entries_;
   std::vector<SinkStatus> orphans_;
+  std::uint64_t lost_with_sinks_ = 0;
   std::atomic<std::uint64_t> published_ = 0;
   std::atomic<bool> is_closed_ = false;
   std::mutex news_mutex_;
@@ -253,9 +343,10 @@ class DeliveryOutlet final : public Outlet {
 }  // namespace
 
 Result<std::unique_ptr<Outlet>> Outlet::open(const std::vector<AnswerSink>& sinks, const std::string& store,
-                                             const OutletOptions& options) {
+                                             const OutletOptions& options, Backlog* backlog) {
+  Backlog none;
   auto outlet = std::make_unique<DeliveryOutlet>();
-  TIDELINE_CHECK_OK(outlet->start(sinks, store, options));
+  TIDELINE_CHECK_OK(outlet->start(sinks, store, options, backlog != nullptr ? *backlog : none));
   return std::unique_ptr<Outlet>(std::move(outlet));
 }
 

@@ -24,6 +24,9 @@
 
 namespace tideline::answers {
 
+struct Backlog;
+class OwedLeaves;
+
 struct OutletOptions {
   // A site, as opposed to one run. It publishes PREFIX/status, remembers what `changes` has reported, and shuts down within
   // seconds; a run waits while its sinks make progress.
@@ -36,6 +39,8 @@ struct OutletOptions {
   std::function<bool()> may_send = nullptr;
   // By task, for Home Assistant; called on the delivery threads. May be null.
   std::function<std::map<std::string, SourceAccount>()> accounts = nullptr;
+  // Set in a process whose disk ends with it. The events of a removed sink are then counted as lost, and leave no orphan spool.
+  std::shared_ptr<OwedLeaves> owed_leaves = nullptr;
 };
 
 // Of the sinks that get one task's events.
@@ -48,9 +53,9 @@ struct DeliveryProgress {
 class Outlet {
  public:
   // `store`: the prefix of the names of spool files. An error names the sink whose configuration cannot work; an unavailable
-  // destination or disk is no error.
+  // destination or disk is no error. `backlog`: from hand_over() of the previous Outlet; a success takes its events.
   static Result<std::unique_ptr<Outlet>> open(const std::vector<AnswerSink>& sinks, const std::string& store,
-                                              const OutletOptions& options = {});
+                                              const OutletOptions& options = {}, Backlog* backlog = nullptr);
   // Closes, and logs the news that nobody has taken.
   virtual ~Outlet() = default;
 
@@ -75,6 +80,8 @@ class Outlet {
 
   // Delivers what it can, and spools the rest. Later events are counted as lost. From one thread.
   virtual void close() = 0;
+  // The same for an edit: what cannot be spooled is returned. REQUIRES: nothing is published any more.
+  virtual Backlog hand_over() = 0;
 };
 
 }  // namespace tideline::answers

@@ -1,0 +1,54 @@
+// Backlog: the undelivered events that an edit of the sinks carries from one Outlet to the next. Not thread-safe.
+//
+// A destination that stays keeps its queue. If the edit replaces a task's sink by one of the same kind and filter, as when a URL
+// is corrected, the task's events move to that one. Other sinks never get them: they have had their own copy, or did not want it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "core/base/result.h"
+#include "core/endpoints/answer_sink.h"
+#include "runtime/sinks/event.h"
+#include "runtime/sinks/route.h"
+
+namespace tideline::answers {
+
+struct Routing {
+  std::vector<AnswerSink> sinks = {};
+  std::vector<Route> routes = {};
+};
+
+struct Backlog {
+  struct Queue {
+    std::string path;  // spool_path() of its destination; the file may not exist
+    std::string key;   // as Destination has it
+    std::string name;
+    std::set<std::string> tasks;
+    std::uint64_t spooled = 0;
+    std::vector<Event> unspooled = {};  // newer than those in the spool
+  };
+  Routing routing = {};            // before the edit; set by the Outlet's owner
+  std::vector<Queue> queues = {};  // that are not empty
+  std::uint64_t lost = 0;          // with sinks that earlier edits have removed
+};
+
+// The destinations that an edit replaces, each named by its spool_path().
+class Replacements {
+ public:
+  Replacements(const Routing& before, const Routing& after, const std::string& store);
+
+  // Where the task's events that wait at `path` belong now; `path` itself if nothing replaces it.
+  std::string target(const std::string& path, const std::string& task) const;
+  // Moves them between the spools, and updates queue.spooled. A crash may leave some in both. REQUIRES: the spools are closed.
+  Status move_spooled(Backlog::Queue& queue) const;
+
+ private:
+  std::set<std::string> named_tasks_;
+  std::map<std::string, std::map<std::string, std::string>> replaced_;  // by path, then by task
+};
+
+}  // namespace tideline::answers
