@@ -90,7 +90,8 @@ Result<std::unique_ptr<http::Server>> serve_probes(const std::string& listen, co
   auto server = http::Server::open({.listen = *address, .body_bytes_max = 0}, [&running](const http::Request& request) {
     if (request.path != "/healthz" && request.path != "/readyz")
       return http::plain_error(404, "the paths are /healthz and /readyz");
-    if (request.path == "/readyz" && !running.is_ready()) return http::plain_error(503, "the resources have not been listed yet");
+    if (const auto reason = request.path == "/readyz" ? running.why_not_ready() : std::nullopt)
+      return http::plain_error(503, *reason);
     return http::Response{.type = "text/plain", .body = "ok\n"};
   });
   if (!server) return with_context(server.error(), "--probes");

@@ -9,7 +9,7 @@ import tempfile
 import time
 
 from container import Image
-from control_plane import ROOT, ControlPlane, Failure, run, wait_for, write_json
+from control_plane import ROOT, ApiError, ControlPlane, Failure, run, wait_for, write_json
 from kubelet import Kubelet
 from surroundings import BROKER_PASSWORD, CAMERA_PASSWORD, HOSTS, TlsBroker, Web
 
@@ -144,6 +144,10 @@ class Release:
             if pod.metadata["namespace"] == self.namespace:
                 pod.delete(0)
         wait_for("pods are left", lambda: not self.pods())
+        # No operator is left to remove the finalizers. The definitions may not be installed, or a Fleet may just have gone.
+        with contextlib.suppress(ApiError):
+            for fleet in self.api("GET", f"{self.resources}/fleets")["items"]:
+                self.api("PATCH", f"{self.resources}/fleets/{fleet['metadata']['name']}", {"metadata": {"finalizers": None}})
 
 
 def metric(pod, name):

@@ -108,8 +108,8 @@ class Install(Scenario):
         release.wait_for("the camera of the deleted task is still read", lambda: not self.cameras_in_use("gw2"))
         self.wait_for_events("door")
         self.assert_events("door")
-        release.kubectl("delete", "fleet", "site")
-        release.wait_for("the camera of the deleted fleet is still read", lambda: not self.cameras_in_use("gw1"))
+        release.kubectl("delete", "fleets", "--all")
+        self.assertEqual(self.cameras_in_use("gw1"), [], "the finalizer was removed too early")
         release.wait_for_state("Task", "door", "pending", "site")
         release.wait_for("objects are left", lambda: "tideline-fleet" not in release.kubectl("get", "leases,configmaps"))
 
@@ -355,6 +355,9 @@ class Permissions(Scenario):
         self.rotate_tokens()
         release.create("Task", "later", **{**TASK, "frames": {"camera": "yard"}})
         release.wait_for_state("Task", "later", "running")
+        release.edit("Task", "later", model="faces")
+        release.wait_for_state("Task", "later", "invalid", "last valid spec")
+        release.wait_for("the last valid spec is not stored", lambda: release.get("Task", "later")["metadata"].get("annotations"))
         self.assert_nothing_forbidden()
         rules = release.api("GET", f"/apis/rbac.authorization.k8s.io/v1/namespaces/{namespace}/roles/tideline-operator")["rules"]
         granted = {(resource, verb) for rule in rules for resource in rule["resources"] for verb in rule["verbs"]}
@@ -368,7 +371,7 @@ class Permissions(Scenario):
         for method, path in (("GET", f"{core}/secrets/cameras"), ("GET", f"{core}/secrets"), ("POST", f"{core}/pods"),
                              ("DELETE", f"{core}/pods/{release.pods('edge')[0].name}"), ("GET", "/api/v1/nodes"),
                              ("GET", "/api/v1/namespaces/default/pods"), ("GET", "/apis/tideline.example/v1alpha1/tasks"),
-                             ("PATCH", f"{release.resources}/tasks/door"), ("DELETE", f"{release.resources}/fleets/site")):
+                             ("DELETE", f"{release.resources}/tasks/door"), ("DELETE", f"{release.resources}/fleets/site")):
             with self.subTest(f"{method} {path}"), self.assertRaisesRegex(ApiError, "403"):
                 operator(method, path, {} if method in ("POST", "PATCH") else None)
         self.assertEqual([pod.name for pod in release.pods("edge") + release.pods("cloud") if [*pod.folder.glob("*/token")]], [])

@@ -49,9 +49,12 @@ class MockApi(frames.QuietServer):
 
     def __init__(self):
         self.objects, self.log, self.changed = {}, [], threading.Condition()
+        self.is_down = False
         super().__init__(("127.0.0.1", 0), self.Handler)
 
     def reply(self, method, kind, name, body):
+        if self.is_down:
+            return 503, {}
         name = body["metadata"]["name"] if method == "POST" else name
         if name is None:
             items = [each for (of, _), each in self.objects.items() if of == kind]
@@ -65,15 +68,21 @@ class MockApi(frames.QuietServer):
             is_current = body["metadata"]["resourceVersion"] == present["metadata"]["resourceVersion"]
             return (200, self.store(kind, body)) if is_current else (409, {})
         if method == "PATCH":
+            if body.get("metadata", {}).get("resourceVersion") not in (None, present["metadata"]["resourceVersion"]):
+                return 409, {}
             merge(present, body)
             self.store(kind, present)
         return 200, present
 
-    def store(self, kind, item, event="MODIFIED"):
+    def store(self, kind, item):
         with self.changed:
             item["metadata"].setdefault("uid", str(uuid.uuid4()))
             item["metadata"]["resourceVersion"] = str(len(self.log) + 1)
             self.objects[kind, item["metadata"]["name"]] = item
+            event = "MODIFIED"
+            if "deletionTimestamp" in item["metadata"] and not item["metadata"].get("finalizers"):
+                event = "DELETED"
+                del self.objects[kind, item["metadata"]["name"]]
             self.log.append((kind, json.dumps({"type": event, "object": item}) + "\n"))
             self.changed.notify_all()
             return item
@@ -90,5 +99,6 @@ class MockApi(frames.QuietServer):
 
     def delete(self, kind, name):
         with self.changed:
-            self.store(kind, self.get(kind, name), "DELETED")
-            del self.objects[kind, name]
+            item = self.get(kind, name)
+            item["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+            self.store(kind, item)

@@ -11,6 +11,7 @@ import sys
 import tempfile
 import threading
 import unittest
+import urllib.error
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
@@ -37,24 +38,25 @@ class Web(frames.QuietServer):
 
         def do_GET(self):
             self.server.serves_models.wait(TIMEOUT_S)
-            self.reply(200, FILES[self.path])
+            self.reply(200 if self.path in FILES else 404, FILES.get(self.path, b""))
 
         def do_POST(self):
             event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-            if self.path in self.server.failing:
+            if self.server.is_down or self.path in self.server.failing:
                 self.reply(503)
                 return
             self.server.events.append({**event, "sender": self.headers["Authorization"].split()[1]})
             self.reply(200)
 
-    def __init__(self):
+    def __init__(self, address=("127.0.0.1", 0)):
         self.events, self.failing, self.serves_models = [], {"/stuck"}, threading.Event()
         self.serves_models.set()
-        super().__init__(("127.0.0.1", 0), self.Handler)
-        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.is_down = False
+        super().__init__(address, self.Handler)
+        self.url = f"http://{address[0]}:{self.server_port}"
 
 
-class Operators(unittest.TestCase):
+class Site(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.lines = []
@@ -116,21 +118,29 @@ class Operators(unittest.TestCase):
     def events(self, task, sender=None):
         return [each for each in list(self.web.events) if each["task"] == task and sender in (None, each["sender"])]
 
+    def visits(self, task, kind):
+        return {each["visit"]["id"] for each in self.events(task) if each.get("visit", {}).get("type") == kind}
+
+    def leader(self):
+        return self.api.get("leases", LEASE)["spec"]["holderIdentity"]
+
     def wait_for_events(self, task, sender, count=3):
         target = len(self.events(task, sender)) + count
         self.wait_for(f"no events of {task} from {sender}", lambda: len(self.events(task, sender)) >= target)
 
     def streams(self):
         done = subprocess.run([BINARY, "status", "cluster.yaml", "-o", "json"], cwd=self.folder, capture_output=True, check=True)
-        return {stream["task"]: stream for stream in json.loads(done.stdout)["nodes"][0]["stream_list"]}
+        return {stream["task"]: stream for stream in json.loads(done.stdout)["nodes"][0].get("stream_list", [])}
 
     def assert_complete(self, task):
         """The ids of a node's camera end in a serial number."""
-        frames_by_id = {(each["id"], frames.frame_of(each)) for each in self.events(task)}
+        frames_by_id = {(each["id"], frames.frame_of(each)) for each in self.events(task) if "visit" not in each}
         serials = sorted(int(event_id.rpartition("-")[2], 16) for event_id, _ in frames_by_id)
         self.assertEqual(serials, list(range(1, len(serials) + 1)), "\n".join(self.lines))
         self.assertEqual(len({frame for _, frame in frames_by_id}), len(serials), "a frame has two ids")
 
+
+class Operators(Site):
     def test_faulty_resources_disturb_no_other(self):
         self.operator("a")
         self.wait_for_state("fleets", "site", "running")
@@ -200,6 +210,45 @@ class Operators(unittest.TestCase):
         self.api.apply("tasks", "heavy", {**TASK, "rate": "1000/s", "frames": self.camera})
         self.wait_for_state("tasks", "heavy", "refused", "times per second")
         self.wait_for("the heavy task is no demand", lambda: demand() == [1, 1])
+
+    def test_a_standby_is_ready_with_its_models_and_completes_a_deletion(self):
+        self.api.apply("tasks", "door", {**TASK, "frames": {"camera": "door"}})
+        first = self.operator("a", "2s")
+        self.wait_for_state("fleets", "site", "running")
+        self.web.serves_models.clear()
+        self.operator("b", "2s", "--probes", "127.0.0.1:0")
+        url = self.wait_for("no probes", lambda: re.search(r"probes at (http://[\d.:]+)", "\n".join(self.lines)))[1]
+
+        def why_not_ready():
+            try:
+                urllib.request.urlopen(url + "/readyz", timeout=TIMEOUT_S).close()
+            except urllib.error.HTTPError as error:
+                return error.read().decode()
+            return ""
+
+        self.wait_for("ready without models", lambda: "models" in why_not_ready())
+        self.wait_for_events("door", "a")
+        self.assertIn("models", why_not_ready())
+        self.web.serves_models.set()
+        self.wait_for("not ready", lambda: not why_not_ready())
+        first.stop(signal.SIGKILL)
+        # Without the state, only a sweep finds the stream.
+        for key in (("fleets", "site"), ("tasks", "door"), ("configmaps", LEASE)):
+            self.api.delete(*key)
+        self.wait_for("the Fleet stays", lambda: not self.api.get("fleets", "site"))
+        self.assertLessEqual({stream["state"] for stream in self.streams().values()}, {"paused"})
+
+    def test_a_stored_spec_and_stored_visits_are_read(self):
+        sample = json.loads((pathlib.Path(__file__).resolve().parent.parent / "stored/operator-applied-1.json").read_text())
+        # The visits name their sink by a hash of its address.
+        self.web = Web(tuple(sample["address"]))
+        self.addCleanup(self.web.close)
+        for kind, item in sample["objects"]:
+            # The model's bytes depend on the version of onnx.
+            self.api.store(kind, json.loads(json.dumps(item).replace(sample["sha256"], self.fleet["models"][0]["sha256"])))
+        self.operator("b")
+        self.wait_for("leaves are missing", lambda: set(sample["open"]) <= self.visits("door", "leave"))
+        self.wait_for("the last valid specs do not run", lambda: any("visit" not in each for each in self.events("door")))
 
     def test_leaders_change_and_no_event_is_lost(self):
         self.api.apply("tasks", "door", {**TASK, "frames": {"camera": "door"}})

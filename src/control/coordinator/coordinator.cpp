@@ -162,9 +162,11 @@ Status Coordinator::open() {
   owner_ = stored.owner;
   if (owner_.empty()) owner_ = setup_.leadership ? setup_.leadership->owner : new_owner(setup_.state_file);
   const auto term = std::make_shared<FleetTerm>(owner_, setup_.leadership);
-  TIDELINE_TRY(publisher_, open_publisher(
-                               setup_.fleet, setup_.spool_prefix, setup_.watcher, stored.file_sha256 == setup_.file_sha256,
-                               [term] { return term->may_publish(); }, [this] { return view()->accounts(); }));
+  const answers::OutletOptions outlet{.is_same_config = stored.file_sha256 == setup_.file_sha256,
+                                      .may_send = [term] { return term->may_publish(); },
+                                      .accounts = [this] { return view()->accounts(); },
+                                      .owed_leaves = setup_.leadership ? setup_.leadership->owed_leaves : nullptr};
+  TIDELINE_TRY(publisher_, open_publisher(setup_.fleet, setup_.spool_prefix, setup_.watcher, outlet));
   for (const auto& model : models_) {
     model->inputs.publisher = publisher_;
     if (!model->inputs.left_out.empty()) news_.push_back(model->inputs.left_out);

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <set>
@@ -15,6 +16,10 @@
 #include "core/base/result.h"
 #include "net/client/peer.h"
 #include "net/wire/stream_messages.h"
+
+namespace tideline::answers {
+class OwedLeaves;
+}
 
 namespace tideline::fleet {
 
@@ -30,6 +35,7 @@ struct Leadership {
   std::uint64_t term = 1;
   std::uint64_t holder = 0;           // random; the same for all coordinators that this process starts in the term
   std::function<LeaseState()> lease;  // called often, by many threads
+  std::shared_ptr<answers::OwedLeaves> owed_leaves = nullptr;
 };
 
 class FleetTerm {

@@ -232,6 +232,8 @@ void SiteStreams::begin(const std::vector<std::string>& tasks, ListenerFor liste
     lost_[""] += entry->second;
     entry = lost_.erase(entry);
   }
+  // The previous leader may have started a stream that it never stored, for a task that is gone by now.
+  if (!has_begun_ && watermarks_.progress_of) wake_source_nodes();
   has_begun_ = true;
   changed_.notify_all();
 }
@@ -239,6 +241,10 @@ void SiteStreams::begin(const std::vector<std::string>& tasks, ListenerFor liste
 void SiteStreams::search_orphans() {
   const std::lock_guard lock(mutex_);
   has_new_state_ = true;
+  wake_source_nodes();
+}
+
+void SiteStreams::wake_source_nodes() {
   const auto cluster = present_cluster();
   for (std::size_t node = 0; node < cluster->nodes.size(); ++node) {
     // No task has its source there.
@@ -329,6 +335,7 @@ Status SiteStreams::sweep(std::size_t node, Peer& peer, const Patience& patience
   lock.lock();
   at.first_sweep = at.first_sweep.value_or(now);
   at.sweep_due = has_suspect && now - *at.first_sweep < kOrphanWatch ? std::optional(now + kSweepPeriod) : std::nullopt;
+  changed_.notify_all();
   return {};
 }
 
@@ -384,9 +391,11 @@ void SiteStreams::retire(std::size_t node, const Sha256& id) {
 void SiteStreams::wait_until_heard(SteadyTime deadline) {
   std::unique_lock lock(mutex_);
   changed_.wait_until(lock, deadline, [&] {
-    for (const auto& [node, site] : sites_)
+    for (const auto& [node, site] : sites_) {
+      if (watermarks_.progress_of && site->sweep_due && !site->first_sweep) return false;
       for (const auto& [id, stream] : site->streams)
         if (stream->wish != Wish::kAsItIs) return false;
+    }
     return true;
   });
 }

@@ -110,7 +110,7 @@ class SiteStreams {
   void rest(std::size_t node, const Sha256& id);
   // The same for a task that is removed; the stream ends when it is drained.
   void retire(std::size_t node, const Sha256& id);
-  // Waits until the nodes have confirmed all pauses and ends.
+  // Waits until the nodes have confirmed all pauses and ends. An elected coordinator also waits for its sweeps.
   void wait_until_heard(SteadyTime deadline);
   // A warning for each stream that is running, or may be, on a node that is unreachable. `task`: of that one; empty: of all.
   std::vector<std::string> unstoppable(const std::string& task) const;
@@ -166,6 +166,7 @@ class SiteStreams {
   // With mutex_:
   Site& site(std::size_t node);
   Status wake(std::size_t node);
+  void wake_source_nodes();
   // Advances what may be acknowledged. False while no more of its results are to be fetched.
   bool secure(Stream& stream, std::uint64_t secured) const;
   Poll next_poll(std::size_t node, bool has_cursor);

@@ -12,6 +12,8 @@ namespace tideline::fleet_operator {
 namespace {
 
 constexpr const char* kStateKey = "state.json";
+constexpr const char* kVisitsKey = "visits.v1.jsonl";
+constexpr std::chrono::seconds kEnterTimeout{2};
 constexpr std::int64_t kStateVersion = 1;
 constexpr std::chrono::seconds kStateReadTimeout{5};
 
@@ -113,13 +115,27 @@ Status ApiState::save(const fleet::StoredFleet& state) {
   return flushed_;
 }
 
+std::shared_ptr<answers::OwedLeaves> ApiState::open_owed_leaves(std::function<bool()> may_write) {
+  const auto store = [this, may_write = std::move(may_write)] {
+    if (const std::lock_guard lock(mutex_); !flushed_) return;
+    if (may_write()) (void)flush(kEnterTimeout, CancelToken());
+  };
+  owed_leaves_ = std::make_shared<answers::OwedLeaves>(kube::text_at(object_, {"data", kVisitsKey}), store);
+  return owed_leaves_;
+}
+
 Status ApiState::flush(std::chrono::milliseconds timeout, const CancelToken& cancel) {
+  // By the system clock, whose timed lock ThreadSanitizer knows.
+  const std::unique_lock flushing(flushing_, std::chrono::system_clock::now() + timeout);
+  if (!flushing) return Error{ErrorCode::kDeadlineExceeded, "cannot store the fleet's state: an earlier write has not ended"};
+  const std::string visits = owed_leaves_ ? owed_leaves_->text() : "";
   std::unique_lock lock(mutex_);
-  if (!is_dirty_) return {};
-  const std::string text = write_api_state(state_);
+  if (!is_dirty_ && visits == kube::text_at(object_, {"data", kVisitsKey})) return {};
+  Json data{{kStateKey, write_api_state(state_)}};
+  if (!visits.empty()) data[kVisitsKey] = visits;
   is_dirty_ = false;
   lock.unlock();
-  const Status written = write(text, timeout, cancel);
+  const Status written = write(data, timeout, cancel);
   lock.lock();
   is_dirty_ = is_dirty_ || !written;
   flushed_ = written ? written : with_context(written.error(), "cannot store the fleet's state");
@@ -134,14 +150,14 @@ Status ApiState::read(std::chrono::milliseconds timeout, const CancelToken& canc
   return {};
 }
 
-Status ApiState::write(const std::string& text, std::chrono::milliseconds timeout, const CancelToken& cancel) {
+Status ApiState::write(const Json& data, std::chrono::milliseconds timeout, const CancelToken& cancel) {
   if (is_stale_) TIDELINE_CHECK_OK(read(timeout, cancel));
   // After any failure the version is unknown.
   is_stale_ = true;
   const bool is_new = object_.is_null();
   Json object = is_new ? Json{{"apiVersion", "v1"}, {"kind", "ConfigMap"}} : object_;
   object["metadata"].merge_patch(metadata_);
-  object["data"] = {{kStateKey, text}};
+  object["data"] = data;
   const kube::Request request{.method = is_new ? "POST" : "PUT",
                               .path = is_new ? path_ : path_ + "/" + kube::name_of(object),
                               .body = kube::text_of(object),

@@ -3,9 +3,10 @@
 //
 // save() only takes a copy, and flush() writes it from another thread, so an outage of the API server does not stop the
 // coordinator. A stream that is started and never stored is found again by its id (control/coordinator/site_streams.h).
-// Thread-safe, with one flush() at a time.
+// It also keeps the leaves that sinks are owed. Thread-safe.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -14,6 +15,7 @@
 #include "control/coordinator/store.h"
 #include "control/operator/api_names.h"
 #include "net/kube/client.h"
+#include "runtime/sinks/owed_leaves.h"
 
 namespace tideline::fleet_operator {
 
@@ -33,16 +35,21 @@ class ApiState final : public fleet::StateStore {
 
   // Writes nothing if nothing has changed. For the confirmed holder of the Lease: after a conflict the next call overwrites.
   Status flush(std::chrono::milliseconds timeout, const CancelToken& cancel);
+  // Once, before any flush(). Each enter waits for a flush, unless `may_write` says no or the last one has failed. The result
+  // must not be used after this is destroyed.
+  std::shared_ptr<answers::OwedLeaves> open_owed_leaves(std::function<bool()> may_write);
 
  private:
   ApiState(kube::Client& client, std::string path, Json metadata);
   Status read(std::chrono::milliseconds timeout, const CancelToken& cancel);
-  Status write(const std::string& text, std::chrono::milliseconds timeout, const CancelToken& cancel);
+  Status write(const Json& data, std::chrono::milliseconds timeout, const CancelToken& cancel);
 
   kube::Client& client_;
   const std::string path_;
   const Json metadata_;
-  // Of flush():
+  std::shared_ptr<answers::OwedLeaves> owed_leaves_;
+  std::timed_mutex flushing_;  // before mutex_
+  // Guarded by flushing_:
   Json object_;  // as last read or written; null: there is none
   bool is_stale_ = false;
 

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "control/operator/resource_marks.h"
 #include "core/base/guard.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
@@ -22,11 +23,15 @@ constexpr std::chrono::seconds kHousekeepingPeriod{30};
 constexpr std::chrono::milliseconds kBusyHesitation{1'000};
 
 // Its name becomes the value of a label.
-bool can_be_led(const Json& fleet) { return is_name(kube::name_of(fleet)) && !kube::is_terminating(fleet); }
+bool can_be_led(const Json& fleet) {
+  return is_name(kube::name_of(fleet)) && (!kube::is_terminating(fleet) || has_finalizer(fleet));
+}
 
 // `kubectl apply` keeps a copy of the whole resource in an annotation.
 Json trim_resource(Json resource) {
+  Json applied = kube::value_at(resource, {"metadata", "annotations", kAppliedAnnotation});
   resource["metadata"].erase("annotations");
+  if (!applied.is_null()) resource["metadata"]["annotations"][kAppliedAnnotation] = std::move(applied);
   return resource;
 }
 
@@ -63,7 +68,17 @@ Result<std::unique_ptr<Operator>> Operator::start(OperatorSettings settings, kub
 
 Operator::~Operator() = default;
 
-bool Operator::is_ready() const { return fleets_.is_synced() && tasks_.is_synced() && pods_.is_synced() && leases_.is_synced(); }
+bool Operator::is_synced() const { return fleets_.is_synced() && tasks_.is_synced() && pods_.is_synced() && leases_.is_synced(); }
+
+std::optional<std::string> Operator::why_not_ready() const {
+  if (!is_synced()) return "the resources have not been listed yet";
+  const std::vector<Object> fleets = fleets_.select(can_be_led);
+  const std::lock_guard lock(mutex_);
+  for (const Object& fleet : fleets)
+    if (const auto found = workers_.find(kube::name_of(*fleet)); found == workers_.end() || !found->second.worker->can_lead())
+      return "the models of a fleet have not been downloaded yet; see the log";
+  return std::nullopt;
+}
 
 void Operator::wake(const std::string& fleet) {
   const std::lock_guard lock(mutex_);
@@ -74,7 +89,8 @@ void Operator::wake(const std::string& fleet) {
 void Operator::on_spec_change(const Object& before, const Object& after, bool is_task) {
   // A status that has been written.
   if (before && after && kube::uid_of(*before) == kube::uid_of(*after) &&
-      kube::generation_of(*before) == kube::generation_of(*after))
+      kube::generation_of(*before) == kube::generation_of(*after) &&
+      kube::is_terminating(*before) == kube::is_terminating(*after) && (is_task || applied_spec(*before) == applied_spec(*after)))
     return;
   for (const Object& each : {before, after})
     if (each) wake(is_task ? fleet_of(*each) : kube::name_of(*each));
@@ -155,7 +171,7 @@ void Operator::run(const CancelToken& cancel) {
   LogLimit failures;
   SteadyTime statuses_due{}, housekeeping_due{};
   while (!cancel.wait_for(kOperatorTick)) {
-    if (!is_ready()) continue;
+    if (!is_synced()) continue;
     guarded("following the fleets", [&] {
       update_workers();
       const SteadyTime now = std::chrono::steady_clock::now();

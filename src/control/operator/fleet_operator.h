@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include "control/operator/fleet_worker.h"
@@ -26,12 +27,14 @@ class Operator {
 
   // Once. When it is cancelled it hands all fleets over, and returns.
   void run(const CancelToken& cancel);
-  // All first lists are complete. No fleet is led before: a missing Task would count as deleted.
-  bool is_ready() const;
+  // Nothing: it could lead every fleet at once.
+  std::optional<std::string> why_not_ready() const;
   void add_metrics(metrics::Exposition& out) const;
 
  private:
   Operator(OperatorSettings settings, kube::Client& client, Transport& transport);
+  // All first lists are complete. No fleet is led before: a missing Task would count as deleted.
+  bool is_synced() const;
   // Empty: all.
   void wake(const std::string& fleet);
   void on_spec_change(const Object& before, const Object& after, bool is_task);

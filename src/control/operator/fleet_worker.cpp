@@ -9,6 +9,7 @@
 
 #include "control/dashboard/fleet_metrics.h"
 #include "control/operator/demand_metrics.h"
+#include "control/operator/resource_marks.h"
 #include "core/base/guard.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -29,6 +30,10 @@ constexpr int kWritesPerRound = 200;
 // A round writes from one view, which goes stale while a slow API server takes its writes.
 constexpr std::chrono::seconds kRoundTime{2};
 constexpr std::chrono::seconds kFlushTimeout{10}, kLastFlushTimeout{2};
+// An operator that lacks a fleet's models leaves its Lease to the others for this much longer.
+constexpr std::chrono::milliseconds kUnreadyHesitation{2'000};
+// How long a deletion waits for unreachable nodes and failing sinks.
+constexpr std::chrono::seconds kFinalizeTime{30};
 constexpr std::size_t kNewsBytesMax = 4096;
 
 }  // namespace
@@ -39,14 +44,15 @@ FleetWorker::FleetWorker(const Shared& shared, const Json& fleet)
       uid_(kube::uid_of(fleet)),
       folder_(fmt::format("{}/fleets/{}", shared.settings.cache, sha256(uid_).hex().substr(0, 16))),
       metadata_(owned_metadata(fleet)) {
-  kube::Election::Settings settings{.path = shared_.paths.leases,
-                                    .metadata = metadata_,
-                                    .identity = shared_.settings.identity,
-                                    .duration = shared_.settings.lease_duration,
-                                    .watched = [this] { return shared_.leases.find(kube::text_at(metadata_, {"name"})); },
-                                    .hesitation = shared_.hesitation,
-                                    .turn = &shared_.turn,
-                                    .on_term = [this](std::uint64_t term) { on_term(term); }};
+  kube::Election::Settings settings{
+      .path = shared_.paths.leases,
+      .metadata = metadata_,
+      .identity = shared_.settings.identity,
+      .duration = shared_.settings.lease_duration,
+      .watched = [this] { return shared_.leases.find(kube::text_at(metadata_, {"name"})); },
+      .hesitation = [this] { return shared_.hesitation() + (can_lead_ ? 0 : 1) * kUnreadyHesitation; },
+      .turn = &shared_.turn,
+      .on_term = [this](std::uint64_t term) { on_term(term); }};
   election_ = std::make_unique<kube::Election>(shared_.client, std::move(settings));
   thread_ = std::thread([this] { run(); });
 }
@@ -115,8 +121,8 @@ void FleetWorker::run() {
     Status led = Error{ErrorCode::kOverloaded, "out of memory or threads"};
     if (tenure.term == 0 || tenure.cancel.cancelled()) {
       if (!wait_for_changes() && std::chrono::steady_clock::now() < due) continue;
-      guarded("preparing to lead a fleet", [&] { stand_by(); });
-      due = std::chrono::steady_clock::now() + kResyncPeriod;
+      guarded("preparing to lead a fleet", [&] { fetch_models(); });
+      due = std::chrono::steady_clock::now() + (can_lead_ ? kResyncPeriod : kFirstRetry);
       backoff.reset();
     } else if (!guarded("leading a fleet", [&] { led = lead(tenure); }) || !led) {
       if (!tenure.cancel.cancelled() && failures.allow(std::chrono::steady_clock::now()))
@@ -126,11 +132,26 @@ void FleetWorker::run() {
   }
 }
 
-void FleetWorker::stand_by() {
+void FleetWorker::fetch_models() {
   const Object fleet = present_fleet();
   if (!fleet) return;
-  if (const auto spec = read_fleet_spec(kube::value_at(*fleet, {"spec"}), shared_.settings.secrets))
-    for (const ModelSpec& model : spec->models) (void)shared_.models.find(model);
+  bool has_all = true;
+  const auto fetch = [&](const Json& json, bool is_needed) {
+    const auto spec = read_fleet_spec(json, shared_.settings.secrets);
+    if (!spec || kube::is_terminating(*fleet)) return;
+    for (const ModelSpec& model : spec->models) {
+      const ModelStore::Found found = shared_.models.find(model);
+      if (!is_needed || !found.folder.empty()) continue;
+      has_all = false;
+      if (!found.error.empty() && missing_models_.allow(std::chrono::steady_clock::now()))
+        note(LogLevel::kWarning, fmt::format("not ready to lead: model '{}': {}; retrying", model.name, found.error));
+    }
+  };
+  const Json applied = applied_spec(*fleet);
+  fetch(applied, true);
+  // A model that no leader has had must not hold up a rollout. A leader of an earlier release does not say which it has.
+  fetch(kube::value_at(*fleet, {"spec"}), applied.is_null() && kube::text_at(*fleet, {"status", "state"}) == "running");
+  can_lead_ = has_all;
 }
 
 Status FleetWorker::lead(Tenure tenure) {
@@ -142,18 +163,21 @@ Status FleetWorker::lead(Tenure tenure) {
     if (election->is_confirmed(term)) return fleet::LeaseState::kHeld;
     return election->term() == term ? fleet::LeaseState::kUnconfirmed : fleet::LeaseState::kLost;
   };
+  const auto owed_leaves = tenure.state->open_owed_leaves([lease] { return lease() == fleet::LeaseState::kHeld; });
+  // Before any stream starts. After a failure report() tries again.
+  (void)write_marks(tenure, nullptr);
   std::random_device random;
   const std::uint64_t holder = std::uniform_int_distribution<std::uint64_t>(1)(random);
-  tenure.reconciler = std::make_shared<Reconciler>(
-      Reconciler::Setup{.folder = folder_,
-                        .spool_folder = spools.path(),
-                        .secrets = shared_.settings.secrets,
-                        .load = shared_.settings.load,
-                        .transport = shared_.transport,
-                        .models = shared_.models,
-                        .state = tenure.state,
-                        .leadership = {.owner = uid_, .term = tenure.term, .holder = holder, .lease = lease},
-                        .cancel = tenure.cancel});
+  tenure.reconciler = std::make_shared<Reconciler>(Reconciler::Setup{
+      .folder = folder_,
+      .spool_folder = spools.path(),
+      .secrets = shared_.settings.secrets,
+      .load = shared_.settings.load,
+      .transport = shared_.transport,
+      .models = shared_.models,
+      .state = tenure.state,
+      .leadership = {.owner = uid_, .term = tenure.term, .holder = holder, .lease = lease, .owed_leaves = owed_leaves},
+      .cancel = tenure.cancel});
   std::thread reporter([&] { report(tenure); });
   std::unique_lock lock(mutex_);
   reconciler_ = tenure.reconciler;
@@ -195,6 +219,8 @@ void FleetWorker::supervise(const Tenure& tenure) {
       (void)tenure.cancel.wait_for(kWorkerTick);
       continue;
     }
+    fetch_models();
+    if (kube::is_terminating(*fleet)) return finalize(tenure);
     auto outcome = std::make_shared<const Outcome>(tenure.reconciler->reconcile(*fleet, present_tasks(), shared_.pods.select()));
     if (tenure.cancel.cancelled()) return;
     if (!outcome->needs_retry) retries.reset();
@@ -204,6 +230,44 @@ void FleetWorker::supervise(const Tenure& tenure) {
       if (!outcome_ || std::ranges::count(outcome_->notes, line) == 0) note(LogLevel::kWarning, line);
     outcome_ = std::move(outcome);
   }
+}
+
+void FleetWorker::finalize(const Tenure& tenure) {
+  const SteadyTime deadline = std::chrono::steady_clock::now() + kFinalizeTime;
+  for (Object fleet = present_fleet(); fleet && !tenure.reconciler->remove_tasks(*fleet, shared_.pods.select());) {
+    if (tenure.cancel.wait_for(kFirstRetry)) return;
+    if (std::chrono::steady_clock::now() < deadline) continue;
+    note(LogLevel::kWarning, "it is deleted although a node or a sink has not responded; undelivered results are lost");
+    break;
+  }
+  tenure.reconciler->stop(true);
+  LogLimit failures;
+  Backoff backoff(kFirstRetry, kReportRetryMax);
+  for (std::chrono::milliseconds delay{0}; !tenure.cancel.wait_for(delay); delay = backoff.next()) {
+    const Object fleet = present_fleet();
+    if (!fleet) continue;
+    const Result<bool> removed = set_finalizer(shared_.client, shared_.paths.fleets, *fleet, false, tenure.cancel);
+    if (!removed && !tenure.cancel.cancelled() && failures.allow(std::chrono::steady_clock::now()))
+      note(LogLevel::kWarning, fmt::format("cannot remove the finalizer: {}; retrying", removed.error().message));
+  }
+}
+
+Status FleetWorker::write_marks(const Tenure& tenure, const Outcome* outcome) {
+  const Object fleet = present_fleet();
+  if (!fleet || kube::is_terminating(*fleet)) return {};
+  TIDELINE_CHECK_OK(set_finalizer(shared_.client, shared_.paths.fleets, *fleet, true, tenure.cancel));
+  if (outcome == nullptr) return {};
+  if (outcome->applied)
+    TIDELINE_CHECK_OK(set_applied_spec(shared_.client, shared_.paths.fleets, *fleet, *outcome->applied, tenure.cancel));
+  const SteadyTime round_ends = std::chrono::steady_clock::now() + kRoundTime;
+  for (const Object& task : present_tasks()) {
+    if (std::chrono::steady_clock::now() >= round_ends || !election_->is_confirmed(tenure.term)) break;
+    const auto own = outcome->tasks.find(kube::name_of(*task));
+    if (own == outcome->tasks.end() || own->second.uid != kube::uid_of(*task)) continue;
+    const Object& spec = own->second.last_valid;
+    TIDELINE_CHECK_OK(set_applied_spec(shared_.client, shared_.paths.tasks, *task, spec ? *spec : Json(), tenure.cancel));
+  }
+  return {};
 }
 
 void FleetWorker::report(const Tenure& tenure) {
@@ -216,26 +280,30 @@ void FleetWorker::report(const Tenure& tenure) {
         for (const std::string& line : coordinator->take_news()) note(LogLevel::kInfo, line);
       // Otherwise the objects may be the next leader's.
       if (!election_->is_confirmed(tenure.term)) return;
+      // First, so that what a status reports has been stored.
+      std::unique_lock lock(mutex_);
+      const std::shared_ptr<const Outcome> outcome = outcome_;
+      lock.unlock();
       const Status stored = tenure.state->flush(kFlushTimeout, tenure.cancel);
-      const Status written = write_statuses(tenure, fleets, tasks);
-      if (stored && written) backoff.reset();
-      delay = stored && written ? kReportPeriod : backoff.next();
+      const Status marked = write_marks(tenure, outcome.get());
+      const Status written = write_statuses(tenure, outcome.get(), fleets, tasks, marked);
+      if (stored && marked && written) backoff.reset();
+      delay = stored && marked && written ? kReportPeriod : backoff.next();
       if (!written && !tenure.cancel.cancelled() && failures.allow(std::chrono::steady_clock::now()))
         note(LogLevel::kWarning, fmt::format("cannot write statuses: {}; retrying", written.error().message));
     });
 }
 
-Status FleetWorker::write_statuses(const Tenure& tenure, StatusWriter& fleets, StatusWriter& tasks) {
-  std::unique_lock lock(mutex_);
-  const std::shared_ptr<const Outcome> outcome = outcome_;
-  lock.unlock();
+Status FleetWorker::write_statuses(const Tenure& tenure, const Outcome* outcome, StatusWriter& fleets, StatusWriter& tasks,
+                                   const Status& marked) {
   const Object fleet = present_fleet();
-  if (!fleet) return {};
+  if (!fleet || kube::is_terminating(*fleet)) return {};
   FleetSummary summary{.leader = shared_.settings.identity, .term = tenure.term};
   const auto coordinator = tenure.reconciler->coordinator();
   const auto view = coordinator ? coordinator->view() : std::make_shared<const fleet::FleetView>();
   TaskViews views;
   for (const fleet::TaskView& task : view->tasks) views[task.task.name] = &task;
+  if (!marked) summary.notes.push_back("cannot store the finalizer or a last valid spec: " + marked.error().message);
   if (!view->state_error.empty()) summary.notes.push_back(view->state_error);
   for (const answers::SinkStatus& sink : view->sinks)
     if (!sink.error.empty()) summary.notes.push_back(fmt::format("sink {}: {}", sink.name, sink.error));
@@ -245,7 +313,7 @@ Status FleetWorker::write_statuses(const Tenure& tenure, StatusWriter& fleets, S
   const SteadyTime round_ends = std::chrono::steady_clock::now() + kRoundTime;
   const std::vector<Object> present = present_tasks();
   for (const Object& task : present) {
-    const WantedStatus status = task_status(*task, outcome ? *outcome : loading, views);
+    const WantedStatus status = task_status(*task, outcome != nullptr ? *outcome : loading, views);
     ++summary.tasks;
     summary.running += status.fields["state"] == "running" ? 1U : 0U;
     summary.transient += status.is_transient ? 1U : 0U;
@@ -257,7 +325,7 @@ Status FleetWorker::write_statuses(const Tenure& tenure, StatusWriter& fleets, S
   // The Fleet's status comes last, so that whoever waits for it finds those of its Tasks.
   if (is_cut_short) return {};
   tasks.forget_others();
-  TIDELINE_CHECK_OK(fleets.write(*fleet, fleet_status(outcome ? *outcome : loading, summary), tenure.cancel));
+  TIDELINE_CHECK_OK(fleets.write(*fleet, fleet_status(outcome != nullptr ? *outcome : loading, summary), tenure.cancel));
   return {};
 }
 

@@ -61,6 +61,8 @@ class FleetWorker {
   void wake();
   // Begins what the destructor waits for. `is_deleted`: nodes stop reading the fleet's cameras.
   void stop(bool is_deleted);
+  // It has the models that the fleet runs.
+  bool can_lead() const { return can_lead_; }
   void add_metrics(metrics::Exposition& out) const;
 
  private:
@@ -75,11 +77,17 @@ class FleetWorker {
   void on_term(std::uint64_t term);
   // Waits for a moment. True if there are changes, and their burst is over.
   bool wait_for_changes();
-  void stand_by();
+  // Starts the downloads that are due, and updates can_lead().
+  void fetch_models();
   Status lead(Tenure tenure);
   void supervise(const Tenure& tenure);
+  // Ends the streams of a deleted Fleet, and then lets the deletion complete.
+  void finalize(const Tenure& tenure);
+  // The finalizer and the last valid specs. `outcome` is null before the first one.
+  Status write_marks(const Tenure& tenure, const Outcome* outcome);
   void report(const Tenure& tenure);
-  Status write_statuses(const Tenure& tenure, StatusWriter& fleets, StatusWriter& tasks);
+  Status write_statuses(const Tenure& tenure, const Outcome* outcome, StatusWriter& fleets, StatusWriter& tasks,
+                        const Status& marked);
   // Null once it is deleted.
   Object present_fleet() const;
   std::vector<Object> present_tasks() const;
@@ -88,6 +96,8 @@ class FleetWorker {
   const Shared shared_;
   const std::string name_, uid_, folder_;
   const Json metadata_;  // of its Lease and its ConfigMap
+  std::atomic<bool> can_lead_ = false;
+  LogLimit missing_models_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   std::condition_variable changed_;

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/operator/resource_marks.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -25,6 +26,7 @@ constexpr std::chrono::seconds kRejectionRetry{60};
 // Each removed node leaves a placeholder in a running coordinator, and an autoscaler removes nodes without end.
 constexpr std::ptrdiff_t kPlaceholdersMax = 256;
 constexpr std::string_view kTaskFile = "task";
+constexpr std::string_view kStaysInEffect = "; the last valid spec stays in effect";
 
 // Every key and every text in it.
 void add_words(const Json& value, std::set<std::string>& words) {
@@ -111,6 +113,55 @@ Outcome Reconciler::reconcile(const Json& fleet, std::vector<Object> tasks, cons
       for (const auto& [id, stream] : stored->streams) stored_tasks_.insert(stream.task);
 
   Outcome outcome{.generation = kube::generation_of(fleet)};
+  has_resumed_ = has_resumed_ || resume(fleet, tasks, pods, outcome);
+  if (has_resumed_) outcome = reconcile_spec(fleet, tasks, pods);
+  if (spec_) outcome.applied = std::make_shared<const Json>(write_fleet_spec(*spec_));
+  for (const Object& task : tasks) {
+    const auto own = outcome.tasks.find(kube::name_of(*task));
+    if (own == outcome.tasks.end() || own->second.kind == TaskOutcome::Kind::kApplied) continue;
+    const Object earlier = last_valid(*task);
+    if (!earlier) continue;
+    own->second.last_valid = std::make_shared<const Json>(kube::value_at(*earlier, {"spec"}));
+    if (entries_.contains(own->first) && !own->second.reason.empty()) own->second.reason += kStaysInEffect;
+  }
+  return outcome;
+}
+
+bool Reconciler::remove_tasks(const Json& fleet, const std::vector<Object>& pods) {
+  // Its Secrets may have been deleted with it, so the last resort is a spec that only finds the nodes.
+  const Json applied = applied_spec(fleet);
+  const Json& whole = applied.is_object() ? applied : kube::value_at(fleet, {"spec"});
+  Json bare = Json::object();
+  for (const char* key : {"selector", "nodes", "links"})
+    if (whole.contains(key)) bare[key] = whole[key];
+  for (const Json& json : {whole, bare}) {
+    Result<FleetSpec> spec = read_fleet_spec(json, setup_.secrets);
+    if (!spec || !check_nodes_and_links(*spec)) continue;
+    spec->models.clear();
+    if (Outcome unused; reconcile_with(*spec, {}, pods, unused)) break;
+  }
+  const auto stored = setup_.state->load();
+  return stored && stored->streams.empty();
+}
+
+bool Reconciler::resume(const Json& fleet, const std::vector<Object>& tasks, const std::vector<Object>& pods, Outcome& outcome) {
+  const Json applied = applied_spec(fleet);
+  if (applied.is_null()) return true;
+  const Result<FleetSpec> spec = read_fleet_spec(applied, setup_.secrets);
+  if (!spec || !check_nodes_and_links(*spec)) return true;
+  spec_ = *spec;
+  if (applied == kube::value_at(fleet, {"spec"})) return true;
+  const bool is_downloading = std::ranges::any_of(spec->models, [&](const ModelSpec& model) {
+    const ModelStore::Found found = setup_.models.find(model);
+    return found.folder.empty() && found.error.empty();
+  });
+  if (!reconcile_with(*spec, tasks, pods, outcome) || !is_downloading) return true;
+  outcome.notes.emplace_back("the models of the last valid spec are being downloaded");
+  return false;
+}
+
+Outcome Reconciler::reconcile_spec(const Json& fleet, const std::vector<Object>& tasks, const std::vector<Object>& pods) {
+  Outcome outcome{.generation = kube::generation_of(fleet)};
   const Result<FleetSpec> spec = read_fleet_spec(kube::value_at(fleet, {"spec"}), setup_.secrets);
   Status applied = spec ? check_nodes_and_links(*spec) : spec.error();
   const bool is_readable = applied.has_value();
@@ -124,7 +175,7 @@ Outcome Reconciler::reconcile(const Json& fleet, std::vector<Object> tasks, cons
     // A copy: a success assigns spec_.
     if (reconcile_with(FleetSpec(*spec_), tasks, pods, outcome)) {
       is_spec_at_fault = true;
-      reason += "; the last valid spec stays in effect";
+      reason += kStaysInEffect;
     }
   }
   outcome.is_invalid = is_spec_at_fault;
@@ -142,8 +193,10 @@ Status Reconciler::reconcile_with(const FleetSpec& spec, const std::vector<Objec
   std::set<std::string> named, resources;
   for (const Object& task : tasks) {
     named.merge(nodes_named_by(*task));
+    if (const Object earlier = last_valid(*task)) named.merge(nodes_named_by(*earlier));
     resources.insert(kube::name_of(*task));
   }
+  std::erase_if(valid_tasks_, [&](const auto& entry) { return !resources.contains(entry.first); });
   Json absent = Json::array();
   const bool has_same_nodes = spec_ && spec_->labels == spec.labels && spec_->nodes == spec.nodes;
   for (const Json& node : nodes_)
@@ -153,10 +206,11 @@ Status Reconciler::reconcile_with(const FleetSpec& spec, const std::vector<Objec
   site.resources = std::move(resources);
   outcome.nodes = site.cluster.nodes.size();
   outcome.notes = site.cluster.notes;
-  std::map<std::string, ModelSpec> models;
+  std::vector<ModelSpec> models;
   find_models(site, models, outcome);
 
   const std::vector<Candidate> candidates = read_tasks(site, tasks, outcome);
+  find_fallbacks(site, tasks, candidates);
   Status converged;
   if (site.cluster.nodes.empty()) {
     outcome.notes.push_back(fmt::format("no running pod has the label {} and those of spec.selector", kTierLabel));
@@ -166,7 +220,10 @@ Status Reconciler::reconcile_with(const FleetSpec& spec, const std::vector<Objec
     converged = converge(site, candidates);
   }
   for (const Candidate& task : candidates) {
-    if (is_applied(task)) continue;
+    if (is_applied(task)) {
+      valid_tasks_[task.name] = task.resource;
+      continue;
+    }
     TaskOutcome& own = outcome.tasks.at(task.name);
     const Rejection* const rejection = rejection_of(task);
     own.kind = rejection != nullptr ? TaskOutcome::Kind::kInvalid : TaskOutcome::Kind::kPending;
@@ -178,12 +235,12 @@ Status Reconciler::reconcile_with(const FleetSpec& spec, const std::vector<Objec
   TIDELINE_CHECK_OK(converged);
   if (coordinator_ && !unused_sink_.empty()) outcome.notes.push_back(unused_sink_);
   spec_ = spec;
-  models_ = std::move(models);
+  spec_->models = std::move(models);
   nodes_ = std::move(site.cluster.nodes);
   return {};
 }
 
-void Reconciler::find_models(Site& site, std::map<std::string, ModelSpec>& used, Outcome& outcome) const {
+void Reconciler::find_models(Site& site, std::vector<ModelSpec>& used, Outcome& outcome) const {
   for (const ModelSpec& wanted : site.spec.models) {
     const ModelSpec* model = &wanted;
     ModelStore::Found found = setup_.models.find(wanted);
@@ -192,27 +249,33 @@ void Reconciler::find_models(Site& site, std::map<std::string, ModelSpec>& used,
                                             : fmt::format("model '{}': {}", wanted.name, found.error);
       const bool has_failed = !found.error.empty();
       outcome.needs_retry = outcome.needs_retry || has_failed;
-      if (const auto previous = models_.find(wanted.name); previous != models_.end()) {
-        model = &previous->second;
+      for (std::size_t i = 0; spec_ && i < spec_->models.size(); ++i) {
+        if (spec_->models[i].name != wanted.name) continue;
+        model = &spec_->models[i];
         found = setup_.models.find(*model);
       }
       if (!found.folder.empty()) why += "; its previous version stays in use";
       if (has_failed || !found.folder.empty()) outcome.notes.push_back(why);
       if (found.folder.empty()) {
+        // It stays the last valid version, although this operator lacks it.
+        if (model != &wanted) used.push_back(*model);
         site.missing[wanted.name] = std::move(why);
         continue;
       }
     }
     site.models[model->name] = model_entry(*model, found.folder);
-    used[model->name] = *model;
+    used.push_back(*model);
   }
 }
 
 // kNotFound: it waits for a node or a model.
-Result<Reconciler::Candidate> Reconciler::read_task(const Site& site, const Json& task) const {
-  TIDELINE_TRY(const Json entry, read_task_spec(task, setup_.secrets));
-  Candidate candidate{
-      .name = kube::name_of(task), .entry = kube::text_of(entry), .kind = kind_of_entry(entry), .models = models_named_by(entry)};
+Result<Reconciler::Candidate> Reconciler::read_task(const Site& site, const Object& task) const {
+  TIDELINE_TRY(const Json entry, read_task_spec(*task, setup_.secrets));
+  Candidate candidate{.name = kube::name_of(*task),
+                      .entry = kube::text_of(entry),
+                      .kind = kind_of_entry(entry),
+                      .models = models_named_by(entry),
+                      .resource = task};
   std::vector<std::string> models;
   for (const std::string& model : candidate.models) {
     if (const auto missing = site.missing.find(model); missing != site.missing.end()) return not_yet(missing->second);
@@ -224,7 +287,7 @@ Result<Reconciler::Candidate> Reconciler::read_task(const Site& site, const Json
     for (const ModelSpec& model : site.spec.models) models.push_back(model_entry(model, ""));
   }
   const Cluster& cluster = site.cluster.cluster;
-  for (const std::string& node : nodes_named_by(task))
+  for (const std::string& node : nodes_named_by(*task))
     if (node_index(cluster, node) == cluster.nodes.size())
       return not_yet(fmt::format("its Fleet has no node '{}'", printable(node)));
   const auto cluster_of = [&](const std::string&) -> Result<Cluster> { return cluster; };
@@ -240,7 +303,7 @@ std::vector<Reconciler::Candidate> Reconciler::read_tasks(const Site& site, cons
   std::vector<Candidate> candidates;
   std::set<std::string> names;
   for (const Object& task : tasks) {
-    Result<Candidate> read = read_task(site, *task);
+    Result<Candidate> read = read_task(site, task);
     std::vector<std::string> members = read ? read->members : std::vector<std::string>();
     const auto taken = std::ranges::find_if(members, [&](const std::string& name) { return names.contains(name); });
     if (taken != members.end())
@@ -260,6 +323,32 @@ std::vector<Reconciler::Candidate> Reconciler::read_tasks(const Site& site, cons
     candidates.push_back(std::move(*read));
   }
   return candidates;
+}
+
+Object Reconciler::last_valid(const Json& task) const {
+  const auto known = valid_tasks_.find(kube::name_of(task));
+  const bool is_known = known != valid_tasks_.end() && kube::uid_of(*known->second) == kube::uid_of(task);
+  Json spec = is_known ? kube::value_at(*known->second, {"spec"}) : applied_spec(task);
+  if (kube::text_at(spec, {"fleet"}) != fleet_of(task) || spec == kube::value_at(task, {"spec"})) return nullptr;
+  Json earlier = task;
+  earlier["spec"] = std::move(spec);
+  return std::make_shared<const Json>(std::move(earlier));
+}
+
+void Reconciler::find_fallbacks(Site& site, const std::vector<Object>& tasks, const std::vector<Candidate>& candidates) const {
+  std::map<std::string, std::string> owners;  // the resource of each task
+  for (const Candidate& candidate : candidates)
+    for (const std::string& member : candidate.members) owners[member] = candidate.name;
+  for (const Object& task : tasks) {
+    const Object earlier = last_valid(*task);
+    if (!earlier) continue;
+    Result<Candidate> read = read_task(site, earlier);
+    const auto claim = [&](const std::string& member) {
+      return owners.try_emplace(member, read->name).first->second == read->name;
+    };
+    if (read && std::ranges::all_of(read->members, claim) && owners.size() <= limits::kCoordinatedTasksMax)
+      site.fallbacks.emplace(kube::name_of(*task), std::move(*read));
+  }
 }
 
 bool Reconciler::is_applied(const Candidate& task) const {
@@ -283,8 +372,12 @@ Status Reconciler::converge(Site& site, const std::vector<Candidate>& candidates
   Candidates all = accepted;
   all.insert(all.end(), suspects.begin(), suspects.end());
   Status applied = apply(site, std::move(all));
-  if (applied || suspects.empty() || applied.error().code == ErrorCode::kCancelled) return applied;
-  TIDELINE_CHECK_OK(apply(site, accepted));
+  if (applied || applied.error().code == ErrorCode::kCancelled) return applied;
+  if (!suspects.empty()) applied = apply(site, accepted);
+  // A spec that was valid for an earlier leader may be so no longer.
+  if (!applied && std::erase_if(site.fallbacks, [&](const auto& entry) { return !is_applied(entry.second); }) > 0)
+    applied = apply(site, accepted);
+  TIDELINE_CHECK_OK(applied);
   std::map<std::string, std::string> faulty_kinds;
   bisect(site, accepted, std::move(suspects), faulty_kinds);
   return {};
@@ -324,6 +417,8 @@ void Reconciler::bisect(Site& site, Candidates& accepted, Candidates suspects, s
 }
 
 Status Reconciler::apply(Site& site, Candidates tasks) {
+  for (const auto& [name, fallback] : site.fallbacks)
+    if (std::ranges::count(tasks, name, &Candidate::name) == 0) tasks.push_back(&fallback);
   std::ranges::sort(tasks, {}, &Candidate::name);
   std::set<std::string> left_out = site.resources, members, used, withheld;
   std::vector<std::string> entries, models;

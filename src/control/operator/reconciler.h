@@ -3,6 +3,7 @@
 //
 // A reload applies everything or nothing, and a faulty resource must not block the others. So each Task is first read alone. If
 // the reload fails all the same, the changed Tasks are halved until the culprits are found, and the others are applied.
+// A resource whose spec cannot be applied keeps its last valid one, which a new leader finds in the resource (resource_marks.h).
 #pragma once
 
 #include <atomic>
@@ -43,6 +44,9 @@ class Reconciler {
 
   // `tasks`: those of this fleet. After a cancellation the outcome is meaningless.
   Outcome reconcile(const Json& fleet, std::vector<Object> tasks, const std::vector<Object>& pods);
+  // For a deleted Fleet, repeatedly: removes all tasks, for which it needs no model. True when the nodes have ended their
+  // streams.
+  bool remove_tasks(const Json& fleet, const std::vector<Object>& pods);
   // Null while there is none.
   std::shared_ptr<fleet::Coordinator> coordinator() const;
   // Stops the coordinator; the next reconcile() starts another. `takes_down`: nodes stop reading their cameras too.
@@ -57,6 +61,7 @@ class Reconciler {
     std::string kind;  // equal for tasks that the same model, codec, sink or camera would make fail
     std::set<std::string> models;
     std::vector<std::string> members = {};  // its tasks in the fleet
+    Object resource = nullptr;
   };
   using Candidates = std::vector<const Candidate*>;
   struct Site {
@@ -65,6 +70,7 @@ class Reconciler {
     std::map<std::string, std::string> models = {};   // entries of those that are ready
     std::map<std::string, std::string> missing = {};  // why the others are not
     std::set<std::string> resources = {};             // the names of all Tasks
+    std::map<std::string, Candidate> fallbacks = {};  // the last valid specs of edited Tasks
     std::size_t attempts = 0;
   };
   struct Rejection {
@@ -73,11 +79,17 @@ class Reconciler {
     SteadyTime retry_at;
   };
 
+  // Applies the previous leader's spec, so that a faulty edit is judged as that leader would. False while its models download.
+  bool resume(const Json& fleet, const std::vector<Object>& tasks, const std::vector<Object>& pods, Outcome& outcome);
+  Outcome reconcile_spec(const Json& fleet, const std::vector<Object>& tasks, const std::vector<Object>& pods);
+  // The Task with its last valid spec; null if that is unknown, or the present one.
+  Object last_valid(const Json& task) const;
+  void find_fallbacks(Site& site, const std::vector<Object>& tasks, const std::vector<Candidate>& candidates) const;
   // An error: not even the tasks that ran before can be applied with this spec.
   Status reconcile_with(const FleetSpec& spec, const std::vector<Object>& tasks, const std::vector<Object>& pods,
                         Outcome& outcome);
-  void find_models(Site& site, std::map<std::string, ModelSpec>& used, Outcome& outcome) const;
-  Result<Candidate> read_task(const Site& site, const Json& task) const;
+  void find_models(Site& site, std::vector<ModelSpec>& used, Outcome& outcome) const;
+  Result<Candidate> read_task(const Site& site, const Object& task) const;
   std::vector<Candidate> read_tasks(const Site& site, const std::vector<Object>& tasks, Outcome& outcome) const;
   Status converge(Site& site, const std::vector<Candidate>& candidates);
   void bisect(Site& site, Candidates& accepted, Candidates suspects, std::map<std::string, std::string>& faulty_kinds);
@@ -88,9 +100,10 @@ class Reconciler {
   const Setup setup_;
   std::set<std::string> stored_tasks_;  // that had streams when the coordinator started
   std::atomic<std::uint64_t> reloads_ = 0;
+  bool has_resumed_ = false;
+  std::map<std::string, Object> valid_tasks_;  // by name, as they were last applied
   // Of what the coordinator runs:
-  std::optional<FleetSpec> spec_;
-  std::map<std::string, ModelSpec> models_;
+  std::optional<FleetSpec> spec_;  // with the versions of the models that are in use
   Json nodes_ = Json::array();
   std::map<std::string, std::string> entries_;  // by task
   std::optional<Sha256> applied_;

@@ -264,13 +264,22 @@ Result<FleetSpec> read_fleet_spec(const Json& spec, const std::string& secrets) 
   TIDELINE_TRY(const Json models, checked_list(spec, "models", kModelKeys, "spec"));
   for (std::size_t i = 0; i < models.size(); ++i) {
     TIDELINE_TRY(read.models.emplace_back(), read_model_spec(models[i], secrets, fmt::format("spec.models[{}]", i)));
+    read.models.back().source = models[i];
   }
+  read.source = spec;
+  read.source.erase("models");
   for (const char* key : {"events", "answers", "policy", "arrivals", "profile_margin"})
     if (spec.contains(key)) read.settings[key] = spec[key];
   TIDELINE_CHECK_OK(refuse_variables(read.settings, "spec"));
   TIDELINE_CHECK_OK(resolve_sinks(read.settings, secrets));
   TIDELINE_CHECK_OK(check_settings(read));
   return read;
+}
+
+Json write_fleet_spec(const FleetSpec& spec) {
+  Json json = spec.source;
+  for (const ModelSpec& model : spec.models) json["models"].push_back(model.source);
+  return json;
 }
 
 Result<Json> read_task_spec(const Json& task, const std::string& secrets) {

@@ -33,6 +33,7 @@ struct ModelSpec {
   std::vector<ModelFile> files;  // the first is the model
   std::string config;            // the text of model.yaml; empty: none
   std::string input;             // the name of one of `files`; empty: none
+  Json source = Json::object();  // as the resource has it
   bool operator==(const ModelSpec&) const = default;
 };
 
@@ -42,11 +43,14 @@ struct FleetSpec {
   Json links = Json::array();    // whose ends may be tiers
   std::vector<ModelSpec> models;
   Json settings = Json::object();  // the other keys of the fleet file, with the paths of Secrets
+  Json source = Json::object();    // as the resource has it, without `models`
   bool operator==(const FleetSpec&) const = default;
 };
 
 // `secrets`: the folder in which Secrets are mounted; empty: there are none.
 Result<FleetSpec> read_fleet_spec(const Json& spec, const std::string& secrets);
+// What read_fleet_spec() reads as this.
+Json write_fleet_spec(const FleetSpec& spec);
 // The Task as an entry of `tasks`. It may contain a camera's password.
 Result<Json> read_task_spec(const Json& task, const std::string& secrets);
 

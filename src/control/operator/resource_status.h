@@ -22,6 +22,7 @@ struct TaskOutcome {
   Kind kind = Kind::kPending;
   std::string reason;
   std::vector<std::string> members = {};  // its tasks in the coordinator; several with `count`
+  Object last_valid = nullptr;            // its earlier spec, while the present one is not applied
 };
 
 // What has become of one version of a fleet's resources.
@@ -32,6 +33,7 @@ struct Outcome {
   std::vector<std::string> notes = {};
   std::size_t nodes = 0;
   std::map<std::string, TaskOutcome> tasks = {};
+  Object applied = nullptr;  // the Fleet's spec that is in effect
 };
 
 struct WantedStatus {

@@ -38,8 +38,12 @@ Status check_results_reach_sinks(const Fleet& fleet) {
       "[fleet] `answers` lists sinks, but `result_to: nowhere` in the cluster file discards results: remove one of the two"};
 }
 
-answers::OutletOptions outlet_options(const Fleet& fleet, const std::vector<answers::AnswerSink>& sinks, bool is_same_file) {
-  return {.is_site = true, .folder = fleet.folder, .routes = routes_of(fleet, sinks), .is_same_config = is_same_file};
+answers::OutletOptions outlet_options(const Fleet& fleet, const std::vector<answers::AnswerSink>& sinks,
+                                      answers::OutletOptions options) {
+  options.is_site = true;
+  options.folder = fleet.folder;
+  options.routes = routes_of(fleet, sinks);
+  return options;
 }
 
 }  // namespace
@@ -60,7 +64,7 @@ Status reconfigure_publisher(EventPublisher& publisher, const Fleet& fleet, cons
   EventPublisher::SinksByTask by_task;
   for (const FleetTask& task : tasks) by_task[task.name] = task.answers.items();
   const std::vector<answers::AnswerSink> all = sinks_of(fleet);
-  TIDELINE_CHECK_OK(publisher.reconfigure(all, outlet_options(fleet, all, false), by_task));
+  TIDELINE_CHECK_OK(publisher.reconfigure(all, outlet_options(fleet, all, {}), by_task));
   std::map<std::string, std::vector<Zone>> zones;
   for (const FleetTask& task : tasks) zones[task.name] = task.zones.items();
   publisher.set_zones(std::move(zones));
@@ -68,15 +72,11 @@ Status reconfigure_publisher(EventPublisher& publisher, const Fleet& fleet, cons
 }
 
 Result<std::shared_ptr<EventPublisher>> open_publisher(const Fleet& fleet, const std::string& store,
-                                                       std::shared_ptr<EventWatcher> watcher, bool is_same_file,
-                                                       std::function<bool()> may_send,
-                                                       std::function<std::map<std::string, SourceAccount>()> accounts) {
+                                                       std::shared_ptr<EventWatcher> watcher, answers::OutletOptions options) {
   TIDELINE_CHECK_OK(check_results_reach_sinks(fleet));
   std::vector<answers::AnswerSink> all = sinks_of(fleet);
   // Also without any sink: the spools of earlier ones are reported.
-  answers::OutletOptions options = outlet_options(fleet, all, is_same_file);
-  options.may_send = std::move(may_send);
-  options.accounts = std::move(accounts);
+  options = outlet_options(fleet, all, std::move(options));
   TIDELINE_TRY(auto publisher, EventPublisher::open(std::move(all), store, options, std::move(watcher)));
   return std::shared_ptr<EventPublisher>(std::move(publisher));
 }

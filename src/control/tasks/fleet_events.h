@@ -14,12 +14,11 @@ namespace tideline::fleet {
 
 using answers::SinkStatus;
 
-// With the sinks of the fleet and of all its tasks. `store`: see Outlet::open(). `is_same_file`: the fleet file is known to be
-// unchanged since the last start. `may_send`, `accounts`: see OutletOptions.
+// With the sinks of the fleet and of all its tasks. `store`: see Outlet::open(). It sets `is_site`, `folder` and
+// `routes` of the options.
 Result<std::shared_ptr<EventPublisher>> open_publisher(const Fleet& fleet, const std::string& store,
-                                                       std::shared_ptr<EventWatcher> watcher = nullptr, bool is_same_file = false,
-                                                       std::function<bool()> may_send = nullptr,
-                                                       std::function<std::map<std::string, SourceAccount>()> accounts = nullptr);
+                                                       std::shared_ptr<EventWatcher> watcher = nullptr,
+                                                       answers::OutletOptions options = {});
 
 // Gives an open publisher the sinks of an edited fleet. `tasks`: the fleet's and the submitted ones.
 Status reconfigure_publisher(EventPublisher& publisher, const Fleet& fleet, const std::vector<FleetTask>& tasks);

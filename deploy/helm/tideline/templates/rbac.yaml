@@ -8,7 +8,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {{- include "tideline.metadata" $component | nindent 2 }}
 rules:
-  - {apiGroups: [tideline.example], resources: [fleets, tasks], verbs: [list, watch]}
+  # `patch` is for the finalizer, and for the annotation with the last valid spec.
+  - {apiGroups: [tideline.example], resources: [fleets, tasks], verbs: [list, watch, patch]}
   - {apiGroups: [tideline.example], resources: [fleets/status, tasks/status], verbs: [patch]}
   - {apiGroups: [""], resources: [pods], verbs: [list, watch]}
   # The state and the Lease of each fleet. Their names follow from the fleet's, so they cannot be listed here.
