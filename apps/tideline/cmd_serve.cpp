@@ -77,15 +77,12 @@ Result<serve::ServeOptions> serve_options_of(const ServeArguments& arguments, co
   return options;
 }
 
-Result<serve::Repository> served_models(const ServeArguments& arguments, const Context& context) {
-  const std::string& given = arguments.model.empty() ? arguments.models : arguments.model;
-  std::string path = given;
-  TIDELINE_CHECK_OK(fetch_model(context, path));
+// `path`: where the model or folder that was `given` is on this host.
+Result<serve::Repository> served_models(const ServeArguments& arguments, const std::string& given, const std::string& path) {
   if (std::error_code ignored; !arguments.model.empty() && !std::filesystem::exists(path, ignored))
     return Error{ErrorCode::kNotFound, fmt::format("there is no model file '{}'", shown_value(path, 400))};
   TIDELINE_TRY(serve::Repository repository, serve::scan_repository(path, !arguments.task.cluster.empty()));
   if (!arguments.config.empty()) {
-    if (std::error_code ignored; std::filesystem::is_directory(path, ignored)) CLI::refuse("--config", "needs one MODEL");
     // What the lookup has to say concerns files that are not used.
     repository.notes.clear();
     repository.entries.front().error.reset();
@@ -106,8 +103,13 @@ Status serve_models(const ServeArguments& arguments, const serve::ServeOptions& 
     TIDELINE_TRY(hosts.proxy, http::parse_public_url(arguments.public_url, "--public-url"));
   }
   const auto drain = std::chrono::ceil<std::chrono::milliseconds>(std::min<Millis>(options.task.timeout, kServeDrainMax));
-  TIDELINE_TRY(serve::Repository repository, served_models(arguments, context));
-  serve::InferenceService service(std::move(repository), options, std::move(hosts), context.credentials);
+  const std::string& given = arguments.model.empty() ? arguments.models : arguments.model;
+  std::string path = given;
+  TIDELINE_CHECK_OK(fetch_model(context, path));
+  TIDELINE_TRY(serve::Repository repository, served_models(arguments, given, path));
+  if (std::error_code ignored; !arguments.config.empty() && std::filesystem::is_directory(path, ignored))
+    CLI::refuse("--config", "needs one MODEL");
+  serve::InferenceService service(repository, options, std::move(hosts), context.credentials);
   // It listens while the models load, so that liveness probes pass. Its destructor drains.
   TIDELINE_TRY(const auto server,
                http::Server::open({.listen = listen,
@@ -118,11 +120,16 @@ Status serve_models(const ServeArguments& arguments, const serve::ServeOptions& 
                                    .security = security},
                                   [&service](const http::Request& request) { return service.handle(request); }));
   warn_if_exposed("the inference server", server->address(), security);
-  if (Status loaded = service.load({.cancel = context.interrupted}); !loaded && !context.interrupted.cancelled()) return loaded;
+  if (Status loaded = service.reconcile(repository, {.cancel = context.interrupted}); !loaded && !context.interrupted.cancelled())
+    return loaded;
   if (!context.interrupted.cancelled()) fmt::print("serving at {}\n", security.url(server->address()));
   std::fflush(stdout);
-  // Open connections pin the heap between the engine's freed buffers, and glibc keeps those: gigabytes after an overload.
-  while (!context.interrupted.wait_for(std::chrono::seconds(1))) trim_heap();
+  while (!context.interrupted.wait_for(std::chrono::seconds(1))) {
+    if (auto present = served_models(arguments, given, path)) repository = std::move(*present);
+    (void)service.reconcile(repository, {.cancel = context.interrupted});
+    // Open connections pin the heap between the engine's freed buffers, and glibc keeps those: gigabytes after an overload.
+    trim_heap();
+  }
   log(LogLevel::kInfo, "draining");
   return {};
 }

@@ -243,6 +243,22 @@ class Detector(unittest.TestCase):
         write_json(self.folder / "model.yaml", {"noise": {"after": "a", "mechanism": "laplace", "epsilon": 1, "clip": 1}})
         self.assertIn("no noise is added", self.refusal("yolo.onnx", "--cluster", "site.yaml", "--listen", self.endpoint))
 
+    def test_only_a_working_file_replaces_the_model_on_both_routes(self):
+        write_json(self.folder / "site.yaml",
+                   {"version": 2, "nodes": [{"name": "server", "tier": "cloud", "address": f"{self.host}:7411"}]})
+        self.start_detector("yolo.onnx", "--cluster", "site.yaml", "--profile-time", "0.1", "--timeout", "1s")
+        client = self.client()
+        (self.folder / "yolo.onnx").write_bytes(YOLO[:500])
+        self.assertEqual(self.client().handshake("yolo.onnx"), LOADED)
+        self.assert_found(client.detect())
+        lower = [(name, constant, 0.75 * score) for name, constant, score in KINDS["yolo"][1]]
+        (self.folder / "yolo.onnx").write_bytes(model(lower))
+        server = self.start("node", "--name", "server", "--listen", f"{self.host}:7411", "--store", "store")
+        wait_for("the server is not used", lambda: samples(self.scrape())["detector_offloaded_models"])
+        self.assertAlmostEqual(client.detect()[0, 1], 0.75 * ROW[1], 2)
+        server.stop(signal.SIGKILL)
+        self.assertAlmostEqual(client.detect()[0, 1], 0.75 * ROW[1], 2)
+
     def test_every_request_is_answered_while_the_server_is_absent_frozen_or_dead(self):
         write_json(self.folder / "site.yaml",
                    {"version": 2, "nodes": [{"name": "server", "tier": "cloud", "address": f"{self.host}:7411"}]})

@@ -36,7 +36,7 @@ FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std:
       for (const SiteProfile& each : *found)
         if (each.error && is_denial(each.error->code)) return *each.error;
     if (!found) {
-      caller.note(fmt::format("{}; profiling this host instead", printable(found.error().message, 400)));
+      caller.note(fmt::format("{}; {}", printable(found.error().message, 400), kHostProfiledNote));
       return files;
     }
     note_profiles(caller, *found, folder, loaded.model.graph().name, options.may_be_short);
@@ -51,7 +51,7 @@ FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std:
       files[i] = (*found)[i].file;
       if (!(*found)[i].error) continue;
       files[i].clear();
-      caller.note(fmt::format("{}; profiling this host instead", printable((*found)[i].error->message, 800)));
+      caller.note(fmt::format("{}; {}", printable((*found)[i].error->message, 800), kHostProfiledNote));
     }
     return files;
   };

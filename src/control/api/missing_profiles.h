@@ -12,6 +12,9 @@
 
 namespace tideline {
 
+// Ends the note about a node that could not be asked.
+inline constexpr std::string_view kHostProfiledNote = "profiling this host instead";
+
 // For PlanInputArguments::find_profiles. Nodes that cannot be asked are left out, with a note.
 // With `refine`, short profiles will do. If it returns some, it sets `refine` to a function that has the nodes start the full
 // measurement, for the next command to collect. That refers to the model which the finder was given.

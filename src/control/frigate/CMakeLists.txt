@@ -6,5 +6,5 @@ tideline_library(frigate_protocol
 tideline_library(frigate
   SOURCES detector.cpp detector_cache.cpp model_folder.cpp model_setup.cpp model_types.cpp offload.cpp reply_server.cpp service.cpp
   DEPENDS tideline_frigate_protocol tideline_api tideline_autoconfig tideline_events tideline_metrics tideline_model tideline_platform
-          tideline_choose tideline_client tideline_transport
+          tideline_lifecycle
   PRIVATE tideline_authority tideline_load zmq fmt::fmt nlohmann_json::nlohmann_json)

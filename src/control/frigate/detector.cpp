@@ -34,6 +34,7 @@ Tensor size_tensor(FrameSize size) {
 
 Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const Variant& wanted, const DetectorOptions& options,
                                                  const CancelToken& cancel) {
+  const auto is_unchanged = [files = paths.files(), stamp = paths.files().stamp()] { return files.stamp() == stamp; };
   // The deployments get a generated config, so they would not notice.
   if (const Status used = find_config(paths.model, paths.is_config_found ? "" : paths.config).noise; !used) {
     if (!options.task.cluster.empty()) return used.error();
@@ -71,8 +72,8 @@ Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const 
   if (!options.task.cluster.empty()) {
     task = options.task;
     task.inputs.model = model;
-    detector->offload_ =
-        std::make_unique<Offload>(std::move(task), options.credentials, cluster_timeout(options.timeout, local_run), name);
+    detector->offload_ = std::make_unique<Offload>(std::move(task), options.credentials,
+                                                   cluster_timeout(options.timeout, local_run), name, is_unchanged);
   }
   return detector;
 }

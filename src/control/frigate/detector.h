@@ -10,6 +10,7 @@
 #include "control/api/deployment.h"
 #include "control/frigate/model_setup.h"
 #include "control/frigate/offload.h"
+#include "control/lifecycle/model_slot.h"
 #include "core/platform/temp_folder.h"
 
 namespace tideline::frigate {
@@ -18,6 +19,7 @@ struct ModelPaths {
   std::string model;
   std::string config = {};       // empty: none
   bool is_config_found = false;  // by find_config(); the user named none
+  WatchedFiles files() const { return {model, {config}}; }
   bool operator==(const ModelPaths&) const = default;
 };
 
@@ -34,6 +36,7 @@ class Detector {
   static Result<std::shared_ptr<Detector>> open(const ModelPaths& paths, const Variant& wanted, const DetectorOptions& options,
                                                 const CancelToken& cancel);
 
+  const Variant& variant() const { return variant_; }
   bool serves(const Variant& wanted) const;
   bool is_offloaded() const { return offload_ && offload_->is_up(); }
 

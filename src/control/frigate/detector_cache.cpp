@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
-#include <fmt/format.h>
+#include "core/base/text.h"
 
 namespace tideline::frigate {
 namespace {
@@ -11,75 +11,111 @@ namespace {
 // Bounds memory. One Frigate uses one model.
 constexpr std::size_t kDetectorsMax = 8;
 constexpr std::size_t kFailuresMax = 64;
+// A variant that has failed is retried for this long after the last request for it.
 constexpr std::chrono::seconds kFailureKept{10};
-
-std::string version_of(const ModelPaths& paths) {
-  std::string version;
-  for (const std::string& path : {paths.model, paths.config}) {
-    std::error_code ignored;
-    version += fmt::format("{} {} ", std::filesystem::file_size(path, ignored),
-                           std::filesystem::last_write_time(path, ignored).time_since_epoch().count());
-  }
-  return version;
-}
 
 }  // namespace
 
-std::optional<Result<std::shared_ptr<Detector>>> DetectorCache::find(const ModelPaths& paths, const Variant& wanted) {
-  const SteadyTime now = std::chrono::steady_clock::now();
+DetectorCache::Entry::Entry(ModelPaths model, Variant variant)
+    : paths(std::move(model)), wanted(variant), slot(printable(std::filesystem::path(paths.model).filename().string())) {}
+
+DetectorCache::Entries DetectorCache::entries() const {
   const std::lock_guard lock(mutex_);
-  for (Entry& entry : loaded_) {
-    if (entry.paths != paths || !(*entry.detector)->serves(wanted)) continue;
-    entry.at = now;
-    return entry.detector;
+  return entries_;
+}
+
+std::shared_ptr<DetectorCache::Entry> DetectorCache::find(const ModelPaths& paths, const Variant& wanted) const {
+  std::shared_ptr<Entry> failed;
+  const std::lock_guard lock(mutex_);
+  for (const auto& entry : entries_) {
+    if (entry->paths != paths) continue;
+    const auto detector = entry->slot.get();
+    if (detector && (*detector)->serves(wanted)) return entry;
+    if (!detector && entry->wanted == wanted) failed = entry;
   }
-  for (const Entry& entry : failed_)
-    if (entry.paths == paths && entry.wanted == wanted && now - entry.at < kFailureKept) return entry.detector;
-  return std::nullopt;
+  return failed;
 }
 
 Result<std::shared_ptr<Detector>> DetectorCache::get(const ModelPaths& paths, const Variant& wanted) {
-  if (auto known = find(paths, wanted)) return std::move(*known);
-  const std::lock_guard loading(load_mutex_);
-  return load(paths, wanted);
+  std::shared_ptr<Entry> entry = find(paths, wanted);
+  if (!entry) {
+    const std::lock_guard loading(load_mutex_);
+    entry = find(paths, wanted);
+    if (!entry) entry = add(paths, wanted);
+  }
+  entry->used_at = std::chrono::steady_clock::now();
+  return entry->slot.get();
 }
 
-Result<std::shared_ptr<Detector>> DetectorCache::load(const ModelPaths& paths, const Variant& wanted) {
-  if (auto known = find(paths, wanted)) return std::move(*known);
-  std::string version = version_of(paths);
-  auto detector = Detector::open(paths, wanted, options_, cancel_);
-  // Destroying a detector waits for its threads, so it happens after the unlock.
-  std::optional<Entry> evicted;
-  const std::lock_guard lock(mutex_);
-  std::deque<Entry>& entries = detector ? loaded_ : failed_;
-  if (entries.size() == (detector ? kDetectorsMax : kFailuresMax)) {
-    const auto oldest = std::ranges::min_element(entries, {}, &Entry::at);
-    evicted.emplace(std::move(*oldest));
-    entries.erase(oldest);
+void DetectorCache::load(Entry& entry, const CancelToken& cancel) const {
+  // Connected clients go on sending the same type and size.
+  const auto running = entry.slot.get();
+  const Variant wanted = running ? (*running)->variant() : entry.wanted;
+  (void)entry.slot.load(entry.paths.files(), [&] { return Detector::open(entry.paths, wanted, options_, cancel); });
+}
+
+std::shared_ptr<DetectorCache::Entry> DetectorCache::add(const ModelPaths& paths, const Variant& wanted) {
+  auto entry = std::make_shared<Entry>(paths, wanted);
+  load(*entry, cancel_);
+  Entries all = entries();
+  all.push_back(entry);
+  keep(std::move(all));
+  return entry;
+}
+
+void DetectorCache::keep(Entries kept) {
+  for (const bool is_loaded : {true, false}) {
+    Entries alike = kept;
+    std::erase_if(alike, [&](const auto& entry) { return entry->slot.get().has_value() != is_loaded; });
+    while (alike.size() > (is_loaded ? kDetectorsMax : kFailuresMax)) {
+      const auto oldest = std::ranges::min_element(alike, {}, [](const auto& entry) { return entry->used_at.load(); });
+      std::erase(kept, *oldest);
+      alike.erase(oldest);
+    }
   }
-  entries.push_back({paths, std::move(version), wanted, detector, std::chrono::steady_clock::now()});
-  return detector;
+  // Destroying a detector waits for its threads, so it happens after the unlock.
+  const std::lock_guard lock(mutex_);
+  entries_.swap(kept);
 }
 
 Status DetectorCache::refresh(const ModelPaths& paths) {
   const std::lock_guard loading(load_mutex_);
-  const std::string version = version_of(paths);
-  const auto is_outdated = [&](const Entry& entry) { return entry.paths.model == paths.model && entry.version != version; };
-  {
-    std::deque<Entry> until_unlocked;
-    const std::lock_guard lock(mutex_);
-    until_unlocked = loaded_;
-    std::erase_if(loaded_, is_outdated);
-    std::erase_if(failed_, is_outdated);
+  const auto is_outdated = [&](const auto& entry) {
+    return entry->paths.model == paths.model && !entry->slot.is_current(paths.files());
+  };
+  if (std::ranges::none_of(entries(), [&](const auto& entry) { return entry->paths == paths && !is_outdated(entry); })) {
+    const auto entry = std::make_shared<Entry>(paths, Variant());
+    load(*entry, cancel_);
+    TIDELINE_CHECK_OK(entry->slot.get());
+    Entries all = entries();
+    std::erase_if(all, is_outdated);
+    all.push_back(entry);
+    keep(std::move(all));
   }
-  const auto detector = load(paths, {});
-  return detector ? Status() : detector.error();
+  return {};
+}
+
+bool DetectorCache::has(const ModelPaths& paths) const {
+  const auto entry = find(paths, {});
+  return entry && entry->slot.get();
+}
+
+Status DetectorCache::reconcile(const CancelToken& stop) {
+  const std::lock_guard loading(load_mutex_);
+  Entries all = entries();
+  const SteadyTime now = std::chrono::steady_clock::now();
+  std::erase_if(all, [&](const auto& entry) { return !entry->slot.get() && now - entry->used_at.load() > kFailureKept; });
+  for (const auto& entry : all)
+    if (entry->slot.is_due(entry->paths.files())) load(*entry, stop);
+  keep(std::move(all));
+  return {};
 }
 
 std::size_t DetectorCache::offloaded() const {
-  const std::lock_guard lock(mutex_);
-  return static_cast<std::size_t>(
-      std::ranges::count_if(loaded_, [](const Entry& entry) { return (*entry.detector)->is_offloaded(); }));
+  return static_cast<std::size_t>(std::ranges::count_if(entries(), [](const auto& entry) {
+    const auto detector = entry->slot.get();
+    return detector && (*detector)->is_offloaded();
+  }));
 }
 
 }  // namespace tideline::frigate

@@ -4,35 +4,18 @@
 
 #include <fmt/format.h>
 
+#include "control/lifecycle/reach_nodes.h"
 #include "core/base/log.h"
-#include "net/client/client.h"
-#include "net/transport/tls.h"
-#include "planning/choose/read_inputs.h"
 
 namespace tideline::frigate {
-namespace {
 
-constexpr std::chrono::seconds kNodeTimeout{3};
-
-// A deployment profiles this host in place of an unreachable node. That would take the processor from the local runs at every
-// attempt, and the plan would treat a server as no faster than this host.
-Status reach_all_nodes(const TaskSpec& task, const TaskCaller& caller) {
-  const CancelToken& cancel = caller.control.cancel;
-  TIDELINE_TRY(const Cluster cluster, read_cluster(task.cluster));
-  const auto transport = make_node_transport(caller.credentials);
-  ClusterClient client(*transport, cluster, kNodeTimeout);
-  for (std::size_t node = 0; node < cluster.nodes.size() && !cancel.cancelled(); ++node) {
-    if (client.peer(node, {deadline_in(kNodeTimeout), cancel})) continue;
-    // It may be reachable through other nodes only.
-    if (const auto status = client.status(node, deadline_in(kNodeTimeout)); !status) return status.error();
-  }
-  return {};
-}
-
-}  // namespace
-
-Offload::Offload(TaskSpec task, std::shared_ptr<trust::Credentials> credentials, Millis timeout, std::string name)
-    : task_(std::move(task)), credentials_(std::move(credentials)), timeout_(timeout), name_(std::move(name)) {
+Offload::Offload(TaskSpec task, std::shared_ptr<trust::Credentials> credentials, Millis timeout, std::string name,
+                 std::function<bool()> is_unchanged)
+    : task_(std::move(task)),
+      credentials_(std::move(credentials)),
+      timeout_(timeout),
+      name_(std::move(name)),
+      is_unchanged_(std::move(is_unchanged)) {
   health_.report_failure({ErrorCode::kDisconnected, "not deployed yet"});
   if (!health_.check_now())
     log(LogLevel::kError, fmt::format("{}: cannot start a thread, so the cluster will not be used", name_));
@@ -56,8 +39,12 @@ std::optional<Deployment::Answer> Offload::run(const std::vector<Tensor>& inputs
 Status Offload::try_cluster(const CancelToken& stop) {
   if (!deployment_) {
     const TaskCaller caller{.control = {.cancel = stop}, .credentials = credentials_};
-    TIDELINE_CHECK_OK(reach_all_nodes(task_, caller));
+    const Error changed{ErrorCode::kNotFound, "the model's files have changed since it was loaded"};
+    if (!is_unchanged_()) return changed;
+    // Profiling this host in their place would take the processor from the local runs at every attempt.
+    TIDELINE_CHECK_OK(reach_all_nodes(task_.cluster, credentials_, stop));
     TIDELINE_TRY(Deployment opened, open_deployment(task_, caller));
+    if (!is_unchanged_()) return changed;
     for (const std::string& note : opened.notes()) log(LogLevel::kInfo, fmt::format("{}: {}", name_, note));
     deployment_.emplace(std::move(opened));
   }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -17,8 +18,9 @@ namespace tideline::frigate {
 
 class Offload {
  public:
-  // `name` is for the log.
-  Offload(TaskSpec task, std::shared_ptr<trust::Credentials> credentials, Millis timeout, std::string name);
+  // `name` is for the log. `is_unchanged`: whether the files are still those of the local copy; no others are deployed.
+  Offload(TaskSpec task, std::shared_ptr<trust::Credentials> credentials, Millis timeout, std::string name,
+          std::function<bool()> is_unchanged);
 
   // Nothing: run it locally.
   std::optional<Deployment::Answer> run(const std::vector<Tensor>& inputs);
@@ -32,6 +34,7 @@ class Offload {
   const std::shared_ptr<trust::Credentials> credentials_;
   const Millis timeout_;
   const std::string name_;
+  const std::function<bool()> is_unchanged_;
   std::optional<Deployment> deployment_;  // set once, before the first probe succeeds
   std::atomic<bool> has_warned_ = false;
   HealthMonitor health_{[this](const CancelToken& stop) { return probe(stop); }};

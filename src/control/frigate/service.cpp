@@ -42,7 +42,12 @@ std::string Service::handshake(std::string_view peer, const std::string& name) {
   const Result<ModelPaths> model = options_.model ? Result<ModelPaths>(*options_.model) : options_.folder.find(name);
   if (!model && model.error().code == ErrorCode::kNotFound && options_.folder.allows_uploads)
     return model_reply(false, model.error());
-  const Status loaded = model ? detectors_.refresh(*model) : model.error();
+  Status loaded = model ? detectors_.refresh(*model) : model.error();
+  if (!loaded && model && detectors_.has(*model)) {
+    handshake_log_.log(LogLevel::kWarning,
+                       fmt::format("{}: the loaded version stays in use: {}", printable(name), loaded.error().message));
+    loaded = {};
+  }
   if (!loaded) {
     handshake_log_.log(LogLevel::kError, fmt::format("refused the model '{}'; restart Frigate when this is fixed: {}",
                                                      printable(name), loaded.error().message));

@@ -11,27 +11,56 @@
 
 namespace tideline::serve {
 
-InferenceService::InferenceService(Repository repository, ServeOptions options, KnownHosts hosts,
+InferenceService::InferenceService(const Repository& repository, ServeOptions options, KnownHosts hosts,
                                    std::shared_ptr<trust::Credentials> credentials)
     : options_(std::move(options)), hosts_(std::move(hosts)), credentials_(std::move(credentials)) {
-  for (const std::string& note : repository.notes) log(LogLevel::kWarning, note);
-  for (RepositoryEntry& entry : repository.entries) models_.emplace_back(std::move(entry), options_);
+  for (const RepositoryEntry& entry : repository.entries) model_of(entry);
 }
 
-Status InferenceService::load(const Control& control) {
+InferenceService::Models InferenceService::models() const {
+  const MutexLock lock(mutex_);
+  return models_;
+}
+
+std::shared_ptr<ServedModel> InferenceService::model_of(const RepositoryEntry& entry) {
+  using Key = std::pair<std::string_view, std::uint64_t>;
+  const auto key_of = [](const auto& model) { return Key(model->name(), model->number()); };
+  const Key key(entry.name, entry.version);
+  const MutexLock lock(mutex_);
+  const auto at = std::ranges::lower_bound(models_, key, {}, key_of);
+  return at != models_.end() && key_of(*at) == key ? *at : *models_.insert(at, std::make_shared<ServedModel>(entry, options_));
+}
+
+// Files may be missing because they are being replaced, so a version goes only when another one can take its requests.
+void InferenceService::remove_others(const Models& wanted) {
+  for (const auto& model : models()) {
+    const auto replaces = [&](const auto& other) { return other->name() == model->name() && !other->why_not_loaded(); };
+    if (std::ranges::count(wanted, model) > 0 || (!model->why_not_loaded() && std::ranges::none_of(wanted, replaces))) continue;
+    log(LogLevel::kInfo, fmt::format("model '{}' version {} is removed", printable(model->name()), model->version()));
+    const MutexLock lock(mutex_);
+    std::erase(models_, model);
+  }
+}
+
+Status InferenceService::reconcile(const Repository& repository, const Control& control) {
+  for (const std::string& note : repository.notes)
+    if (std::ranges::count(notes_, note) == 0) log(LogLevel::kWarning, note);
+  notes_ = repository.notes;
   Status first;
-  bool has_model = false;
-  for (ServedModel& model : models_) {
+  bool goes_on = has_loaded_;
+  Models wanted;
+  for (const RepositoryEntry& entry : repository.entries) {
+    ServedModel& model = *wanted.emplace_back(model_of(entry));
+    Status loaded = model.reconcile(entry, control);
     TIDELINE_CHECK_OK(control.check());
-    Status loaded = model.load(control);
-    has_model = has_model || loaded.has_value();
+    goes_on = goes_on || loaded.has_value() || is_outage(loaded.error());
     if (loaded) continue;
-    TIDELINE_CHECK_OK(control.check());
-    if (models_.size() > 1) log(LogLevel::kError, printable(*model.why_not_loaded(), 1000));
+    if (goes_on || repository.entries.size() > 1) log(LogLevel::kError, printable(*model.why_not_loaded(), 1000));
     if (first) first = with_context(std::move(loaded).error(), fmt::format("model '{}'", printable(model.name())));
   }
+  remove_others(wanted);
   has_loaded_ = true;
-  return has_model ? Status() : first;
+  return goes_on ? Status() : first;
 }
 
 bool InferenceService::is_public(std::string_view path) {
@@ -75,12 +104,15 @@ http::Response InferenceService::handle(const http::Request& request) {
 }
 
 http::Response InferenceService::handle_model(const kserve::Route& route, const http::Request& request) {
-  ServedModel* model = nullptr;
+  std::shared_ptr<ServedModel> model;
   std::vector<std::string> versions;
-  for (ServedModel& candidate : models_) {
-    if (candidate.name() != route.model) continue;
-    versions.push_back(candidate.version());
-    if (route.version.empty() || route.version == versions.back()) model = &candidate;
+  for (const auto& candidate : models()) {
+    if (candidate->name() != route.model) continue;
+    versions.push_back(candidate->version());
+    // The default is the highest version that is loaded.
+    if (route.version.empty() ? !model || model->why_not_loaded() || !candidate->why_not_loaded()
+                              : route.version == versions.back())
+      model = candidate;
   }
   // Triton's route for all models, unless one has that name.
   if (versions.empty() && route.model == "stats" && route.version.empty() && route.endpoint == kserve::Endpoint::kModelMetadata)
@@ -106,8 +138,7 @@ http::Response InferenceService::handle_model(const kserve::Route& route, const 
 
 // One broken model must not make a load balancer stop sending requests for the others.
 http::Response InferenceService::readiness() const {
-  const bool is_ready =
-      has_loaded_ && std::ranges::any_of(models_, [](const ServedModel& model) { return !model.why_not_ready(); });
+  const bool is_ready = has_loaded_ && std::ranges::any_of(models(), [](const auto& model) { return !model->why_not_ready(); });
   return kserve::json_response({{"live", true}, {"ready", is_ready}}, is_ready ? 200 : 503);
 }
 
@@ -115,11 +146,11 @@ http::Response InferenceService::repository_index(const http::Request& request) 
   const Result<bool> wants_ready = kserve::parse_index_request(request.body);
   if (!wants_ready) return kserve::error_response(400, wants_ready.error().message);
   nlohmann::ordered_json index = nlohmann::ordered_json::array();
-  for (const ServedModel& model : models_) {
-    const std::optional<std::string> reason = model.why_not_ready();
+  for (const auto& model : models()) {
+    const std::optional<std::string> reason = model->why_not_ready();
     if (reason && *wants_ready) continue;
-    index.push_back({{"name", model.name()},
-                     {"version", model.version()},
+    index.push_back({{"name", model->name()},
+                     {"version", model->version()},
                      {"state", reason ? "UNAVAILABLE" : "READY"},
                      {"reason", reason.value_or("")}});
   }
@@ -128,22 +159,22 @@ http::Response InferenceService::repository_index(const http::Request& request) 
 
 http::Response InferenceService::model_list() const {
   std::vector<std::string> names;
-  for (const ServedModel& model : models_)
-    if (names.empty() || names.back() != model.name()) names.push_back(model.name());
+  for (const auto& model : models())
+    if (names.empty() || names.back() != model->name()) names.push_back(model->name());
   return kserve::json_response({{"models", names}});
 }
 
 http::Response InferenceService::statistics(const std::string& name, const std::string& version) const {
   nlohmann::ordered_json list = nlohmann::ordered_json::array();
-  for (const ServedModel& model : models_)
-    if ((name.empty() || model.name() == name) && (version.empty() || model.version() == version))
-      list.push_back(model.statistics().report(model.name(), model.version()));
+  for (const auto& model : models())
+    if ((name.empty() || model->name() == name) && (version.empty() || model->version() == version))
+      list.push_back(model->statistics().report(model->name(), model->version()));
   return kserve::json_response({{"model_stats", list}});
 }
 
 http::Response InferenceService::scrape() {
   metrics::Exposition exposition;
-  for (ServedModel& model : models_) model.add_metrics(exposition);
+  for (const auto& model : models()) model->add_metrics(exposition);
   if (credentials_) trust::add_metrics(credentials_->standing(), exposition);
   return {.type = metrics::kContentType, .body = exposition.text()};
 }

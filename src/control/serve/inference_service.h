@@ -1,14 +1,14 @@
 // InferenceService: the HTTP handler of `tideline serve`. It routes the Open Inference Protocol to the models of a repository,
 // and serves /metrics and /openapi.json. Thread-safe.
 //
-//   InferenceService service(std::move(repository), options);
-//   TIDELINE_TRY(auto server, http::Server::open(settings, [&](const http::Request& request) { return service.handle(request);
-//   })); TIDELINE_CHECK_OK(service.load(control));
+//   InferenceService service(repository, options);   // handle() may be called from now on
+//   TIDELINE_CHECK_OK(service.reconcile(repository, control));
 #pragma once
 
 #include <atomic>
-#include <deque>
+#include <memory>
 #include <string_view>
+#include <vector>
 
 #include "control/serve/served_model.h"
 #include "net/http/host_guard.h"
@@ -27,18 +27,24 @@ struct KnownHosts {
 class InferenceService {
  public:
   // `credentials`: those of --trust, for the metrics; may be null.
-  InferenceService(Repository repository, ServeOptions options, KnownHosts hosts = {},
+  InferenceService(const Repository& repository, ServeOptions options, KnownHosts hosts = {},
                    std::shared_ptr<trust::Credentials> credentials = nullptr);
 
-  // Loads the models one by one; each takes requests as soon as it is loaded. A model that fails is logged and reported as not
-  // ready. The first error if all fail; kCancelled.
-  Status load(const Control& control);
+  // Loads what is new, has changed or has failed, one model after the other; each takes requests as soon as it is loaded. Call it
+  // about once a second, from one thread. The first call returns an error if every model fails and none waits for a node.
+  // kCancelled.
+  Status reconcile(const Repository& repository, const Control& control);
   http::Response handle(const http::Request& request);
 
   // The server's health probes, which reveal nothing and so need no credentials.
   static bool is_public(std::string_view path);
 
  private:
+  using Models = std::vector<std::shared_ptr<ServedModel>>;  // by name, then by version
+  Models models() const;
+  // Adds it if it is new.
+  std::shared_ptr<ServedModel> model_of(const RepositoryEntry& entry);
+  void remove_others(const Models& wanted);
   http::Response handle_model(const kserve::Route& route, const http::Request& request);
   http::Response readiness() const;
   http::Response repository_index(const http::Request& request) const;
@@ -50,7 +56,9 @@ class InferenceService {
   const ServeOptions options_;
   const KnownHosts hosts_;
   const std::shared_ptr<trust::Credentials> credentials_;
-  std::deque<ServedModel> models_;  // by name, then by version
+  mutable Mutex mutex_;
+  Models models_ TIDELINE_GUARDED_BY(mutex_);
+  std::vector<std::string> notes_;  // that reconcile() has logged
   std::atomic<bool> has_loaded_ = false;
 };
 

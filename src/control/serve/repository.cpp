@@ -1,14 +1,18 @@
 #include "control/serve/repository.h"
 
 #include <algorithm>
+#include <cctype>
 #include <charconv>
 #include <filesystem>
 #include <iterator>
+#include <set>
 #include <tuple>
 
 #include <fmt/format.h>
 
+#include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/platform/files.h"
 #include "models/load/config_lookup.h"
 
 namespace tideline::serve {
@@ -77,25 +81,74 @@ std::optional<std::uint64_t> version_of(const fs::path& path) {
   return version;
 }
 
+// The names and numbers within `version_policy { ... }` of a config.pbtxt. Nothing: it has none. Empty: it is not closed.
+std::optional<std::vector<std::string>> version_policy_words(std::string_view text) {
+  std::optional<std::vector<std::string>> words;
+  std::string word;
+  int depth = 0;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    if (std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_') {
+      word += c;
+      continue;
+    }
+    if (words && !word.empty()) words->push_back(word);
+    if (depth == 0 && word == "version_policy") words.emplace();
+    word.clear();
+    if (c == '#' || c == '"') i = std::min(text.find(c == '#' ? '\n' : '"', i + 1), text.size());
+    if (c == '{') ++depth;
+    if (c == '}' && --depth == 0 && words) return words;
+  }
+  if (words) words->clear();
+  return words;
+}
+
+// Removes the versions of one model that Triton's `version_policy` excludes.
+Status apply_version_policy(const std::string& pbtxt, std::vector<RepositoryEntry>& versions) {
+  TIDELINE_TRY(const std::string text, read_file(pbtxt, limits::kYamlFileBytesMax));
+  const auto words = version_policy_words(text);
+  if (!words) return {};
+  const std::string kind = words->empty() ? "" : words->front();
+  if (kind == "all") return {};
+  std::set<std::uint64_t> numbers;
+  for (const std::string& word : *words)
+    if (std::uint64_t number = 0; std::from_chars(word.data(), word.data() + word.size(), number).ec == std::errc())
+      numbers.insert(number);
+  std::vector<RepositoryEntry> kept;
+  std::ranges::sort(versions, std::greater(), &RepositoryEntry::version);
+  for (const RepositoryEntry& entry : versions)
+    if (kind == "specific" ? numbers.contains(entry.version)
+                           : kind == "latest" && numbers.size() == 1 && kept.size() < *numbers.begin() && !entry.error)
+      kept.push_back(entry);
+  if (kept.empty())
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("the `version_policy` of {} selects no version", printable(pbtxt, 400))};
+  versions = std::move(kept);
+  return {};
+}
+
 void add_model_folder(const fs::path& folder, Repository& repository) {
   const std::string name = folder.filename().string();
   const Result<Paths> paths = list_visible(folder);
   if (!paths) return repository.notes.push_back(paths.error().message);
-  const std::size_t before = repository.entries.size();
+  std::vector<RepositoryEntry> versions;
   for (const fs::path& path : *paths)
     if (const auto version = version_of(path)) {
-      repository.entries.push_back({.name = name, .version = *version});
-      use_folder(repository.entries.back(), path);
+      versions.push_back({.name = name, .version = *version});
+      use_folder(versions.back(), path);
     }
-  if (repository.entries.size() == before && !models_among(*paths).empty()) {
-    repository.entries.push_back({.name = name});
-    use_folder(repository.entries.back(), folder);
+  if (versions.empty() && !models_among(*paths).empty()) {
+    versions.push_back({.name = name});
+    use_folder(versions.back(), folder);
   }
-  if (const std::string pbtxt = path_named(*paths, "config.pbtxt"); !pbtxt.empty())
-    repository.notes.push_back(
-        fmt::format("{} is not read: tensors are those of the ONNX file, all versions are served, and "
-                    "requests are not batched",
-                    printable(pbtxt, 400)));
+  if (const std::string pbtxt = path_named(*paths, "config.pbtxt"); !pbtxt.empty()) {
+    repository.notes.push_back(fmt::format(
+        "{} is not read, except for `version_policy`: tensors are those of the ONNX file, and requests are not batched",
+        printable(pbtxt, 400)));
+    if (const Status applied = apply_version_policy(pbtxt, versions); !applied)
+      for (RepositoryEntry& entry : versions) entry.error = entry.error.value_or(applied.error());
+  }
+  std::ranges::move(versions, std::back_inserter(repository.entries));
 }
 
 }  // namespace

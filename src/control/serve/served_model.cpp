@@ -6,7 +6,8 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "core/base/guard.h"
+#include "control/api/missing_profiles.h"
+#include "control/lifecycle/reach_nodes.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/image/image.h"
@@ -86,12 +87,17 @@ Result<TaskSpec> tensor_task(TaskSpec task, const Configured& configured) {
 
 }  // namespace
 
-ServedModel::ServedModel(RepositoryEntry entry, const ServeOptions& options)
-    : entry_(std::move(entry)), options_(options), queue_(options.queue) {}
+ServedModel::ServedModel(const RepositoryEntry& entry, const ServeOptions& options)
+    : name_(entry.name),
+      number_(entry.version),
+      options_(options),
+      queue_(options.queue),
+      slot_(fmt::format("model '{}' version {}", printable(name_), number_)),
+      nodes_([&options](const CancelToken& stop) { return reach_all_nodes(options.task.cluster, options.credentials, stop); }) {}
 
-Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const std::string& config, const std::string& sample,
-                                                         const Control& control) const {
-  task.inputs.model = {.model = entry_.model, .config = config};
+Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const std::string& model, const std::string& config,
+                                                         const std::string& sample, const Control& control) const {
+  task.inputs.model = {.model = model, .config = config};
   // A sample serves planning and the probe of model.yaml; the file alone needs neither.
   if (!config.empty() || !task.cluster.empty()) task.inputs.model.input = sample;
   TIDELINE_TRY(Deployment deployment,
@@ -114,54 +120,83 @@ Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const st
   return Entrance{std::move(deployment), std::move(inputs), file};
 }
 
-Status ServedModel::open_deployments(const Control& control) {
-  if (entry_.error) return *entry_.error;
+Result<std::shared_ptr<ServedModel::Loaded>> ServedModel::open_deployments(const RepositoryEntry& entry,
+                                                                           const Control& control) const {
+  if (entry.error) return *entry.error;
   ModelArguments arguments;
-  arguments.config = entry_.config;
+  arguments.config = entry.config;
   TIDELINE_TRY(const Configured configured, configure(arguments));
-  model_state_ = configured.state;
-  if (!configured.section && !(configured.signal && configured.signal->is_sound())) {
-    TIDELINE_TRY(tensors_, open_entrance(options_.task, entry_.config, entry_.sample, control));
-    return {};
+  auto loaded = std::make_shared<Loaded>();
+  loaded->state = configured.state;
+  loaded->has_config = !entry.config.empty();
+  loaded->has_noise = configured.noise.has_value();
+  const bool takes_files = configured.section || (configured.signal && configured.signal->is_sound());
+  // A model.yaml that is cut short may still be valid.
+  if (const auto running = slot_.get();
+      running && (((*running)->has_config && !loaded->has_config) || ((*running)->has_noise && !loaded->has_noise) ||
+                  ((*running)->images && !takes_files)))
+    return bad_request("removing its model.yaml, or the `input` or `noise` section, needs a restart");
+  if (!takes_files) {
+    TIDELINE_TRY(loaded->tensors, open_entrance(options_.task, entry.model, entry.config, entry.sample, control));
+    return loaded;
   }
-  const bool has_tensor_sample = !entry_.sample.empty() && (is_folder(entry_.sample) || is_array_file(entry_.sample));
-  TIDELINE_TRY(images_, open_entrance(options_.task, entry_.config, has_tensor_sample ? "" : entry_.sample, control));
+  const bool has_tensor_sample = !entry.sample.empty() && (is_folder(entry.sample) || is_array_file(entry.sample));
+  TIDELINE_TRY(loaded->images,
+               open_entrance(options_.task, entry.model, entry.config, has_tensor_sample ? "" : entry.sample, control));
   // Tensors run without model.yaml.
   const Result<TaskSpec> task = tensor_task(options_.task, configured);
-  Result<Entrance> plain = task ? open_entrance(*task, "", has_tensor_sample ? entry_.sample : "", control) : task.error();
+  Result<Entrance> plain =
+      task ? open_entrance(*task, entry.model, "", has_tensor_sample ? entry.sample : "", control) : task.error();
   if (plain)
-    tensors_ = std::move(*plain);
-  else if (plain.error().code == ErrorCode::kCancelled)
+    loaded->tensors = std::move(*plain);
+  else if (plain.error().code == ErrorCode::kCancelled || is_outage(plain.error()))
     return plain.error();
   else
     log(LogLevel::kWarning, fmt::format("model '{}' takes only {}: {}", printable(name()),
                                         configured.section ? "images" : "sound", printable(plain.error().message, 800)));
+  return loaded;
+}
+
+Status ServedModel::reconcile(const RepositoryEntry& entry, const Control& control) {
+  const WatchedFiles files{.model = entry.model, .others = {entry.config, entry.sample}};
+  if (replan_ == Replan::kAwaitsNodes && !nodes_.failure()) {
+    replan_ = Replan::kDue;
+    slot_.expire();
+  }
+  const std::optional<Error> before = slot_.failure();
+  if ((before || slot_.get()) && !slot_.is_due(files)) return {};
+  const Status loaded = slot_.load(files, [&] { return open_deployments(entry, control); });
+  const auto running = slot_.get();
+  if (!loaded) return running || (before && before->message == loaded.error().message) ? Status() : loaded;
+  const auto lacks_profile = [](const std::optional<Entrance>& entrance) {
+    return entrance && std::ranges::any_of(entrance->deployment.notes(),
+                                           [](const std::string& note) { return note.ends_with(kHostProfiledNote); });
+  };
+  // Only once, because a node that responds may still refuse to measure.
+  const bool awaits_nodes = replan_ != Replan::kDue && (lacks_profile((*running)->tensors) || lacks_profile((*running)->images));
+  replan_ = awaits_nodes ? Replan::kAwaitsNodes : Replan::kNone;
+  if (awaits_nodes) nodes_.report_failure({ErrorCode::kDisconnected, "a node has no profile"});
   return {};
 }
 
-Status ServedModel::load(const Control& control) {
-  Status status = Error{ErrorCode::kInternal, "loading failed; see the log"};
-  guarded("loading a model", [&] { status = open_deployments(control); });
-  if (!status) failure_ = status.error().message;
-  state_ = status ? State::kLoaded : State::kFailed;
-  return status;
-}
-
 std::optional<std::string> ServedModel::why_not_loaded() const {
-  const State state = state_;
-  if (state == State::kLoaded) return std::nullopt;
+  if (slot_.get()) return std::nullopt;
+  const std::optional<Error> failure = slot_.failure();
   return fmt::format("model '{}' version {} {}", name(), version(),
-                     state == State::kLoading ? "is loading" : "failed to load: " + failure_);
+                     failure ? "failed to load: " + failure->message : "is loading");
 }
 
 std::optional<std::string> ServedModel::why_not_ready() const {
   if (auto reason = why_not_loaded()) return reason;
-  if ((!tensors_ || tensors_->deployment.is_ready()) && (!images_ || images_->deployment.is_ready())) return std::nullopt;
+  const std::shared_ptr<Loaded> loaded = *slot_.get();
+  const auto is_ready = [](const std::optional<Entrance>& entrance) { return !entrance || entrance->deployment.is_ready(); };
+  if (is_ready(loaded->tensors) && is_ready(loaded->images)) return std::nullopt;
   return fmt::format("model '{}' version {} has no route: its nodes are down", name(), version());
 }
 
 kserve::ModelDescription ServedModel::description() const {
-  const Entrance& entrance = default_entrance();
+  const std::shared_ptr<Loaded> loaded = *slot_.get();
+  const Entrance& entrance = loaded->default_entrance();
   return {.name = name(), .versions = {}, .inputs = entrance.inputs, .outputs = entrance.deployment.outputs()};
 }
 
@@ -210,11 +245,12 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
     }
     body = *plain;
   }
-  Result<kserve::InferRequest> decoded = decode(request, body);
+  const std::shared_ptr<Loaded> loaded = *slot_.get();
+  Result<kserve::InferRequest> decoded = decode(*loaded, request, body);
   if (!decoded) return refuse(invalid_, 400, decoded.error().message);
   if (decoded->timeout && is_too_late(*decoded->timeout - (started - arrived))) return shed();
   const SteadyTime decoded_at = std::chrono::steady_clock::now();
-  Result<http::Response> response = run(std::move(*decoded), arrived);
+  Result<http::Response> response = run(*loaded, std::move(*decoded), arrived);
   if (response) statistics_.add_phases(started - arrived, decoded_at - started, std::chrono::steady_clock::now() - decoded_at);
   if (response || response.error().code == ErrorCode::kDeadlineExceeded)
     note_run_time(std::chrono::steady_clock::now() - started, !response);
@@ -242,33 +278,34 @@ void ServedModel::note_run_time(Millis time, bool has_timed_out) {
   run_time_ms_ = has_timed_out || before <= 0 ? std::max(before, time.count()) : before + kWeight * (time.count() - before);
 }
 
-Result<kserve::InferRequest> ServedModel::decode(const http::Request& request, std::string_view body) const {
+Result<kserve::InferRequest> ServedModel::decode(const Loaded& loaded, const http::Request& request, std::string_view body) {
   const std::string_view header_length = request.header(kserve::kHeaderLength);
-  if (header_length == "0" && tensors_) return kserve::raw_infer_request(body, tensors_->inputs);
+  if (header_length == "0" && loaded.tensors) return kserve::raw_infer_request(body, loaded.tensors->inputs);
   TIDELINE_TRY(const std::optional<std::string_view> image, posted_image(request, body));
   if (!image) return kserve::parse_infer_request(body, header_length);
-  if (!images_)
+  if (!loaded.images)
     return bad_request(
         "the model takes tensors; images and sound need a model.yaml with an input section, which `tideline init` writes");
   kserve::InferRequest decoded;
   TIDELINE_TRY(Buffer file, pack_strings({&*image, 1}));
-  decoded.inputs.push_back({images_->inputs[*images_->file_input], std::move(file)});
+  decoded.inputs.push_back({loaded.images->inputs[*loaded.images->file_input], std::move(file)});
   // A file alone starts from the initial state.
-  for (const Tensor& value : images_->deployment.sample())
-    if (std::ranges::count(model_state_, value.spec.name, &StateSection::input) > 0)
+  for (const Tensor& value : loaded.images->deployment.sample())
+    if (std::ranges::count(loaded.state, value.spec.name, &StateSection::input) > 0)
       decoded.inputs.push_back({value.spec, Buffer::copy_of(value.data.span())});
   return decoded;
 }
 
-Result<http::Response> ServedModel::run(kserve::InferRequest request, SteadyTime arrived) {
+Result<http::Response> ServedModel::run(const Loaded& loaded, kserve::InferRequest request, SteadyTime arrived) {
   bool has_image = false;
   for (Tensor& input : request.inputs) {
-    if (!images_ || input.spec.dtype != DType::kString || takes_strings(images_->deployment, input.spec.name)) continue;
+    if (!loaded.images || input.spec.dtype != DType::kString || takes_strings(loaded.images->deployment, input.spec.name))
+      continue;
     TIDELINE_TRY(input.data, kserve::file_in(input, std::ranges::count(request.json_inputs, input.spec.name) > 0));
     input.spec.shape = {1};
     has_image = true;
   }
-  const Entrance& entrance = has_image ? *images_ : default_entrance();
+  const Entrance& entrance = has_image ? *loaded.images : loaded.default_entrance();
   const Deployment& deployment = entrance.deployment;
   TIDELINE_TRY(std::vector<Tensor> inputs, kserve::arrange_inputs(std::move(request.inputs), entrance.inputs));
   TIDELINE_TRY(const std::vector<kserve::SelectedOutput> selected, kserve::select_outputs(request, deployment.outputs()));
@@ -327,16 +364,17 @@ void ServedModel::add_metrics(metrics::Exposition& exposition) {
   exposition.add(metrics::kRequestsInFlight, labels, static_cast<double>(queued.running));
   exposition.add(metrics::kRequestsQueued, labels, static_cast<double>(queued.waiting));
   if (why_not_loaded()) return;
+  const std::shared_ptr<Loaded> loaded = *slot_.get();
   const MutexLock lock(mutex_);
   for (const auto& [link, bytes] : link_bytes_) exposition.add(metrics::kLinkBytes, {{"link", link}}, bytes);
-  for (std::optional<Entrance>* held : {&tensors_, &images_}) {
+  for (std::optional<Entrance>* held : {&loaded->tensors, &loaded->images}) {
     if (!*held) continue;
     Entrance& entrance = **held;
     const std::vector<Deployment::Switch> switches = entrance.deployment.switches();
-    for (const Deployment::Switch& change : switches) entrance.switches += change.at > entrance.last_switch ? 1U : 0U;
+    for (const Deployment::Switch& change : switches) switches_ += change.at > entrance.last_switch ? 1U : 0U;
     if (!switches.empty()) entrance.last_switch = switches.back().at;
-    exposition.add(metrics::kPlanSwitches, labels, entrance.switches);
   }
+  exposition.add(metrics::kPlanSwitches, labels, switches_);
 }
 
 }  // namespace tideline::serve

@@ -11,10 +11,12 @@
 #include <string>
 
 #include "control/api/open_deployment.h"
+#include "control/lifecycle/model_slot.h"
 #include "control/serve/repository.h"
 #include "control/serve/request_queue.h"
 #include "core/base/log.h"
 #include "models/model/state_section.h"
+#include "net/health/health_monitor.h"
 #include "net/http/server.h"
 #include "net/kserve/responses.h"
 #include "net/kserve/statistics.h"
@@ -33,13 +35,15 @@ struct ServeOptions {
 class ServedModel {
  public:
   // `options` must outlive it.
-  ServedModel(RepositoryEntry entry, const ServeOptions& options);
+  ServedModel(const RepositoryEntry& entry, const ServeOptions& options);
 
-  // Once. Requests may arrive meanwhile.
-  Status load(const Control& control);
+  // Loads the entry's files if this is the first call, or ModelSlot finds it due. One call at a time; requests may arrive
+  // meanwhile. Returns an error only when it is new and leaves the model without a deployment.
+  Status reconcile(const RepositoryEntry& entry, const Control& control);
 
-  const std::string& name() const { return entry_.name; }
-  std::string version() const { return std::to_string(entry_.version); }
+  const std::string& name() const { return name_; }
+  std::uint64_t number() const { return number_; }
+  std::string version() const { return std::to_string(number_); }
   // Why it has no deployment: it is loading, or has failed to. Nothing: it is loaded.
   std::optional<std::string> why_not_loaded() const;
   // The same, or that its nodes are down.
@@ -53,36 +57,43 @@ class ServedModel {
   const kserve::Statistics& statistics() const { return statistics_; }
 
  private:
-  enum class State : std::uint8_t { kLoading, kLoaded, kFailed };
   struct Entrance {
     Deployment deployment;
     std::vector<TensorSpec> inputs;  // as requests have them: an image or a WAV file is BYTES
     std::optional<std::size_t> file_input;
     // Guarded by mutex_. The deployment keeps only the latest switches.
-    std::uint64_t switches = 0;
     Millis last_switch{-1};
   };
 
-  Status open_deployments(const Control& control);
-  Result<Entrance> open_entrance(TaskSpec task, const std::string& config, const std::string& sample,
+  // From one version of the files. A request uses one from start to end.
+  struct Loaded {
+    std::optional<Entrance> tensors;
+    std::optional<Entrance> images;  // or sound
+    std::vector<StateSection> state;
+    bool has_config = false;
+    bool has_noise = false;
+    const Entrance& default_entrance() const { return tensors ? *tensors : *images; }
+  };
+
+  Result<std::shared_ptr<Loaded>> open_deployments(const RepositoryEntry& entry, const Control& control) const;
+  Result<Entrance> open_entrance(TaskSpec task, const std::string& model, const std::string& config, const std::string& sample,
                                  const Control& control) const;
-  const Entrance& default_entrance() const { return tensors_ ? *tensors_ : *images_; }
   http::Response respond(const http::Request& request, SteadyTime arrived);
   // Whether a request with this much time left should give its slot to the next one.
   bool is_too_late(Millis left) const;
   void note_run_time(Millis time, bool has_timed_out);
-  Result<kserve::InferRequest> decode(const http::Request& request, std::string_view body) const;
-  Result<http::Response> run(kserve::InferRequest request, SteadyTime arrived);
+  static Result<kserve::InferRequest> decode(const Loaded& loaded, const http::Request& request, std::string_view body);
+  Result<http::Response> run(const Loaded& loaded, kserve::InferRequest request, SteadyTime arrived);
 
-  const RepositoryEntry entry_;
+  const std::string name_;
+  const std::uint64_t number_;
   const ServeOptions& options_;
   RequestQueue queue_;
-  // These four are constant once state_ has left kLoading.
-  std::optional<Entrance> tensors_;
-  std::optional<Entrance> images_;  // or sound
-  std::string failure_;
-  std::vector<StateSection> model_state_;
-  std::atomic<State> state_ = State::kLoading;
+  ModelSlot<Loaded> slot_;
+  // A model that was planned without a node's profile is loaded once more when all nodes respond. Of reconcile().
+  enum class Replan : std::uint8_t { kNone, kAwaitsNodes, kDue };
+  Replan replan_ = Replan::kNone;
+  HealthMonitor nodes_;
 
   std::atomic<std::uint64_t> succeeded_ = 0, invalid_ = 0, dropped_ = 0, failed_ = 0, deadlines_missed_ = 0;
   std::atomic<double> run_time_ms_ = 0;  // recent; concurrent updates may overwrite each other
@@ -90,6 +101,7 @@ class ServedModel {
   kserve::Statistics statistics_;
   LogLimit failure_log_;
   Mutex mutex_;
+  std::uint64_t switches_ TIDELINE_GUARDED_BY(mutex_) = 0;
   std::map<std::string, Bytes> link_bytes_ TIDELINE_GUARDED_BY(mutex_);
 };
 

@@ -1,0 +1,23 @@
+#include "control/lifecycle/reach_nodes.h"
+
+#include "net/client/client.h"
+#include "net/transport/tls.h"
+#include "planning/choose/read_inputs.h"
+
+namespace tideline {
+
+Status reach_all_nodes(const std::string& cluster_file, const std::shared_ptr<trust::Credentials>& credentials,
+                       const CancelToken& cancel) {
+  constexpr std::chrono::seconds kNodeTimeout{3};
+  TIDELINE_TRY(const Cluster cluster, read_cluster(cluster_file));
+  const auto transport = make_node_transport(credentials);
+  ClusterClient client(*transport, cluster, kNodeTimeout);
+  for (std::size_t node = 0; node < cluster.nodes.size() && !cancel.cancelled(); ++node) {
+    if (client.peer(node, {deadline_in(kNodeTimeout), cancel})) continue;
+    // It may be reachable through other nodes only.
+    if (const auto status = client.status(node, deadline_in(kNodeTimeout)); !status) return status.error();
+  }
+  return {};
+}
+
+}  // namespace tideline

@@ -1,0 +1,18 @@
+// A deployment profiles this host in place of an unreachable node, so its plan treats a server as no faster than this host.
+// Services therefore ask whether all nodes respond.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "core/base/cancel.h"
+#include "core/base/result.h"
+#include "net/trust/credentials.h"
+
+namespace tideline {
+
+// The error of the first node that does not respond. `credentials` may be null.
+Status reach_all_nodes(const std::string& cluster_file, const std::shared_ptr<trust::Credentials>& credentials,
+                       const CancelToken& cancel);
+
+}  // namespace tideline
