@@ -90,7 +90,7 @@ class Site(Deployment):
                    {"input": {"type": "sound", "rate": 8000, "window": {"length": SOUND_LENGTH}}, "values": values})
         timeout = {"timeout": f"{self.settings['timeout']}s"}
         sources = {"posted": {"listen": f"{self.host}:{LISTEN_PORT}", "fields": ["n"], "gap": "never"} | timeout,
-                   "mqtt3": self.mqtt | timeout, "mqtt5": self.mqtt | {"version": 5},
+                   "mqtt3": self.mqtt | timeout | {"version": "3.1.1"}, "mqtt5": self.mqtt | timeout,
                    "file": "rows.csv", "sound": "steps.wav", "door": self.cameras.url(0)}
         tasks = [{"name": name, "model": "detector" if name in CAMERAS else "sound" if "sound" in name else "series",
                   "source": "gateway", "rate": self.settings["rate"] if name in LIVE else 4, "deadline": "2s",

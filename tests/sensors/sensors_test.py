@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 import urllib.error
 import urllib.request
@@ -75,6 +76,7 @@ class Sensors(unittest.TestCase):
         return done
 
     def setUp(self):
+        self.lines.clear()
         for old in [*self.folder.glob("fleet.yaml*"), *self.folder.glob("events.jsonl")]:
             shutil.rmtree(old) if old.is_dir() else old.unlink()
 
@@ -96,8 +98,9 @@ class Sensors(unittest.TestCase):
                       for name, keys in tasks.items()]})
 
     def fleet_up(self, *options):
-        self.enterContext(self.service("fleet", [BINARY, "fleet", "up", "fleet.yaml", "--dashboard", DASHBOARD, *options],
-                                       "control at")).start()
+        self.fleet = self.enterContext(
+            self.service("fleet", [BINARY, "fleet", "up", "fleet.yaml", "--dashboard", DASHBOARD, *options], "control at"))
+        self.fleet.start()
 
     def task(self, name):
         return next(task for task in json.loads(self.tideline("fleet", "status", "fleet.yaml", "-o", "json").stdout)["tasks"]
@@ -214,6 +217,37 @@ class Sensors(unittest.TestCase):
             publish("attic/sensor/a/state", ["nan", a])
             publish("attic/sensor/b/state", [b])
         self.assertEqual(results(self.wait_for_events(1, "rooms", "attic")), expected(more))
+
+    def test_a_session_on_a_default_broker_keeps_bursts_and_outlasts_edits(self):
+        host, port = BROKER.split(":")
+        (self.folder / "broker.conf").write_text(
+            f"listener {port} {host}\nallow_anonymous true\nuser {getpass.getuser()}\nlog_type information\nlog_type subscribe\n")
+        self.enterContext(self.service("broker", [shutil.which("mosquitto") or "/usr/sbin/mosquitto", "-c", "broker.conf"],
+                                       " running")).start()
+
+        def publish(topic, messages):
+            subprocess.run(["mosquitto_pub", "-h", host, "-p", port, "-q", "1", "-t", topic, "-l"], text=True, check=True,
+                           input="".join(f"{message}\n" for message in messages), timeout=TIMEOUT_S)
+
+        hall, rows = {"frames": {"mqtt": BROKER, "topic": "hall", "gap": "2s"}}, rows_from(0, 8)
+        self.write_fleet(hall=hall, plant={"frames": {"mqtt": BROKER, "topic": "plant/pump"}})
+        self.fleet_up()
+        wait_for("no subscriptions", lambda: sum(line.endswith((" 1 hall", " 1 plant/pump")) for line in self.lines) == 2)
+        self.fleet.signal(signal.SIGSTOP)
+        publish("plant/pump", ["unknown"] * 2500)
+        self.fleet.signal(signal.SIGCONT)
+        wait_for(lambda: self.task("plant"), lambda: self.task("plant")["frames"]["readings"]["read"] == 2500)
+
+        publish("hall", [rows[:5]])
+        self.wait_for_events(1, "hall")
+        self.fleet.stop(signal.SIGTERM)
+        publish("hall", rows[5:])
+        publish("plant/pump", rows)
+        self.write_fleet(hall=hall, plant={"frames": {"mqtt": BROKER, "topic": "plant/+"}})
+        time.sleep(2)
+        self.fleet.start()
+        for task in ("hall", "plant"):
+            self.assertEqual(results(self.wait_for_events(3, task)), expected(rows), task)
 
     def test_http_files_and_commands_in_a_fleet(self):
         rows = rows_from(0, 12)

@@ -77,7 +77,10 @@ http::Response PostedReadings::handle(const http::Request& request) const {
       return readings_error(400, checked.error().message);
     }
   }
-  if (!feed->has_room_for(batch)) return retry_later("the task's queue is full");
+  const QueueRoom room = feed->room_for_batch(batch);
+  if (room == QueueRoom::kNever)
+    return readings_error(413, "these readings make more windows than the task's queue holds: send fewer at once");
+  if (room == QueueRoom::kLater) return retry_later("the task's queue is full");
   const std::size_t read = batch.readings();
   const Result<std::size_t> taken = feed->take(batch, true);
   if (!taken) return retry_later("the task cannot store readings at present (see `tideline fleet status`)");

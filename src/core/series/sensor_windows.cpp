@@ -16,8 +16,6 @@ namespace {
 constexpr double kGapIntervals = 5;
 // The coarsest clock that a sensor with a higher rate is expected to have: spreadsheets drop the seconds.
 constexpr double kCoarseClockMs = 60'000;
-// So many late readings in a row, in their own order, show a clock that was set back.
-constexpr std::size_t kClockResetReadings = 5;
 // Of all sensors' windows together.
 constexpr std::size_t kWindowBytesMax = 256 << 20;
 constexpr std::size_t kSensorsMax = 100'000;
@@ -94,7 +92,7 @@ SensorWindows::Sensor* SensorWindows::add_sensor(std::string_view name, const Re
   if (sensors_.size() == sensors_max_) {
     Sensor& oldest = sensors_.front();
     const std::optional<SteadyTime> heard = std::max(oldest.arrived, oldest.part_arrived);
-    if (!arrival.at || !heard || *arrival.at - *heard < kSensorIdle) return nullptr;
+    if (!arrival.at || (heard && *arrival.at - *heard < kSensorIdle)) return nullptr;
     forget_values(oldest);
     restart(oldest, false);
     by_name_.erase(oldest.name);

@@ -21,6 +21,9 @@
 
 namespace tideline::series {
 
+// So many late readings in a row, in their own order, show a clock that was set back.
+inline constexpr std::size_t kClockResetReadings = 5;
+
 class SensorWindows {
  public:
   // Called within add(), when its reading completes a window.

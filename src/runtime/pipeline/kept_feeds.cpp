@@ -16,8 +16,7 @@ std::shared_ptr<StoredFeed> KeptFeeds::adopt(const std::string& key, const std::
     StoredFeed& present = *found->second;
     // A file may have grown since its end.
     if (!present.counts().ended && present.stand_in_for(*next)) return found->second;
-    const bool is_same_source = present.definition().source_key == next->definition().source_key;
-    close(key, is_same_source ? StoredFeed::End::kPause : StoredFeed::End::kReplaced);
+    close(key, StoredFeed::End::kPause);
   }
   constexpr std::size_t kNameDigits = 32;
   next->open(folder_.empty() ? "" : fmt::format("{}/{}.sqlite", folder_, sha256(key).hex().substr(0, kNameDigits)), name);

@@ -122,11 +122,14 @@ bool QueueFeed::is_full() const {
   return !grows && waiting_.size() >= std::max({is_overloaded ? 0 : options_.waiting_max, sources_, std::size_t{1}});
 }
 
-bool QueueFeed::would_overflow(std::size_t frames, Bytes frame_bytes) const {
+QueueRoom QueueFeed::room_for(std::size_t frames, Bytes frame_bytes) const {
   const std::lock_guard lock(mutex_);
   Bytes bytes = waiting_bytes_;
   for (const auto& [number, frame] : in_flight_) bytes += queued_bytes(frame);
-  return options_.drop == DropRule::kNone && bytes > 0 && bytes + frames * (kQueuedFrameBytes + frame_bytes) > kQueueFeedBytesMax;
+  // The last one may pass the limit.
+  const Bytes added = (std::max<std::size_t>(frames, 1) - 1) * (kQueuedFrameBytes + frame_bytes);
+  if (options_.drop != DropRule::kNone || bytes + added < kQueueFeedBytesMax) return QueueRoom::kNow;
+  return added < kQueueFeedBytesMax ? QueueRoom::kLater : QueueRoom::kNever;
 }
 
 bool QueueFeed::has_next() const {

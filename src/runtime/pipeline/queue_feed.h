@@ -39,6 +39,8 @@ inline constexpr Bytes kQueueFeedBytesMax = 64 << 20;
 // The `waiting_max` of a task: a burst of half a minute's frames loses nothing.
 std::size_t backlog_for(double rate_hz);
 
+enum class QueueRoom : std::uint8_t { kNow, kLater, kNever };
+
 inline constexpr std::uint64_t kAllSecured = std::numeric_limits<std::uint64_t>::max();
 
 // Frames are numbered from 1. A frame is settled when it is filtered or lost, or when its result is secured.
@@ -88,8 +90,8 @@ class QueueFeed : public FrameFeed, public std::enable_shared_from_this<QueueFee
   // push() in two steps, for a writer that must not block under its own lock.
   bool wait_for_room(const CancelToken& cancel);
   void push_now(FedFrame frame);
-  // Whether frames of so many bytes would displace others, although the drop rule is kNone.
-  bool would_overflow(std::size_t frames, Bytes frame_bytes) const;
+  // For frames of so many bytes. Any drop rule but kNone makes room.
+  QueueRoom room_for(std::size_t frames, Bytes frame_bytes) const;
   // Frames that never reached the queue.
   void count_lost(std::uint64_t count);
 

@@ -18,6 +18,8 @@ namespace {
 
 // Between commits of an account alone, which spares a memory card.
 constexpr std::chrono::seconds kAccountPeriod{2};
+// As many as one source can have.
+constexpr std::size_t kStaleSubscriptionsMax = kSignalFieldsMax;
 // Stored times are limited to about thirty years, so that their sums cannot overflow.
 constexpr std::int64_t kStoredMsMax = 1'000'000'000'000;
 
@@ -52,11 +54,14 @@ QueuePosition last_position(const proto::InputLog& log) {
 }
 
 // Only the wall clock knows how long the process was down.
-Nanos shift_after(const proto::InputRecord& last) {
+std::chrono::milliseconds time_since(const proto::InputRecord& last) {
   const std::int64_t now_ms = wall_ms();
-  const std::chrono::milliseconds down(now_ms - std::clamp<std::int64_t>(last.wall_ms(), now_ms - kStoredMsMax, now_ms));
+  return std::chrono::milliseconds(now_ms - std::clamp<std::int64_t>(last.wall_ms(), now_ms - kStoredMsMax, now_ms));
+}
+
+Nanos shift_after(const proto::InputRecord& last) {
   const Nanos most = std::chrono::milliseconds(kStoredMsMax);
-  return std::chrono::steady_clock::now().time_since_epoch() - down - std::clamp(Nanos(last.clock_ns()), -most, most);
+  return std::chrono::steady_clock::now().time_since_epoch() - time_since(last) - std::clamp(Nanos(last.clock_ns()), -most, most);
 }
 
 }  // namespace
@@ -93,7 +98,7 @@ void StoredFeed::open(const std::string& path, const std::string& name) {
 
 void StoredFeed::open_plain() {
   const std::lock_guard lock(log_mutex_);
-  if (!spool_ && !is_closed() && !is_open_.exchange(true)) on_open({});
+  if (!spool_ && !is_closed() && !is_open_.exchange(true)) on_open({}, {});
 }
 
 void StoredFeed::load() {
@@ -111,16 +116,21 @@ void StoredFeed::load() {
   // Numbers that were given out and never stored are used again, so the ids need another run.
   if (definition_.keeps == Keeps::kReadings) set_run(random_name());
   is_open_ = true;
-  on_open(sha256(identity_ + definition_.source_key).hex());
+  on_open(sha256(identity_).hex(), stale_subscriptions_);
 }
 
 void StoredFeed::restore(const proto::InputLog& log) {
   const proto::InputCheckpoint& checkpoint = log.records(0).checkpoint();
   identity_ = checkpoint.identity();
+  for (const std::string& filter : checkpoint.subscriptions())
+    if (std::ranges::count(definition_.subscriptions, filter) == 0 && stale_subscriptions_.size() < kStaleSubscriptionsMax)
+      stale_subscriptions_.push_back(filter);
   const QueuePosition position = last_position(log);
   if (definition_.keeps == Keeps::kNothing || checkpoint.keeps() != static_cast<std::uint32_t>(definition_.keeps) ||
       checkpoint.window_key() != definition_.window_key) {
     resume({.account = position.account}, 1);
+    const std::chrono::duration<double> down = time_since(*log.records().rbegin());
+    if (!checkpoint.is_last()) count_lost(static_cast<std::uint64_t>(down.count() * definition_.steady_rate_hz));
     // What was read ahead in a file is still in the file.
     if (checkpoint.keeps() == static_cast<std::uint32_t>(Keeps::kPosition) || position.account.queued == 0) return;
     count_lost(position.account.queued);
@@ -169,6 +179,9 @@ std::string StoredFeed::write_position(bool with_checkpoint) {
     checkpoint.set_keeps(static_cast<std::uint32_t>(definition_.keeps));
     checkpoint.set_identity(identity_);
     checkpoint.set_run(run());
+    checkpoint.set_is_last(is_closed());
+    for (const std::string& filter : definition_.subscriptions) checkpoint.add_subscriptions(filter);
+    for (const std::string& filter : stale_subscriptions_) checkpoint.add_subscriptions(filter);
     checkpoint.set_source_key(definition_.source_key);
     checkpoint.set_window_key(definition_.window_key);
     checkpoint.set_file_bytes(file_bytes_);
@@ -221,7 +234,7 @@ void StoredFeed::close(End end, std::uint64_t secured) {
   closed_.cancel();
   const std::unique_ptr<InputSpool> spool = std::move(spool_);
   if (!is_open_.exchange(false)) return;
-  on_close(end);
+  on_close();
   const std::uint64_t unsettled = release(secured).queued, queued = definition_.keeps == Keeps::kPosition ? 0 : unsettled;
   const bool is_kept = spool && (end != End::kRemoved || (queued > 0 && definition_.keeps == Keeps::kReadings));
   if (is_kept) {

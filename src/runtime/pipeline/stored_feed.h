@@ -37,6 +37,8 @@ class StoredFeed : public QueueFeed {
     Keeps keeps = Keeps::kNothing;
     std::string source_key = {};  // what is read
     std::string window_key = {};  // stored frames, or a position, are valid while this is unchanged
+    std::vector<std::string> subscriptions = {};
+    double steady_rate_hz = 0;  // of a source that does not wait: so many frames are lost in each second after a crash
   };
   StoredFeed(QueueFeedOptions options, Definition definition);
   ~StoredFeed() override;
@@ -49,9 +51,8 @@ class StoredFeed : public QueueFeed {
   // Releases the frames whose results are secured, and commits. Call it about twice a second.
   void tick(std::uint64_t secured);
   enum class End : std::uint8_t {
-    kPause,     // the same source continues later
-    kReplaced,  // another source continues the account
-    kRemoved,   // the spool is deleted, unless it has queued windows
+    kPause,    // another feed may continue
+    kRemoved,  // the spool is deleted, unless it has queued windows
   };
   // Takes no more input, and commits. Frames in flight stay queued for the next feed.
   void close(End end, std::uint64_t secured = kAllSecured);
@@ -72,8 +73,9 @@ class StoredFeed : public QueueFeed {
   // Before the first frame is asked for, so that a file or a command loses nothing while its task is deployed.
   virtual void start() {}
   // These four are called with log_mutex(). `session`: names this source at a broker; empty if nothing is stored.
-  virtual void on_open(const std::string& /*session*/) {}
-  virtual void on_close(End /*end*/) {}
+  // `stale`: subscriptions of earlier definitions.
+  virtual void on_open(const std::string& /*session*/, const std::vector<std::string>& /*stale*/) {}
+  virtual void on_close() {}
   virtual void save(proto::InputCheckpoint& /*checkpoint*/) const {}
   // Of kReadings. `shift` turns the log's monotonic times into this process's.
   virtual void replay(const proto::InputLog& /*log*/, Nanos /*shift*/) {}
@@ -105,6 +107,7 @@ class StoredFeed : public QueueFeed {
   std::unique_ptr<InputSpool> spool_;
   std::string name_;
   std::string identity_;
+  std::vector<std::string> stale_subscriptions_;
   std::uint64_t file_bytes_ = 0;
   std::string file_sha256_;
   SourceAccount committed_;

@@ -47,15 +47,20 @@ Status BrokerReader::check(const answers::AnswerSink& broker) {
   return checked ? checked : Error{checked.error().code, without_area(checked.error().message)};
 }
 
-BrokerReader::BrokerReader(const answers::AnswerSink& broker, std::vector<std::string> filters, const std::string& session,
-                           Listener& listener)
+BrokerReader::BrokerReader(const answers::AnswerSink& broker, std::vector<std::string> filters, std::vector<std::string> stale,
+                           const std::string& session, Listener& listener)
     : settings_{.config = broker,
                 .client_id = session.empty() ? answers::random_client_id() : "tideline" + session.substr(0, kSessionDigits),
                 .will_topic = {},
-                .on_message = [&listener](const answers::MqttMessage& message) { listener.on_message(message); },
-                .on_accepted = [&listener](bool has_session) { listener.on_connected(has_session); }},
+                .on_accepted = [&listener](bool has_session) { listener.on_connected(has_session); },
+                .falls_back_to_mqtt3 = true},
       filters_(std::move(filters)),
+      stale_(std::move(stale)),
       listener_(listener) {
+  settings_.on_message = [this](const answers::MqttMessage& message) {
+    const auto matches = [&](const std::string& filter) { return topic_filters_overlap(filter, message.topic); };
+    if (std::ranges::any_of(filters_, matches)) listener_.on_message(message);
+  };
   if (!session.empty()) settings_.before_ack = [&listener] { return listener.on_group_end(); };
   thread_ = std::thread([this] { run(); });
 }
@@ -65,15 +70,11 @@ BrokerReader::~BrokerReader() {
   thread_.join();
 }
 
-void BrokerReader::stop(bool unsubscribes) {
-  unsubscribes_ = unsubscribes;
-  stop_.cancel();
-}
-
 std::string BrokerReader::read_connection() {
   const auto opened = answers::MqttConnection::open(settings_, stop_);
   if (!opened) return without_area(opened.error().message);
   answers::MqttConnection& connection = **opened;
+  for (const std::string& filter : stale_) connection.unsubscribe(filter);
   for (const std::string& filter : filters_) {
     if (connection.subscribe(filter, stop_)) continue;
     if (!connection.is_open()) return without_area(connection.failure());
@@ -86,8 +87,6 @@ std::string BrokerReader::read_connection() {
     connection.poll(kBrokerPollMs);
     if (!settings_.before_ack) (void)listener_.on_group_end();
   }
-  for (const std::string& filter : filters_)
-    if (unsubscribes_) connection.unsubscribe(filter);
   connection.disconnect();
   return without_area(connection.failure());
 }

@@ -2,7 +2,6 @@
 // thread of its own, which calls the listener.
 #pragma once
 
-#include <atomic>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -33,16 +32,16 @@ class BrokerReader {
 
   // An error for an address, a password file or certificates that can never work.
   static Status check(const answers::AnswerSink& broker);
-  // `session`: hexadecimal digits that name a persistent session; empty: it is clean. `listener` must outlive this. Throws
-  // std::system_error when the system has no thread.
-  BrokerReader(const answers::AnswerSink& broker, std::vector<std::string> filters, const std::string& session,
-               Listener& listener);
+  // `session`: hexadecimal digits that name a persistent session; empty: it is clean. `stale`: filters that it may still have.
+  // `listener` must outlive this. Throws std::system_error when the system has no thread.
+  BrokerReader(const answers::AnswerSink& broker, std::vector<std::string> filters, std::vector<std::string> stale,
+               const std::string& session, Listener& listener);
   ~BrokerReader();
   BrokerReader(const BrokerReader&) = delete;
   BrokerReader& operator=(const BrokerReader&) = delete;
 
-  // Returns at once. `unsubscribes`: the broker is to keep no further messages.
-  void stop(bool unsubscribes);
+  // Returns at once.
+  void stop() { stop_.cancel(); }
 
  private:
   void run();
@@ -51,9 +50,9 @@ class BrokerReader {
 
   answers::MqttConnection::Settings settings_;
   const std::vector<std::string> filters_;
+  const std::vector<std::string> stale_;
   Listener& listener_;
   const CancelToken stop_;
-  std::atomic<bool> unsubscribes_ = false;
   std::thread thread_;
 };
 

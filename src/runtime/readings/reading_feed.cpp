@@ -21,6 +21,9 @@ namespace {
 
 using SourceKind = series::ReadingSource::Kind;
 
+// A broker that has read no acknowledgement for so long has closed the connection.
+constexpr std::chrono::minutes kReceiptTime{2};
+
 QueueFeedOptions queue_options(const series::ReadingSource& source, const ReadingFeedOptions& options, std::string silence) {
   return {.drop = options.drop,
           .waiting_max = backlog_for(options.rate_hz),
@@ -35,12 +38,14 @@ series::WindowShape window_shape(const SignalSection& signal) {
 }
 
 // The keys are stored, so their texts never change.
-StoredFeed::Definition definition_of(const series::ReadingSource& source, const SignalSection& signal) {
+StoredFeed::Definition definition_of(const series::ReadingSource& source, const SignalSection& signal,
+                                     std::vector<std::string> subscriptions) {
   // A file is known by its content, and a command's folder or an endpoint's address does not change the sensors.
   std::string origin = fmt::format("{}\n{}\n{}", source.key(), source.format.sensor, fmt::join(source.format.fields, "\n"));
   if (source.kind == SourceKind::kMqtt) origin += "\n" + source.topic;
   std::string window = fmt::format("{} {} {}", signal.length, signal.fields, fmt::join(signal.field_names, "\n"));
-  if (source.kind != SourceKind::kFile) return {StoredFeed::Keeps::kReadings, sha256(origin).hex(), sha256(window).hex()};
+  if (source.kind != SourceKind::kFile)
+    return {StoredFeed::Keeps::kReadings, sha256(origin).hex(), sha256(window).hex(), std::move(subscriptions)};
   // All that decides which windows a file has.
   const series::ReadingFormat& format = source.format;
   const series::ReadingRules& rules = source.rules;
@@ -52,13 +57,12 @@ StoredFeed::Definition definition_of(const series::ReadingSource& source, const 
   return {StoredFeed::Keeps::kPosition, sha256(origin).hex(), sha256(window).hex()};
 }
 
-// A new SourceClock may give uptimes and times of day another origin or unit.
-void forget_undated_time(series::SensorWindows::Sensor& sensor) {
+// A new SourceClock may give uptimes and times of day another origin. A large step back is then a gap, and no late reading.
+void expect_clock_reset(series::SensorWindows::Sensor& sensor) {
   constexpr double kDateMsMin = 1e12;
-  if (sensor.part_ms < kDateMsMin) sensor.part_ms.reset();
   if (!sensor.time_ms || *sensor.time_ms >= kDateMsMin) return;
-  sensor.time_ms.reset();
-  sensor.intervals = 0;
+  sensor.behind = series::kClockResetReadings;
+  sensor.behind_ms = std::numeric_limits<double>::lowest();
 }
 
 }  // namespace
@@ -114,7 +118,7 @@ void ReadingBatch::clear() {
 void ReadingBatch::begin_message(const series::ReadingArrival& arrival, std::uint64_t receipt) {
   proto::InputMessage& message = *record_->add_messages();
   message.mutable_sensor()->assign(arrival.sensor);
-  message.set_arrived_ns(stored_time(arrival.at.value_or(SteadyTime())));
+  if (arrival.at) message.set_arrived_ns(stored_time(*arrival.at));
   message.set_is_retained(arrival.is_retained);
   message.set_receipt(receipt);
 }
@@ -125,8 +129,8 @@ void ReadingBatch::add(const series::Reading& reading) {
 }
 
 ReadingFeed::ReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options,
-                         std::string silence)
-    : StoredFeed(queue_options(source, options, silence), definition_of(source, *model.signal)),
+                         std::string silence, std::vector<std::string> subscriptions)
+    : StoredFeed(queue_options(source, options, silence), definition_of(source, *model.signal, std::move(subscriptions))),
       model_(owning(model)),
       source_(source),
       arrival_gap_(camera::frame_gap_max(source.timeout, options.rate_hz)),
@@ -138,12 +142,11 @@ ReadingFeed::ReadingFeed(const series::ReadingSource& source, const InputTemplat
 
 Bytes ReadingFeed::window_bytes() const { return Bytes{model_.signal->samples()} * model_.signal->fields * sizeof(float); }
 
-bool ReadingFeed::has_room_for(const ReadingBatch& batch) const {
-  std::unique_lock lock(windows_mutex_);
-  const std::size_t windows =
-      std::min<std::size_t>(batch.readings(), batch.readings() / model_.signal->hop + windows_->counts().sensors);
-  lock.unlock();
-  return !would_overflow(windows, window_bytes());
+QueueRoom ReadingFeed::room_for_batch(const ReadingBatch& batch) const {
+  std::set<std::string_view> sensors;
+  for (const proto::InputMessage& message : batch.record_->messages())
+    for (const proto::InputMessage::Reading& reading : message.readings()) sensors.insert(reading.sensor());
+  return room_for(std::min(batch.readings(), batch.readings() / model_.signal->hop + sensors.size()), window_bytes());
 }
 
 Result<std::size_t> ReadingFeed::take(ReadingBatch& batch, bool is_acknowledged) {
@@ -169,9 +172,11 @@ void ReadingFeed::note_gap() {
   if (append(record, false)) (void)apply(record, Nanos(0));
 }
 
-bool ReadingFeed::has_taken(std::uint64_t receipt) const {
+std::set<std::uint64_t> ReadingFeed::receipts() const {
   const std::lock_guard lock(log_mutex());
-  return std::ranges::find(receipts_, receipt) != receipts_.end();
+  std::set<std::uint64_t> all;
+  for (const auto& [receipt, time] : receipts_) all.insert(receipt);
+  return all;
 }
 
 std::size_t ReadingFeed::apply(const proto::InputRecord& record, Nanos shift) {
@@ -179,16 +184,22 @@ std::size_t ReadingFeed::apply(const proto::InputRecord& record, Nanos shift) {
     const std::lock_guard lock(windows_mutex_);
     windows_->restart(true);
   }
+  const SteadyTime time = restored_time(record.clock_ns(), shift);
   std::size_t taken = 0;
   series::Reading reading;
   for (const proto::InputMessage& message : record.messages()) {
-    if (message.receipt() != 0) receipts_.push_back(message.receipt());
-    if (receipts_.size() > answers::kMqttUnacknowledgedMax) receipts_.pop_front();
+    if (message.receipt() != 0) {
+      receipts_.emplace_back(message.receipt(), time);
+      while (receipts_.size() > answers::kMqttUnacknowledgedMax || time - receipts_.front().second > kReceiptTime)
+        receipts_.pop_front();
+    }
     const series::ReadingArrival arrival{
-        .sensor = message.sensor(), .at = restored_time(message.arrived_ns(), shift), .is_retained = message.is_retained()};
+        .sensor = message.sensor(),
+        .at = message.has_arrived_ns() ? std::optional(restored_time(message.arrived_ns(), shift)) : std::nullopt,
+        .is_retained = message.is_retained()};
     for (const proto::InputMessage::Reading& stored : message.readings()) {
       restore_reading(stored, reading);
-      if (add(reading, arrival, {.taken_ms = record.wall_ms(), .arrived = restored_time(record.clock_ns(), shift)})) ++taken;
+      if (add(reading, arrival, {.taken_ms = record.wall_ms(), .arrived = time})) ++taken;
     }
   }
   return taken;
@@ -223,7 +234,7 @@ bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArriv
 
 void ReadingFeed::save(proto::InputCheckpoint& checkpoint) const {
   save_windows(*windows_, *checkpoint.mutable_readings());
-  checkpoint.mutable_receipts()->Add(receipts_.begin(), receipts_.end());
+  for (const auto& [receipt, time] : receipts_) checkpoint.add_receipts(receipt);
   checkpoint.set_next(each_unsettled([&](std::uint64_t number, const FedFrame& frame) {
     proto::InputCheckpoint::Window& window = *checkpoint.add_windows();
     const Buffer& data = frame.values[model_.position].data;
@@ -255,7 +266,8 @@ void ReadingFeed::replay(const proto::InputLog& log, Nanos shift) {
                                     .follows_gap = window.follows_gap(),
                                     .id = window.id()});
   }
-  receipts_.assign(checkpoint.receipts().begin(), checkpoint.receipts().end());
+  for (const std::uint64_t receipt : checkpoint.receipts())
+    receipts_.emplace_back(receipt, restored_time(log.records(0).clock_ns(), shift));
   // Under the rules of that time, so that the windows get the same numbers.
   std::unique_lock lock(windows_mutex_);
   windows_ = restore_windows(checkpoint.readings(), window_shape(*model_.signal), format().fields, shift);
@@ -267,7 +279,7 @@ void ReadingFeed::replay(const proto::InputLog& log, Nanos shift) {
   if (!is_same_source || source_.kind == SourceKind::kCommand) windows_->restart(true);
   lock.unlock();
   auto sensors = is_same_source ? windows_->sensors() : std::list<series::SensorWindows::Sensor>();
-  std::ranges::for_each(sensors, forget_undated_time);
+  std::ranges::for_each(sensors, expect_clock_reset);
   continue_sensors(std::move(sensors), arrival_gap_);
 }
 

@@ -6,6 +6,7 @@
 #include <deque>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 
 #include "core/base/mutex.h"
@@ -39,7 +40,7 @@ class ReadingBatch {
   ReadingBatch(const ReadingBatch&) = delete;
   ReadingBatch& operator=(const ReadingBatch&) = delete;
 
-  // `receipt`: see ReadingFeed::has_taken(); 0: none.
+  // `receipt`: see ReadingFeed::receipts(); 0: none.
   void begin_message(const series::ReadingArrival& arrival, std::uint64_t receipt = 0);
   // REQUIRES: begin_message().
   void add(const series::Reading& reading);
@@ -57,14 +58,14 @@ class ReadingFeed : public StoredFeed {
  public:
   // `source`: of fit_source(). `silence`: why it is away when nothing arrives.
   ReadingFeed(const series::ReadingSource& source, const InputTemplate& model, const ReadingFeedOptions& options,
-              std::string silence);
+              std::string silence, std::vector<std::string> subscriptions = {});
 
   const series::ReadingFormat& format() const { return source_.format; }
   // Empties the batch, and returns how many of its readings have entered a window. `is_acknowledged`: they are stored first, and
   // after an error none is taken. Blocks while a lossless queue is full.
   Result<std::size_t> take(ReadingBatch& batch, bool is_acknowledged);
-  // False if the batch's windows could displace queued ones, although the task drops none.
-  bool has_room_for(const ReadingBatch& batch) const;
+  // For as many windows as the batch could complete.
+  QueueRoom room_for_batch(const ReadingBatch& batch) const;
   // These two parse with the source's clock, and call `take` before they return: one message, and a text of several lines.
   void parse_message(std::string_view payload, const series::ReadingFormat& format, const series::ReadingArrival& arrival,
                      const series::TakeReading& take);
@@ -82,8 +83,8 @@ class ReadingFeed : public StoredFeed {
   void take_unstored(const series::Reading& reading);
   // Readings may have been lost: every window restarts.
   void note_gap();
-  // Whether a message with this receipt is among the latest ones.
-  bool has_taken(std::uint64_t receipt) const;
+  // Of the messages whose acknowledgements the broker may have missed.
+  std::set<std::uint64_t> receipts() const;
   Bytes window_bytes() const;
   const series::ReadingSource& source() const { return source_; }
   const std::string& silence() const { return silence_; }
@@ -105,7 +106,7 @@ class ReadingFeed : public StoredFeed {
   std::atomic<bool> was_away_ = false;
   Mutex clock_mutex_;
   series::SourceClock clock_ TIDELINE_GUARDED_BY(clock_mutex_);
-  std::deque<std::uint64_t> receipts_;  // guarded by log_mutex()
+  std::deque<std::pair<std::uint64_t, SteadyTime>> receipts_;  // guarded by log_mutex()
   mutable std::mutex windows_mutex_;
   std::unique_ptr<series::SensorWindows> windows_;  // changed with log_mutex() and windows_mutex_; either allows reading
 };

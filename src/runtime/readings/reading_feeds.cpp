@@ -26,6 +26,8 @@ namespace {
 constexpr Bytes kReadingFileBytesMax = Bytes{512} << 20;
 // A command's queue is overfilled by at most so many bytes of windows.
 constexpr Bytes kCommandBatchBytes = 4096;
+// After a reconnection, the messages that the session has kept arrive within this time.
+constexpr std::chrono::seconds kBrokerBacklogTime{3};
 constexpr std::size_t kBrokerBatchReadings = 4096;
 constexpr const char* kNoReadingThread = "cannot start a thread to read readings";
 
@@ -173,35 +175,37 @@ class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener
                   std::optional<FieldTopics> field_topics)
       : ReadingFeed(source, model, options,
                     fmt::format("no message arrives on '{}' from the MQTT broker {}", printable(source.topic),
-                                answers::shown(source.broker))),
+                                answers::shown(source.broker)),
+                    field_topics ? field_topics->filters() : std::vector{source.topic}),
         field_topics_(std::move(field_topics)),
         names_sensors_(source.topic.find_first_of("+#") != std::string::npos) {}
 
  private:
-  void on_open(const std::string& session) override {
+  void on_open(const std::string& session, const std::vector<std::string>& stale) override {
     // The session's name must not be forgotten.
     commit_checkpoint();
-    const std::vector<std::string> filters = field_topics_ ? field_topics_->filters() : std::vector{source().topic};
     BrokerReader::Listener& listener = *this;
-    if (!guarded("subscribing to readings", [&] { reader_.emplace(source().broker, filters, session, listener); }))
+    if (!guarded("subscribing to readings",
+                 [&] { reader_.emplace(source().broker, definition().subscriptions, stale, session, listener); }))
       end(kNoReadingThread);
   }
 
-  void on_close(End end) override {
-    is_abandoned_ = end != End::kPause;
-    if (reader_) reader_->stop(is_abandoned_);
+  void on_close() override {
+    if (reader_) reader_->stop();
   }
 
   void on_connected(bool has_session) override {
-    may_repeat_ = may_have_gap_ = has_session;
+    may_have_gap_ = has_session;
+    may_repeat_ = has_session ? receipts() : std::set<std::uint64_t>();
+    backlog_until_ = has_session ? std::chrono::steady_clock::now() + kBrokerBacklogTime : SteadyTime();
     if (!has_session) note_gap();
   }
 
   void on_message(const answers::MqttMessage& message) override {
     const std::uint64_t receipt = message.retain ? 0 : receipt_of(message);
     if (receipt != 0) {
-      may_repeat_ = may_repeat_ && has_taken(receipt);
-      if (may_repeat_) return;
+      if (may_repeat_.erase(receipt) > 0) return;
+      may_repeat_.clear();
       needs_ack_ = true;
     } else if (!message.retain && std::exchange(may_have_gap_, false)) {
       // A session keeps no messages of QoS 0.
@@ -212,7 +216,9 @@ class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener
     series::ReadingArrival arrival = arriving_now(names_sensors_ ? message.topic : std::string_view());
     arrival.is_retained = message.retain;
     if (match) arrival.sensor = match->sensor;
-    batch_.begin_message(arrival, receipt);
+    // The arrival of what has waited at the broker shows neither a sensor's pace nor its pauses.
+    const bool has_waited = receipt != 0 && arrival.at < backlog_until_;
+    batch_.begin_message(has_waited ? series::ReadingArrival{.sensor = arrival.sensor} : arrival, receipt);
     parse_message(message.payload, match ? field_topics_->value_format() : format(), arrival,
                   [&](const series::Reading& reading) {
                     match ? batch_.add(field_topics_->reading_of(reading, match->field)) : batch_.add(reading);
@@ -229,9 +235,7 @@ class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener
 
   Status on_group_end() override {
     take_batch();
-    const Status stored = std::exchange(stored_, {});
-    // The connection must last until it has unsubscribed.
-    return is_abandoned_ ? Status() : stored;
+    return std::exchange(stored_, {});
   }
 
   void on_subscribed() override {
@@ -245,12 +249,12 @@ class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener
 
   const std::optional<FieldTopics> field_topics_;
   const bool names_sensors_;
-  std::atomic<bool> is_abandoned_ = false;
   // Of the reader's thread:
   ReadingBatch batch_;
   Status stored_;
   bool needs_ack_ = false;
-  bool may_repeat_ = false;
+  std::set<std::uint64_t> may_repeat_;
+  SteadyTime backlog_until_;
   bool may_have_gap_ = false;
   bool has_failed_ = false;
 

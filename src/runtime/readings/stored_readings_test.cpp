@@ -163,6 +163,33 @@ TEST_F(StoredReadings, WhatCannotBeStoredIsNotTaken) {
   EXPECT_THAT(drain(*feed_), ElementsAre("a: 1 2", "a: 3 4"));
 }
 
+TEST_F(StoredReadings, AJumpOfAnUptimeAcrossARestartIsAGap) {
+  const auto post_at = [&](std::initializer_list<double> seconds) {
+    restart();
+    for (const double at : seconds) EXPECT_TRUE(post(*feed_, "a", {{.values = {at}, .time = series::ReadingTime{1e3 * at}}}));
+  };
+  post_at({101, 102, 103});
+  post_at({104, 105});
+  post_at({901, 902, 903});
+  post_at({1, 2});
+  EXPECT_THAT(drain(*feed_), ElementsAre("a: 101 102", "a: 103 104", "a: 901 902", "a: 1 2"));
+}
+
+TEST_F(StoredReadings, ABodyThatWouldDisplaceWindowsHasNoRoom) {
+  model_ = window_model(4096, 1);
+  restart();
+  const auto room_for = [&](int count) {
+    ReadingBatch batch;
+    batch.begin_message({});
+    for (const series::Reading& reading : numbered(1, count)) batch.add(reading);
+    return dynamic_cast<ReadingFeed&>(*feed_).room_for_batch(batch);
+  };
+  EXPECT_EQ(room_for(12'000), QueueRoom::kNever);
+  EXPECT_EQ(room_for(3900), QueueRoom::kNow);
+  ASSERT_TRUE(post(*feed_, "a", numbered(1, 4200)));
+  EXPECT_EQ(room_for(3900), QueueRoom::kLater);
+}
+
 TEST_F(StoredReadings, ADamagedSpoolIsSetAsideAndCounted) {
   restart();
   kept_.reset();

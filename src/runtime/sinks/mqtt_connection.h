@@ -24,8 +24,9 @@ struct mosquitto;
 
 namespace tideline::answers {
 
-// Messages that a persistent session lets an MQTT 5 broker send ahead. Brokers of MQTT 3.1.1 usually send fewer.
-inline constexpr std::uint16_t kMqttUnacknowledgedMax = 1024;
+// Messages that a persistent session lets an MQTT 5 broker send ahead. A burst beyond that fills the broker's queue.
+// Half of the packet ids, so that an id among these is never that of a new message.
+inline constexpr std::uint16_t kMqttUnacknowledgedMax = 32'768;
 
 struct MqttMessage {
   std::string topic;
@@ -55,6 +56,7 @@ class MqttConnection {
     // error ends the connection, and leaves them with the broker.
     std::function<Status()> before_ack = {};
     std::function<void(bool has_session)> on_accepted = {};  // before the first message
+    bool falls_back_to_mqtt3 = false;                        // if the broker refuses MQTT 5
   };
 
   // Checks the address, the password file and the certificates without connecting.

@@ -25,7 +25,7 @@ QueueFeedOptions sound_queue(const InputTemplate& model, const SharedSound& soun
 }
 
 StoredFeed::Definition sound_definition(const SignalSection& signal, const SharedSound& sound) {
-  if (sound.settings().real_time) return {};
+  if (sound.settings().real_time) return {.steady_rate_hz = is_recording(sound.settings().address) ? 0 : window_rate_hz(signal)};
   return {.keeps = StoredFeed::Keeps::kPosition,
           .window_key = fmt::format("sound {} {} {} {}", signal.rate, signal.length, signal.hop, signal.channel)};
 }
