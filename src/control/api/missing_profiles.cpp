@@ -59,8 +59,10 @@ FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std:
 
 void note_profiles(const TaskCaller& caller, const std::vector<SiteProfile>& found, const std::string& folder,
                    std::string_view model, bool may_be_short) {
-  const auto is_new = [](const SiteProfile& profile) { return !profile.error && profile.is_new; };
-  const auto count = std::count_if(found.begin(), found.end(), is_new);
+  const auto is_saved = [&](const SiteProfile& profile) {
+    return !profile.error && profile.is_new && profile.file.starts_with(folder);
+  };
+  const auto count = std::count_if(found.begin(), found.end(), is_saved);
   if (count > 0) caller.note(fmt::format("profiled {}; saved in {}", printable(model), printable(folder, 400)));
   if (may_be_short && std::ranges::any_of(found, &SiteProfile::is_short))
     caller.note(fmt::format("planning with a short profile of {}; the full one is measured in the background", printable(model)));

@@ -1,14 +1,20 @@
 #include "control/api/profile_cache.h"
 
+#include <sys/mman.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <functional>
+#include <map>
+#include <mutex>
 #include <system_error>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
+#include "core/base/log.h"
+#include "core/platform/descriptor.h"
 #include "core/platform/files.h"
 #include "planning/choose/image_cost.h"
 
@@ -30,6 +36,44 @@ std::string image_size_of(const Chain& chain) {
   return shape.size() == 1 ? fmt::format(".{}", shape[0]) : fmt::format(".{}x{}", shape[1], shape[0]);
 }
 
+// Profiles that could not be written, by the file that they would be. It belongs to the process, as the descriptors in its paths
+// do. A reload finds them here, and so neither measures nor adds them again. Thread-safe.
+class UnsavedProfiles {
+ public:
+  Status add(const std::string& file, std::string_view text) {
+    Descriptor memory(::memfd_create("profile", MFD_CLOEXEC));
+    if (!memory) return Error{ErrorCode::kOverloaded, "[profiles] out of memory or file descriptors"};
+    TIDELINE_CHECK_OK(write_file_atomic(path_of(memory), text));
+    const std::lock_guard lock(mutex_);
+    // An earlier version may still have readers.
+    versions_[file].push_back(std::move(memory));
+    return {};
+  }
+  bool has(const std::string& file) const { return readable(file) != file; }
+  std::string readable(const std::string& file) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = versions_.find(file);
+    return found == versions_.end() ? file : path_of(found->second.back());
+  }
+  std::vector<std::string> files() const {
+    const std::lock_guard lock(mutex_);
+    std::vector<std::string> all;
+    for (const auto& [file, versions] : versions_) all.push_back(file);
+    return all;
+  }
+
+ private:
+  static std::string path_of(const Descriptor& memory) { return fmt::format("/proc/self/fd/{}", memory.get()); }
+
+  mutable std::mutex mutex_;
+  std::map<std::string, std::vector<Descriptor>> versions_;
+};
+
+UnsavedProfiles& unsaved_profiles() {
+  static UnsavedProfiles profiles;
+  return profiles;
+}
+
 }  // namespace
 
 ProfileCache::ProfileCache(std::string folder, const LoadedModel& loaded, const std::string& node,
@@ -48,18 +92,18 @@ std::string ProfileCache::file_of(const std::string& machine, bool is_short) con
 }
 
 std::vector<std::string> ProfileCache::files_of(const std::string& machine) const {
-  const auto names = list_files(folder_);
-  if (!names) return {};
+  std::vector<std::string> candidates = unsaved_profiles().files();
+  if (const auto names = list_files(folder_))
+    for (const std::string& name : *names) candidates.push_back(folder_ + "/" + name);
   std::vector<std::pair<std::filesystem::file_time_type, std::string>> found;
-  for (const std::string& name : *names) {
-    std::string file = folder_ + "/" + name;
+  for (std::string& file : candidates) {
     // With another dash it belongs to a node whose name starts with this one's.
     if (!file.starts_with(prefix_ + machine) || !file.ends_with(kProfileSuffix) ||
         file.find_first_of("-.", prefix_.size()) != prefix_.size() + kMachineDigits ||
         file.find('-', prefix_.size()) != std::string::npos)
       continue;
     std::error_code unknown;
-    const auto time = std::filesystem::last_write_time(file, unknown);
+    const auto time = std::filesystem::last_write_time(unsaved_profiles().readable(file), unknown);
     if (!unknown) found.emplace_back(time, std::move(file));
   }
   std::sort(found.begin(), found.end(), std::greater());
@@ -78,7 +122,7 @@ bool ProfileCache::is_of_model(const Profile& profile) const {
 }
 
 std::optional<Profile> ProfileCache::read(const std::string& file) const {
-  const auto text = read_file(file, limits::kConfigFileBytesMax);
+  const auto text = read_file(unsaved_profiles().readable(file), limits::kConfigFileBytesMax);
   if (!text) return std::nullopt;
   auto profile = parse_profile(*text, file);
   if (!profile || !is_of_model(*profile)) return std::nullopt;
@@ -103,8 +147,8 @@ std::optional<ProfileCache::Entry> ProfileCache::find(const std::string& machine
   for (const std::string& file : files_of(machine)) {
     const std::optional<Profile> profile = read(file);
     if (!profile || !is_for_sample(file, *profile)) continue;
-    if (!profile->is_short) return Entry{.file = file};
-    if (!found) found = Entry{.file = file, .is_short = true};
+    if (!profile->is_short) return Entry{.file = unsaved_profiles().readable(file)};
+    if (!found) found = Entry{.file = unsaved_profiles().readable(file), .is_short = true};
   }
   return found;
 }
@@ -124,13 +168,20 @@ std::optional<ProfileCache::Entry> ProfileCache::derive(const std::string& machi
   return std::nullopt;
 }
 
-Result<ProfileCache::Entry> ProfileCache::store(const std::string& machine, const Profile& profile) const {
+Result<ProfileCache::Entry> ProfileCache::store(const std::string& machine, const Profile& profile, bool must_persist) const {
   Profile marked = profile;
   // A node cannot know that the image which it was sent is synthetic.
   marked.made_up_inputs = loaded_.made_up_inputs;
   Entry entry{.file = file_of(machine, profile.is_short), .is_short = profile.is_short};
-  TIDELINE_CHECK_OK(make_folders(folder_));
-  TIDELINE_CHECK_OK(write_file_atomic(entry.file, write_profile(marked)));
+  const std::string text = write_profile(marked);
+  Status written = make_folders(folder_);
+  if (written) written = write_file_atomic(entry.file, text);
+  if (!written && must_persist) return written.error();
+  if (!written || unsaved_profiles().has(entry.file)) TIDELINE_CHECK_OK(unsaved_profiles().add(entry.file, text));
+  if (!written) {
+    log(LogLevel::kWarning, fmt::format("{}; the profile is kept in memory only", written.error().message));
+    return Entry{.file = unsaved_profiles().readable(entry.file), .is_short = entry.is_short};
+  }
   std::size_t kept = 1;
   for (const std::string& file : files_of("")) {
     if (file == entry.file) continue;

@@ -3,6 +3,7 @@
 //   CHAIN-NODE-MACHINE[.WIDTHxHEIGHT][.short].profile.json
 //
 // The name has everything that the times depend on. Not thread-safe; several processes may share the folder.
+// A profile that cannot be written there stays in this process's memory, under a path that reads like any file.
 #pragma once
 
 #include <optional>
@@ -28,8 +29,8 @@ class ProfileCache {
   std::optional<Entry> find(const std::string& machine) const;
   // Scales a full profile of another image to the model's sample, and stores the result as a short profile.
   std::optional<Entry> derive(const std::string& machine) const;
-  // Also removes what the profile supersedes.
-  Result<Entry> store(const std::string& machine, const Profile& profile) const;
+  // Also removes what the profile supersedes. With `must_persist`, a folder that cannot be written is an error.
+  Result<Entry> store(const std::string& machine, const Profile& profile, bool must_persist = false) const;
   // Whether the profile is of this model and has its exits.
   bool is_of_model(const Profile& profile) const;
 

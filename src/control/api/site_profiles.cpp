@@ -196,7 +196,7 @@ class Asking {
       if (found_[other].is_short && cached) return site_profile(std::move(*cached), false);
       if (!found_[other].is_new && !found_[other].is_short) continue;
       TIDELINE_TRY(const Profile profile, read_profile_file(found_[other].file));
-      TIDELINE_TRY(ProfileCache::Entry copy, cache.store(kind, profile));
+      TIDELINE_TRY(ProfileCache::Entry copy, cache.store(kind, profile, options_.anew));
       return site_profile(std::move(copy), true);
     }
     if (!options_.may_be_short) return measure(i, cache, options_.time);
@@ -286,7 +286,7 @@ class Asking {
     // Nodes of earlier releases do not mark it.
     profile->is_short = is_short;
     if (auto kept = short_if_distorted(i, cache, *profile)) return std::move(*kept);
-    TIDELINE_TRY(ProfileCache::Entry entry, cache.store(kinds_[i], *profile));
+    TIDELINE_TRY(ProfileCache::Entry entry, cache.store(kinds_[i], *profile, options_.anew));
     return site_profile(std::move(entry), true);
   }
 
@@ -396,7 +396,7 @@ Result<std::vector<SiteProfile>> local_profiles(const Cluster& cluster, const st
       const bool is_new = !cached || cached->is_short;
       if (is_new) {
         TIDELINE_TRY(const Profile profile, measure_here(loaded, cluster.nodes[node], options.time, codecs, control));
-        TIDELINE_TRY(cached, cache.store(kind, profile));
+        TIDELINE_TRY(cached, cache.store(kind, profile, options.anew));
       }
       found = site_profile(std::move(*cached), is_new);
     }
