@@ -57,18 +57,18 @@ bool ProfileRefiner::has_work(Stage stage) const {
 
 void ProfileRefiner::work(Stage stage) {
   Backoff backoff(kProfileRetryMin, stage == Stage::kMissing ? kMissingRetryMax : kFullRetryMax);
+  Pauses pauses;
   do {
-    for (PendingProfiles& pending : pending_) guarded("profiling a node", [&] { measure(pending, stage); });
+    for (PendingProfiles& pending : pending_) guarded("profiling a node", [&] { measure(pending, stage, pauses); });
   } while (has_work(stage) && !stop_.wait_for(backoff.next()));
 }
 
-void ProfileRefiner::measure(PendingProfiles& pending, Stage stage) {
+void ProfileRefiner::measure(PendingProfiles& pending, Stage stage, Pauses& pauses) {
   std::vector<std::size_t>& waiting = stage == Stage::kMissing ? pending.missing_nodes : pending.short_nodes;
   std::unique_lock lock(mutex_);
   std::vector<std::size_t> nodes = waiting;
   lock.unlock();
-  if (stage == Stage::kShort)
-    std::erase_if(nodes, [&](std::size_t node) { return std::chrono::steady_clock::now() < busy_until_[{pending.model, node}]; });
+  std::erase_if(nodes, [&](std::size_t node) { return std::chrono::steady_clock::now() < pauses[{pending.model, node}].until; });
   if (nodes.empty()) return;
   SiteProfileOptions options = pending.options;
   options.may_be_short = options.may_be_short && stage == Stage::kMissing;
@@ -77,19 +77,22 @@ void ProfileRefiner::measure(PendingProfiles& pending, Stage stage) {
       site_profiles(fleet_.cluster, nodes, arguments_of(model), models_[pending.model], transport_, options, {.cancel = stop_});
   for (std::size_t i = 0; found && i < nodes.size(); ++i) {
     Result<Profile> profile = profile_in((*found)[i]);
+    Pause& pause = pauses[{pending.model, nodes[i]}];
     if (stage == Stage::kShort && (*found)[i].is_distorted) {
       log(LogLevel::kInfo, fmt::format("{}; measuring again in {} minutes", (*found)[i].note, kBusyNodeRetry.count()));
-      busy_until_[{pending.model, nodes[i]}] = std::chrono::steady_clock::now() + kBusyNodeRetry;
+      pause.until = std::chrono::steady_clock::now() + kBusyNodeRetry;
     }
     // An offline or busy node has only its short profile to give.
     if (profile ? profile->is_short && stage == Stage::kShort : is_worth_retrying(profile.error())) continue;
-    if (!profile)
-      log(LogLevel::kWarning,
-          fmt::format("model '{}' was not profiled on node '{}', and the next `fleet up` tries again: {}", model.name,
-                      fleet_.cluster.nodes[nodes[i]].name, printable(profile.error().message, 800)));
-    const bool is_short = profile && profile->is_short;
+    if (!profile) {
+      log(LogLevel::kWarning, fmt::format("model '{}' was not profiled on node '{}', which will be retried: {}", model.name,
+                                          fleet_.cluster.nodes[nodes[i]].name, printable(profile.error().message, 800)));
+      pause.until = std::chrono::steady_clock::now() + pause.backoff.next();
+      continue;
+    }
+    const bool is_short = profile->is_short;
     // First, so that the full profile cannot overtake the short one.
-    if (profile) on_profile_(pending.model, nodes[i], std::move(*profile));
+    on_profile_(pending.model, nodes[i], std::move(*profile));
     lock.lock();
     std::erase(waiting, nodes[i]);
     if (is_short) pending.short_nodes.push_back(nodes[i]);

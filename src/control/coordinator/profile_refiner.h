@@ -1,5 +1,5 @@
 // ProfileRefiner: gets the profiles that a fleet has started without. A node with a short profile measures the full one, at its
-// lowest priority. A node that was offline is retried, and gives a short profile first. Thread-safe.
+// lowest priority. A node that was offline or failed is retried, and gives a short profile first. Thread-safe.
 #pragma once
 
 #include <chrono>
@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "control/api/site_profiles.h"
+#include "core/base/backoff.h"
 #include "core/base/cancel.h"
 #include "core/platform/thread_pool.h"
 #include "planning/fleet/fleet.h"
@@ -45,9 +46,15 @@ class ProfileRefiner {
 
  private:
   enum class Stage : std::uint8_t { kMissing, kShort };
+  // Of a node that was too busy or has failed. Each attempt may send it the model.
+  struct Pause {
+    SteadyTime until{};
+    Backoff backoff{std::chrono::seconds(5), std::chrono::minutes(10)};
+  };
+  using Pauses = std::map<std::pair<std::size_t, std::size_t>, Pause>;  // by model and node
   // Each stage has a thread, so that a node that returns does not wait for the full measurements of others.
   void work(Stage stage);
-  void measure(PendingProfiles& pending, Stage stage);
+  void measure(PendingProfiles& pending, Stage stage, Pauses& pauses);
   bool has_work(Stage stage) const;
 
   const Fleet& fleet_;
@@ -56,8 +63,6 @@ class ProfileRefiner {
   const OnProfile on_profile_;
   CancelToken stop_;
   std::size_t threads_ = 0;  // of the caller of start()
-  // By model and node: when a node that was too busy measures again. Used only by the thread of Stage::kShort.
-  std::map<std::pair<std::size_t, std::size_t>, std::chrono::steady_clock::time_point> busy_until_;
   mutable std::mutex mutex_;
   std::vector<PendingProfiles> pending_;  // its lists are guarded by mutex_
   ThreadPool pool_;                       // last, so that it ends first

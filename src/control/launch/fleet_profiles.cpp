@@ -99,12 +99,12 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       const std::string& name = fleet.cluster.nodes[nodes[i]].name;
       const bool is_needed = missing.needed.contains(nodes[i]);
+      if (found[i].error) pending.missing_nodes.push_back(nodes[i]);
       if (!found[i].error) {
         fleet.models[m].profiles[name] = found[i].file;
         if (found[i].is_short) pending.short_nodes.push_back(nodes[i]);
       } else if (profiling == Profiling::kToStart && is_offline(*found[i].error)) {
         caller.note(fmt::format("node '{}' is unreachable and has no profile of {}; starting without it", name, model.name));
-        pending.missing_nodes.push_back(nodes[i]);
         if (is_needed) pending.needed_nodes.push_back(nodes[i]);
       } else if (is_needed && found[i].error->code == ErrorCode::kInvalidArgument && avoid(fleet, m, nodes[i])) {
         caller.note(fmt::format("planning {} without node '{}', which cannot load it and may need an update: {}", model.name,
