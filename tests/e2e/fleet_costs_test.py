@@ -190,6 +190,21 @@ class FleetCosts(unittest.TestCase):
         self.start_node("gateway")
         self.wait_for("no event", self.answers)
 
+    def test_a_fleet_starts_with_an_unwritable_cache_and_a_busy_port(self):
+        self.write("site.yaml.profiles", "a file in place of the folder")
+        self.write_fleet({"door": {}, "posted": {"frames": {"listen": f"{self.host}:27433"}}}, input=self.image(320, 240))
+        self.start_node("gateway")
+        self.start_node("server")
+        with socket.create_server((self.host, 27433)):
+            self.assertIn("1 of 2 tasks run", self.start_fleet(*PROFILE_TIME))
+            self.assertIn("in use", self.fleet_json("status")["tasks"]["posted"]["why"])
+        self.wait_for("the port is not retried", lambda: self.fleet_json("status")["admitted"] == 2)
+        self.wait_for("the full profiles are not adopted", lambda: not self.fleet_json("status")["short_profiles"])
+        self.tideline("fleet", "reload", "fleet.yaml")
+        # A short and a full one of each node, and none for the reload.
+        self.assertEqual(self.log().count("kept in memory only"), 4, self.log())
+        self.assertNotIn("saved in", self.log())
+
     def test_run_answers_with_a_short_profile_and_a_later_run_collects_the_full_one(self):
         self.start_node("gateway")
         self.start_node("server")

@@ -152,6 +152,27 @@ class FleetReload(unittest.TestCase):
         self.assertEqual(numbers, sorted(set(numbers)))
         self.assertEqual((self.site.status()["lost"], self.connections[HALL.camera]), (0, 1))
 
+    def test_a_half_copied_model_replaces_the_working_one_on_no_route(self):
+        self.start(HALL, YARD)
+        other = frames.detector(True)
+        (self.folder / "detector.onnx").write_bytes(other[:len(other) // 2])
+        done = subprocess.run([BINARY, "fleet", "reload", "fleet.yaml"], cwd=self.folder, capture_output=True, text=True)
+        self.assertEqual(done.returncode, 3, done.stderr)
+
+        def run_on(node):
+            wait_for(f"the tasks do not end on the {node}", lambda: all(t["nodes"][-1:] == [node] for t in self.tasks().values()))
+            self.wait_for_events()
+        run_on("server")
+        self.site.services["server"].stop(signal.SIGKILL)
+        run_on("gateway")
+        # Nor does a complete file without a reload, although the server needs the weights again.
+        (self.folder / "detector.onnx").write_bytes(other)
+        shutil.rmtree(self.folder / "server")
+        self.site.services["server"].start()
+        run_on("server")
+        for task in (HALL, YARD):
+            self.assertEqual({arrival.event["answer"]["boxes"][0]["class"] for arrival in self.events(task)}, {task.camera})
+
     def test_a_missing_profile_is_measured_over_tls(self):
         self.start(HALL)
         with self.edited("fleet.yaml") as fleet:

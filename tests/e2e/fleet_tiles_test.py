@@ -85,7 +85,7 @@ class FleetTiles(unittest.TestCase):
         services["coordinator"].start()
         self.wait_for_events_on(spare)
         services[spare].stop(signal.SIGKILL)
-        self.wait_for_door("not down", lambda door: door["state"] == "down" and "cannot be reached" in door["why"])
+        self.wait_for_door("not slower on the gateway", lambda door: door["nodes"] == ["gateway"] and door["lowered_rate_hz"])
         services[first].start()
         self.wait_for_events_on(first)
 

@@ -35,7 +35,7 @@ constexpr std::chrono::milliseconds kSnapshotPeriod{500};
 constexpr std::chrono::seconds kStatisticsPeriod{60};
 // How long a status request waits for its counters to be written.
 constexpr std::chrono::milliseconds kStatusSaveTimeout{250};
-// Between attempts to let in again what is down although its nodes answer.
+// Between installations of a camera's plan that its node keeps losing.
 constexpr std::chrono::seconds kRetryPeriod{2};
 // Tasks that are deployed at the same time; each holds one segment in memory meanwhile.
 constexpr std::size_t kDeploymentsAtOnce = 8;
@@ -73,8 +73,9 @@ Coordinator::Coordinator(CoordinatorSetup setup, Transport& transport, const Con
       feeds_(setup_.fleet.tasks, setup_.http_security, setup_.fleet.folder, setup_.input_folder),
       started_(setup_.clock->now()),
       tile_pool_(std::make_shared<TilePool>()),
-      deploying_(std::make_unique<ThreadPool>(kDeploymentsAtOnce)),
-      ending_runners_(std::make_unique<ThreadPool>(kEndingsAtOnce)) {}
+      deploying_(std::make_unique<ThreadPool>(setup_.is_stepped ? 0 : kDeploymentsAtOnce)),
+      ending_runners_(std::make_unique<ThreadPool>(setup_.is_stepped ? 0 : kEndingsAtOnce)),
+      searching_(std::make_unique<ThreadPool>(setup_.is_stepped ? 0 : 1)) {}
 
 Status Coordinator::check_options(const CoordinatorSetup& setup) {
   const bool is_for_comparison =
@@ -91,6 +92,7 @@ Result<std::unique_ptr<Coordinator>> Coordinator::start(CoordinatorSetup setup, 
   std::unique_ptr<Coordinator> coordinator(new Coordinator(std::move(setup), transport, control));
   TIDELINE_CHECK_OK(coordinator->open());
   TIDELINE_CHECK_OK(control.check());
+  if (coordinator->setup_.is_stepped) return coordinator;
   try {
     coordinator->thread_ = std::thread([raw = coordinator.get()] { raw->work(); });
   } catch (const std::system_error&) {
@@ -106,6 +108,8 @@ std::vector<std::string> Coordinator::stop() {
     changed_.notify_all();
   }
   if (thread_.joinable()) thread_.join();
+  stop_search_.cancel();
+  searching_.reset();
   costs_.reset();
   // Everything at once, and then it is waited for.
   for (const auto& task : tasks_) {
@@ -196,6 +200,7 @@ Status Coordinator::open() {
     TIDELINE_CHECK_OK(watch(task->task));
     if (!task->tile_nodes.empty()) TIDELINE_CHECK_OK(watch_tile_nodes(task->task));
   }
+  if (setup_.is_stepped) watch_->probe_all();
   TIDELINE_CHECK_OK(watch_->check_access(deadline_in(kAccessCheckTime)));
   shown_profiles_ = std::make_shared<const FleetProfiles>(setup_.profiles);
   site_ = without_tasks(setup_.fleet);
@@ -216,7 +221,7 @@ void Coordinator::make_watch() {
   const auto renew_term = [term = streams_->term()](const std::string& node, Peer& peer, SteadyTime deadline) {
     (void)term->renew(node, peer, deadline);
   };
-  watch_ = std::make_unique<NodeWatch>(transport_, setup_.fleet.cluster, renew_term, setup_.probe);
+  watch_ = std::make_unique<NodeWatch>(transport_, setup_.fleet.cluster, renew_term, setup_.probe, setup_.is_stepped);
 }
 
 void Coordinator::begin_streams() {
@@ -258,8 +263,9 @@ Status Coordinator::adopt(const ListedTask& listed) {
     added->removed = listed.is_removed;
   }
   added->tally = std::make_shared<TaskTally>(std::move(counters), *setup_.clock);
-  // Opened at once, so that a wrong address ends the start and not only its task.
-  if (!added->removed) TIDELINE_CHECK_OK(feed(*added));
+  // Opened at once, so that a wrong address ends the start and not only its task. A busy port is retried by begin().
+  if (Status fed = added->removed ? Status() : feed(*added); !fed && (setup_.trial || fed.error().code != ErrorCode::kOverloaded))
+    return fed;
   tasks_.push_back(std::move(added));
   return {};
 }
@@ -401,30 +407,48 @@ Status Coordinator::watch(const FleetTask& task) {
 }
 
 void Coordinator::work() {
-  const SteadyTime settled_by = setup_.clock->now() + kSettleTime;
-  while (true) {
+  do {
     wait_for_news();
-    {
-      const std::lock_guard lock(mutex_);
-      if (stop_) return;
-      asked_.splice(asked_.end(), new_requests_);
-    }
-    try {
-      if (!has_plan_ && setup_.trial) begin_trial();
-      if (!has_plan_) {
-        if (!watch_->is_settled() && setup_.clock->now() < settled_by) continue;
-        if (const Status planned = first_plan(); !planned) {
-          const std::lock_guard lock(mutex_);
-          failure_ = planned.error();
-          return;
-        }
-      }
-      go_on();
-    } catch (const std::exception&) {
-      // Whatever lacked memory is done when there is some.
-      report_exception("supervising the fleet");
-    }
+  } while (decide());
+}
+
+void Coordinator::step(bool deploys) {
+  const auto run_jobs = [](ThreadPool& pool) {
+    bool is_done = false;
+    if (pool.post([&] { is_done = true; })) pool.serve([&] { return is_done; });
+  };
+  run_jobs(*ending_runners_);
+  if (deploys) run_jobs(*deploying_);
+  run_jobs(*searching_);
+  if (costs_) costs_->await_update();
+  watch_->probe_all();
+  (void)decide();
+}
+
+bool Coordinator::decide() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (stop_) return false;
+    asked_.splice(asked_.end(), new_requests_);
   }
+  try {
+    if (!has_plan_ && setup_.trial) begin_trial();
+    if (!has_plan_) {
+      if (!first_plan_by_) first_plan_by_ = setup_.clock->now() + kSettleTime;
+      if (!watch_->is_settled() && setup_.clock->now() < *first_plan_by_) return true;
+      if (const Status planned = first_plan(); !planned) {
+        const std::lock_guard lock(mutex_);
+        failure_ = planned.error();
+        return false;
+      }
+    }
+    go_on();
+  } catch (const std::exception&) {
+    // Whatever lacked memory is done when there is some.
+    report_exception("supervising the fleet");
+    is_plan_due_ = true;
+  }
+  return true;
 }
 
 void Coordinator::wait_for_news() {
@@ -442,7 +466,7 @@ void Coordinator::go_on() {
   } else {
     has_news = follow_site(have_costs_changed) || has_news;
     mend();
-    has_news = retry() || has_news;
+    has_news = review() || has_news;
   }
   has_news = has_news || have_nodes_changed || have_costs_changed;
   std::vector<std::pair<std::promise<std::string>, std::string>> answers = answer_requests();
@@ -654,7 +678,7 @@ void Coordinator::mend() {
   const std::set<std::size_t> restarted = watch_->take_restarted();
   const SteadyTime now = setup_.clock->now();
   for (const auto& task : tasks_) {
-    // It may have been updated. One that could not profile the model gets its profile at the next reload.
+    // It may have been updated. One that could not profile the model is used once it has.
     std::erase_if(task->task.avoided, [&](std::size_t node) {
       return restarted.contains(node) && setup_.profiles.of[task->task.model][node] != nullptr;
     });
@@ -667,18 +691,6 @@ void Coordinator::mend() {
     // Also those that wait for room.
     if (task->is_lost || task->failing_since) advance(*task);
   }
-}
-
-bool Coordinator::retry() {
-  const SteadyTime now = setup_.clock->now();
-  const auto may_run = [&](const auto& task) {
-    return !task->removed && !task->place && task->state == TaskState::kDown && !task->nodes.empty() &&
-           std::none_of(task->nodes.begin(), task->nodes.end(), [&](std::size_t node) { return seen_.dead.contains(node); });
-  };
-  if (now - retried_ <= kRetryPeriod || std::none_of(tasks_.begin(), tasks_.end(), may_run)) return false;
-  (void)reconcile_because("tasks that were down are tried again", false);
-  retried_ = setup_.clock->now();
-  return true;
 }
 
 void Coordinator::take_snapshot() {

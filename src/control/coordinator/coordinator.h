@@ -9,6 +9,8 @@
 //   - The plan follows what is learnt meanwhile (plan_costs.h): full profiles, and the frames and decoding of cameras.
 //   - When tasks are late because a node or a link is slower than planned, the site is planned with the measured speed
 //     (fleet_controller.h). Requests in flight end under their plan, or are retried on the next if their route is down.
+//   - Whatever has happened, review() compares what runs with what should run (coordinator_review.cpp): it retries what has
+//     failed, and adopts the plan of a fresh start if that is clearly better. Only an invalid configuration is final.
 //   - A node that has started anew has lost what was installed: its tasks are installed there again at once.
 //   - Nothing here ends for want of threads, memory or descriptors: the task or request that lacks them says so, and is tried
 //     again.
@@ -57,6 +59,7 @@
 #include "control/coordinator/task_traffic.h"
 #include "control/coordinator/trial.h"
 #include "control/tasks/task_feeds.h"
+#include "core/base/backoff.h"
 #include "core/platform/clock.h"
 #include "core/platform/thread_pool.h"
 #include "net/trust/credentials.h"
@@ -68,6 +71,10 @@ namespace tideline::fleet {
 
 // Nodes that are waited for: each is asked twice before it counts as dead, and connecting takes its time too.
 inline constexpr std::chrono::seconds kSettleTime{8};
+// Between attempts to deploy the tasks that have failed.
+inline constexpr std::chrono::seconds kRedeployDelayMin{2}, kRedeployDelayMax{10};
+// Until a task that does not fit with its camera's measured load runs again, to measure it anew. That can disturb other tasks.
+inline constexpr std::chrono::seconds kRemeasureDelayMin{15}, kRemeasureDelayMax{300};
 
 struct CoordinatorSetup {
   Fleet fleet;
@@ -99,6 +106,7 @@ struct CoordinatorSetup {
   std::function<std::shared_ptr<TaskCameras>(const FleetTask& task)> host_of = nullptr;
   NodeWatch::Probe probe = nullptr;
   std::string input_folder = {};  // of the input spools; empty: input is not stored
+  bool is_stepped = false;        // for simulation: it decides, probes and deploys only in step()
 };
 
 class Coordinator {
@@ -125,11 +133,14 @@ class Coordinator {
   bool has_started() const { return has_started_; }
   // Why it cannot go on: there is no plan to begin with, or another coordinator has taken over.
   std::optional<Error> failure() const;
+  bool is_superseded() const { return streams_->term()->superseded().has_value(); }
   std::uint64_t refusing_term() const { return streams_->term()->refusing_term(); }
   // What has changed since this was asked last, a line for people each.
   std::vector<std::string> take_news();
   std::shared_ptr<const FleetView> view() const;
   TrialProgress trial_progress() const;
+  // One round of probes and decisions. Without `deploys`, deployments stay under way. REQUIRES: setup.is_stepped; one thread.
+  void step(bool deploys = true);
 
  private:
   // Where a task is to run.
@@ -145,6 +156,12 @@ class Coordinator {
     std::shared_ptr<TaskRunner> predecessor;  // taken from the task
     CancelToken cancel;
     std::optional<Status> done;  // guarded by mutex_
+  };
+  // Only a running task measures its camera, so a measurement that has stopped it must expire.
+  struct Remeasuring {
+    Backoff backoff{kRemeasureDelayMin, kRemeasureDelayMax};
+    std::optional<SteadyTime> at;
+    bool is_active = false;  // the task is planned without a measurement
   };
   struct Task {
     FleetTask task;
@@ -171,6 +188,8 @@ class Coordinator {
     SteadyTime installed{};                   // when it was last installed
     std::optional<SteadyTime> failing_since;  // its deployment has failed since then, as for want of shares
     SteadyTime again{};                       // when to try that again
+    bool was_admitted = false;                // at any time; it then gets a lower rate rather than none
+    Remeasuring remeasuring;
     std::size_t number = 0;
     std::shared_ptr<TaskTally> tally;
     std::shared_ptr<TaskTraffic> traffic = std::make_shared<TaskTraffic>();
@@ -190,6 +209,7 @@ class Coordinator {
     std::vector<TaskHistory> history = {};
     Outage outage = {};
   };
+  struct FreshPlan;
   // What reload() has loaded.
   struct Edit {
     CoordinatorSetup setup;
@@ -248,6 +268,8 @@ class Coordinator {
 
   // The thread that decides.
   void work();
+  // One round. False: there is no next one.
+  bool decide();
   void go_on();
   // Waits for a request, for a deployment that has ended, or a moment.
   void wait_for_news();
@@ -255,6 +277,7 @@ class Coordinator {
   // Whether there are new profiles or camera loads, which the plan has to follow.
   bool update_costs();
   void observe_cameras();
+  void expire_camera_load(Task& task, SteadyTime now);
   // Whether nodes have died or come back.
   bool look();
   // Whether one of these nodes is dead, or cannot be reached from another of them.
@@ -273,6 +296,7 @@ class Coordinator {
   bool follow_site(bool has_new_costs);
   // reconcile(), with a line in the log and an entry in the status if it has moved a task. Returns whether it has.
   bool reconcile_because(const std::string& why, bool counts_stopped_tasks);
+  bool switch_because(const std::string& why, bool counts_stopped_tasks, const std::function<void()>& change);
   FleetObservation observe(SteadyTime now);
   bool is_stalled(const Task& task) const;
   void add_stuck_nodes(const std::vector<const Task*>& stalled, FleetObservation& seen) const;
@@ -294,12 +318,15 @@ class Coordinator {
   void let_go(std::shared_ptr<TaskRunner> runner, bool drains = false);
   // These say whether anything has changed.
   bool take_results();
+  bool review();
   bool retry();
+  bool compare_with_fresh_plan();
+  bool adopt_if_better(Reachable& now, const Replanned& fresh);
   void avoid_old_node(Task& task, const Error& refusal) const;
   // Tasks on nodes that have lost what was installed.
   void mend();
 
-  // In a trial, these take the place of first_plan(), reconcile() and retry().
+  // In a trial, these take the place of first_plan(), reconcile() and review().
   void begin_trial();
   void advance_trial();
   void deploy_trial(SteadyTime now);
@@ -393,6 +420,13 @@ class Coordinator {
   SteadyTime snapshot_at_{};
   SteadyTime saved_{};
   SteadyTime retried_{};
+  SteadyTime retry_at_{};
+  Backoff retry_backoff_{kRedeployDelayMin, kRedeployDelayMax};
+  bool is_plan_due_ = false;  // planning has failed, or its inputs have changed without it
+  SteadyTime compare_at_ = SteadyTime::max();
+  std::shared_ptr<FreshPlan> fresh_;
+  CancelToken stop_search_;
+  std::optional<SteadyTime> first_plan_by_;
   std::shared_ptr<const FleetView> told_tasks_;  // as the news have told of them
   SteadyTime told_tasks_at_{};
   std::list<Asked> asked_;
@@ -416,7 +450,7 @@ class Coordinator {
   // Last, so that they end first: they use the others.
   std::unique_ptr<ThreadPool> pool_ = std::make_unique<ThreadPool>();
   std::unique_ptr<SiteStreams> streams_;
-  std::unique_ptr<ThreadPool> deploying_, ending_runners_;
+  std::unique_ptr<ThreadPool> deploying_, ending_runners_, searching_;
   std::thread thread_;
 };
 

@@ -213,9 +213,13 @@ bool Coordinator::follow_site(bool has_new_costs) {
 }
 
 bool Coordinator::reconcile_because(const std::string& why, bool counts_stopped_tasks) {
+  return switch_because(why, counts_stopped_tasks, [&] { reconcile(setup_.readmit); });
+}
+
+bool Coordinator::switch_because(const std::string& why, bool counts_stopped_tasks, const std::function<void()>& change) {
   std::vector<std::string> before;
   for (const auto& task : tasks_) before.push_back(task->place || counts_stopped_tasks ? placement_text(*task) : "");
-  reconcile(setup_.readmit);
+  change();
   FleetSwitch done{.at = setup_.clock->now() - started_, .why = why};
   std::vector<std::string> named;
   for (std::size_t t = 0; t < tasks_.size(); ++t) {

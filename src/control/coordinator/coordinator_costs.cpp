@@ -7,17 +7,35 @@ namespace tideline::fleet {
 namespace {
 
 constexpr std::chrono::milliseconds kCameraPeriod{500};
+// A camera that is opened again may report its earlier load for so long.
+constexpr std::chrono::seconds kRemeasureTime{5};
 
 }  // namespace
+
+void Coordinator::expire_camera_load(Task& task, SteadyTime now) {
+  Remeasuring& again = task.remeasuring;
+  if (task.runner && now - task.installed > kRemeasureTime) again.is_active = false;
+  if (task.runner && now - task.installed > kRemeasureDelayMax) again.backoff.reset();
+  const bool does_not_fit = !task.removed && !task.place && (task.state == TaskState::kRefused || task.lacks_capacity);
+  if (!does_not_fit || task.task.camera.format.width == 0) {
+    again.at.reset();
+    return;
+  }
+  if (!again.at) again.at = now + again.backoff.next();
+  if (now < *again.at) return;
+  task.task.camera = {};
+  again.is_active = is_plan_due_ = true;
+}
 
 void Coordinator::observe_cameras() {
   const SteadyTime now = setup_.clock->now();
   if (now - cameras_observed_ < kCameraPeriod) return;
   const Millis elapsed = now - std::exchange(cameras_observed_, now);
   for (const auto& task : tasks_) {
+    expire_camera_load(*task, now);
     if (!task->runner || !has_camera_load(task->task) || (!task->feed && !task->cameras)) continue;
     const FrameCounts counts = task->cameras ? task->cameras->counts() : task->feed->counts();
-    costs_->observe(task->task, counts.load);
+    if (!task->remeasuring.is_active) costs_->observe(task->task, counts.load);
     if (counts.is_away || counts.ended) continue;
     for (const auto& [node, cores] : task->task.camera.decoding)
       use_->add(setup_.fleet.cluster.nodes[node].name, cores * elapsed.count());
@@ -33,10 +51,15 @@ bool Coordinator::update_costs() {
     observe_cameras();
     return false;
   }
+  // A node that could not load a model has now measured it.
+  for (const auto& task : tasks_)
+    std::erase_if(task->task.avoided, [&, model = task->task.model](std::size_t node) {
+      return setup_.profiles.of[model][node] == nullptr && update->profiles.of[model][node] != nullptr;
+    });
   setup_.profiles = std::move(update->profiles);
   std::vector<FleetTask*> tasks;
   for (const auto& task : tasks_)
-    if (!task->removed) tasks.push_back(&task->task);
+    if (!task->removed && !task->remeasuring.is_active) tasks.push_back(&task->task);
   update->cameras.apply(setup_.fleet, tasks);
   const std::lock_guard lock(mutex_);
   shown_profiles_ = std::make_shared<const FleetProfiles>(setup_.profiles);

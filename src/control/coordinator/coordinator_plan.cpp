@@ -103,8 +103,7 @@ Coordinator::Reachable Coordinator::reachable() {
     }
     FleetTask asked = with_variant(setup_.fleet, least, task.place ? task.plan.variant : "");
     const bool has_run = task.home || task.has_settled_variant;
-    const bool may_lower_rate =
-        has_run && can_lower_rate(least, setup_.fleet) && !loss_of(setup_.fleet, now.outage, asked).empty();
+    const bool may_lower_rate = (has_run || task.was_admitted) && can_lower_rate(least, setup_.fleet);
     if (task.place) asked.rate_hz *= task.rate_share;
     // What it could do at any rate.
     if (may_lower_rate) least.rate_hz /= kRateSteps;
@@ -117,6 +116,7 @@ Coordinator::Reachable Coordinator::reachable() {
         task.why += "; the node that reads its camera is too old to run variants: update it";
       task.why_code = stop->error.code;
       task.lacks_capacity = needs_more_servers(now.fleet, setup_.profiles, least);
+      task.plan.admitted = false;
       task.place.reset();
       advance(task);
       continue;
@@ -165,6 +165,7 @@ void Coordinator::reconcile(const ReadmitLimits& limits) {
   } else {
     log(LogLevel::kWarning, next.error().message);
     plan_ = {};
+    is_plan_due_ = true;
   }
 }
 
@@ -174,6 +175,7 @@ void Coordinator::adopt_plan(Reachable& now, Replanned next) {
   for (std::size_t e = 0; e < now.tasks.size(); ++e)
     if (!next.plan.tasks[e].admitted) tasks_[now.tasks[e]]->why.clear();
   apply(now, next.plan);
+  is_plan_due_ = false;
 }
 
 Coordinator::Place Coordinator::routed_place(const Reachable& now, const FleetPlan& plan, std::size_t task,
@@ -222,7 +224,7 @@ void Coordinator::apply(const Reachable& now, const FleetPlan& plan) {
     task.rate_share = setup_.trial ? 1 : asked.rate_hz / task.task.rate_hz;
     for (TaskRunner::SourcePlan& way : place.ways) way.rate_share = task.rate_share;
     task.rate_note = task.rate_share < 1 ? fmt::format("its rate is lowered from {:.3g}/s to {:.3g}/s: {}", task.task.rate_hz,
-                                                       asked.rate_hz, loss)
+                                                       asked.rate_hz, loss.empty() ? "the full rate no longer fits" : loss)
                                          : "";
     task.variant_note = task.plan.variant.empty() ? ""
                                                   : fmt::format("it runs the variant '{}', with an accuracy of {}: {}",
@@ -233,8 +235,9 @@ void Coordinator::apply(const Reachable& now, const FleetPlan& plan) {
       task.tile_nodes = tiled->tiling.nodes;
       if (const Status watched = watch_tile_nodes(asked); !watched) log(LogLevel::kWarning, watched.error().message);
     }
+    task.was_admitted = true;
     // Otherwise it is not where it belongs.
-    if (loss.empty()) {
+    if (loss.empty() && task.rate_share >= 1) {
       task.has_settled_variant = !task.plan.variant.empty();
       task.home = tiled || task.has_settled_variant ? std::nullopt : std::optional(plan.tasks[e].routes);
     }
@@ -252,6 +255,7 @@ void Coordinator::apply(const Reachable& now, const FleetPlan& plan) {
     advance(*task);
   }
   plan_ = plan;
+  compare_at_ = std::min(compare_at_, setup_.clock->now() + std::chrono::duration_cast<Nanos>(setup_.switch_interval));
 }
 
 }  // namespace tideline::fleet

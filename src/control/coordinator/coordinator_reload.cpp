@@ -68,6 +68,7 @@ Result<std::string> Coordinator::reload(CoordinatorSetup next, const CancelToken
   has_changed_ = true;
   changed_.notify_all();
   lock.unlock();
+  if (setup_.is_stepped) step(false);
   while (reply.wait_for(kReloadPoll) != std::future_status::ready)
     if (cancel.cancelled() || failure()) return Error{ErrorCode::kCancelled, "[fleet] the coordinator is stopping"};
   return parse_answer(reply.get());
@@ -81,7 +82,8 @@ std::optional<Result<std::string>> Coordinator::go_on_with_reload(Asked& asked) 
     asked.settled_by = setup_.clock->now() + kReloadDeployTime;
   }
   const auto is_deploying = [](const auto& task) { return task->place && (!task->runner || task->deployment); };
-  if (!setup_.leadership && std::ranges::any_of(tasks_, is_deploying) && setup_.clock->now() < asked.settled_by)
+  if (!setup_.leadership && !setup_.is_stepped && std::ranges::any_of(tasks_, is_deploying) &&
+      setup_.clock->now() < asked.settled_by)
     return std::nullopt;
   nlohmann::json& stopped = (*asked.decided)["not_running"] = nlohmann::json::array();
   for (const auto& task : tasks_)
@@ -175,7 +177,7 @@ Result<std::vector<Coordinator::EditedTask>> Coordinator::prepare_tasks(const Ed
   const auto open_feed = [&](EditedTask& edited) -> Status {
     const FleetTask& task = edited.listed.task;
     const HeldModel& model = *edit.models[task.model];
-    if (!task.devices.empty()) return {};
+    if (!task.devices.empty() || setup_.host_of) return {};
     if (model.group != nullptr) return lacks_devices(edit.setup.fleet, task);
     TIDELINE_CHECK_OK(check_kept_inputs(edit.setup.fleet, task, *model.inputs.loaded));
     if (task.frames.is_on_node()) return NodeCameras::check(task, *model.inputs.loaded);
@@ -257,6 +259,7 @@ void Coordinator::replace_tasks(std::vector<EditedTask> edited, const HeldModels
                      : std::make_shared<TaskTally>(stored != nullptr ? stored->counters : TaskCounters{}, *setup_.clock);
     if (stored != nullptr && stored->model_sha256 != models[task.task.model]->key) task.tally->forget_latencies();
     if (present == nullptr || task.removed) continue;
+    task.was_admitted = present->was_admitted && task.task.rate_hz <= present->task.rate_hz;
     task.predecessor = std::move(present->runner ? present->runner : present->predecessor);
     // Its streams go on, or are drained before their successors.
     streams_->release(task.task.name);

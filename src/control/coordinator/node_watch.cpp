@@ -45,8 +45,12 @@ bool StartTime::has_restarted(SteadyTime asked, SteadyTime answered, Millis upti
   return later;
 }
 
-NodeWatch::NodeWatch(Transport& transport, Cluster cluster, OnSource on_source, Probe probe)
-    : transport_(transport), cluster_(std::move(cluster)), on_source_(std::move(on_source)), probe_(std::move(probe)) {}
+NodeWatch::NodeWatch(Transport& transport, Cluster cluster, OnSource on_source, Probe probe, bool is_stepped)
+    : transport_(transport),
+      cluster_(std::move(cluster)),
+      on_source_(std::move(on_source)),
+      probe_(std::move(probe)),
+      is_stepped_(is_stepped) {}
 
 NodeWatch::~NodeWatch() {
   for (auto& [way, watched] : watched_) watched->monitor->stop();
@@ -67,9 +71,14 @@ Status NodeWatch::add(const WatchedWay& way) {
   watched->client = std::make_unique<ClusterClient>(transport_, seen, kAskTimeout);
   watched->monitor = std::make_unique<HealthMonitor>([this, &one = *watched, way](const CancelToken&) { return check(one, way); },
                                                      HealthSchedule{kAskPeriod, kAskPeriod, kAskPeriod});
-  if (watched_.emplace(way, std::move(watched)).first->second->monitor->check_now()) return {};
+  HealthMonitor& monitor = *watched_.emplace(way, std::move(watched)).first->second->monitor;
+  if (is_stepped_ || monitor.check_now()) return {};
   watched_.erase(way);
   return Error{ErrorCode::kOverloaded, "[fleet] cannot start a thread to monitor the nodes"};
+}
+
+void NodeWatch::probe_all() {
+  for (auto& [way, watched] : watched_) (void)check(*watched, way);
 }
 
 Status NodeWatch::check(Watched& watched, const WatchedWay& way) {

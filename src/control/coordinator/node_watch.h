@@ -64,8 +64,8 @@ class NodeWatch {
   using OnSource = std::function<void(const std::string& node, Peer& peer, SteadyTime deadline)>;
   // In place of a status request over `transport`.
   using Probe = std::function<Result<wire::NodeStatus>(std::size_t node)>;
-  // `transport` must outlive it.
-  NodeWatch(Transport& transport, Cluster cluster, OnSource on_source = nullptr, Probe probe = nullptr);
+  // `transport` must outlive it. `is_stepped`: it has no threads, and probes only in probe_all().
+  NodeWatch(Transport& transport, Cluster cluster, OnSource on_source = nullptr, Probe probe = nullptr, bool is_stepped = false);
   ~NodeWatch();
   NodeWatch(const NodeWatch&) = delete;
   NodeWatch& operator=(const NodeWatch&) = delete;
@@ -73,6 +73,8 @@ class NodeWatch {
   // From now on asks this node, by the way that requests which arise at the source take to it; at once, and returns without the
   // answer. Nothing when it is asked so already. kOverloaded when the system gives no thread.
   Status add(const WatchedWay& way);
+  // REQUIRES: is_stepped; not at the same time as add().
+  void probe_all();
   // Every way has been asked once.
   bool is_settled() const;
   // Waits for that; all at the same time, so the slowest one counts.
@@ -111,6 +113,7 @@ class NodeWatch {
   const Cluster cluster_;
   const OnSource on_source_;
   const Probe probe_;
+  const bool is_stepped_;
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::map<WatchedWay, std::unique_ptr<Watched>> watched_;  // guarded by mutex_

@@ -70,12 +70,18 @@ std::optional<PlanCosts::Update> PlanCosts::take_update() {
     });
     const std::lock_guard done(mutex_);
     ready_ = std::move(before);
+    became_ready_.notify_all();
   });
   if (is_updating_) {
     measured_.clear();
     have_cameras_changed_ = false;
   }
   return std::nullopt;
+}
+
+void PlanCosts::await_update() {
+  std::unique_lock lock(mutex_);
+  became_ready_.wait(lock, [&] { return !is_updating_ || ready_; });
 }
 
 PlanCosts::Update PlanCosts::updated(Update update, std::map<ModelAndNode, Profile> measured,

@@ -6,6 +6,7 @@
 //   if (auto update = costs.take_update()) plan_again(*update);
 #pragma once
 
+#include <condition_variable>
 #include <cstddef>
 #include <map>
 #include <mutex>
@@ -39,6 +40,8 @@ class PlanCosts {
   void observe(const FleetTask& task, const camera::CameraLoad& load);
   // Never waits.
   std::optional<Update> take_update();
+  // Waits for the update that is being computed, if any.
+  void await_update();
   // Nodes that tasks need and that have no profile in the last update. They count as offline.
   std::set<std::size_t> unmeasured_nodes() const;
 
@@ -60,6 +63,7 @@ class PlanCosts {
   // Guarded by mutex_:
   std::map<ModelAndNode, Profile> measured_;
   std::optional<Update> ready_;
+  std::condition_variable became_ready_;
   // Last, so that they end first.
   ThreadPool pool_;
   ProfileRefiner refiner_;

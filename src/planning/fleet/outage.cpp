@@ -33,8 +33,10 @@ std::string loss_of_tiles(const Fleet& whole, const FleetProfiles& profiles, con
 }
 
 std::string down_on_paths(const Fleet& whole, const Outage& outage, const FleetTask& task) {
+  // A source that responds again may still count as down, and then has no links.
   for (const FleetSource& source : task.sources)
-    if (outage.sources.contains(source.node)) return unreachable_text(whole.cluster, source.node);
+    if (outage.sources.contains(source.node) || outage.nodes.contains(source.node))
+      return unreachable_text(whole.cluster, source.node);
   if (outage.nodes.empty() && outage.links.empty()) return "";
   for (std::size_t i = 0; i < task.sources.size(); ++i)
     for (const SitePath& path : paths_of(whole, task, i))

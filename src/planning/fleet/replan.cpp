@@ -1,6 +1,8 @@
 #include "planning/fleet/replan.h"
 
 #include <algorithm>
+#include <array>
+#include <cmath>
 #include <map>
 #include <numeric>
 #include <set>
@@ -56,6 +58,7 @@ class Replanning {
     // Tasks without a home: their node was down, or there was no capacity then.
     if (plan && std::ranges::find(placement_, std::optional<TaskPlacement>()) != placement_.end()) {
       admit_others();
+      lower_rates();
       TIDELINE_TRY(plan, shed_until_it_fits());
     }
     if (plan) return finish(std::move(*plan));
@@ -66,10 +69,12 @@ class Replanning {
     // A running fleet keeps its placement, so its refusals are those of plan_as().
     FleetPlanOptions search = full;
     search.explains_refusals = false;
-    TIDELINE_TRY(plan, plan_fleet(site_, profiles_, search));
+    TIDELINE_TRY(plan, plan_at_full_rates(search));
     site_ = with_variants(std::move(site_), *plan);
     for (std::size_t j = 0; j < site_.tasks.size(); ++j) site_.tasks[j].tiled = plan->tasks[j].tiled;
-    TIDELINE_TRY(auto exact, plan_as(site_, profiles_, placement_of(*plan), options_));
+    placement_ = placement_of(*plan);
+    lower_rates();
+    TIDELINE_TRY(auto exact, plan_as(site_, profiles_, placement_, options_));
     return finish(std::move(exact ? *exact : *plan));
   }
 
@@ -82,6 +87,26 @@ class Replanning {
     for (auto& [j, why] : reasons_)
       if (!plan.tasks[j].admitted) plan.tasks[j].why = std::move(why);
     return {.fleet = std::move(site_), .plan = std::move(plan)};
+  }
+
+  // plan_fleet() fails for a task that can run only at a lower rate, so it does not get to see those.
+  Result<FleetPlan> plan_at_full_rates(const FleetPlanOptions& search) const {
+    Fleet possible = site_;
+    possible.tasks.clear();
+    std::vector<std::size_t> indices;
+    for (std::size_t j = 0; j < site_.tasks.size(); ++j) {
+      if (history_[j].may_lower_rate && !check_any_model(site_, profiles_, site_.tasks[j])) continue;
+      possible.tasks.push_back(site_.tasks[j]);
+      indices.push_back(j);
+    }
+    FleetPlan plan;
+    if (!indices.empty()) {
+      TIDELINE_TRY(plan, plan_fleet(possible, profiles_, search));
+    }
+    std::vector<FleetTaskPlan> all(site_.tasks.size());
+    for (std::size_t i = 0; i < indices.size(); ++i) all[indices[i]] = std::move(plan.tasks[i]);
+    plan.tasks = std::move(all);
+    return plan;
   }
 
   // For the plans on the way, of which only the placement is used.
@@ -294,7 +319,43 @@ class Replanning {
   std::map<std::size_t, std::string> reasons_;  // by task, of refusals and evictions
 };
 
+// What a plan gives a task, by falling weight: its full rate, any rate, the share of its rate, accuracy.
+using Service = std::array<double, 4>;
+constexpr Service kServiceGainMin{0.5, 0.5, 0.2, 1e-6};
+constexpr double kServiceRounding = 1e-9;
+
+Service service_of(const Replanned& planned, std::size_t task, double full_rate_hz) {
+  if (!planned.plan.tasks[task].admitted) return {};
+  const FleetTask& running = planned.fleet.tasks[task];
+  const double share = running.rate_hz / full_rate_hz;
+  const std::vector<FleetModel>& models = planned.fleet.models;
+  return {share < 1 ? 0.0 : 1.0, 1, share,
+          models[running.model].accuracy - models[full_model_of(planned.fleet, running.model)].accuracy};
+}
+
 }  // namespace
+
+bool is_worth_switching(const Replanned& present, const Replanned& next, const std::vector<TaskHistory>& history) {
+  std::map<std::int64_t, Service, std::greater<>> gains;
+  double log_speedup = 0, best_speedup = 1;
+  bool has_loser = false;
+  for (std::size_t j = 0; j < history.size(); ++j) {
+    const Service before = service_of(present, j, history[j].full_rate_hz), after = service_of(next, j, history[j].full_rate_hz);
+    Service& gain = gains[present.fleet.tasks[j].priority];
+    for (std::size_t i = 0; i < gain.size(); ++i) gain[i] += after[i] - before[i];
+    has_loser = has_loser || after < before;
+    const FleetTaskPlan &from = present.plan.tasks[j], &to = next.plan.tasks[j];
+    if (!from.admitted || !to.admitted || !from.predicted || !to.predicted) continue;
+    const double speedup = (*from.predicted + kLatencySlack) / (*to.predicted + kLatencySlack);
+    log_speedup += std::log(speedup);
+    best_speedup = std::max(best_speedup, speedup);
+  }
+  for (const auto& [priority, gain] : gains)
+    for (std::size_t i = 0; i < gain.size(); ++i)
+      if (gain[i] < -kServiceRounding || gain[i] > kServiceGainMin[i]) return gain[i] > 0;
+  // No task pays with its rate for the latency of others.
+  return !has_loser && best_speedup > kLatencyGainMin && log_speedup > std::log(kLatencyGainMin);
+}
 
 Placement current_placement(const Fleet& site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history) {
   Placement placement;

@@ -42,9 +42,18 @@ Result<Replanned> replan(Fleet site, const FleetProfiles& profiles, const std::v
                          const ReadmitLimits& limits, const FleetPlanOptions& options);
 
 // At the start: the homes and tiles of `history` if they still fit, and otherwise the plan of plan_fleet() with `full`, and its
-// errors.
+// errors. Tasks that are left out get a lower rate if they may.
 Result<Replanned> first_plan_of(Fleet site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history,
                                 const ReadmitLimits& limits, const FleetPlanOptions& options, const FleetPlanOptions& full);
+
+// A latency has to fall by this factor to be worth a new plan. The slack is added to both latencies.
+inline constexpr double kLatencyGainMin = 1.25;
+inline constexpr Millis kLatencySlack{1};
+
+// Whether `next` is worth the switch from `present`. The first difference decides: by falling priority, the tasks at their full
+// rate, the tasks that run, their rates and their accuracy; then the latencies, of one task and of the product of all.
+// REQUIRES: both plans are of the tasks of `history`.
+bool is_worth_switching(const Replanned& present, const Replanned& next, const std::vector<TaskHistory>& history);
 
 // The current placements that are possible on the site.
 Placement current_placement(const Fleet& site, const FleetProfiles& profiles, const std::vector<TaskHistory>& history);

@@ -1,0 +1,403 @@
+// Seeded, overlapping faults and edits against the real coordinator, with fake hosts, probes, store and clock. After healing, the
+// hosts must run the plan, and the plan must be as good as that of a new coordinator. TIDELINE_SEED=N runs one seed.
+#include <array>
+#include <cmath>
+#include <cstdlib>
+#include <random>
+
+#include <fmt/ranges.h>
+#include <gmock/gmock.h>
+
+#include "control/coordinator/coordinator.h"
+#include "core/base/log.h"
+#include "core/platform/files.h"
+#include "core/platform/temp_folder.h"
+#include "models/zoo/zoo.h"
+#include "net/transport/tls.h"
+#include "planning/fleet/test_site.h"
+
+namespace tideline::fleet {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr unsigned kShards = 4, kSeedsPerShard = 250;
+// Indices of kSite.
+constexpr std::size_t kCam1 = 0, kGateway1 = 3, kGateway2 = 4, kCloud = 5, kNodes = 6;
+constexpr double kUsualCores = 0.01;
+
+struct FakeNode {
+  bool is_up = true;
+  std::uint64_t boots = 0;
+  std::optional<ErrorCode> refusal;  // of deployments
+};
+
+// Everything that can go wrong.
+struct World {
+  std::array<FakeNode, kNodes> nodes;
+  std::map<std::string, double> noisy_cores;  // of decoding, by task
+  bool is_disk_full = false;
+  bool do_deployments_hang = false;
+};
+
+class SimulatedHost final : public TaskCameras {
+ public:
+  SimulatedHost(const World& world, std::string task) : world_(world), task_(std::move(task)) {}
+
+  Status deploy(std::size_t /*source*/, const Plan& plan, const NodeShares& /*shares*/, const Cluster& cluster,
+                const CancelToken& /*cancel*/) override {
+    std::map<std::size_t, std::uint64_t> boots;
+    for (const std::string& name : plan.route) {
+      const FakeNode& node = world_.nodes.at(node_index(cluster, name));
+      if (!node.is_up || node.refusal) return Error{node.refusal.value_or(ErrorCode::kDisconnected), name + " fails"};
+      boots[node_index(cluster, name)] = node.boots;
+    }
+    boots_ = std::move(boots);
+    route_ = plan.route;
+    share_ = next_share_;
+    return {};
+  }
+  void set_rate_share(double share) override { next_share_ = share; }
+  void rest() override { boots_.clear(); }
+  void end() override { rest(); }
+  bool take_lost() override { return !works(); }
+  bool go_on_alone() const override { return false; }
+  // A camera is measured only while it is read. "Ended" keeps the coordinator from waiting for results in real time.
+  FrameCounts counts() const override {
+    const auto noisy = world_.noisy_cores.find(task_);
+    if (works())
+      counts_.load = {.format = {.width = 64, .height = 64},
+                      .cores = noisy == world_.noisy_cores.end() ? kUsualCores : noisy->second};
+    return counts_;
+  }
+  std::vector<GateCount> gates() const override { return {}; }
+
+  double running_share() const { return works() ? share_ : 0; }
+  const std::vector<std::string>& route() const { return route_; }
+
+ private:
+  bool works() const {
+    return !boots_.empty() &&
+           std::ranges::all_of(boots_, [&](const auto& on) { return world_.nodes[on.first].boots == on.second; });
+  }
+
+  const World& world_;
+  const std::string task_;
+  std::map<std::size_t, std::uint64_t> boots_;  // by node, when the plan was installed
+  std::vector<std::string> route_;
+  double share_ = 1, next_share_ = 1;
+  mutable FrameCounts counts_{.ended = true};
+};
+
+struct SimulatedStore final : StateStore {
+  explicit SimulatedStore(const World& of) : world(of) {}
+  Result<StoredFleet> load() override { return stored; }
+  bool differs_beyond_statistics(const StoredFleet& /*fleet*/) const override { return true; }
+  Status save(const StoredFleet& fleet) override {
+    if (world.is_disk_full) return Error{ErrorCode::kOverloaded, "the disk is full"};
+    stored = fleet;
+    return {};
+  }
+  const World& world;
+  StoredFleet stored{.owner = "simulation"};
+};
+
+struct WantedTask {
+  std::string source = "gw1";
+  unsigned rate_hz = 1;
+  unsigned priority = 0;
+};
+struct Configuration {
+  std::map<std::string, WantedTask> tasks;
+  double gateway_slowdown = 20;
+  double uplink_bytes_per_s = 1e7;
+};
+
+// What all simulations of a test share.
+struct Fixtures {
+  Fixtures() {
+    set_log_level(LogLevel::kError);
+    models.push_back(load_model_bytes(zoo_model("lenet5", 1).value(), "net", {}, {}).value());
+    // A file in place of the cache's folder, so that nothing can be cached.
+    EXPECT_TRUE(write_file_atomic(folder.path() + "/site.yaml.profiles", ""));
+  }
+  const TempFolder folder = TempFolder::make("recovery").value();
+  std::vector<LoadedModel> models;
+  const FleetGroups groups = {};
+  const std::unique_ptr<Transport> transport = make_node_transport(nullptr);
+};
+
+class Simulation {
+ public:
+  Simulation(const Fixtures& fixtures, Configuration first) : configuration(std::move(first)), fixtures_(fixtures) {}
+
+  void restart() {
+    coordinator_.reset();
+    hosts_.clear();
+    coordinator_ = Coordinator::start(setup(), *fixtures_.transport, {}).value();
+    coordinator_->step();
+  }
+  void reload() {
+    const auto changes = coordinator_->reload(setup(), {});
+    EXPECT_TRUE(changes) << changes.error().message;
+  }
+  void set_up(std::size_t node, bool is_up) {
+    world.nodes[node].is_up = is_up;
+    if (!is_up) ++world.nodes[node].boots;
+  }
+  void run(std::chrono::milliseconds time, std::chrono::milliseconds step = 1s) {
+    for (; time > 0s; time -= step) {
+      clock_.advance(step);
+      coordinator_->step(!world.do_deployments_hang);
+      for (const std::string& line : coordinator_->take_news()) note("  " + line);
+    }
+  }
+  void heal() {
+    note("healed");
+    for (FakeNode& node : world.nodes) node = {.boots = node.boots};
+    world = {.nodes = world.nodes};
+  }
+  void note(const std::string& line) {
+    story_ += fmt::format("{:7.1f} s {}\n", Millis(clock_.now() - began_).count() / 1e3, line);
+  }
+
+  std::shared_ptr<const FleetView> view() const { return coordinator_->view(); }
+  TaskView first_task() const { return view()->tasks.at(0); }
+  void expect_hosts_to_follow_the_plan() const {
+    EXPECT_FALSE(coordinator_->failure());
+    EXPECT_EQ(view()->state_error, "");
+    EXPECT_EQ(view()->internal_errors, 0U);
+    auto others = hosts_;
+    for (const TaskView& task : view()->tasks) {
+      const auto host = others.extract(task.task.name).mapped();
+      EXPECT_NE(task.state, TaskState::kDown) << task.task.name;
+      EXPECT_EQ(host->running_share(), task.runs() ? task.rate_share : 0) << task.task.name;
+      EXPECT_THAT(host->route(), testing::IsSupersetOf(task.nodes)) << task.task.name;
+    }
+    for (const auto& [name, host] : others) EXPECT_EQ(host->running_share(), 0) << name << " was removed";
+  }
+  std::string story() const {
+    std::string text = story_;
+    for (const TaskView& task : view()->tasks)
+      text += fmt::format("{} (priority {}): {} of {}/s on {}, {:.1f} ms; {}\n", task.task.name, task.task.priority,
+                          task.runs() ? task.rate_share : 0, task.task.rate_hz, fmt::join(task.nodes, " and "),
+                          task.predicted.value_or(Millis(0)).count(), task.runs() ? "" : task.why);
+    return text;
+  }
+
+  World world;
+  Configuration configuration;
+
+ private:
+  CoordinatorSetup setup() {
+    std::string tasks;
+    for (const auto& [name, task] : configuration.tasks)
+      tasks += fmt::format(
+          "  - {{name: {0}, model: net, source: {1}, rate: {2}/s, deadline: 2s, priority: {3}, "
+          "frames: {{camera: {0}}}}}\n",
+          name, task.source, task.rate_hz, task.priority);
+    Fleet fleet = fleet_with(tasks).value();
+    fleet.cluster_file = fixtures_.folder.path() + "/site.yaml";
+    for (const std::size_t gateway : {kGateway1, kGateway2}) {
+      fleet.cluster.nodes[gateway].slowdown = configuration.gateway_slowdown;
+      fleet.cluster.links[link_between(fleet.cluster, gateway, kCloud)].bytes_per_s = configuration.uplink_bytes_per_s;
+    }
+    // The device has a choice of gateways.
+    Link second = fleet.cluster.links[link_between(fleet.cluster, kCam1, kGateway1)];
+    second.to = static_cast<NodeId>(kGateway2);
+    fleet.cluster.links.push_back(second);
+    std::ranges::sort(fleet.cluster.links, {}, [](const Link& link) { return std::pair(link.from, link.to); });
+    return {.fleet = fleet,
+            .file_sha256 = sha256(tasks).hex(),
+            .profiles = everywhere(fleet, made_up_profile()),
+            .models = fixtures_.models,
+            .groups = fixtures_.groups,
+            .readmit = {.moves = 4, .evictions = 16},
+            .clock = &clock_,
+            .store = store_,
+            .host_of =
+                [this](const FleetTask& task) { return hosts_[task.name] = std::make_shared<SimulatedHost>(world, task.name); },
+            .probe = [this](std::size_t node) { return probe(world.nodes[node]); },
+            .is_stepped = true};
+  }
+  // Uptimes are compared with the real clock. Each boot is an hour later than the one before.
+  static Result<wire::NodeStatus> probe(const FakeNode& node) {
+    if (!node.is_up) return Error{ErrorCode::kDisconnected, "no response"};
+    wire::NodeStatus status;
+    status.uptime_ms = static_cast<std::uint64_t>(
+        Millis(std::chrono::steady_clock::now().time_since_epoch() + std::chrono::hours(100 - node.boots)).count());
+    return status;
+  }
+
+  const Fixtures& fixtures_;
+  ManualClock clock_;
+  const SteadyTime began_ = clock_.now();
+  std::string story_;
+  const std::shared_ptr<SimulatedStore> store_ = std::make_shared<SimulatedStore>(world);
+  std::map<std::string, std::shared_ptr<SimulatedHost>> hosts_;
+  std::unique_ptr<Coordinator> coordinator_;
+};
+
+// Each disturbance starts or ends one fault, or is an edit, so faults overlap freely.
+class Disturbances {
+ public:
+  explicit Disturbances(unsigned seed) : random_(seed) {}
+
+  template <typename T>
+  T one_of(std::initializer_list<T> choices) {
+    return choices.begin()[random_() % choices.size()];
+  }
+  std::size_t node() { return one_of({kCam1, kGateway1, kGateway2, kCloud, kCloud}); }
+  Configuration configuration() {
+    // This task always fits: a fleet of which none does is an invalid configuration.
+    Configuration made{.tasks = {{"a", {}}}, .gateway_slowdown = one_of({5.0, 10.0, 20.0})};
+    for (int edits = one_of({1, 3, 6}); edits > 0; --edits) (void)edit(made);
+    return made;
+  }
+  void disturb(Simulation& site) {
+    World& world = site.world;
+    const std::size_t at = node();
+    switch (random_() % 12) {
+      case 0:
+      case 1:
+      case 2:
+        site.set_up(at, !world.nodes[at].is_up);
+        return site.note(fmt::format("node {} is up: {}", at, world.nodes[at].is_up));
+      case 3: ++world.nodes[at].boots; return site.note(fmt::format("node {} restarts between two probes", at));
+      case 4:
+        world.nodes[at].refusal =
+            world.nodes[at].refusal ? std::nullopt : std::optional(one_of({ErrorCode::kOverloaded, ErrorCode::kInternal}));
+        return site.note(fmt::format("node {} refuses: {}", at, world.nodes[at].refusal.has_value()));
+      case 5:
+      case 6: {
+        const std::string name = one_of({"a", "b", "c"});
+        world.noisy_cores[name] = one_of({kUsualCores, 0.5, 0.9, 3.0});
+        return site.note(fmt::format("decoding {} takes {} cores", name, world.noisy_cores[name]));
+      }
+      case 7: world.is_disk_full = !world.is_disk_full; return site.note(fmt::format("disk full: {}", world.is_disk_full));
+      case 8:
+        world.do_deployments_hang = !world.do_deployments_hang;
+        return site.note(fmt::format("deployments hang: {}", world.do_deployments_hang));
+      case 9: site.note("the coordinator restarts"); return site.restart();
+      default: site.note(edit(site.configuration)); return site.reload();
+    }
+  }
+
+ private:
+  std::string edit(Configuration& edited) {
+    const std::string name = one_of({"b", "c", "d", "e"});
+    switch (random_() % 5) {
+      case 0: edited.tasks.erase(name); return "remove " + name;
+      case 1:
+        edited.uplink_bytes_per_s = one_of({3e5, 1e6, 1e7});
+        return fmt::format("uplinks of {} B/s", edited.uplink_bytes_per_s);
+      default:
+        edited.tasks[name] = {
+            .source = one_of({"cam1", "gw1", "gw2"}), .rate_hz = one_of({1U, 3U, 8U, 20U}), .priority = one_of({0U, 0U, 1U})};
+        return fmt::format("{} from {} at {}/s", name, edited.tasks[name].source, edited.tasks[name].rate_hz);
+    }
+  }
+
+  std::mt19937 random_;
+};
+
+// By the rule of docs/operate/fail-over.md, and without the coordinator's own comparison.
+void expect_as_good(const FleetView& healed, const FleetView& fresh) {
+  const auto share = [](const TaskView& task) { return task.runs() ? task.rate_share : 0; };
+  ASSERT_EQ(healed.tasks.size(), fresh.tasks.size());
+  for (const int priority : {1, 0}) {
+    const auto is_full = [&](const TaskView& task) { return task.task.priority == priority && share(task) == 1; };
+    const auto runs = [&](const TaskView& task) { return task.task.priority == priority && task.runs(); };
+    const auto wanted = std::ranges::count_if(fresh.tasks, is_full);
+    ASSERT_GE(std::ranges::count_if(healed.tasks, is_full), wanted) << "tasks of priority " << priority << " at their full rate";
+    // Further tasks may cost less important ones their place.
+    if (std::ranges::count_if(healed.tasks, runs) > wanted) return;
+  }
+  double product = 1, worst = 1;
+  for (std::size_t t = 0; t < healed.tasks.size(); ++t) {
+    if (share(healed.tasks[t]) != share(fresh.tasks[t])) return;
+    if (!healed.tasks[t].runs()) continue;
+    const double ratio = (*healed.tasks[t].predicted + 1ms) / (*fresh.tasks[t].predicted + 1ms);
+    product *= ratio;
+    worst = std::max(worst, ratio);
+  }
+  EXPECT_LE(std::min(product, worst), 1.25) << "latency against a fresh start";
+}
+
+void run_seed(const Fixtures& fixtures, unsigned seed) {
+  Disturbances random(seed);
+  Simulation site(fixtures, random.configuration());
+  // Parts start in any order.
+  for (int late = random.one_of({0, 0, 1, 3}); late > 0; --late) site.set_up(random.node(), false);
+  site.restart();
+  for (int left = random.one_of({4, 8, 16}); left > 0; --left) {
+    const std::chrono::milliseconds step = random.one_of({100ms, 600ms, 2000ms});
+    site.run(step * random.one_of({0, 1, 3, 6}), step);
+    random.disturb(site);
+  }
+  site.heal();
+  site.run(8s);
+  site.run(200s, 5s);
+  const std::uint64_t switches = site.view()->switch_count;
+  site.run(100s, 20s);
+  Simulation fresh(fixtures, site.configuration);
+  fresh.restart();
+  fresh.run(4s);
+  EXPECT_EQ(site.view()->switch_count, switches) << "the plan does not settle";
+  site.expect_hosts_to_follow_the_plan();
+  fresh.expect_hosts_to_follow_the_plan();
+  expect_as_good(*site.view(), *fresh.view());
+  if (testing::Test::HasFailure())
+    ADD_FAILURE() << "TIDELINE_SEED=" << seed << "\n" << site.story() << "fresh:\n" << fresh.story();
+}
+
+class SeededRecovery : public testing::TestWithParam<unsigned> {};
+
+TEST_P(SeededRecovery, AHealedSiteIsAsGoodAsAFreshOne) {
+  const Fixtures fixtures;
+  if (const char* seed = std::getenv("TIDELINE_SEED")) return run_seed(fixtures, static_cast<unsigned>(std::stoul(seed)));
+  for (unsigned n = 0; n < kSeedsPerShard && !HasFailure(); ++n) run_seed(fixtures, GetParam() * kSeedsPerShard + n);
+}
+INSTANTIATE_TEST_SUITE_P(Shards, SeededRecovery, testing::Range(0U, kShards));
+
+TEST(Recovery, ATaskWhoseCameraGetsCostlierSlowsDownAndReturns) {
+  const Fixtures fixtures;
+  Simulation site(fixtures, {.tasks = {{"a", {.rate_hz = 6}}}, .uplink_bytes_per_s = 1e5});
+  site.restart();
+  site.world.noisy_cores["a"] = 0.7;
+  site.run(10s);
+  EXPECT_TRUE(site.first_task().runs() && site.first_task().rate_share < 1) << site.story();
+  site.heal();
+  site.run(5s);
+  EXPECT_TRUE(site.first_task().runs() && site.first_task().rate_share == 1) << site.story();
+}
+
+TEST(Recovery, ATaskThatFitsAtNoRateIsMeasuredAgain) {
+  const Fixtures fixtures;
+  Simulation site(fixtures, {.tasks = {{"a", {}}}, .uplink_bytes_per_s = 2e4});
+  site.restart();
+  site.world.noisy_cores["a"] = 3;
+  site.run(10s);
+  EXPECT_EQ(site.first_task().state, TaskState::kRefused) << site.story();
+  site.heal();
+  site.run(40s);
+  EXPECT_TRUE(site.first_task().runs()) << site.story();
+}
+
+TEST(Recovery, ALoweredRateSurvivesARestartAndAnEdit) {
+  const Fixtures fixtures;
+  Simulation site(fixtures, {.tasks = {{"a", {.rate_hz = 20}}}});
+  site.restart();
+  site.set_up(kCloud, false);
+  site.restart();
+  site.run(3s);
+  site.expect_hosts_to_follow_the_plan();
+  EXPECT_LT(site.first_task().rate_share, 1) << site.story();
+  site.configuration.tasks["a"].rate_hz = 19;
+  site.reload();
+  site.run(3s);
+  EXPECT_TRUE(site.first_task().runs()) << site.story();
+}
+
+}  // namespace
+}  // namespace tideline::fleet
