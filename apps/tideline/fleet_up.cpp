@@ -61,6 +61,7 @@ struct UpArguments {
   fleet::ReadmitLimits of_submission = {};
   fleet::ReadmitLimits of_recovery = fleet::kRecoveryLimits;
   std::string switch_interval = "5s";
+  int takeover_exit_code = kExitResourceLimit;
   FleetPlanArguments plan;
   std::string name;
   std::map<std::string, std::string> task;  // keys of the file
@@ -183,7 +184,12 @@ Status up(Context& context, const UpArguments& arguments, const FleetOwner& owne
     follower.update();
     listener->serve(kServePeriod, answer);
     if (take_hang_up()) (void)reloader->reload(arguments.file);
-    if (const auto failure = coordinator->failure()) return *failure;
+    if (const auto failure = coordinator->failure()) {
+      if (owner || !coordinator->is_superseded()) return *failure;
+      (void)report(context, *failure);
+      context.exit_code = arguments.takeover_exit_code;
+      return {};
+    }
     if (const auto ended = own ? own->process->news() : std::vector<std::string>(); !ended.empty())
       return Error{ErrorCode::kDisconnected, ended.front()};
     if (!is_said && coordinator->has_started()) {
@@ -658,6 +664,11 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
       ->capture_default_str()
       ->type_name("DURATION");
   add_page_option(*up_command, arguments->page);
+  up_command
+      ->add_option("--takeover-exit-code", arguments->takeover_exit_code,
+                   "Exit code after another coordinator has taken over, for service managers (default: 7)")
+      ->check(CLI::Range(0, 125))
+      ->type_name("N");
   add_fleet_plan_options(*up_command, arguments->plan);
   up_command->footer(
       "Examples:\n"

@@ -44,11 +44,11 @@ class FailOver(unittest.TestCase):
         frame = self.site.clock.frame() + 1
         self.wait_for(f"no new event in {file}", lambda: any(frames.frame_of(event) >= frame for event in self.events(file)))
 
-    def start_copy(self, name):
+    def start_copy(self, name, *options):
         """A coordinator of a copy of the fleet file, with a socket, a state and a sink of its own."""
         fleet = json.loads((self.folder / "fleet.yaml").read_text())
         write_json(self.folder / f"{name}.yaml", {**fleet, "answers": [{"file": f"{name}.jsonl"}]})
-        command = [BINARY, "fleet", "up", f"{name}.yaml", "--page", "off"]
+        command = [BINARY, "fleet", "up", f"{name}.yaml", "--page", "off", *options]
         service = Service(name, command, "control at", self.site.log, self.folder)
         self.site.callback(service.close)
         service.start()
@@ -72,7 +72,7 @@ class FailOver(unittest.TestCase):
         self.coordinator.signal(signal.SIGSTOP)
         for suffix in ("", "-wal"):
             shutil.copy(self.folder / f"coordinator/fleet.state{suffix}", self.folder / f"second.yaml.state{suffix}")
-        second = self.start_copy("second")
+        second = self.start_copy("second", "--takeover-exit-code", "9")
         # The node has the term on its disk.
         second.signal(signal.SIGSTOP)
         self.gateway.stop(signal.SIGKILL)
@@ -85,6 +85,9 @@ class FailOver(unittest.TestCase):
         for service in (second, other):
             self.wait_for_more(f"{service.name}.jsonl")
             service.check_alive()
+        self.coordinator.start()
+        self.wait_for("the second coordinator goes on", lambda: second.process.poll() is not None)
+        self.assertEqual(second.process.returncode, 9)
 
     def test_a_coordinator_without_the_state_publishes_the_orphans_results(self):
         self.write_fleet(Task("door", 0, "gateway"))
