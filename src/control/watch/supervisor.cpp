@@ -8,7 +8,6 @@
 namespace tideline::watch {
 
 Result<FleetStep> Supervisor::step(const fleet::FleetView& view, SteadyTime now) {
-  constexpr std::chrono::seconds kPaceReviewPeriod{5};
   // The coordinator does not retry a video whose reader cannot start.
   for (const fleet::TaskView& task : view.tasks)
     if (task.state == fleet::TaskState::kEnded && task.frames && task.frames->read == 0)
@@ -17,33 +16,54 @@ Result<FleetStep> Supervisor::step(const fleet::FleetView& view, SteadyTime now)
           fmt::format("cannot read the {} of task {}: {}", site_.has_images ? "video" : "file", task.task.name,
                       task.frames->why.empty() ? (site_.has_images ? "it has no frames" : "it fills no window of the model")
                                                : task.frames->why)};
-  const auto count = [&](fleet::TaskState state) {
-    return static_cast<std::size_t>(std::ranges::count(view.tasks, state, &fleet::TaskView::state));
-  };
   // The last results are due one deadline after the last frame.
   const auto is_reading = [](const fleet::TaskView& task) {
     return task.state != fleet::TaskState::kEnded && task.task.frames.kind != fleet::FrameOrigin::Kind::kCrops;
   };
   if (std::ranges::any_of(view.tasks, is_reading)) last_active_ = now;
   if (now - last_active_ > site_.pace.deadline) return FleetStep::kStop;
-  if (std::ranges::all_of(view.tasks, &fleet::TaskView::runs)) last_complete_ = now;
-  if (site_.fixed_rate_hz > 0 || now - last_complete_ < kPaceReviewPeriod) return FleetStep::kContinue;
-  last_complete_ = now;
-  const Pace pace = count(fleet::TaskState::kRefused) > 0 ? measured_pace(view) : slowed_pace(view);
+  const Pace pace = site_.fixed_rate_hz > 0 ? site_.pace : next_pace(view, now);
   if (pace == site_.pace) return FleetStep::kContinue;
   site_.pace = pace;
+  raise_at_ = now + raise_backoff_.next();
   return FleetStep::kReload;
 }
 
+Pace Supervisor::next_pace(const fleet::FleetView& view, SteadyTime now) {
+  constexpr std::chrono::seconds kPaceReviewPeriod{5};
+  // A new pace restarts the tasks.
+  constexpr double kRaiseMin = 1.2;
+  if (std::ranges::all_of(view.tasks, [](const fleet::TaskView& task) { return task.runs() && task.rate_share >= 1; })) {
+    last_complete_ = now;
+    if (now < raise_at_) return site_.pace;
+    if (std::exchange(before_raise_, std::nullopt)) raise_backoff_.reset();
+    if (site_.pace.rate_hz >= first_rate_hz_) return site_.pace;
+    const Pace raised = measured_pace(view, first_rate_hz_);
+    if (raised.rate_hz < std::min(first_rate_hz_, kRaiseMin * site_.pace.rate_hz)) {
+      raise_at_ = now + kPaceReviewPeriod;
+      return site_.pace;
+    }
+    before_raise_ = site_.pace;
+    return raised;
+  }
+  if (now - last_complete_ < kPaceReviewPeriod) return site_.pace;
+  last_complete_ = now;
+  // Profiles do not show that the node is still slow.
+  if (before_raise_) return *std::exchange(before_raise_, std::nullopt);
+  const auto has = [&](fleet::TaskState state) { return std::ranges::count(view.tasks, state, &fleet::TaskView::state) > 0; };
+  return has(fleet::TaskState::kDown) && !has(fleet::TaskState::kRefused) ? slowed_pace(view)
+                                                                          : measured_pace(view, site_.pace.rate_hz);
+}
+
 // By the profile and the cost of decoding as they are known now. If nothing fits, the coordinator has logged why.
-Pace Supervisor::measured_pace(const fleet::FleetView& view) const {
+Pace Supervisor::measured_pace(const fleet::FleetView& view, double max_rate_hz) const {
   if (!view.site || !view.profiles) return site_.pace;
   fleet::Fleet measured = *view.site;
   measured.tasks.clear();
   for (const fleet::TaskView& task : view.tasks)
     if (!task.submitted) measured.tasks.push_back(task.task);
   if (measured.tasks.empty()) return site_.pace;
-  const auto pace = choose_pace(std::move(measured), *view.profiles, site_.pace.rate_hz);
+  const auto pace = choose_pace(std::move(measured), *view.profiles, max_rate_hz);
   return pace ? Pace{.rate_hz = pace->rate_hz, .deadline = std::max(pace->deadline, site_.pace.deadline)} : site_.pace;
 }
 

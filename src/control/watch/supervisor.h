@@ -1,12 +1,15 @@
-// Supervisor: ends the fleet of `watch` with its files, and lowers the rate when a task has had no capacity for a while. Not
-// thread-safe.
+// Supervisor: ends the fleet of `watch` with its files, lowers the rate when a task has lacked capacity for a while, and raises
+// it again with back-off. Not thread-safe.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 #include "control/coordinator/fleet_view.h"
 #include "control/watch/site.h"
+#include "core/base/backoff.h"
 
 namespace tideline::watch {
 
@@ -21,13 +24,18 @@ class Supervisor {
   const Site& site() const { return site_; }
 
  private:
-  Pace measured_pace(const fleet::FleetView& view) const;
+  Pace next_pace(const fleet::FleetView& view, SteadyTime now);
+  Pace measured_pace(const fleet::FleetView& view, double max_rate_hz) const;
   Pace slowed_pace(const fleet::FleetView& view);
 
   Site site_;
   SteadyTime last_active_;
   SteadyTime last_complete_;
   Millis handled_switch_{0};
+  double first_rate_hz_ = site_.pace.rate_hz;
+  Backoff raise_backoff_{std::chrono::seconds(30), std::chrono::minutes(10)};
+  SteadyTime raise_at_{};
+  std::optional<Pace> before_raise_;  // until the raised rate has held
 };
 
 }  // namespace tideline::watch
