@@ -78,70 +78,75 @@ Result<double> read_price(const YamlNode& node) {
   return price;
 }
 
-Result<Node> read_node(const YamlNode& yaml, const std::vector<Node>& before, bool is_version_1) {
-  TIDELINE_TRY(YamlMap map, yaml.map());
+// Stores what was read, or lists its error.
+template <class Target, class Value>
+bool take(Target& target, Result<Value> read, ErrorList& errors) {
+  if (!errors.add(read)) return false;
+  target = std::move(*read);
+  return true;
+}
+
+Result<int> read_count(const YamlNode& yaml, std::string_view what) {
+  TIDELINE_TRY(const std::int64_t count, yaml.integer_or(1));
+  if (count >= 1 && count <= limits::kEngineThreadsMax) return static_cast<int>(count);
+  return yaml.error(fmt::format("expected 1 to {} {}, found {}", limits::kEngineThreadsMax, what, count));
+}
+
+Result<std::string> read_device(const YamlNode& yaml) {
+  TIDELINE_TRY(const std::string text, yaml.text());
+  const auto parsed = parse_device(text);
+  if (!parsed) return yaml.error(parsed.error().message);
+  return to_string(*parsed);
+}
+
+Result<Bytes> read_memory(const YamlNode& yaml, bool is_version_1) {
+  TIDELINE_TRY(const std::string text, yaml.text());
+  // Files of version 1 may have a memory without its unit; notes_on() says so.
+  if (auto any = parse_bytes(text); is_version_1 && any && *any > 0) return any;
+  const auto bytes = parse_memory(text);
+  return bytes ? bytes : yaml.error(bytes.error().message + "; omit the key for no limit");
+}
+
+// A node with errors keeps its name, so that its links can be checked.
+Node read_node(YamlMap& map, const std::vector<Node>& before, bool is_version_1, ErrorList& errors) {
   Node node;
-  const YamlNode name = map.required("name");
-  TIDELINE_TRY(node.name, name.text());
-  if (!is_cluster_name(node.name))
-    return name.error(fmt::format("a name must be {}, found '{}'", kClusterNameRule, printable(node.name)));
-  const YamlNode tier = map.required("tier");
-  TIDELINE_TRY(node.tier, read_tier(tier));
-  const YamlNode address = map.required("address");
-  TIDELINE_TRY(const Address place, read_address(address, is_version_1));
-  node.host = place.host;
-  node.port = place.port;
-  const YamlNode threads = map.optional("threads");
-  TIDELINE_TRY(const std::int64_t thread_count, threads.integer_or(1));
-  if (thread_count < 1 || thread_count > limits::kEngineThreadsMax)
-    return threads.error(fmt::format("expected 1 to {} threads, found {}", limits::kEngineThreadsMax, thread_count));
-  node.threads = static_cast<int>(thread_count);
-  node.omits_threads = !threads.present();
-  if (const YamlNode workers = map.optional("workers"); workers.present()) {
-    TIDELINE_TRY(const std::int64_t count, workers.integer());
-    if (count < 1 || count > limits::kEngineThreadsMax)
-      return workers.error(fmt::format("expected 1 to {} workers, found {}", limits::kEngineThreadsMax, count));
-    node.workers = static_cast<int>(count);
+  const YamlNode name = map.required("name"), tier = map.required("tier"), address = map.required("address");
+  const bool has_name = take(node.name, name.text(), errors);
+  if (has_name && !is_cluster_name(node.name))
+    errors.add(name.error(fmt::format("a name must be {}, found '{}'", kClusterNameRule, printable(node.name))));
+  if (!take(node.tier, read_tier(tier), errors)) node.tier = before.empty() ? Tier::kDevice : before.back().tier;
+  if (const auto place = read_address(address, is_version_1); errors.add(place)) {
+    node.host = place->host;
+    node.port = place->port;
   }
-  if (const YamlNode device = map.optional("device"); device.present()) {
-    TIDELINE_TRY(const std::string text, device.text());
-    const auto parsed = parse_device(text);
-    if (!parsed) return device.error(parsed.error().message);
-    node.device = to_string(*parsed);
-  }
+  take(node.threads, read_count(map.optional("threads"), "threads"), errors);
+  node.omits_threads = !map.optional("threads").present();
+  if (const YamlNode workers = map.optional("workers"); workers.present())
+    take(node.workers, read_count(workers, "workers"), errors);
+  if (const YamlNode device = map.optional("device"); device.present()) take(node.device, read_device(device), errors);
   const YamlNode slowdown = map.optional("slowdown");
-  TIDELINE_TRY(node.slowdown, slowdown.number_or(1.0));
-  if (node.slowdown < 1 || node.slowdown > limits::kNodeSlowdownMax)
-    return slowdown.error(fmt::format("expected a factor of 1 or more (a node cannot be made faster), found {}", node.slowdown));
-  const YamlNode memory = map.optional("memory");
-  if (memory.present()) {
-    TIDELINE_TRY(const std::string text, memory.text());
-    auto bytes = parse_memory(text);
-    // Files of version 1 may have a memory without its unit; notes_on() says so.
-    if (auto any = parse_bytes(text); is_version_1 && any && *any > 0) bytes = std::move(any);
-    if (!bytes) return memory.error(bytes.error().message + "; omit the key for no limit");
-    node.memory_bytes = *bytes;
-  }
-  TIDELINE_TRY(node.profile, map.optional("profile").text_or(""));
-  if (const YamlNode power = map.optional("power"); power.present()) {
-    TIDELINE_TRY(node.power, read_power(power));
-  }
-  TIDELINE_TRY(node.availability, read_availability(map.optional("availability")));
-  if (const YamlNode price = map.optional("price"); price.present()) {
-    TIDELINE_TRY(node.price, read_price(price));
-  }
-  TIDELINE_CHECK_OK(map.finish());
+  if (take(node.slowdown, slowdown.number_or(1.0), errors) && (node.slowdown < 1 || node.slowdown > limits::kNodeSlowdownMax))
+    errors.add(
+        slowdown.error(fmt::format("expected a factor of 1 or more (a node cannot be made faster), found {}", node.slowdown)));
+  if (const YamlNode memory = map.optional("memory"); memory.present())
+    take(node.memory_bytes, read_memory(memory, is_version_1), errors);
+  take(node.profile, map.optional("profile").text_or(""), errors);
+  if (const YamlNode power = map.optional("power"); power.present()) take(node.power, read_power(power), errors);
+  take(node.availability, read_availability(map.optional("availability")), errors);
+  if (const YamlNode price = map.optional("price"); price.present()) take(node.price, read_price(price), errors);
+  errors.add(map.finish());
 
   for (const Node& other : before) {
-    if (other.name == node.name) return name.error(fmt::format("the name '{}' appears twice", node.name));
-    if (other.host == node.host && other.port == node.port)
-      return address.error(fmt::format("'{}' already has the address {}:{}", other.name, node.host, node.port));
+    if (has_name && other.name == node.name)
+      errors.add(name.error(fmt::format("the name '{}' appears twice", printable(node.name))));
+    if (!node.host.empty() && other.host == node.host && other.port == node.port)
+      errors.add(address.error(fmt::format("'{}' already has the address {}:{}", printable(other.name), node.host, node.port)));
   }
   if (is_version_1 && !before.empty() && before.back().tier > node.tier)
-    return tier.error(
+    errors.add(tier.error(
         fmt::format("the tiers go back from {} to {}: version 1 lists nodes in the order in which data moves, device, edge, "
                     "cloud (write version: 2 for any order)",
-                    to_string(before.back().tier), to_string(node.tier)));
+                    to_string(before.back().tier), to_string(node.tier))));
   return node;
 }
 
@@ -155,36 +160,42 @@ Result<std::size_t> read_node_reference(const YamlNode& yaml, const std::vector<
   return yaml.error(fmt::format("no node is named '{}'{}", printable(text), instead_of(text, names)));
 }
 
-Result<Link> read_link(const YamlNode& yaml, const std::vector<Node>& nodes, bool is_version_1) {
-  TIDELINE_TRY(YamlMap map, yaml.map());
-  const YamlNode from = map.required("from");
-  const YamlNode to = map.required("to");
-  TIDELINE_TRY(const std::size_t from_index, read_node_reference(from, nodes));
-  TIDELINE_TRY(const std::size_t to_index, read_node_reference(to, nodes));
+Link read_link_values(YamlMap& map, bool is_version_1, ErrorList& errors) {
   Link link;
-  link.from = static_cast<NodeId>(from_index);
-  link.to = static_cast<NodeId>(to_index);
   const YamlNode bandwidth = map.required("bandwidth");
   if (auto missing = bandwidth.text(); !bandwidth.present())
-    return Error{missing.error().code,
-                 missing.error().message + "; write an estimate, which `tideline status --links` then checks"};
-  TIDELINE_TRY(link.bytes_per_s, bandwidth.bandwidth_bytes_per_s());
-  const YamlNode back = map.optional("bandwidth_back");
+    errors.add(Error{missing.error().code,
+                     missing.error().message + "; write an estimate, which `tideline status --links` then checks"});
+  else
+    take(link.bytes_per_s, bandwidth.bandwidth_bytes_per_s(), errors);
   link.back_bytes_per_s = link.bytes_per_s;
-  if (back.present()) {
-    TIDELINE_TRY(link.back_bytes_per_s, back.bandwidth_bytes_per_s());
-  }
-  TIDELINE_TRY(link.rtt, map.required("rtt").duration_or(Millis{0}));
-  const YamlNode address = map.optional("address");
-  if (address.present()) {
-    TIDELINE_TRY(const Address place, read_address(address, is_version_1));
-    link.host = place.host;
-    link.port = place.port;
-  }
-  TIDELINE_TRY(link.metered, map.optional("metered").boolean_or(true));
-  TIDELINE_TRY(link.availability, read_availability(map.optional("availability")));
-  TIDELINE_TRY(link.price, read_price(map.optional("price")));
-  TIDELINE_CHECK_OK(map.finish());
+  if (const YamlNode back = map.optional("bandwidth_back"); back.present())
+    take(link.back_bytes_per_s, back.bandwidth_bytes_per_s(), errors);
+  take(link.rtt, map.required("rtt").duration_or(Millis{0}), errors);
+  if (const YamlNode address = map.optional("address"); address.present())
+    if (const auto place = read_address(address, is_version_1); errors.add(place)) {
+      link.host = place->host;
+      link.port = place->port;
+    }
+  take(link.metered, map.optional("metered").boolean_or(true), errors);
+  take(link.availability, read_availability(map.optional("availability")), errors);
+  take(link.price, read_price(map.optional("price")), errors);
+  errors.add(map.finish());
+  return link;
+}
+
+// Fails if its ends are wrong. Other errors are only listed.
+Result<Link> read_link(const YamlNode& yaml, const std::vector<Node>& nodes, bool is_version_1, ErrorList& errors) {
+  TIDELINE_TRY(YamlMap map, yaml.map());
+  const YamlNode from = map.required("from"), to = map.required("to");
+  Link link = read_link_values(map, is_version_1, errors);
+  std::size_t from_index = 0, to_index = 0;
+  ErrorList ends;
+  take(from_index, read_node_reference(from, nodes), ends);
+  take(to_index, read_node_reference(to, nodes), ends);
+  TIDELINE_CHECK_OK(ends.status());
+  link.from = static_cast<NodeId>(from_index);
+  link.to = static_cast<NodeId>(to_index);
   if (from_index == to_index)
     return to.error(fmt::format("a link from '{}' to itself: a link joins two nodes", nodes[from_index].name));
   if (!is_version_1) return link;
@@ -203,23 +214,22 @@ Result<Link> read_link(const YamlNode& yaml, const std::vector<Node>& nodes, boo
 
 bool is_before(const Link& left, const Link& right) { return std::pair(left.from, left.to) < std::pair(right.from, right.to); }
 
-Status read_links(const YamlNode& yaml, const YamlNode& root, bool is_version_1, Cluster& cluster) {
+Status read_links(const YamlNode& yaml, const YamlNode& root, bool is_version_1, Cluster& cluster, ErrorList& errors) {
   if (yaml.present()) {
     TIDELINE_TRY(const std::vector<YamlNode> list, yaml.list());
     if (list.size() > limits::kClusterLinksMax)
       return yaml.error(fmt::format("at most {} links, found {}", limits::kClusterLinksMax, list.size()));
     std::set<std::pair<NodeId, NodeId>> seen;
-    ErrorList errors;
     for (const YamlNode& entry : list) {
-      auto read = read_link(entry, cluster.nodes, is_version_1);
+      auto read = read_link(entry, cluster.nodes, is_version_1, errors);
       if (!errors.add(read)) continue;
       Link& link = *read;
       if (!seen.emplace(link.from, link.to).second)
-        return entry.error(fmt::format("a second link from '{}' to '{}'", cluster.nodes[std::size_t(link.from)].name,
-                                       cluster.nodes[std::size_t(link.to)].name));
+        errors.add(entry.error(fmt::format("a second link from '{}' to '{}'", cluster.nodes[std::size_t(link.from)].name,
+                                           cluster.nodes[std::size_t(link.to)].name)));
       cluster.links.push_back(std::move(link));
     }
-    TIDELINE_CHECK_OK(errors.status());
+    if (seen.size() < list.size()) return {};
   }
   std::sort(cluster.links.begin(), cluster.links.end(), is_before);
   if (!is_version_1) return {};
@@ -262,28 +272,31 @@ Result<Cluster> parse_cluster(std::string_view yaml, std::string_view name) {
   const YamlNode links = map.optional("links");
   const YamlNode source = map.optional("source");
   const YamlNode result_to = map.optional("result_to");
-  TIDELINE_CHECK_OK(map.finish());
+  ErrorList errors;
+  // With a misspelt section, other errors would only follow from that.
+  if (!errors.add(map.finish()) && !(nodes.list() && links.present())) return errors.status().error();
   TIDELINE_TRY(const std::vector<YamlNode> list, nodes.list());
   if (list.empty()) return nodes.error("a cluster needs at least one node");
   const std::size_t nodes_max = is_version_1 ? limits::kPlanHopsMax : limits::kClusterNodesMax;
   if (list.size() > nodes_max) return nodes.error(fmt::format("at most {} nodes, found {}", nodes_max, list.size()));
   Cluster cluster;
-  ErrorList errors;
+  std::set<std::string> names;
   for (const YamlNode& entry : list)
-    if (auto node = read_node(entry, cluster.nodes, is_version_1); errors.add(node)) cluster.nodes.push_back(std::move(*node));
-  TIDELINE_CHECK_OK(errors.status());
-  TIDELINE_CHECK_OK(read_links(links, root, is_version_1, cluster));
-  if (source.present()) {
-    if (is_version_1) return source.error("in version 1 the first node is the source: write version: 2 to name another");
-    TIDELINE_TRY(const std::size_t index, read_node_reference(source, cluster.nodes));
+    if (auto keys = entry.map(); errors.add(keys)) {
+      cluster.nodes.push_back(read_node(*keys, cluster.nodes, is_version_1, errors));
+      if (is_cluster_name(cluster.nodes.back().name)) names.insert(cluster.nodes.back().name);
+    }
+  // The other sections refer to these names.
+  if (names.size() < list.size()) return errors.status().error();
+  errors.add(read_links(links, root, is_version_1, cluster, errors));
+  if (source.present() && is_version_1)
+    errors.add(source.error("in version 1 the first node is the source: write version: 2 to name another"));
+  else if (std::size_t index = 0; source.present() && take(index, read_node_reference(source, cluster.nodes), errors))
     cluster.source = static_cast<NodeId>(index);
-  }
   cluster.has_implicit_cloud_source = !source.present() && cluster.nodes.front().tier == Tier::kCloud;
-  if (result_to.present()) {
-    TIDELINE_TRY(cluster.result_to, result_to.text());
-    if (cluster.result_to != "source" && cluster.result_to != "nowhere")
-      TIDELINE_CHECK_OK(read_node_reference(result_to, cluster.nodes));
-  }
+  take(cluster.result_to, result_to.text_or("source"), errors);
+  if (cluster.result_to != "source" && cluster.result_to != "nowhere") errors.add(read_node_reference(result_to, cluster.nodes));
+  TIDELINE_CHECK_OK(errors.status());
   return cluster;
 }
 
