@@ -22,6 +22,7 @@
 
 #include "control/api/deployment.h"
 #include "core/base/limits.h"
+#include "core/base/quantities.h"
 #include "core/tensor/strings.h"
 #include "core/version/version.h"
 #include "log_queue.h"
@@ -374,6 +375,11 @@ NB_MODULE(_native, module) {
   module.def("flush_log", &tideline::python::flush_log);
   module.def("has_option", [](const std::string& name) {
     return tideline::find_option(name, tideline::kAtLibrary | tideline::kAtRun) != nullptr;
+  });
+  module.def("seconds", [](const std::string& name, const std::string& text) {
+    const auto time = tideline::parse_seconds(text);
+    if (!time) tideline::python::raise_error(with_context(time.error(), name));
+    return time->count() / 1e3;
   });
   module.def("plan", &tideline::python::make_plan);
   module.attr("__version__") = tideline::version();

@@ -44,7 +44,9 @@ def settings_of(options: Mapping[str, Option]) -> list[tuple[str, str]]:
     return settings
 
 
-def seconds_of(name: str, value: float) -> float:
+def seconds_of(name: str, value: float | str) -> float:
+    if isinstance(value, str):
+        value = _native.seconds(name, value)
     if not (math.isfinite(value) and value > 0):
         raise InvalidArgumentError(f"{name} must be a positive number of seconds, not {value!r}")
     return float(value)

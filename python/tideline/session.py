@@ -108,7 +108,7 @@ class InferenceSession:
                  sample: Path | None = None, shapes: Shapes | None = None, plan: Path | None = None,
                  cuts: Iterable[int] = (), codecs: str | Iterable[str] = (), profiles: Path | Iterable[Path] = (),
                  profile_time: float | str | None = None, tiles: str | None = None, keep_on_source: int | str | None = None,
-                 adapt: bool | None = None, timeout: float = 30, **task_options: Option) -> None:
+                 adapt: bool | None = None, timeout: float | str = 30, **task_options: Option) -> None:
         _check_providers(providers, provider_options, cluster is not None)
         self._timeout = seconds_of("timeout", timeout)
         options = _native.Options()
@@ -179,7 +179,7 @@ class InferenceSession:
         return get_available_providers()
 
     def run(self, output_names: Sequence[str] | None, input_feed: Mapping[str, Any], run_options: None = None, *,
-            timeout: float | None = None) -> list[NDArray[Any]]:
+            timeout: float | str | None = None) -> list[NDArray[Any]]:
         """Returns the named outputs, or all. An image input (`config` with an input section) takes the file's bytes."""
         if run_options is not None:
             raise UnsupportedError("run_options are not supported; use timeout= to limit a request")
@@ -187,7 +187,7 @@ class InferenceSession:
         seconds = self._timeout if timeout is None else seconds_of("timeout", timeout)
         return arrays_of(self._session.run(tensors_of(self._inputs, input_feed), seconds * 1000), positions)
 
-    def predict(self, input_feed: Mapping[str, Any] | bytes, *, timeout: float | None = None) -> Result:
+    def predict(self, input_feed: Mapping[str, Any] | bytes, *, timeout: float | str | None = None) -> Result:
         """As run(), but returns boxes, classes, text or values, as `config` describes them. Bytes are the model's only input."""
         feed = {self._inputs[0].name: input_feed} if isinstance(input_feed, bytes) else input_feed
         seconds = self._timeout if timeout is None else seconds_of("timeout", timeout)

@@ -30,7 +30,7 @@ Result<Millis> parse_latency(std::string_view text) {
 Result<Millis> read_time(const YamlNode& node, Millis fallback) {
   if (!node.present()) return fallback;
   TIDELINE_TRY(const std::string text, node.text());
-  const Result<Millis> time = parse_latency(text);
+  const Result<Millis> time = parse_seconds(text);
   return time ? time : node.error(time.error().message);
 }
 

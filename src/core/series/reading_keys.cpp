@@ -43,7 +43,7 @@ Result<std::string> read_key_name(const YamlNode& node) {
 Result<Millis> read_limit(const YamlNode& node) {
   TIDELINE_TRY(const std::string text, node.text());
   if (text == "never") return Millis(std::numeric_limits<double>::infinity());
-  const auto gap = parse_latency(text);
+  const auto gap = parse_seconds(text);
   if (!gap || gap->count() <= 0)
     return node.error(fmt::format("expected a duration above 0, such as 500ms or 90s, or `never`; found '{}'", printable(text)));
   return *gap;

@@ -203,6 +203,8 @@ Result<GateSection> read_silence_filter(YamlMap& map) {
   if (gate.threshold_dbfs < -150 || gate.threshold_dbfs >= 0)
     return threshold.error(
         fmt::format("expected a level in dBFS from -150 to below 0, such as -50; found {:g}", gate.threshold_dbfs));
+  if (const auto text = hold.text())
+    if (const auto clear = parse_latency(*text); !clear) return hold.error(clear.error().message);
   TIDELINE_TRY(const Millis time, read_time(hold, Millis(gate.hold_ms)));
   if (!(time >= Millis(0) && time <= std::chrono::hours(1))) return hold.error("hold must be 0s to 1h, as in hold: 500ms");
   gate.hold_ms = static_cast<std::uint32_t>(std::llround(time.count()));

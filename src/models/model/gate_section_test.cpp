@@ -94,7 +94,6 @@ TEST(GateSection, OneSentenceSaysWhatIsWrong) {
   refused("{filter: motion, threshold: 256}", "the threshold must be 1 to 255 levels");
   refused("{filter: motion, max_age: 0}", "max_age must be 1ms to 720h");
   refused("{cache: picture, max_age: 721h}", "max_age must be 1ms to 720h");
-  refused("{cache: features, at: x, max_age: 10}", "needs a unit: write 10ms or 10s");
   refused("{exit: exit1, entropy: 0.5, max_age: 1s}", "max_age");
   refused("{filter: seen.onnx}", "the filter has no threshold");
   refused("{filter: seen.onnx, no: 0.5, yes: 0.5}", "`no` must be below `yes`");

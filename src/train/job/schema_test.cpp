@@ -453,7 +453,7 @@ TEST_F(Schema, DurationsAndDataAreWrittenAsTheReaderTakesThem) {
                                           {"20000us", true},
                                           {"1h", true},
                                           {"1000000000ns", false},
-                                          {"20", false},
+                                          {"20", true},
                                           {"s", false}}) {
     Json job = base();
     job["deadlines"] = {{"patience", patience}};
