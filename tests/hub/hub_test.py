@@ -91,6 +91,15 @@ class Hub(unittest.TestCase):
         self.assertEqual(sorted(path.name for path in self.cache.glob("tideline/hub/acme/export/*/**/*") if path.is_file()),
                          ["config.json", "model.onnx", "preprocessor_config.json", "w #1.bin"])
 
+    def test_the_file_of_init_is_used_unless_it_belongs_to_a_local_model(self):
+        self.tideline("init hf:acme/colours --input green.jpg")
+        self.assertIn("using colours.yaml", self.tideline("run hf:acme/colours --input green.jpg -n 1"))
+        (self.folder / "fleet.yaml").write_text("""{version: 1, models: [{name: m, file: "hf:acme/colours", input: green.jpg}],
+                                                    tasks: [{name: t, model: m, rate: 1, deadline: 30s}]}""")
+        self.tideline("fleet plan fleet.yaml --profile-time 0.1")
+        (self.folder / "colours.onnx").write_bytes(classifier(2))
+        self.assertIn("no model.yaml given", self.tideline("inspect hf:acme/colours --input green.jpg"))
+
     def test_a_cached_model_needs_no_hub_under_any_of_its_names(self):
         self.assertIn("HF_HUB_OFFLINE", self.tideline("inspect hf:acme/colours", 3, HF_HUB_OFFLINE="1"))
         self.assertEqual(self.hub.api.requests, [])

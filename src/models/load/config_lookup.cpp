@@ -13,6 +13,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "models/hub/client.h"
 #include "models/input/picture_files.h"
 #include "models/noise/noise_switch.h"
 
@@ -78,12 +79,23 @@ std::filesystem::path owner_of_model_yaml(const std::filesystem::path& folder) {
   return models.size() == 1 && lacks_own_yaml(models[0]) ? models[0] : std::filesystem::path();
 }
 
+// `init` writes the config of hf:OWNER/NAME to the current folder, as if the model were ./NAME.onnx. Returns that path for a file
+// of the hub's cache; empty for any other, and if there is such a model.
+std::filesystem::path local_name(const std::string& model) {
+  const std::string cache = hub::user_cache_folder() + "/tideline/hub/";
+  if (!model.starts_with(cache)) return {};
+  const std::vector<std::string> parts = split(model.substr(cache.size()), '/');
+  return parts.size() < 2 || is_present(parts[1] + ".onnx") ? "" : parts[1] + ".onnx";
+}
+
 // The files that exist and could be meant as the config of a model, the nearest first.
 class ConfigCandidates {
  public:
   // `repository`: empty if it is not known.
   ConfigCandidates(const std::filesystem::path& model, const std::filesystem::path& repository) {
     add_near(model, repository);
+    if (const auto local = local_name(model); !local.empty())
+      add(local.stem(), input_config_beside(local).empty() ? Use::kNever : Use::kAlways);
     add_above(model);
     if (config(true).empty()) add_originals(model);
   }
@@ -236,7 +248,7 @@ ConfigLookup find_config(const std::string& model, const std::string& given) {
 std::string input_config_beside(const std::string& model) {
   if (model.empty() || model == "-") return "";
   std::string file = std::filesystem::path(model).replace_extension(".yaml").string();
-  if (!is_present(file)) return "";
+  if (!is_present(file)) return input_config_beside(local_name(model));
   if (const auto text = read_file(file, limits::kYamlFileBytesMax))
     if (const auto root = parse_first_yaml(*text, file)) {
       auto map = root->map();

@@ -52,9 +52,14 @@ std::vector<std::string> configured_classes(const FleetModel& model) {
 // Also appends its variants. A file that cannot be read is reported when the model is loaded.
 void read_model_traits(Fleet& fleet, std::size_t number) {
   FleetModel& model = fleet.models[number];
+  // The config of hf:OWNER/NAME is NAME.yaml beside the fleet file, unless that belongs to a local model.
+  std::string file = model.file;
+  if (const auto reference = hub::parse_reference(file); reference && hub::is_reference(file)) {
+    const auto local = std::filesystem::path(fleet.folder) / (reference->name + ".onnx");
+    if (std::error_code ignored; !std::filesystem::exists(local, ignored)) file = local.string();
+  }
   // A lookup that would lose the noise of another file is refused when the model is loaded.
-  if (model.config.empty() && takes_raw_input(fleet, number) && find_config(model.file).noise)
-    model.config = input_config_beside(model.file);
+  if (model.config.empty() && takes_raw_input(fleet, number) && find_config(file).noise) model.config = input_config_beside(file);
   if (model.config.empty()) {
     model.untrackable = why_untrackable({}, {});
     return;
