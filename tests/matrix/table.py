@@ -91,8 +91,6 @@ RULES = (
     Rule(REFUSED, "The deadline chooses the exit", "(--deadline|`exit_deadline`).*exits and feature caches", executors=("deadline",),
          gates=NODE_GATES),
     Rule(NOTED, "Requests name no camera", "the motion filter cannot be used", sources=("HTTP",), gates=("motion filter",)),
-    Rule(NOTED, "Nodes run no filter models", "the gate `filter .*` is skipped", sources=("node camera",),
-         gates=("filter model",)),
 )
 
 CELLS = [Cell(*values) for values in itertools.product(SOURCES, EXECUTORS, GATES, ENTRY_POINTS)]

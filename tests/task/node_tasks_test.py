@@ -345,6 +345,50 @@ class Signals(SiteTest):
             self.assertEqual(sensors.results(site.wait_for_events(NODE, task, 5)), np.cumsum(sensors.expected(rows)).tolist())
 
 
+class FilterModel(SiteTest):
+    def start(self, *gates):
+        """The filter finds nothing in a dark image, and the detector finds boxes in any."""
+        site, self.colour = self.site, "black"
+
+        def image(*_):
+            Image.new("RGB", (64, 64), self.colour).save(jpeg := io.BytesIO(), "JPEG")
+            return jpeg.getvalue()
+
+        self.enterContext(unittest.mock.patch.object(frames, "jpeg", image))
+        site.write_graph("bright", [("Flatten", ["x"], ["flat"]), ("Gemm", ["flat", "w", "b"], ["y"])],
+                         {"x": [1, 3, 2, 2]}, {"y": [1, 1]}, w=np.ones((12, 1)), b=[-6])
+        site.add_detector()
+        site.write("lines.yaml", json.loads((self.folder / "lines.yaml").read_text()) | {"gates": gates})
+        site.write_tasks(door={"model": "lines", "frames": {"camera": "camera-0"}})
+        site.start()
+
+    def expect(self, colour, gate, boxes, repeated=None):
+        def outcomes():
+            return [(event.get("gate"), len(event["answer"]["boxes"]), event.get("repeated"))
+                    for event in self.site.events(NODE, "door")[before:]]
+
+        self.colour, before = colour, len(self.site.events(NODE, "door"))
+        self.site.wait_for(outcomes, lambda: (gate, boxes, repeated) in outcomes())
+
+    def test_it_runs_in_its_place_and_after_a_restart_without_the_coordinator(self):
+        site = self.site
+        self.start({"filter": "bright.onnx", "no": 0.1}, {"cache": "picture", "max_age": "1h"})
+        self.expect("black", "filter bright.onnx", 0)
+        self.expect("white", "cache picture", 4, True)
+        site.wait_for_task("door", lambda task: [gate["answered"] > 0 for gate in task["gates"]] == [True, True])
+        site.coordinator.stop(signal.SIGKILL)
+        site.gateway.stop(signal.SIGTERM)
+        site.gateway.start()
+        self.expect("black", "filter bright.onnx", 0)
+        site.coordinator.start()
+        self.assert_coordinator_agrees("door")
+
+    def test_checks_count_what_it_misses(self):
+        self.start({"filter": "bright.onnx", "no": 0.1, "check": 1})
+        self.expect("black", None, 4)
+        self.site.wait_for_task("door", lambda task: 0 < task["gates"][0]["missed"] == task["gates"][0]["checked"])
+
+
 class SecondModel(SiteTest):
     """The camera shows a page above its copy upside down, and PP-OCR's classifier tells the lines apart."""
 

@@ -1,11 +1,13 @@
 #include "control/coordinator/camera_gates.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "net/client/stage_cache.h"
 #include "planning/choose/gated_exits.h"
 #include "planning/choose/node_caches.h"
 #include "runtime/gating/source_rules.h"
+#include "runtime/multiview/group_part.h"
 
 namespace tideline::fleet {
 
@@ -15,14 +17,18 @@ CameraGates::CameraGates(const LoadedModel& loaded, std::vector<std::size_t> pos
 Result<std::unique_ptr<CameraGates>> CameraGates::make(const LoadedModel& loaded, bool takes_crops) {
   std::vector<std::size_t> positions;
   for (const std::size_t position : source_gate_positions(loaded))
-    if (const GateSection& gate = loaded.gates[position];
-        !std::holds_alternative<ModelGate>(gate) && !(takes_crops && std::holds_alternative<MotionGate>(gate)))
-      positions.push_back(position);
+    if (!takes_crops || !std::holds_alternative<MotionGate>(loaded.gates[position])) positions.push_back(position);
+  std::ranges::stable_partition(positions, [&](std::size_t at) { return !std::holds_alternative<ModelGate>(loaded.gates[at]); });
   std::unique_ptr<CameraGates> gates(new CameraGates(loaded, std::move(positions)));
   TIDELINE_TRY(gates->caches_, gated_caches(loaded));
   for (const std::size_t position : gates->positions_) {
     const GateSection& gate = loaded.gates[position];
     if (std::holds_alternative<SilenceGate>(gate)) continue;  // it is in the task's program
+    if (const auto* model = std::get_if<ModelGate>(&gate)) {
+      TIDELINE_TRY(FilterModel filter, FilterModel::load(loaded, *model));
+      gates->filters_.push_back(std::move(filter));
+      continue;
+    }
     wire::PictureGate& told = gates->of_pictures_.emplace_back();
     if (const auto* motion = std::get_if<MotionGate>(&gate)) {
       told = {.least = motion->least, .cells = motion->cells, .threshold = motion->threshold, .max_age_ms = motion->max_age_ms};
@@ -46,10 +52,28 @@ std::vector<GatedCache> CameraGates::caches(Use use) const {
   return use == Use::kAll ? caches_ : exact_only(caches_);
 }
 
-Status CameraGates::follow(const Plan& plan, const Cluster& cluster, Use use) {
+Result<std::vector<HostedFilter>> CameraGates::push_filters(ClusterClient& client, const std::string& node,
+                                                            const CancelToken& cancel) const {
+  std::vector<HostedFilter> hosted;
+  for (const FilterModel& filter : filters_) {
+    const LoadedModel& small = filter.model();
+    TIDELINE_TRY(const PlanParts plan, client.push(small.model, small.chain, whole_on(small.chain, node), cancel));
+    const std::size_t own = positions_[of_pictures_.size() + hosted.size()];
+    const auto before = std::ranges::count_if(positions_, [&](std::size_t other) { return other < own; });
+    hosted.push_back({.rule = filter.rule(), .position = static_cast<std::uint32_t>(before)});
+    const wire::StartStream told{
+        .task = "filter", .camera = "filter", .parts = plan.parts, .roots = plan.roots, .outputs = plan.outputs};
+    TIDELINE_CHECK_OK(wire::encode(told, hosted.back().plan));
+  }
+  return hosted;
+}
+
+Status CameraGates::follow(const Plan& plan, const Cluster& cluster, Use use, bool with_filters) {
   ActiveGates active{.caches = caches(use)};
   if (use != Use::kNone) active.exits = exits_;
-  if (use == Use::kAll || use == Use::kPrivate) active.at_source = positions_;
+  if (use == Use::kAll || use == Use::kPrivate)
+    active.at_source.assign(positions_.begin(), positions_.end() - (with_filters ? 0 : std::ssize(filters_)));
+  std::ranges::sort(active.at_source);
   return tally_.follow(plan, cluster, active);
 }
 
@@ -57,6 +81,8 @@ void CameraGates::add(const wire::StreamAnswer& told, InferResponse& made) {
   made.ending = told.ending;
   made.caches = told.caches;
   made.at_source = gate_outcome(told.gates);
+  if (made.at_source && made.at_source->rule >= HostedFilter::kFirstNumber)
+    made.at_source->rule -= HostedFilter::kFirstNumber - of_pictures_.size();
   tally_.number_stages(made);
   tally_.add(made);
 }

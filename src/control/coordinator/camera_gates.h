@@ -1,10 +1,10 @@
 // CameraGates: the gates of a model whose pictures a node reads by itself: what the node is told of them, and what the answers
-// say that they have done. The node looks at the pictures; small models in front of the large one do not run there. Thread-safe.
+// say that they have done. Thread-safe.
 //
 //   TIDELINE_TRY(const auto gates, CameraGates::make(loaded));
 //   TIDELINE_TRY(PlanParts parts, client.push(model, chain, plan, cancel, shares, gates->exits(), gates->caches(use)));
 //   stream.gates = gates->of_pictures();
-//   TIDELINE_CHECK_OK(gates->follow(plan, cluster, use));
+//   TIDELINE_CHECK_OK(gates->follow(plan, cluster, use, false));
 //   gates->add(told, made);                                    // an answer, as the node said it and as it was read
 #pragma once
 
@@ -13,9 +13,11 @@
 #include <vector>
 
 #include "models/load/load.h"
+#include "net/client/client.h"
 #include "net/wire/stream_messages.h"
 #include "planning/cluster/cluster.h"
 #include "planning/plan/program.h"
+#include "runtime/gating/filter_model.h"
 #include "runtime/gating/gate_tally.h"
 
 namespace tideline::fleet {
@@ -36,9 +38,12 @@ class CameraGates {
   const std::vector<GatedExit>& exits() const { return exits_; }
   std::vector<GatedCache> caches(Use use) const;
   const std::vector<wire::PictureGate>& of_pictures() const { return of_pictures_; }
+  bool has_filters() const { return !filters_.empty(); }
+  // Pushes the filter models to the client's source, which has that name.
+  Result<std::vector<HostedFilter>> push_filters(ClusterClient& client, const std::string& node, const CancelToken& cancel) const;
 
   // Pictures are answered by this plan from now on.
-  Status follow(const Plan& plan, const Cluster& cluster, Use use);
+  Status follow(const Plan& plan, const Cluster& cluster, Use use, bool with_filters);
   // Says which stages of the plan an answer's reports are of, names its origin, and counts it.
   void add(const wire::StreamAnswer& told, InferResponse& made);
   // By position in loaded.gates.
@@ -48,7 +53,8 @@ class CameraGates {
   CameraGates(const LoadedModel& loaded, std::vector<std::size_t> positions);
 
   const std::vector<GatedExit> exits_;
-  const std::vector<std::size_t> positions_;  // of the gates of pictures, in loaded.gates
+  const std::vector<std::size_t> positions_;  // of the gates of pictures, in loaded.gates; filter models last
+  std::vector<FilterModel> filters_;
   std::vector<GatedCache> caches_;
   std::vector<wire::PictureGate> of_pictures_;
   GateTally tally_;

@@ -32,10 +32,6 @@ namespace {
 // The task's settings that a node's camera cannot follow, whatever the plan.
 std::vector<std::string> unused_settings(const FleetTask& task, const LoadedModel& loaded, bool sinks_want_images) {
   std::vector<std::string> notes;
-  for (const GateSection& gate : loaded.gates)
-    if (std::holds_alternative<ModelGate>(gate))
-      notes.push_back(
-          fmt::format("the gate `{}` is skipped: filter models do not run on cameras that nodes read", printable(name_of(gate))));
   if (task.frames.is_cropped_on_node && features_of(loaded).has(Feature::kMotionGate))
     notes.emplace_back("the gate `filter motion` is skipped: crops have no previous frame");
   const bool has_video = task.frames.video_bytes_per_s > 0 || task.frames.key_frame_bytes > 0;
@@ -99,6 +95,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   Sha256 id;                                   // set by make()
   std::atomic<bool> knows_variants = true;     // its node, when it was last asked
   std::atomic<bool> knows_every_frame = true;  // the same
+  std::atomic<bool> runs_filters = true;       // the same
 
   CameraGates* gates() const { return gates_.get(); }  // null: there are none
 
@@ -243,7 +240,8 @@ Status NodeCameras::deploy(std::size_t source, const Plan& plan, const NodeShare
   const bool has_video = std::any_of(plan.codecs.begin(), plan.codecs.end(), is_as_video);
   const CameraGates* const gates = sources_[source]->gates();
   // Gates that look at pictures need them as files.
-  const bool needs_jpegs = gates != nullptr && !gates->of_pictures().empty();
+  const bool needs_jpegs = gates != nullptr && (!gates->of_pictures().empty() || gates->has_filters());
+  sources_[source]->runs_filters = true;
   Plan as_jpegs = plan;
   std::replace_if(as_jpegs.codecs.begin(), as_jpegs.codecs.end(), is_as_video, std::string("raw"));
   // The best first. Nodes of an earlier release know no gates, or no video; others lack FFmpeg's libraries.
@@ -274,6 +272,9 @@ Status NodeCameras::deploy(std::size_t source, const Plan& plan, const NodeShare
       if (way.gates == kAll && is_shared)
         for (std::string& note : sharing_notes(gates->caches(kAll), setup_.loaded.chain, plan, seen))
           notes.push_back(std::move(note));
+      if (gates != nullptr && gates->has_filters() && !sources_[source]->runs_filters)
+        notes.push_back(fmt::format("its filter model is skipped: node '{}' cannot run it; update the node",
+                                    cluster.nodes[sources_[source]->node()].name));
       if (way.gates == kExact)
         notes.push_back("results are repeated for identical features only, and no frame is filtered: " + no_gates);
       if (gates != nullptr && way.gates == kNone)
@@ -309,6 +310,10 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   TIDELINE_TRY(const auto peer, client.peer(own.node(), {deadline_in(limits::kForwardTimeout), cancel}));
   TaskProgram program = task_program_of(setup_, *format_);
   program.takes_pixels = program.takes_crops() && takes_pixels_at_source(setup_.loaded, plan, seen);
+  if (!peer->knows(wire::kCapTaskPrograms)) own.runs_filters = false;
+  if (with_gates && use != CameraGates::Use::kExact && own.runs_filters) {
+    TIDELINE_TRY(program.filters, gates->push_filters(client, seen.nodes[own.node()].name, cancel));
+  }
   const std::string program_bytes = write_task_program(program);
   if (!program_bytes.empty() && !peer->knows(wire::kCapTaskPrograms))
     return Error{
@@ -350,7 +355,7 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   const std::string format = stream.sinks.empty() ? "" : write_stream_format(stream_format_of(task, *format_, node_tracks));
   stream.format_bytes = static_cast<std::uint32_t>(format.size());
   if (!format.empty()) inputs.push_back(std::as_bytes(std::span(format)));
-  if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(plan, seen, use));
+  if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(plan, seen, use, !program.filters.empty()));
   if (use == CameraGates::Use::kAll || use == CameraGates::Use::kPrivate) stream.gates = gates->of_pictures();
   if (node_tracks && !peer->knows(wire::kCapStreamVisits))
     return Error{ErrorCode::kInvalidArgument,
@@ -382,6 +387,9 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   stream.endings = std::move(parts.endings);
   stream.variant = plan.variant;
   Status started = setup_.streams.start(own.node(), stream, inputs, cancel);
+  if (!started && started.error().code == ErrorCode::kUnsupported &&
+      started.error().message.find(kFilterFeature) != std::string::npos && own.runs_filters.exchange(false))
+    return start(source, plan, shares, seen, use, cancel);
   own.has_begun(started.has_value());
   return started;
 }

@@ -423,17 +423,16 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   } else if (!camera) {
     TIDELINE_TRY(camera, open(request, camera::demand_for(request.frame_scale, needs_images(request, publisher.get(), task))));
   }
-  TIDELINE_TRY(std::shared_ptr<SourceGates> gates, hosted->program.make_gates(request));
+  const Plans::Caller caller{place_.transport, place_.node, place_.address, session_owner(*next)};
+  TIDELINE_TRY(std::shared_ptr<SourceGates> gates, hosted->program.make_gates(request, caller, stop_));
   // After the swap it holds the previous plans, whose end must not happen under the lock.
-  TIDELINE_TRY(Plans plans,
-               plans_.successors(request, {place_.transport, place_.node, place_.address, session_owner(*next)}, start, stop_));
+  TIDELINE_TRY(Plans plans, plans_.successors(request, caller, start, stop_));
   std::unique_lock lock(mutex_);
   publisher_ = std::move(publisher);
   std::swap(plans_, plans);
   camera_ = std::move(camera);
   // What is known of other pictures holds as long as the same is asked of them.
-  if (hosted != hosted_ || request.gates != now_->request.gates || request.outputs != now_->request.outputs)
-    gates_ = std::move(gates);
+  if (hosted != hosted_ || request.gates != now_->request.gates || request.outputs != now_->request.outputs) gates_.swap(gates);
   hosted_.swap(hosted);
   now_ = next;
   trouble_.reset();
@@ -504,21 +503,21 @@ void CameraStream::store(Completion& done) {
   Result<InferResponse>& result = done.response;
   Begun now;
   bool is_crop = false;
+  KeptAnswer kept;
   std::shared_ptr<const EventSource> publisher;
   {
     const std::lock_guard lock(mutex_);
     now = now_;
+    if (result) kept.answer.gates = gate_words(now->request.gates, *result, hosted_->program.task.filters);
     is_crop = hosted_->program.task.takes_crops();
     publisher = publisher_;
     outage_.reset();
   }
-  KeptAnswer kept;
   kept.answer.taken_ms = frame.taken_ms;
   kept.answer.dropped =
       static_cast<std::uint32_t>(std::min<std::uint64_t>(dropped_->exchange(0), std::numeric_limits<std::uint32_t>::max()));
   kept.answer.latency_us = static_cast<std::uint64_t>(1e3 * done.latency().count());
   if (result) {
-    kept.answer.gates = gate_words(now->request.gates, *result);
     std::string jpeg;
     if (frame.snapshot) jpeg = now->request.wants_pictures ? *frame.snapshot : camera::picture_head(*frame.snapshot);
     // The outputs of a crop are stored with its box.

@@ -13,8 +13,8 @@ Features model_features(const Sections& model, const std::vector<GateSection>& g
   Features features;
   for (const GateSection& gate : gates) {
     features.set(stands_at_source(gate) ? kSourceGates : kNodeGates);
-    if (std::holds_alternative<MotionGate>(gate)) features.set(kMotionGate).set(kImageGates);
-    if (std::holds_alternative<CacheGate>(gate) && stands_at_source(gate)) features.set(kImageGates);
+    if (std::holds_alternative<MotionGate>(gate)) features.set(kMotionGate);
+    if (!std::holds_alternative<SilenceGate>(gate) && stands_at_source(gate)) features.set(kImageGates);
     if (std::holds_alternative<SilenceGate>(gate)) features.set(kSilenceGate);
     if (is_shared_cache(gate)) features.set(kSharedCache);
   }

@@ -31,9 +31,20 @@ Result<StreamProgram> StreamProgram::read(const wire::StartStream& request, std:
   return StreamProgram{task, {.values = share_inputs(std::move(values)), .position = position, .signal = task.signal}};
 }
 
-Result<std::shared_ptr<SourceGates>> StreamProgram::make_gates(const wire::StartStream& request) const {
+Result<std::shared_ptr<SourceGates>> StreamProgram::make_gates(const wire::StartStream& request,
+                                                               const StreamPlans::Caller& caller,
+                                                               const CancelToken& cancel) const {
   if (task.silence) return make_silence_gate(inputs, *task.silence);
-  return make_source_gates(request);
+  std::vector<std::shared_ptr<Executor>> scorers;
+  for (const HostedFilter& filter : task.filters) {
+    TIDELINE_TRY(const auto told, wire::decode<wire::StartStream>(filter.plan, 0));
+    if (told.parts.size() != 1 || !told.parts.front().way.empty() || !told.fallback_parts.empty())
+      return Error{ErrorCode::kInvalidArgument, "[streams] a filter model must run on the camera's node"};
+    const auto plans = StreamPlans().successors(told, caller, StreamPlans::Start::kFirstPlan, cancel);
+    if (!plans) return with_context(plans.error(), kFilterFeature);
+    scorers.push_back(plans->executor());
+  }
+  return make_source_gates(request, task.filters, scorers);
 }
 
 std::shared_ptr<Executor> StreamProgram::open_stream(std::shared_ptr<Executor> routes, ThreadPool& pool,

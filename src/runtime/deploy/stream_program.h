@@ -8,6 +8,7 @@
 #include "models/load/input_template.h"
 #include "net/wire/stream_messages.h"
 #include "runtime/cascade/crop_feed.h"
+#include "runtime/deploy/fallback_executor.h"
 #include "runtime/events/task_program.h"
 #include "runtime/executors/stateful_executor.h"
 #include "runtime/gating/source_gates.h"
@@ -21,8 +22,9 @@ struct StreamProgram {
   // Errors of parse_task_program(). REQUIRES: the payload fits the request.
   static Result<StreamProgram> read(const wire::StartStream& request, std::string_view payload);
 
-  // Null if there are none.
-  Result<std::shared_ptr<SourceGates>> make_gates(const wire::StartStream& request) const;
+  // Null if there are none. Installs the plans of its filter models, which end with the gates.
+  Result<std::shared_ptr<SourceGates>> make_gates(const wire::StartStream& request, const StreamPlans::Caller& caller,
+                                                  const CancelToken& cancel) const;
   // stream_over() for these routes. `crops`, `period`: of a task with a second model, whose crops `pool` runs.
   std::shared_ptr<Executor> open_stream(std::shared_ptr<Executor> routes, ThreadPool& pool,
                                         const std::shared_ptr<CropFeed>& crops, Millis period,

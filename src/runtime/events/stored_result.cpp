@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "models/gates/filter_rule.h"
 #include "models/output/output_steps.h"
 #include "net/client/stage_cache.h"
 #include "runtime/events/result_details.h"
@@ -42,6 +43,14 @@ void note_repeat(const std::vector<wire::CacheWord>& words, const ModelSignature
   }
 }
 
+void note_source_gate(const std::vector<wire::CacheWord>& words, const ModelSignature& signature, ResultOrigin& origin) {
+  std::size_t number = HostedFilter::kFirstNumber;
+  if (words.empty() || words.back().cache < number) return note_repeat(words, signature, is_stream_gate, origin);
+  if (words.back().what != wire::CacheWord::What::kAnswered) return;
+  for (const std::string& gate : signature.gates)
+    if (gate.starts_with("filter ") && !is_stream_gate(gate) && number++ == words.back().cache) origin.gate = gate;
+}
+
 }  // namespace
 
 Result<StoredResult> read_stored_result(const wire::StreamAnswer& answer, std::span<const std::byte> payload,
@@ -59,7 +68,7 @@ Result<StoredResult> read_stored_result(const wire::StreamAnswer& answer, std::s
   made.origin.variant = answer.variant;
   if (answer.ending > 0) made.origin.exit = signature.exits[answer.ending - 1U];
   note_repeat(answer.caches, signature, is_feature_cache, made.origin);
-  note_repeat(answer.gates, signature, is_stream_gate, made.origin);
+  note_source_gate(answer.gates, signature, made.origin);
   for (std::size_t i = 0; i < expected.size(); ++i) {
     const wire::WireTensor& tensor = answer.tensors[i];
     TensorSpec spec{expected[i].name, tensor.dtype, tensor.shape};

@@ -36,6 +36,41 @@ Status check_program(const TaskProgram& program) {
   return is_valid ? Status() : damaged_program("has an invalid rule for crops");
 }
 
+void write_filter(const HostedFilter& filter, proto::TaskProgram::Filter& message) {
+  const FilterRule& rule = filter.rule;
+  message.set_position(filter.position);
+  message.set_plan(reinterpret_cast<const char*>(filter.plan.data()), filter.plan.size());
+  if (rule.no) message.set_no(*rule.no);
+  if (rule.yes) message.set_yes(*rule.yes);
+  message.set_looked_for(rule.looked_for);
+  message.set_check(rule.check);
+  message.set_is_probability(rule.filter.is_probability);
+  message.set_is_single(rule.filter.is_single);
+  message.set_main_is_probability(rule.main.is_probability);
+  message.set_main_is_single(rule.main.is_single);
+  message.set_type(std::string(to_string(rule.replaced.dtype)));
+  message.mutable_shape()->Add(rule.replaced.shape.begin(), rule.replaced.shape.end());
+  if (!rule.steps.empty()) message.set_steps(write_output_steps(rule.steps));
+}
+
+Result<HostedFilter> read_filter(const proto::TaskProgram::Filter& message) {
+  if (!(message.check() >= 0 && message.check() <= 1) || static_cast<std::size_t>(message.shape_size()) > limits::kTensorRankMax)
+    return damaged_program("has an invalid filter model");
+  FilterRule rule{.looked_for = message.looked_for(),
+                  .check = message.check(),
+                  .filter = {message.is_probability(), message.is_single()},
+                  .main = {message.main_is_probability(), message.main_is_single()},
+                  .replaced = {"", dtype_from(message.type()), {message.shape().begin(), message.shape().end()}}};
+  if (message.has_no()) rule.no = message.no();
+  if (message.has_yes()) rule.yes = message.yes();
+  if (std::isnan(message.no()) || std::isnan(message.yes())) return damaged_program("has an invalid threshold");
+  if (!message.steps().empty()) {
+    TIDELINE_TRY(rule.steps, parse_output_steps(message.steps()));
+  }
+  const auto plan = std::as_bytes(std::span(message.plan()));
+  return HostedFilter{std::move(rule), message.position(), {plan.begin(), plan.end()}};
+}
+
 }  // namespace
 
 std::vector<std::string> TaskProgram::needs() const {
@@ -44,6 +79,7 @@ std::vector<std::string> TaskProgram::needs() const {
   if (!state.empty()) features.emplace_back("state");
   if (silence) features.emplace_back("silence gate");
   if (!crops_key.empty()) features.emplace_back("second model");
+  if (!filters.empty()) features.emplace_back(kFilterFeature);
   return features;
 }
 
@@ -59,6 +95,7 @@ std::string write_task_program(const TaskProgram& program) {
     message.mutable_silence()->set_threshold_dbfs(program.silence->threshold_dbfs);
     message.mutable_silence()->set_hold_ms(program.silence->hold_ms);
   }
+  for (const HostedFilter& filter : program.filters) write_filter(filter, *message.add_filters());
   message.set_fleet(program.fleet);
   message.set_takes_pixels(program.takes_pixels);
   message.set_crops_key(program.crops_key);
@@ -99,6 +136,12 @@ Result<TaskProgram> parse_task_program(std::string_view bytes) {
   if (const auto& then = message.then(); message.has_then()) {
     program.then = CropRule{{then.classes().begin(), then.classes().end()}, then.score(), then.pad(), then.max_boxes()};
     program.then_deadline = Millis(then.deadline_ms());
+  }
+  for (const auto& filter : message.filters()) {
+    if (program.signal || HostedFilter::kFirstNumber + program.filters.size() >= limits::kExitsMax ||
+        (!program.filters.empty() && filter.position() <= program.filters.back().position))
+      return damaged_program("has an invalid list of filter models");
+    TIDELINE_TRY(program.filters.emplace_back(), read_filter(filter));
   }
   const std::vector<std::string> understood = program.needs();
   for (const std::string& feature : message.needs())

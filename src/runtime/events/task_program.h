@@ -12,12 +12,16 @@
 
 #include "core/base/result.h"
 #include "core/endpoints/crop_rule.h"
+#include "models/gates/filter_rule.h"
 #include "models/model/gate_section.h"
 #include "models/signal/signal_section.h"
 #include "runtime/events/model_signature.h"
 #include "runtime/pipeline/frame_feed.h"
 
 namespace tideline {
+
+// In needs(), and so in the refusal of a node that lacks it.
+inline constexpr std::string_view kFilterFeature = "filter model";
 
 struct TaskProgram {
   std::optional<SignalSection> signal = {};  // none: it takes images
@@ -32,6 +36,7 @@ struct TaskProgram {
   Millis then_deadline{0};
   bool takes_pixels = false;  // of the second: crops cross no link, so they need no compression
   std::string fleet = {};     // tells tasks of the same name apart, so that only a task's next stream takes over its source
+  std::vector<HostedFilter> filters = {};  // by rising position
 
   bool takes_crops() const { return !crops_key.empty() && !then; }
   // What a node must support, for messages too. Empty: every node that reads cameras runs the task.

@@ -19,9 +19,9 @@
 namespace tideline {
 namespace {
 
-bool makes_boxes(const Chain& chain) {
-  if (chain.output_steps.empty()) return false;
-  const OutputKind last = chain.output_steps.back().kind;
+bool makes_boxes(const std::vector<OutputStep>& steps) {
+  if (steps.empty()) return false;
+  const OutputKind last = steps.back().kind;
   return last == OutputKind::kBoxes || last == OutputKind::kNms || last == OutputKind::kTextBoxes;
 }
 
@@ -78,6 +78,21 @@ Result<LoadedModel> load_small(const LoadedModel& large, const ModelGate& gate) 
   return load_configured(std::move(configured), arguments, {});
 }
 
+// All but the form of the filter's own scores.
+FilterRule rule_for(const LoadedModel& large, const ModelGate& gate) {
+  const Chain& chain = large.chain;
+  FilterRule rule{
+      .no = gate.no, .yes = gate.yes, .looked_for = gate.looked_for, .check = gate.check, .steps = chain.output_steps};
+  if (makes_boxes(rule.steps)) {
+    rule.replaced = chain.cuts.back().tensors.at(0);
+    rule.replaced.shape = {0, rule.replaced.shape.back()};
+  } else if (const auto form = form_of(large)) {
+    rule.main = {form->is_probability, form->is_single};
+    rule.replaced = chain.cuts[chain.output_cut()].tensors[0];
+  }
+  return rule;
+}
+
 }  // namespace
 
 Result<FilterModel> FilterModel::load(const LoadedModel& large, const ModelGate& gate) {
@@ -93,7 +108,7 @@ Result<FilterModel> FilterModel::load(const LoadedModel& large, const ModelGate&
   const std::size_t classes = scores->numbers.size();
   if (classes == 1 ? gate.looked_for != 1 : gate.looked_for >= classes)
     return refused(fmt::format("class {} is out of range for a model with {} class scores", gate.looked_for, classes));
-  if (makes_boxes(large.chain)) {
+  if (makes_boxes(large.chain.output_steps)) {
     if (gate.yes) return refused("a filter cannot produce boxes, so a detector's filter takes `no` but not `yes`");
   } else {
     const auto wanted = form_of(large);
@@ -129,24 +144,32 @@ double probability_of(const ClassScores& scores, std::uint32_t index) {
 
 Result<std::optional<std::vector<Tensor>>> FilterModel::answer(std::span<const std::byte> picture, const CancelToken& cancel) {
   TIDELINE_TRY(const ClassScores scores, scores_of(picture, cancel));
-  const double probability = probability_of(scores, gate_.looked_for);
-  // What is not a number is not sure.
-  const bool is_sure = (gate_.no && probability <= *gate_.no) || (gate_.yes && probability >= *gate_.yes);
-  if (!is_sure) return std::optional<std::vector<Tensor>>();
-  TIDELINE_TRY(std::vector<Tensor> answer, answer_of(scores));
-  return std::optional(std::move(answer));
+  TIDELINE_TRY(auto result, filter_result(rule(), scores.numbers));
+  for (std::size_t i = 0; result && i < result->size(); ++i) (*result)[i].spec.name = large_.chain.cuts.back().tensors[i].name;
+  return result;
 }
 
-Result<std::vector<Tensor>> FilterModel::answer_of(const ClassScores& scores) const {
-  const Chain& chain = large_.chain;
+FilterRule FilterModel::rule() const {
+  FilterRule rule = rule_for(large_, gate_);
+  if (const auto form = form_of(*small_)) rule.filter = {form->is_probability, form->is_single};
+  return rule;
+}
+
+Result<std::optional<std::vector<Tensor>>> filter_result(const FilterRule& rule, std::span<const float> values) {
+  const TensorSpec& spec = rule.replaced;
+  TIDELINE_TRY(const Bytes bytes, byte_size(spec.dtype, spec.shape));
+  if ((spec.dtype != DType::kFloat32 && spec.dtype != DType::kFloat16) ||
+      (values.size() != 1 && rule.looked_for >= values.size()) ||
+      bytes != (makes_boxes(rule.steps) ? 0 : values.size() * element_bytes(spec.dtype)))
+    return Error{ErrorCode::kInvalidArgument, "the scores of a filter model do not match the main model"};
+  const ClassScores scores{{values.begin(), values.end()}, rule.filter.is_probability, rule.filter.is_single};
+  const double found = probability_of(scores, rule.looked_for);
+  // NaN is never confident.
+  if (!(rule.no && found <= *rule.no) && !(rule.yes && found >= *rule.yes)) return std::optional<std::vector<Tensor>>();
   std::vector<Tensor> answer;
-  if (makes_boxes(chain)) {
-    TensorSpec none = chain.cuts.back().tensors.at(0);
-    none.shape = {0, none.shape.back()};
-    answer.push_back({std::move(none), Buffer()});
-    return answer;
-  }
-  const ClassScores wanted = *form_of(large_);
+  Tensor& made = answer.emplace_back(Tensor{spec, Buffer(bytes)});
+  if (makes_boxes(rule.steps)) return std::optional(std::move(answer));
+  const FilterRule::Form& wanted = rule.main;
   std::vector<double> numbers(scores.numbers.begin(), scores.numbers.end());
   if (wanted.is_probability != scores.is_probability) {
     for (std::uint32_t i = 0; i < numbers.size(); ++i) {
@@ -156,8 +179,6 @@ Result<std::vector<Tensor>> FilterModel::answer_of(const ClassScores& scores) co
                                          : std::log(probability);
     }
   }
-  const TensorSpec& spec = chain.cuts[chain.output_cut()].tensors[0];
-  Tensor made{spec, Buffer(numbers.size() * element_bytes(spec.dtype))};
   for (std::size_t i = 0; i < numbers.size(); ++i) {
     const auto number = static_cast<float>(numbers[i]);
     const std::uint16_t half = float16_from_float(number);
@@ -166,29 +187,30 @@ Result<std::vector<Tensor>> FilterModel::answer_of(const ClassScores& scores) co
     else
       std::memcpy(made.data.data() + i * sizeof(number), &number, sizeof(number));
   }
-  answer.push_back(std::move(made));
-  for (const OutputStep& step : chain.output_steps) {
+  for (const OutputStep& step : rule.steps) {
     std::vector<TensorView> views;
     for (const Tensor& tensor : answer) views.push_back(view(tensor));
     TIDELINE_TRY(std::vector<Tensor> next, run_output_step(step, views));
     answer = std::move(next);
   }
-  for (std::size_t i = 0; i < answer.size(); ++i) answer[i].spec.name = chain.cuts.back().tensors[i].name;
-  return answer;
+  return std::optional(std::move(answer));
 }
 
 bool finds(const LoadedModel& loaded, const ModelGate& gate, const std::vector<Tensor>& answer) {
+  return finds(rule_for(loaded, gate), answer);
+}
+
+bool finds(const FilterRule& rule, const std::vector<Tensor>& answer) {
   if (answer.empty()) return false;
-  if (makes_boxes(loaded.chain)) return answer[0].spec.shape.at(0) > 0;
-  const std::vector<OutputStep>& steps = loaded.chain.output_steps;
+  const std::vector<OutputStep>& steps = rule.steps;
+  if (makes_boxes(steps)) return answer[0].data.size() > 0;
   const auto numbers = Floats::of_numbers(view(answer.back()));
   if (!numbers || numbers->values().empty()) return false;
   const std::span<const float> values = numbers->values();
   // Classes in words: the first of the best ones.
-  if (is_whole(answer.back().spec.dtype)) return values[0] == static_cast<float>(gate.looked_for);
-  if (values.size() > 1) return std::max_element(values.begin(), values.end()) - values.begin() == gate.looked_for;
-  const auto form = form_of(loaded);
-  const bool is_probability = (form && form->is_probability) || (!steps.empty() && steps.back().kind == OutputKind::kSigmoid);
+  if (is_whole(answer.back().spec.dtype)) return values[0] == static_cast<float>(rule.looked_for);
+  if (values.size() > 1) return std::max_element(values.begin(), values.end()) - values.begin() == rule.looked_for;
+  const bool is_probability = rule.main.is_probability || (!steps.empty() && steps.back().kind == OutputKind::kSigmoid);
   return values[0] >= (is_probability ? 0.5F : 0.0F);
 }
 

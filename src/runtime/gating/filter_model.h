@@ -11,6 +11,7 @@
 #include <span>
 #include <vector>
 
+#include "models/gates/filter_rule.h"
 #include "models/load/load.h"
 #include "models/load/unsplit.h"
 
@@ -34,11 +35,12 @@ class FilterModel {
   // What the answer rests on.
   Result<ClassScores> scores_of(std::span<const std::byte> picture, const CancelToken& cancel);
 
+  const LoadedModel& model() const { return *small_; }
+  FilterRule rule() const;
+
  private:
   FilterModel(const LoadedModel& large, const ModelGate& gate, std::unique_ptr<LoadedModel> small, Unsplit run)
       : large_(large), gate_(gate), small_(std::move(small)), run_(std::move(run)) {}
-  // In the form that the large one's has.
-  Result<std::vector<Tensor>> answer_of(const ClassScores& scores) const;
 
   const LoadedModel& large_;
   const ModelGate gate_;
@@ -49,7 +51,12 @@ class FilterModel {
 // The probability that the scores give to that class. REQUIRES: it is one of theirs; of a single number it is 1.
 double probability_of(const ClassScores& scores, std::uint32_t index);
 
+// The main model's result, without names, for these scores of a filter model; nothing: it is not confident. Safe for an untrusted
+// rule.
+Result<std::optional<std::vector<Tensor>>> filter_result(const FilterRule& rule, std::span<const float> values);
+
 // Whether an answer of the model says that there is what the gate's small model looks for: any box, or that class before others.
 bool finds(const LoadedModel& loaded, const ModelGate& gate, const std::vector<Tensor>& answer);
+bool finds(const FilterRule& rule, const std::vector<Tensor>& answer);
 
 }  // namespace tideline

@@ -11,6 +11,7 @@
 #include "core/tensor/lists.h"
 #include "models/gates/result_age.h"
 #include "models/output/agreement.h"
+#include "models/output/floats.h"
 #include "models/signal/wav.h"
 #include "net/wire/cache_rule.h"
 #include "runtime/gating/filter_model.h"
@@ -41,6 +42,32 @@ Result<PictureGates::Cache> picture_cache_rule(const LoadedModel& loaded, const 
                              .check = cache.check,
                              .max_age = std::chrono::milliseconds(cache.max_age_ms),
                              .is_classification = is_classification(same_rule(loaded.result_parts).by)};
+}
+
+// Puts the filter among the rules, in front of the handlers of the others. REQUIRES: its position is at most their number.
+void add_filter(const HostedFilter& filter, const std::shared_ptr<Executor>& scorer, Nanos timeout, SourceGates::Rules& made) {
+  made.rules.insert(made.rules.begin() + filter.position, PictureGates::External{filter.rule.check});
+  made.filter = [filter, scorer, timeout, others = made.filter](std::size_t rule, std::span<const std::byte> image,
+                                                                const CancelToken& cancel) -> std::optional<std::vector<Tensor>> {
+    if (rule != filter.position) return others(rule, image, cancel);
+    std::vector<Tensor> inputs(1);
+    inputs[0].spec = {"picture", DType::kUint8, {std::ssize(image)}};
+    inputs[0].data = Buffer::copy_of(image);
+    // After any failure, the main model gets the image.
+    const auto response = scorer->run({.inputs = share_inputs(std::move(inputs)), .timeout = timeout, .cancel = cancel});
+    if (!response || response->outputs.empty()) return std::nullopt;
+    const auto scores = Floats::of(view(response->outputs.front()));
+    if (!scores) return std::nullopt;
+    auto result = filter_result(filter.rule, scores->values());
+    return result ? std::move(*result) : std::nullopt;
+  };
+  made.judge = [filter, others = made.judge](const std::vector<Tensor>& known, const std::vector<Tensor>& computed,
+                                             SourceGateOutcome& outcome) {
+    if (outcome.rule != filter.position) return others(known, computed, outcome);
+    const bool is_found = finds(filter.rule, computed);
+    outcome.is_wrong = is_found != finds(filter.rule, known);
+    outcome.is_missed = is_found && outcome.is_wrong;
+  };
 }
 
 }  // namespace
@@ -104,8 +131,9 @@ Result<std::shared_ptr<SourceGates>> make_source_gates(const LoadedModel& loaded
   return std::make_shared<SourceGates>(std::move(made));
 }
 
-Result<std::shared_ptr<SourceGates>> make_source_gates(const wire::StartStream& request) {
-  if (request.gates.empty()) return std::shared_ptr<SourceGates>();
+Result<std::shared_ptr<SourceGates>> make_source_gates(const wire::StartStream& request, const std::vector<HostedFilter>& filters,
+                                                       const std::vector<std::shared_ptr<Executor>>& scorers) {
+  if (request.gates.empty() && filters.empty()) return std::shared_ptr<SourceGates>();
   SourceGates::Rules made{.rules = {}, .picture = std::min<std::size_t>(request.picture, request.tensors.size())};
   for (const wire::PictureGate& gate : request.gates) {
     if (!gate.cache) {
@@ -131,13 +159,23 @@ Result<std::shared_ptr<SourceGates>> make_source_gates(const wire::StartStream& 
       return bytes <= bytes_max;
     };
   }
+  for (std::size_t i = 0; i < filters.size(); ++i) {
+    if (filters[i].position > made.rules.size())
+      return Error{ErrorCode::kInvalidArgument, "[streams] a filter model has an invalid position"};
+    add_filter(filters[i], scorers[i], std::chrono::microseconds(request.patience_us), made);
+  }
   return std::make_shared<SourceGates>(std::move(made));
 }
 
-std::vector<wire::CacheWord> gate_words(const std::vector<wire::PictureGate>& gates, const InferResponse& response) {
+std::vector<wire::CacheWord> gate_words(const std::vector<wire::PictureGate>& gates, const InferResponse& response,
+                                        const std::vector<HostedFilter>& filters) {
   using What = wire::CacheWord::What;
   if (!response.at_source) return {};
-  const SourceGateOutcome& outcome = *response.at_source;
+  SourceGateOutcome outcome = *response.at_source;
+  std::size_t before = 0;  // filters in front of the gate
+  while (before < filters.size() && filters[before].position < outcome.rule) ++before;
+  const bool is_filter = before < filters.size() && filters[before].position == outcome.rule;
+  outcome.rule = is_filter ? HostedFilter::kFirstNumber + before : outcome.rule - before;
   wire::CacheWord word{static_cast<std::uint8_t>(outcome.rule), What::kAnswered};
   if (outcome.is_checked) word.what = outcome.is_wrong ? What::kWrong : What::kRight;
   // A caller that states no maximum age is of a release that reads no ages.
@@ -145,14 +183,16 @@ std::vector<wire::CacheWord> gate_words(const std::vector<wire::PictureGate>& ga
   if (!outcome.is_checked && response.origin.age && (outcome.rule >= gates.size() || has_age(gates[outcome.rule])))
     word.age_ms = whole_ms(std::chrono::duration_cast<Nanos>(*response.origin.age));
   word.is_shared = word.age_ms && response.origin.is_shared;
-  return {word};
+  // The released words have no status for a miss, so it is reported as wrong twice.
+  return std::vector(outcome.is_missed ? 2U : 1U, word);
 }
 
 std::optional<SourceGateOutcome> gate_outcome(const std::vector<wire::CacheWord>& words) {
   if (words.empty()) return std::nullopt;
   return SourceGateOutcome{.rule = words.back().cache,
                            .is_checked = words.back().what != wire::CacheWord::What::kAnswered,
-                           .is_wrong = words.back().what == wire::CacheWord::What::kWrong};
+                           .is_wrong = words.back().what == wire::CacheWord::What::kWrong,
+                           .is_missed = words.size() > 1};
 }
 
 }  // namespace tideline
