@@ -163,6 +163,34 @@ class Files(Task):
                                                 "models": [{"name": "m", "file": "fixed.onnx", "input": "both.png"}]})
         return self.tideline("config", "validate", "fleet.yaml", exit_code=exit_code).stderr
 
+    def test_the_errors_of_a_cluster_are_reported_together(self):
+        write_json(self.folder / "bad.yaml", {
+            "version": 2, "source": "c", "result_to": "d", "links": [{"from": "a", "to": "e", "bandwidth": "fast", "rtt": 2}],
+            "nodes": [{"name": "a", "tier": "fog", "address": "127.0.0.1:1", "threads": 0, "memory": "much"}]})
+        errors = self.tideline("config", "validate", "bad.yaml", exit_code=3).stderr
+        for key in ("tier", "threads", "memory", "].bandwidth", "rtt", "].to", "source", "result_to"):
+            self.assertEqual(errors.count(f"{key}: "), 1, errors)
+
+    def test_a_plain_time_is_seconds_unless_it_is_ambiguous(self):
+        for gate, error in (({"cache": "picture", "max_age": 600}, ""), ({"cache": "picture", "max_age": 10**7}, "must be 1ms to"),
+                            ({"filter": "silence", "hold": 500}, "write 500ms or 500s")):
+            write_json(self.folder / "gated.yaml", {"input": {"size": [8, 8]}, "gates": [gate]})
+            self.assertIn(error, self.tideline("config", "validate", "gated.yaml", exit_code=3 if error else 0).stderr)
+
+    def test_a_table_is_checked_and_gives_the_sample(self):
+        self.model("level", "(float[1, 2, 1] x) => (float[1, 2, 1] y) { y = Neg(x) }",
+                   {"input": {"window": {"length": 2, "hop": 1}, "fields": ["volts"]}})
+        for name, text in (("good", "volts,b\n1,2\n3,4\n"), ("short", "volts,b\n1,2\n"), ("other", "a,b\n1,2\n3,4\n")):
+            (self.folder / f"{name}.csv").write_text(text)
+        for command in (["inspect"], ["profile", "--time", 0.02], ["plan", "--profile-time", 0.02]):
+            self.assertNotIn("no values", self.tideline(*command, "level.onnx", "--input", "good.csv").stderr)
+            self.assertIn("volts", self.tideline(*command, "level.onnx", "--input", "other.csv", exit_code=3).stderr)
+        self.assertIn("synthetic", self.tideline("inspect", "level.onnx", "--input", "short.csv").stderr)
+
+    def test_private_serving_says_where_its_sample_goes(self):
+        self.assertIn("as fixed.sample.jpg", self.tideline("serve", "fixed.onnx", "--private", "--cluster", "site.yaml", "--listen",
+                                                           f"{own_loopback_address()}:{SERVE_PORT}", exit_code=3).stderr)
+
     def test_a_fleet_and_a_plan_without_a_cluster_use_this_machine(self):
         done = self.tideline("plan", "fixed.onnx", "--input", "both.png", "--profile-time", 0.1, "-o", "json")
         self.assertEqual([segment["node"] for segment in json.loads(done.stdout)["segments"]], ["local"])

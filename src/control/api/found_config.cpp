@@ -8,9 +8,11 @@
 #include "core/base/characters.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "core/tensor/npy.h"
 #include "models/autoconfig/reading.h"
 #include "models/load/config_lookup.h"
 #include "models/load/configured.h"
+#include "models/load/input_template.h"
 #include "runtime/readings/reading_feeds.h"
 #include "runtime/sound/sound_input.h"
 
@@ -41,6 +43,18 @@ bool is_folder_of_clips(const std::string& input) {
     return std::ranges::any_of(*names, [&](const std::string& name) { return lower_case(name).ends_with(end); });
   };
   return names && has(".wav") && !has(".npy");
+}
+
+// Reads a file of readings as `run` does, and makes its first window the sample. A file that is too short leaves it synthetic.
+Status take_first_window(const LiveInput& file, const TempFolder& folder, ModelArguments& arguments, const Control& control) {
+  TIDELINE_TRY(const LoadedModel loaded, load_model(arguments, control));
+  TIDELINE_TRY(const auto feed, file.start(loaded, {}));
+  const std::optional<FedFrame> window = feed->wait(kNoDeadline, control.cancel);
+  TIDELINE_CHECK_OK(control.check());
+  if (!window) return feed->counts().why.empty() ? Status() : Error{ErrorCode::kInvalidArgument, feed->counts().why};
+  TIDELINE_TRY(const std::string npy, write_npy(view(window->values[input_template(loaded).position])));
+  arguments.input = folder.path() + "/window.npy";
+  return write_file_atomic(arguments.input, npy);
 }
 
 }  // namespace
@@ -83,7 +97,7 @@ Result<FoundConfig> FoundConfig::for_pictures(const TaskCaller& caller, ModelArg
 Result<FoundConfig> FoundConfig::find(const TaskCaller& caller, ModelArguments& arguments) {
   if (const Status used = use_config_beside(caller, arguments); !used) caller.note(used.error().message);
   std::shared_ptr<LiveInput> live;
-  // A window's values change neither shapes nor times, so a synthetic one stands for it. A clip is a sample itself.
+  // A window's values change neither shapes nor times, so no sensor or microphone is waited for. A clip is a sample itself.
   if (std::string& input = arguments.input; is_live_input(input) && !lower_case(input).ends_with(".wav")) {
     const bool has_readings = series::names_readings(input), has_sound = !has_readings && reads_sound(input, arguments.config);
     const auto configured = arguments.config == "-" ? Result<Configured>(Error()) : configure(arguments);
@@ -95,7 +109,14 @@ Result<FoundConfig> FoundConfig::find(const TaskCaller& caller, ModelArguments& 
     TIDELINE_TRY(live, has_readings ? open_reading_input(input)
                        : has_sound  ? open_sound_input({.address = input}, caller.control)
                                     : LiveInput::open({.address = input}, caller.control));
+    const bool is_table = has_readings && series::parse_reading_source(input)->kind == series::ReadingSource::Kind::kFile;
     input = live->first();
+    if (is_table && configured && arguments.model != "-") {
+      FoundConfig found;
+      TIDELINE_TRY(found.folder_, TempFolder::make("tideline-window"));
+      TIDELINE_CHECK_OK(take_first_window(*live, *found.folder_, arguments, caller.control));
+      return found;
+    }
   }
   const std::string photo = arguments.config.empty() ? first_image(arguments.input) : std::string();
   TIDELINE_TRY(FoundConfig found, photo.empty() ? Result<FoundConfig>(FoundConfig()) : for_pictures(caller, arguments, photo));

@@ -7,10 +7,12 @@
 #include "core/base/limits.h"
 #include "core/image/stored_png.h"
 #include "core/platform/files.h"
+#include "core/platform/source.h"
 #include "models/load/config_lookup.h"
 #include "models/load/configured.h"
 #include "models/load/sample_picture.h"
 #include "net/client/old_nodes.h"
+#include "planning/cluster/this_machine.h"
 #include "planning/task/rules.h"
 #include "runtime/cascade/cascade.h"
 
@@ -43,12 +45,29 @@ bool overrides_result_to(const Task& task, const std::string& place, PlanChoice&
   return true;
 }
 
+// A plan that was made without a cluster file runs in this process. All that it can choose is an exit.
+Result<std::string> exit_of_local_plan(const std::string& file, const LoadedModel& loaded) {
+  TIDELINE_TRY(const std::string json, read_source(file, limits::kConfigFileBytesMax));
+  TIDELINE_TRY(const Plan plan, parse_plan(json, source_name(file)));
+  if (plan.route != std::vector{this_machine().nodes.front().name} || plan.tiling)
+    return Error{ErrorCode::kInvalidArgument, "--plan needs --cluster, because it was made for one"};
+  if (!plan.variant.empty() || plan.result_to != ResultTo::kSource)
+    return Error{ErrorCode::kInvalidArgument, "--plan needs --cluster for a variant, or for a result that does not return"};
+  if (plan.model_sha256 != loaded.chain.model_sha256)
+    return Error{ErrorCode::kInvalidArgument, "--plan was made for another model"};
+  return plan.exit.value_or("");
+}
+
 Status plan_model(Task& task, const TaskCaller& caller) {
   const TaskSpec& spec = task.spec;
   if (spec.is_private || spec.cluster.empty()) {
     task.chosen.plan.planner = spec.is_private ? "private" : "local";
-    if (!spec.choice.exit.empty()) task.chosen.plan.exit = spec.choice.exit;
-    return leave_by(task.loaded, spec.choice.exit);
+    std::string exit = spec.choice.exit;
+    if (!spec.choice.plan.empty()) {
+      TIDELINE_TRY(exit, exit_of_local_plan(spec.choice.plan, task.loaded));
+    }
+    if (!exit.empty()) task.chosen.plan.exit = exit;
+    return leave_by(task.loaded, exit);
   }
   PlanChoice choice = choice_of(task);
   Cluster planned;

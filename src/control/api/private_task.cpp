@@ -8,6 +8,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "models/load/configured.h"
 #include "models/load/multi_view.h"
 #include "models/model/model_config.h"
 #include "runtime/executors/private_executor.h"
@@ -110,6 +111,11 @@ Status check_private_task(const TaskSpec& spec, const Cluster& cluster, Features
       return Error{ErrorCode::kInvalidArgument, "--verify needs the ONNX model: a public file has no weights"};
     if (is_local) return Error{ErrorCode::kInvalidArgument, "`local run` starts the server too, so it needs the ONNX model"};
   }
+  if (const ModelArguments& model = spec.inputs.model; spec.entry == kAtServe && model.input.empty())
+    if (const auto configured = configure(model); configured && configured->section)
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("--private needs a sample image: put one beside the model, as {}.sample.jpg",
+                               printable(std::filesystem::path(model.model).stem().string()))};
   TIDELINE_TRY(const PrivateRoles roles, private_roles(cluster, spec.server, spec.dealer));
   return is_local ? Status() : check_private_links(caller, roles);
 }

@@ -51,6 +51,7 @@ Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const 
   }
   TaskSpec task{.entry = kAtDetector, .engine = local_engine(options.threads), .is_shared = true};
   task.inputs.model = model;
+  if (options.task.cluster.empty()) task.choice.plan = options.task.choice.plan;
   TIDELINE_TRY(Deployment local, open_deployment(task, {.control = {.cancel = cancel}}));
   for (std::size_t i = 0; local.image_input() && i < local.inputs().size(); ++i)
     if (const TensorSpec& spec = local.inputs()[i]; i != *local.image_input() && !is_size_input(spec))
