@@ -51,7 +51,9 @@ def structural(schema: Schema, definitions: Schema) -> Schema:
     if result.get("type") == "array":
         result["items"] = structural(schema.get("items", {}), definitions)
     if "properties" in schema:
-        result["properties"] = {key: structural(value, definitions) for key, value in schema["properties"].items()}
+        # task_test writes this list from the table of options.
+        allowed = without(schema["properties"], *schema.get("x-not-in-resources", ()))
+        result["properties"] = {key: structural(value, definitions) for key, value in allowed.items()}
     elif isinstance(schema.get("additionalProperties"), dict):
         result["additionalProperties"] = structural(schema["additionalProperties"], definitions)
     elif result.get("type") == "object":
@@ -119,7 +121,7 @@ def fleet_spec() -> Schema:
 
 def task_spec() -> Schema:
     fleet = file_keys("fleet")
-    keys = without(fleet["tasks"]["items"]["properties"], "name", "events", "answers", "limit")
+    keys = without(fleet["tasks"]["items"]["properties"], "events", "answers")
     keys["source"]["description"] = "A node, or nodes with shares that add up to 1."
     keys["frames"]["description"] = "A camera of the source node, or a URL. Default: the model's input."
     spec = record({"fleet": {"description": "The name of a Fleet in this namespace.", **STRING, "minLength": 1}, **keys},

@@ -32,10 +32,6 @@ class Resources(unittest.TestCase):
         for path, text in crds.files().items():
             self.assertEqual(path.read_text(), text, "run tools/crds.py")
 
-    def test_a_task_has_the_keys_of_the_fleet_file(self):
-        task = json.loads((ROOT / "docs/formats/fleet.schema.json").read_text())["properties"]["tasks"]["items"]["properties"]
-        self.assertEqual(schema_of("Task")["properties"]["spec"]["properties"].keys() ^ task.keys(), {"name", "fleet", "limit"})
-
     def test_the_operator_accepts_the_same_keys(self):
         """Those of a task come from the table of options, which task_test compares with the resource."""
         source = (ROOT / "src/control/operator/resource_spec.cpp").read_text()

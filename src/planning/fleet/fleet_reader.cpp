@@ -9,7 +9,6 @@
 #include "core/base/characters.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
-#include "core/base/quantities.h"
 #include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "core/base/yaml.h"
@@ -37,7 +36,6 @@ constexpr double kShareTolerance = 1e-6;
 // Frigate waits so long for an answer.
 constexpr Millis kListenDeadline{100};
 constexpr std::array<std::string_view, 3> kKindNames{"paper", "extended", "queueing"};
-constexpr std::array<std::string_view, 3> kDropNames{"none", "oldest", "newest"};
 
 template <std::size_t N>
 Result<std::size_t> one_of(const YamlNode& yaml, const std::array<std::string_view, N>& names) {
@@ -134,18 +132,15 @@ Result<std::vector<FleetSource>> read_sources(const YamlNode& yaml, const Cluste
 }
 
 // What a codec may lose has to be said; one that loses nothing needs no word.
-Status read_codec(YamlMap& map, FleetTask& task) {
+Status read_tolerance(YamlMap& map, FleetTask& task) {
   const YamlNode codec = map.optional("codec");
   const YamlNode tolerance = map.optional("tolerance");
-  TIDELINE_TRY(task.codec, codec.text_or("raw"));
   TIDELINE_TRY(task.tolerance, tolerance.number_or(0));
-  const auto known = find_codec(task.codec);
-  if (!known) return codec.error(known.error().message);
   if (tolerance.present() && !(task.tolerance > 0 && task.tolerance <= 1))
     return tolerance.error(
         fmt::format("expected the allowed error as a fraction of the result's largest value, above 0 and at most 1, found {}",
                     task.tolerance));
-  if (known->is_lossy() && task.tolerance == 0)
+  if (find_codec(task.codec)->is_lossy() && task.tolerance == 0)
     return codec.error(fmt::format(
         "codec '{}' is lossy: set the allowed error as a fraction of the result's largest value (tolerance: 0.05)", task.codec));
   return {};
@@ -278,23 +273,6 @@ Status read_via(const YamlNode& yaml, const Fleet& fleet, FleetTask& task) {
   return {};
 }
 
-// REQUIRES: the other keys of the task are read.
-Status read_tiles(const YamlNode& yaml, FleetTask& task) {
-  TIDELINE_TRY(const std::string word, yaml.text_or("auto"));
-  if (auto named = tiling_named(word)) {
-    task.forced_tiling = std::move(named);
-  } else if (const std::optional<TileGrid> grid = parse_tile_grid(word)) {
-    task.forced_tiling = PlanTiling{.rows = grid->rows, .columns = grid->columns};
-  } else if (word != "auto" && word != "off") {
-    return yaml.error(
-        fmt::format("expected auto, off, strips, neurons, strips+neurons or ROWSxCOLUMNS, each 1 to {}, as in 3x4; found '{}'",
-                    kTileGridMax, printable(word)));
-  }
-  // Tiles are parts of the raw frame.
-  task.allows_tiles = word != "off" && task.keep_on_source == 0 && !task.node;
-  return {};
-}
-
 // REQUIRES: `tiles` is read.
 Status read_work_stealing(const YamlNode& yaml, const Cluster& cluster, FleetTask& task) {
   if (!yaml.present()) return {};
@@ -331,25 +309,6 @@ Status read_work_stealing(const YamlNode& yaml, const Cluster& cluster, FleetTas
   return map.finish();
 }
 
-Status read_rate(const YamlNode& rate, FleetTask& task) {
-  TIDELINE_TRY(const std::string rate_text, rate.text());
-  const auto rate_hz = parse_frequency(rate_text, limits::kFleetRateMin, limits::kFleetRateMax);
-  if (!rate_hz) return rate.error(rate_hz.error().message);
-  task.rate_hz = *rate_hz;
-  return {};
-}
-
-Status read_deadline(const YamlNode& deadline, FleetTask& task) {
-  TIDELINE_TRY(const std::string deadline_text, deadline.text());
-  const auto limit = parse_latency(deadline_text);
-  if (!limit) return deadline.error(limit.error().message);
-  task.deadline = *limit;
-  if (task.deadline.count() <= 0 || task.deadline > Millis(limits::kRequestDeadlineMax))
-    return deadline.error(fmt::format("a deadline must be above 0 and at most {} s, found {}",
-                                      Millis(limits::kRequestDeadlineMax).count() / 1e3, printable(deadline_text)));
-  return {};
-}
-
 Status read_priority(const YamlNode& priority, FleetTask& task) {
   TIDELINE_TRY(task.priority, priority.integer_or(task.priority));
   if (task.priority < -1000 || task.priority > 1000)
@@ -357,32 +316,39 @@ Status read_priority(const YamlNode& priority, FleetTask& task) {
   return {};
 }
 
-Status read_kept_blocks(const YamlNode& keep, FleetTask& task) {
-  const auto word = keep.text();
-  TIDELINE_TRY(const std::int64_t kept, word&&* word == "input" ? Result<std::int64_t>(1) : keep.integer_or(0));
-  if (kept < 0 || kept > static_cast<std::int64_t>(limits::kInstanceLayersMax))
-    return keep.error(fmt::format("expected how many blocks stay at the source, 0 or more, found {}", kept));
-  task.keep_on_source = static_cast<std::uint32_t>(kept);
-  return {};
+// Reads the keys that the table of options has a parser for. `part`: kAtFleet or kAtThen.
+TaskSpec read_options(YamlMap& map, EntryPoint part, ErrorList& errors) {
+  TaskSpec spec{.entry = kAtFleet};
+  for (const std::string& key : task_keys(part)) {
+    const YamlNode value = map.optional(key);
+    if (!value.present()) continue;
+    const TaskOption* option = find_option(key, part);
+    if (option == nullptr) option = find_option("then_" + key, part);
+    // Sinks, zones and `then` are maps in a file.
+    if (option->read == nullptr || option->form == OptionForm::kRepeated || option->feature == Feature::kThen) continue;
+    const auto list = value.list();
+    const bool is_list = list && option->form == OptionForm::kList;
+    if (is_list && list->empty()) errors.add(value.error("expected at least one value; omit the key for the default"));
+    for (const YamlNode& item : is_list ? *list : std::vector{value})
+      if (const auto text = item.text(); errors.add(text))
+        if (const Status read = option->read(spec, *text); !read) errors.add(item.error(read.error().message));
+  }
+  return spec;
 }
 
-Status read_min_accuracy(const YamlNode& accuracy, FleetTask& task) {
-  if (!accuracy.present()) return {};
-  TIDELINE_TRY(task.min_accuracy, accuracy.number());
-  if (!(*task.min_accuracy >= 0 && *task.min_accuracy <= 1))
-    return accuracy.error(fmt::format("expected an accuracy from 0 to 1, as in model.yaml; found {}", *task.min_accuracy));
-  return {};
-}
-
-Status read_leakage_limit(const YamlNode& limit, FleetTask& task) {
-  if (!limit.present()) return {};
-  const auto text = limit.text();
-  Limits limits;
-  if (!text || !add_limit(*text, limits) || !limits.leakage)
-    return limit.error("expected leakage=0 to 1, such as leakage=0.5; a task's other limits are `deadline` and `min_accuracy`");
-  if (*limits.leakage < 1) task.max_leakage = limits.leakage;
-  if (task.max_leakage) task.keep_on_source = std::max(task.keep_on_source, 1U);
-  return {};
+void take_options(const TaskSpec& spec, FleetTask& task) {
+  const PlanChoice& choice = spec.choice;
+  const Limits& limits = choice.question.limits;
+  task.rate_hz = choice.rate_per_s;
+  task.deadline = Millis(limits.by[static_cast<std::size_t>(Objective::kLatency)].value_or(task.deadline.count()));
+  task.min_accuracy = limits.by[static_cast<std::size_t>(Objective::kAccuracy)];
+  if (limits.leakage.value_or(1) < 1) task.max_leakage = limits.leakage;
+  task.keep_on_source = std::max(choice.question.keep_on_source.value_or(0), task.max_leakage ? 1U : 0U);
+  if (!choice.codecs.empty()) task.codec = choice.codecs.front();
+  if (!spec.drop.empty()) task.drop = spec.drop;
+  task.forced_tiling = tiling_named(choice.tiles);
+  if (const auto grid = parse_tile_grid(choice.tiles))
+    task.forced_tiling = PlanTiling{.rows = grid->rows, .columns = grid->columns};
 }
 
 // Options of other entry points get their reason instead of "unknown key".
@@ -408,15 +374,16 @@ Status read_task_model(const YamlNode& model, const Fleet& fleet, FleetTask& tas
                                   : fmt::format("no model is named '{}'; did you mean '{}'?", printable(name), near));
 }
 
-// The keys that a task and its `then` share, and that depend on no other. `task` has the defaults.
-void read_demand(YamlMap& map, const Fleet& fleet, FleetTask& task, ErrorList& errors) {
+// The keys of a task or its `then` that depend on no other. `task` has the defaults.
+TaskSpec read_demand(YamlMap& map, EntryPoint part, const Fleet& fleet, FleetTask& task, ErrorList& errors) {
   errors.add(read_task_model(map.required("model"), fleet, task));
-  errors.add(read_rate(map.required("rate"), task));
-  if (task.deadline.count() == 0 || map.optional("deadline").present()) errors.add(read_deadline(map.required("deadline"), task));
+  TaskSpec spec = read_options(map, part, errors);
+  take_options(spec, task);
+  if (!map.optional("rate").present()) errors.add(map.required("rate").text());
+  if (!map.optional("deadline").present() && task.deadline.count() == 0) errors.add(map.required("deadline").text());
   errors.add(read_priority(map.optional("priority"), task));
-  errors.add(read_kept_blocks(map.optional("keep_on_source"), task));
-  errors.add(read_codec(map, task));
-  errors.add(read_min_accuracy(map.optional("min_accuracy"), task));
+  errors.add(read_tolerance(map, task));
+  return spec;
 }
 
 Status read_route(YamlMap& map, const Fleet& fleet, FleetTask& task) {
@@ -439,8 +406,11 @@ Status check_keys(const YamlNode& entry, const YamlMap& map, const Fleet& fleet,
   return errors.status();
 }
 
-// Of `then`, which has only the keys that place a model. read_entry() names the task.
-Result<FleetTask> read_second_keys(YamlMap& map, const Fleet& fleet, const FleetTask& first) {
+// Sets first.then, and returns the task that gets its crops; nothing without `then`. read_entry() names it.
+Result<std::optional<FleetTask>> read_then(const YamlNode& yaml, const Fleet& fleet, FleetTask& first) {
+  if (!yaml.present()) return std::optional<FleetTask>();
+  TIDELINE_TRY(YamlMap map, yaml.map());
+  TIDELINE_CHECK_OK(check_first_task(yaml, map, first));
   FleetTask task;
   task.sources = first.sources;
   task.frames.kind = FrameOrigin::Kind::kCrops;
@@ -451,12 +421,14 @@ Result<FleetTask> read_second_keys(YamlMap& map, const Fleet& fleet, const Fleet
   // Tiles take one request at a time, and a frame has many crops.
   task.allows_tiles = false;
   ErrorList errors;
-  read_demand(map, fleet, task, errors);
+  const TaskSpec spec = read_demand(map, kAtThen, fleet, task, errors);
+  errors.add(map.finish());
   TIDELINE_CHECK_OK(errors.status());
   if (fleet.models[task.model].is_live)
     return map.required("model").error("this model reads its frames from standard input, and a second model gets crops");
   TIDELINE_CHECK_OK(read_route(map, fleet, task));
-  return task;
+  first.then = SecondStep{.crops = spec.then.crops, .deadline = task.deadline};
+  return std::optional(std::move(task));
 }
 
 Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
@@ -472,19 +444,12 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
   if (frames.present()) take(task.frames, read_frame_origin(frames));
   const FrameOrigin::Kind kind = task.frames.kind;
   if (kind == FrameOrigin::Kind::kListen) task.deadline = kListenDeadline;
-  read_demand(map, fleet, task, errors);
-  errors.add(read_leakage_limit(map.optional("limit"), task));
+  const TaskSpec spec = read_demand(map, kAtFleet, fleet, task, errors);
   refuse_absent_options(map, errors);
-  if (const YamlNode drop = map.optional("drop"); drop.present()) {
-    if (const auto rule = one_of(drop, kDropNames); errors.add(rule)) task.drop = kDropNames[*rule];
-    task.frames.every_frame = task.drop == "none" && (kind == FrameOrigin::Kind::kAddress || kind == FrameOrigin::Kind::kCamera);
-  }
+  task.frames.every_frame = spec.drop == "none" && (kind == FrameOrigin::Kind::kAddress || kind == FrameOrigin::Kind::kCamera);
   if (const YamlNode zones = map.optional("zones"); zones.present())
     if (auto polygons = read_zones(zones); errors.add(polygons)) task.zones = SharedList(std::move(*polygons));
   if (const auto sinks = sinks_node(map); errors.add(sinks) && sinks->present()) errors.add(read_answers(*sinks, task));
-  // The remaining keys depend on those above. They are no unknown keys.
-  static const std::vector<std::string> kKeys = task_keys(kAtFleet);
-  for (const std::string& key : kKeys) (void)map.optional(key);
   errors.add(map.finish());
   TIDELINE_CHECK_OK(errors.status());
   if (frames.present() && fleet.models[task.model].is_live)
@@ -495,21 +460,10 @@ Result<FleetTask> read_task_keys(YamlMap& map, const Fleet& fleet) {
     TIDELINE_CHECK_OK(check_group(map, task));
   }
   TIDELINE_CHECK_OK(read_route(map, fleet, task));
-  TIDELINE_CHECK_OK(read_tiles(map.optional("tiles"), task));
+  // Tiles are parts of the raw frame.
+  task.allows_tiles = spec.choice.tiles != "off" && task.keep_on_source == 0 && !task.node;
   TIDELINE_CHECK_OK(read_work_stealing(map.optional("work_stealing"), fleet.cluster, task));
   return task;
-}
-
-// Sets first.then, and returns the task that gets its crops; nothing without `then`.
-Result<std::optional<FleetTask>> read_then(const YamlNode& yaml, const Fleet& fleet, FleetTask& first) {
-  if (!yaml.present()) return std::optional<FleetTask>();
-  TIDELINE_TRY(YamlMap map, yaml.map());
-  TIDELINE_CHECK_OK(check_first_task(yaml, map, first));
-  TIDELINE_TRY(FleetTask second, read_second_keys(map, fleet, first));
-  TIDELINE_TRY(CropRule crops, read_crop_rule(map));
-  TIDELINE_CHECK_OK(map.finish());
-  first.then = SecondStep{.crops = std::move(crops), .deadline = second.deadline};
-  return std::optional(std::move(second));
 }
 
 // A task, or a group of them, behind those that are there.

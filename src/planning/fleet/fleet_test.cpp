@@ -72,7 +72,7 @@ TEST(FleetFile, EveryWrongTaskNamesKeyAndRemedy) {
   EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 5/week, deadline: 1s"),
               HasSubstr("tasks[0].rate: expected a rate such as 5/s"));
   EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 0/s, deadline: 1s"), HasSubstr("a rate must be"));
-  EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 1/s, deadline: 0"), HasSubstr("a deadline must be above 0"));
+  EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 1/s, deadline: 0"), HasSubstr("deadline: must be above 0"));
   EXPECT_THAT(refusal("name: a, model: net, source: cam1, rate: 1/s, deadline: 200"), HasSubstr("tasks[0].deadline:"));
   EXPECT_THAT(refusal(good + ", count: 0"), HasSubstr("tasks[0].count: expected 1 to"));
   EXPECT_THAT(refusal(good + ", drop: oldst"), HasSubstr("did you mean 'oldest'?"));

@@ -14,9 +14,6 @@ namespace tideline::fleet {
 // "door" -> "door.then".
 std::string second_task_name(std::string_view first);
 
-// The keys `classes`, `score`, `pad` and `max_boxes` of `then`.
-Result<CropRule> read_crop_rule(YamlMap& map);
-
 // Refuses a first task whose crops would leave its source unasked. `yaml`, `map`: its `then`.
 Status check_first_task(const YamlNode& yaml, YamlMap& map, const FleetTask& first);
 

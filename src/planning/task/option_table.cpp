@@ -1,4 +1,6 @@
 // The rows of options.h.
+#include <algorithm>
+#include <array>
 #include <cmath>
 #include <cstdlib>
 #include <limits>
@@ -8,10 +10,13 @@
 
 #include "core/base/limits.h"
 #include "core/base/quantities.h"
+#include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "core/codec/codec.h"
 #include "core/endpoints/hwaccel.h"
 #include "core/endpoints/timeouts.h"
+#include "planning/choose/tiled_choice.h"
+#include "planning/plan/tiling.h"
 #include "planning/task/options.h"
 
 namespace tideline {
@@ -72,7 +77,48 @@ Status set_limit(Spec spec, Objective objective, double value) {
   return {};
 }
 
+Status read_limit(Spec spec, Text text) {
+  if (Limits alone; spec.entry == kAtFleet && !(add_limit(text, alone) && alone.leakage))
+    return Error{ErrorCode::kInvalidArgument,
+                 "expected leakage=0 to 1, such as leakage=0.5; a task's other limits are `deadline` and `min_accuracy`"};
+  return add_limit(text, spec.choice.question.limits);
+}
+
+Status read_deadline(Spec spec, Text text) {
+  TIDELINE_TRY(const Millis time, above_zero(parse_latency(text)));
+  // In a fleet it also sets the timeout of requests.
+  if (const Millis most = limits::kRequestDeadlineMax; spec.entry == kAtFleet && time > most)
+    return bad_value(fmt::format("at most {} s", most.count() / 1e3), text);
+  return set_limit(spec, Objective::kLatency, time.count());
+}
+
+// A fleet is read without its models, so it cannot name a block.
+Status read_kept_blocks(Spec spec, Text text) {
+  if (spec.entry != kAtFleet) return store(spec.choice.keep_on_source, text);
+  return store(spec.choice.question.keep_on_source,
+               number_in<std::uint32_t>(text == "input" ? "1" : text, 0, limits::kInstanceLayersMax));
+}
+
+// Elsewhere, choose_plan() checks it.
+Status read_tiles(Spec spec, Text text) {
+  if (spec.entry == kAtFleet && text != "auto" && text != "off" && !tiling_named(text) && !parse_tile_grid(text))
+    return bad_value(
+        fmt::format("auto, off, strips, neurons, strips+neurons or ROWSxCOLUMNS, each 1 to {}, as in 3x4", kTileGridMax), text);
+  return store(spec.choice.tiles, text);
+}
+
+Status read_drop(Spec spec, Text text) {
+  constexpr std::array<std::string_view, 3> kRules{"none", "oldest", "newest"};
+  if (std::ranges::count(kRules, text) > 0) return store(spec.drop, text);
+  Error error = bad_value("none, oldest or newest", text);
+  if (const std::string_view near = nearest(text, kRules); !near.empty())
+    error.message += fmt::format("; did you mean '{}'?", near);
+  return error;
+}
+
 Status read_rate(Spec spec, Text text) {
+  if (spec.entry == kAtFleet)
+    return store(spec.choice.rate_per_s, parse_frequency(text, limits::kFleetRateMin, limits::kFleetRateMax));
   return store(spec.choice.rate_per_s, parse_frequency(text, limits::kStreamRateMin, limits::kStreamRateMax));
 }
 
@@ -92,7 +138,7 @@ constexpr bool kPrivateSafe = true;
 Rows placement_rows() {
   return {
       {"--plan", kSingle, kWord, "FILE", "Plan file from `tideline plan --plan-out` (default: plan now)",
-       [](Spec spec, Text text) { return store(spec.choice.plan, text); }, kPlan, kCluster},
+       [](Spec spec, Text text) { return store(spec.choice.plan, text); }, kPlan},
       {"--profile", kSingle | kAtPlan, kPairs, "FILE",
        "Measured times: one *.profile.json for all nodes, or NODE=FILE (repeatable). By default each node profiles the model, "
        "and this host is profiled for nodes that cannot",
@@ -126,13 +172,14 @@ Rows placement_rows() {
       {"--tiles", kSingle | kAtPlan | kTask, kWord, "MODE",
        "Divide each image among the nodes (docs/guides/tiles.md): auto (the default: where notably faster, or nothing else "
        "fits), off, strips, a grid such as 3x3, neurons (fully connected layers), or strips+neurons",
-       [](Spec spec, Text text) { return store(spec.choice.tiles, text); }, kTiles},
+       read_tiles, kTiles},
       {"--split", kSingle, kSwitch, "", "Use the best plan with two or more nodes, even if not splitting is better",
        [](Spec spec, Text text) { return store(spec.choice.split, text); }, kSplit, kCluster},
       {"--codec", kSingle | kTask | kAtThen, kList, codec_choices(),
        "Set the codecs manually (`tideline codec --list`): one for all hops up to the last block, or one per hop",
        [](Spec spec, Text text) -> Status {
          TIDELINE_CHECK_OK(find_codec(text));
+         if (spec.entry == kAtFleet && !spec.choice.codecs.empty()) return bad_value("no second codec", text);
          return store(spec.choice.codecs, text);
        }, kCodec, kCluster, false, "", "codecs"},
       {"--adapt", kAtRun | kAtLibrary, kSwitch, "",
@@ -149,7 +196,7 @@ Rows goal_rows() {
       {"--limit", kSingle | kAtWatch | kAtFleet, kPairs, "LIMIT",
        "Constraint on the plan (repeatable): latency=200ms, energy=0.5J, period=50ms, upload=20kB, accuracy=0.85, leakage=0.5, "
        "memory",
-       [](Spec spec, Text text) { return add_limit(text, spec.choice.question.limits); }, kLimit, kCluster, false, "", "limits"},
+       read_limit, kLimit, kCluster, false, "", "limits"},
       {"--leakage-file", kSingle, kWord, "FILE",
        "For --limit leakage: the file that `tideline privacy` wrote (default: NAME.leakage.json beside the model)",
        [](Spec spec, Text text) { return store(spec.choice.question.limits.leakage_file, text); }, kNone, kCluster},
@@ -160,10 +207,7 @@ Rows goal_rows() {
          return set_limit(spec, Objective::kAccuracy, accuracy);
        }, kMinAccuracy, kCluster},
       {"--deadline", kServices | kTask | kAtThen, kSetting, "DURATION", "Latency that plans should meet, such as 100ms",
-       [](Spec spec, Text text) -> Status {
-         TIDELINE_TRY(const Millis time, above_zero(parse_latency(text)));
-         return set_limit(spec, Objective::kLatency, time.count());
-       }, kLatency, kCluster},
+       read_deadline, kLatency, kCluster},
       {"--deadline", kAtRun, kSetting, "DURATION",
        "Latency limit per request, such as 200ms. Each request takes the most accurate exit of model.yaml that is predicted to "
        "meet it on the current links", read_exit_deadline, kExitDeadline, kCluster, false, "--exit-deadline"},
@@ -174,7 +218,7 @@ Rows goal_rows() {
        kCluster},
       {"--keep-on-source", kSingle | kAtWatch | kTask | kAtThen, kWord, "BLOCKS",
        "Blocks that every plan runs on the source: a number, `input` for the first, or up to the block of that name",
-       [](Spec spec, Text text) { return store(spec.choice.keep_on_source, text); }, kKeepOnSource, kCluster},
+       read_kept_blocks, kKeepOnSource, kCluster},
       {"--private", kButDetector | kAtPlan, kSwitch, "",
        "Two-party inference: the server does not see the input, nor the device the weights behind the cut. Assumes semi-honest "
        "parties and an independent dealer (docs/guides/private-inference.md)",
@@ -210,10 +254,7 @@ Rows request_rows() {
       {"--drop", kAtRun | kAtTiles | kTask, kWord, "RULE:{none,oldest,newest}",
        "Which frames to drop when the source is too fast: none (frames wait), oldest (keep the latest) or newest (keep the "
        "queue). Default: frames wait, but a video file plays in real time; `none` reads all of its frames",
-       [](Spec spec, Text text) {
-         const bool is_rule = text == "none" || text == "oldest" || text == "newest";
-         return is_rule ? store(spec.drop, text) : bad_value("none, oldest or newest", text);
-       }, kNone, kNone, kPrivateSafe},
+       read_drop, kNone, kNone, kPrivateSafe},
   };
 }
 

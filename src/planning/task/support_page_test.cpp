@@ -1,5 +1,6 @@
 // The tables of docs/reference/feature-support.md and the keys of the fleet schema follow from the tables of options and rules.
-// With TIDELINE_UPDATE=1 the page is written instead of compared.
+// With TIDELINE_UPDATE=1 both are written instead of compared.
+#include <algorithm>
 #include <array>
 #include <cstdlib>
 #include <regex>
@@ -23,6 +24,24 @@ namespace {
 std::string source_path(const std::string& name) {
   const char* const root = std::getenv("TIDELINE_SOURCE_DIR");
   return fmt::format("{}/{}", root != nullptr ? root : ".", name);
+}
+
+void expect_file(const std::string& path, const std::string& wanted) {
+  if (std::getenv("TIDELINE_UPDATE") != nullptr)
+    ASSERT_TRUE(write_file_atomic(path, wanted));
+  else
+    EXPECT_EQ(read_file(path, 1 << 20).value(), wanted) << "run task_test with TIDELINE_UPDATE=1, then tools/crds.py";
+}
+
+// The table's parser checks the value. An entry that exists is kept, so it may be made stricter for editors.
+std::string schema_entry(const std::string& key, EntryPoint part) {
+  const TaskOption* option = find_option(key, part);
+  if (option == nullptr) option = find_option("then_" + key, part);
+  const char* const type = option->form == OptionForm::kSwitch ? R"("boolean")"
+                           : option->form == OptionForm::kList ? R"(["string", "number", "array"])"
+                                                               : R"(["string", "number"])";
+  return fmt::format(R"("{}": {{"description": {}, "type": {}}},)", key, nlohmann::json(respelled(option->help, kAtFleet)).dump(),
+                     type);
 }
 
 std::string options_table() {
@@ -83,33 +102,37 @@ TEST(SupportPage, EveryAbsentOptionHasAReason) {
 
 TEST(SupportPage, HasTheTablesOfOptionsAndRules) {
   const std::string path = source_path("docs/reference/feature-support.md");
-  const std::string page = read_file(path, 1 << 20).value();
-  std::string wanted = page;
+  std::string wanted = read_file(path, 1 << 20).value();
   for (const auto& [head, table] :
        {std::pair{"| Option |", options_table()}, {"| Absent options |", absent_table()}, {"| Feature |", rules_table()}}) {
     const std::size_t begin = wanted.find(head);
     ASSERT_NE(begin, std::string::npos) << head;
     wanted.replace(begin, wanted.find("\n\n", begin) + 1 - begin, std::regex_replace(table, std::regex(" (--[a-z-]+)"), " `$1`"));
   }
-  if (std::getenv("TIDELINE_UPDATE") != nullptr)
-    ASSERT_TRUE(write_file_atomic(path, wanted));
-  else
-    EXPECT_EQ(page, wanted) << "run task_test with TIDELINE_UPDATE=1";
+  expect_file(path, wanted);
 }
 
 TEST(SupportPage, TheFleetSchemaHasTheKeysOfTheTable) {
-  const auto schema = nlohmann::json::parse(read_file(source_path("docs/formats/fleet.schema.json"), 1 << 20).value());
-  const auto properties_of = [&](const nlohmann::json& node) {
-    const std::string reference = node.value("$ref", "");
-    return (reference.empty() ? node : schema.at(nlohmann::json::json_pointer(reference.substr(1)))).at("properties");
-  };
-  const nlohmann::json task = properties_of(schema.at("properties").at("tasks").at("items"));
-  for (const auto& [part, properties] : {std::pair{kAtFleet, task}, {kAtThen, properties_of(task.at("then"))}}) {
-    std::set<std::string> keys;
-    for (const auto& entry : properties.items()) keys.insert(entry.key() == "answers" ? "events" : entry.key());
-    const std::vector<std::string> wanted = task_keys(part);
-    EXPECT_EQ(keys, std::set(wanted.begin(), wanted.end()));
+  const std::string path = source_path("docs/formats/fleet.schema.json");
+  std::string text = read_file(path, 1 << 20).value();
+  const nlohmann::json task = nlohmann::json::parse(text).at("properties").at("tasks").at("items").at("properties");
+  std::size_t at = 0;
+  for (const auto& [part, properties] : {std::pair{kAtFleet, task}, {kAtThen, task.at("then").at("properties")}}) {
+    const std::vector<std::string> keys = task_keys(part), allowed = task_keys(part | kAtResource);
+    for (const auto& entry : properties.items())
+      EXPECT_TRUE(entry.key() == "answers" || std::ranges::count(keys, entry.key()) == 1) << entry.key();
+    at = text.find(R"("x-not-in-resources")", at + 1);
+    ASSERT_NE(at, std::string::npos);
+    const std::string indent(at - text.rfind('\n', at) + 1, ' ');
+    std::vector<std::string> hidden;
+    for (const std::string& key : keys) {
+      if (std::ranges::count(allowed, key) == 0) hidden.push_back(nlohmann::json(key).dump());
+      if (!properties.contains(key))
+        text.insert(text.find("{\n", at) + 2, fmt::format("{}{}\n", indent, schema_entry(key, part)));
+    }
+    text.replace(at, text.find('\n', at) - at, fmt::format(R"("x-not-in-resources": [{}],)", fmt::join(hidden, ", ")));
   }
+  expect_file(path, text);
 }
 
 TEST(SupportPage, TheKubernetesResourceHasTheKeysThatTheTableAllows) {

@@ -195,9 +195,10 @@ spec:
                     maximum: 1000
                     type: integer
                   keep_on_source:
+                    pattern: ^input$
                     minimum: 0
                     maximum: 10000
-                    type: integer
+                    x-kubernetes-int-or-string: true
                   node:
                     description: Pins the second model to this node.
                     type: string
