@@ -1,6 +1,7 @@
 """Gives the same options to each entry point in its own spelling, and collects what can be observed."""
 import dataclasses
 import json
+import pathlib
 import shutil
 import signal
 
@@ -22,6 +23,7 @@ class Task:
     cluster: str | None = "site"
     source: str | None = None  # a video, or the name of a camera
     results: int = 2
+    config: dict = dataclasses.field(default_factory=dict)  # added to model.yaml, for refusals
 
 
 @dataclasses.dataclass
@@ -43,6 +45,8 @@ def write_fleet(site, task, source):
     keys = {"name": "task", "model": task.model, "source": "gateway", "rate": 5, "deadline": "30s"}
     keys |= {"frames": source} if source else {}
     models = [{"name": task.model, "file": f"{task.model}.onnx", "input": "frame.jpg"}]
+    if task.config:
+        models[0]["config"] = f"{task.model}.yaml"
     for name, value in task.options.items():
         key = name.replace("-", "_")
         if name == "then":
@@ -54,7 +58,7 @@ def write_fleet(site, task, source):
             zone, points = value.split("=")
             keys["zones"] = {zone: numpy.reshape(json.loads(f"[{points}]"), (-1, 2)).tolist()}
         elif name in ("events", "answers"):
-            keys[key] = [{"file": value}]
+            keys[key] = value if isinstance(value, list) else [{"file": value}]
         else:
             keys |= {key: value} | ({"tolerance": 0.01} if name == "codec" else {})
     write_json(site.folder / "fleet.yaml",
@@ -65,6 +69,11 @@ def write_fleet(site, task, source):
 def command(site, entry, task):
     model, cluster = f"{task.model}.onnx", f"{task.model}-{task.cluster}.yaml" if task.cluster else ""
     source = task.source and (task.source if "." in task.source else site.cameras.url(task.source))
+    if entry == LIBRARY and site.python:
+        keywords = {"config": f"{task.model}.yaml", "sample": "frame.jpg", "cluster": cluster or None}
+        keywords |= {name.replace("-", "_"): value for name, value in task.options.items()}
+        return [site.python, pathlib.Path(__file__).resolve().with_name("python_driver.py"), model, json.dumps(keywords),
+                *["frame.jpg"] * task.results]
     if entry == LIBRARY:
         settings = [word for name, value in pairs(task.options)
                     for word in ("--set", f"{name.replace('-', '_')}={'true' if value is True else value}")]

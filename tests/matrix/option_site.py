@@ -86,6 +86,8 @@ class LateCameras(Cameras):
 
 
 class Site(Testbed):
+    python = None  # an interpreter with the wheel, which then stands for the library
+
     def address(self, name):
         return f"{self.host}:{PORTS[name]}"
 
@@ -107,6 +109,8 @@ class Site(Testbed):
             self.write_model(model)
         self.tideline("plan", "net.onnx", "--config", "net.yaml", "--input", "frame.jpg", "--cluster", "net-site.yaml",
                       "--keep-on-source", 5, "--plan-out", "b.plan")
+        self.tideline("plan", "exits.onnx", "--input", "frame.jpg", "--profile", "exits-slow.json", "--limit", "accuracy=0.8",
+                      "--plan-out", "local.plan")
         # The score of class 0 is the crop's mean.
         save_model(self.folder / "second.onnx", """(float[1, 3, 16, 16] x) => (float[1, 2] y) {
                    mean = GlobalAveragePool(x)  flat = Flatten(mean)  y = MatMul(flat, w) }""", w=[[1 / 3, 0]] * 3)

@@ -7,6 +7,7 @@ import argparse
 import collections
 import dataclasses
 import functools
+import json
 import os
 import pathlib
 import re
@@ -58,6 +59,9 @@ TILE_BYTES = PIXELS.astype(numpy.float32).nbytes / 4
 RECIPES = [
     Recipe({}, effect=cut_behind("a")),
     Recipe({"plan": "b.plan"}, effect=cut_behind("b")),
+    Recipe({"plan": "local.plan"}, "exits", None, computed_by="exit", at=(RUN, SERVE, LIBRARY)),
+    Recipe({"plan": "local.plan"}, cluster=None, error="made for another model", at=(RUN, DETECTOR)),
+    Recipe({"plan": "b.plan"}, cluster=None, error="needs .*cluster", at=(RUN, LIBRARY)),
     Recipe({"profile": ["gateway=net-front.json", "server=net-back.json"]}, cluster="bare", effect=cut_behind("a")),
     Recipe({"measure-here": True, "profile-time": "0.1"}, cluster="bare",
            effect=lambda seen: not any("-server-" in file for file in seen.files)),
@@ -110,6 +114,34 @@ FEATURES = {"any --limit but leakage": {"limit": "upload=1MB"}, "--limit leakage
             "--save-output": {"save-output": "saved"}, "node": {"node": "server"},
             "a second model off the source": THEN | {"then-cuts": 3}}
 OTHER_KEYS = {("verify", RUN), ("save-output", RUN), ("node", FLEET)}
+# Features of models and sources. A fleet checks them before it loads a model, so there the graph need not fit its config.
+WINDOW = {"window": {"length": 8, "hop": 8000}}
+SOUND = {"input": {"type": "sound", "rate": 8000, **WINDOW}}
+CACHE, CAMERA, SOURCES = {"cache": "features", "at": "c"}, {"camera": "door"}, {"gateway": 0.5, "server": 0.5}
+TRAITS = {"the model's noise": Task({}, config={"noise": {"after": "a", "mechanism": "laplace", "epsilon": 300, "clip": 1}}),
+          "early exits and feature caches": Task({}, config={"gates": [CACHE]}),
+          "gates at the source": Task({}, config={"gates": [{"cache": "picture"}]}),
+          "a model in this process": Task({}, cluster=None)}
+FLEET_TRAITS = {
+    "the model's state": Task({}, config={"state": [{"input": "before", "output": "after"}]}),
+    "the model's variants": Task({}, "varied"),
+    "a shared cache": Task({}, config={"gates": [CACHE | {"shared": "lobby"}]}),
+    "an input size that follows the image": Task({}, config={"input": {"size": {"shortest": SIZE, "longest": SIZE, "multiple": 4}}}),
+    "a model that takes sound": Task({}, config=SOUND),
+    "a model that takes readings": Task({}, config={"input": {"fields": ["a"], **WINDOW}}),
+    "a source of sound": Task({"frames": "short.mp4"}, config=SOUND),
+    "a camera that a node reads": Task({"frames": CAMERA}),
+    "video or key_frames": Task({"frames": CAMERA | {"video": "1Mbit/s"}}),
+    "requests of unrelated clients": Task({"frames": {"listen": "127.0.0.1:27470"}}),
+    "several sources": Task({"source": SOURCES}),
+    "frames that several sources share": Task({"source": SOURCES, "frames": "short.mp4"}),
+    "devices": Task({"devices": ["server"], "frames": CAMERA}),
+    "node_sink": Task({"events": [{"node_sink": "hook"}], "frames": CAMERA}),
+    "a second model off the source": Task(THEN),
+}
+# These need another site or another second model, or only switch a gate off.
+NOT_COVERED = {"via", "a source of tier device", "the crops of a first model", "a second model's shared cache",
+               "the motion filter", "the silence gate"}
 
 
 def table(title):
@@ -154,13 +186,19 @@ def check_recipe(entry, recipe, site):
 
 def check_refusal(entry, task, messages, site):
     """`messages`: the accepted pairs of exit code and text."""
-    done = site.call(command(site, entry, task))
+    file = site.folder / f"{task.model}.yaml"
+    config = file.read_text()
+    file.write_text(json.dumps(task.config if "input" in task.config else json.loads(config) | task.config))
+    try:
+        done = site.call(command(site, entry, task))
+    finally:
+        file.write_text(config)
     require(any(done.returncode == code and text in done.stderr.replace("`", "") for code, text in messages),
-            f"expected one of {messages}, got {done.returncode}: {done.stderr}")
+            f"exit code {done.returncode}: {done.stderr}expected one of {messages}")
 
 
 def cell(kind, check, entry, task, *arguments):
-    return f"{kind} {entry} {'+'.join(task.options) or 'defaults'}", functools.partial(check, entry, task, *arguments)
+    return f"{kind} {entry} {'+'.join(task.options | task.config) or 'defaults'}", functools.partial(check, entry, task, *arguments)
 
 
 def working_cells():
@@ -184,31 +222,48 @@ def absent_cells():
                 yield cell("absent", check_refusal, entry, Task({name: VALUES[name]}), [(code, reason)])
 
 
-def options_of(feature, entry):
-    """None if no options of this entry point ask for the feature. In `run`, --deadline and --rate do not limit the plan."""
-    if (feature not in FEATURES and "--" not in feature) or (entry == RUN and feature in ("--deadline", "--rate")):
+def task_with(feature, entry):
+    """None if this entry point cannot ask for the feature. In `run`, --deadline and --rate do not limit the plan."""
+    if entry == FLEET and feature in FLEET_TRAITS:
+        return FLEET_TRAITS[feature]
+    if feature in TRAITS:
+        return TRAITS[feature] if entry != FLEET or TRAITS[feature].cluster else None
+    if feature in (NOT_COVERED | FLEET_TRAITS.keys()) - FEATURES.keys() or (entry == RUN and feature in ("--deadline", "--rate")):
         return None
-    require(feature in FEATURES or feature[2:] in VALUES, f"add '{feature}' to FEATURES")
+    require(feature in FEATURES or feature[2:] in VALUES, f"add '{feature}' to FEATURES or TRAITS")
     options = FEATURES.get(feature) or {feature[2:]: VALUES[feature[2:]]}
-    return options if all((name, entry) in PRESENT.keys() | OTHER_KEYS for name in options) else None
+    model = "varied" if "min-accuracy" in options else "exits" if "exit-deadline" in options else "net"
+    return Task(options, model) if all((name, entry) in PRESENT.keys() | OTHER_KEYS for name in options) else None
 
 
 def conflict_cells():
     for row in table("Feature"):
-        subject = row["Feature"].removesuffix(", in a fleet")
+        subject, scope = re.fullmatch(r"(.*?)(, in a fleet|, without .*| \(gate\))?", row["Feature"]).groups()
         for other in row["Cannot be used with"].split("; "):
-            for entry in ENTRIES if subject == row["Feature"] else (WATCH, FLEET):
-                if (entry, subject, other) == (LIBRARY, "--plan", "--cuts"):
+            for entry in {", in a fleet": (WATCH, FLEET), " (gate)": (RUN, LIBRARY)}.get(scope, ENTRIES):
+                first, second = task_with(subject, entry), task_with(other, entry)
+                if not first or not second or (entry, subject, other) == (LIBRARY, "--plan", "--cuts"):
                     continue
-                if (first := options_of(subject, entry)) and (second := options_of(other, entry)):
-                    a, b = spelled(subject, entry), spelled(other, entry)
-                    messages = [(3, f"{a} cannot be used with {b}: {spelled(row['Reason'], entry)}"),
-                                (2, f"{a} excludes {b}"), (2, f"{b} excludes {a}")]
-                    model = "varied" if "min-accuracy" in first | second else "exits" if "exit-deadline" in first else "net"
-                    yield cell("conflict", check_refusal, entry, Task(first | second, model), messages)
-                elif first and other == "a model in this process" and entry != FLEET:
-                    message = spelled(f"{subject} cannot be used with {other}: {row['Reason']}", entry)
-                    yield cell("conflict", check_refusal, entry, Task(first, cluster=None), [(3, message)])
+                config = first.config | second.config
+                # A service keeps running when a model cannot be deployed.
+                if config and entry in (SERVE, DETECTOR):
+                    continue
+                # model.yaml itself refuses variants beside noise and caches.
+                model = "net" if config.keys() & {"noise", "gates"} else first.model if second.model == "net" else second.model
+                a, b = spelled(subject, entry), spelled(other, entry)
+                messages = [(3, f"{a} cannot be used with {b}: {spelled(row['Reason'], entry)}"),
+                            (2, f"{a} excludes {b}"), (2, f"{b} excludes {a}")]
+                if entry == WATCH and config:  # it checks the model in the fleet that it writes
+                    messages.append((3, spelled(messages[0][1], FLEET)))
+                if scope == " (gate)":  # the planner may refuse it first
+                    messages.append((3, f"{b} cannot be used with {a}"))
+                task = Task(first.options | second.options, model, first.cluster and second.cluster, config=config)
+                # These are checked behind the roles of the nodes, or behind the first model's plan.
+                if "private" in task.options:
+                    task.options, task.cluster = task.options | {"server": "server", "dealer": "helper"}, "parties"
+                if "then-cuts" in task.options and config:
+                    task.options, task.cluster = task.options | {"measure-here": True, "profile-time": "0.02"}, "bare"
+                yield cell("conflict", check_refusal, entry, task, messages)
 
 
 def dependent_cells():
@@ -228,12 +283,14 @@ def dependent_cells():
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("pattern", nargs="?", default="", help="run the cells whose name matches, such as 'works serve'")
-    pattern = parser.parse_args().pattern
+    parser.add_argument("--python", help="run only the library's cells, through the package that this interpreter has")
+    arguments = parser.parse_args()
     cells = [(name, check) for name, check in (*working_cells(), *absent_cells(), *conflict_cells(), *dependent_cells())
-             if re.search(pattern, name)]
+             if re.search(arguments.pattern, name) and (not arguments.python or name.split()[1] == LIBRARY)]
     require(cells, "no cell matches")
     failed = []
     with tempfile.TemporaryDirectory(prefix="tideline-options-") as folder, Site(BINARY, pathlib.Path(folder)) as site:
+        site.python = arguments.python
         site.start()
         for name, check in cells:
             try:
