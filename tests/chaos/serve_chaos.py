@@ -18,6 +18,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "serve"))
 
+import onnx
 from onnx import TensorProto, helper
 from processes import wait_for
 from served import Program, Server
@@ -75,6 +76,23 @@ class Chaos(unittest.TestCase):
                              (1, lambda: shutil.rmtree(self.folder / "models/m/2"))):
             edit()
             self.wait_for(f"no switch to {factor}", lambda factor=factor: (self.ask() or self.fail("refused")) == factor)
+
+    def test_a_graph_waits_for_its_weights(self):
+        def files(factor):
+            folder = self.folder / f"export-{factor}"
+            folder.mkdir()
+            onnx.save(onnx.load_from_string(model(factor)), str(folder / "model.onnx"), save_as_external_data=True,
+                      location="weights.bin", size_threshold=0)
+            return (folder / "model.onnx").read_bytes(), (folder / "weights.bin").read_bytes()
+
+        (graph, weights), (next_graph, next_weights) = files(1), files(2)
+        self.write(1, graph)
+        (self.folder / "models/m/1/weights.bin").write_bytes(weights)
+        self.serve()
+        self.damage(1, next_graph)
+        self.assertEqual(self.ask(), 1)
+        (self.folder / "models/m/1/weights.bin").write_bytes(next_weights)
+        self.wait_for("no switch", lambda: self.ask() == 2)
 
     def test_faults_overlap_edits(self):
         chance = random.Random(int(os.environ.get("SEED", "4")))

@@ -34,7 +34,9 @@ Tensor size_tensor(FrameSize size) {
 
 Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const Variant& wanted, const DetectorOptions& options,
                                                  const CancelToken& cancel) {
-  const auto is_unchanged = [files = paths.files(), stamp = paths.files().stamp()] { return files.stamp() == stamp; };
+  WatchedFiles files = paths.files();
+  for (const std::string& weights : files.weights()) files.others.push_back(weights);
+  const auto is_unchanged = [files, stamp = files.stamp()] { return files.stamp() == stamp; };
   // The deployments get a generated config, so they would not notice.
   if (const Status used = find_config(paths.model, paths.is_config_found ? "" : paths.config).noise; !used) {
     if (!options.task.cluster.empty()) return used.error();

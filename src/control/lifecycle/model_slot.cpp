@@ -1,6 +1,7 @@
 #include "control/lifecycle/model_slot.h"
 
 #include <algorithm>
+#include <filesystem>
 
 #include <fmt/format.h>
 #include <sys/stat.h>
@@ -8,6 +9,7 @@
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
+#include "models/model/data_files.h"
 
 namespace tideline {
 namespace {
@@ -19,7 +21,7 @@ constexpr int kRestPerAttempt = 50;
 
 std::string WatchedFiles::stamp() const {
   std::vector<std::string> paths = others;
-  for (const char* suffix : {"", ".data", "_data"}) paths.push_back(model + suffix);
+  paths.push_back(model);
   std::string text;
   for (const std::string& path : paths) {
     struct stat file {};
@@ -31,19 +33,33 @@ std::string WatchedFiles::stamp() const {
   return text;
 }
 
+std::vector<std::string> WatchedFiles::weights() const {
+  std::vector<std::string> paths;
+  if (const auto found = data_files(model))
+    for (const DataFile& file : *found) paths.push_back(file.path);
+  return paths;
+}
+
+std::string ModelSlotBase::stamp_of(WatchedFiles files) const {
+  MutexLock lock(mutex_);
+  files.others.insert(files.others.end(), weights_.begin(), weights_.end());
+  lock.unlock();
+  return files.stamp();
+}
+
 bool is_outage(const Error& error) {
   return error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded;
 }
 
 bool ModelSlotBase::is_current(const WatchedFiles& files) const {
-  const std::string stamp = files.stamp();
+  const std::string stamp = stamp_of(files);
   const MutexLock lock(mutex_);
   return stamp == stamp_;
 }
 
 bool ModelSlotBase::is_due(const WatchedFiles& files) {
   std::erase_if(replaced_, [](const std::shared_ptr<void>& model) { return model.use_count() == 1; });
-  if (std::string stamp = files.stamp(); stamp != seen_) {
+  if (std::string stamp = stamp_of(files); stamp != seen_) {
     seen_ = std::move(stamp);
     backoff_.reset();
     retry_at_ = {};
@@ -71,12 +87,24 @@ ModelSlotBase::Untyped ModelSlotBase::get_untyped() const {
 }
 
 Status ModelSlotBase::load_untyped(const WatchedFiles& files, const std::function<Untyped()>& open) {
-  seen_ = files.stamp();
+  std::set<std::string> parts{WatchedFiles{files.model}.stamp()};
+  const std::vector<std::string> weights = files.weights();
+  for (const std::string& path : weights) parts.insert(WatchedFiles{path}.stamp());
+  {
+    const MutexLock lock(mutex_);
+    weights_ = weights;
+  }
+  seen_ = stamp_of(files);
   const SteadyTime began = clock_.now();
   Untyped opened = Error{ErrorCode::kInternal, "loading failed; see the log"};
-  guarded("loading a model", [&] { opened = open(); });
+  // Nothing in a graph shows which weights belong to it.
+  if (!weights.empty() && parts != running_parts_ && std::ranges::find_first_of(parts, running_parts_) != parts.end())
+    opened =
+        Error{ErrorCode::kOverloaded, "only some of its graph and weights files have changed: replace or `touch` the others"};
+  else
+    guarded("loading a model", [&] { opened = open(); });
   // Its parts may be of different versions.
-  if (opened && files.stamp() != seen_) opened = Error{ErrorCode::kOverloaded, "its files changed while they were loaded"};
+  if (opened && stamp_of(files) != seen_) opened = Error{ErrorCode::kOverloaded, "its files changed while they were loaded"};
   const MutexLock lock(mutex_);
   if (opened) {
     if (model_) {
@@ -85,6 +113,7 @@ Status ModelSlotBase::load_untyped(const WatchedFiles& files, const std::functio
     }
     model_ = std::move(*opened);
     stamp_ = seen_;
+    running_parts_ = std::move(parts);
     failure_.reset();
     return {};
   }

@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -24,8 +25,10 @@ struct WatchedFiles {
   std::string model;
   std::vector<std::string> others = {};
 
-  // Changes when one of them is written, replaced or removed. It covers external weights that are named after the model.
+  // Changes when one of them is written, replaced or removed.
   std::string stamp() const;
+  // The model's external data, for which it is read. None if that fails.
+  std::vector<std::string> weights() const;
 };
 
 // Whether loading has failed because of a node, and not of the model or its settings.
@@ -53,10 +56,14 @@ class ModelSlotBase {
   Status load_untyped(const WatchedFiles& files, const std::function<Untyped()>& open);
 
  private:
+  // With the external weights that the last load found.
+  std::string stamp_of(WatchedFiles files) const;
+
   const std::string title_;
   const MonotonicClock& clock_;
   // Of is_due() and load():
   std::string seen_;
+  std::set<std::string> running_parts_;  // the stamps of the running version's graph and weights
   Backoff backoff_{std::chrono::milliseconds(500), std::chrono::seconds(10)};
   SteadyTime retry_at_{};
   // Destroying a model waits for its threads, which must not delay the last request that uses it.
@@ -64,6 +71,7 @@ class ModelSlotBase {
 
   mutable Mutex mutex_;
   std::shared_ptr<void> model_ TIDELINE_GUARDED_BY(mutex_);
+  std::vector<std::string> weights_ TIDELINE_GUARDED_BY(mutex_);
   std::string stamp_ TIDELINE_GUARDED_BY(mutex_);
   std::optional<Error> failure_ TIDELINE_GUARDED_BY(mutex_);
 };

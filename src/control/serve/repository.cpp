@@ -114,6 +114,7 @@ Status apply_version_policy(const std::string& pbtxt, std::vector<RepositoryEntr
   for (const std::string& word : *words)
     if (std::uint64_t number = 0; std::from_chars(word.data(), word.data() + word.size(), number).ec == std::errc())
       numbers.insert(number);
+  if (kind == "latest" && numbers.empty()) numbers = {1};
   std::vector<RepositoryEntry> kept;
   std::ranges::sort(versions, std::greater(), &RepositoryEntry::version);
   for (const RepositoryEntry& entry : versions)

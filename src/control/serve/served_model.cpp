@@ -130,12 +130,13 @@ Result<std::shared_ptr<ServedModel::Loaded>> ServedModel::open_deployments(const
   loaded->state = configured.state;
   loaded->has_config = !entry.config.empty();
   loaded->has_noise = configured.noise.has_value();
+  if (configured.output) loaded->output_steps = configured.output->steps.size();
   const bool takes_files = configured.section || (configured.signal && configured.signal->is_sound());
   // A model.yaml that is cut short may still be valid.
   if (const auto running = slot_.get();
       running && (((*running)->has_config && !loaded->has_config) || ((*running)->has_noise && !loaded->has_noise) ||
-                  ((*running)->images && !takes_files)))
-    return bad_request("removing its model.yaml, or the `input` or `noise` section, needs a restart");
+                  ((*running)->images && !takes_files) || (*running)->output_steps > loaded->output_steps))
+    return bad_request("removing its model.yaml, a step of `output`, or the `input` or `noise` section, needs a restart");
   if (!takes_files) {
     TIDELINE_TRY(loaded->tensors, open_entrance(options_.task, entry.model, entry.config, entry.sample, control));
     return loaded;

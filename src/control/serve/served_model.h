@@ -72,6 +72,7 @@ class ServedModel {
     std::vector<StateSection> state;
     bool has_config = false;
     bool has_noise = false;
+    std::size_t output_steps = 0;
     const Entrance& default_entrance() const { return tensors ? *tensors : *images; }
   };
 
