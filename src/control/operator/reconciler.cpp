@@ -82,6 +82,17 @@ void hide_offline_nodes(Cluster& cluster, const std::set<std::string>& unready, 
   }
 }
 
+// A sink that an edit has removed must get no further event, not even for a moment.
+FleetSpec with_sinks_of(FleetSpec spec, const Result<FleetSpec>& edited) {
+  if (!edited) return spec;
+  for (Json FleetSpec::*const part : {&FleetSpec::settings, &FleetSpec::source})
+    for (const char* key : {"events", "answers"}) {
+      (spec.*part).erase(key);
+      if (const Json& from = (*edited).*part; from.contains(key)) (spec.*part)[key] = from[key];
+    }
+  return spec;
+}
+
 Error not_yet(std::string why) { return {ErrorCode::kNotFound, std::move(why)}; }
 
 }  // namespace
@@ -155,7 +166,10 @@ bool Reconciler::resume(const Json& fleet, const std::vector<Object>& tasks, con
     const ModelStore::Found found = setup_.models.find(model);
     return found.folder.empty() && found.error.empty();
   });
-  if (!reconcile_with(*spec, tasks, pods, outcome) || !is_downloading) return true;
+  if (!reconcile_with(with_sinks_of(*spec, read_fleet_spec(kube::value_at(fleet, {"spec"}), setup_.secrets)), tasks, pods,
+                      outcome) ||
+      !is_downloading)
+    return true;
   outcome.notes.emplace_back("the models of the last valid spec are being downloaded");
   return false;
 }

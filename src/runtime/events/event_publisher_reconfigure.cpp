@@ -46,9 +46,10 @@ Status EventPublisher::reconfigure(std::vector<answers::AnswerSink> sinks, answe
       options_.routes = std::move(options.routes);
       return {};
     }
-    tracking_->announce_closing(tasks, sinks);
+    std::set<std::string> leaves = tracking_->announce_closing(tasks, sinks);
     // A spool has one owner at a time.
     backlog = close_outlet();
+    backlog.closing_leaves = std::move(leaves);
   }
   auto opened = answers::Outlet::open(sinks, store_, options, &backlog);
   if (!opened) {

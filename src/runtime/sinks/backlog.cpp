@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "runtime/sinks/destination.h"
+#include "runtime/sinks/owed_leaves.h"
 #include "runtime/sinks/spool.h"
 
 namespace tideline::answers {
@@ -42,32 +43,36 @@ std::vector<Subscription> only_in(std::vector<Subscription> these, const std::ve
 
 }  // namespace
 
-Replacements::Replacements(const Routing& before, const Routing& after, const std::string& store) {
+Replacements::Replacements(const Backlog& backlog, const Routing& after, const std::string& store)
+    : closing_leaves_(backlog.closing_leaves) {
   auto present = subscriptions_of(after, store);
-  for (const auto& [task, earlier] : subscriptions_of(before, store)) {
+  for (const auto& [task, earlier] : subscriptions_of(backlog.routing, store)) {
     named_tasks_.insert(task);
     const std::vector<Subscription> removed = only_in(earlier, present[task]);
-    std::vector<Subscription> added = only_in(present[task], earlier);
+    const std::vector<Subscription> added = only_in(present[task], earlier);
     for (const Subscription& gone : removed) {
       // The same key means that only the credentials have changed.
-      auto next = std::ranges::find(added, gone.key, &Subscription::key);
-      if (next == added.end())
-        next = std::ranges::find_if(added, [&](const Subscription& one) {
-          return one.kind == gone.kind && std::ranges::is_permutation(one.filters, gone.filters) &&
-                 std::ranges::count(removed, one.key, &Subscription::key) == 0;
-        });
-      if (next == added.end()) continue;
-      replaced_[gone.path][task] = next->path;
-      added.erase(next);
+      const bool stays = std::ranges::count(added, gone.key, &Subscription::key) > 0;
+      for (const Subscription& one : added) {
+        const bool is_alike = one.kind == gone.kind && std::ranges::is_permutation(one.filters, gone.filters) &&
+                              std::ranges::count(removed, one.key, &Subscription::key) == 0;
+        if (stays ? one.key == gone.key : is_alike) replaced_[gone.path][task].push_back(one.path);
+      }
     }
   }
 }
 
-std::string Replacements::target(const std::string& path, const std::string& task) const {
+std::vector<std::string> Replacements::targets(const std::string& path, const std::string& task) const {
   const auto tasks = replaced_.find(path);
-  if (tasks == replaced_.end()) return path;
+  if (tasks == replaced_.end()) return {path};
   const auto found = tasks->second.find(named_tasks_.contains(task) ? task : "");
-  return found == tasks->second.end() ? path : found->second;
+  return found == tasks->second.end() ? std::vector{path} : found->second;
+}
+
+std::vector<std::string> Replacements::targets(const std::string& path, const Event& event) const {
+  std::vector<std::string> paths = targets(path, event.task);
+  if (paths.front() != path && closing_leaves_.contains(std::string(id_in_line(event.line)))) paths.clear();
+  return paths;
 }
 
 Status Replacements::move_spooled(Backlog::Queue& queue) const {
@@ -80,9 +85,9 @@ Status Replacements::move_spooled(Backlog::Queue& queue) const {
     std::map<std::string, std::vector<const Event*>> by_target;
     std::vector<std::int64_t> rows;
     for (const SpooledEvent& spooled : batch) {
-      const std::string path = target(queue.path, spooled.event.task);
-      if (path == queue.path) continue;
-      by_target[path].push_back(&spooled.event);
+      const std::vector<std::string> paths = targets(queue.path, spooled.event);
+      if (paths == std::vector{queue.path}) continue;
+      for (const std::string& path : paths) by_target[path].push_back(&spooled.event);
       rows.push_back(spooled.row);
     }
     for (const auto& [path, events] : by_target) {

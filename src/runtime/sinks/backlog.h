@@ -1,7 +1,7 @@
 // Backlog: the undelivered events that an edit of the sinks carries from one Outlet to the next. Not thread-safe.
 //
-// A destination that stays keeps its queue. If the edit replaces a task's sink by one of the same kind and filter, as when a URL
-// is corrected, the task's events move to that one. Other sinks never get them: they have had their own copy, or did not want it.
+// A destination that stays keeps its queue. If the edit removes a task's sink, as when a URL is corrected, the task's events
+// move to each sink of the same kind and filter that it adds. Other sinks have had their own copy, or did not want it.
 #pragma once
 
 #include <cstdint>
@@ -34,21 +34,26 @@ struct Backlog {
   Routing routing = {};            // before the edit; set by the Outlet's owner
   std::vector<Queue> queues = {};  // that are not empty
   std::uint64_t lost = 0;          // with sinks that earlier edits have removed
+  // Ids of the leaves that were sent only because a sink closes. Their visits go on at its replacement.
+  std::set<std::string> closing_leaves = {};
 };
 
 // The destinations that an edit replaces, each named by its spool_path().
 class Replacements {
  public:
-  Replacements(const Routing& before, const Routing& after, const std::string& store);
+  Replacements(const Backlog& backlog, const Routing& after, const std::string& store);
 
   // Where the task's events that wait at `path` belong now; `path` itself if nothing replaces it.
-  std::string target(const std::string& path, const std::string& task) const;
+  std::vector<std::string> targets(const std::string& path, const std::string& task) const;
+  // The same, but none for a closing leave that would move.
+  std::vector<std::string> targets(const std::string& path, const Event& event) const;
   // Moves them between the spools, and updates queue.spooled. A crash may leave some in both. REQUIRES: the spools are closed.
   Status move_spooled(Backlog::Queue& queue) const;
 
  private:
+  std::set<std::string> closing_leaves_;
   std::set<std::string> named_tasks_;
-  std::map<std::string, std::map<std::string, std::string>> replaced_;  // by path, then by task
+  std::map<std::string, std::map<std::string, std::vector<std::string>>> replaced_;  // by path, then by task
 };
 
 }  // namespace tideline::answers

@@ -41,6 +41,30 @@ TEST_F(SinkEdit, QueuesStayOrFollowTheirTask) {
   }
 }
 
+TEST_F(SinkEdit, EachNewSinkGetsTheQueueWithoutTheClosingLeaves) {
+  Backlog backlog = waiting(true);
+  backlog.queues[0].unspooled[2].line = R"({"id":"v-leave"})";
+  backlog.closing_leaves = {"v-leave"};
+  const OutletOptions options{.is_site = true, .routes = {{.sink = 0, .task = "door"}, {.sink = 1, .task = "door"}}};
+  const auto outlet = Outlet::open({file("one"), file("two")}, path("store"), options, &backlog).value();
+  ASSERT_TRUE(delivers(*outlet, 2, 0) && delivers(*outlet, 2, 1));
+  outlet->close();
+  for (const char* name : {"one", "two"}) EXPECT_EQ(slurp(name), numbered_lines(0, 2));
+}
+
+TEST_F(SinkEdit, AnInheritedLeaveGoesToTheSinkThatHasReplacedItsOwn) {
+  const Event enter{.line = R"({"id":"v-enter","task":"door","source":"gw","visit":{"type":"enter","start":"then"}})"};
+  OwedLeaves earlier("", [] {});
+  (void)earlier.before_send("gone", std::vector{&enter});
+  AnswerSink visits = file("new");
+  visits.filter.visits = true;
+  const auto outlet = open({visits}, {.is_site = true,
+                                      .routes = {{.sink = 0, .task = "door"}},
+                                      .owed_leaves = std::make_shared<OwedLeaves>(earlier.text(), [] {})});
+  ASSERT_TRUE(delivers(*outlet, 2, 0));
+  EXPECT_THAT(slurp("new"), testing::HasSubstr("v-leave"));
+}
+
 TEST_F(SinkEdit, EventsThatNoSinkTakesAreCounted) {
   AnswerSink narrower = file("new");
   narrower.filter.classes = {"car"};

@@ -61,7 +61,7 @@ class DeliveryOutlet final : public Outlet {
       opened.push_back(std::move(*sink));
     }
     for (const Route& route : options.routes) entries_.at(route.sink)->lane->tasks.insert(route.task);
-    const Replacements replacements(backlog.routing, {sinks, options.routes}, store);
+    const Replacements replacements(backlog, {sinks, options.routes}, store);
     move_spools(backlog, replacements, options.owed_leaves.get());
     SpoolMigration migration = migrate_spools(store, sinks, options.routes, options.is_same_config);
     orphans_ = std::move(migration.orphans);
@@ -81,9 +81,7 @@ class DeliveryOutlet final : public Outlet {
     } catch (const std::system_error& failure) {
       return Error{ErrorCode::kOverloaded, fmt::format("[answers] cannot start a delivery thread: {}", failure.what())};
     }
-    if (options.owed_leaves)
-      for (const auto& lane : lanes_)
-        for (Event& event : options.owed_leaves->take_inherited(lane->destination.key)) enqueue(*lane, std::move(event));
+    if (options.owed_leaves) send_inherited(*options.owed_leaves, options.routes);
     adopt(backlog, replacements, options.routes);
     return {};
   }
@@ -220,6 +218,20 @@ class DeliveryOutlet final : public Outlet {
     lane.delivery->queue().push(std::move(event), ++published_);
   }
 
+  void send_inherited(OwedLeaves& leaves, const std::vector<Route>& routes) {
+    // A sink may have been replaced while nobody led.
+    for (const auto& [task, destination] : leaves.unclaimed()) {
+      if (std::ranges::count(lanes_, destination, [](const auto& lane) { return lane->destination.key; }) > 0) continue;
+      std::set<std::string> present;
+      for (const Route& route : routes)
+        if (const Entry& entry = *entries_[route.sink]; route.task == task && entry.config.filter.visits)
+          present.insert(entry.lane->destination.key);
+      if (present.size() == 1) leaves.redirect(task, destination, *present.begin());
+    }
+    for (const auto& lane : lanes_)
+      for (Event& event : leaves.take_inherited(lane->destination.key)) enqueue(*lane, std::move(event));
+  }
+
   void drain() {
     for (const auto step : {&Delivery::begin_drain, &Delivery::end_drain})
       for (const auto& lane : lanes_)
@@ -247,7 +259,7 @@ class DeliveryOutlet final : public Outlet {
         news_.push_back(fmt::format("{}: {} queued events go to the sink that replaces it", queue.name, before - queue.spooled));
       if (owed_leaves == nullptr) continue;
       for (const std::string& task : queue.tasks)
-        if (const Lane* const next = lane_at(replacements.target(queue.path, task)))
+        if (const Lane* const next = lane_at(replacements.targets(queue.path, task).front()))
           owed_leaves->redirect(task, queue.key, next->destination.key);
       if (queue.spooled == 0 || lane_at(queue.path) != nullptr) continue;
       count_removed(backlog, queue.name, std::exchange(queue.spooled, 0));
@@ -263,12 +275,13 @@ class DeliveryOutlet final : public Outlet {
       if (Lane* const same = lane_at(queue.path))
         std::ranges::set_difference(queue.tasks, routed, std::inserter(same->tasks, same->tasks.end()));
       std::uint64_t lost = 0;
-      for (Event& event : queue.unspooled) {
-        if (Lane* const lane = lane_at(replacements.target(queue.path, event.task)))
-          enqueue(*lane, std::move(event));
-        else
-          ++lost;
-      }
+      for (const Event& event : queue.unspooled)
+        for (const std::string& path : replacements.targets(queue.path, event)) {
+          if (Lane* const lane = lane_at(path))
+            enqueue(*lane, event);
+          else
+            ++lost;
+        }
       count_removed(backlog, queue.name, lost);
     }
     lost_with_sinks_ = backlog.lost;

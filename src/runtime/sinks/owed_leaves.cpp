@@ -13,13 +13,9 @@
 namespace tideline::answers {
 namespace {
 
-// The visit's id if the event's id has that suffix, and otherwise empty. A spooled event has only its line, which begins with the
-// id.
+// The visit's id if the event's id has that suffix, and otherwise empty.
 std::string_view visit_of_line(std::string_view line, std::string_view suffix) {
-  constexpr std::string_view kStart = R"({"id":")";
-  if (!line.starts_with(kStart)) return {};
-  line.remove_prefix(kStart.size());
-  const std::string_view id = line.substr(0, line.find('"'));
+  const std::string_view id = id_in_line(line);
   return id.ends_with(suffix) ? id.substr(0, id.size() - suffix.size()) : std::string_view();
 }
 
@@ -46,6 +42,13 @@ std::optional<Event> leave_after(const std::string& enter) {
 }
 
 }  // namespace
+
+std::string_view id_in_line(std::string_view line) {
+  constexpr std::string_view kStart = R"({"id":")";
+  if (!line.starts_with(kStart)) return {};
+  line.remove_prefix(kStart.size());
+  return line.substr(0, line.find('"'));
+}
 
 OwedLeaves::OwedLeaves(std::string_view inherited, std::function<void()> store) : store_(std::move(store)) {
   for (const std::string& text : split(inherited, '\n')) {
@@ -118,6 +121,14 @@ void OwedLeaves::redirect(const std::string& task, const std::string& from, cons
   const std::lock_guard lock(mutex_);
   for (Owed& owed : owed_)
     if (owed.task == task && owed.destination == from && find(to, owed.visit) == owed_.end()) owed.destination = to;
+}
+
+std::set<std::pair<std::string, std::string>> OwedLeaves::unclaimed() const {
+  std::set<std::pair<std::string, std::string>> all;
+  const std::lock_guard lock(mutex_);
+  for (const Owed& owed : owed_)
+    if (owed.is_inherited) all.emplace(owed.task, owed.destination);
+  return all;
 }
 
 std::vector<Event> OwedLeaves::take_inherited(const std::string& destination) {

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <functional>
 #include <mutex>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,6 +15,9 @@
 #include "runtime/sinks/sink.h"
 
 namespace tideline::answers {
+
+// A spooled event has only its line, which begins with the id. Empty for a damaged one.
+std::string_view id_in_line(std::string_view line);
 
 class OwedLeaves {
  public:
@@ -33,6 +37,8 @@ class OwedLeaves {
   void after_send(const std::string& destination, const Event& event);
   // For an edit that replaces the task's destination.
   void redirect(const std::string& task, const std::string& from, const std::string& to);
+  // Task and destination of the leaves that take_inherited() has not returned yet.
+  std::set<std::pair<std::string, std::string>> unclaimed() const;
   // The leaves that the predecessor owed, once. Each follows its enter if that was not confirmed.
   std::vector<Event> take_inherited(const std::string& destination);
 

@@ -177,15 +177,19 @@ void TrackingStep::for_each_source(const std::function<void(const std::string& t
   }
 }
 
-void TrackingStep::announce_closing(const SinksByTask& tasks, const Sinks& all) {
+std::set<std::string> TrackingStep::announce_closing(const SinksByTask& tasks, const Sinks& all) {
+  std::set<std::string> ids;
   for_each_source([&](const std::string& task, const Source& source) {
     const Sinks next = edited_sinks(task, source.sinks, tasks, all);
     for (const answers::Event& leave : source.scene.open_visits(answers::Visit::Type::kLeave, wall_ms())) {
       Sinks closing = sinks_only_in(source.sinks, next, *leave.visit);
       std::erase_if(closing, [&](const answers::AnswerSink& sink) { return std::ranges::count(all, sink) > 0; });
-      if (!closing.empty()) host_.publish(leave, closing);
+      if (closing.empty()) continue;
+      host_.publish(leave, closing);
+      ids.insert(leave.id);
     }
   });
+  return ids;
 }
 
 void TrackingStep::set_sinks(const SinksByTask& tasks, const Sinks& all) {

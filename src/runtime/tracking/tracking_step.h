@@ -61,7 +61,8 @@ class TrackingStep {
   // its leave, and one that now wants it gets its enter. `tasks`: their new sinks; other tasks keep those that are in `all`.
   // announce_closing() comes while the old sinks are open, and serves those that are not in `all`; set_sinks() comes afterwards.
   using SinksByTask = std::map<std::string, Sinks>;
-  void announce_closing(const SinksByTask& tasks, const Sinks& all);
+  // Returns the ids of those leaves.
+  std::set<std::string> announce_closing(const SinksByTask& tasks, const Sinks& all);
   void set_sinks(const SinksByTask& tasks, const Sinks& all);
   // The tasks that can still have results. The visits of others end as soon as their last results have arrived.
   void set_running(std::set<std::string> tasks);
