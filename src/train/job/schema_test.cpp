@@ -328,6 +328,7 @@ TEST_F(Schema, DrawsTheSameLimitsAsTheReader) {
       {"evaluate/properties/every", "/evaluate/every"},
       {"deadlines/properties/quorum", "/deadlines/quorum"},
       {"deadlines/properties/spread", "/deadlines/spread"},
+      {"deadlines/properties/patience/oneOf/0", "/deadlines/patience"},
       {"deadlines/properties/norm_factor", "/deadlines/norm_factor"},
       {"checkpoint/properties/every", "/checkpoint/every", {{"/checkpoint/folder", "kept"}}},
   };
