@@ -70,6 +70,27 @@ class Place(unittest.TestCase):
                 placed = json.loads(self.tideline("place app.json site.json -o json"))
                 self.assertEqual(placed["streams"][0]["route"], ["a", "c", "d"])
 
+    def test_a_narrow_link_of_less_delay_is_avoided(self):
+        self.write_cluster({name: {} for name in "abc"}, {"ab": {}, "bc": {}, "ac": {"bandwidth": "1Mbit/s"}})
+        (self.folder / "app.json").write_text(json.dumps({
+            "operators": [{"name": "s", "node": "a"}, {"name": "t", "node": "c"}],
+            "streams": [{"from": "s", "to": "t", "rate": rate} for rate in ("8Mbit/s", "1Mbit/s")]}))
+        for method in ("auto", "exact", "heuristic"):
+            placed = json.loads(self.tideline(f"place app.json site.json --method {method} -o json"))
+            self.assertEqual(["".join(stream["route"]) for stream in placed["streams"]], ["abc", "ac"])
+
+    def test_a_fixed_price_is_paid_once_for_each_used_node(self):
+        self.write_cluster({"a": {"price": 1, "workers": 4}, "b": {"workers": 4}}, {})
+        for count, cost in ((2, 2), (3, 2.5), (5, 3.5)):
+            app = {"operators": [{"name": f"o{i}", "cores": 1} for i in range(count)], "fixed_prices": {"b": 2.5}}
+            (self.folder / "app.json").write_text(json.dumps(app))
+            for method in ("exact", "heuristic"):
+                placed = json.loads(self.tideline(f"place app.json site.json --objective cost --method {method} -o json"))
+                self.assertAlmostEqual(placed["cost_per_hour"], cost)
+        for prices, message in (({"c": 1}, "no node 'c'"), ({"a": -1}, "from 0 to")):
+            (self.folder / "app.json").write_text(json.dumps(app | {"fixed_prices": prices}))
+            self.assertIn(message, self.tideline("place app.json site.json", 3))
+
     def test_a_prohibitive_price_does_not_hide_the_optimum(self):
         prices = {"w": 0.03, "x": 0.02, "y": 0.021, "z": 1e9}
         sites = {name: {"price": price} for name, price in prices.items()}

@@ -6,6 +6,8 @@
 #include <random>
 #include <utility>
 
+#include "planning/placement/search_state.h"
+
 namespace tideline::placement {
 namespace {
 
@@ -18,118 +20,24 @@ constexpr std::size_t kGroupMax = 6;
 constexpr std::size_t kNearNodes = 8;
 // Most moves leave the longest path as it is. The mean finish time tells them apart, and its weight fades with the temperature.
 constexpr double kFinishWeight = 0.5;
-
-// An assignment with its sums, which follow each move.
-class SearchState {
- public:
-  SearchState(const Problem& problem, Assignment start)
-      : problem_(problem),
-        nodes_(std::move(start)),
-        use_(2 * problem.network.size() + problem.network.arcs().size()),
-        times_(nodes_.size()),
-        finish_(nodes_.size()),
-        delays_(problem.app.streams.size()),
-        needs_paths_(problem.weights[kResponseTime] > 0 || problem.app.limits[kResponseTime].has_value()) {
-    for (const std::size_t op : problem.order)
-      for (const std::size_t stream : problem.incoming[op]) steps_.push_back({problem.app.streams[stream].from, op, stream});
-    for (std::size_t op = 0; op < nodes_.size(); ++op) count_operator(op, 1);
-    for (std::size_t stream = 0; stream < delays_.size(); ++stream) count_stream(stream, 1);
-  }
-
-  const Assignment& nodes() const { return nodes_; }
-
-  void move(std::size_t op, std::size_t node) {
-    count_around(op, -1);
-    nodes_[op] = node;
-    count_around(op, 1);
-  }
-
-  struct Score {
-    double objective = 0;
-    double guide = 0;      // kFinishWeight applies to it
-    double violation = 0;  // in shares of capacities and limits; 0: feasible
-  };
-  Score score() {
-    Score score{.violation = broken_ > 0 ? std::max(overload_, kSlack) : 0};
-    Metrics metrics = sums_;
-    metrics[kResponseTime] = 0;
-    if (needs_paths_) {
-      finish_ = times_;
-      for (const Step& step : steps_)
-        finish_[step.to] = std::max(finish_[step.to], finish_[step.from] + delays_[step.stream] + times_[step.to]);
-      for (const double finish : finish_) {
-        metrics[kResponseTime] = std::max(metrics[kResponseTime], finish);
-        score.guide += finish;
-      }
-      score.guide *= problem_.weights[kResponseTime] / static_cast<double>(finish_.size());
-    }
-    for (const Metric metric : {kResponseTime, kTraffic, kRisk, kCost})
-      if (problem_.app.limits[metric] && problem_.excess(metric, metrics[metric]) > kSlack)
-        score.violation += problem_.excess(metric, metrics[metric]);
-    score.objective = problem_.objective(metrics);
-    return score;
-  }
-
- private:
-  struct Step {
-    std::size_t from, to, stream;
-  };
-
-  void add_use(std::size_t resource, double share) {
-    const double before = use_[resource], after = use_[resource] += share;
-    overload_ += std::max(after - 1, 0.0) - std::max(before - 1, 0.0);
-    broken_ += int{after > 1 + kSlack} - int{before > 1 + kSlack};
-  }
-  void add_sums(const Metrics& terms, int sign) {
-    for (const Metric metric : {kTraffic, kRisk, kCost}) sums_[metric] += sign * terms[metric];
-  }
-  void count_operator(std::size_t op, int sign) {
-    const Metrics terms = problem_.of_operator(op, nodes_[op]);
-    times_[op] = terms[kResponseTime];
-    add_sums(terms, sign);
-    add_use(2 * nodes_[op], sign * problem_.core_share(op, nodes_[op]));
-    add_use(2 * nodes_[op] + 1, sign * problem_.memory_share(op, nodes_[op]));
-  }
-  void count_stream(std::size_t index, int sign) {
-    const Stream& stream = problem_.app.streams[index];
-    const Network& network = problem_.network;
-    const std::size_t from = nodes_[stream.from], to = nodes_[stream.to];
-    const Metrics terms = problem_.of_stream(index, from, to);
-    delays_[index] = terms[kResponseTime];
-    add_sums(terms, sign);
-    if (!network.route(from, to).exists) {
-      broken_ += sign;
-      overload_ += sign;
-    }
-    network.for_each_arc(from, to, [&](std::size_t arc) {
-      add_use(2 * network.size() + arc, sign * stream.bytes_per_s / network.arcs()[arc].bytes_per_s);
-    });
-  }
-  void count_around(std::size_t op, int sign) {
-    count_operator(op, sign);
-    for (const std::size_t stream : problem_.incoming[op]) count_stream(stream, sign);
-    for (const std::size_t stream : problem_.outgoing[op]) count_stream(stream, sign);
-  }
-
-  const Problem& problem_;
-  Assignment nodes_;
-  std::vector<double> use_;  // cores and memory of each node, then the arcs
-  std::vector<double> times_, finish_, delays_;
-  std::vector<Step> steps_;  // in topological order
-  const bool needs_paths_;
-  Metrics sums_{};
-  double overload_ = 0;
-  int broken_ = 0;
-};
+// A search for routes visits all arcs, so it is part of one move in arcs / kArcsPerMove, and of at most every fourth.
+constexpr std::size_t kArcsPerMove = 2;
+constexpr std::size_t kMovesPerReroutingMin = 4;
 
 class Annealer {
  public:
   Annealer(const Problem& problem, const Assignment& start, std::uint64_t seed)
       : problem_(problem),
         random_(seed),
-        best_(start),
-        best_score_(SearchState(problem, start).score()),
-        neighbours_(start.size()) {
+        best_{.nodes = start},
+        best_score_(SearchState(problem, best_).score()),
+        neighbours_(start.size()),
+        cheapest_(problem.network),
+        chooses_routes_(!problem.app.streams.empty() && problem.network.has_alternatives()) {
+    double mean_rate = 0;
+    for (const Stream& stream : problem.app.streams)
+      mean_rate += stream.bytes_per_s / static_cast<double>(problem.app.streams.size());
+    cheapest_.route_by(problem.arc_lengths(problem.weights, mean_rate));
     for (std::size_t op = 0; op < start.size(); ++op)
       if (problem.candidates[op].size() > 1) movable_.push_back(op);
     for (const Stream& stream : problem.app.streams) {
@@ -145,10 +53,11 @@ class Annealer {
     }
   }
 
-  Assignment search(const Control& control) {
-    if (movable_.empty()) return best_;
-    const auto count = static_cast<double>(movable_.size());
-    const auto size = static_cast<double>(best_.size() + problem_.app.streams.size());
+  Solution search(const Control& control) {
+    if (movable_.empty() && !chooses_routes_) return best_;
+    const auto streams = static_cast<double>(problem_.app.streams.size());
+    const double count = std::max(static_cast<double>(movable_.size()), chooses_routes_ ? streams / 4 : 0);
+    const double size = static_cast<double>(best_.nodes.size()) + streams;
     const double moves = std::min({kMovesPerOperator * count, kAnnealingStepsMax / size, kAnnealingMovesMax});
     const auto runs = static_cast<std::size_t>(std::max(1.0, moves / (kMovesPerOperatorAndRun * count)));
     for (std::size_t run = 0; run < runs && !control.cancel.cancelled(); ++run) {
@@ -166,16 +75,59 @@ class Annealer {
 
   void move(SearchState& state, std::size_t op, std::size_t node) {
     if (state.nodes()[op] == node || !std::ranges::binary_search(problem_.candidates[op], node)) return;
-    undo_.emplace_back(op, state.nodes()[op]);
-    state.move(op, node);
+    moved_.push_back(op);
+    state.move(op, node, problem_.matters(kResponseTime) && below(4) == 0 ? problem_.network : cheapest_);
   }
-  void undo(SearchState& state) {
-    for (; !undo_.empty(); undo_.pop_back()) state.move(undo_.back().first, undo_.back().second);
+
+  // Returns whether anything has changed.
+  bool propose(SearchState& state) {
+    state.keep();
+    moved_.clear();
+    const bool reroutes =
+        chooses_routes_ && below(std::max(kMovesPerReroutingMin, problem_.network.arcs().size() / kArcsPerMove)) == 0;
+    if (!movable_.empty() && (!reroutes || below(2) == 0)) {
+      if (!problem_.app.fixed_prices.empty() && below(16) == 0)
+        vacate_node(state);
+      else
+        move_operators(state);
+    }
+    if (reroutes) reroute_streams(state);
+    return reroutes || !moved_.empty();
+  }
+
+  // The streams of the moved operators and a few others, in random order. Random weights for the limited metrics, and for the
+  // hops, give routes that keep to a limit or leave room for other streams.
+  void reroute_streams(SearchState& state) {
+    std::vector<std::size_t> streams;
+    const auto add = [&](std::size_t stream) {
+      if (streams.size() == kGroupMax || std::ranges::count(streams, stream) > 0) return;
+      streams.push_back(stream);
+      std::swap(streams.back(), streams[below(streams.size())]);
+    };
+    for (const std::size_t op : moved_) {
+      std::ranges::for_each(problem_.incoming[op], add);
+      std::ranges::for_each(problem_.outgoing[op], add);
+    }
+    for (std::size_t others = below(3) + (moved_.empty() ? 1 : 0); others > 0; --others) add(below(problem_.app.streams.size()));
+    Metrics factors = problem_.weights;
+    // A stream that is not on the longest path adds nothing to the response time.
+    if (below(3) == 0) factors[kResponseTime] = 0;
+    for (const Metric metric : {kResponseTime, kTraffic, kRisk, kCost})
+      if ((metric == kTraffic || problem_.matters(metric)) && below(3) == 0)
+        factors[metric] += std::pow(100, 2 * uniform() - 1) * problem_.objective(problem_.typical) / problem_.typical[metric];
+    state.reroute(streams, factors);
+  }
+
+  // A fixed price is saved only when the last operator leaves.
+  void vacate_node(SearchState& state) {
+    const std::size_t op = one_of(movable_), from = state.nodes()[op], to = one_of(problem_.candidates[op]);
+    const bool scatters = below(2) == 0;
+    for (const std::size_t other : movable_)
+      if (state.nodes()[other] == from) move(state, other, scatters ? one_of(state.nodes()) : to);
   }
 
   // Moves an operator, perhaps with its neighbours on the same node, and perhaps makes room for it.
-  void propose(SearchState& state) {
-    undo_.clear();
+  void move_operators(SearchState& state) {
     const Assignment& nodes = state.nodes();
     const std::size_t op = one_of(movable_), from = nodes[op];
     std::size_t to = one_of(problem_.candidates[op]);
@@ -184,16 +136,16 @@ class Annealer {
       if (kind > 1 || to == from) to = one_of(near_[to]);
     }
     move(state, op, to);
-    if (undo_.empty()) return;
+    if (moved_.empty()) return;
     if (below(3) == 0)
-      for (std::size_t i = 0; i < std::min(undo_.size(), kGroupMax); ++i)
-        for (const std::size_t other : neighbours_[undo_[i].first])
-          if (nodes[other] == from && undo_.size() < kGroupMax && below(4) > 0) move(state, other, to);
-    const std::size_t moved = undo_.size();
+      for (std::size_t i = 0; i < std::min(moved_.size(), kGroupMax); ++i)
+        for (const std::size_t other : neighbours_[moved_[i]])
+          if (nodes[other] == from && moved_.size() < kGroupMax && below(4) > 0) move(state, other, to);
+    const std::size_t moved = moved_.size();
     std::size_t displaced = below(2) == 0 ? 0 : 1 + below(moved + 1);
     const std::size_t refuge = below(2) == 0 ? from : one_of(near_[to]);
     for (std::size_t i = 0, other = below(nodes.size()); displaced > 0 && i < nodes.size(); ++i) {
-      if (nodes[other] == to && std::ranges::none_of(undo_, [&](const auto& step) { return step.first == other; })) {
+      if (nodes[other] == to && std::ranges::count(moved_, other) == 0) {
         move(state, other, refuge);
         --displaced;
       }
@@ -209,7 +161,7 @@ class Annealer {
       propose(state);
       const SearchState::Score after = state.score();
       const double change = std::abs(after.objective - before.objective + kFinishWeight * (after.guide - before.guide));
-      undo(state);
+      state.undo();
       sum += change;
       count += change > 1e-12 * problem_.objective(problem_.typical) ? 1 : 0;
     }
@@ -231,17 +183,16 @@ class Annealer {
       };
       bool was_feasible = false;
       for (std::size_t i = 0; i <= moves / kStages; ++i) {
-        propose(state);
-        if (undo_.empty()) continue;
+        if (!propose(state)) continue;
         const SearchState::Score next = state.score();
         if (std::pair(next.violation, next.objective) < std::pair(best_score_.violation, best_score_.objective)) {
-          best_ = state.nodes();
+          best_ = state.solution();
           best_score_ = next;
         }
         if (const double rise = energy(next) - energy(now); rise <= 0 || uniform() < std::exp(-rise / temperature))
           now = next;
         else
-          undo(state);
+          state.undo();
         was_feasible = was_feasible || now.violation == 0;
       }
       // The best placements fill some nodes, so the search stays near the border of the feasible ones.
@@ -251,17 +202,19 @@ class Annealer {
 
   const Problem& problem_;
   std::mt19937_64 random_;
-  Assignment best_;
+  Solution best_;
   SearchState::Score best_score_;
   std::vector<std::size_t> movable_;
   std::vector<std::vector<std::size_t>> neighbours_;  // of each operator
   std::vector<std::vector<std::size_t>> near_;        // of each node
-  std::vector<std::pair<std::size_t, std::size_t>> undo_;
+  Network cheapest_;                                  // the best routes for a stream of the mean rate
+  const bool chooses_routes_;
+  std::vector<std::size_t> moved_;  // by this proposal
 };
 
 }  // namespace
 
-Assignment anneal(const Problem& problem, const Assignment& start, std::uint64_t seed, const Control& control) {
+Solution anneal(const Problem& problem, const Assignment& start, std::uint64_t seed, const Control& control) {
   return Annealer(problem, start, seed).search(control);
 }
 

@@ -9,8 +9,8 @@
 
 namespace tideline::placement {
 
-// The best feasible assignment that it meets; if there is none, the one that breaks the constraints least. REQUIRES: every
+// The best feasible solution that it meets; if there is none, the one that breaks the constraints least. REQUIRES: every
 // operator has a candidate, and `start` uses only candidates.
-Assignment anneal(const Problem& problem, const Assignment& start, std::uint64_t seed, const Control& control);
+Solution anneal(const Problem& problem, const Assignment& start, std::uint64_t seed, const Control& control);
 
 }  // namespace tideline::placement

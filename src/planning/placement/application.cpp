@@ -71,6 +71,16 @@ Status read_limits(const YamlNode& node, Application& application) {
   return {};
 }
 
+Status read_fixed_prices(const YamlNode& node, const Cluster& cluster, Application& application) {
+  TIDELINE_TRY(const YamlMap map, node.map());
+  for (const auto& [name, price] : map.entries()) {
+    const std::size_t index = node_index(cluster, name);
+    if (index == cluster.nodes.size()) return price.error(fmt::format("the cluster has no node '{}'", printable(name)));
+    TIDELINE_TRY(application.fixed_prices[index], read_amount(price, 0));
+  }
+  return {};
+}
+
 Status read_allowed_nodes(YamlMap& map, const Cluster& cluster, Operator& op) {
   const YamlNode one = map.optional("node"), several = map.optional("nodes"), tier = map.optional("tier");
   if (int{one.present()} + int{several.present()} + int{tier.present()} > 1)
@@ -180,7 +190,7 @@ Result<Application> parse_application(std::string_view yaml, std::string_view na
   TIDELINE_TRY(const YamlNode root, parse_yaml(yaml, name));
   TIDELINE_TRY(YamlMap map, root.map());
   const YamlNode version = map.optional("version"), operators = map.required("operators"), streams = map.optional("streams");
-  const YamlNode objective = map.optional("objective"), limits = map.optional("limits");
+  const YamlNode objective = map.optional("objective"), limits = map.optional("limits"), prices = map.optional("fixed_prices");
   TIDELINE_TRY(const std::int64_t number, version.integer_or(1));
   if (number != 1) return version.error(fmt::format("this program reads version 1, found {}", number));
   TIDELINE_CHECK_OK(map.finish());
@@ -199,6 +209,7 @@ Result<Application> parse_application(std::string_view yaml, std::string_view na
     TIDELINE_TRY(application.weights, read_weights(objective));
   }
   if (limits.present()) TIDELINE_CHECK_OK(read_limits(limits, application));
+  if (prices.present()) TIDELINE_CHECK_OK(read_fixed_prices(prices, cluster, application));
   return application;
 }
 

@@ -3,6 +3,7 @@
 
 #include <array>
 #include <cstddef>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -18,8 +19,8 @@ namespace tideline::placement {
 inline constexpr std::size_t kOperatorsMax = 5'000;
 inline constexpr std::size_t kStreamsMax = 10'000;
 
-// All are to be small, and all but the response time are sums over operators and streams. Their units: milliseconds on the
-// longest path; bytes per second on all links together; -ln(availability); money per hour.
+// All are to be small, and all but the response time are sums over operators, streams and used nodes. Their units: milliseconds
+// on the longest path; bytes per second on all links together; -ln(availability); money per hour.
 enum Metric : std::size_t { kResponseTime, kTraffic, kRisk, kCost, kMetricCount };
 using Metrics = std::array<double, kMetricCount>;
 // As files and flags name them.
@@ -52,6 +53,7 @@ struct Application {
   std::vector<Stream> streams = {};  // they form no cycle
   Metrics weights{1, 0, 0, 0};       // not all 0
   std::array<std::optional<double>, kMetricCount> limits = {};
+  std::map<std::size_t, double> fixed_prices = {};  // by node: for an hour, if any operator runs there
 };
 
 // Errors name line, column and key.

@@ -61,6 +61,8 @@ class Auditor {
       memory[at] += static_cast<double>(op.memory);
       audit_.metrics[kRisk] -= std::log(cluster_.nodes[at].availability);
     }
+    for (const auto& [at, price] : app_.fixed_prices)
+      if (std::ranges::count(placement_.nodes, at) > 0) audit_.metrics[kCost] += price;
     for (std::size_t at = 0; at < cluster_.nodes.size(); ++at) {
       const Node& node = cluster_.nodes[at];
       const int cores = node.threads * node.workers.value_or(1);

@@ -12,7 +12,7 @@ namespace tideline::placement {
 
 struct Placement {
   std::vector<std::size_t> nodes = {};                // of each operator
-  std::vector<std::vector<std::size_t>> routes = {};  // of each stream, with both ends; empty: there is none
+  std::vector<std::vector<std::size_t>> routes = {};  // of each stream, with both ends
 };
 
 struct Audit {

@@ -31,45 +31,83 @@ std::vector<Arc> arcs_of(const Cluster& cluster) {
   return arcs;
 }
 
-Network::Network(const Cluster& cluster) : size_(cluster.nodes.size()), arcs_(arcs_of(cluster)), routes_(size_ * size_) {
-  std::vector<std::vector<std::uint32_t>> leaving(size_);
-  for (std::uint32_t arc = 0; arc < arcs_.size(); ++arc) leaving[arcs_[arc].from].push_back(arc);
-  for (std::size_t from = 0; from < size_; ++from) {
-    RouteSums* const routes = &routes_[from * size_];
-    routes[from].exists = true;
-    std::vector<double> widths(size_, HUGE_VAL);
-    // No part of it depends on the order of the file.
-    const auto rank = [&](const RouteSums& route, double width) {
-      return std::tuple(route.delay_ms, route.hops, -width, route.risk, route.price,
-                        std::string_view(cluster.nodes[arcs_[route.last_arc].from].name));
-    };
-    using Entry = std::tuple<double, double, std::size_t>;
-    std::priority_queue<Entry, std::vector<Entry>, std::greater<>> queue;
-    for (queue.emplace(0, 0, from); !queue.empty();) {
-      const auto [delay, hops, node] = queue.top();
-      queue.pop();
-      if (delay != routes[node].delay_ms || hops != routes[node].hops) continue;
-      const double risk = routes[node].risk - (node == from ? 0 : std::log(cluster.nodes[node].availability));
-      for (const std::uint32_t index : leaving[node]) {
-        const Arc& arc = arcs_[index];
-        const RouteSums longer{delay + arc.delay_ms, hops + 1, risk + arc.risk, routes[node].price + arc.price, true, index};
-        RouteSums& known = routes[arc.to];
-        const double width = std::min(widths[node], arc.bytes_per_s);
-        if (known.exists && (known.delay_ms < longer.delay_ms || rank(known, widths[arc.to]) <= rank(longer, width))) continue;
-        if (!known.exists || known.delay_ms != longer.delay_ms || known.hops != longer.hops)
-          queue.emplace(longer.delay_ms, longer.hops, arc.to);
-        known = longer;
-        widths[arc.to] = width;
-      }
-    }
+Network::Network(const Cluster& cluster) : size_(cluster.nodes.size()), arcs_(arcs_of(cluster)), leaving_(size_) {
+  for (std::size_t arc = 0; arc < arcs_.size(); ++arc) leaving_[arcs_[arc].from].push_back(arc);
+  for (const Node& node : cluster.nodes) {
+    names_.push_back(node.name);
+    risks_.push_back(-std::log(node.availability));
   }
+  route_by(std::vector<double>(arcs_.size()));
 }
 
-std::vector<std::size_t> Network::nodes_on(std::size_t from, std::size_t to) const {
-  std::vector<std::size_t> nodes{to};
-  for_each_arc(from, to, [&](std::size_t arc) { nodes.push_back(arcs_[arc].from); });
-  std::ranges::reverse(nodes);
-  return nodes;
+void Network::route_by(std::span<const double> lengths) {
+  routes_.assign(size_ * size_, {});
+  for (std::size_t from = 0; from < size_; ++from) search(from, lengths, std::span(routes_).subspan(from * size_, size_));
+}
+
+ArcPath Network::shortest(std::size_t from, std::size_t to, std::span<const double> lengths) const {
+  std::vector<RouteSums> routes(size_);
+  search(from, lengths, routes);
+  ArcPath path;
+  for (; to != from && routes[to].exists; to = arcs_[path.back()].from) path.push_back(routes[to].last_arc);
+  std::ranges::reverse(path);
+  return path;
+}
+
+RouteSums Network::sums_of(const ArcPath& path) const {
+  RouteSums sums{.exists = true};
+  for (const std::size_t arc : path) sums = extended(sums, arc);
+  return sums;
+}
+
+bool Network::has_alternatives() const {
+  // A forest has one link for each node but the first of each tree.
+  std::size_t forest_links = 0;
+  for (std::size_t node = 0; node < size_; ++node)
+    forest_links += std::ranges::any_of(std::span(routes_).subspan(node * size_, node), &RouteSums::exists) ? 1 : 0;
+  return arcs_.size() > 2 * forest_links;
+}
+
+RouteSums Network::extended(const RouteSums& route, std::size_t index) const {
+  const Arc& arc = arcs_[index];
+  return {.delay_ms = route.delay_ms + arc.delay_ms,
+          .hops = route.hops + 1,
+          .risk = route.risk + (route.hops > 0 ? risks_[arc.from] : 0) + arc.risk,
+          .price = route.price + arc.price,
+          .exists = true,
+          .last_arc = static_cast<std::uint32_t>(index)};
+}
+
+// Dijkstra's algorithm.
+void Network::search(std::size_t from, std::span<const double> lengths, std::span<RouteSums> routes) const {
+  using Distance = std::tuple<double, double, double>;  // length, delay, hops
+  using Entry = std::pair<Distance, std::size_t>;
+  std::vector<Distance> distances(size_);
+  std::vector<double> widths(size_, HUGE_VAL);
+  // No part of it depends on the order of the file.
+  const auto rank = [&](const RouteSums& route, double width) {
+    return std::tuple(-width, route.risk, route.price, std::string_view(names_[arcs_[route.last_arc].from]));
+  };
+  routes[from].exists = true;
+  std::priority_queue<Entry, std::vector<Entry>, std::greater<>> queue;
+  for (queue.emplace(Distance(), from); !queue.empty();) {
+    const auto [reached, node] = queue.top();
+    queue.pop();
+    if (reached != distances[node]) continue;
+    for (const std::size_t index : leaving_[node]) {
+      const std::size_t to = arcs_[index].to;
+      const RouteSums longer = extended(routes[node], index);
+      const Distance distance{std::get<0>(reached) + lengths[index], longer.delay_ms, longer.hops};
+      const double width = std::min(widths[node], arcs_[index].bytes_per_s);
+      if (!routes[to].exists || distance < distances[to])
+        queue.emplace(distance, to);
+      else if (distance != distances[to] || rank(routes[to], widths[to]) <= rank(longer, width))
+        continue;
+      routes[to] = longer;
+      distances[to] = distance;
+      widths[to] = width;
+    }
+  }
 }
 
 }  // namespace tideline::placement

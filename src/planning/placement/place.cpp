@@ -11,6 +11,7 @@
 #include "planning/placement/annealing.h"
 #include "planning/placement/exact.h"
 #include "planning/placement/relaxation.h"
+#include "planning/placement/search_state.h"
 
 namespace tideline::placement {
 namespace {
@@ -23,11 +24,12 @@ constexpr double kBoundTolerance = 1e-6;
 
 Error no_placement(std::string_view why) { return {ErrorCode::kInfeasible, fmt::format("[place] no placement exists: {}", why)}; }
 
-Placed judged(const Problem& problem, const Assignment& nodes, Method method) {
-  Placed placed{.placement = {.nodes = nodes}, .found_by = method};
-  for (const Stream& stream : problem.app.streams) {
-    const std::size_t from = nodes[stream.from], to = nodes[stream.to];
-    placed.placement.routes.push_back(problem.network.route(from, to).exists ? problem.network.nodes_on(from, to) : Assignment());
+Placed judged(const Problem& problem, const Solution& found, Method method) {
+  const Solution solution = without_needless_detours(problem, found);
+  Placed placed{.placement = {.nodes = solution.nodes}, .found_by = method};
+  for (std::size_t stream = 0; stream < solution.paths.size(); ++stream) {
+    std::vector<std::size_t>& route = placed.placement.routes.emplace_back(1, solution.nodes[problem.app.streams[stream].from]);
+    for (const std::size_t arc : solution.paths[stream]) route.push_back(problem.network.arcs()[arc].to);
   }
   placed.audit = audit(problem.app, problem.cluster, placed.placement);
   placed.objective = problem.objective(placed.audit.metrics);
@@ -77,18 +79,18 @@ bool is_feasible(const std::optional<Placed>& placed) { return placed && placed-
 Result<ExactResult> place_at_own_scale(const Problem& problem, double scale, const PlaceOptions& options,
                                        const Control& control) {
   constexpr double kScaleRatioMax = 20;
-  std::optional<Assignment> earlier;
+  std::optional<Solution> earlier;
   for (;;) {
     TIDELINE_TRY(ExactResult exact, place_exactly(problem, scale, options.solver_seconds, control.cancel));
-    if (!exact.nodes) return earlier ? ExactResult{.nodes = earlier} : exact;
-    const Placed solved = judged(problem, *exact.nodes, Method::kExact);
+    if (!exact.solution) return earlier ? ExactResult{.solution = earlier} : exact;
+    const Placed solved = judged(problem, *exact.solution, Method::kExact);
     if (solved.objective * kScaleRatioMax >= scale) return exact;
     if (solved.objective <= 0 || !exact.is_proven) {
       exact.bound = 0;
       return exact;
     }
     scale = solved.objective;
-    earlier = std::move(exact.nodes);
+    earlier = std::move(exact.solution);
   }
 }
 
@@ -123,9 +125,10 @@ Result<Placed> place(const Application& application, const Cluster& cluster, con
       notes.emplace_back("CBC's bound is above a placement that exists, so it is not used");
     else if (exact)
       bound = std::max(bound, exact->bound);
-    has_none = exact && exact->is_proven && !exact->nodes;
+    has_none = exact && exact->is_proven && !exact->solution;
     // CBC's tolerance is wider than the audit's.
-    const auto solved = exact && exact->nodes ? std::optional(judged(problem, *exact->nodes, Method::kExact)) : std::nullopt;
+    const auto solved =
+        exact && exact->solution ? std::optional(judged(problem, *exact->solution, Method::kExact)) : std::nullopt;
     if (is_feasible(solved) && (!is_feasible(best) || solved->objective < best->objective)) best = solved;
     if (!best && !has_none && !solved)
       return Error{ErrorCode::kOverloaded, "[place] CBC found no placement in its time: raise --time, or use the heuristic"};
@@ -133,7 +136,8 @@ Result<Placed> place(const Application& application, const Cluster& cluster, con
   // For the constraint to name.
   if (!best) best = search_placement(problem, options, control);
   if (control.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[place] interrupted"};
-  const bool has_choice = std::ranges::any_of(problem.candidates, [](const auto& nodes) { return nodes.size() > 1; });
+  const bool has_choice = problem.network.has_alternatives() ||
+                          std::ranges::any_of(problem.candidates, [](const auto& nodes) { return nodes.size() > 1; });
   if (!is_feasible(best)) return infeasible(*best, has_none || !has_choice || std::isinf(least_possible(problem, kTraffic)));
   best->bound = has_choice ? std::min(bound, best->objective) : best->objective;
   best->notes = std::move(notes);

@@ -1,7 +1,9 @@
 // Goal: exact and heuristic placements, bounds, paths and fog sites agree with brute force on small seeded instances.
 #include <cmath>
 #include <functional>
+#include <map>
 #include <random>
+#include <set>
 
 #include <fmt/format.h>
 #include <gmock/gmock.h>
@@ -62,22 +64,58 @@ Application random_application(Dice& dice, std::size_t count, std::size_t nodes)
   for (int k = 0; k < 2; ++k) app.weights[dice.below(kMetricCount)] += 1;
   if (dice.below(3) == 0) app.limits[kResponseTime] = dice.between(40, 90);
   if (dice.below(4) == 0) app.limits[kCost] = dice.between(20, 70) / 100;
+  if (dice.below(2) == 0)
+    for (std::size_t node = 0; node < nodes; ++node) app.fixed_prices[node] = dice.between(0, 15) / 100;
   return app;
 }
 
-// Infinite if no placement is feasible.
+using NodeList = std::vector<std::size_t>;
+
+// By their two ends.
+std::map<NodeList, std::vector<NodeList>> all_simple_paths(const Cluster& cluster) {
+  std::set<NodeList> joined;
+  for (const Link& link : cluster.links) {
+    const auto a = static_cast<std::size_t>(link.from), b = static_cast<std::size_t>(link.to);
+    joined.insert({NodeList{a, b}, NodeList{b, a}});
+  }
+  std::map<NodeList, std::vector<NodeList>> paths;
+  const std::function<void(NodeList, std::size_t)> walk = [&](NodeList path, std::size_t node) {
+    path.push_back(node);
+    paths[{path.front(), node}].push_back(path);
+    for (const NodeList& ends : joined)
+      if (ends[0] == node && std::ranges::count(path, ends[1]) == 0) walk(path, ends[1]);
+  };
+  for (std::size_t node = 0; node < cluster.nodes.size(); ++node) walk({}, node);
+  return paths;
+}
+
+// Over all nodes and routes. Infinite if no placement is feasible.
 double brute_force(const Application& app, const Cluster& cluster) {
   const Problem problem(app, cluster);
   Placement placement{.nodes = Assignment(app.operators.size())};
   double best = HUGE_VAL;
-  for (std::size_t digit = 0; digit < placement.nodes.size();) {
-    placement.routes.clear();
-    for (const Stream& stream : app.streams) {
-      const std::size_t from = placement.nodes[stream.from], to = placement.nodes[stream.to];
-      placement.routes.push_back(problem.network.route(from, to).exists ? problem.network.nodes_on(from, to) : Assignment());
+  auto paths = all_simple_paths(cluster);
+  Application routed = app;
+  routed.streams.clear();
+  // One more stream lowers no metric and repairs no violation.
+  const std::function<void()> route_next = [&] {
+    const Audit found = audit(routed, cluster, placement);
+    if (!found.violations.empty() || problem.objective(found.metrics) >= best) return;
+    if (routed.streams.size() == app.streams.size()) {
+      best = problem.objective(found.metrics);
+      return;
     }
-    if (const Audit found = audit(app, cluster, placement); found.violations.empty())
-      best = std::min(best, problem.objective(found.metrics));
+    const Stream& stream = app.streams[routed.streams.size()];
+    routed.streams.push_back(stream);
+    for (const NodeList& path : paths[{placement.nodes[stream.from], placement.nodes[stream.to]}]) {
+      placement.routes.push_back(path);
+      route_next();
+      placement.routes.pop_back();
+    }
+    routed.streams.pop_back();
+  };
+  for (std::size_t digit = 0; digit < placement.nodes.size();) {
+    route_next();
     for (digit = 0; digit < placement.nodes.size() && ++placement.nodes[digit] == cluster.nodes.size();)
       placement.nodes[digit++] = 0;
   }
@@ -114,6 +152,40 @@ TEST(Placement, CbcAndTheHeuristicAgreeWithBruteForce) {
   }
   EXPECT_GE(feasible, 10);
   EXPECT_GE(infeasible, 3);
+}
+
+TEST(Placement, CompetingStreamsTakeDetoursAndOneMoreLinkNeverHarms) {
+  int detours = 0, improved = 0;
+  for (unsigned seed = 0; seed < 32; ++seed) {
+    SCOPED_TRACE(fmt::format("seed {}", seed));
+    Dice dice{std::mt19937(seed)};
+    Cluster cluster = random_cluster(dice, 5);
+    Application app{.operators = {{.name = "a", .nodes = {0}}, {.name = "b", .cores = 1}, {.name = "c", .nodes = {4}}},
+                    .weights = {}};
+    for (std::size_t i = 0; i < 4; ++i) app.streams.push_back({i % 2, i == 0 ? 1U : 2U, dice.between(2, 5) * 1e5});
+    app.weights[seed % kMetricCount] = 1;
+    const double optimum = brute_force(app, cluster);
+    const auto solve = [&](Method method) {
+      const auto placed = place(app, cluster, {.method = method}, {});
+      if (placed && placed->placement.routes[1] != placed->placement.routes[3]) ++detours;
+      return placed ? placed->objective : HUGE_VAL;
+    };
+    if (std::isinf(optimum)) {
+      EXPECT_EQ(solve(Method::kExact), optimum);
+      continue;
+    }
+    EXPECT_NEAR(solve(Method::kExact), optimum, 1e-6 * optimum);
+    EXPECT_NEAR(solve(Method::kHeuristic), optimum, 1e-6 * optimum);
+    EXPECT_LE(lower_bound(Problem(app, cluster), 1.5 * optimum, {}), optimum * (1 + 1e-9));
+    const Link gone = cluster.links[dice.below(cluster.links.size())];
+    std::erase_if(cluster.links,
+                  [&](const Link& link) { return std::minmax(link.from, link.to) == std::minmax(gone.from, gone.to); });
+    const double without = solve(Method::kExact);
+    EXPECT_GE(without, optimum * (1 - 1e-6));
+    improved += without > optimum * 1.001 ? 1 : 0;
+  }
+  EXPECT_GT(detours, 5);
+  EXPECT_GT(improved, 5);
 }
 
 TEST(Placement, TheBoundIsNeverAboveTheOptimum) {

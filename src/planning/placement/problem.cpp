@@ -13,11 +13,12 @@ Problem::Problem(const Application& placed, const Cluster& on)
       order(topological_order(placed)),
       incoming(placed.operators.size()),
       outgoing(placed.operators.size()),
-      candidates(placed.operators.size()) {
+      candidates(placed.operators.size()),
+      fixed_prices(on.nodes.size()) {
+  for (const auto& [node, price] : app.fixed_prices) fixed_prices[node] = price;
   for (const Node& node : cluster.nodes) {
     per_core_.push_back(node.slowdown / cores_of(node));
     per_byte_.push_back(node.memory_bytes ? 1 / static_cast<double>(*node.memory_bytes) : 0);
-    risk_.push_back(-std::log(node.availability));
   }
   for (std::size_t stream = 0; stream < app.streams.size(); ++stream) {
     outgoing[app.streams[stream].from].push_back(stream);
@@ -61,9 +62,21 @@ void Problem::find_typical() {
       for (const Metric metric : {kRisk, kCost}) typical[metric] += own[metric] / static_cast<double>(nodes);
     }
   }
+  const double used_share = 1 - std::pow(1 - 1 / static_cast<double>(nodes), static_cast<double>(order.size()));
+  for (const double price : fixed_prices) typical[kCost] += used_share * price;
   typical[kResponseTime] = std::ranges::max(finish);
   for (double& value : typical)
     if (value <= 0) value = 1;
+}
+
+std::vector<double> Problem::arc_lengths(const Metrics& factors, double bytes_per_s) const {
+  std::vector<double> lengths;
+  lengths.reserve(network.arcs().size());
+  // This counts the last node's risk too, which is the same on all routes.
+  for (const Arc& arc : network.arcs())
+    lengths.push_back(factors[kResponseTime] * arc.delay_ms + factors[kRisk] * (arc.risk + network.node_risk(arc.to)) +
+                      bytes_per_s * (factors[kTraffic] + factors[kCost] * arc.price * kGigabytesPerHour));
+  return lengths;
 }
 
 double Problem::objective(const Metrics& metrics) const {

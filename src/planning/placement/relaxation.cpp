@@ -12,6 +12,8 @@ namespace {
 
 // Of all iterations together, each of which takes streams x nodes x nodes steps.
 constexpr double kBoundStepsMax = 1.2e10;
+// Each also searches for the routes from every node.
+constexpr double kStepsPerArc = 20;
 constexpr double kBoundIterationsMax = 1'500;
 
 double log_add(double a, double b) {
@@ -70,7 +72,8 @@ class PathMix {
 };
 
 // The problem with prices in place of its constraints. A spanning forest of the streams is solved exactly; each other stream ends
-// at a copy of its operator, and a price for each node pulls the two together.
+// at a copy of its operator, and a price for each node pulls the two together. A stream may take one route for its delay, another
+// for its risk and a third for what depends on its rate; no single route costs less.
 class Relaxation {
  public:
   Relaxation(const Problem& problem, const Metrics& weights)
@@ -80,7 +83,14 @@ class Relaxation {
         problem_(problem),
         size_(problem.network.size()),
         weights_(weights),
-        prices_(2 * size_ + problem.network.arcs().size() + kMetricCount) {
+        prices_(2 * size_ + problem.network.arcs().size() + kMetricCount),
+        safest_(problem.network),
+        cheapest_(problem.network),
+        rents_(size_),
+        is_rented_(size_) {
+    safest_.route_by(problem.arc_lengths({0, 0, 1, 0}, 0));
+    for (std::size_t node = 0; node < size_; ++node)
+      if (problem.fixed_prices[node] > 0 && problem.matters(kCost)) rents_[node].resize(nodes.size());
     span_forest();
     pulls_.resize(copied_.size() * size_);
   }
@@ -97,7 +107,7 @@ class Relaxation {
     for (std::size_t i = branches_.size(); i-- > 0;)
       if (const Branch& branch = branches_[i]; branch.parent != branch.op)
         add_least(branch.stream, branch.direction, row(branch.op), row(branch.parent));
-    double value = constant;
+    double value = constant + rent_nodes();
     for (const Branch& branch : branches_) {
       const std::span<const double> costs = row(branch.op);
       const bool is_root = branch.parent == branch.op;
@@ -121,7 +131,9 @@ class Relaxation {
     for (std::size_t i = 0; i < slopes.size(); ++i)
       if (slopes[i] > 0 || prices_[i] > 0) norm += slopes[i] * slopes[i];
     for (const std::size_t stream : copied_) norm += stream_ends[stream] != nodes[problem_.app.streams[stream].to] ? 2 : 0;
+    for_each_rent([&](double rent, double slope) { norm += slope > 0 || rent > 0 ? slope * slope : 0; });
     const double step = gain / std::max(norm, 1.0);
+    for_each_rent([&](double& rent, double slope) { rent = std::max(0.0, rent + step * slope); });
     for (std::size_t i = 0; i < slopes.size(); ++i) prices_[i] = std::max(0.0, prices_[i] + step * slopes[i]);
     for (std::size_t k = 0; k < copied_.size(); ++k) {
       pulls_[k * size_ + stream_ends[copied_[k]]] += step;
@@ -183,9 +195,30 @@ class Relaxation {
     }
   }
 
-  // Returns the part of the bound that depends on no operator.
+  template <typename Visit>
+  void for_each_rent(const Visit& visit) {
+    for (std::size_t node = 0; node < size_; ++node)
+      for (std::size_t op = 0; op < rents_[node].size(); ++op)
+        visit(rents_[node][op], (nodes[op] == node ? 1.0 : 0.0) - (is_rented_[node] ? 1.0 : 0.0));
+  }
+
+  // A node is rented if the prices of its capacities and the operators' rents cover its fixed price. Returns their part of the
+  // bound.
+  double rent_nodes() {
+    double sum = 0;
+    for (std::size_t node = 0; node < size_; ++node) {
+      const double income = std::accumulate(rents_[node].begin(), rents_[node].end(), prices_[2 * node] + prices_[2 * node + 1]);
+      const double loss = priced_[kCost] * problem_.fixed_prices[node] - income;
+      is_rented_[node] = loss <= 0;
+      sum += std::min(loss, 0.0);
+    }
+    return sum;
+  }
+
+  // Returns the part of the bound that depends on no operator or node.
   double price_routes() {
-    double constant = -std::accumulate(prices_.begin(), prices_.end() - kMetricCount, 0.0);
+    double constant =
+        -std::accumulate(prices_.begin() + static_cast<std::ptrdiff_t>(2 * size_), prices_.end() - kMetricCount, 0.0);
     priced_ = weights_;
     for (const Metric metric : {kResponseTime, kTraffic, kRisk, kCost})
       if (limit_price(metric) > 0) {
@@ -193,18 +226,22 @@ class Relaxation {
         constant += limit_price(metric) * problem_.excess(metric, 0);
       }
     const Network& network = problem_.network;
+    std::vector<double> lengths = problem_.arc_lengths({0, priced_[kTraffic], 0, priced_[kCost]}, 1);
+    for (std::size_t arc = 0; arc < lengths.size(); ++arc)
+      lengths[arc] += prices_[2 * size_ + arc] / network.arcs()[arc].bytes_per_s;
+    if (lengths != lengths_ && network.has_alternatives()) cheapest_.route_by(lengths);
+    lengths_ = std::move(lengths);
     for (RouteCosts& costs : routes_)
       for (std::vector<double>* table : {&costs.delay, &costs.per_rate, &costs.fixed}) table->resize(size_ * size_);
     for (std::size_t from = 0; from < size_; ++from)
       for (std::size_t to = 0; to < size_; ++to) {
         const RouteSums& route = network.route(from, to);
-        double per_rate = priced_[kTraffic] * route.hops + priced_[kCost] * route.price * kGigabytesPerHour;
-        network.for_each_arc(from, to,
-                             [&](std::size_t arc) { per_rate += prices_[2 * size_ + arc] / network.arcs()[arc].bytes_per_s; });
+        double per_rate = 0;
+        cheapest_.for_each_arc(from, to, [&](std::size_t arc) { per_rate += lengths_[arc]; });
         for (const auto& [direction, at] : {std::pair{kForward, to * size_ + from}, {kBackward, from * size_ + to}}) {
           routes_[direction].delay[at] = priced_[kResponseTime] * route.delay_ms;
           routes_[direction].per_rate[at] = per_rate;
-          routes_[direction].fixed[at] = route.exists ? priced_[kRisk] * route.risk : HUGE_VAL;
+          routes_[direction].fixed[at] = route.exists ? priced_[kRisk] * safest_.route(from, to).risk : HUGE_VAL;
         }
       }
     return constant;
@@ -218,7 +255,7 @@ class Relaxation {
         own[kResponseTime] *= paths.of_operator[op];
         row(op)[node] = std::inner_product(own.begin(), own.end(), priced_.begin(), 0.0) +
                         prices_[2 * node] * problem_.core_share(op, node) +
-                        prices_[2 * node + 1] * problem_.memory_share(op, node);
+                        prices_[2 * node + 1] * problem_.memory_share(op, node) + (rents_[node].empty() ? 0 : rents_[node][op]);
       }
   }
 
@@ -258,6 +295,11 @@ class Relaxation {
   std::vector<double> excesses() const {
     std::vector<double> excess(prices_.size(), -1);
     Metrics sums{};
+    for (std::size_t node = 0; node < size_; ++node)
+      if (is_rented_[node])
+        sums[kCost] += problem_.fixed_prices[node];
+      else
+        excess[2 * node] = excess[2 * node + 1] = 0;
     const auto add = [&](Metrics terms, double share) {
       terms[kResponseTime] *= share;
       for (std::size_t metric = 0; metric < kMetricCount; ++metric) sums[metric] += terms[metric];
@@ -269,8 +311,12 @@ class Relaxation {
     }
     for (std::size_t index = 0; index < stream_ends.size(); ++index) {
       const Stream& stream = problem_.app.streams[index];
-      add(problem_.of_stream(index, nodes[stream.from], stream_ends[index]), paths.of_stream[index]);
-      problem_.network.for_each_arc(nodes[stream.from], stream_ends[index], [&](std::size_t arc) {
+      const std::size_t from = nodes[stream.from], to = stream_ends[index];
+      RouteSums route = cheapest_.route(from, to);
+      route.delay_ms = problem_.network.route(from, to).delay_ms;
+      route.risk = safest_.route(from, to).risk;
+      add(problem_.of_stream(index, route), paths.of_stream[index]);
+      cheapest_.for_each_arc(from, to, [&](std::size_t arc) {
         excess[2 * size_ + arc] += stream.bytes_per_s / problem_.network.arcs()[arc].bytes_per_s;
       });
     }
@@ -290,6 +336,10 @@ class Relaxation {
   std::array<RouteCosts, 2> routes_;
   std::vector<double> costs_;  // for each operator and node: of it and its subtree
   std::vector<double> least_;
+  Network safest_, cheapest_;
+  std::vector<double> lengths_;             // by which cheapest_ is routed
+  std::vector<std::vector<double>> rents_;  // for each node with a fixed price: what each operator pays to run there
+  std::vector<bool> is_rented_;
 };
 
 // The earliest time at which each operator can finish on each node, if each of its successors may choose its place anew.
@@ -335,7 +385,8 @@ double lower_bound(const Problem& problem, double feasible, const Control& contr
   double best = problem.weights[kResponseTime] * response_time;
   Relaxation relaxation(problem, problem.weights);
   const auto nodes = static_cast<double>(problem.network.size());
-  const double steps = (static_cast<double>(problem.app.streams.size()) + 20) * nodes * nodes;
+  const double steps = (static_cast<double>(problem.app.streams.size()) + 20) * nodes * nodes +
+                       kStepsPerArc * nodes * static_cast<double>(problem.network.arcs().size());
   const auto iterations = static_cast<std::size_t>(std::clamp(kBoundStepsMax / steps, 1.0, kBoundIterationsMax));
   for (std::size_t i = 0; i < iterations && best < feasible * (1 - kSlack) && !control.cancel.cancelled(); ++i) {
     control.report({"placing", i, iterations, "bounding"});
