@@ -63,6 +63,8 @@ test-full: test
 	@cmake --build --preset release --target accelerator_test
 	@tests/devices/run
 	@/usr/bin/python3 -B tests/hub/real_hub_test.py
+	@tools/setup torchvision
+	@/usr/bin/python3 -B tests/zoo/torchvision_test.py
 	@build/third_party/tritonclient/bin/python -B tests/speech_language/trained_test.py
 	@tests/serve/run_kserve
 	@TIDELINE_THOROUGH=1 ctest --preset release -R "^nat_test$$"

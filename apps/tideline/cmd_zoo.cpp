@@ -1,5 +1,6 @@
 // tideline zoo: writes the papers' networks as ONNX files.
 #include <algorithm>
+#include <filesystem>
 #include <memory>
 
 #include <fmt/format.h>
@@ -11,6 +12,7 @@
 #include "core/base/text.h"
 #include "core/base/units.h"
 #include "core/platform/files.h"
+#include "models/hub/resolve_weights.h"
 #include "models/zoo/series.h"
 #include "models/zoo/zoo.h"
 #include "overwriting.h"
@@ -64,10 +66,12 @@ Status print_list(const ZooArguments& arguments) {
   return {};
 }
 
-Result<TrainedModel> trained_network(const ZooArguments& arguments) {
+Result<TrainedModel> trained_network(const Context& context, const ZooArguments& arguments) {
   if (is_series_network(arguments.name))
     return Error{ErrorCode::kUnsupported, fmt::format("{} has no published weights: remove --weights", arguments.name)};
-  TIDELINE_TRY(const std::string file, read_file(arguments.weights, limits::kModelFileBytesMax));
+  if (const auto known = zoo_counts(arguments.name); !known) return known.error();
+  TIDELINE_TRY(const hub::ResolvedModel resolved, hub::resolve_weights(arguments.weights, StepBar(context).control()));
+  TIDELINE_TRY(const std::string file, read_file(resolved.file, limits::kModelFileBytesMax));
   const auto weights = parse_safetensors(file);
   if (!weights) return with_context(weights.error(), printable(arguments.weights, 400));
   return zoo_model(arguments.name, *weights);
@@ -84,15 +88,43 @@ Result<TrainedModel> seeded_network(const ZooArguments& arguments) {
   return TrainedModel{std::move(onnx), std::move(counts)};
 }
 
+// Returns the file's name, or none if it wrote nothing. An existing file is kept: it may have the user's labels or noise.
+Result<std::string> write_imagenet_config(const std::string& model, std::int64_t classes) {
+  const std::string file = std::filesystem::path(model).replace_extension(".yaml").string();
+  std::error_code error;
+  if (std::filesystem::exists(std::filesystem::symlink_status(file, error)) || !std::filesystem::is_regular_file(model, error))
+    return std::string();
+  TIDELINE_CHECK_OK(write_file_atomic(file, fmt::format(R"(# The preprocessing of torchvision's and timm's ImageNet weights.
+version: 1
+input:
+  encoding: jpeg
+  size: [224, 224]
+  resize: crop
+  channels: rgb
+  mean: [0.485, 0.456, 0.406]
+  std: [0.229, 0.224, 0.225]
+  layout: nchw
+output:
+  steps:
+    - topk: {{k: {}}}
+)",
+                                                        std::min<std::int64_t>(classes, 5))));
+  return file;
+}
+
 Status write_network(const Context& context, const ZooArguments& arguments) {
   const std::string file = arguments.file.empty() ? arguments.name + ".onnx" : arguments.file;
   TIDELINE_CHECK_OK(refuse_overwriting("--output", file, {arguments.weights}));
   const bool is_trained = !arguments.weights.empty();
-  TIDELINE_TRY(const TrainedModel made, is_trained ? trained_network(arguments) : seeded_network(arguments));
+  TIDELINE_TRY(const TrainedModel made, is_trained ? trained_network(context, arguments) : seeded_network(arguments));
   const std::string& onnx = made.onnx;
   const ZooCounts& counts = made.counts;
   if (context.interrupted.cancelled()) return Error{ErrorCode::kCancelled, "interrupted; nothing was written"};
   TIDELINE_CHECK_OK(write_file_atomic(file, onnx));
+  std::string config;
+  if (is_trained) {
+    TIDELINE_TRY(config, write_imagenet_config(file, counts.output_shape.back()));
+  }
   if (arguments.json) {
     nlohmann::json written{{"name", arguments.name},
                            {"file", file},
@@ -101,6 +133,7 @@ Status write_network(const Context& context, const ZooArguments& arguments) {
                            {"input_shape", counts.input_shape},
                            {"parameters", counts.parameters},
                            {"macs", counts.macs}};
+    if (!config.empty()) written["config"] = config;
     if (is_trained)
       written["weights"] = arguments.weights;
     else
@@ -111,6 +144,7 @@ Status write_network(const Context& context, const ZooArguments& arguments) {
         stderr, "{}: {}, {} parameters, {} multiply-accumulates, {}\n", file, format_bytes(onnx.size()), counts.parameters,
         counts.macs,
         is_trained ? fmt::format("weights of {}", arguments.weights) : fmt::format("random weights, seed {}", arguments.seed));
+    if (!config.empty()) fmt::print(stderr, "{}: its input and output\n", config);
   }
   return {};
 }
@@ -123,7 +157,7 @@ void add_zoo_command(CLI::App& app, Context& context) {
   auto arguments = std::make_shared<ZooArguments>();
   command.add_option("name", arguments->name, "The network; see --list")->type_name("NAME");
   command.add_option("-o,--output", arguments->file, "The file to write (default: NAME.onnx)")->type_name("FILE");
-  command.add_option("--weights", arguments->weights, "Trained weights as a safetensors file (resnet50 only)")->type_name("FILE");
+  command.add_option("--weights", arguments->weights, "Trained weights: a safetensors file, or hf:OWNER/NAME")->type_name("FILE");
   command.add_option("--seed", arguments->seed, "Seed of the weights: the same seed gives the same bytes everywhere")
       ->type_name("N")
       ->excludes("--weights")
@@ -140,14 +174,14 @@ void add_zoo_command(CLI::App& app, Context& context) {
   command.add_flag("--json", arguments->json, "Print the list or the summary as JSON");
   command.footer(
       "The layers and counts are those of the published networks. Random weights are enough for timing, splitting and planning.\n"
-      "Meaningful results need trained weights with torchvision or timm tensor names, for ResNet-50 for example:\n"
-      "  https://huggingface.co/timm/resnet50.a1_in1k/resolve/main/model.safetensors\n\n"
+      "--weights imports torchvision's alexnet, mobilenet-v2, resnet18, resnet50, shufflenet-v2 and squeezenet, or timm's\n"
+      "ResNets. It also writes NAME.yaml beside the model, unless that exists.\n\n"
       "Examples:\n"
       "  tideline zoo --list\n"
       "  tideline zoo resnet50 -o resnet50.onnx\n"
       "  tideline zoo alexnet -o alexnet.onnx --seed 7\n"
       "  tideline zoo series-classifier --fields 6 --length 100 --outputs 7\n"
-      "  tideline zoo resnet50 --weights model.safetensors");
+      "  tideline zoo resnet18 --weights hf:timm/resnet18.a1_in1k");
   on_run(command, context, [&context, arguments, sizes]() -> Status {
     arguments->has_series_size = std::ranges::any_of(sizes, [](const CLI::Option* size) { return size->count() > 0; });
     if (arguments->list) return print_list(*arguments);

@@ -19,7 +19,7 @@ TEST_F(ZooCommand, ListsEveryNetworkWithItsCounts) {
   ASSERT_EQ(answer.exit_code, 0) << answer.err;
   const auto json = answer.json();
   ASSERT_TRUE(json.is_object()) << answer.out;
-  EXPECT_EQ(json["networks"].size(), 24u);
+  EXPECT_EQ(json["networks"].size(), 26u);
   for (const auto& network : json["networks"])
     if (network["name"] == "squeezenet") {
       EXPECT_EQ(network["parameters"], 1'248'424);
@@ -36,7 +36,7 @@ TEST_F(ZooCommand, EveryNetworkHasItsInputAsAnExample) {
   const bool tries_large = std::getenv("TIDELINE_TEST_LARGE") != nullptr;
   const std::string file = path("model.onnx");
   const auto networks = run("zoo --list --json").json()["networks"];
-  ASSERT_EQ(networks.size(), 24u);
+  ASSERT_EQ(networks.size(), 26u);
   for (const auto& network : networks) {
     const std::string name = network["name"];
     // Each of their cameras has an input of its own (together_cli_test.cpp).

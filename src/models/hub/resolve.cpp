@@ -1,5 +1,6 @@
 #include "models/hub/resolve.h"
 
+#include <algorithm>
 #include <optional>
 #include <set>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "core/base/text.h"
 #include "core/base/units.h"
 #include "models/hub/cache.h"
+#include "models/hub/resolve_weights.h"
 #include "models/model/data_files.h"
 
 namespace tideline::hub {
@@ -21,13 +23,16 @@ constexpr const char* kDefaultBranch = "main";
 // A bar of 30 characters needs no more.
 constexpr std::uint64_t kProgressSteps = 200;
 
+enum class Content : std::uint8_t { kModel, kWeights };
+
 class Download {
  public:
   Download(const Reference& reference, const Cache& cache, Client& client, const Control& control)
       : reference_(reference), cache_(cache), client_(client), control_(control) {}
 
-  Result<Snapshot> run(const std::string& commit) const {
+  Result<Snapshot> run(const std::string& commit, Content content) const {
     TIDELINE_TRY(const std::vector<File> files, client_.list(reference_, commit));
+    if (content == Content::kWeights) return fetch_weights(commit, files);
     TIDELINE_TRY(const File model, choose_model(reference_, files));
     if (model.size > limits::kModelFileBytesMax)
       return Error{ErrorCode::kUnsupported,
@@ -45,6 +50,18 @@ class Download {
   }
 
  private:
+  Result<Snapshot> fetch_weights(const std::string& commit, const std::vector<File>& files) const {
+    const auto file = std::ranges::find(files, reference_.file, &File::path);
+    if (file == files.end())
+      return Error{ErrorCode::kNotFound, fmt::format("the repository has no {}", printable(reference_.file))};
+    if (!file->path.ends_with(".safetensors") || file->size > limits::kModelFileBytesMax)
+      return Error{ErrorCode::kUnsupported, "weights must be a .safetensors file of at most 2 GB"};
+    TIDELINE_CHECK_OK(fetch(commit, *file));
+    Snapshot snapshot{.commit = commit, .files = {*file}};
+    TIDELINE_CHECK_OK(record_names(snapshot, files));
+    return snapshot;
+  }
+
   Status fetch(const std::string& commit, const File& file) const {
     if (file.hash.empty())
       return Error{ErrorCode::kPermissionDenied,
@@ -90,8 +107,8 @@ class Download {
   const Control& control_;
 };
 
-Result<Snapshot> newest_snapshot(const Reference& reference, const Cache& cache, const std::optional<Snapshot>& cached,
-                                 const Control& control) {
+Result<Snapshot> newest_snapshot(const Reference& reference, Content content, const Cache& cache,
+                                 const std::optional<Snapshot>& cached, const Control& control) {
   TIDELINE_TRY(Client client, Client::from_environment(control.cancel));
   std::string commit = reference.revision;
   if (!is_commit(commit)) {
@@ -99,10 +116,10 @@ Result<Snapshot> newest_snapshot(const Reference& reference, const Cache& cache,
     TIDELINE_TRY(commit, client.commit_of(reference, !cached));
   }
   if (cached && cached->commit == commit) return *cached;
-  return Download(reference, cache, client, control).run(commit);
+  return Download(reference, cache, client, control).run(commit, content);
 }
 
-Result<ResolvedModel> resolve_reference(Reference reference, const Control& control) {
+Result<ResolvedModel> resolve_reference(Reference reference, Content content, const Control& control) {
   const bool follows_branch = !reference.revision.empty() && !is_commit(reference.revision);
   if (reference.revision.empty()) reference.revision = kDefaultBranch;
   TIDELINE_TRY(const bool offline, environment_flag("HF_HUB_OFFLINE"));
@@ -111,7 +128,7 @@ Result<ResolvedModel> resolve_reference(Reference reference, const Control& cont
   if (!snapshot && offline)
     return Error{ErrorCode::kNotFound, "the cache has no intact copy, and HF_HUB_OFFLINE forbids the download"};
   if (!snapshot || (follows_branch && !offline)) {
-    auto newest = newest_snapshot(reference, cache, snapshot, control);
+    auto newest = newest_snapshot(reference, content, cache, snapshot, control);
     if (!newest && (!snapshot || newest.error().code == ErrorCode::kCancelled)) return newest.error();
     if (newest)
       snapshot = std::move(*newest);
@@ -124,14 +141,23 @@ Result<ResolvedModel> resolve_reference(Reference reference, const Control& cont
   return ResolvedModel{.file = cache.path_of(snapshot->commit, snapshot->files.front()), .pinned = to_string(reference)};
 }
 
+Result<ResolvedModel> resolve_name(const std::string& name, Content content, const Control& control) {
+  if (!is_reference(name)) return ResolvedModel{.file = name};
+  TIDELINE_TRY(Reference reference, parse_reference(name));
+  if (content == Content::kWeights && reference.file.empty()) reference.file = "model.safetensors";
+  auto resolved = resolve_reference(std::move(reference), content, control);
+  if (!resolved) return with_context(resolved.error(), printable(name, 400));
+  return resolved;
+}
+
 }  // namespace
 
 Result<ResolvedModel> resolve_model(const std::string& model, const Control& control) {
-  if (!is_reference(model)) return ResolvedModel{.file = model};
-  TIDELINE_TRY(Reference reference, parse_reference(model));
-  auto resolved = resolve_reference(std::move(reference), control);
-  if (!resolved) return with_context(resolved.error(), printable(model, 400));
-  return resolved;
+  return resolve_name(model, Content::kModel, control);
+}
+
+Result<ResolvedModel> resolve_weights(const std::string& weights, const Control& control) {
+  return resolve_name(weights, Content::kWeights, control);
 }
 
 Status resolve_in_place(std::string& model, const Control& control) {

@@ -1,7 +1,9 @@
 // MobileNet v1 (Howard et al., 2017) and v2 (Sandler et al., 2018), width 1.0, 224x224.
 #include <fmt/format.h>
 
+#include "core/base/text.h"
 #include "models/zoo/networks.h"
+#include "models/zoo/trained.h"
 
 namespace tideline::zoo {
 
@@ -11,9 +13,9 @@ ConvOptions depthwise(const Value& x, std::int64_t stride) {
   return {.channels = x.channels(), .kernel = {3, 3}, .stride = {stride, stride}, .pad = {1, 1}, .groups = x.channels()};
 }
 
-Value classify(OnnxBuilder& b, Value x) {
+Value classify(OnnxBuilder& b, Value x, std::int64_t classes) {
   x = b.flatten("flatten", b.global_average_pool("pool", x));
-  return b.softmax("prob", b.fully_connected("fc", x, 1000, kLinearGain));
+  return b.softmax("prob", b.fully_connected("fc", x, classes, kLinearGain));
 }
 
 // Expand by `factor`, filter each channel, project without a non-linearity; the shortcut only where shapes allow it.
@@ -53,10 +55,10 @@ void build_mobilenet_v1(OnnxBuilder& b) {
     x = b.relu(id + ".depthwise.relu", b.conv_bn(id + ".depthwise", x, depthwise(x, kLayers[i].stride)));
     x = b.relu(id + ".pointwise.relu", b.conv_bn(id + ".pointwise", x, {.channels = kLayers[i].channels}));
   }
-  b.output(classify(b, x));
+  b.output(classify(b, x, 1000));
 }
 
-void build_mobilenet_v2(OnnxBuilder& b) {
+void build_mobilenet_v2(OnnxBuilder& b, const StoredTensors& weights) {
   struct Stage {
     std::int64_t factor, channels;
     int repeats;
@@ -71,7 +73,19 @@ void build_mobilenet_v2(OnnxBuilder& b) {
     for (int i = 0; i < stage.repeats; ++i)
       x = inverted_residual(b, fmt::format("block{}", ++block), x, stage.channels, stage.factor, i == 0 ? stage.stride : 1);
   x = b.relu6("head.relu6", b.conv_bn("head", x, {.channels = 1280}));
-  b.output(classify(b, x));
+  b.output(classify(b, x, outputs_of(weights, "classifier.1.weight")));
+}
+
+// torchvision numbers the layers: "block2.depthwise.bn" is "features.2.conv.1.1".
+std::string published_mobilenet_v2_layer(std::string_view layer) {
+  if (layer == "fc") return "classifier.1";
+  const std::vector<std::string> parts = split(layer, '.');
+  const int in_pair = parts.back() == "bn" ? 1 : 0;
+  if (parts.size() == 2) return fmt::format("features.{}.{}", parts[0] == "stem" ? 0 : 18, in_pair);
+  const std::string block = parts[0].substr(std::string_view("block").size());
+  const int depthwise_at = block == "1" ? 0 : 1;  // the first block does not expand
+  if (parts[1] == "project") return fmt::format("features.{}.conv.{}", block, depthwise_at + 1 + in_pair);
+  return fmt::format("features.{}.conv.{}.{}", block, parts[1] == "expand" ? 0 : depthwise_at, in_pair);
 }
 
 }  // namespace tideline::zoo

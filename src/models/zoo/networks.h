@@ -1,5 +1,5 @@
-// One builder per network; each declares its input and its outputs. zoo.cpp lists them. Beside it the names of its layers in
-// published weights, where those are read.
+// One builder per network; each declares its input and its outputs. zoo.cpp lists them. Those that read published weights are in
+// trained.h.
 #pragma once
 
 #include "models/zoo/onnx_builder.h"
@@ -19,9 +19,6 @@ void build_lenet_300_100(OnnxBuilder& b);
 void build_lenet5(OnnxBuilder& b);
 void build_lenet5_caffe(OnnxBuilder& b);
 void build_mobilenet_v1(OnnxBuilder& b);
-void build_mobilenet_v2(OnnxBuilder& b);
-void build_resnet50(OnnxBuilder& b);
-std::string published_resnet50_layer(std::string_view layer);
 void build_senna_chk(OnnxBuilder& b);
 void build_senna_ner(OnnxBuilder& b);
 void build_senna_pos(OnnxBuilder& b);

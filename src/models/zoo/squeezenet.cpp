@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "models/zoo/networks.h"
+#include "models/zoo/trained.h"
 
 namespace tideline::zoo {
 
@@ -36,6 +37,31 @@ void build_squeezenet(OnnxBuilder& b) {
   x = b.relu("relu10", b.conv("conv10", x, {.channels = 1000}));
   x = b.flatten("flatten", b.global_average_pool("pool10", x));
   b.output(b.softmax("prob", x));
+}
+
+// Version 1.0 or 1.1, which has a smaller first layer and pools earlier. Both pad nothing there, and round their pools up.
+void build_torchvision_squeezenet(OnnxBuilder& b, const StoredTensors& weights) {
+  const bool is_later = outputs_of(weights, "features.0.weight") == 64;
+  Value x = b.input("input", {1, 3, 224, 224});
+  x = b.relu("relu1", b.conv("features.0", x,
+                             {.channels = is_later ? 64 : 96, .kernel = is_later ? Pair{3, 3} : Pair{7, 7}, .stride = {2, 2}}));
+  std::int64_t fires = 0;
+  for (int i = 2; i <= 12; ++i) {
+    const std::string id = fmt::format("features.{}", i);
+    if (i == 2 || i == (is_later ? 5 : 6) || i == (is_later ? 8 : 11)) {
+      x = b.max_pool(id, x, {.kernel = 3, .stride = 2, .round_up = true});
+    } else {
+      const std::int64_t squeeze = 16 * (1 + fires++ / 2);
+      x = fire(b, id, x, squeeze, 4 * squeeze);
+    }
+  }
+  x = b.relu("relu10", b.conv("classifier.1", x, {.channels = outputs_of(weights, "classifier.1.weight")}));
+  b.output(b.softmax("prob", b.flatten("flatten", b.global_average_pool("pool10", x))));
+}
+
+std::string published_squeezenet_layer(std::string_view layer) {
+  return layer.ends_with(".expand1") || layer.ends_with(".expand3") ? fmt::format("{}x{}", layer, layer.back())
+                                                                    : std::string(layer);
 }
 
 }  // namespace tideline::zoo

@@ -25,7 +25,7 @@ std::string published_name(std::string_view ours, PublishedLayer published) {
   std::string_view part = ours.substr(dot + 1);
   for (const auto& [from, to] : kParts)
     if (part == from) part = to;
-  return fmt::format("{}.{}", published(ours.substr(0, dot)), part);
+  return fmt::format("{}.{}", published != nullptr ? published(ours.substr(0, dot)) : std::string(ours.substr(0, dot)), part);
 }
 
 Error refused(std::string message) { return Error{ErrorCode::kInvalidArgument, "[zoo] " + std::move(message)}; }
@@ -44,6 +44,11 @@ Status copy_floats(const StoredTensor& stored, char* bytes) {
 bool is_float(const StoredTensor& tensor) { return converts(tensor.dtype, DType::kFloat32); }
 
 }  // namespace
+
+std::int64_t outputs_of(const StoredTensors& weights, std::string_view tensor, std::int64_t fallback) {
+  const auto found = weights.find(tensor);
+  return found == weights.end() || found->second.shape.empty() || found->second.bytes.empty() ? fallback : found->second.shape[0];
+}
 
 StoredTensors without_shared_prefix(const StoredTensors& trained) {
   if (trained.size() < 2) return trained;

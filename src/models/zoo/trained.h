@@ -14,15 +14,25 @@ namespace tideline::zoo {
 // The published name of one of our layers.
 using PublishedLayer = std::string (*)(std::string_view layer);
 
-// Networks whose published weights are read, with another number of classes.
-void build_resnet50_for(OnnxBuilder& b, std::int64_t classes);
+// The networks as torchvision defines them, with the variant and the classes of these weights; without any, ImageNet's.
+void build_torchvision_alexnet(OnnxBuilder& b, const StoredTensors& weights);
+void build_torchvision_squeezenet(OnnxBuilder& b, const StoredTensors& weights);
+void build_mobilenet_v2(OnnxBuilder& b, const StoredTensors& weights);
+void build_resnet18(OnnxBuilder& b, const StoredTensors& weights);
+void build_resnet50(OnnxBuilder& b, const StoredTensors& weights);
+void build_shufflenet_v2(OnnxBuilder& b, const StoredTensors& weights);
+std::string published_mobilenet_v2_layer(std::string_view layer);
+std::string published_resnet_layer(std::string_view layer);
+std::string published_squeezenet_layer(std::string_view layer);
 
-// What is known of a network's published weights.
+// How a network's published weights are read.
 struct Published {
-  PublishedLayer layer = nullptr;
-  std::string_view classes;  // the tensor whose first dimension is the number of classes
-  void (*build)(OnnxBuilder&, std::int64_t classes) = nullptr;
+  void (*build)(OnnxBuilder&, const StoredTensors&) = nullptr;
+  PublishedLayer layer = nullptr;  // null: the names are ours
 };
+
+// The first dimension of that tensor, or `fallback` if it is missing or empty.
+std::int64_t outputs_of(const StoredTensors& weights, std::string_view tensor, std::int64_t fallback = 1000);
 
 // Without what all names have in front, up to a dot: wrappers such as PyTorch's DataParallel put "module." there.
 StoredTensors without_shared_prefix(const StoredTensors& trained);

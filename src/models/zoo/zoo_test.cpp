@@ -222,7 +222,7 @@ TEST_F(TrainedWeights, OfAnotherNetworkAreRefused) {
   stored_.erase("layer3.6.conv1.weight");
   stored_.erase("layer4.2.bn3.running_mean");
   EXPECT_NE(refusal().find("lack 'layer4.2.bn3.running_mean' [2048]"), std::string::npos);
-  const auto unknown = zoo_model("alexnet", stored_);
+  const auto unknown = zoo_model("xception", stored_);
   ASSERT_FALSE(unknown);
   EXPECT_EQ(unknown.error().code, ErrorCode::kUnsupported);
 }
