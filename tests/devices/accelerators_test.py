@@ -1,8 +1,9 @@
 """A trained model on OpenVINO and WebGPU, through the command line. Start it with ./run, which provides the libraries."""
 import json
+import re
 import unittest
 
-from device_fixture import MODEL, DeviceTest
+from device_fixture import MODEL, ROOT, DeviceTest
 
 RUN = ("--verify", "-n", "2", "--warmup", "1", "--timeout", "600s", "--profile-time", "0.1")
 
@@ -28,6 +29,19 @@ class Accelerators(DeviceTest):
         run = self.json("local", "run", "site.yaml", *MODEL, "--links", "none", "--cuts", "20,30", *RUN)
         self.assertEqual((run["verified"], run["tolerance"]), (True, 1e-3))
         self.assertEqual([engine.split(":")[0] for engine in run["other_engines"]], ["n0", "n1"])
+
+    def test_the_example_divides_one_model_over_two_processors(self):
+        (self.folder / "examples/clusters").mkdir(parents=True)
+        page = (ROOT / "docs/operate/accelerators.md").read_text()
+        cluster, options = re.search(r"^tideline local run (\S+) model.onnx (.*) --verify$", page, re.M).groups()
+        (self.folder / cluster).write_text((ROOT / cluster).read_text())
+        run = self.json("local", "run", cluster, *MODEL, *options.split(), *RUN)
+        self.assertTrue(run["verified"])
+        self.assertEqual([engine.split(":")[0] for engine in run["other_engines"]], ["accelerator"])
+        self.tideline("plan", "--cluster", cluster, *MODEL, "--objective", "period", "--measure-here", "--profile-time", "0.1",
+                      "--plan-out", "plan.json")
+        planned = self.json("local", "run", cluster, *MODEL, "--links", "none", "--plan", "plan.json", "--in-flight", "2", *RUN)
+        self.assertTrue(planned["verified"])
 
     def test_an_accelerator_that_computes_nothing_does_not_widen_the_tolerance(self):
         self.describe({"address": self.start()}, {"address": self.start("--device", "webgpu", name="n1")})
