@@ -1,5 +1,5 @@
 # With the Python of tools/setup that has onnx and onnxruntime. The classifier of stripes.py is trained by tideline-train.
-set(names compress_results_test)
+set(names compress_lookup_test compress_results_test)
 if(TIDELINE_TRAIN)
   list(APPEND names compress_methods_test compress_command_test compress_bottleneck_test)
 endif()

@@ -13,6 +13,7 @@
 #include "models/compress/packed.h"
 #include "models/compress/structured/partial_run.h"
 #include "models/compress/structured/selection.h"
+#include "models/engine/lookup/rewrite.h"
 #include "models/model/onnx_nodes.h"
 
 namespace tideline::compression {
@@ -32,12 +33,13 @@ constexpr std::int64_t kCorrectedFanInMax = 9216;
 // For the activations of all samples in the original and the quantised model.
 constexpr Bytes kActivationBytesMax = Bytes{2} << 30;
 
-constexpr std::array<Option, 5> kQCnnOptions{{
+constexpr std::array<Option, 6> kQCnnOptions{{
     {"dimension", "input channels per codeword, at most (default: 2)", Option::Kind::kInteger, 1, 8},
     {"bits", "bits per code; a codebook has 2^bits codewords (default: 3)", Option::Kind::kInteger, 1, 8},
     {"correction", "minimise the error of responses (on) or of weights (off) (default: on)", Option::Kind::kText, 0, 0, "on|off"},
     {"sweeps", "rounds of coordinate descent in the error correction (default: 1)", Option::Kind::kInteger, 0, 100},
     {"responses", "observations per layer for the error correction, at most (default: 4096)", Option::Kind::kInteger, 16, 65536},
+    {"tables", "run fully connected layers by lookup tables (default: off)", Option::Kind::kText, 0, 0, "on|off"},
 }};
 
 // No later layer corrects the error of the last one, so it gets one code for each weight.
@@ -135,6 +137,11 @@ class QCnn final : public Compressor {
                    shapes.push_back(shape);
                    return {};
                  }));
+    const bool wants_tables = task_.settings.text("tables") == "on";
+    const auto uses_tables = [&](const Layer& layer) { return wants_tables && layer.kind != Layer::Kind::kConv; };
+    if (wants_tables && std::ranges::none_of(selection.layers, uses_tables))
+      return Error{ErrorCode::kInvalidArgument,
+                   "[compress] q-cnn.tables=on needs a fully connected layer, and none is quantised"};
     Candidate candidate{.onnx = {},
                         .setting = fmt::format("dimension {}, {} bits", size.dimension, size.bits),
                         .changed_layers = selection.layers.size(),
@@ -162,7 +169,8 @@ class QCnn final : public Compressor {
     task_.control.report({"Quantising", shapes.size(), shapes.size()});
 
     Names names(graph);
-    for (std::size_t i = 0; i < shapes.size(); ++i) store_product_codes(graph, names, selection.layers[i], quantised[i]);
+    for (std::size_t i = 0; i < shapes.size(); ++i)
+      store_product_codes(graph, names, selection.layers[i], quantised[i], uses_tables(selection.layers[i]));
     TIDELINE_TRY(candidate.onnx, finish(selection.model));
     return candidate;
   }
@@ -222,7 +230,8 @@ Result<std::unique_ptr<Compressor>> prepare_q_cnn(const Task& task) {
 
 }  // namespace
 
-void store_product_codes(onnx::GraphProto& graph, Names& names, const Layer& layer, std::span<const ProductCodes> groups) {
+void store_product_codes(onnx::GraphProto& graph, Names& names, const Layer& layer, std::span<const ProductCodes> groups,
+                         bool uses_tables) {
   const ProductShape& shape = groups.front().shape;
   const auto dim = [](std::size_t size) { return static_cast<std::int64_t>(size); };
   std::vector<std::uint16_t> halves;
@@ -240,7 +249,7 @@ void store_product_codes(onnx::GraphProto& graph, Names& names, const Layer& lay
   };
   // All codebooks are one table, so each code is moved to its codebook's first row.
   const std::size_t table_rows = halves.size() / shape.dimension;
-  const std::string table = names.fresh(layer.weight + ".codebook");
+  const std::string table = names.fresh(layer.weight + std::string(uses_tables ? lookup::kCodebookMark : ".codebook"));
   set_initializer(graph, table, onnx::TensorProto::FLOAT16, {dim(table_rows), dim(shape.dimension)},
                   std::as_bytes(std::span(halves)));
   const std::string offsets = writer.add("Reshape", {writer.add("Range", {int32(0), int32(table_rows), int32(shape.codewords())}),
@@ -266,7 +275,7 @@ void store_product_codes(onnx::GraphProto& graph, Names& names, const Layer& lay
 
 Method q_cnn_method() {
   return {.name = "q-cnn",
-          .summary = "product quantisation with error correction: a smaller file, the same speed",
+          .summary = "product quantisation with error correction: a smaller file; with tables=on, less memory too",
           .options = kQCnnOptions,
           .prepare = prepare_q_cnn};
 }

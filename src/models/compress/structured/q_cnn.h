@@ -13,6 +13,7 @@ Method q_cnn_method();
 
 // Replaces the layer's weight by codebooks, packed codes and the nodes that expand them. `groups` has one entry for each group of
 // the layer, all of one shape. Call finish() afterwards.
-void store_product_codes(onnx::GraphProto& graph, Names& names, const Layer& layer, std::span<const ProductCodes> groups);
+void store_product_codes(onnx::GraphProto& graph, Names& names, const Layer& layer, std::span<const ProductCodes> groups,
+                         bool uses_tables = false);
 
 }  // namespace tideline::compression

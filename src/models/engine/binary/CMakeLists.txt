@@ -1,6 +1,6 @@
 # Binary layers: popcount kernels, and the rewrite that finds such layers in a standard graph.
 tideline_library(engine_binary LOOPS
-  SOURCES binary_layer.cpp popcount.cpp rewrite.cpp
+  SOURCES binary_layer.cpp graph_rewriter.cpp popcount.cpp rewrite.cpp
   DEPENDS tideline_base tideline_tensor tideline_model
   PRIVATE fmt::fmt onnx_proto)
 # A layer that is cut before its scale or shift must give the same bits as the whole, so no fused multiply-add.

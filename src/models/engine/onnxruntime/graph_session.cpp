@@ -7,8 +7,10 @@
 #include "core/base/limits.h"
 #include "core/tensor/strings.h"
 #include "models/engine/binary/rewrite.h"
+#include "models/engine/lookup/rewrite.h"
 #include "models/engine/onnxruntime/default_locale.h"
 #include "models/engine/onnxruntime/kernel_profile.h"
+#include "models/engine/onnxruntime/lookup_operator.h"
 #include "models/engine/onnxruntime/noise_operator.h"
 #include "models/engine/onnxruntime/safe_names.h"
 #include "models/noise/noise_section.h"
@@ -109,8 +111,11 @@ Result<std::unique_ptr<GraphSession>> GraphSession::load(std::shared_ptr<Environ
                  session->environment_->lock_device(options.deadline, options.cancel, "loading"));
     Ort::SessionOptions ort_options = make_options(*session->environment_, options, onnx.size(),
                                                    session->profile_folder_ ? session->profile_folder_->path() : "");
-    const std::optional<std::string> rewritten =
-        options.optimize && !session->environment_->provider ? binary::rewrite_binary_layers(onnx) : std::nullopt;
+    const bool rewrites = options.optimize && !session->environment_->provider;
+    const std::optional<std::string> with_tables = rewrites ? lookup::rewrite_lookup_layers(onnx) : std::nullopt;
+    if (with_tables) add_lookup_operator(ort_options);
+    const std::string_view graph = with_tables ? *with_tables : onnx;
+    const std::optional<std::string> rewritten = rewrites ? binary::rewrite_binary_layers(graph) : std::nullopt;
     if (rewritten) {
       TIDELINE_TRY(session->binary_, BinaryOperator::select());
     }
@@ -124,7 +129,7 @@ Result<std::unique_ptr<GraphSession>> GraphSession::load(std::shared_ptr<Environ
       }
     });
     const Status status = guard("loading", [&]() -> Status {
-      session->create(session->binary_ ? *rewritten : onnx, ort_options);
+      session->create(session->binary_ ? *rewritten : graph, ort_options);
       return {};
     });
     reason = watch.finish();
