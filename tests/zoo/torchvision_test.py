@@ -15,7 +15,7 @@ from PIL import Image
 
 BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/release/bin/tideline"))
 PHOTOS = pathlib.Path(os.environ.get("TIDELINE_THIRD_PARTY", "build/third_party")).resolve() / "photos"
-TRAINED = "hf:timm/resnet18.a1_in1k"
+TRAINED = "hf:timm/resnet18.a1_in1k@491b427b45c94c7fb0e78b5474cc919aff584bbf"
 DAISY = 985
 VARIANTS = {"alexnet": "alexnet", "squeezenet1_0": "squeezenet", "squeezenet1_1": "squeezenet", "mobilenet_v2": "mobilenet-v2",
             "resnet18": "resnet18", "resnet50": "resnet50",
