@@ -142,9 +142,22 @@ class TrainSeries(unittest.TestCase):
         self.assertAlmostEqual(staged["final"]["mae"], alone["final"]["mae"], 4)
         self.assertAlmostEqual(alone["final"]["mae"], np.abs(self.run_model("trained.onnx", inputs) + inputs).mean(), 5)
 
+    def test_a_forecaster_learns_from_a_teacher_in_the_units_of_the_data(self):
+        self.write("train/a.csv", self.wave(300))
+        test = windows(self.wave(100))
+        self.tideline(f"zoo series-forecaster --fields 2 --length {LENGTH} --outputs 1 --width 4 -o m.onnx")
+        data = {"train": "csv:train", "input": WINDOW, "target": {"fields": "power", "horizon": 1}}
+        self.train(data, loss="mse", workers=1, rounds=20)
+        taught, _ = self.run_served(test)
+        (self.folder / "out/model.onnx").rename(self.folder / "teacher.onnx")
+        data["target"] |= {"mean": [450], "std": [90]}
+        self.train(data, loss="mse", workers=1, rounds=20, teacher={"model": "teacher.onnx", "weight": 1})
+        self.assertLess(np.abs(self.run_served(test)[0] - taught).mean(), 0.15 * taught.std())
+
     def test_what_needs_classes_is_refused_by_name(self):
         data = {"train": "npy:d", "target": "input"}
-        for word, keys in {"distillation": {"teacher": {"model": "t.onnx"}}, "early exit": {"exits": [{"output": "e"}]},
+        for word, keys in {"distillation": {"teacher": {"model": "t.onnx", "temperature": 2}},
+                           "early exit": {"exits": [{"output": "e"}]},
                            "codistillation": {"strategy": {"name": "codistillation"}},
                            "labels: stay": {"strategy": {"name": "split-learning"}},
                            "shards": {"data": {**data, "divide": {"rule": "shards"}}},

@@ -15,6 +15,7 @@
 #include "core/platform/files.h"
 #include "models/hub/reference.h"
 #include "models/input/normalisation.h"
+#include "train/job/column_rules.h"
 #include "train/job/job.h"
 #include "train/job/stage_keys.h"
 #include "train/job/target_keys.h"
@@ -384,7 +385,10 @@ Status read_teacher(const YamlNode& yaml, Job& job) {
   const YamlNode model = map.required("model");
   TIDELINE_TRY(teacher.model, model.text());
   if (teacher.model.empty()) return model.error("expected the name of an .onnx file");
-  TIDELINE_TRY(teacher.temperature, within(map.optional("temperature"), teacher.temperature, 0.1, 1000));
+  const YamlNode temperature = map.optional("temperature");
+  if (temperature.present() && job.target.is_regression())
+    return temperature.error("the distillation of a regression has no temperature: remove the key");
+  TIDELINE_TRY(teacher.temperature, within(temperature, teacher.temperature, 0.1, 1000));
   TIDELINE_TRY(teacher.weight, within(map.optional("weight"), teacher.weight, 0, 1));
   TIDELINE_CHECK_OK(map.finish());
   if (job.strategy.name == "codistillation")
@@ -551,6 +555,7 @@ Result<Job> parse_job(std::string_view yaml, std::string_view name) {
       (job.teacher || job.strategy.name == "codistillation" || find_strategy_form(job.strategy.name)->has_stages))
     return exits.error("a teacher, codistillation and strategies in stages train one output: remove the exits");
   TIDELINE_CHECK_OK(check_regression(root, job));
+  if (divides_columns(job)) TIDELINE_CHECK_OK(check_columns(root, job));
   return job;
 }
 
@@ -654,6 +659,7 @@ std::string write_job(const Job& job) {
   for (const ExitLoss& exit : job.exits) json["exits"].push_back({{"output", exit.output}, {"weight", exit.weight}});
   if (job.teacher)
     json["teacher"] = {{"model", job.teacher->model}, {"temperature", job.teacher->temperature}, {"weight", job.teacher->weight}};
+  if (job.teacher && job.target.is_regression()) json["teacher"].erase("temperature");
   if (job.noise) {
     json["noise"] = {
         {"after", job.noise->after}, {"mechanism", to_string(job.noise->mechanism)}, {"epsilon", job.noise->epsilon}};

@@ -95,7 +95,6 @@ Status check_regression(const YamlNode& root, const Job& job) {
   const auto refuse = [&](const char* key, std::string_view what, std::string_view remedy) {
     return map.required(key).error(fmt::format("{} needs classes, which a regression does not have: {}", what, remedy));
   };
-  if (job.teacher) return refuse("teacher", "distillation", "remove the teacher");
   if (!job.exits.empty()) return refuse("exits", "an early exit", "remove the exits");
   if (job.strategy.name == "codistillation") return refuse("strategy", "codistillation", "use another strategy");
   const DivideRule rule = job.divide.rule;

@@ -15,6 +15,7 @@ struct NetBlock {
   NodeRange nodes;
   std::string output;
   std::vector<std::int64_t> shape;  // of one sample at its output
+  std::size_t held_bytes = 0;
 };
 
 std::size_t numbers_in(const std::vector<std::int64_t>& shape) {
@@ -57,9 +58,10 @@ Result<std::vector<NetBlock>> measured_blocks(NetModel& model) {
   std::size_t first = 0;
   for (NetBlock& block : find_blocks(net, model.trained_range().last)) {
     block.nodes.first = first;
-    TIDELINE_TRY(const auto pass, net.forward(block.nodes, {view(input)}, {.gradients = false}));
+    TIDELINE_TRY(const auto pass, net.forward(block.nodes, {view(input)}, {.input_gradients = first > 0}));
     const Tensor& output = pass->outputs().front();
     if (output.spec.shape.empty() || output.spec.shape.front() != static_cast<std::int64_t>(kRows)) continue;
+    block.held_bytes = (pass->activation_bytes() + (first == 0 ? input.data.size() : 0)) / kRows;
     block.shape.assign(output.spec.shape.begin() + 1, output.spec.shape.end());
     input = tensor_of(block.output, {reinterpret_cast<const float*>(output.data.data()), output.data.size() / sizeof(float)},
                       kRows, block.shape);
@@ -78,7 +80,7 @@ Result<std::vector<BlockForm>> forms_of(const Net& net, const std::vector<NetBlo
   std::vector<BlockForm> forms;
   std::vector<char> is_taken(net.parameter_list().size(), 0);
   for (const NetBlock& block : blocks) {
-    BlockForm form{.name = block.output, .width = numbers_in(block.shape)};
+    BlockForm form{.name = block.output, .width = numbers_in(block.shape), .held_bytes = block.held_bytes};
     for (const std::size_t place : net.parameters_of(block.nodes)) {
       const FlatTensor& tensor = net.parameter_list()[place];
       if (std::exchange(is_taken[place], 1) != 0)
@@ -120,14 +122,19 @@ class NetBlockPass final : public BlockPass {
 class NetBlocks final : public Blocks {
  public:
   NetBlocks(NetModel& model, std::vector<NetBlock> blocks, std::vector<BlockForm> forms, std::shared_ptr<const DataSet> data,
-            std::vector<std::uint32_t> rows)
-      : model_(model), blocks_(std::move(blocks)), forms_(std::move(forms)), data_(std::move(data)), rows_(std::move(rows)) {}
+            std::vector<std::uint32_t> rows, SampleForm form)
+      : model_(model),
+        blocks_(std::move(blocks)),
+        forms_(std::move(forms)),
+        data_(std::move(data)),
+        rows_(std::move(rows)),
+        form_(std::move(form)) {}
 
   const std::vector<BlockForm>& forms() const override { return forms_; }
   std::size_t sample_width() const override { return numbers_in(model_.sample_form().shape); }
 
   Result<std::vector<float>> samples(std::span<const std::uint32_t> rows) const override {
-    TIDELINE_TRY(const Tensor batch, make_batch(*data_, of_data(rows), model_.sample_form()));
+    TIDELINE_TRY(const Tensor batch, make_batch(*data_, of_data(rows), form_));
     const auto* const numbers = reinterpret_cast<const float*>(batch.data.data());
     return std::vector<float>(numbers, numbers + batch.data.size() / sizeof(float));
   }
@@ -159,6 +166,9 @@ class NetBlocks final : public Blocks {
     }
   }
   void keep_only(BlockRange range) override {
+    // Clearing the gradients of other blocks would give them memory again.
+    for (std::size_t block = 0; block < forms_.size(); ++block)
+      has_gradients_[block] = block >= range.first && block < range.end ? 1 : 0;
     model_.net().keep_only(
         range.first == range.end ? NodeRange{} : NodeRange{blocks_[range.first].nodes.first, blocks_[range.end - 1].nodes.last});
   }
@@ -175,6 +185,7 @@ class NetBlocks final : public Blocks {
   const std::vector<BlockForm> forms_;
   const std::shared_ptr<const DataSet> data_;
   const std::vector<std::uint32_t> rows_;
+  const SampleForm form_;
   std::vector<char> has_gradients_ = std::vector<char>(forms_.size(), 1);  // of each block, since they were cleared
 };
 
@@ -186,11 +197,11 @@ Result<std::vector<BlockForm>> block_forms(NetModel& model) {
 }
 
 Result<std::unique_ptr<Blocks>> make_net_blocks(NetModel& model, std::shared_ptr<const DataSet> data,
-                                                std::vector<std::uint32_t> rows) {
+                                                std::vector<std::uint32_t> rows, SampleForm form) {
   TIDELINE_TRY(std::vector<NetBlock> blocks, measured_blocks(model));
   TIDELINE_TRY(std::vector<BlockForm> forms, forms_of(model.net(), blocks));
   return std::unique_ptr<Blocks>(
-      std::make_unique<NetBlocks>(model, std::move(blocks), std::move(forms), std::move(data), std::move(rows)));
+      std::make_unique<NetBlocks>(model, std::move(blocks), std::move(forms), std::move(data), std::move(rows), std::move(form)));
 }
 
 }  // namespace tideline::train

@@ -12,8 +12,8 @@ namespace tideline::train {
 // samples.
 Result<std::vector<BlockForm>> block_forms(NetModel& model);
 
-// `rows` of `data` are the samples; none without data. `model` outlives it.
+// `rows` of `data` are the samples, in that form; none without data. `model` outlives it.
 Result<std::unique_ptr<Blocks>> make_net_blocks(NetModel& model, std::shared_ptr<const DataSet> data,
-                                                std::vector<std::uint32_t> rows);
+                                                std::vector<std::uint32_t> rows, SampleForm form);
 
 }  // namespace tideline::train

@@ -26,6 +26,15 @@ std::vector<std::int32_t> labels_at(const DataSet& data, std::span<const std::ui
   return labels;
 }
 
+Loss weighted_sum(Loss hard, const Loss& soft, const Lesson& lesson) {
+  hard.mean = lesson.hard * hard.mean + lesson.soft * soft.mean;
+  auto* const sum = reinterpret_cast<float*>(hard.gradient.data.data());
+  const auto* const other = reinterpret_cast<const float*>(soft.gradient.data.data());
+  for (std::size_t i = 0; i < hard.gradient.data.size() / sizeof(float); ++i)
+    sum[i] = static_cast<float>(lesson.hard * sum[i] + lesson.soft * other[i]);
+  return hard;
+}
+
 // Of one sample at the model's input.
 Result<std::vector<std::int64_t>> sample_shape(const std::string& file, const std::string& name) {
   TIDELINE_TRY(const Model model, Model::parse(file, name, ""));
@@ -75,7 +84,7 @@ class NetLearner final : public Learner {
   }
   Result<Blocks*> blocks() override {
     if (blocks_ == nullptr) {
-      TIDELINE_TRY(blocks_, make_net_blocks(*model_, data_, rows_));
+      TIDELINE_TRY(blocks_, make_net_blocks(*model_, data_, rows_, model_->sample_form()));
     }
     return blocks_.get();
   }
@@ -299,7 +308,10 @@ Result<Learner::Batch> NetModel::gradient(const DataSet& data, std::span<const s
       Lesson of_part = *lesson;
       const std::size_t classes = lesson->probabilities.size() / rows.size();
       of_part.probabilities = lesson->probabilities.subspan(first * classes, part.size() * classes);
-      return distillation_loss(logits, labels_at(data, part), of_part);
+      if (!target_.is_regression()) return distillation_loss(logits, labels_at(data, part), of_part);
+      TIDELINE_TRY(Loss hard, loss_of(logits, data, part));
+      TIDELINE_TRY(const Loss soft, regression_loss(loss_, logits, of_part.probabilities, part.size()));
+      return weighted_sum(std::move(hard), soft, of_part);
     };
     TIDELINE_TRY(Loss loss, learn());
     const double share = static_cast<double>(part.size()) / static_cast<double>(rows.size());

@@ -87,7 +87,8 @@ class NetModel {
 
 // What a teacher answers to a learner's samples, once for all.
 struct Teaching {
-  std::vector<float> probabilities;  // at that temperature: a row of classes for each of the learner's samples
+  // A row for each of the learner's samples: the classes at that temperature, or a regression's normalised values.
+  std::vector<float> probabilities;
   double temperature = 1;
   double weight = 0;  // the labels have the rest
 };

@@ -47,7 +47,7 @@ class Programme {
     }
   }
 
-  Partition solve() {
+  Result<Partition> solve() {
     const std::size_t layers = question_.layers.size();
     cell(0, 0).period = 0;
     for (std::size_t end = 1; end <= layers; ++end)
@@ -55,6 +55,8 @@ class Programme {
     std::uint32_t used = 1;
     for (std::uint32_t machines = 2; machines <= question_.machines; ++machines)
       if (cell(layers, machines).period < cell(layers, used).period) used = machines;
+    if (question_.fits && std::isinf(cell(layers, used).period))
+      return Error{ErrorCode::kInfeasible, "[train] no partition fits"};
     return read(used);
   }
 
@@ -88,7 +90,8 @@ class Programme {
         const double before = std::max(cell(first, machines - replicas).period, crosses);
         if (before >= best.period) continue;
         const double period = std::max(before, stage_seconds(first, end, replicas, machines - 1));
-        if (period < best.period) best = {period, {first, end, replicas, machines - replicas}};
+        const PipelineStage stage{first, end, replicas, machines - replicas};
+        if (period < best.period && (!question_.fits || question_.fits(stage))) best = {period, stage};
       }
     }
   }

@@ -17,6 +17,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 #include "core/base/result.h"
@@ -29,16 +30,6 @@ struct PipelineLayer {
   double parameter_bytes = 0;
 };
 
-struct PartitionQuestion {
-  std::vector<PipelineLayer> layers;
-  std::uint32_t machines = 1;
-  double bytes_per_s = 0;
-  bool replicate = true;  // false: one machine for each stage
-  // Of each machine, above 0; none: they are alike. REQUIRES then: !replicate.
-  std::vector<double> slowness = {};
-  bool is_first_single = false;  // the first stage has one machine: that with the samples
-};
-
 // Layers first to end - 1 on so many machines, which take mini-batches in turn.
 struct PipelineStage {
   std::size_t first = 0;
@@ -46,6 +37,17 @@ struct PipelineStage {
   std::uint32_t replicas = 1;
   std::uint32_t machine = 0;  // the first of them; stages take machines in order
   bool operator==(const PipelineStage&) const = default;
+};
+
+struct PartitionQuestion {
+  std::vector<PipelineLayer> layers;
+  std::uint32_t machines = 1;
+  double bytes_per_s = 0;
+  bool replicate = true;  // false: one machine for each stage
+  // Of each machine, above 0; none: they are alike. REQUIRES then: !replicate.
+  std::vector<double> slowness = {};
+  bool is_first_single = false;                         // the first stage has one machine: that with the samples
+  std::function<bool(const PipelineStage&)> fits = {};  // into its machines; empty: every stage does
 };
 
 struct Partition {
@@ -56,7 +58,7 @@ struct Partition {
 };
 
 // kInvalidArgument: no layers or machines, or more than the limits; a number that is negative or not finite; no bytes_per_s;
-// another number of slownesses than of machines.
+// another number of slownesses than of machines. kInfeasible if no partition fits.
 Result<Partition> partition_pipeline(const PartitionQuestion& question);
 
 }  // namespace tideline::train

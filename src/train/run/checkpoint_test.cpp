@@ -31,10 +31,10 @@ TEST(Checkpoint, DamageIsNoticed) {
   }
 }
 
-// Strategies in stages need a network, and codistillation needs answers: train/learn and tests/e2e have theirs.
+// Strategies in stages or columns need a network, and codistillation needs answers: train/learn and tests/e2e have theirs.
 TEST(Checkpoint, OfTheFirstVersionIsTheSameForEveryStrategy) {
   for (const StrategyForm& form : strategy_forms()) {
-    if (form.has_stages || form.name == "codistillation") continue;
+    if (form.has_stages || form.name == "column-parallel" || form.name == "codistillation") continue;
     for (const Exchange exchange : form.exchanges) {
       SCOPED_TRACE(fmt::format("{} over {}", form.name, to_string(exchange)));
       const auto folder = TempFolder::make("train-test");

@@ -61,6 +61,7 @@ struct TrainOptions {
   std::function<void(const std::string&)> on_news{};
   // On TLS, the node names that the workers and then the servers must prove. Empty on plain TCP.
   std::vector<std::string> nodes{};
+  std::vector<Bytes> memory{};  // that the stage of each worker may need; empty: any
 
   std::string node_of(std::size_t member) const { return member < nodes.size() ? nodes[member] : std::string(); }
 };

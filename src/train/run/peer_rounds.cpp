@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "train/job/column_rules.h"
 #include "train/protocol/members.h"
 #include "train/run/rounds.h"
 
@@ -77,7 +78,7 @@ class PeerRun final : public TrainingRun {
 
   // As many as the strategy needs, if they may still come back.
   Result<std::vector<std::uint32_t>> enough_members() {
-    const std::size_t least = find_strategy_form(job_.strategy.name)->workers_min;
+    const std::size_t least = divides_columns(job_) ? job_.workers : find_strategy_form(job_.strategy.name)->workers_min;
     const SteadyTime deadline = deadline_in(long_patience());
     while (true) {
       std::vector<std::uint32_t> members = crew_.able();

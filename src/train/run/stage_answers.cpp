@@ -84,9 +84,6 @@ Result<TrainMeasured> answer_measure(Learner& learner, PeerNetwork& peers, const
   for (const BlockTimes& each : times)
     answer.blocks.push_back(
         {static_cast<std::uint64_t>(each.forward.count()), static_cast<std::uint64_t>(each.backward.count())});
-  // Whose blocks they will be is said with their weights.
-  TIDELINE_TRY(Blocks* const blocks, learner.blocks());
-  blocks->keep_only({});
   return answer;
 }
 

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "train/pipeline/partition.h"
+#include "train/run/stage_memory.h"
 
 namespace tideline::train {
 namespace {
@@ -62,11 +63,12 @@ Result<StagePlan> plan_of_stated_cuts(const Job& job, std::span<const BlockForm>
   return plan;
 }
 
-// One after the other, so that it is the sum that counts.
+// One after the other, so that it is the sum that counts. 0 if no cut fits.
 std::uint32_t best_split(const PartitionQuestion& question) {
   double best = 0;
   std::uint32_t cut = 0;
   for (std::uint32_t end = 1; end < question.layers.size(); ++end) {
+    if (question.fits && !(question.fits({0, end, 1, 0}) && question.fits({end, question.layers.size(), 1, 1}))) continue;
     double takes = 2 * question.layers[end - 1].output_bytes / question.bytes_per_s;
     for (std::size_t l = 0; l < question.layers.size(); ++l)
       takes += question.layers[l].seconds * question.slowness[l < end ? 0 : 1];
@@ -75,16 +77,44 @@ std::uint32_t best_split(const PartitionQuestion& question) {
   return cut;
 }
 
-}  // namespace
-
-std::uint32_t least_first_blocks(std::span<const BlockForm> forms) {
-  const auto found = std::find_if(forms.begin(), forms.end(), [](const BlockForm& form) { return !form.parameters.empty(); });
-  return static_cast<std::uint32_t>(std::min<std::ptrdiff_t>(found - forms.begin() + 1, std::ssize(forms)));
+Status check_memory(const Job& job, std::span<const BlockForm> forms, const StagePlan& plan, std::span<const Bytes> memory) {
+  const StageMemory needs(job, forms);
+  const ReplicatedStages row = plan.row();
+  for (std::size_t member = 0; member < plan.workers.size(); ++member) {
+    const std::size_t stage = row.stage_of(member);
+    const BlockRange range = stage_blocks(plan.cuts, stage, forms.size());
+    const Bytes needed = needs.of(range, row.replicas[stage], row.members() - row.first_of(stage));
+    if (const std::uint32_t worker = plan.workers[member]; needed > memory[worker])
+      return Error{ErrorCode::kInfeasible,
+                   fmt::format("[train] the stage between cuts {} and {} needs about {} of memory, and worker {} has {}: change "
+                               "`cuts` or lower `batch`",
+                               range.first, range.end, format_bytes(needed), worker, format_bytes(memory[worker]))};
+  }
+  return {};
 }
 
+// The better of two variants: machines of different speeds, or stages with replicas.
+Result<Partition> best_partition(PartitionQuestion question, bool may_replicate) {
+  auto chain = partition_pipeline(question);
+  if (!may_replicate || (!chain && chain.error().code != ErrorCode::kInfeasible)) return chain;
+  // Replicas wait for each other: all count as slow as the slowest.
+  const double slowest = std::ranges::max(question.slowness);
+  for (PipelineLayer& layer : question.layers) layer.seconds *= slowest;
+  question.slowness.clear();
+  question.replicate = question.is_first_single = true;
+  auto replicated = partition_pipeline(question);
+  return replicated && (!chain || replicated->period_s < chain->period_s) ? replicated : chain;
+}
+
+}  // namespace
+
 Result<StagePlan> plan_stages(const Job& job, std::span<const BlockForm> forms, const StageTimes& times, std::uint32_t first,
-                              std::span<const std::uint32_t> able) {
-  if (!job.strategy.cuts.empty()) return plan_of_stated_cuts(job, forms, first, able);
+                              std::span<const std::uint32_t> able, std::span<const Bytes> memory) {
+  if (!job.strategy.cuts.empty()) {
+    TIDELINE_TRY(StagePlan plan, plan_of_stated_cuts(job, forms, first, able));
+    if (!memory.empty()) TIDELINE_CHECK_OK(check_memory(job, forms, plan, memory));
+    return plan;
+  }
   std::vector<std::uint32_t> workers{first};
   for (const std::uint32_t worker : able)
     if (takes_turns(job) ? worker == job.workers - 1 : worker != first) workers.push_back(worker);
@@ -106,20 +136,25 @@ Result<StagePlan> plan_stages(const Job& job, std::span<const BlockForm> forms, 
       question.layers.push_back(layer);
   }
   const auto cut_at = [&](std::size_t layer) { return static_cast<std::uint32_t>(layer) + together - 1; };
-  if (takes_turns(job) && workers.size() == 2 && question.layers.size() > 1)
-    return StagePlan{workers, {cut_at(best_split(question))}};
-  TIDELINE_TRY(Partition partition, partition_pipeline(question));
-  if (job.strategy.name == "pipedream") {
-    // Replicas wait for each other: all count as slow as the slowest.
-    const double slowest = *std::max_element(question.slowness.begin(), question.slowness.end());
-    for (PipelineLayer& layer : question.layers) layer.seconds *= slowest;
-    question.slowness.clear();
-    question.replicate = question.is_first_single = true;
-    TIDELINE_TRY(Partition replicated, partition_pipeline(question));
-    if (replicated.period_s < partition.period_s) partition = std::move(replicated);
-  }
+  const StageMemory needs(job, forms);
+  if (!memory.empty())
+    question.fits = [&](const PipelineStage& stage) {
+      const Bytes needed = needs.of({stage.first == 0 ? 0 : cut_at(stage.first), cut_at(stage.end)}, stage.replicas,
+                                    workers.size() - stage.machine);
+      return std::ranges::all_of(std::span(workers).subspan(stage.machine, stage.replicas),
+                                 [&](std::uint32_t worker) { return needed <= memory[worker]; });
+    };
+  if (const std::uint32_t split = takes_turns(job) && workers.size() == 2 ? best_split(question) : 0; split > 0)
+    return StagePlan{workers, {cut_at(split)}};
+  const auto partition = best_partition(question, job.strategy.name == "pipedream");
+  if (!partition && partition.error().code == ErrorCode::kInfeasible)
+    return Error{ErrorCode::kInfeasible,
+                 fmt::format("[train] the model needs about {} of memory, and no cuts fit it into the workers that are up ({}): "
+                             "add workers or lower `batch`",
+                             format_bytes(needs.of({0, cut_at(question.layers.size())}, 1, 1)), workers.size())};
+  if (!partition) return partition.error();
   StagePlan plan;
-  for (const PipelineStage& stage : partition.stages) {
+  for (const PipelineStage& stage : partition->stages) {
     for (std::uint32_t replica = 0; replica < stage.replicas; ++replica) plan.workers.push_back(workers[stage.machine + replica]);
     if (stage.first > 0) plan.cuts.push_back(cut_at(stage.first));
     plan.replicas.push_back(stage.replicas);

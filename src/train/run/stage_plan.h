@@ -29,12 +29,10 @@ struct StagePlan {
   bool operator==(const StagePlan&) const = default;
 };
 
-// Blocks that must stay where the samples are: up to the first one with weights.
-std::uint32_t least_first_blocks(std::span<const BlockForm> forms);
-
 // `first`: whose samples the round takes; `able`: who can be asked, `first` among them, ascending. kInvalidArgument when stated
-// cuts are none of the model's, or leave no weights before the first one.
+// cuts are none of the model's, or leave no weights before the first one. `memory`: of each worker, or empty; kInfeasible if the
+// stages cannot keep to it.
 Result<StagePlan> plan_stages(const Job& job, std::span<const BlockForm> forms, const StageTimes& times, std::uint32_t first,
-                              std::span<const std::uint32_t> able);
+                              std::span<const std::uint32_t> able, std::span<const Bytes> memory = {});
 
 }  // namespace tideline::train

@@ -143,20 +143,26 @@ class StagedRun final : public TrainingRun {
     }
   }
 
-  // Whose samples this round takes: of those that have any, the one whose turn it is, or the next one that is there.
-  Result<std::uint32_t> first_worker() {
+  // The round takes the samples of the worker whose turn it is, or of the next one that is there.
+  Result<StagePlan> plan_for(const std::vector<std::uint32_t>& able) const {
+    for (std::size_t i = 0; i < first_workers_; ++i) {
+      const auto worker = static_cast<std::uint32_t>((round_ + i) % first_workers_);
+      if (std::ranges::binary_search(able, worker))
+        return plan_stages(job_, options_.blocks, times_, worker, able, options_.memory);
+    }
+    return Error{ErrorCode::kDisconnected, first_workers_ == 1 ? "[train] worker 0, which has the samples, is lost"
+                                                               : "[train] all workers that have samples are lost"};
+  }
+
+  // Waits for lost workers if their samples or their memory are needed.
+  Result<StagePlan> next_plan() {
     const SteadyTime deadline = deadline_in(long_patience());
     while (true) {
       welcome_back();
-      const std::vector<std::uint32_t> able = crew_.able();
-      for (std::size_t i = 0; i < first_workers_; ++i) {
-        const auto worker = static_cast<std::uint32_t>((round_ + i) % first_workers_);
-        if (std::binary_search(able.begin(), able.end(), worker)) return worker;
-      }
+      auto plan = plan_for(crew_.able());
+      if (plan || plan.error().code == ErrorCode::kInvalidArgument || crew_.able().size() == job_.workers) return plan;
       if (is_cancelled()) return Error{ErrorCode::kCancelled, "[train] interrupted"};
-      if (!crew_.may_return() || std::chrono::steady_clock::now() >= deadline)
-        return Error{ErrorCode::kDisconnected, first_workers_ == 1 ? "[train] worker 0, which has the samples, is lost"
-                                                                   : "[train] all workers that have samples are lost"};
+      if (!crew_.may_return() || std::chrono::steady_clock::now() >= deadline) return plan;
       (void)crew_.next(std::min(deadline, deadline_in(kLookForStage)));
     }
   }
@@ -164,12 +170,12 @@ class StagedRun final : public TrainingRun {
   Result<RoundRecord> one_round() {
     std::uint32_t in_vain = 0, losses = 0;
     for (std::uint32_t attempt = 0;; ++attempt) {
-      const auto first = first_worker();
-      is_abandoned_ = !first && first.error().code == ErrorCode::kCancelled;
+      const auto planned = next_plan();
+      is_abandoned_ = !planned && planned.error().code == ErrorCode::kCancelled;
       if (is_abandoned_) return RoundRecord{};
-      if (!first) return first.error();
+      if (!planned) return planned.error();
+      const StagePlan& plan = *planned;
       const std::vector<std::uint32_t> able = crew_.able();
-      TIDELINE_TRY(const StagePlan plan, plan_stages(job_, options_.blocks, times_, *first, able));
       tell_moves(plan);
       // Connections to somebody who was lost are no good: in an attempt above 0 everybody calls everybody anew.
       if (std::exchange(last_able_, able) != able || plan.workers != plan_.workers || plan.replicas != plan_.replicas)

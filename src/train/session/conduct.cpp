@@ -176,6 +176,18 @@ struct Workers {
   std::vector<std::string> nodes = {};  // of the workers, then of the servers
 };
 
+// Workers on one node share its memory equally. Empty without a cluster.
+Result<std::vector<Bytes>> memory_of_workers(const Job& job, const RunRequest& request) {
+  std::vector<Bytes> memory;
+  if (request.cluster.empty() && request.emulate.empty()) return memory;
+  TIDELINE_TRY(const Cluster cluster, load_cluster(request.cluster.empty() ? request.emulate : request.cluster));
+  TIDELINE_TRY(const std::vector<NodeShare> shares, share_workers(cluster, job));
+  for (const NodeShare& share : shares)
+    for (std::uint32_t i = 0; i < share.count; ++i)
+      memory.push_back(cluster.nodes[share.node].memory_bytes.value_or(UINT64_MAX) / share.count);
+  return memory;
+}
+
 // None where nothing is emulated.
 Result<std::vector<WorkerPlace>> places_of(const Job& job, const RunRequest& request) {
   if (!request.is_emulated()) return std::vector<WorkerPlace>();
@@ -401,6 +413,7 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
                        .size = model->size(),
                        .cancel = control.cancel};
   options.blocks = std::move(blocks);
+  TIDELINE_TRY(options.memory, memory_of_workers(job, request));
   if (request.credentials) options.nodes = workers.nodes;
   options.find_again = [&](std::uint32_t worker) {
     return workers.here ? workers.here->find_again(worker) : workers.elsewhere->find_again(worker);

@@ -14,16 +14,16 @@
 #include "models/data/class_folders.h"
 #include "models/data/data_folder.h"
 #include "models/data/model_files.h"
-#include "models/engine/engine.h"
-#include "models/evaluate/evaluate.h"
-#include "models/model/model.h"
 #include "net/transport/tls.h"
 #include "net/trust/credentials.h"
 #include "train/hire/paced.h"
+#include "train/job/column_rules.h"
 #include "train/job/job_data.h"
+#include "train/learn/column_learner.h"
 #include "train/learn/net_learner.h"
 #include "train/protocol/guarded.h"
 #include "train/run/worker.h"
+#include "train/session/teaching.h"
 #include "train/strategy/slow_learner.h"
 
 namespace tideline::train {
@@ -54,7 +54,10 @@ class WorkerData {
     if (worker >= workers_with_samples(job)) return make_net_learner(std::move(model), nullptr, {});
     Job own = job;
     own.train_data = word_;
-    TIDELINE_TRY(const auto data, read(data_of_worker(own, worker), job, model->sample_form().shape));
+    // Only the first worker has the labels.
+    if (divides_columns(job) && has_own_data(job) && worker > 0) own.target = {.kind = TargetKind::kInput};
+    TIDELINE_TRY(const auto data, read(data_of_worker(own, worker), own, model->sample_form().shape));
+    if (divides_columns(job)) return make_column_learner(job, file, std::move(model), data);
     std::vector<std::uint32_t> rows(data->size());
     if (has_own_data(own)) {
       for (std::size_t i = 0; i < rows.size(); ++i) rows[i] = static_cast<std::uint32_t>(i);
@@ -64,24 +67,12 @@ class WorkerData {
     }
     std::optional<Teaching> teaching;
     if (job.teacher) {
-      TIDELINE_TRY(teaching, teach(job, files.teacher, *data, rows));
+      TIDELINE_TRY(teaching, teach(job, files.teacher, *model, *data, rows));
     }
     return make_net_learner(std::move(model), data, std::move(rows), std::move(teaching));
   }
 
  private:
-  static Result<Teaching> teach(const Job& job, const std::string& teacher, const DataSet& data,
-                                std::span<const std::uint32_t> rows) {
-    TIDELINE_TRY(const Model model, Model::parse(teacher, "the teacher", ""));
-    TIDELINE_TRY(const auto engine, make_engine({.threads = 1}));
-    TIDELINE_TRY(
-        const std::vector<float> answers,
-        answers(*engine, model, data, rows, {.mean = static_cast<float>(job.mean), .std = static_cast<float>(job.std)}, {}));
-    return Teaching{.probabilities = softmax_rows(answers, answers.size() / rows.size(), job.teacher->temperature),
-                    .temperature = job.teacher->temperature,
-                    .weight = job.teacher->weight};
-  }
-
   Result<std::string> place_of(const std::string& word) const {
     return root_.empty() ? Result<std::string>(word) : data_inside(root_, word);
   }

@@ -51,6 +51,11 @@ void scatter(std::span<const float> numbers, std::span<const NumberPart> parts, 
   }
 }
 
+std::uint32_t least_first_blocks(std::span<const BlockForm> forms) {
+  const auto found = std::find_if(forms.begin(), forms.end(), [](const BlockForm& form) { return !form.parameters.empty(); });
+  return static_cast<std::uint32_t>(std::min<std::ptrdiff_t>(found - forms.begin() + 1, std::ssize(forms)));
+}
+
 BlockRange stage_blocks(std::span<const std::uint32_t> cuts, std::size_t stage, std::size_t blocks) {
   return {stage == 0 ? 0 : cuts[stage - 1], stage == cuts.size() ? static_cast<std::uint32_t>(blocks) : cuts[stage]};
 }

@@ -31,6 +31,7 @@ struct BlockForm {
   std::size_t width = 0;               // numbers that it makes of one sample
   std::vector<NumberPart> parameters;  // of Learner::parameters(); no other block has them
   std::vector<NumberPart> buffers;     // of Learner::buffers()
+  std::size_t held_bytes = 0;          // for one sample, between its forward and backward runs
 };
 
 // Blocks [first, end).
@@ -55,7 +56,7 @@ class Blocks {
   virtual ~Blocks() = default;
   virtual const std::vector<BlockForm>& forms() const = 0;
   virtual std::size_t sample_width() const = 0;
-  // Of the learner's own samples, as the first block takes them.
+  // Of the learner's own samples, as the first block takes them; or only its own columns of them.
   virtual Result<std::vector<float>> samples(std::span<const std::uint32_t> rows) const = 0;
   virtual std::vector<std::int32_t> labels(std::span<const std::uint32_t> rows) const = 0;
   // Of a regression, in place of labels: for each sample as many numbers as the last block makes.
@@ -75,6 +76,9 @@ std::size_t count_of(std::span<const NumberPart> parts);
 std::vector<float> gather(std::span<const float> all, std::span<const NumberPart> parts);
 // REQUIRES: as many numbers as the parts have.
 void scatter(std::span<const float> numbers, std::span<const NumberPart> parts, std::span<float> all);
+
+// Blocks that must stay where the samples are: up to the first one with weights.
+std::uint32_t least_first_blocks(std::span<const BlockForm> forms);
 
 // Stage `stage` of those that these cuts make. REQUIRES: cuts rise and are below `blocks`; stage <= cuts.size().
 BlockRange stage_blocks(std::span<const std::uint32_t> cuts, std::size_t stage, std::size_t blocks);

@@ -6,6 +6,7 @@
 // Not thread-safe.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <span>
 #include <vector>
@@ -27,6 +28,8 @@ class Optimiser {
   Optimiser(const OptimiserSettings& settings, std::size_t numbers);
   // REQUIRES: both spans as long as `numbers`.
   void step(std::span<float> parameters, std::span<const float> gradient, double rate);
+  // Those that it does not keep are empty.
+  std::array<std::span<float>, 2> moments() { return {first_, second_}; }
   void save(StateWriter& to) const;
   Status load(StateReader& from);
 

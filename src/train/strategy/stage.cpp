@@ -428,9 +428,10 @@ Result<std::vector<BlockTimes>> measure_blocks(Learner& learner, std::size_t row
                std::min<std::chrono::nanoseconds>(least.backward, Clock::now() - middle)};
     }
     times.push_back(least);
+    // The whole model need not fit into this worker.
+    blocks->keep_only({});
   }
   std::copy(buffers.begin(), buffers.end(), learner.buffers().begin());
-  blocks->clear_gradients();
   return times;
 }
 

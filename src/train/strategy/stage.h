@@ -91,6 +91,7 @@ struct BlockTimes {
   std::chrono::nanoseconds forward{0};
   std::chrono::nanoseconds backward{0};
 };
+// Discards the weights; a stage gets its own with its first order.
 Result<std::vector<BlockTimes>> measure_blocks(Learner& learner, std::size_t rows);
 
 }  // namespace tideline::train

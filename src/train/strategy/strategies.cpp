@@ -10,7 +10,7 @@
 namespace tideline::train {
 namespace {
 
-constexpr std::array<Strategy, 20> kStrategies{{
+constexpr std::array<Strategy, 21> kStrategies{{
     {"single", make_gradient_worker, make_gradient_server},
     {"sync-sgd", make_gradient_worker, make_gradient_server},
     {"backup-workers", make_gradient_worker, make_gradient_server},
@@ -27,6 +27,7 @@ constexpr std::array<Strategy, 20> kStrategies{{
     {"dc-asgd", make_gradient_worker, nullptr, make_async_server},
     {"gossip", make_gossip_worker},
     {"codistillation", make_codistilling_worker},
+    {"column-parallel", make_column_worker},
     {"model-parallel", make_stage_worker},
     {"gpipe", make_stage_worker},
     {"pipedream", make_stage_worker},

@@ -121,6 +121,7 @@ std::unique_ptr<AsyncServerRule> make_async_elastic_server(const Job& job, const
 std::unique_ptr<AsyncServerRule> make_async_server(const Job& job, const ModelSize& size);
 std::unique_ptr<WorkerRule> make_codistilling_worker(const Job& job, std::uint32_t worker, Learner& learner);
 std::unique_ptr<WorkerRule> make_gossip_worker(const Job& job, std::uint32_t worker, Learner& learner);
+std::unique_ptr<WorkerRule> make_column_worker(const Job& job, std::uint32_t worker, Learner& learner);
 std::unique_ptr<WorkerRule> make_stage_worker(const Job& job, std::uint32_t worker, Learner& learner);
 
 // What the files share ------------------------------------------------------------------------------------------------
