@@ -11,6 +11,7 @@ import pathlib
 import random
 import shutil
 import signal
+import struct
 import sys
 import tempfile
 import threading
@@ -30,7 +31,7 @@ def model(factor):
     """Its result for REQUEST is the factor."""
     x, y = (helper.make_tensor_value_info(name, TensorProto.FLOAT, [1, 1]) for name in "xy")
     graph = helper.make_graph([helper.make_node("Mul", ["x", "k"], ["y"])], "times", [x], [y],
-                              [helper.make_tensor("k", TensorProto.FLOAT, [], [factor])])
+                              [helper.make_tensor("k", TensorProto.FLOAT, [], struct.pack("<f", factor), raw=True)])
     return helper.make_model(graph, ir_version=7, opset_imports=[helper.make_opsetid("", 13)]).SerializeToString()
 
 
