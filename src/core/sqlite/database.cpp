@@ -78,7 +78,8 @@ Status Database::connect() {
     connection_ = std::make_unique<SQLite::Database>(path_.empty() ? ":memory:" : path_.c_str(),
                                                      SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOFOLLOW);
     SQLite::Database& db = *connection_;
-    db.exec("PRAGMA trusted_schema=OFF; PRAGMA locking_mode=EXCLUSIVE");
+    // A process may have a database for each task, and the kernel caches the files too: 128 KiB instead of 2 MB.
+    db.exec("PRAGMA trusted_schema=OFF; PRAGMA locking_mode=EXCLUSIVE; PRAGMA cache_size=-128");
     const auto number = [&](const char* sql) { return db.execAndGet(sql).getInt64(); };
     const std::int64_t application = number("PRAGMA application_id"), version = number("PRAGMA user_version");
     const bool is_empty = number("SELECT count(*) FROM sqlite_master") == 0;

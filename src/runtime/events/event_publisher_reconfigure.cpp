@@ -26,6 +26,16 @@ bool changes_destinations(const std::vector<answers::Route>& before, const std::
   });
 }
 
+// The last results of a removed task still need its sinks, so only those of earlier edits are forgotten, once there are many.
+void forget_removed(EventPublisher::SinksByTask& known, const EventPublisher::SinksByTask& next,
+                    const std::vector<answers::Route>& present) {
+  constexpr std::size_t kRemovedKept = 64;
+  if (known.size() <= next.size() + kRemovedKept) return;
+  std::set<std::string> routed;
+  for (const answers::Route& route : present) routed.insert(route.task);
+  std::erase_if(known, [&](const auto& entry) { return !next.contains(entry.first) && !routed.contains(entry.first); });
+}
+
 }  // namespace
 
 Status EventPublisher::reconfigure(std::vector<answers::AnswerSink> sinks, answers::OutletOptions options,
@@ -33,6 +43,10 @@ Status EventPublisher::reconfigure(std::vector<answers::AnswerSink> sinks, answe
   options.may_send = options_.may_send;
   options.accounts = options_.accounts;
   options.owed_leaves = options_.owed_leaves;
+  {
+    const std::lock_guard writing(outlet_mutex_);
+    forget_removed(task_sinks_, tasks, options_.routes);
+  }
   answers::Backlog backlog;
   // This thread alone writes outlet_ and sinks_.
   if (outlet_) {
