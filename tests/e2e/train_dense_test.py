@@ -145,6 +145,9 @@ class Distillation(DenseTest):
             return (0.2 * np.clip(outputs - self.y, -1, 1) + 0.8 * np.clip(outputs - taught, -1, 1)) / outputs.size
 
         self.assert_same(self.train(loss="huber", **job), descend(self.weights, self.x, gradient, 20))
+        self.write_data("unlabelled", x=self.x)
+        job |= {"data": {"train": "npy:unlabelled"}, "teacher": {"model": "teacher.onnx", "weight": 1}}
+        self.assert_same(self.train(**job), descend(self.weights, self.x, lambda outputs: 2 * (outputs - taught) / outputs.size, 20))
         self.write_model("teacher", [9, 4])
         self.assertIn("returns 4 values for a sample, and the model 3", self.refusal(**job))
 

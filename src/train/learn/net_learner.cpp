@@ -309,6 +309,7 @@ Result<Learner::Batch> NetModel::gradient(const DataSet& data, std::span<const s
       const std::size_t classes = lesson->probabilities.size() / rows.size();
       of_part.probabilities = lesson->probabilities.subspan(first * classes, part.size() * classes);
       if (!target_.is_regression()) return distillation_loss(logits, labels_at(data, part), of_part);
+      if (of_part.hard == 0) return regression_loss(loss_, logits, of_part.probabilities, part.size());
       TIDELINE_TRY(Loss hard, loss_of(logits, data, part));
       TIDELINE_TRY(const Loss soft, regression_loss(loss_, logits, of_part.probabilities, part.size()));
       return weighted_sum(std::move(hard), soft, of_part);

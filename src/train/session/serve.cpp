@@ -56,6 +56,9 @@ class WorkerData {
     own.train_data = word_;
     // Only the first worker has the labels.
     if (divides_columns(job) && has_own_data(job) && worker > 0) own.target = {.kind = TargetKind::kInput};
+    // The teacher gives all targets, so arrays need no y.npy.
+    if (job.teacher && job.teacher->weight == 1 && job.target.is_regression() && !job.recordings)
+      own.target = {.kind = TargetKind::kInput};
     TIDELINE_TRY(const auto data, read(data_of_worker(own, worker), own, model->sample_form().shape));
     if (divides_columns(job)) return make_column_learner(job, file, std::move(model), data);
     std::vector<std::uint32_t> rows(data->size());
