@@ -115,6 +115,8 @@ def fleet_spec() -> Schema:
         "models": {**by_name, "minItems": 1, "maxItems": fleet["models"]["maxItems"], "items": model},
         # An operator always uses the queueing model.
         **without(fleet, "version", "cluster", "models", "tasks", "model", "events", "answers"),
+        # The API server would drop an undeclared key, and the fleet would run without its budget.
+        "power_budget": {**fleet["power_budget"], "description": "Not supported: the operator refuses it."},
     }, "models")
     return with_sinks(spec, fleet["events"])
 

@@ -232,6 +232,7 @@ Validated validated(const fleet::Fleet& fleet) {
                    {"policy", fleet.policy},
                    {"model", fleet::to_string(fleet.model)},
                    {"arrivals", fleet.periodic ? "periodic" : "poisson"}};
+  for (const auto& [node, watts] : fleet.power_budget_w) result.config["power_budget_w"][node] = watts;
   return result;
 }
 

@@ -7,6 +7,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/coordinator/fleet_view.h"
+#include "core/base/energy.h"
 #include "core/base/text.h"
 #include "planning/plan/tiling.h"
 #include "task_options.h"
@@ -180,7 +182,20 @@ Json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
     if (is_bottleneck(*resource)) json["bottlenecks"].push_back(resource_json(*resource));
     json[resource->is_link ? "links" : "nodes"].push_back(resource_json(*resource));
   }
+  if (!plan.power.empty()) json["power"] = fleet::power_json(plan.power);
   return json;
+}
+
+void print_planned_power(const Json& power) {
+  std::vector<const Json*> nodes;
+  for (const Json& node : power) nodes.push_back(&node);
+  std::ranges::stable_sort(nodes, std::greater<>(),
+                           [](const Json* node) { return node->value("planned_w", 0.0) / node->value("budget_w", 1.0); });
+  for (std::size_t n = 0; n < std::min(nodes.size(), kResourcesShown); ++n)
+    fmt::print("{:<12}{}: {} planned of a budget of {}\n", n == 0 ? "power" : "", printable(nodes[n]->value("node", "")),
+               format_watts(nodes[n]->value("planned_w", 0.0)), format_watts(nodes[n]->value("budget_w", 0.0)));
+  if (nodes.size() > kResourcesShown)
+    fmt::print("{:<12}and {} more (-o json has all nodes)\n", "", nodes.size() - kResourcesShown);
 }
 
 void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
@@ -190,8 +205,10 @@ void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
                                                             : ": no queueing delay");
   fmt::print("admitted    {} of {} tasks", plan.admitted(), plan.tasks.size());
   if (plan.upper_bound && plan.admitted() < plan.tasks.size()) fmt::print("; upper bound {:.2f}", *plan.upper_bound);
-  fmt::print("\n\n{:<24} {:<28} {:<24} {:>10} {:>10} {:>9} {:>13}\n", "task", "placement", "nodes", "predicted", "bound",
-             "Mbit/s", "gateway cores");
+  fmt::print("\n");
+  print_planned_power(fleet::power_json(plan.power));
+  fmt::print("\n{:<24} {:<28} {:<24} {:>10} {:>10} {:>9} {:>13}\n", "task", "placement", "nodes", "predicted", "bound", "Mbit/s",
+             "gateway cores");
   std::vector<Line> lines;
   std::map<std::string, std::size_t> known;
   for (std::size_t j = 0; j < plan.tasks.size(); ++j) {

@@ -25,6 +25,8 @@ fleet::FleetPlanOptions plan_options(const fleet::Fleet& fleet, const FleetPlanA
 // The keys of docs/guides/fleets.md.
 nlohmann::ordered_json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan);
 void print_fleet_plan(const fleet::Fleet& fleet, const fleet::FleetPlan& plan);
+// Of fleet::power_json(), the fullest budgets first.
+void print_planned_power(const nlohmann::ordered_json& power);
 
 // A task's `cut` as tables show it: "runs on gateway", "runs on server" or "split after BLOCK". CSV keeps the `cut` itself.
 std::string placement_text(const std::string& cut, const std::string& tiles);

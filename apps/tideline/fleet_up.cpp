@@ -417,6 +417,7 @@ void print_status(const UpJson& status) {
   if (const auto edited = status.value("edited_files", std::vector<std::string>()); !edited.empty())
     fmt::print("edited      {}; `tideline fleet reload` applies the changes\n",
                printable(fmt::format("{}", fmt::join(edited, ", ")), 400));
+  print_planned_power(status.value("power", UpJson::array()));
   print_certificates(status);
   print_delivery_summary(status);
   fmt::print("\n{:<28} {:<8} {:<14} {:<24} {:<22} {:>9} {:>9} {:>7} {:>7} {:>9} {:>9}\n", "tasks", "state", "model", "placement",

@@ -18,6 +18,7 @@ from processes import Service, wait_for
 BINARY = pathlib.Path(os.environ["TIDELINE_BINARY"])
 NODE_PORTS = PORTS | {"spare": 27416}
 CAMERA = 5
+POWER = {"compute": "11W", "transmit": "2W", "receive": "2W", "idle": "1W"}
 
 
 class FleetRoutes(unittest.TestCase):
@@ -35,7 +36,7 @@ class FleetRoutes(unittest.TestCase):
         self.door = self.fleet["tasks"][0]
 
     def write(self, tiers):
-        nodes = [{"name": name, "tier": tier, "address": f"{self.site.host}:{NODE_PORTS[name]}", "workers": 1}
+        nodes = [{"name": name, "tier": tier, "address": f"{self.site.host}:{NODE_PORTS[name]}", "workers": 1, "power": POWER}
                  for name, tier in tiers.items()]
         cluster = {"version": 2, "nodes": nodes, "source": "gateway"}
         for name in list(tiers)[1:]:
@@ -114,6 +115,40 @@ class FleetRoutes(unittest.TestCase):
         self.wait_for_events_on(first)
         for node in (first, second):
             self.wait_for(f"not on {node}", lambda node=node: self.task(node)["nodes"] == [node])
+        self.check_events()
+
+    def test_a_power_budget_binds_a_running_fleet(self):
+        """The whole task takes over 10/s * 40 ms * 1.05 * 10 W = 4.2 W of the gateway, which has 2.2 W above idle."""
+        profile = json.loads((self.folder / "gateway.profile.json").read_text())
+        # The coordinator rescales these two by what it measures.
+        next(block for block in profile["blocks"] if block["name"] not in ("decode", "resize"))["time_ms"] += 40
+        write_json(self.folder / "gateway.profile.json", profile | {"whole_ms": profile["whole_ms"] + 40})
+        self.door["frames"] = {"camera": f"camera-{CAMERA}"}
+        self.fleet["power_budget"] = {"gateway": "3.2W"}
+        self.start({"gateway": "edge", "server": "cloud"})
+        self.wait_for_events_on("server")
+        self.assertIn("it has no fall-back plan, because node 'gateway' has a `power_budget`", self.task("door")["notes"])
+        words = "fleet submit fleet.yaml more --model detector --source gateway --rate 10/s --deadline 10s --node gateway"
+        refused = subprocess.run([BINARY, *words.split()], cwd=self.folder, capture_output=True, text=True, timeout=300,
+                                 check=False)
+        self.assertIn("over the power budget of gateway", refused.stdout + refused.stderr)
+
+        def check_plan(budget_w):
+            """The camera's decoder adds what has been measured of it."""
+            self.wait_for_events_on("gateway")
+            status = self.site.status()
+            (power,), (route,) = status["power"], status["tasks"][0]["routes"]
+            self.assertEqual(power["budget_w"], budget_w)
+            self.assertTrue(1 + 0.42 * route["rate_hz"] <= power["planned_w"] <= budget_w, (route, power))
+
+        self.site.services["server"].stop(signal.SIGKILL)
+        check_plan(3.2)
+        self.assertRegex(self.site.run("fleet", "status", "fleet.yaml"), r"power +gateway: .* planned of a budget of 3.20? W")
+        for budget_w, is_lowered in ((20, False), (3, True)):
+            write_json(self.folder / "fleet.yaml", self.fleet | {"power_budget": {"gateway": f"{budget_w}W"}})
+            self.assertIn("changed settings: power_budget", self.site.run("fleet", "reload", "fleet.yaml"))
+            self.wait_for("wrong rate", lambda wanted=is_lowered: bool(self.task("door")["lowered_rate_hz"]) == wanted)
+            check_plan(budget_w)
         self.check_events()
 
     def use_heavy_model(self):

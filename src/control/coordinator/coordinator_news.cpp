@@ -11,6 +11,7 @@
 #include "control/coordinator/coordinator.h"
 #include "core/base/guard.h"
 #include "core/platform/wall_time.h"
+#include "planning/fleet/power_budget.h"
 
 namespace tideline::fleet {
 namespace {
@@ -142,6 +143,10 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
                            .server = name_of(route.server),
                            .cut = cut_name(*setup_.profiles.of[as_planned(task).model][route.server], route.blocks),
                            .rate_hz = task.rate_share * rate_on(task.task, task.plan.routes, route)});
+    const std::size_t before_last = route.server != route.gateway ? route.gateway : task.task.sources[route.source].node;
+    if (task.task.frames.is_on_node() && !task.task.node && before_last != route.server &&
+        setup_.fleet.cluster.nodes[before_last].tier != Tier::kDevice && has_power_budget(setup_.fleet, before_last))
+      view.notes.push_back(fmt::format("it has no fall-back plan, because node '{}' has a `power_budget`", name_of(before_last)));
   }
   if (view.frames && view.frames->ended && view.frames->readings) {
     view.state = TaskState::kEnded;
@@ -200,6 +205,7 @@ void Coordinator::make_known() {
       if (const Profile* profile = setup_.profiles.of[m][node]; profile != nullptr && profile->is_short)
         next->short_profiles.push_back({setup_.fleet.models[m].name, setup_.fleet.cluster.nodes[node].name});
   next->policy = plan_.policy.empty() ? setup_.plan.policy : plan_.policy;
+  next->power = plan_.power;
   next->resources = plan_.resources;
   for (const FleetResource& resource : plan_.resources)
     next->node_status.push_back(resource.is_link ? std::nullopt : watch_->status(resource.index));

@@ -11,6 +11,7 @@
 #include "control/coordinator/state_keys.h"
 #include "control/tasks/fleet_models.h"
 #include "core/base/log.h"
+#include "planning/fleet/power_budget.h"
 
 namespace tideline::fleet {
 namespace {
@@ -112,8 +113,9 @@ Result<nlohmann::json> Coordinator::apply_edit(Edit& edit) {
   }
   nlohmann::json changes = changes_of(edit, *edited).json();
   const bool has_new_cluster = edit.setup.fleet.cluster != setup_.fleet.cluster;
-  const bool has_new_policy =
-      edit.setup.plan.policy != setup_.plan.policy || edit.setup.fleet.profile_margin != setup_.fleet.profile_margin;
+  const bool has_new_policy = edit.setup.plan.policy != setup_.plan.policy ||
+                              edit.setup.fleet.profile_margin != setup_.fleet.profile_margin ||
+                              edit.setup.fleet.power_budget_w != setup_.fleet.power_budget_w;
   replace_tasks(std::move(*edited), edit.models);
   replace_site(edit);
   settle_feeds();
@@ -162,6 +164,11 @@ bool Coordinator::can_go_on(const Task& task, const FleetTask& next, const Edit&
   std::vector<std::size_t> nodes = task.nodes;
   nodes.insert(nodes.end(), task.runner_nodes.begin(), task.runner_nodes.end());
   nodes.insert(nodes.end(), task.task.devices.begin(), task.task.devices.end());
+  // Whether a node holds a fall-back plan depends on that.
+  const auto gains_or_loses_budget = [&](std::size_t node) {
+    return !is_removed_node(fleet.cluster.nodes[node]) && has_power_budget(setup_.fleet, node) != has_power_budget(fleet, node);
+  };
+  if (next.frames.is_on_node() && std::ranges::any_of(nodes, gains_or_loses_budget)) return false;
   return same == next && !needs_new_connections(setup_.fleet.cluster, fleet.cluster, nodes);
 }
 

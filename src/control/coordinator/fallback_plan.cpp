@@ -20,7 +20,7 @@ std::optional<Plan> fallback_plan(const Plan& plan, const Fleet& site, FleetTask
   if (!plan.codecs.empty()) fallback.codecs.erase(fallback.codecs.begin() + last - 1, fallback.codecs.begin() + last + 1);
   const auto at = static_cast<std::uint32_t>(last - 1);
   const std::size_t node = node_index(cluster, plan.route[at]);
-  if (cluster.nodes[node].tier == Tier::kDevice) return std::nullopt;
+  if (cluster.nodes[node].tier == Tier::kDevice || site.power_budget_w.contains(plan.route[at])) return std::nullopt;
   const auto source = std::ranges::find(task.sources, static_cast<std::size_t>(cluster.source), &FleetSource::node);
   const double rate_hz = task.rate_hz * (source != task.sources.end() ? source->share : 1);
   std::optional<Plan> fastest;

@@ -12,6 +12,7 @@ namespace tideline::fleet {
 // `plan` without its last node: the node before it runs all blocks. `cluster` has the plan's source as its own. Nothing if the
 // plan has one node, if the task is pinned, if the model does not fit the remaining node's memory or misses the task's deadline
 // there, or if frames travel as video, which cannot be sent a second time.
+// Nor if the remaining node has a power budget, because a fall-back plan does not pass admission.
 //
 // Of the models that the task may run (planning/fleet/task_variants.h) it has the most accurate one that also keeps up with the
 // task's rate there, or else the fastest one.

@@ -124,6 +124,13 @@ Json stealing_json(const std::optional<StealCounts>& counts) {
   return {{"own_tiles", counts->own}, {"stolen_tiles", counts->stolen}, {"taken_over", counts->repeated}};
 }
 
+Json power_json(const std::vector<PlannedPower>& power) {
+  Json json = Json::array();
+  for (const PlannedPower& each : power)
+    json.push_back({{"node", each.node}, {"planned_w", each.planned_w}, {"budget_w", each.budget_w}});
+  return json;
+}
+
 Json frames_json(const std::optional<FrameCounts>& frames) {
   if (!frames) return nullptr;
   Json json{{"read", frames->read},
@@ -241,6 +248,7 @@ std::string status_json(const FleetView& view, const std::vector<std::string>& e
               {"revocation_list_age_s", list_age ? Json(list_age->count()) : Json(nullptr)},
               {"tasks", std::move(tasks)},
               {"sinks", std::move(sinks)},
+              {"power", power_json(view.power)},
               {"links", std::move(links)},
               {"nodes", std::move(nodes)}}
       .dump(-1, ' ', true, Json::error_handler_t::replace);

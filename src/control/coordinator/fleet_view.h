@@ -126,6 +126,7 @@ struct FleetView {
   std::uint64_t switch_count = 0;               // since this process started; `switches` has only the latest
   std::optional<trust::Standing> standing;      // the coordinator's; nothing without TLS
   std::vector<CertificateView> certificates;    // by expiry; of a silent node as it last reported
+  std::vector<PlannedPower> power = {};
   std::size_t running() const;
   std::map<std::string, SourceAccount> accounts() const;
 };
@@ -139,5 +140,7 @@ std::string status_json(const FleetView& view, const std::vector<std::string>& e
 nlohmann::ordered_json frames_json(const std::optional<FrameCounts>& frames);
 // The same for the key `work_stealing`.
 nlohmann::ordered_json stealing_json(const std::optional<StealCounts>& counts);
+// The key `power`, there and in `fleet plan`.
+nlohmann::ordered_json power_json(const std::vector<PlannedPower>& power);
 
 }  // namespace tideline::fleet

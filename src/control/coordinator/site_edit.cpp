@@ -176,6 +176,7 @@ void SiteChanges::add_site(const Fleet& before, const Fleet& after) {
   compare(Kind::kLinks, links_by_name(before.cluster), links_by_name(after.cluster));
   if (before.policy != after.policy) add(Kind::kSettings, Fate::kChanged, "policy");
   if (before.profile_margin != after.profile_margin) add(Kind::kSettings, Fate::kChanged, "profile_margin");
+  if (before.power_budget_w != after.power_budget_w) add(Kind::kSettings, Fate::kChanged, "power_budget");
   if (before.periodic != after.periodic) add(Kind::kSettings, Fate::kChanged, "arrivals");
   if (before.cluster.result_to != after.cluster.result_to) add(Kind::kSettings, Fate::kChanged, "result_to");
 }

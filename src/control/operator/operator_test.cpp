@@ -88,6 +88,7 @@ TEST_F(OperatorTest, AFleetsErrorsNameTheirPlace) {
   const std::string model = R"({"name": "m", "url": "http://a.example/m", "sha256": ")" + std::string(64, '0') + '"';
   const auto with_config = [&](const char* text) { return R"("models": [)" + model + R"(, "config": ")" + text + R"("}])"; };
   for (const auto& [spec, cause] : std::vector<std::pair<std::string, std::string>>{
+           {R"("power_budget": {"a": "5W"})", "spec.power_budget: not supported"},
            {R"("policy": "cheapest")", "spec.policy: "},
            {R"("events": [{"mqtt": "a:1", "topic": "#"}])", "spec.events[0].topic: "},
            {R"("nodes": [{"name": "a", "tier": "edge", "address": "a:1", "profile": "p"}])", "spec.nodes[0]: "},

@@ -26,8 +26,8 @@ namespace {
 
 using KeyList = std::span<const std::string_view>;
 
-constexpr std::string_view kFleetKeys[]{"selector", "nodes",  "links",    "models",        "events",
-                                        "answers",  "policy", "arrivals", "profile_margin"};
+constexpr std::string_view kFleetKeys[]{"selector", "nodes",  "links",    "models",         "events",
+                                        "answers",  "policy", "arrivals", "profile_margin", "power_budget"};
 constexpr std::string_view kSelectorKeys[]{"matchLabels"};
 constexpr std::string_view kNodeKeys[]{"name", "tier", "address", "threads", "workers", "device", "slowdown", "memory", "power"};
 constexpr std::string_view kLinkKeys[]{"from", "to", "bandwidth", "bandwidth_back", "rtt", "address", "metered", "shared"};
@@ -253,6 +253,9 @@ Result<FleetSpec> read_fleet_spec(const Json& spec, const std::string& secrets) 
   FleetSpec read;
   if (spec.is_null()) return read;
   TIDELINE_CHECK_OK(check_keys(spec, kFleetKeys, "spec"));
+  if (spec.contains("power_budget"))
+    return invalid("spec.power_budget",
+                   "not supported in a resource, because pods have no power figures: use `tideline fleet up`");
   if (spec.contains("selector")) {
     TIDELINE_CHECK_OK(check_keys(spec["selector"], kSelectorKeys, "spec.selector"));
     read.labels = spec["selector"].value("matchLabels", Json::object());

@@ -54,6 +54,15 @@ void each_visit(const Cut& cut, const Function& function) {
     for (const Visit& visit : stream.visits) function(visit);
 }
 
+// Where it can meet other tasks. A power budget has the place of its node's engine.
+template <class Function>
+void each_place(const Cut& cut, const Function& function) {
+  each_visit(cut, [&](const Visit& visit) { function(visit.place); });
+  for (const PowerDraw& draw : cut.power) function(draw.node);
+}
+
+double draw_load(const Demands& demands, const PowerDraw& draw) { return draw.watts() / demands.capacity_w(draw.node); }
+
 double visit_load(const Demands& demands, const Visit& visit) {
   return visit.busy_s * visit.rate_hz / demands.capacity(visit.place);
 }
@@ -75,9 +84,9 @@ class Components {
   std::optional<std::uint32_t> add(std::uint32_t task_class, const std::vector<Cut>& cuts) {
     std::optional<std::uint32_t> first;
     for (const Cut& cut : cuts)
-      each_visit(cut, [&](const Visit& visit) {
-        if (!first) first = visit.place;
-        join(root(*first), root(visit.place));
+      each_place(cut, [&](std::uint32_t place) {
+        if (!first) first = place;
+        join(root(*first), root(place));
       });
     if (first) members_[root(*first)].push_back(task_class);
     return first;
@@ -189,6 +198,8 @@ class AdmissionSearch::Greedy {
     double load = kChunkLoad / static_cast<double>(left.size());
     each_visit(search_.demands_.cuts(left.front())[cut],
                [&](const Visit& visit) { load = std::max(load, visit_load(search_.demands_, visit)); });
+    for (const PowerDraw& draw : search_.demands_.cuts(left.front())[cut].power)
+      load = std::max(load, draw_load(search_.demands_, draw));
     return std::clamp<std::size_t>(static_cast<std::size_t>(std::lround(kChunkLoad / load)), 1, left.size());
   }
 
@@ -270,8 +281,8 @@ class AdmissionSearch::LocalSearch {
       if (search.priority_of(task_class) != priority) continue;
       level_.push_back(task_class);
       for (const Cut& cut : search.demands_.cuts(search.classes_[task_class].front()))
-        each_visit(cut, [&](const Visit& visit) {
-          Classes& users = users_[visit.place];
+        each_place(cut, [&](std::uint32_t place) {
+          Classes& users = users_[place];
           if (users.empty() || users.back() != task_class) users.push_back(task_class);
         });
     }
@@ -314,8 +325,12 @@ class AdmissionSearch::LocalSearch {
     std::vector<Visit> visits = any_of(cut.streams).visits;
     if (visits.empty()) return std::nullopt;
     std::sort(visits.begin(), visits.end(), [](const Visit& a, const Visit& b) { return a.step < b.step; });
+    for (const PowerDraw& draw : cut.power) visits.push_back({.place = draw.node});
+    const auto load_at = [&](std::uint32_t place) {
+      return coarse(std::max(search_.test_.load(place), search_.demands_.is_engine(place) ? search_.test_.power_load(place) : 0));
+    };
     const std::uint32_t a = any_of(visits).place, b = any_of(visits).place;
-    return coarse(search_.test_.load(a)) >= coarse(search_.test_.load(b)) ? a : b;
+    return load_at(a) >= load_at(b) ? a : b;
   }
 
   std::vector<std::size_t> pick_victims(std::uint32_t place, bool takes_all) {
@@ -352,7 +367,7 @@ class AdmissionSearch::LocalSearch {
     std::vector<std::uint32_t> freed{*place};
     for (const std::size_t task : victims) {
       classes.push_back(search_.class_of_[task]);
-      each_visit(search_.demands_.cuts(task)[search_.test_.cut(task)], [&](const Visit& visit) { freed.push_back(visit.place); });
+      each_place(search_.demands_.cuts(task)[search_.test_.cut(task)], [&](std::uint32_t each) { freed.push_back(each); });
     }
     Classes offered;
     std::sort(freed.begin(), freed.end());
@@ -556,6 +571,8 @@ double AdmissionSearch::cost(std::size_t task, std::uint32_t cut, const Pricing&
       sum += visit_load(demands_, visit) * std::pow(price, pricing.steepness) * (1 + pricing.urgency * visit.busy_s / slack_s);
     }
   }
+  for (const PowerDraw& draw : demands_.cuts(task)[cut].power)
+    sum += draw_load(demands_, draw) / std::pow(kPricePole - std::min(1.0, test_.power_load(draw.node)), pricing.steepness);
   // Memory that is not loaded yet is priced like load.
   for (const SegmentMemory& segment : demands_.cuts(task)[cut].memory) {
     const auto limit = static_cast<double>(*fleet_.cluster.nodes[segment.node].memory_bytes);
@@ -620,16 +637,21 @@ bool AdmissionSearch::admit(std::size_t task) {
 
 std::vector<std::size_t> AdmissionSearch::neighbours(std::size_t task) const {
   std::vector<std::uint32_t> places;
-  for (const Cut& cut : demands_.cuts(task)) each_visit(cut, [&](const Visit& visit) { places.push_back(visit.place); });
+  for (const Cut& cut : demands_.cuts(task)) each_place(cut, [&](std::uint32_t place) { places.push_back(place); });
   std::sort(places.begin(), places.end());
   places.erase(std::unique(places.begin(), places.end()), places.end());
   // What each takes of those places, weighted by how busy they are.
   std::map<std::size_t, double> taken;
   for (const std::uint32_t place : places)
-    for (const std::size_t other : test_.tasks_at(place))
-      each_visit(demands_.cuts(other)[test_.cut(other)], [&](const Visit& visit) {
-        if (other != task && visit.place == place) taken[other] += visit_load(demands_, visit) * test_.load(place);
+    for (const std::size_t other : test_.tasks_at(place)) {
+      if (other == task) continue;
+      const Cut& cut = demands_.cuts(other)[test_.cut(other)];
+      each_visit(cut, [&](const Visit& visit) {
+        if (visit.place == place) taken[other] += visit_load(demands_, visit) * test_.load(place);
       });
+      for (const PowerDraw& draw : cut.power)
+        if (draw.node == place) taken[other] += draw_load(demands_, draw) * test_.power_load(place);
+    }
   std::vector<std::size_t> all;
   for (const auto& [other, load] : taken) all.push_back(other);
   const auto key = [&](std::size_t other) { return std::pair(-coarse(taken[other]), rank_[other]); };

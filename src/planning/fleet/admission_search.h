@@ -28,7 +28,7 @@ class AdmissionSearch {
   bool admit(std::size_t task);
   // One more, with up to so many others moved to another cut.
   bool admit_with_moves(std::size_t task, std::uint32_t moves);
-  // The running tasks that it could meet at an engine or a link, those at the busiest places first.
+  // The running tasks that it could meet at an engine, a link or a power budget, those at the busiest places first.
   std::vector<std::size_t> neighbours(std::size_t task) const;
 
  private:

@@ -55,6 +55,7 @@ Fleet AdviceTrials::admitted_and(std::size_t task) const {
 
 void AdviceTrials::grant(const FleetNeed& need, Fleet& trial) const {
   const double lacking = need.needs - need.free;
+  if (need.unit == "W") trial.power_budget_w.at(need.what) += lacking;
   if (need.unit == "ms") trial.tasks.back().deadline = Millis(need.needs);
   for (std::size_t n = 0; n < trial.cluster.nodes.size(); ++n) {
     Node& node = trial.cluster.nodes[n];

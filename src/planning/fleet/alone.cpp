@@ -72,7 +72,8 @@ double admitted_rate_hz(const Fleet& fleet, const FleetProfiles& profiles, const
               .tasks = {task},
               .periodic = fleet.periodic,
               .down = fleet.down,
-              .profile_margin = fleet.profile_margin};
+              .profile_margin = fleet.profile_margin,
+              .power_budget_w = fleet.power_budget_w};
   alone.tasks.front().allows_tiles = false;
   FleetPlanOptions options;
   options.explains_refusals = false;
@@ -85,6 +86,11 @@ double admitted_rate_hz(const Fleet& fleet, const FleetProfiles& profiles, const
     (tried && tried->admitted ? fits_hz : too_high_hz) = rate_hz;
   }
   return fits_hz;
+}
+
+bool has_tiles_without_budgets(Fleet fleet, const FleetProfiles& profiles, const FleetTask& task) {
+  fleet.power_budget_w.clear();
+  return find_tiles_alone(fleet, profiles, task).has_value();
 }
 
 // `limit_hz`: set to what the nodes can compute, if the rate is what is impossible.
@@ -155,6 +161,8 @@ Status check_alone(const Fleet& fleet, const FleetProfiles& profiles, const Flee
     return with_rate();
   const auto tiled = find_tiles_alone(fleet, profiles, task);
   if (tiled) return {};
+  if (!task.forced_tiling && !fleet.power_budget_w.empty() && has_tiles_without_budgets(fleet, profiles, task))
+    cut = Error{cut.error().code, cut.error().message + "; tiles would fit, but cannot use nodes with a `power_budget`"};
   if (!task.forced_tiling) return with_rate();
   return impossible("task '{}' cannot run in tiles even without other tasks: {}", task.name, tiled.error().message);
 }

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "planning/cost/cost.h"
+#include "planning/fleet/power_budget.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/sums.h"
 
@@ -32,6 +33,10 @@ bool beats(const StreamDemand& a, const StreamDemand& b) {
 bool beats(const Cut& a, const Cut& b) {
   for (std::size_t i = 0; i < a.streams.size(); ++i)
     if (!beats(a.streams[i], b.streams[i])) return false;
+  for (const PowerDraw& own : a.power) {
+    const auto other = std::ranges::find(b.power, own.node, &PowerDraw::node);
+    if (other == b.power.end() || other->requests_w < own.requests_w) return false;
+  }
   return std::ranges::all_of(a.memory, [&](const SegmentMemory& own) {
     return std::ranges::any_of(b.memory,
                                [&](const SegmentMemory& other) { return other.node == own.node && other.bytes >= own.bytes; });
@@ -77,13 +82,22 @@ class ReplicaSearch {
     const auto load_of = [&](const Visit& visit) {
       return visit.busy_s * visit.rate_hz / demands_.capacity(visit.place) / static_cast<double>(others.size());
     };
-    std::map<std::uint32_t, double> loads;
+    // A power budget counts as one more place. The replicas share one decoder.
+    const auto watts_of = [&](const PowerDraw& draw) { return draw.requests_w / static_cast<double>(others.size()); };
+    std::map<std::uint32_t, double> loads, watts;
+    const auto load_with = [&](const PowerDraw& draw) {
+      return (watts[draw.node] + watts_of(draw) + draw.decoding_w) / demands_.capacity_w(draw.node);
+    };
     std::set<std::size_t> taken;
     double before = 0;
     for (const Cut* other : others) {
       if (other == nullptr) continue;
       taken.insert(other->routes.front().server);
       for (const Visit& visit : other->streams.front().visits) before = std::max(before, loads[visit.place] += load_of(visit));
+      for (const PowerDraw& draw : other->power) {
+        before = std::max(before, load_with(draw));
+        watts[draw.node] += watts_of(draw);
+      }
     }
     const Cut* best = nullptr;
     std::pair least(std::numeric_limits<double>::infinity(), 0.0);
@@ -91,6 +105,7 @@ class ReplicaSearch {
       if (taken.contains(cut.routes.front().server)) continue;
       std::pair own(before, cut.streams.front().alone_s);
       for (const Visit& visit : cut.streams.front().visits) own.first = std::max(own.first, loads[visit.place] + load_of(visit));
+      for (const PowerDraw& draw : cut.power) own.first = std::max(own.first, load_with(draw));
       if (own < least) std::tie(best, least) = std::pair(&cut, own);
     }
     return {best, least.first};
@@ -103,7 +118,10 @@ class ReplicaSearch {
 }  // namespace
 
 Demands::Demands(const Fleet& fleet, const FleetProfiles& profiles) : fleet_(fleet), profiles_(profiles) {
-  for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node) workers_.push_back(workers_of(fleet, profiles, node));
+  for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node) {
+    workers_.push_back(workers_of(fleet, profiles, node));
+    capacity_w_.push_back(has_power_budget(fleet, node) ? watts_for_tasks(fleet, node) : std::numeric_limits<double>::infinity());
+  }
   if (has_tiled_tasks(fleet)) reserved_.emplace(fleet);
   std::map<std::pair<TaskKind, bool>, std::uint32_t> kinds;
   for (const FleetTask& task : fleet.tasks) {
@@ -186,7 +204,23 @@ std::optional<Cut> Demands::cut(const FleetTask& task, TaskPlacement routes) {
   std::map<std::uint32_t, Bytes> used;
   for (const SegmentMemory& segment : result.memory)
     if ((used[segment.node] += segment.bytes) > *fleet_.cluster.nodes[segment.node].memory_bytes) return std::nullopt;
+  if (!fleet_.power_budget_w.empty()) result.power = power_on(task, result.routes);
   return result;
+}
+
+std::vector<PowerDraw> Demands::power_on(const FleetTask& task, const TaskPlacement& routes) {
+  std::map<std::uint32_t, PowerDraw> draws;
+  for (const TaskRoute& route : routes)
+    for (const auto& [node, joules] : demand_on(task, route)->joules)
+      draws[node].requests_w += rate_on(task, routes, route) * joules;
+  for (const auto& [node, cores] : task.camera.decoding)
+    if (has_power_budget(fleet_, node))
+      draws[static_cast<std::uint32_t>(node)].decoding_w +=
+          joules_above_idle(fleet_, {.power = fleet_.cluster.nodes[node].power, .busy_ms = kMsPerS * cores});
+  std::vector<PowerDraw> power;
+  for (const auto& [node, draw] : draws)
+    if (draw.watts() > 0) power.emplace_back(draw).node = node;
+  return power;
 }
 
 const std::optional<Demands::RouteDemand>& Demands::demand_on(const FleetTask& task, const TaskRoute& route) {
@@ -218,6 +252,13 @@ const std::optional<Demands::RouteDemand>& Demands::demand_on(const FleetTask& t
   for (const HopEstimate& hop : std::views::reverse(estimated->hops))
     add(back(hop.link), static_cast<double>(hop.result_bytes) / links[hop.link].back_bytes_per_s);
   std::ranges::sort(visits, {}, &Visit::place);
+  // As for the visits, no request is expected to exit early.
+  const Bill& bill = estimated->to_the_end ? *estimated->to_the_end : estimated->bill;
+  std::vector nodes{task.sources[route.source].node, route.gateway, route.server};
+  nodes.erase(std::unique(nodes.begin(), nodes.end()), nodes.end());
+  for (std::size_t i = 0; i < nodes.size(); ++i)
+    if (has_power_budget(fleet_, nodes[i]))
+      demand.joules[static_cast<std::uint32_t>(nodes[i])] += joules_above_idle(fleet_, bill.nodes[i]);
   entry->second = std::move(demand);
   return entry->second;
 }

@@ -1,5 +1,5 @@
 // What the requests of a fleet's tasks take of a site: for every way to run a task, how long each engine and each direction of a
-// link is busy with one request, how long a request takes that meets no other (planning/cost/cost.h), and the memory.
+// link is busy with one request, how long a request takes that meets no other (planning/cost/cost.h), the memory and the power.
 //
 // Pure; thread-safe once made, but for with_routes(). Refers to the fleet and its profiles.
 #pragma once
@@ -41,12 +41,21 @@ struct SegmentMemory {
   auto operator<=>(const SegmentMemory&) const = default;
 };
 
+// Mean watts above idle that one task adds to a node with a power budget.
+struct PowerDraw {
+  std::uint32_t node = 0;
+  double requests_w = 0;
+  double decoding_w = 0;  // of its camera, at any rate
+  double watts(double rate_factor = 1) const { return rate_factor * requests_w + decoding_w; }
+};
+
 // One way to run a task.
 struct Cut {
   std::uint32_t blocks = 0;           // on the gateway of its first route
   std::vector<StreamDemand> streams;  // by route; a replica is a stream with its part of the source's rate
   TaskPlacement routes = {};
   std::vector<SegmentMemory> memory = {};  // sorted, each once; only on nodes that have a memory limit, which it keeps alone
+  std::vector<PowerDraw> power = {};       // by rising node; it may exceed a budget
 };
 
 class Demands {
@@ -63,6 +72,8 @@ class Demands {
   std::uint32_t back(std::size_t link) const { return up(link + fleet_.cluster.links.size()); }
   // The requests that a place serves at once: the workers of an engine, and 1 for a link.
   double capacity(std::uint32_t place) const { return is_engine(place) ? workers_[place] : 1; }
+  // What a node's power budget leaves for tasks; infinite without one.
+  double capacity_w(std::size_t node) const { return capacity_w_[node]; }
 
   // Tasks that ask the same of the same places are of one kind.
   std::uint32_t kind(std::size_t task) const { return kind_of_[task]; }
@@ -83,16 +94,20 @@ class Demands {
   struct RouteDemand {
     StreamDemand stream;
     std::vector<SegmentMemory> memory;
+    std::map<std::uint32_t, double> joules = {};  // of one request, by node with a power budget
   };
   std::vector<Cut> cuts_in_time(const FleetTask& task);
   void add_replicas(const FleetTask& task, std::vector<Cut>& cuts);
   std::optional<Cut> cut(const FleetTask& task, TaskPlacement routes);
+  // REQUIRES: each route has a demand.
+  std::vector<PowerDraw> power_on(const FleetTask& task, const TaskPlacement& routes);
   // Nothing where the nodes lack the memory.
   const std::optional<RouteDemand>& demand_on(const FleetTask& task, const TaskRoute& route);
 
   const Fleet& fleet_;
   const FleetProfiles& profiles_;
   std::vector<double> workers_;         // by node
+  std::vector<double> capacity_w_;      // by node
   std::optional<SiteUse> reserved_;     // by tasks in tiles, if there are any
   std::vector<std::uint32_t> kind_of_;  // by task
   std::vector<std::vector<Cut>> cuts_;  // by kind

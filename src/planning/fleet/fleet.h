@@ -166,6 +166,8 @@ struct Fleet {
   std::vector<SiteResource> down = {};  // links that `cluster` lacks because they failed, and unreachable sources (outage.h)
   double profile_margin = kProfileMargin;
   bool is_local = false;  // it names no cluster: its node is this machine, and `cluster_file` the fleet file
+  // Limits on mean watts (power_budget.h), by the name of the node as in WorkStealing.
+  std::map<std::string, double, std::less<>> power_budget_w = {};
   bool operator==(const Fleet&) const = default;
 };
 

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/characters.h"
+#include "core/base/energy.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
 #include "core/base/suggest.h"
@@ -19,6 +20,7 @@
 #include "planning/cluster/this_machine.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/plan_fleet.h"
+#include "planning/fleet/power_budget.h"
 #include "planning/fleet/second_task.h"
 #include "planning/fleet/task_check.h"
 #include "planning/fleet/task_routes.h"
@@ -478,6 +480,8 @@ Status read_entry(const YamlNode& entry, const Fleet& fleet, std::set<std::strin
     return count.error(fmt::format("expected 1 to {} tasks, found {}", limits::kFleetTasksMax, number));
   TIDELINE_CHECK_OK(check_keys(entry, map, fleet, task));
   TIDELINE_CHECK_OK(check_node_camera(entry, fleet.cluster, task));
+  if (const std::string conflict = budget_conflict(fleet, task, task.forced_tiling.has_value()); !conflict.empty())
+    return entry.error(conflict);
   const auto sends_frames = [&](const FleetTask& other) { return other.model == task.model; };
   if (fleet.models[task.model].is_live &&
       (number > 1 || task.sources.size() > 1 || std::any_of(tasks.begin(), tasks.end(), sends_frames) ||
@@ -502,6 +506,23 @@ Status read_entry(const YamlNode& entry, const Fleet& fleet, std::set<std::strin
     second->name = second_task_name(tasks.back().name);
     TIDELINE_CHECK_OK(add(*second));
   }
+  return {};
+}
+
+Status read_power_budget(const YamlNode& yaml, Fleet& fleet) {
+  auto map = yaml.map();
+  if (!map) return yaml.error("expected watts by node, such as {gateway: 5W}");
+  for (const auto& [name, value] : map->entries()) {
+    TIDELINE_TRY(const std::size_t node, read_node(value, name, fleet.cluster));
+    TIDELINE_TRY(const std::string text, value.text());
+    const auto watts = parse_watts(text);
+    if (!watts) return value.error(watts.error().message);
+    if (const std::string conflict = budget_conflict(fleet.cluster, node, *watts); !conflict.empty())
+      return value.error(conflict);
+    fleet.power_budget_w[name] = *watts;
+  }
+  if (const std::string conflict = budget_conflict(fleet, fleet.policy, fleet.model); !conflict.empty())
+    return yaml.error(conflict);
   return {};
 }
 
@@ -538,6 +559,7 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   const YamlNode kind = map.optional("model");
   const YamlNode arrivals = map.optional("arrivals");
   const YamlNode margin = map.optional("profile_margin");
+  const YamlNode budget = map.optional("power_budget");
   TIDELINE_TRY(const YamlNode answers, sinks_node(map));
   ErrorList errors;
   // With a misspelt section, all other errors would only follow from that.
@@ -564,6 +586,7 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   if (!(fleet.profile_margin >= 1 && fleet.profile_margin <= 10))
     return margin.error("expected a factor from 1 (no margin) to 10, such as 1.05 for runs that are 5 % slower than profiled");
   if (margin.present() && fleet.model == FleetModelKind::kPaper) return margin.error("`model: paper` has no margin: remove it");
+  if (budget.present()) errors.add(read_power_budget(budget, fleet));
   TIDELINE_TRY(const std::vector<YamlNode> model_list, models.list());
   if ((model_list.empty() && !may_be_empty) || model_list.size() > limits::kFleetModelsMax)
     return models.error(fmt::format("expected 1 to {} models, found {}", limits::kFleetModelsMax, model_list.size()));

@@ -14,6 +14,7 @@
 #include "planning/fleet/alone.h"
 #include "planning/fleet/mean_site.h"
 #include "planning/fleet/plan_report.h"
+#include "planning/fleet/power_budget.h"
 #include "planning/fleet/refusal.h"
 #include "planning/fleet/schedulability.h"
 #include "planning/fleet/site_policies.h"
@@ -76,6 +77,11 @@ class Planning {
     std::vector<bool> has_cut(fleet_.tasks.size());
     for (std::size_t j = 0; j < has_cut.size(); ++j) has_cut[j] = !demands_.cuts(j).empty();
     report_tiles(fleet_, profiles_, has_cut, plan);
+    for (const auto& [name, budget_w] : fleet_.power_budget_w) {
+      const std::size_t node = node_index(fleet_.cluster, name);
+      plan.power.push_back(
+          {.node = name, .budget_w = budget_w, .planned_w = fleet_.cluster.nodes[node].power->idle_w + test_.watts_used(node)});
+    }
     return plan;
   }
 
@@ -170,6 +176,8 @@ Result<FleetPlan> plan_fleet(const Fleet& fleet, const FleetProfiles& profiles, 
   if (options.model != FleetModelKind::kPaper && options.policy.starts_with("fixed"))
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("[fleet] policy '{}' requires `model: paper` (--model paper)", options.policy)};
+  if (const std::string conflict = budget_conflict(fleet, options.policy, options.model); !conflict.empty())
+    return Error{ErrorCode::kInvalidArgument, "[fleet] " + conflict};
   const SitePolicies policies(fleet, options);
   if (options.model == FleetModelKind::kQueueing && !policies.is_everywhere()) {
     TIDELINE_CHECK_OK(check_alone(fleet, profiles));

@@ -59,7 +59,7 @@ struct FleetShare {
 // What a refused task lacks: with needs - free more of it, it fits beside the admitted tasks.
 struct FleetNeed {
   std::string what;  // "gw1 -> cloud", "gw1", "deadline"
-  std::string unit;  // "Mbit/s", "cores": of a node as it is, so a faster one; "ms"; "MB"
+  std::string unit;  // "Mbit/s", "cores": of a node as it is, so a faster one; "ms"; "MB"; "W"
   double needs = 0;
   double free = 0;
 };
@@ -101,12 +101,20 @@ struct FleetResource {
   double price = 0;       // tasks that one more Mbit/s or core would bring, by the dual; 0 for the cloud
 };
 
+// Of a node with a power budget.
+struct PlannedPower {
+  std::string node;
+  double budget_w = 0;
+  double planned_w = 0;  // mean, with the idle power
+};
+
 struct FleetPlan {
   std::string policy;
   FleetModelKind model = FleetModelKind::kQueueing;
   std::vector<FleetTaskPlan> tasks;      // one per task of the fleet
   std::vector<FleetResource> resources;  // links, gateways, clouds
   std::optional<double> upper_bound;     // no schedule of this model admits more
+  std::vector<PlannedPower> power = {};
   std::uint32_t admitted() const;
 };
 

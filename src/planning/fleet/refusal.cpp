@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/energy.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/site_schedule.h"
 #include "planning/fleet/sums.h"
@@ -101,18 +102,26 @@ class Diagnosis {
   }
 
   Refusal explain() {
-    // Memory is granted only if nothing helps without it, or if it alone does.
-    if (std::optional<Refusal> refusal = with_memory([&] { return as_it_is(); })) return std::move(*refusal);
+    // Memory and power are granted only if nothing helps without them, or if they alone do.
+    if (std::optional<Refusal> refusal = with_memory_and_power([&] { return as_it_is(); })) return std::move(*refusal);
     if (std::optional<Refusal> refusal = with_more_capacity_or_time()) return std::move(*refusal);
-    if (std::optional<Refusal> refusal = with_memory([&] { return with_more_capacity_or_time(); })) return std::move(*refusal);
+    if (std::optional<Refusal> refusal = with_memory_and_power([&] { return with_more_capacity_or_time(); }))
+      return std::move(*refusal);
     return {.why = "not enough capacity left, even on a much faster site"};
   }
 
-  std::optional<Refusal> as_it_is() { return fits({}, {}, final_check_) ? std::optional(Refusal{}) : std::nullopt; }
+  std::optional<Refusal> as_it_is() {
+    if (!fits({}, {}, final_check_)) return std::nullopt;
+    for (std::uint32_t cut = 0; cut < cuts_.size(); ++cut)
+      if (missing_w(cuts_[cut]) < missing_w(cuts_[fitting_]) && test_.would_fit(task_, cut, {}, final_check_)) fitting_ = cut;
+    return Refusal{};
+  }
 
-  std::optional<Refusal> with_memory(const std::function<std::optional<Refusal>()>& search) {
-    if (std::ranges::all_of(cuts_, [&](const Cut& cut) { return memory_needs(cut).empty(); })) return std::nullopt;
+  std::optional<Refusal> with_memory_and_power(const std::function<std::optional<Refusal>()>& search) {
+    if (std::ranges::all_of(cuts_, [&](const Cut& cut) { return memory_needs(cut).empty() && power_needs(cut).empty(); }))
+      return std::nullopt;
     const auto grant = [&](Bytes bytes) {
+      test_.set_ignores_power(bytes > 0);
       for (const Cut& cut : cuts_)
         for (const SegmentMemory& segment : cut.memory) test_.set_extra_memory(segment.node, bytes);
     };
@@ -125,7 +134,30 @@ class Diagnosis {
                                   refusal->why.empty() ? "" : "; ", need.needs, need.what, need.free);
       refusal->needs.push_back(std::move(need));
     }
+    for (FleetNeed& need : power_needs(cuts_[fitting_])) {
+      refusal->why += fmt::format("{}over the power budget of {} ({}): it would need {} ({} free)",
+                                  refusal->why.empty() ? "" : "; ", need.what, format_watts(fleet_.power_budget_w.at(need.what)),
+                                  format_watts(need.needs), format_watts(need.free));
+      refusal->needs.push_back(std::move(need));
+    }
     return refusal;
+  }
+
+  std::vector<FleetNeed> power_needs(const Cut& cut) const {
+    std::vector<FleetNeed> needs;
+    for (const PowerDraw& draw : cut.power)
+      if (const double free = demands_.capacity_w(draw.node) - test_.watts_used(draw.node); draw.watts() > free)
+        needs.push_back({.what = fleet_.cluster.nodes[draw.node].name,
+                         .unit = "W",
+                         .needs = to_three_digits(draw.watts() * widening_.headroom, true),
+                         .free = to_three_digits(free, false)});
+    return needs;
+  }
+
+  double missing_w(const Cut& cut) const {
+    double sum = 0;
+    for (const FleetNeed& need : power_needs(cut)) sum += need.needs - need.free;
+    return sum;
   }
 
   std::vector<FleetNeed> memory_needs(const Cut& cut) const {

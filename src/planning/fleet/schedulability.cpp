@@ -29,6 +29,7 @@ constexpr std::size_t kKnownVerdicts = 250'000;
 constexpr std::size_t kKnownWaits = 32'000;
 // The operating system shares a core between a camera's decoder and a run in slices of about this length.
 constexpr double kDecoderSliceS = 0.003;
+constexpr double kNanowattsPerWatt = 1e9;
 
 std::uint64_t hash_with(std::uint64_t hash, std::uint64_t value) {
   std::uint64_t x = (hash ^ (hash >> 29)) * 0x9e3779b97f4a7c15u + value + 1;
@@ -58,6 +59,7 @@ Schedulability::Schedulability(const Fleet& fleet, const Demands& demands)
       demands_(demands),
       resources_(demands.places()),
       memory_(fleet.cluster.nodes.size()),
+      nanowatts_(fleet.cluster.nodes.size()),
       groups_(1),
       group_at_(demands.kinds()),
       group_of_(fleet.tasks.size(), kNone) {
@@ -119,6 +121,11 @@ void Schedulability::build(Group& group, const Variant& variant) {
     group.traffic.push_back({place, kNone, kNone, Flow{kDecoderSliceS, cores / kDecoderSliceS, kDecoderSliceS}});
     if (std::ranges::find(group.places, place) == group.places.end()) group.places.push_back(place);
   }
+  // Tasks meet at a node's budget even if they only pass through that node.
+  for (const PowerDraw& draw : cut.power) {
+    group.nanowatts[draw.node] = std::round(kNanowattsPerWatt * draw.watts(variant.rate_factor));
+    if (std::ranges::find(group.places, draw.node) == group.places.end()) group.places.push_back(draw.node);
+  }
 }
 
 void Schedulability::change(std::uint32_t number, int count) {
@@ -134,6 +141,7 @@ void Schedulability::change(std::uint32_t number, int count) {
     resource.residual_total += count * residual_ps(flow);
     mark_changed(place);
   }
+  for (const auto& [node, nanowatts] : group.nanowatts) nanowatts_[node] += count * nanowatts;
   const bool starts = group.count == 0;
   group.count += count;
   if (!starts && group.count > 0) return;
@@ -211,6 +219,12 @@ bool Schedulability::is_out_of_memory(std::size_t node, Bytes more) const {
   return limit && memory_[node].used + more > *limit + memory_[node].extra;
 }
 
+double Schedulability::watts_used(std::size_t node) const { return nanowatts_[node] / kNanowattsPerWatt; }
+
+bool Schedulability::is_over_budget(std::size_t node, double more_nanowatts) const {
+  return !ignores_power_ && nanowatts_[node] + more_nanowatts > kNanowattsPerWatt * demands_.capacity_w(node) * (1 + kRounding);
+}
+
 Bytes Schedulability::memory_added(std::size_t node, const Cut& cut) const {
   Bytes bytes = 0;
   for (const SegmentMemory& segment : cut.memory) {
@@ -222,6 +236,8 @@ Bytes Schedulability::memory_added(std::size_t node, const Cut& cut) const {
 }
 
 bool Schedulability::has_room(const Group& group, int count) const {
+  for (const auto& [node, nanowatts] : group.nanowatts)
+    if (is_over_budget(node, count * nanowatts)) return false;
   for (const std::uint32_t place : group.places) {
     double more = 0;
     for (const Traffic& traffic : group.traffic)
@@ -273,7 +289,7 @@ bool Schedulability::verify() {
 
 bool Schedulability::holds() {
   for (std::uint32_t place = 0; place < resources_.size(); ++place)
-    if (is_overloaded(place) || (demands_.is_engine(place) && is_out_of_memory(place))) return false;
+    if (is_overloaded(place) || (demands_.is_engine(place) && (is_out_of_memory(place) || is_over_budget(place)))) return false;
   return std::all_of(groups_.begin(), groups_.end(), [&](Group& group) { return group.count == 0 || passes(group, kLateLimit); });
 }
 

@@ -68,12 +68,16 @@ class Schedulability {
   Bytes memory_used(std::size_t node) const { return memory_[node].used; }
   // What a node would have to load for this cut.
   Bytes memory_added(std::size_t node, const Cut& cut) const;
+  // Above idle, and as a part of what the node's power budget leaves for tasks. Both are 0 without a budget.
+  double watts_used(std::size_t node) const;
+  double power_load(std::size_t node) const { return watts_used(node) / demands_.capacity_w(node); }
   // Flows evaluated so far: a measure of time that is the same on every machine.
   std::uint64_t work() const { return work_; }
 
-  // To find out what would help: a place so many times as fast, and a node with more memory than it has.
+  // To find out what would help: a place so many times as fast, a node with more memory than it has, no power budgets.
   void set_speed(std::uint32_t place, double times);
   void set_extra_memory(std::size_t node, Bytes bytes) { memory_[node].extra = bytes; }
+  void set_ignores_power(bool ignores) { ignores_power_ = ignores; }
 
  private:
   static constexpr std::uint32_t kNone = 0xffffffff;
@@ -100,8 +104,9 @@ class Schedulability {
     std::uint32_t cut = 0;
     double time_left_s = 0;
     std::vector<Stream> streams = {};
-    std::vector<Traffic> traffic = {};       // of one task
-    std::vector<std::uint32_t> places = {};  // of that, each once
+    std::vector<Traffic> traffic = {};               // of one task
+    std::vector<std::uint32_t> places = {};          // of that and of `nanowatts`, each once
+    std::map<std::uint32_t, double> nanowatts = {};  // of one task, by node
     int count = 0;
     std::vector<std::size_t> tasks = {};
     std::uint64_t passed_for = 0;  // the last state in which it passed
@@ -130,6 +135,7 @@ class Schedulability {
   void mark_changed(std::uint32_t place);
   bool is_overloaded(std::uint32_t place, double more = 0) const;
   bool is_out_of_memory(std::size_t node, Bytes more = 0) const;
+  bool is_over_budget(std::size_t node, double more_nanowatts = 0) const;
   bool has_room(const Group& group, int count) const;
   bool passes_with(std::uint32_t group, Check check);
   bool all_pass_at(std::uint32_t place, std::span<const std::uint32_t> groups);
@@ -145,6 +151,7 @@ class Schedulability {
   const Demands& demands_;
   std::vector<Resource> resources_;                   // by place
   std::vector<Memory> memory_;                        // by node
+  std::vector<double> nanowatts_;                     // by node; whole numbers, so that sums do not depend on their order
   std::deque<Group> groups_;                          // the first is for would_fit()
   std::vector<std::vector<std::uint32_t>> group_at_;  // by kind and cut
   std::vector<std::uint32_t> group_of_;               // by task
@@ -154,6 +161,7 @@ class Schedulability {
   std::unordered_map<std::uint64_t, WaitCdf> known_waits_;
   std::uint64_t groups_built_ = 0;
   std::uint64_t work_ = 0;
+  bool ignores_power_ = false;
 };
 
 }  // namespace tideline::fleet

@@ -176,6 +176,8 @@ double run_ms(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask
 }
 
 Result<SiteInstance> site_instance(const Fleet& fleet, const FleetProfiles& profiles) {
+  if (!fleet.power_budget_w.empty())
+    return Error{ErrorCode::kInvalidArgument, "[fleet] a scheduling instance cannot express `power_budget`: remove it"};
   return SiteBuilder(fleet, profiles).build(true);
 }
 

@@ -35,7 +35,7 @@ struct SiteInstance {
 
 // Of the default paths (site_path_of()). kInvalidArgument for a task that has none or is pinned, and the errors of check_alone().
 Result<SiteInstance> site_instance(const Fleet& fleet, const FleetProfiles& profiles);
-// The same also where a task could not even run alone.
+// The same also where a task could not even run alone, or with a power budget, which it leaves out.
 Result<SiteInstance> unchecked_site_instance(const Fleet& fleet, const FleetProfiles& profiles);
 
 // Milliseconds of a node's engine for blocks first .. last - 1 of a task's model; 0 for none.
@@ -63,6 +63,7 @@ Crossing crossing_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
 // The plan of a task's requests on a route. REQUIRES: the route is valid, as for the next two.
 Plan plan_of(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const TaskRoute& route);
 // What such a request takes alone on the site: planning/cost/cost.h. kInfeasible when its blocks do not fit their nodes.
+// The nodes of its bill are the source, the gateway and the server, each once.
 Result<Estimate> estimate_alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const TaskRoute& route);
 Result<Millis> alone(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, const TaskRoute& route);
 // The block whose output crosses, "the input", or "the output" when nothing goes to the cloud.

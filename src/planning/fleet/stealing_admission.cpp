@@ -138,8 +138,9 @@ class StealingSearch {
   // The last block that gives the lowest latency alone, of those with which all tasks are in time.
   Result<TiledPlacement> run() const {
     if (!site_.reaches(site_.gateway()))
-      return refusal(fmt::format("its gateway '{}' has no profile, or is not within two links of '{}'", name_of(site_.gateway()),
-                                 name_of(site_.source())));
+      return refusal(fmt::format("its gateway '{}' has no profile, or is not within two links of '{}'{}",
+                                 name_of(site_.gateway()), name_of(site_.source()),
+                                 fleet_.power_budget_w.empty() ? "" : " through nodes without a `power_budget`"));
     for (const std::size_t node : {site_.source(), site_.gateway()})
       if (const auto taken = first_taken(node))
         return refusal(fmt::format("only tasks with `work_stealing` can share its nodes, and {}", use_.user_of(*taken)));

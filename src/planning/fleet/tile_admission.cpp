@@ -11,6 +11,7 @@
 
 #include "planning/choose/tile_offer.h"
 #include "planning/cluster/routes.h"
+#include "planning/fleet/power_budget.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/site_schedule.h"
 #include "planning/fleet/stealing_admission.h"
@@ -53,6 +54,7 @@ class TileSearch {
   Result<TiledPlacement> run(const SiteUse& use, const std::vector<std::string>& workers) const {
     if (std::string conflict = conflict_with(fleet_, task_, Feature::kTiles); !conflict.empty())
       return refusal(std::move(conflict));
+    if (std::string conflict = budget_conflict(fleet_, task_, true); !conflict.empty()) return refusal(std::move(conflict));
     if (how_.neurons && !has_dense_layer(profiles_.of_task(task_)[source_]))
       return refusal(
           fmt::format("model '{}' has no profile for '{}' with fully connected layers that can be divided; if that "
@@ -75,6 +77,7 @@ class TileSearch {
       }
       return false;
     });
+    if (!fleet_.power_budget_w.empty()) busy += "; tiles cannot use nodes with a `power_budget`";
     const std::optional<TiledPlacement> fastest = fastest_on(routes);
     if (!fastest) return refusal("the model does not divide into tiles that fit the memory of the free nodes" + busy);
     if (!is_in_time(fastest->predicted)) return refusal(why_late(*fastest) + busy);
@@ -275,7 +278,7 @@ std::vector<TileRoute> tile_routes(const Fleet& fleet, const FleetProfiles& prof
     const auto node = static_cast<std::size_t>(place.node);
     if (place.depth > 2 || !reached.insert(node).second || profiles.of[task.model][node] == nullptr) continue;
     const TileRoute route{.via = static_cast<std::size_t>(all->places[place.parent].node), .node = node};
-    routes.push_back(route);
+    if (!has_power_budget(fleet, route.via) && !has_power_budget(fleet, node)) routes.push_back(route);
   }
   return routes;
 }

@@ -75,6 +75,17 @@ std::string error_text(const Result<T>& result) {
   return result ? "no error" : result.error().message;
 }
 
+TEST(TileAdmission, TilesAvoidNodesWithAPowerBudget) {
+  const auto plan_with_budget_on = [](const std::string& node) {
+    Fleet fleet = BoardSite{.boards = 4}.with(task_line("a", "gw1", 500)).value();
+    fleet.cluster.nodes[node_index(fleet.cluster, node)].power = Power{.compute_w = 1};
+    fleet.power_budget_w[node] = 100;
+    return plan_fleet(fleet, everywhere(fleet, convolutions_profile()), {});
+  };
+  EXPECT_THAT(plan_with_budget_on("b1").value().tasks[0].tiled.value().tiling.nodes, ::testing::Not(::testing::Contains("b1")));
+  EXPECT_THAT(error_text(plan_with_budget_on("gw1")), HasSubstr("tiles would fit, but cannot use nodes with a `power_budget`"));
+}
+
 TEST(TileAdmission, ATaskThatNoCutAdmitsRunsInTiles) {
   const auto plan = BoardSite().plan(task_line("a", "gw1", 300));
   ASSERT_TRUE(plan) << error_text(plan);

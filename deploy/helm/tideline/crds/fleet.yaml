@@ -265,6 +265,12 @@ spec:
                 minimum: 1
                 maximum: 10
                 type: number
+              power_budget:
+                description: 'Not supported: the operator refuses it.'
+                type: object
+                additionalProperties:
+                  pattern: ^[0-9.eE+-]+ ?(uW|mW|W|kW)$
+                  type: string
               arrivals:
                 enum:
                 - periodic

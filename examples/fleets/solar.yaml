@@ -1,0 +1,11 @@
+# The gateway has the processor and the bandwidth for all four cameras, but not the power (docs/guides/power-budget.md).
+#   tideline fleet plan solar.yaml
+# three-cameras.yaml says how to get the files for a run.
+version: 1
+cluster: solar-site.yaml
+power_budget: {gateway: 3W}
+models:
+  - {name: animals, file: alexnet.onnx, config: ../models/imagenet.yaml, input: frame.jpg, profiles: alexnet.profile.json}
+tasks:
+  - {name: gate, model: animals, source: gateway, rate: 1/s, deadline: 2s, priority: 1}
+  - {name: field, model: animals, source: gateway, rate: 1/s, deadline: 2s, count: 3}
