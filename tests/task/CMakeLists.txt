@@ -2,4 +2,5 @@
 if(TIDELINE_CAMERAS)
   tideline_python_test(entry_points_test entry_points_test.py)
   tideline_python_test(node_tasks_test node_tasks_test.py)
+  tideline_python_test(node_tiles_test node_tiles_test.py)
 endif()

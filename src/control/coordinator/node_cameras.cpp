@@ -112,6 +112,10 @@ class NodeCameras::Source final : public SiteStreams::Listener {
       return stored.error();
     }
     InferResponse& made = stored->response;
+    if (const auto* tiling = std::any_cast<TilingDetails>(&made.details)) {
+      const std::lock_guard lock(mutex_);
+      tile_counts_ += steal_counts(*tiling, events_.source);
+    }
     if (gates_) gates_->add(answer, made);
     if (inputs_.publisher) inputs_.publisher->publish(events_, stored->request, made, made.latency, event_id_of(run, answer));
     sink_.answered(made.latency, made, true);
@@ -166,6 +170,10 @@ class NodeCameras::Source final : public SiteStreams::Listener {
     const std::lock_guard lock(mutex_);
     return counts_;
   }
+  StealCounts tile_counts() const {
+    const std::lock_guard lock(mutex_);
+    return tile_counts_;
+  }
 
  private:
   const std::unique_ptr<CameraGates> gates_;
@@ -177,6 +185,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   FrameCounts counts_;
+  StealCounts tile_counts_;
   std::vector<std::string> notes_;
   std::int64_t last_frame_ms_ = 0;  // capture time of the newest result; 0: none yet
   bool is_begun_ = false;
@@ -314,6 +323,16 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   if (with_gates && use != CameraGates::Use::kExact && own.runs_filters) {
     TIDELINE_TRY(program.filters, gates->push_filters(client, seen.nodes[own.node()].name, cancel));
   }
+  PlanParts parts;
+  if (plan.tiling) {
+    const auto gateway = task.stealing ? std::optional(task.stealing->gateway) : std::nullopt;
+    TIDELINE_TRY(PushedTiles pushed, push_tiles(setup_.loaded, seen, client, plan, gateway, cancel));
+    parts = std::move(pushed.before);
+    program.tiles = std::move(pushed.tiles);
+  }
+  // To its camera and its gates, a task in tiles is one that runs on the source.
+  Plan untiled = plan;
+  untiled.tiling.reset();
   const std::string program_bytes = write_task_program(program);
   if (!program_bytes.empty() && !peer->knows(wire::kCapTaskPrograms))
     return Error{
@@ -326,7 +345,9 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
     return client.push(runs->model, runs->chain, wanted, cancel, reserved, exits,
                        standby_caches(caches, runs->chain, wanted, plan, seen));
   };
-  TIDELINE_TRY(PlanParts parts, push(plan, shares));
+  if (!plan.tiling) {
+    TIDELINE_TRY(parts, push(plan, shares));
+  }
   const double rate_hz = task.rate_hz * task.sources[source].share * rate_share_;
   const Nanos patience = std::chrono::duration_cast<Nanos>(task.deadline) + kGrace;
   wire::StartStream stream{.id = own.id, .task = task.name, .camera = task.frames.text};
@@ -334,6 +355,7 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   stream.patience_us = static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(patience).count());
   stream.in_flight =
       format_->is_of_crops ? setup_.in_flight_max : pace_of(task, source, {.in_flight_max = setup_.in_flight_max}).in_flight;
+  if (plan.tiling) stream.in_flight = 1;
   stream.wants_pictures = format_->with_pictures;
   stream.picture = static_cast<std::uint16_t>(picture_);
   std::vector<std::span<const std::byte>> inputs;
@@ -355,7 +377,7 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   const std::string format = stream.sinks.empty() ? "" : write_stream_format(stream_format_of(task, *format_, node_tracks));
   stream.format_bytes = static_cast<std::uint32_t>(format.size());
   if (!format.empty()) inputs.push_back(std::as_bytes(std::span(format)));
-  if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(plan, seen, use, !program.filters.empty()));
+  if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(untiled, seen, use, !program.filters.empty()));
   if (use == CameraGates::Use::kAll || use == CameraGates::Use::kPrivate) stream.gates = gates->of_pictures();
   if (node_tracks && !peer->knows(wire::kCapStreamVisits))
     return Error{ErrorCode::kInvalidArgument,
@@ -380,7 +402,7 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   own.knows_every_frame = peer->knows(wire::kCapStreamEveryFrame);
   stream.every_frame = task.frames.every_frame && own.knows_every_frame;
   if (peer->knows(wire::kCapStreamScale)) stream.frame_scale = frame_scale(setup_.loaded);
-  stream.takes_pixels = !stream.frame_scale.empty() && takes_pixels_at_source(setup_.loaded, plan, seen);
+  stream.takes_pixels = !stream.frame_scale.empty() && takes_pixels_at_source(setup_.loaded, untiled, seen);
   stream.parts = std::move(parts.parts);
   stream.roots = std::move(parts.roots);
   stream.outputs = std::move(parts.outputs);
@@ -408,6 +430,8 @@ std::vector<std::string> NodeCameras::notes() const {
       if (std::find(all.begin(), all.end(), note) == all.end()) all.push_back(std::move(note));
   return all;
 }
+
+StealCounts NodeCameras::tile_counts() const { return sources_.front()->tile_counts(); }
 
 bool NodeCameras::can_run_variants() const {
   return std::ranges::all_of(sources_, [](const auto& source) { return source->knows_variants.load(); });

@@ -60,6 +60,8 @@ class NodeCameras final : public TaskCameras {
   // What the model's gates have answered, by position in loaded.gates; empty: it has none.
   std::vector<GateCount> gates() const override;
   std::vector<std::string> notes() const override;
+  // Of a task in tiles.
+  StealCounts tile_counts() const;
 
  private:
   class Source;

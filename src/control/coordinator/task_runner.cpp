@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "control/coordinator/node_cameras.h"
+
 namespace tideline::fleet {
 
 namespace {
@@ -99,7 +101,9 @@ std::uint64_t TaskRunner::retries() const {
 }
 
 std::optional<StealCounts> TaskRunner::steal_counts() const {
-  return setup_.task.stealing ? std::optional(sources_.front()->tile_counts()) : std::nullopt;
+  if (!setup_.task.stealing) return std::nullopt;
+  const auto cameras = std::dynamic_pointer_cast<NodeCameras>(setup_.cameras);
+  return cameras ? cameras->tile_counts() : sources_.front()->tile_counts();
 }
 
 std::vector<GateCount> TaskRunner::gates() const {

@@ -363,6 +363,8 @@ Status CameraStream::change(const Begun& next, Start start) {
 
 bool CameraStream::lacks_room(const Status& changed, const StreamStore::Stream& next) const {
   if (changed || changed.error().code != ErrorCode::kOverloaded || !plans_.first) return false;
+  if (const auto program = StreamProgram::read(next.request, next.inputs); plans_.tiles || (program && program->task.tiles))
+    return true;
   // Within one session the client makes room itself.
   const auto cluster = cluster_of(place_.node, place_.address, next.request.parts);
   return cluster && !plans_.first->has_session_for(*cluster, session_owner(next));
@@ -426,7 +428,7 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   const Plans::Caller caller{place_.transport, place_.node, place_.address, session_owner(*next)};
   TIDELINE_TRY(std::shared_ptr<SourceGates> gates, hosted->program.make_gates(request, caller, stop_));
   // After the swap it holds the previous plans, whose end must not happen under the lock.
-  TIDELINE_TRY(Plans plans, plans_.successors(request, caller, start, stop_));
+  TIDELINE_TRY(Plans plans, hosted->program.install(plans_, request, caller, start, stop_));
   std::unique_lock lock(mutex_);
   publisher_ = std::move(publisher);
   std::swap(plans_, plans);
@@ -547,7 +549,7 @@ void CameraStream::store(Completion& done) {
 }
 
 bool CameraStream::lacks_segment() const {
-  return plans_missing_ >= kPlansMissingMax || (plans_.both && plans_.both->lacks_segment()) || (hosted_ && hosted_->is_stale());
+  return plans_missing_ >= kPlansMissingMax || plans_.lacks_segment() || (hosted_ && hosted_->is_stale());
 }
 
 CameraStream::State CameraStream::state() const {

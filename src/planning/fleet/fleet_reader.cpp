@@ -405,6 +405,11 @@ Status check_keys(const YamlNode& entry, const YamlMap& map, const Fleet& fleet,
         if (respelled(feature_name(feature), kAtFleet) == fmt::format("`{}`", key)) place = value;
     errors.add(place.error(respelled(conflict.error().message, kAtFleet)));
   }
+  if (task.frames.is_on_node() && task.forced_tiling && task.forced_tiling->kind != PlanTiling::Kind::kTiles)
+    errors.add(
+        entry.error(fmt::format("`tiles: {}` cannot be used with a camera that a node reads: use a grid such as 3x3, or give the "
+                                "camera's address under `frames`",
+                                tiles_word(*task.forced_tiling))));
   return errors.status();
 }
 

@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t kLoneFrames = 3;
 
 // By node: the bytes of each part that it holds. Tasks with the same model and tiling use the same parts.
-enum class HeldPart : std::uint8_t { kBefore, kTile, kBehind };
+enum class HeldPart : std::uint8_t { kBefore, kTile, kBehind, kFrame };
 using HeldKey = std::tuple<HeldPart, std::size_t, std::uint32_t, std::uint32_t, std::uint32_t>;
 using HeldParts = std::map<std::size_t, std::map<HeldKey, Bytes>>;
 
@@ -77,6 +77,9 @@ class StealingSite {
   void hold(const TileDemand& demand, const std::vector<std::size_t>& workers, HeldParts& held) const {
     const PlanTiling& grid = *task_.forced_tiling;
     if (demand.before) held[source_][{HeldPart::kBefore, task_.model, 0, 0, 0}] = demand.before->memory_bytes;
+    if (demand.before && task_.frames.is_on_node())
+      held[source_][{HeldPart::kFrame, task_.model, demand.last_block, grid.rows, grid.columns}] +=
+          static_cast<Bytes>(demand.before->output_bytes + static_cast<double>(demand.tiles) * demand.tile.output_bytes);
     if (demand.behind) held[gateway_][{HeldPart::kBehind, task_.model, demand.last_block, 0, 0}] = demand.behind->memory_bytes;
     for (const std::size_t node : workers)
       held[node][{HeldPart::kTile, task_.model, demand.last_block, grid.rows, grid.columns}] = demand.tile.memory_bytes;
@@ -119,8 +122,25 @@ struct StealingGroup {
     tasks.push_back(&task);
     loads.push_back(std::move(*load));
   }
+  // worst_frame_times() assumes one scheduler, which has one tile in flight for each worker. Nodes schedule independently, so
+  // each further source that calls a worker is one more sender on the links to it. A tile on a busy thief is also waited for.
+  std::vector<Millis> worst_times(const Fleet& fleet) const {
+    std::vector<TileLoad> all = loads;
+    std::map<std::pair<std::size_t, std::size_t>, std::size_t> senders;  // by worker and link
+    for (std::size_t member = 0; member < tasks.size(); ++member) {
+      if (!tasks[member]->frames.is_on_node()) continue;
+      if (tasks.size() > 1) ++all[member].tiles;
+      for (const TileLoad::Step& worker : loads[member].workers)
+        for (const TileLoad::Hop& hop : worker.hops)
+          if (++senders[{*worker.node, hop.link}] > 1)
+            all.push_back({.workers = {{.node = fleet.cluster.nodes.size() + all.size(), .hops = {hop}}}, .home = 0});
+    }
+    std::vector<Millis> times = worst_frame_times(all);
+    times.resize(tasks.size());
+    return times;
+  }
   std::vector<Millis> bounds(const Fleet& fleet) const {
-    std::vector<Millis> all = worst_frame_times(loads);
+    std::vector<Millis> all = worst_times(fleet);
     for (std::size_t member = 0; member < all.size(); ++member)
       all[member] = queueing_bound(all[member], tasks[member]->rate_hz, fleet.periodic);
     return all;
@@ -143,7 +163,9 @@ class StealingSearch {
                                  fleet_.power_budget_w.empty() ? "" : " through nodes without a `power_budget`"));
     for (const std::size_t node : {site_.source(), site_.gateway()})
       if (const auto taken = first_taken(node))
-        return refusal(fmt::format("only tasks with `work_stealing` can share its nodes, and {}", use_.user_of(*taken)));
+        return refusal(fmt::format("only tasks with `work_stealing` can share its nodes{}, and {}",
+                                   use_.is_open_to_stealing(*taken) ? " (if nodes read the cameras of all or of none)" : "",
+                                   use_.user_of(*taken)));
     std::optional<TiledPlacement> best;
     std::optional<Error> why;
     for (const TileDemand& demand : site_.demands(std::nullopt)) {
@@ -159,9 +181,16 @@ class StealingSearch {
   static Error refusal(std::string why) { return {ErrorCode::kInfeasible, std::move(why)}; }
   const std::string& name_of(std::size_t node) const { return fleet_.cluster.nodes[node].name; }
 
+  // The coordinator's scheduler and those of nodes do not yield to each other.
+  bool is_scheduled_elsewhere(const SiteResource& resource) const {
+    return std::ranges::any_of(others_.tasks, [&](const FleetTask* other) {
+      return other->frames.is_on_node() != task_.frames.is_on_node() && std::ranges::count(other->tiled->resources, resource) > 0;
+    });
+  }
+
   std::optional<SiteResource> first_taken(std::size_t node) const {
     for (const SiteResource& resource : site_.resources_to(node))
-      if (!use_.is_open_to_stealing(resource)) return resource;
+      if (!use_.is_open_to_stealing(resource) || is_scheduled_elsewhere(resource)) return resource;
     return std::nullopt;
   }
 
@@ -205,7 +234,7 @@ class StealingSearch {
 
   std::string why_late(const StealingGroup& all, std::size_t member, Millis bound) const {
     const FleetTask& late = *all.tasks[member];
-    const Millis worst = worst_frame_times(all.loads)[member];
+    const Millis worst = all.worst_times(fleet_)[member];
     const std::string takes =
         fmt::format("{} can take {}{}", &late == &task_ ? "a frame" : fmt::format("with it, a frame of task '{}'", late.name),
                     format_millis(worst), all.tasks.size() > 1 ? " while all sources are busy" : "");

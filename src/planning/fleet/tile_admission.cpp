@@ -258,6 +258,8 @@ Millis queueing_bound(Millis service, double rate_hz, bool periodic) {
 
 bool may_tile(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task) {
   if (task.forced_tiling) return true;
+  // Its node may be too old for tiles, and would have no fall-back plan.
+  if (task.frames.is_on_node()) return false;
   const std::size_t source = task.sources.front().node;
   // A device computes only if the task demands it.
   return task.allows_tiles && fleet.models[task.model].variant.empty() && fleet.cluster.nodes[source].tier != Tier::kDevice &&

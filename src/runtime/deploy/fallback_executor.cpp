@@ -8,6 +8,7 @@
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "runtime/adapt/adaptive_executor.h"
+#include "runtime/executors/tile_executor.h"
 
 namespace tideline::streams {
 namespace {
@@ -38,6 +39,15 @@ class PendingOnEither final : public Executor::Pending {
  private:
   const std::shared_ptr<Executor> executor_;
   const std::unique_ptr<Pending> pending_;  // destroyed before its executor
+};
+
+class KeptByRequests final : public Executor {
+ public:
+  explicit KeptByRequests(std::shared_ptr<Executor> executor) : executor_(std::move(executor)) {}
+  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override { return start_keeping(executor_, request); }
+
+ private:
+  const std::shared_ptr<Executor> executor_;
 };
 
 }  // namespace
@@ -86,6 +96,14 @@ Result<std::unique_ptr<Executor::Pending>> start_keeping(std::shared_ptr<Executo
   return std::unique_ptr<Executor::Pending>(std::make_unique<PendingOnEither>(std::move(executor), std::move(pending)));
 }
 
+std::shared_ptr<Executor> StreamPlans::executor() const {
+  if (tiles) return std::make_shared<KeptByRequests>(tiles);
+  if (both) return both;
+  return first ? first->executor() : nullptr;
+}
+
+bool StreamPlans::lacks_segment() const { return (both && both->lacks_segment()) || (tiles && tiles->lacks_segment()); }
+
 Result<StreamPlans> StreamPlans::successors(const wire::StartStream& request, const Caller& caller, Start start,
                                             const CancelToken& stop) const {
   TIDELINE_TRY(Cluster cluster, cluster_of(caller.node, caller.address, request.parts));
@@ -94,7 +112,7 @@ Result<StreamPlans> StreamPlans::successors(const wire::StartStream& request, co
                   .outputs = request.outputs,
                   .endings = request.endings,
                   .variant = request.variant};
-  StreamPlans plans{.first = first};
+  StreamPlans plans{.first = tiles ? nullptr : first};
   Status installed;
   if (plans.first && plans.first->has_session_for(cluster, caller.owner)) {
     installed = plans.first->replace(parts, stop);

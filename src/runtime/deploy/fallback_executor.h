@@ -9,6 +9,10 @@
 #include "runtime/deploy/stream_plan.h"
 #include "runtime/executors/executor.h"
 
+namespace tideline {
+class TileExecutor;
+}
+
 namespace tideline::adapt {
 class AdaptiveExecutor;
 }
@@ -45,10 +49,11 @@ class FallbackExecutor final : public Executor {
 struct StreamPlans {
   std::shared_ptr<StreamPlan> first = {};       // null: none is installed
   std::shared_ptr<FallbackExecutor> both = {};  // null: there is no fall-back plan
-  std::shared_ptr<Executor> executor() const {
-    if (both) return both;
-    return first ? first->executor() : nullptr;
-  }
+  std::shared_ptr<TileExecutor> tiles = {};     // null: there are none; otherwise `first` has only the blocks before them
+  // Null if none is installed. Its pending requests keep the plans.
+  std::shared_ptr<Executor> executor() const;
+  // A node that the stream can do without needs its segments pushed again.
+  bool lacks_segment() const;
 
   struct Caller {
     Transport& transport;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "runtime/deploy/task_host.h"
+#include "runtime/executors/tile_executor.h"
 #include "runtime/gating/source_rules.h"
 
 namespace tideline::streams {
@@ -45,6 +46,26 @@ Result<std::shared_ptr<SourceGates>> StreamProgram::make_gates(const wire::Start
     scorers.push_back(plans->executor());
   }
   return make_source_gates(request, task.filters, scorers);
+}
+
+Result<StreamPlans> StreamProgram::install(const StreamPlans& present, const wire::StartStream& request,
+                                           const StreamPlans::Caller& caller, StreamPlans::Start start,
+                                           const CancelToken& cancel) const {
+  if (!task.tiles) return present.successors(request, caller, start, cancel);
+  if (request.parts.size() != 1 || !request.fallback_parts.empty() || !request.endings.empty())
+    return Error{ErrorCode::kInvalidArgument, "[streams] the blocks before tiles must run on the camera's node, without exits"};
+  wire::StartStream before = request;
+  before.outputs = {task.tiles->input};
+  TIDELINE_TRY(StreamPlans plans, StreamPlans().successors(before, caller, start, cancel));
+  const TileHost host{.transport = caller.transport,
+                      .node = caller.node,
+                      .address = caller.address,
+                      .owner = caller.owner,
+                      .before = plans.executor(),
+                      .input_count = inputs.values->size(),
+                      .outputs = request.outputs};
+  TIDELINE_TRY(plans.tiles, TileExecutor::open(host, *task.tiles, cancel));
+  return plans;
 }
 
 std::shared_ptr<Executor> StreamProgram::open_stream(std::shared_ptr<Executor> routes, ThreadPool& pool,

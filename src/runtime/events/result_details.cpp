@@ -11,6 +11,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "net/results/model_result.h"
+#include "runtime/executors/tiling_executor.h"
 
 namespace tideline {
 namespace {
@@ -132,6 +133,30 @@ std::shared_ptr<const SecondResult> value_in(const SecondMessage& from) {
   return std::make_shared<const SecondResult>(std::move(to));
 }
 
+void write_tile_work(const InferResponse& response, proto::ResultDetails& message) {
+  const auto* tiling = std::any_cast<TilingDetails>(&response.details);
+  if (tiling == nullptr) return;
+  message.set_repeated_tiles(tiling->taken_over);
+  for (const TilingDetails::NodeWork& work : tiling->nodes) {
+    auto& worker = *message.add_workers();
+    worker.set_node(work.node);
+    worker.set_tiles(work.tiles);
+    for (const MissingNode& missing : response.missing)
+      if (missing.node == work.node) worker.set_failure(missing.why);
+  }
+}
+
+void read_tile_work(const proto::ResultDetails& message, InferResponse& response) {
+  if (message.workers().empty()) return;
+  TilingDetails tiling{.taken_over = static_cast<std::size_t>(message.repeated_tiles())};
+  for (const auto& worker : message.workers()) {
+    const std::string node = printable(worker.node(), limits::kNodeNameBytesMax);
+    tiling.nodes.push_back({.node = node, .tiles = static_cast<std::size_t>(worker.tiles())});
+    if (worker.has_failure()) response.missing.push_back({node, printable(worker.failure(), limits::kWireMessageBytesMax)});
+  }
+  response.details = std::move(tiling);
+}
+
 }  // namespace
 
 std::string write_result_details(const FrameInfo& frame, const InferResponse& response) {
@@ -140,6 +165,7 @@ std::string write_result_details(const FrameInfo& frame, const InferResponse& re
   message.set_file(frame.file);
   message.set_id(frame.id);
   if (frame.position_ms) message.set_position_ms(*frame.position_ms);
+  write_tile_work(response, message);
   if (!response.second) return message.SerializeAsString();
   for (const auto& second : response.second->by_box) {
     SecondMessage& added = *message.add_second();
@@ -160,6 +186,7 @@ Status read_result_details(std::span<const std::byte> bytes, FrameInfo& frame, I
   frame.file = message.file();
   frame.id = message.id();
   if (message.has_position_ms()) frame.position_ms = message.position_ms();
+  read_tile_work(message, response);
   SecondResults results;
   for (const SecondMessage& second : message.second()) results.by_box.push_back(value_in(second));
   if (!results.by_box.empty()) response.second = std::make_shared<const SecondResults>(std::move(results));

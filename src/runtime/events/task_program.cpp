@@ -8,6 +8,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "planning/plan/tiling.h"
 #include "runtime/pipeline/stream.h"
 
 namespace tideline {
@@ -30,6 +31,8 @@ Status check_program(const TaskProgram& program) {
   if ((program.then || program.takes_crops()) && (!program.signature.input || program.signal))
     return damaged_program("has crops without images");
   if (program.takes_crops() && !program.state.empty()) return damaged_program("has crops with state");
+  if (program.tiles && (program.signal || program.takes_crops() || !program.state.empty()))
+    return damaged_program("has tiles with windows, crops or state");
   if (!program.then) return {};
   const bool is_valid = program.then->pad >= 0 && program.then->pad <= kCropPadMax && program.then->score >= 0 &&
                         program.then_deadline.count() > 0 && program.then_deadline <= limits::kRequestDeadlineMax;
@@ -71,6 +74,58 @@ Result<HostedFilter> read_filter(const proto::TaskProgram::Filter& message) {
   return HostedFilter{std::move(rule), message.position(), {plan.begin(), plan.end()}};
 }
 
+void write_tiles(const HostedTiles& tiles, proto::TaskProgram::Tiles& message) {
+  const auto write_side = [&](const TileSpan& span, std::int64_t length, std::int64_t Tile::*start, auto& side) {
+    side.set_scale(span.scale);
+    side.set_before(span.before);
+    side.set_region(span.length);
+    side.set_length(length);
+    for (const Tile& tile : tiles.tiles) side.add_starts(tile.*start);
+  };
+  // A plan beyond the protocol's limits becomes one that the reader refuses.
+  const auto encoded = [](const wire::StartStream& plan) {
+    std::vector<std::byte> bytes;
+    if (!wire::encode(plan, bytes)) bytes.resize(1);
+    return std::string(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  };
+  message.set_input(tiles.input.name);
+  message.mutable_input_shape()->Add(tiles.input.shape.begin(), tiles.input.shape.end());
+  message.set_output(tiles.output.name);
+  message.mutable_output_shape()->Add(tiles.output.shape.begin(), tiles.output.shape.end());
+  write_side(tiles.rows, tiles.height, &Tile::row, *message.mutable_rows());
+  write_side(tiles.columns, tiles.width, &Tile::column, *message.mutable_columns());
+  for (const wire::StartStream& plan : tiles.workers) message.add_workers(encoded(plan));
+  if (tiles.behind) message.set_behind(encoded(*tiles.behind));
+  message.set_is_stealing(tiles.is_stealing);
+}
+
+Result<wire::StartStream> read_tile_plan(const std::string& bytes) {
+  auto plan = wire::decode<wire::StartStream>(std::as_bytes(std::span(bytes)), 0);
+  if (!plan) return damaged_program("has an invalid plan for tiles: " + plan.error().message);
+  return plan;
+}
+
+Result<HostedTiles> read_tiles(const proto::TaskProgram::Tiles& message) {
+  const auto &rows = message.rows(), &columns = message.columns();
+  if (rows.starts_size() != columns.starts_size() || rows.starts_size() > static_cast<int>(kTileGridMax * kTileGridMax) ||
+      static_cast<std::size_t>(message.workers_size()) > HostedTiles::kWorkersMax)
+    return damaged_program("has an invalid number of tiles or workers");
+  HostedTiles tiles{.height = rows.length(), .width = columns.length(), .is_stealing = message.is_stealing()};
+  tiles.input = {message.input(), DType::kFloat32, {message.input_shape().begin(), message.input_shape().end()}};
+  tiles.output = {message.output(), DType::kFloat32, {message.output_shape().begin(), message.output_shape().end()}};
+  tiles.rows = {rows.scale(), rows.before(), rows.region()};
+  tiles.columns = {columns.scale(), columns.before(), columns.region()};
+  for (int i = 0; i < rows.starts_size(); ++i) tiles.tiles.push_back({rows.starts(i), columns.starts(i)});
+  for (const std::string& plan : message.workers()) {
+    TIDELINE_TRY(tiles.workers.emplace_back(), read_tile_plan(plan));
+  }
+  if (!message.behind().empty()) {
+    TIDELINE_TRY(tiles.behind, read_tile_plan(message.behind()));
+  }
+  TIDELINE_CHECK_OK(check_hosted_tiles(tiles));
+  return tiles;
+}
+
 }  // namespace
 
 std::vector<std::string> TaskProgram::needs() const {
@@ -80,6 +135,7 @@ std::vector<std::string> TaskProgram::needs() const {
   if (silence) features.emplace_back("silence gate");
   if (!crops_key.empty()) features.emplace_back("second model");
   if (!filters.empty()) features.emplace_back(kFilterFeature);
+  if (tiles) features.emplace_back("tiles");
   return features;
 }
 
@@ -96,6 +152,7 @@ std::string write_task_program(const TaskProgram& program) {
     message.mutable_silence()->set_hold_ms(program.silence->hold_ms);
   }
   for (const HostedFilter& filter : program.filters) write_filter(filter, *message.add_filters());
+  if (program.tiles) write_tiles(*program.tiles, *message.mutable_tiles());
   message.set_fleet(program.fleet);
   message.set_takes_pixels(program.takes_pixels);
   message.set_crops_key(program.crops_key);
@@ -142,6 +199,9 @@ Result<TaskProgram> parse_task_program(std::string_view bytes) {
         (!program.filters.empty() && filter.position() <= program.filters.back().position))
       return damaged_program("has an invalid list of filter models");
     TIDELINE_TRY(program.filters.emplace_back(), read_filter(filter));
+  }
+  if (message.has_tiles()) {
+    TIDELINE_TRY(program.tiles, read_tiles(message.tiles()));
   }
   const std::vector<std::string> understood = program.needs();
   for (const std::string& feature : message.needs())

@@ -23,6 +23,38 @@ TEST(TaskProgram, AFeatureOfALaterReleaseIsRefusedByName) {
   EXPECT_FALSE(parse_task_program(write_task_program({.silence = SilenceGate()})));
 }
 
+TEST(TaskProgram, TilesReadBackAndUnsafeOnesAreRefused) {
+  wire::StartStream plan{.task = "tiles", .camera = "tiles", .roots = {0}, .outputs = {{"y", DType::kFloat32, {1, 4, 5, 3}}}};
+  plan.parts.emplace_back().program.stages.push_back({.inputs = {"x"}, .outputs = {"x"}});
+  const TaskProgram program{.tiles = HostedTiles{.input = {"x", DType::kFloat32, {1, 3, 10, 10}},
+                                                 .output = {"y", DType::kFloat32, {1, 4, 5, 5}},
+                                                 .rows = {0, 0, 10},
+                                                 .columns = {2, 1, 8},
+                                                 .height = 5,
+                                                 .width = 3,
+                                                 .tiles = {{0, 0}, {0, 2}},
+                                                 .workers = {plan},
+                                                 .behind = plan,
+                                                 .is_stealing = true}};
+  EXPECT_THAT(program.needs(), testing::ElementsAre("tiles"));
+  EXPECT_EQ(parse_task_program(write_task_program(program)).value(), program);
+  const auto expect_refusal = [&](const char* why, void (*damage)(HostedTiles&)) {
+    TaskProgram damaged = program;
+    damage(*damaged.tiles);
+    const auto read = parse_task_program(write_task_program(damaged));
+    EXPECT_THAT(read ? "" : read.error().message, testing::HasSubstr(why));
+  };
+  expect_refusal("do not cover", [](HostedTiles& tiles) { tiles.tiles.back().column = 3; });
+  expect_refusal("do not cover", [](HostedTiles& tiles) { tiles.tiles.front().column = -1; });
+  expect_refusal("do not cover", [](HostedTiles& tiles) { tiles.tiles.pop_back(); });
+  expect_refusal("invalid size", [](HostedTiles& tiles) { tiles.input.shape.pop_back(); });
+  expect_refusal("invalid size", [](HostedTiles& tiles) { tiles.columns.length = -8; });
+  expect_refusal("need more than",
+                 [](HostedTiles& tiles) { tiles.output.shape[1] = tiles.rows.length = tiles.columns.length = 65536; });
+  expect_refusal("1 to 65 nodes", [](HostedTiles& tiles) { tiles.workers.clear(); });
+  expect_refusal("invalid plan", [](HostedTiles& tiles) { tiles.behind->parts.front().program.stages.clear(); });
+}
+
 TEST(ResultDetails, EveryKindOfSecondResultGivesTheSameJson) {
   const Detection text{.prediction = {.score = 0.5}, .x2 = 3, .y2 = 4, .corners = {{0, 0}, {3, 0}, {3, 4}, {0, 4}}};
   const Detection car{.prediction = {0, 0.25, "car"}, .x1 = 1, .y1 = 2, .x2 = 3, .y2 = 4};

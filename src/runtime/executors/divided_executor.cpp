@@ -18,14 +18,27 @@
 namespace tideline {
 namespace {
 
-// Blocks first..last as a chain of their own. REQUIRES: it has all input steps or none, and all output steps or none.
-Chain chain_of_blocks(const Chain& whole, std::uint32_t first, std::uint32_t last) {
-  Chain part = whole;
-  part.blocks.assign(whole.blocks.begin() + first, whole.blocks.begin() + last + 1);
-  part.cuts.assign(whole.cuts.begin() + first, whole.cuts.begin() + last + 2);
-  if (first > 0) part.input.reset();
-  if (last + 1 < whole.block_count()) part.output_steps.clear();
-  return part;
+// From the host to the node that computes, and back.
+std::vector<std::string> hosted_route(const TileHost& host, const wire::StartStream& plan) {
+  std::vector<std::string> there{host.node};
+  for (const wire::Forward::Hop& hop : plan.parts.back().way) there.push_back(hop.node);
+  std::vector<std::string> route = there;
+  route.insert(route.end(), there.rbegin() + 1, there.rend());
+  return route;
+}
+
+// Every node has the host's address. So the addresses in the plans are called only by daemons, which check that they may.
+Cluster hosted_cluster(const TileHost& host, const HostedTiles& tiles) {
+  Cluster cluster;
+  const auto add = [&](const std::string& name) {
+    const std::size_t index = node_index(cluster, name);
+    if (index < cluster.nodes.size()) return;
+    cluster.nodes.push_back({.name = name, .host = host.address.host, .port = host.address.port});
+    if (index > 0) cluster.links.push_back({.from = cluster.source, .to = static_cast<NodeId>(index), .bytes_per_s = 1});
+  };
+  for (const wire::StartStream& plan : tiles.workers) std::ranges::for_each(hosted_route(host, plan), add);
+  if (tiles.behind) std::ranges::for_each(hosted_route(host, *tiles.behind), add);
+  return cluster;
 }
 
 Result<std::vector<std::string>> route_to(const std::string& node, const Cluster& cluster) {
@@ -80,7 +93,8 @@ void add_transfers(const std::vector<std::string>& route, Bytes sent, Bytes retu
 
 DividedExecutor::DividedExecutor(const Site& site, std::uint32_t first_block, std::optional<std::uint32_t> last_block,
                                  TensorSpec image)
-    : loaded_(site.loaded),
+    : input_count_(site.loaded.chain.cuts.front().tensors.size()),
+      outputs_(site.loaded.chain.cuts.back().tensors),
       cluster_(site.cluster),
       from_origin_(seen_from_origin(site.cluster, site.options.sharing)),
       first_block_(first_block),
@@ -89,7 +103,37 @@ DividedExecutor::DividedExecutor(const Site& site, std::uint32_t first_block, st
       worker_count_(site.nodes.size()),
       usage_(worker_count_) {}
 
+DividedExecutor::DividedExecutor(const TileHost& host, const HostedTiles& tiles)
+    : input_count_(host.input_count),
+      outputs_(host.outputs),
+      cluster_(hosted_cluster(host, tiles)),
+      from_origin_(cluster_),
+      first_block_(0),
+      end_block_(0),
+      image_(tiles.input),
+      worker_count_(tiles.workers.size()),
+      hosted_before_(host.before),
+      usage_(worker_count_) {}
+
 DividedExecutor::~DividedExecutor() = default;
+
+NodePart DividedExecutor::blocks_as_part(const LoadedModel& loaded, std::uint32_t first, std::uint32_t last) {
+  const Chain& whole = loaded.chain;
+  Chain part = whole;
+  part.blocks.assign(whole.blocks.begin() + first, whole.blocks.begin() + last + 1);
+  part.cuts.assign(whole.cuts.begin() + first, whole.cuts.begin() + last + 2);
+  if (first > 0) part.input.reset();
+  if (last + 1 < whole.block_count()) part.output_steps.clear();
+  return {.model = std::shared_ptr<const Model>(std::shared_ptr<const Model>(), &loaded.model),
+          .chain = std::make_shared<const Chain>(std::move(part))};
+}
+
+bool DividedExecutor::lacks_segment() const {
+  return std::ranges::any_of(nodes_, [](const auto& node) {
+    const std::optional<Error> failure = node->failure();
+    return failure && failure->code == ErrorCode::kNotFound;
+  });
+}
 
 // In blocks per second, whatever they are. Only with a profile of each node can profiles be compared.
 std::vector<double> DividedExecutor::expected_speeds(const Site& site) {
@@ -118,6 +162,7 @@ Result<NodePart> DividedExecutor::make_part(const LoadedModel& loaded, const std
 
 Status DividedExecutor::deploy(const Site& site, const std::vector<NodePart>& steps, const Control& control,
                                DeployReport& report) {
+  const LoadedModel& loaded = site.loaded;
   std::vector<TilingNode::Setup> setups;
   for (const std::string& name : site.nodes) {
     TIDELINE_TRY(std::vector<std::string> route, route_to(name, from_origin_));
@@ -136,12 +181,11 @@ Status DividedExecutor::deploy(const Site& site, const std::vector<NodePart>& st
   };
   const auto place = [&](std::uint32_t first, std::uint32_t last, const std::string& gateway) -> Result<Undivided> {
     if (site.options.runs_rest_here && gateway.empty()) {
-      TIDELINE_TRY(auto session, load_here(loaded_, first, last));
+      TIDELINE_TRY(auto session, load_here(loaded, first, last));
       return Undivided{.here = std::move(session)};
     }
     return add_part(gateway.empty() ? source : gateway, gateway.empty() ? cluster_ : from_origin_,
-                    {.model = std::shared_ptr<const Model>(std::shared_ptr<const Model>(), &loaded_.model),
-                     .chain = std::make_shared<const Chain>(chain_of_blocks(loaded_.chain, first, last))});
+                    blocks_as_part(loaded, first, last));
   };
   if (first_block_ > 0) {
     TIDELINE_TRY(before_, place(0, first_block_ - 1, ""));
@@ -150,20 +194,20 @@ Status DividedExecutor::deploy(const Site& site, const std::vector<NodePart>& st
     std::vector<Tensor> blank;
     blank.push_back({.spec = image_, .data = Buffer(byte_size(image_.dtype, image_.shape).value())});
     std::ranges::fill(blank.front().data.span(), std::byte{0});
-    TIDELINE_TRY(NodePart receipt, make_part(loaded_, receipt_model(image_), "frame upload", blank, control));
+    TIDELINE_TRY(NodePart receipt, make_part(loaded, receipt_model(image_), "frame upload", blank, control));
     TIDELINE_TRY(upload_, add_part(sharing.gateway, cluster_, std::move(receipt)));
   }
   PlanNeurons neurons = site.neurons.value_or(PlanNeurons{});
   if (site.neurons) {
-    TIDELINE_TRY(neurons.blocks, dense_layers(loaded_.model, loaded_.chain, end_block_, neurons.blocks));
+    TIDELINE_TRY(neurons.blocks, dense_layers(loaded.model, loaded.chain, end_block_, neurons.blocks));
     if (neurons.shares.empty()) neurons.shares = expected_speeds(site);
   }
-  for (std::uint32_t block = end_block_; block < loaded_.chain.block_count();) {
+  for (std::uint32_t block = end_block_; block < loaded.chain.block_count();) {
     const auto layer = std::ranges::lower_bound(neurons.blocks, block);
-    const std::uint32_t end = layer == neurons.blocks.end() ? loaded_.chain.block_count() : *layer;
+    const std::uint32_t end = layer == neurons.blocks.end() ? loaded.chain.block_count() : *layer;
     Behind& next = behind_.emplace_back();
     if (block == end) {
-      TIDELINE_TRY(next.layer, DividedLayer::make(loaded_, block, neurons, setups, control));
+      TIDELINE_TRY(next.layer, DividedLayer::make(loaded, block, neurons, setups, control));
     } else {
       TIDELINE_TRY(next.blocks, place(block, end - 1, sharing.gateway));
     }
@@ -180,6 +224,34 @@ Status DividedExecutor::deploy(const Site& site, const std::vector<NodePart>& st
     nodes_.push_back(std::make_unique<TilingNode>(site.transport, from, std::move(setup)));
   }
   return deploy_nodes(control, report);
+}
+
+Status DividedExecutor::install(const TileHost& host, const HostedTiles& tiles, const CancelToken& cancel) {
+  if (outputs_.size() != (tiles.behind ? tiles.behind->outputs.size() : 1))
+    return Error{ErrorCode::kInvalidArgument, "[tiles] the task's tiles do not end in its outputs"};
+  const auto add_node = [&](const wire::StartStream& plan) {
+    const std::vector<std::string> route = hosted_route(host, plan);
+    TilingNode::Setup setup{.name = route[route.size() / 2],
+                            .route = route,
+                            .parts = {},
+                            .shares = {},
+                            .connect_timeout = limits::kConnectTimeout,
+                            .pushed = PlanParts{.parts = plan.parts, .roots = plan.roots, .outputs = plan.outputs, .endings = {}},
+                            .owner = host.owner};
+    nodes_.push_back(std::make_unique<TilingNode>(host.transport, cluster_, std::move(setup)));
+  };
+  std::set<std::string> names;
+  for (const wire::StartStream& plan : tiles.workers) {
+    add_node(plan);
+    if (!names.insert(nodes_.back()->name()).second)
+      return Error{ErrorCode::kInvalidArgument, fmt::format("[tiles] node '{}' is named twice", nodes_.back()->name())};
+  }
+  if (tiles.behind) {
+    add_node(*tiles.behind);
+    behind_.push_back({.blocks = Undivided{.here = nullptr, .node = worker_count_}});
+  }
+  DeployReport report;
+  return deploy_nodes({.cancel = cancel}, report);
 }
 
 Status DividedExecutor::deploy_nodes(const Control& control, DeployReport& report) {
@@ -307,10 +379,9 @@ Result<InferResponse> DividedExecutor::run_blocks(const InferRequest& request) {
   const SteadyTime began = std::chrono::steady_clock::now();
   const SteadyTime deadline = began + std::min<Nanos>(request.timeout, limits::kRequestDeadlineMax);
   if (request.frame.is_video) return Error{ErrorCode::kUnsupported, "[tiles] a tiled plan takes images, not compressed video"};
-  const std::size_t expected = loaded_.chain.cuts.front().tensors.size();
-  if (request.inputs->size() != expected)
+  if (request.inputs->size() != input_count_)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[tiles] the plan takes {} inputs, {} were given", expected, request.inputs->size())};
+                 fmt::format("[tiles] the plan takes {} inputs, {} were given", input_count_, request.inputs->size())};
   const std::string& source = source_name(cluster_);
   InferResponse response;
   TilingDetails before;
@@ -318,6 +389,10 @@ Result<InferResponse> DividedExecutor::run_blocks(const InferRequest& request) {
   std::vector<Tensor> tensors;
   if (before_) {
     TIDELINE_TRY(tensors, run_undivided(*before_, *request.inputs, deadline, request.cancel, response.stages.front(), before));
+  } else if (hosted_before_) {
+    TIDELINE_TRY(InferResponse prepared, hosted_before_->run(request));
+    tensors = std::move(prepared.outputs);
+    for (const StageReport& stage : prepared.stages) response.stages.front().compute += stage.compute;
   } else {
     tensors = copies_of(*request.inputs);
   }
@@ -344,8 +419,7 @@ Result<InferResponse> DividedExecutor::run_blocks(const InferRequest& request) {
   if (std::ranges::any_of(behind_, [](const Behind& step) { return step.blocks.has_value(); }))
     response.stages.push_back(std::move(behind));
   response.details = std::move(merged.details);
-  for (std::size_t i = 0; i < response.outputs.size(); ++i)
-    response.outputs[i].spec.name = loaded_.chain.cuts.back().tensors[i].name;
+  for (std::size_t i = 0; i < response.outputs.size(); ++i) response.outputs[i].spec.name = outputs_[i].name;
   response.latency = std::chrono::steady_clock::now() - began;
   return response;
 }

@@ -11,6 +11,7 @@
 #include "core/platform/thread_pool.h"
 #include "models/engine/engine.h"
 #include "runtime/executors/divided_layer.h"
+#include "runtime/executors/hosted_tiles.h"
 #include "runtime/executors/tiling_executor.h"
 #include "runtime/executors/tiling_node.h"
 
@@ -33,15 +34,23 @@ class DividedExecutor : public BlockingExecutor {
   // A generated model as a part. `sample` gives its shapes.
   static Result<NodePart> make_part(const LoadedModel& loaded, const std::string& onnx, const std::string& name,
                                     const std::vector<Tensor>& sample, const Control& control);
+  // Blocks first..last of `loaded`, which must outlive the part. REQUIRES: all input steps or none, and the same of output steps.
+  static NodePart blocks_as_part(const LoadedModel& loaded, std::uint32_t first, std::uint32_t last);
+  // A node cannot take part until its segment is pushed again.
+  bool lacks_segment() const;
 
  protected:
   // `image`: the input of blocks first..last, the divided part. Without `last_block` that part is empty.
   DividedExecutor(const Site& site, std::uint32_t first_block, std::optional<std::uint32_t> last_block, TensorSpec image);
+  // On the source's node, which knows no block numbers.
+  DividedExecutor(const TileHost& host, const HostedTiles& tiles);
 
   // Of the site's nodes, by the cluster file, relative to each other.
   static std::vector<double> expected_speeds(const Site& site);
   // Once, before the first request. Each worker gets all `steps`.
   Status deploy(const Site& site, const std::vector<NodePart>& steps, const Control& control, DeployReport& report);
+  // The same for segments that are on the nodes already.
+  Status install(const TileHost& host, const HostedTiles& tiles, const CancelToken& cancel);
 
   struct Merged {
     Tensor output;
@@ -89,7 +98,8 @@ class DividedExecutor : public BlockingExecutor {
   Result<std::vector<Tensor>> run_behind(Merged& merged, SteadyTime deadline, const CancelToken& cancel, StageReport& stage);
   void add_workers(Merged& merged, InferResponse& response);
 
-  const LoadedModel& loaded_;
+  const std::size_t input_count_;
+  const std::vector<TensorSpec> outputs_;
   const Cluster cluster_;
   const Cluster from_origin_;  // with the node from which the workers are reached as its source
   const std::uint32_t first_block_;
@@ -98,7 +108,8 @@ class DividedExecutor : public BlockingExecutor {
   const std::size_t worker_count_;
   std::vector<std::unique_ptr<TilingNode>> nodes_;  // the workers, then other sessions for undivided blocks
   std::optional<Undivided> before_;
-  std::optional<Undivided> upload_;  // of the frame to the gateway, for work sharing
+  const std::shared_ptr<Executor> hosted_before_;  // in its place, on the source's node
+  std::optional<Undivided> upload_;                // of the frame to the gateway, for work sharing
   std::vector<Behind> behind_;
   Mutex mutex_;
   std::vector<Usage> usage_ TIDELINE_GUARDED_BY(mutex_);  // by worker, since the last response

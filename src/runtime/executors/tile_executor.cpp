@@ -10,6 +10,17 @@ TileExecutor::TileExecutor(const Site& site, Tiling tiling, std::shared_ptr<cons
       part_(std::make_shared<const TiledPart>(std::move(tiling.part))),
       overlapping_(std::move(overlapping)) {}
 
+TileExecutor::TileExecutor(const TileHost& host, const HostedTiles& tiles)
+    : DividedExecutor(host, tiles),
+      part_(std::make_shared<const TiledPart>(TiledPart{.onnx = {},
+                                                        .input = tiles.input,
+                                                        .output = tiles.output,
+                                                        .rows = tiles.rows,
+                                                        .columns = tiles.columns,
+                                                        .height = tiles.height,
+                                                        .width = tiles.width,
+                                                        .tiles = tiles.tiles})) {}
+
 Result<std::shared_ptr<Executor>> TileExecutor::open(const Site& site, const PlanTiling& planned, const Control& control,
                                                      DeployReport& report) {
   const LoadedModel& loaded = site.loaded;
@@ -21,33 +32,44 @@ Result<std::shared_ptr<Executor>> TileExecutor::open(const Site& site, const Pla
     overlapping = std::make_shared<const OverlapTiles>(std::move(part));
   }
   const std::shared_ptr<TileExecutor> executor(new TileExecutor(site, std::move(tiling), std::move(overlapping)));
-  TIDELINE_TRY(const NodePart step, executor->make_step(loaded, control));
+  TIDELINE_TRY(const NodePart step, make_step(loaded, *executor->part_, executor->overlapping_.get(), control));
   TIDELINE_CHECK_OK(executor->deploy(site, {step}, control, report));
-  std::vector<TileCrew::Worker> workers;
-  for (std::size_t i = 0; i < site.nodes.size(); ++i) {
-    const auto run_tile = [self = executor.get(), i](const std::vector<Tensor>& inputs,
-                                                     const CancelToken& cancel) -> Result<std::vector<Tensor>> {
-      TIDELINE_TRY(RunAnswer answer, self->run_step(i, 0, inputs, {.timeout = self->tile_timeout_.load(), .cancel = cancel}));
-      return std::move(answer.outputs);
-    };
-    workers.push_back({.name = site.nodes[i], .compute = run_tile});
-  }
   const TileSharing& sharing = site.options.sharing;
-  const auto source = std::ranges::find(site.nodes, site.cluster.nodes[static_cast<std::size_t>(site.cluster.source)].name);
-  std::optional<std::size_t> home;
-  if (sharing.pool && !sharing.through_gateway && source != site.nodes.end())
-    home = static_cast<std::size_t>(source - site.nodes.begin());
-  executor->crew_ = std::make_unique<TileCrew>(std::move(workers), sharing.pool, home);
+  const std::string& source = site.cluster.nodes[static_cast<std::size_t>(site.cluster.source)].name;
+  executor->start_crew(sharing.pool, sharing.pool && !sharing.through_gateway ? source : "");
   return std::shared_ptr<Executor>(executor);
 }
 
-Result<NodePart> TileExecutor::make_step(const LoadedModel& loaded, const Control& control) const {
-  TIDELINE_TRY(const Bytes image_bytes, byte_size(part_->input.dtype, part_->input.shape));
+Result<std::shared_ptr<TileExecutor>> TileExecutor::open(const TileHost& host, const HostedTiles& tiles,
+                                                         const CancelToken& cancel) {
+  std::shared_ptr<TileExecutor> executor(new TileExecutor(host, tiles));
+  TIDELINE_CHECK_OK(executor->install(host, tiles, cancel));
+  executor->start_crew(nullptr, tiles.is_stealing ? host.node : "");
+  return executor;
+}
+
+void TileExecutor::start_crew(std::shared_ptr<TilePool> pool, const std::string& home) {
+  std::vector<TileCrew::Worker> workers;
+  std::optional<std::size_t> position;
+  for (std::size_t i = 0; i < worker_count(); ++i) {
+    const auto run_tile = [this, i](const std::vector<Tensor>& inputs, const CancelToken& cancel) -> Result<std::vector<Tensor>> {
+      TIDELINE_TRY(RunAnswer answer, run_step(i, 0, inputs, {.timeout = tile_timeout_.load(), .cancel = cancel}));
+      return std::move(answer.outputs);
+    };
+    workers.push_back({.name = worker(i).name(), .compute = run_tile});
+    if (worker(i).name() == home) position = i;
+  }
+  crew_ = std::make_unique<TileCrew>(std::move(workers), std::move(pool), position);
+}
+
+Result<NodePart> TileExecutor::make_step(const LoadedModel& loaded, const TiledPart& part, const OverlapTiles* overlapping,
+                                         const Control& control) {
+  TIDELINE_TRY(const Bytes image_bytes, byte_size(part.input.dtype, part.input.shape));
   const std::vector<std::byte> blank(image_bytes);
   const std::string name = loaded.chain.model_name + " in tiles";
-  if (!overlapping_) return make_part(loaded, part_->onnx, name, tile_inputs(*part_, part_->tiles.front(), blank), control);
-  TIDELINE_TRY(const std::vector<Tensor> sample, overlap_inputs(*overlapping_, overlapping_->tiles.front().alone, blank, {}));
-  return make_part(loaded, overlapping_->onnx, name, sample, control);
+  if (overlapping == nullptr) return make_part(loaded, part.onnx, name, tile_inputs(part, part.tiles.front(), blank), control);
+  TIDELINE_TRY(const std::vector<Tensor> sample, overlap_inputs(*overlapping, overlapping->tiles.front().alone, blank, {}));
+  return make_part(loaded, overlapping->onnx, name, sample, control);
 }
 
 Result<DividedExecutor::Merged> TileExecutor::compute(Tensor image, SteadyTime deadline, const CancelToken& cancel) {

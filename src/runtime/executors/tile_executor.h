@@ -15,11 +15,17 @@ class TileExecutor final : public DividedExecutor {
  public:
   static Result<std::shared_ptr<Executor>> open(const Site& site, const PlanTiling& planned, const Control& control,
                                                 DeployReport& report);
+  // On the source's node. Fails if the gateway does, or all workers. REQUIRES: check_hosted_tiles(tiles).
+  static Result<std::shared_ptr<TileExecutor>> open(const TileHost& host, const HostedTiles& tiles, const CancelToken& cancel);
+  // The model of all tiles. `overlapping`: null if overlaps are not reused.
+  static Result<NodePart> make_step(const LoadedModel& loaded, const TiledPart& part, const OverlapTiles* overlapping,
+                                    const Control& control);
 
  private:
   TileExecutor(const Site& site, Tiling tiling, std::shared_ptr<const OverlapTiles> overlapping);
-  // The model of all tiles.
-  Result<NodePart> make_step(const LoadedModel& loaded, const Control& control) const;
+  TileExecutor(const TileHost& host, const HostedTiles& tiles);
+  // `home`: the node that computes this source's tiles first, if it is a worker.
+  void start_crew(std::shared_ptr<TilePool> pool, const std::string& home);
   Result<Merged> compute(Tensor image, SteadyTime deadline, const CancelToken& cancel) override;
   void set_busy(bool is_busy) override { crew_->set_busy(is_busy); }
 

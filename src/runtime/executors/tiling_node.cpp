@@ -10,24 +10,26 @@
 
 namespace tideline {
 
+Plan NodePart::plan_along(const std::vector<std::string>& route) const {
+  const auto top = static_cast<std::uint32_t>(route.size() / 2);
+  return {.planner = "tiles",
+          .model_sha256 = chain->model_sha256,
+          .chain_sha256 = chain->sha256,
+          .route = route,
+          .segments = {{.at = top, .node = route[top], .first_block = 0, .last_block = chain->block_count() - 1}}};
+}
+
 TilingNode::TilingNode(Transport& transport, const Cluster& cluster, Setup setup)
     : transport_(transport), cluster_(cluster), setup_(std::move(setup)) {}
 
 Status TilingNode::connect(const Control& control, DeployReport& report) {
-  auto client = std::make_shared<ClusterClient>(transport_, cluster_, setup_.connect_timeout);
+  auto client = std::make_shared<ClusterClient>(transport_, cluster_, setup_.connect_timeout, setup_.owner);
+  if (setup_.pushed) TIDELINE_CHECK_OK(client->deploy(*setup_.pushed, control.cancel));
   const ClusterClient::Progress progress = push_progress(control);
   for (const NodePart& part : setup_.parts) {
-    const Chain& chain = *part.chain;
-    const Plan plan{.planner = "tiles",
-                    .model_sha256 = chain.model_sha256,
-                    .chain_sha256 = chain.sha256,
-                    .route = setup_.route,
-                    .segments = {{.at = static_cast<std::uint32_t>(setup_.route.size() / 2),
-                                  .node = setup_.name,
-                                  .first_block = 0,
-                                  .last_block = chain.block_count() - 1}}};
     TIDELINE_TRY([[maybe_unused]] const std::uint32_t number,
-                 client->deploy_beside(*part.model, chain, plan, control.cancel, progress, report, part.staying, setup_.shares));
+                 client->deploy_beside(*part.model, *part.chain, part.plan_along(setup_.route), control.cancel, progress, report,
+                                       part.staying, setup_.shares));
   }
   const MutexLock lock(mutex_);
   client_.swap(client);
@@ -60,7 +62,7 @@ Result<RunAnswer> TilingNode::run(std::size_t part, const std::vector<TensorView
     if (!client_) return health_.failure().value_or(Error{});
     client = client_;
   }
-  request.plan = static_cast<std::uint32_t>(part + 1);
+  request.plan = setup_.pushed ? 0 : static_cast<std::uint32_t>(part + 1);
   Result<RunAnswer> answer = client->run(inputs, request);
   const MutexLock lock(mutex_);
   if (answer) {

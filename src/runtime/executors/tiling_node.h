@@ -19,6 +19,9 @@ struct NodePart {
   std::shared_ptr<const Model> model;
   std::shared_ptr<const Chain> chain;
   Staying staying = {};
+
+  // `route`: from the source to that node and back.
+  Plan plan_along(const std::vector<std::string>& route) const;
 };
 
 class TilingNode {
@@ -29,6 +32,9 @@ class TilingNode {
     std::vector<NodePart> parts;
     NodeShares shares;
     Nanos connect_timeout;
+    // In place of `parts`: one whose segments another caller has pushed, and that caller, as ClusterClient takes it.
+    std::optional<PlanParts> pushed = {};
+    std::string owner = {};
   };
   // `transport` and `cluster` must outlive it.
   TilingNode(Transport& transport, const Cluster& cluster, Setup setup);

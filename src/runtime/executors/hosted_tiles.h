@@ -1,0 +1,57 @@
+// HostedTiles: a grid of tiles that the camera's own node cuts and schedules (docs/internals/tiles.md#on-a-cameras-node). It has
+// geometry and plans, but no weights. The blocks before the tiles are the stream's own plan. A value.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "models/tiles/tiles.h"
+#include "runtime/executors/tiling_executor.h"
+
+namespace tideline {
+
+struct HostedTiles {
+  // The source, and as many thieves as a task may name.
+  static constexpr std::size_t kWorkersMax = 65;
+
+  // As in TiledPart.
+  TensorSpec input = {}, output = {};
+  TileSpan rows = {}, columns = {};
+  std::int64_t height = 0, width = 0;
+  std::vector<Tile> tiles = {};
+
+  // Only `parts`, `roots` and `outputs` count. Each plan computes on the node of its last part.
+  std::vector<wire::StartStream> workers = {};
+  std::optional<wire::StartStream> behind = {};
+  bool is_stealing = false;  // the source computes its tiles first
+
+  bool operator==(const HostedTiles&) const = default;
+};
+
+// kInvalidArgument unless it is safe to cut and merge by it, within a limit on memory.
+Status check_hosted_tiles(const HostedTiles& tiles);
+
+struct PushedTiles {
+  PlanParts before;  // its `outputs` are the model's
+  HostedTiles tiles;
+};
+// Pushes the segments and installs nothing. A worker that fails is left out with a warning, unless it is the source.
+// `gateway`: of a task with work stealing, as in TileSharing. REQUIRES: plan.tiling, and `client` is of `cluster`.
+Result<PushedTiles> push_tiles(const LoadedModel& loaded, const Cluster& cluster, ClusterClient& client, const Plan& plan,
+                               const std::optional<std::string>& gateway, const CancelToken& cancel);
+
+// The node that runs them.
+struct TileHost {
+  Transport& transport;
+  std::string node;
+  Address address;
+  std::string owner;                 // as ClusterClient takes it
+  std::shared_ptr<Executor> before;  // returns HostedTiles::input
+  std::size_t input_count = 1;       // of the model
+  std::vector<TensorSpec> outputs;   // the same
+};
+
+}  // namespace tideline

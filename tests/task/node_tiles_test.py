@@ -1,0 +1,130 @@
+#!/usr/bin/python3
+"""Three boards around a hub cut their own cameras' frames into tiles. The boxes of the unsplit model are known for each frame."""
+import json
+import signal
+import sys
+import unittest
+
+import numpy as np
+from node_tasks_test import BINARY, NODE, TESTS, SiteTest, frames
+
+sys.path.append(str(TESTS / "noise"))
+
+from noise_test import Relay
+from processes import Failure, Service
+
+BOARDS = ("cam1", "cam2", "cam3")
+PORTS = {name: 27421 + index for index, name in enumerate((*BOARDS, "hub"))}
+CAMERAS = {"cam1": 5, "cam2": 6}  # each is a task on the board of its name
+# One row of a white cell, as a tile has it.
+TILE_BYTES = np.ones(frames.CELL, np.float32).tobytes()
+
+
+class NodeTiles(SiteTest):
+    def setUp(self):
+        super().setUp()
+        site = self.site
+        site.write_model(swapped=False)
+        site.models = [{"name": "net", "file": "detector.onnx", "config": "model.yaml", "input": "sample.jpg",
+                        "profiles": "gateway.profile.json"}]
+        self.from_coordinator, self.from_nodes = {}, {}
+        for name, port in PORTS.items():
+            command = [BINARY, "node", "--name", name, "--listen", f"{site.host}:{port}", "--store", name,
+                       "--cameras", "cameras.yaml", "--sinks", "sinks.yaml"]
+            site.services[name] = Service(name, command, " is ready", site.log, self.folder)
+            site.callback(site.services[name].close)
+            for relays in (self.from_coordinator, self.from_nodes):
+                relays[name] = Relay(f"{site.host}:{port}")
+                site.callback(relays[name].close)
+        nodes = [{"name": name, "tier": "device" if name in BOARDS else "edge", "address": relay.address}
+                 for name, relay in self.from_coordinator.items()]
+        links = [{"from": start, "to": end, "bandwidth": "1Gbit/s", "rtt": "0.1ms", "address": self.from_nodes[end].address}
+                 for board in BOARDS for start, end in ((board, "hub"), ("hub", board))]
+        site.write("site.yaml", {"version": 2, "nodes": nodes, "links": links, "source": "cam1"})
+        self.tasks = {board: {"model": "net", "source": board, "frames": {"camera": f"camera-{camera}"}, "rate": "5/s",
+                              "tiles": "2x3", "work_stealing": {"nodes": BOARDS, "gateway": "hub"}}
+                      for board, camera in CAMERAS.items()}
+
+    def start(self):
+        self.site.write_tasks(**self.tasks)
+        for name in (*PORTS, "coordinator"):
+            self.site.services[name].start()
+
+    def expect(self, condition):
+        """Of a new event of each task."""
+        for task, before in [(task, len(self.site.events(NODE, task))) for task in self.tasks]:
+            self.site.wait_for(lambda task=task: self.site.events(NODE, task)[-1:],
+                               lambda task=task, before=before: any(map(condition, self.site.events(NODE, task)[before:])))
+
+    def expect_thief(self, board):
+        self.expect(lambda event: board in event["nodes"] and not event.get("missing"))
+
+    def expect_missing(self, board):
+        self.expect(lambda event: [missing["node"] for missing in event.get("missing", [])] == [board])
+
+    def assert_results_are_right(self, are_complete=True):
+        for task in self.tasks:
+            events = self.site.events(NODE, task)
+            # A failed frame takes a number too.
+            if are_complete:
+                self.assertEqual([event["number"] for event in events], list(range(1, len(events) + 1)))
+            numbers = [frames.frame_of(event) for event in events]
+            self.assertEqual(numbers, sorted(numbers))
+            self.assertLessEqual(numbers[-1], self.site.clock.frame())
+            for number, event in zip(numbers, events):
+                boxes = [(*(round(box[key], 3) for key in ("x1", "y1", "x2", "y2", "score")), frames.LABELS.index(box["label"]))
+                         for box in event["answer"]["boxes"]]
+                self.assertEqual(boxes, frames.expected_boxes(CAMERAS[task], number))
+                self.assertEqual((event["nodes"][0], event["nodes"][-1]), (task, "hub"))
+
+    def test_peers_steal_fail_and_return_without_the_coordinator(self):
+        site, services = self.site, self.site.services
+        self.start()
+        self.expect_thief("cam3")
+        site.wait_for_task("cam1", lambda task: all(task["work_stealing"][key] > 0 for key in ("own_tiles", "stolen_tiles")))
+        site.coordinator.stop(signal.SIGKILL)
+        self.expect(lambda event: set(CAMERAS) <= set(event["nodes"]))
+        services["cam3"].signal(signal.SIGSTOP)
+        for _ in range(3):
+            self.expect(lambda event: "cam3" not in event["nodes"])
+        services["cam3"].stop(signal.SIGKILL)
+        self.expect_missing("cam3")
+        services["cam3"].start()
+        self.expect_thief("cam3")
+        self.assert_results_are_right()
+
+        services["cam1"].stop(signal.SIGTERM)
+        services["cam1"].start()
+        self.expect_thief("cam3")
+        self.assert_results_are_right(are_complete=False)
+        site.coordinator.start()
+        self.assert_coordinator_agrees("cam2")
+        site.wait_for("no tile on the links", lambda: self.from_nodes["cam3"].has_seen(TILE_BYTES))
+        self.assertFalse(any(relay.has_seen(TILE_BYTES) for relay in self.from_coordinator.values()))
+
+    def test_the_coordinator_replans_around_a_peer_and_no_frame_fails(self):
+        self.start()
+        self.expect_thief("cam3")
+        thief = self.site.services["cam3"]
+        thief.stop(signal.SIGKILL)
+        self.site.wait_for_task("cam1", lambda task: task["state"] == "running" and "cam3" not in task["nodes"])
+        self.expect(lambda event: "cam3" not in event["nodes"] and not event.get("missing"))
+        for segment in (self.folder / "cam3").glob("*.segment"):
+            segment.unlink()
+        thief.start()
+        self.expect_thief("cam3")
+        self.assert_results_are_right()
+
+    def test_admission_refuses_strips_and_sources_of_both_kinds(self):
+        site = self.site
+        self.tasks["cam2"] |= {"frames": site.cameras.url(0), "events": [site.sink("file")]}
+        site.write_tasks(**self.tasks)
+        planned = json.loads(site.run("fleet", "plan", "fleet.yaml", "-o", "json"))["tasks"]
+        self.assertIn("the cameras of all or of none", planned[1]["why"])
+        site.write_tasks(door={"model": "net", "source": "cam1", "tiles": "strips"})
+        with self.assertRaisesRegex(Failure, "`tiles: strips` cannot be used with a camera that a node reads"):
+            site.run("fleet", "plan", "fleet.yaml")
+
+
+if __name__ == "__main__":
+    unittest.main()
