@@ -57,6 +57,14 @@ def learns(*patterns, sends_at_most=None):
     return check
 
 
+def learns_in_namespaces(outcome):
+    learns("over parameter-server")(outcome)
+    for name in ("local-sgd", "qsgd"):
+        report = json.loads((outcome.folder / "namespaces" / name / "report.json").read_text())
+        outcome.test.assertEqual(report["job"]["exchange"]["namespace"], name)
+        outcome.test.assertGreater(report["final"]["accuracy"], 0.65)
+
+
 def compresses(method, at_least):
     def check(outcome):
         original = outcome.folder / outcome.command.split()[2]
@@ -125,7 +133,7 @@ CHECKS = {
     "Synchronous and asynchronous SGD": learns("^async-sgd by 2 workers"),
     "Codistillation": learns("^codistillation by 2 workers"),
     "AllReduce": learns("over ring"),
-    "Parameter server": learns("over parameter-server"),
+    "Parameter server": learns_in_namespaces,
     "Model parallelism": learns("^column-parallel by 2 workers", "^model-parallel by 2 workers", "^worker 1: blocks"),
     "GPipe": learns("^gpipe by 2 workers", "^worker 1: blocks"),
     "PipeDream": learns("^pipedream by 2 workers", "^worker 1: blocks"),

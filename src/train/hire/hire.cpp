@@ -82,6 +82,7 @@ Result<std::vector<NodeShare>> share_workers(const Cluster& cluster, const Job& 
   return share(cluster, job.nodes, job.workers, 0);
 }
 Result<std::vector<NodeShare>> share_servers(const Cluster& cluster, const Job& job) {
+  if (!job.servers.name_space.empty()) return std::vector<NodeShare>();
   return share(cluster, job.servers.nodes, job.servers.count, static_cast<std::uint32_t>(job.workers));
 }
 

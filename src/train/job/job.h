@@ -142,6 +142,10 @@ struct ServerSettings {
   std::size_t count = 0;           // processes that each hold a range of the model; 0: the coordinator has all of it
   std::size_t replicas = 0;        // further servers that have a copy of each range
   std::vector<std::string> nodes;  // of a cluster file, one server on each; none: servers are anywhere
+  // Only on long-running servers (train/server/namespaces.h), which the job does not start.
+  std::string name_space = {};
+  std::vector<std::string> addresses = {};  // [NODE@]HOST:PORT of each
+  bool is_shared = false;                   // other jobs update the same weights
   bool operator==(const ServerSettings&) const = default;
 };
 

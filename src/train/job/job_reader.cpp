@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "core/base/address.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
 #include "core/base/quantities.h"
@@ -134,6 +135,32 @@ Status read_workers(const YamlNode& yaml, Job& job) {
   return {};
 }
 
+Status read_server_addresses(const YamlNode& yaml, std::size_t max, std::vector<std::string>& addresses) {
+  const auto list = yaml.list();
+  if (!list || list->empty() || list->size() > max)
+    return yaml.error(fmt::format("with a namespace, expected a list of 1 to {} addresses of running servers", max));
+  for (const YamlNode& each : *list) {
+    TIDELINE_TRY(std::string text, each.text());
+    const std::size_t at = text.find('@');
+    const bool has_name = at != std::string::npos;
+    const auto address = parse_address(has_name ? text.substr(at + 1) : text);
+    if (!address || address->port == 0 || (has_name && !is_node_name(text.substr(0, at))))
+      return each.error(fmt::format("expected HOST:PORT, or NAME@HOST:PORT with --trust, not '{}'", printable(text)));
+    if (std::ranges::find(addresses, text) != addresses.end()) return each.error("this server is listed twice");
+    addresses.push_back(std::move(text));
+  }
+  return {};
+}
+
+Status read_namespace(const YamlNode& name, const YamlNode& shared, ServerSettings& servers) {
+  if (!name.present()) return shared.present() ? Status(shared.error("only a `namespace` can be shared")) : Status();
+  TIDELINE_TRY(servers.name_space, name.text());
+  if (!is_node_name(servers.name_space))
+    return name.error(fmt::format("'{}' is not a valid namespace: {}", printable(servers.name_space), kNodeNameRule));
+  TIDELINE_TRY(servers.is_shared, shared.boolean_or(false));
+  return {};
+}
+
 // A word; or a map with `name`, and of a parameter server how many hold the model.
 Status read_exchange(const YamlNode& yaml, Job& job) {
   auto map = yaml.map();
@@ -144,15 +171,25 @@ Status read_exchange(const YamlNode& yaml, Job& job) {
   if (servers.present() && job.exchange != Exchange::kParameterServer)
     return servers.error("only a parameter-server has servers: remove the key");
   if (replicas.present() && !servers.present()) return replicas.error("only servers have replicas: write servers: 2 or more");
+  const YamlNode name_space = map->optional("namespace");
+  TIDELINE_CHECK_OK(read_namespace(name_space, map->optional("shared"), job.servers));
+  if (name_space.present() && !servers.present()) return name_space.error("a namespace needs `servers: [HOST:PORT, ...]`");
   if (servers.present()) {
     const std::size_t most = std::min(limits::kTrainServersMax, limits::kTrainWorkersMax - job.workers);
-    if (servers.list()) {
+    if (name_space.present()) {
+      TIDELINE_CHECK_OK(read_server_addresses(servers, most, job.servers.addresses));
+      job.servers.count = job.servers.addresses.size();
+    } else if (servers.list()) {
       TIDELINE_CHECK_OK(read_nodes(servers, most, "server", job.servers.nodes));
       job.servers.count = job.servers.nodes.size();
     } else {
       TIDELINE_TRY(job.servers.count, whole(servers, 0, 1, most));
     }
-    TIDELINE_TRY(job.servers.replicas, whole(replicas, job.servers.count > 1 ? 1 : 0, 0, job.servers.count - 1));
+    const bool is_replicated = job.servers.count > 1 && !job.servers.is_shared;
+    TIDELINE_TRY(job.servers.replicas, whole(replicas, is_replicated ? 1 : 0, 0, job.servers.count - 1));
+    // Independent coordinators could disagree on which server is lost, and would then update different copies.
+    if (job.servers.is_shared && job.servers.replicas > 0)
+      return replicas.error("a shared namespace has no replicas: remove the key");
   }
   return map->finish();
 }
@@ -580,8 +617,9 @@ Result<Job> load_job(const std::string& path, WorkersAre where) {
 }
 
 std::string write_job_of_members(Job job) {
-  job.classes.clear();  // a message of their own has them
-  job.output.clear();   // the model that is sent has it first
+  job.classes.clear();             // a message of their own has them
+  job.output.clear();              // the model that is sent has it first
+  job.servers.name_space.clear();  // servers recognise a worker by its session
   return write_job(job);
 }
 
@@ -635,6 +673,11 @@ std::string write_job(const Job& job) {
     exchange = {{"name", to_string(job.exchange)},
                 {"servers", servers.nodes.empty() ? Json(servers.count) : Json(servers.nodes)},
                 {"replicas", servers.replicas}};
+  if (!job.servers.name_space.empty()) {
+    exchange["servers"] = job.servers.addresses;
+    exchange["namespace"] = job.servers.name_space;
+    exchange["shared"] = job.servers.is_shared;
+  }
   Json json{{"version", 1},
             {"model", job.model},
             {"loss", kLossNames[static_cast<std::size_t>(job.loss)]},

@@ -186,6 +186,26 @@ TEST_F(Schema, HasTheKeysOfStages) {
   }
 }
 
+TEST_F(Schema, HasTheKeysOfNamespaces) {
+  Json job = base();
+  job["exchange"] = {
+      {"name", "parameter-server"}, {"servers", Json::array({"a:1", "gw@[::1]:2"})}, {"namespace", "n"}, {"shared", true}};
+  expect_read(job);
+  const auto parsed = parse_job(job.dump(), "job");
+  ASSERT_TRUE(parsed);
+  EXPECT_EQ(parse_job(write_job(*parsed), "again")->servers, parsed->servers);
+  // Older workers know only these keys.
+  EXPECT_EQ(Json::parse(write_job_of_members(*parsed))["exchange"],
+            Json::parse(R"({"name": "parameter-server", "servers": 2, "replicas": 0})"));
+  for (const char* patch :
+       {R"({"replicas": 1})", R"({"namespace": null, "servers": 2})", R"({"namespace": "a b"})", R"({"servers": null})",
+        R"({"servers": 2})", R"({"servers": ["gw"]})", R"({"servers": ["a:0"]})", R"({"servers": ["a:1", "a:1"]})"}) {
+    Json other = job;
+    other["exchange"].merge_patch(Json::parse(patch));
+    EXPECT_NE(read(other), "") << patch;
+  }
+}
+
 TEST_F(Schema, HasTheStrategiesAndTheirKeys) {
   std::set<std::string> names;
   std::map<std::string, Hull> keys;

@@ -12,6 +12,7 @@
 
 #include "core/base/limits.h"
 #include "train/run/model_home.h"
+#include "train/server/namespaces.h"
 #include "train/server/range_server.h"
 #include "train/server/server_calls.h"
 
@@ -62,7 +63,13 @@ class ServersHome final : public ModelHome {
         const std::span<const std::byte> piece(states[range]);
         const TrainCopy copy{.range = static_cast<std::uint32_t>(range), .version = version_, .is_step = false, .servers = {}};
         TIDELINE_CHECK_OK(send_train(*servers_[s].channel, 0, copy, {&piece, 1}, deadline));
-        TIDELINE_CHECK_OK(receive<TrainServed>(s, deadline));
+        TIDELINE_TRY(const TrainServed served, receive<TrainServed>(s, deadline));
+        // A job takes its second step only after every range has taken the first.
+        if (shared_steps_ > 1 && served.age == 0)
+          return Error{ErrorCode::kNotFound,
+                       fmt::format("[train] server {} has lost its part of namespace '{}'; choose another namespace, or restart "
+                                   "all of its servers",
+                                   s, job_.servers.name_space)};
       }
     return {};
   }
@@ -156,12 +163,24 @@ class ServersHome final : public ModelHome {
     std::uint64_t bytes = 0;  // with workers and other servers
   };
 
+  // Unlike workers, servers are told the namespace.
+  std::string job_of_servers() const {
+    Job job = job_;
+    job.classes.clear();
+    job.output.clear();
+    return write_job(job);
+  }
+
   Status call(Server& server, SteadyTime deadline) {
     TIDELINE_TRY(const MemberAddress address, parse_member_address(server.member.address));
     TIDELINE_TRY(auto connection, connect_member(options_.transport, address, deadline));
     server.channel = std::make_unique<Channel>(std::move(connection));
-    TIDELINE_CHECK_OK(server.channel->greet(crew_.hello(), deadline));
-    const std::string job = write_job_of_members(job_);
+    TIDELINE_TRY(const wire::Hello theirs, server.channel->greet(crew_.hello(), deadline));
+    if (!job_.servers.name_space.empty() && (theirs.capabilities & kCapTrainNamespaces) == 0)
+      return Error{
+          ErrorCode::kUnsupported,
+          fmt::format("{} does not support `namespace`; start it with `tideline-train worker --serve`", server.member.address)};
+    const std::string job = job_of_servers();
     const auto text = std::as_bytes(std::span(job));
     const TrainServe serve{.member = server.member.worker,
                            .workers = static_cast<std::uint32_t>(job_.workers),
@@ -172,7 +191,8 @@ class ServersHome final : public ModelHome {
     const std::span<const std::byte> piece(size);
     TIDELINE_CHECK_OK(send_train(*server.channel, 0, serve, {&piece, 1}, deadline));
     TIDELINE_TRY(const Frame frame, server.channel->receive(deadline));
-    TIDELINE_TRY([[maybe_unused]] const auto served, decode_train<TrainServed>(frame));
+    TIDELINE_TRY(const TrainServed served, decode_train<TrainServed>(frame));
+    shared_steps_ = std::max(shared_steps_, served.age);
     server.is_there = true;
     return {};
   }
@@ -416,6 +436,7 @@ class ServersHome final : public ModelHome {
   std::vector<Server> servers_;
   std::vector<std::vector<std::size_t>> chains_;  // of each range: servers, the first one computes
   std::uint64_t version_ = 0;                     // of all ranges, between two steps
+  std::uint64_t shared_steps_ = 0;                // the highest SharedRange::steps when this job joined
   std::vector<bool> moved_;                       // ranges that have taken the step under way
   std::vector<TrainWork> orders_;                 // the last one of each worker
   std::set<std::uint32_t> missing_;

@@ -2,10 +2,8 @@
 
 #include <atomic>
 #include <condition_variable>
-#include <list>
 #include <mutex>
 #include <optional>
-#include <thread>
 
 #include <fmt/format.h>
 
@@ -21,6 +19,7 @@
 #include "train/protocol/messages.h"
 #include "train/run/peers.h"
 #include "train/run/stage_answers.h"
+#include "train/server/greeters.h"
 #include "train/server/range_server.h"
 #include "train/server/server_calls.h"
 #include "train/strategy/draw.h"
@@ -29,16 +28,10 @@
 namespace tideline::train {
 namespace {
 
-// `peer` is null on plain TCP. Members of a run use their node's certificate.
+// `peer` is null on plain TCP.
 Status authorise_peer(const trust::Identity* peer, bool is_member, const std::string& coordinator) {
-  if (peer == nullptr) return {};
-  const bool has_role = peer->role == trust::Role::kNode || (!is_member && peer->role == trust::Role::kCaller);
-  if (!has_role)
-    return Error{ErrorCode::kPermissionDenied,
-                 fmt::format("{}; the certificate has role {}",
-                             is_member ? "a member of a run needs role node" : "a coordinator needs role caller or node",
-                             trust::to_string(peer->role))};
-  if (is_member || peer->name == coordinator) return {};
+  TIDELINE_CHECK_OK(authorise_role(peer, is_member));
+  if (peer == nullptr || is_member || peer->name == coordinator) return {};
   return Error{ErrorCode::kPermissionDenied, fmt::format("this worker was hired by another identity than '{}'", peer->name)};
 }
 
@@ -46,15 +39,10 @@ Status authorise_peer(const trust::Identity* peer, bool is_member, const std::st
 class Doorway {
  public:
   Doorway(Listener& listener, std::string coordinator, const CancelToken& cancel)
-      : listener_(listener),
-        coordinator_name_(std::move(coordinator)),
-        watch_(cancel.watch([this] { close(); })),
-        acceptor_([this] { accept(); }) {}
-  ~Doorway() {
-    close();
-    acceptor_.join();
-    for (Greeter& greeter : greeters_) greeter.thread.join();
-  }
+      : coordinator_name_(std::move(coordinator)),
+        greeters_(listener, [this](Channel& channel, const wire::Hello& hello) { return greet(channel, hello); }),
+        watch_(cancel.watch([this] { close(); })) {}
+  ~Doorway() { close(); }
 
   // The first one to call in that role, at the start or since release().
   Result<std::unique_ptr<Channel>> coordinator(SteadyTime deadline) {
@@ -85,63 +73,17 @@ class Doorway {
     {
       const std::lock_guard lock(mutex_);
       closed_ = true;
-      for (Connection* connection : greeting_) connection->shutdown();
     }
     changed_.notify_all();
-    listener_.shutdown();
+    greeters_.close();
   }
 
  private:
-  struct Greeter {
-    std::thread thread;
-    bool is_done = false;
-  };
-
-  void accept() {
-    while (true) {
-      auto connection = listener_.accept(kNoDeadline);
-      if (!connection && connection.error().code == ErrorCode::kDisconnected) return;
-      if (!connection) continue;
-      // What there is no memory or thread for is hung up on.
-      (void)guarded([&] { begin_greeting(std::move(*connection)); });
-      const std::lock_guard lock(mutex_);
-      if (closed_) return;
-    }
-  }
-
-  void begin_greeting(std::unique_ptr<Connection> connection) {
-    auto channel = std::make_shared<std::unique_ptr<Channel>>(std::make_unique<Channel>(std::move(connection)));
-    const std::lock_guard lock(mutex_);
-    for (auto it = greeters_.begin(); it != greeters_.end();) {
-      if (it->is_done) it->thread.join();
-      it = it->is_done ? greeters_.erase(it) : std::next(it);
-    }
-    if (closed_ || greeters_.size() >= limits::kTrainGreetersMax) return;
-    Connection* const greeted = &(*channel)->connection();
-    Greeter& greeter = greeters_.emplace_back();
-    const Status begun =
-        guarded([&] { greeter.thread = std::thread([this, channel, &greeter] { greet(std::move(*channel), greeter); }); });
-    if (begun)
-      greeting_.push_back(greeted);
-    else
-      greeters_.pop_back();
-  }
-
-  void greet(std::unique_ptr<Channel> channel, Greeter& greeter) {
-    Connection* const connection = &channel->connection();
-    const auto hello = channel->await_hello(deadline_in(limits::kHandshakeTimeout));
+  Greeters::Keep greet(Channel& channel, const wire::Hello& hello) {
     std::unique_lock lock(mutex_);
-    if (hello) take(std::move(channel), *hello, lock);
-    std::erase(greeting_, connection);
-    greeter.is_done = true;
-  }
-
-  // REQUIRES: the lock is held. Whatever happens to `channel`, its place in greeting_ is cleared by the caller.
-  void take(std::unique_ptr<Channel> channel, const wire::Hello& hello, std::unique_lock<std::mutex>& lock) {
     const auto worker = worker_of_name(hello.name);
     std::optional<Error> refusal;
-    if (const Status allowed = authorise_peer(channel->connection().identity(), worker.has_value(), coordinator_name_);
-        !allowed) {
+    if (const Status allowed = authorise_peer(channel.connection().identity(), worker.has_value(), coordinator_name_); !allowed) {
       refusal = allowed.error();
     } else if (worker && !session_) {
       refusal = Error{ErrorCode::kInvalidArgument, "this worker has no coordinator yet"};
@@ -163,17 +105,22 @@ class Doorway {
     lock.unlock();
     wire::Hello ours{.role = wire::Role::kNode, .name = "worker"};
     ours.capabilities |= kCapTrainClasses;
-    const Status welcomed = channel->welcome(ours, hello, refusal ? &*refusal : nullptr, deadline_in(limits::kHandshakeTimeout));
+    const Status welcomed = channel.welcome(ours, hello, refusal ? &*refusal : nullptr, deadline_in(limits::kHandshakeTimeout));
     lock.lock();
     if (!welcomed) {
       if (is_coordinator) {
         session_ = before;
         is_free_ = true;
       }
-      return;
+      return nullptr;
     }
+    return [this, worker](std::unique_ptr<Channel> welcome) { keep(worker, std::move(welcome)); };
+  }
+
+  void keep(const Result<std::uint32_t>& worker, std::unique_ptr<Channel> channel) {
+    const std::lock_guard lock(mutex_);
     if (closed_) return;
-    if (is_coordinator) {
+    if (!worker) {
       coordinator_ = std::move(channel);
       changed_.notify_all();
     } else if (adopt_ != nullptr) {
@@ -181,7 +128,6 @@ class Doorway {
     }
   }
 
-  Listener& listener_;
   const std::string coordinator_name_;
   std::mutex mutex_;
   std::condition_variable changed_;
@@ -190,10 +136,8 @@ class Doorway {
   bool is_free_ = true;  // no coordinator holds it
   std::unique_ptr<Channel> coordinator_;
   Adopt adopt_;
-  std::vector<Connection*> greeting_;
-  std::list<Greeter> greeters_;
+  Greeters greeters_;
   CancelToken::Watch watch_;
-  std::thread acceptor_;
 };
 
 // One run, once its coordinator has said what it is; however often that one's connection is lost and made anew.

@@ -1,5 +1,6 @@
 #include "train/server/range_server.h"
 
+#include <algorithm>
 #include <cmath>
 #include <limits>
 
@@ -94,6 +95,44 @@ RangeServer::~RangeServer() {
     if (guest.thread.joinable()) guest.thread.join();
 }
 
+// Without replicas no range moves to another server, so a namespace reserves memory for one only.
+bool RangeServer::may_hold(std::size_t range) const {
+  return range < ranges_.size() && (settings().name_space.empty() || settings().replicas > 0 || range == member_ - workers_);
+}
+
+std::uint64_t RangeServer::weight_bytes() const {
+  std::uint64_t numbers = 0;
+  for (std::size_t range = 0; range < ranges_.size(); ++range)
+    if (may_hold(range)) numbers += ranges_[range].size.all();
+  return numbers * sizeof(float);
+}
+
+std::uint64_t RangeServer::reserved_bytes() const {
+  constexpr std::uint64_t kCopiesPerWorker = 3;  // its update as received and decoded, and the weights that it pulled
+  constexpr std::uint64_t kCopiesPerJob = 8;     // weights and two moments, their saved state, a snapshot and a step
+  return weight_bytes() * (kCopiesPerJob + kCopiesPerWorker * workers_);
+}
+
+std::unique_lock<std::mutex> RangeServer::follow_shared(Shard& shard) {
+  if (shared_ == nullptr) return {};
+  std::unique_lock lock(shared_->mutex);
+  if (shared_->weights == nullptr) shared_->weights = shard.now();
+  shard.adopt(shared_->weights);
+  return lock;
+}
+
+Result<Shard::Step> RangeServer::take_step(Shard& shard, const TrainApply& apply) {
+  if (apply.shares.back().worker >= workers_)
+    return Error{ErrorCode::kInvalidArgument, fmt::format("[train] the job has no worker {}", apply.shares.back().worker)};
+  const auto turn = follow_shared(shard);
+  auto step = shard.apply(apply.round, apply.shares);
+  if (step && shared_ != nullptr) {
+    shared_->weights = shard.now();
+    shared_->steps = std::max(shared_->steps.load(), ++own_shared_steps_);
+  }
+  return step;
+}
+
 void RangeServer::adopt(std::uint32_t member, std::unique_ptr<Channel> channel) {
   const std::lock_guard lock(mutex_);
   if (closing_) return;
@@ -133,7 +172,7 @@ Status RangeServer::answer_as(Channel& channel, const Frame& frame, std::uint32_
   const auto message = decode_train<Message>(frame);
   if (!message) {
     done = message.error();
-  } else if (message->range >= ranges_.size()) {
+  } else if (!may_hold(message->range)) {
     done = no_range(message->range);
   } else {
     const ModelSize& size = ranges_[message->range].size;
@@ -202,6 +241,7 @@ Status RangeServer::handle(Channel& channel, std::uint64_t id, const TrainPull& 
   {
     const std::lock_guard lock(place.mutex);
     if (place.shard == nullptr) return no_range(pull.range);
+    const auto turn = follow_shared(*place.shard);
     range.version = place.shard->version();
     if (!is_state) bytes = member == kCoordinator ? place.shard->now() : place.shard->hand_out(member);
   }
@@ -240,7 +280,7 @@ Status RangeServer::handle(Channel& channel, std::uint64_t id, const TrainApply&
       served.version = version;
       served.held = place.shard->held();
     } else if (version == apply.version) {
-      TIDELINE_TRY(const Shard::Step taken, place.shard->apply(apply.round, apply.shares));
+      TIDELINE_TRY(const Shard::Step taken, take_step(*place.shard, apply));
       served.age = taken.age;
       if (!apply.servers.empty()) {
         StateWriter to;
@@ -279,6 +319,8 @@ Status RangeServer::handle(Channel& channel, std::uint64_t id, const TrainCopy& 
       if (shard->version() != copy.version)
         return Error{ErrorCode::kCorrupt, "[train] a state has a different version than announced"};
       place.shard = std::move(shard);
+      const auto turn = follow_shared(*place.shard);
+      served.age = shared_steps();
     } else {
       const std::uint64_t version = place.shard == nullptr ? 0 : place.shard->version();
       const bool has_it = place.shard != nullptr && version == copy.version;

@@ -26,6 +26,13 @@ std::vector<std::byte> write_size(const ModelSize& size);
 // kCorrupt for more numbers than a model may have, and for layers that are not those of its parameters.
 Result<ModelSize> read_size(std::span<const std::byte> bytes);
 
+// One server's part of a shared namespace. Only the weights are shared: each job has its own versions, updates and optimiser.
+struct SharedRange {
+  std::mutex mutex;
+  SharedBytes weights;                  // null until the first job has sent its own
+  std::atomic<std::uint64_t> steps{0};  // the most that one job has applied
+};
+
 class RangeServer {
  public:
   // What TRAIN_SERVE says; errors as parse_job() and read_size().
@@ -37,6 +44,17 @@ class RangeServer {
   void adopt(std::uint32_t member, std::unique_ptr<Channel> channel);
   // Answers one question of the coordinator's; its errors end the connection.
   Status answer(Channel& channel, const Frame& frame) { return answer(channel, frame, kCoordinator); }
+
+  const ServerSettings& settings() const { return job_.servers; }
+  // Of all ranges that it may come to hold.
+  std::uint64_t weight_bytes() const;
+  // An estimate of its peak memory.
+  std::uint64_t reserved_bytes() const;
+
+  // The namespace and all of its jobs own `range`. REQUIRES: settings().is_shared, and no request has been answered yet.
+  void share(std::shared_ptr<SharedRange> range) { shared_ = std::move(range); }
+  std::uint64_t shared_steps() const { return shared_ == nullptr ? 0 : shared_->steps.load(); }
+  bool has_updated_shared() const { return own_shared_steps_ > 0; }
 
  private:
   static constexpr std::uint32_t kCoordinator = static_cast<std::uint32_t>(-1);
@@ -77,6 +95,10 @@ class RangeServer {
                               const TrainWork::Member& next);
   Status say_served(Channel& channel, std::uint64_t id, TrainServed served);
   std::vector<std::byte> state_of(Place& place);
+  bool may_hold(std::size_t range) const;
+  // Gives `shard` the shared weights, if there are any. No other job updates them while the result is held.
+  std::unique_lock<std::mutex> follow_shared(Shard& shard);
+  Result<Shard::Step> take_step(Shard& shard, const TrainApply& apply);
 
   Transport& transport_;
   const wire::SessionId session_;
@@ -86,6 +108,8 @@ class RangeServer {
   const std::vector<ModelRange> ranges_;
   std::vector<std::unique_ptr<Place>> places_;
   std::atomic<std::uint64_t> copied_bytes_{0};  // to next servers
+  std::shared_ptr<SharedRange> shared_;
+  std::atomic<std::uint64_t> own_shared_steps_{0};
 
   std::mutex mutex_;  // of what follows
   bool closing_ = false;

@@ -24,6 +24,12 @@ SharedBytes Shard::now() {
   return now_;
 }
 
+void Shard::adopt(const SharedBytes& model) {
+  if (model == now_) return;
+  std::ranges::copy(*model, std::as_writable_bytes(std::span(model_)).begin());
+  now_ = model;
+}
+
 SharedBytes Shard::hand_out(std::uint32_t worker) {
   SharedBytes model = now();
   seen_[worker] = {version_, async_rule_ != nullptr && async_rule_->needs_seen() ? model : nullptr};

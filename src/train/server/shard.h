@@ -33,7 +33,9 @@ class Shard {
   const std::vector<float>& model() const { return model_; }
   // The model as bytes.
   SharedBytes now();
-  // The same for a worker; an update that it pushes afterwards was computed at it.
+  // Continues from weights that another shard's now() gave; the version and the strategy's state stay. REQUIRES: the same size.
+  void adopt(const SharedBytes& model);
+  // now() for a worker; an update that it pushes afterwards was computed at it.
   SharedBytes hand_out(std::uint32_t worker);
   // Takes the place of what this worker has pushed before.
   void push(std::uint32_t worker, std::uint64_t round, std::vector<float> update, double norm);

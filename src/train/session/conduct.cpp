@@ -29,6 +29,7 @@
 #include "train/job/job_models.h"
 #include "train/learn/net_blocks.h"
 #include "train/learn/net_learner.h"
+#include "train/protocol/members.h"
 #include "train/report/report.h"
 
 namespace tideline::train {
@@ -79,6 +80,7 @@ class WorkerProcesses {
       TIDELINE_CHECK_OK(copy_one(first, end - first));
       first = end;
     }
+    if (!job.servers.name_space.empty()) return all;
     for (std::size_t s = 0; s < job.servers.count; ++s) TIDELINE_CHECK_OK(copy_one(job.workers + s, 1));
     return all;
   }
@@ -232,7 +234,7 @@ Result<Workers> find_workers(const Job& job, const RunRequest& request, Transpor
   workers.addresses = workers.elsewhere->addresses();
   workers.nodes = workers.elsewhere->nodes();
   std::vector<std::string> places = workers.elsewhere->places();
-  if (job.servers.count > 0) {
+  if (job.servers.count > 0 && job.servers.name_space.empty()) {
     TIDELINE_TRY(workers.servers_elsewhere, hire_servers(transport, cluster, job, control.cancel));
     workers.servers = workers.servers_elsewhere->addresses();
     std::ranges::copy(workers.servers_elsewhere->nodes(), std::back_inserter(workers.nodes));
@@ -240,6 +242,18 @@ Result<Workers> find_workers(const Job& job, const RunRequest& request, Transpor
   }
   for (const std::string& place : places) tell(control, place);
   return workers;
+}
+
+Status add_running_servers(const Job& job, bool has_trust, Workers& workers) {
+  for (const std::string& text : job.servers.addresses) {
+    TIDELINE_TRY(const MemberAddress server, parse_member_address(text));
+    if (server.node.empty() == has_trust)
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("server '{}': write NAME@HOST:PORT with --trust, and HOST:PORT without it", text)};
+    workers.servers.push_back(server.address);
+    workers.nodes.push_back(server.node);
+  }
+  return {};
 }
 
 // `onnx` and all else that a run has come to, into a folder.
@@ -403,7 +417,8 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
                                format_bytes(limits::kTrainModelBytesMax))};
   }
   const auto transport = make_node_transport(request.credentials);
-  TIDELINE_TRY(const Workers workers, find_workers(job, request, *transport, std::move(here), control));
+  TIDELINE_TRY(Workers workers, find_workers(job, request, *transport, std::move(here), control));
+  TIDELINE_CHECK_OK(add_running_servers(job, request.credentials != nullptr, workers));
 
   TrainOptions options{.transport = workers.paced ? *workers.paced : *transport,
                        .workers = workers.addresses,
