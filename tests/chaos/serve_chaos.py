@@ -78,7 +78,7 @@ class Chaos(unittest.TestCase):
             edit()
             self.wait_for(f"no switch to {factor}", lambda factor=factor: (self.ask() or self.fail("refused")) == factor)
 
-    def test_a_graph_waits_for_its_weights(self):
+    def test_external_weights_change_only_with_the_version(self):
         def files(factor):
             folder = self.folder / f"export-{factor}"
             folder.mkdir()
@@ -92,7 +92,8 @@ class Chaos(unittest.TestCase):
         self.serve()
         self.damage(1, next_graph)
         self.assertEqual(self.ask(), 1)
-        (self.folder / "models/m/1/weights.bin").write_bytes(next_weights)
+        self.write(2, next_graph)
+        (self.folder / "models/m/2/weights.bin").write_bytes(next_weights)
         self.wait_for("no switch", lambda: self.ask() == 2)
 
     def test_faults_overlap_edits(self):

@@ -1,14 +1,15 @@
 #include "control/lifecycle/model_slot.h"
 
 #include <algorithm>
-#include <filesystem>
 
 #include <fmt/format.h>
 #include <sys/stat.h>
 
 #include "core/base/guard.h"
+#include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
+#include "core/platform/files.h"
 #include "models/model/data_files.h"
 
 namespace tideline {
@@ -16,6 +17,14 @@ namespace {
 
 // The retries of a model that is itself at fault take at most one part in so many of the time.
 constexpr int kRestPerAttempt = 50;
+
+// Empty if there is none.
+std::string config_text(const WatchedFiles& files) {
+  for (const std::string& path : files.others)
+    if (path.ends_with(".yaml") || path.ends_with(".yml"))
+      if (auto text = read_file(path, limits::kYamlFileBytesMax)) return std::move(*text);
+  return {};
+}
 
 }  // namespace
 
@@ -87,9 +96,7 @@ ModelSlotBase::Untyped ModelSlotBase::get_untyped() const {
 }
 
 Status ModelSlotBase::load_untyped(const WatchedFiles& files, const std::function<Untyped()>& open) {
-  std::set<std::string> parts{WatchedFiles{files.model}.stamp()};
   const std::vector<std::string> weights = files.weights();
-  for (const std::string& path : weights) parts.insert(WatchedFiles{path}.stamp());
   {
     const MutexLock lock(mutex_);
     weights_ = weights;
@@ -97,10 +104,13 @@ Status ModelSlotBase::load_untyped(const WatchedFiles& files, const std::functio
   seen_ = stamp_of(files);
   const SteadyTime began = clock_.now();
   Untyped opened = Error{ErrorCode::kInternal, "loading failed; see the log"};
+  std::string parts = WatchedFiles{files.model, weights}.stamp(), config = config_text(files);
   // Nothing in a graph shows which weights belong to it.
-  if (!weights.empty() && parts != running_parts_ && std::ranges::find_first_of(parts, running_parts_) != parts.end())
-    opened =
-        Error{ErrorCode::kOverloaded, "only some of its graph and weights files have changed: replace or `touch` the others"};
+  if (!weights.empty() && !running_parts_.empty() && parts != running_parts_)
+    opened = Error{ErrorCode::kUnsupported,
+                   "a graph with external weights cannot be replaced in place: add it as a new version, or restart"};
+  else if (running_config_.starts_with(config) && running_config_.find_first_not_of(" \r\n", config.size()) != std::string::npos)
+    opened = Error{ErrorCode::kInvalidArgument, "its YAML file has lost its end; if that is intended, end it with a comment"};
   else
     guarded("loading a model", [&] { opened = open(); });
   // Its parts may be of different versions.
@@ -114,6 +124,7 @@ Status ModelSlotBase::load_untyped(const WatchedFiles& files, const std::functio
     model_ = std::move(*opened);
     stamp_ = seen_;
     running_parts_ = std::move(parts);
+    running_config_ = std::move(config);
     failure_.reset();
     return {};
   }

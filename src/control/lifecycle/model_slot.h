@@ -9,7 +9,6 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -63,7 +62,8 @@ class ModelSlotBase {
   const MonotonicClock& clock_;
   // Of is_due() and load():
   std::string seen_;
-  std::set<std::string> running_parts_;  // the stamps of the running version's graph and weights
+  std::string running_parts_;  // the stamp of the running version's graph and weights
+  std::string running_config_;
   Backoff backoff_{std::chrono::milliseconds(500), std::chrono::seconds(10)};
   SteadyTime retry_at_{};
   // Destroying a model waits for its threads, which must not delay the last request that uses it.

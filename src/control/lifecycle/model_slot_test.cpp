@@ -22,7 +22,7 @@ class Slot : public testing::Test {
   }
 
   const TempFolder folder_ = TempFolder::make("slot").value();
-  const WatchedFiles files_{.model = folder_.path() + "/model.onnx"};
+  const WatchedFiles files_{.model = folder_.path() + "/model.onnx", .others = {folder_.path() + "/model.yaml"}};
   ManualClock clock_;
   ModelSlot<std::string> slot_{"model", clock_};
 };
@@ -42,6 +42,15 @@ TEST_F(Slot, KeepsItsModelUntilAnotherHasLoaded) {
   ASSERT_TRUE(load());
   EXPECT_EQ(*slot_.get().value(), "the third");
   EXPECT_EQ(*in_use, "first");
+}
+
+TEST_F(Slot, RefusesAConfigThatHasLostItsEnd) {
+  write("model");
+  const auto loads = [&](const char* config) { return write_file_atomic(files_.others[0], config) && load(); };
+  EXPECT_TRUE(loads("size: 8\nmean: 5\n"));
+  EXPECT_TRUE(loads("size: 8\nmean: 5"));
+  EXPECT_FALSE(loads("size: 8\n"));
+  EXPECT_TRUE(loads("size: 8\n# no mean\n"));
 }
 
 TEST_F(Slot, RetriesAfterABackOff) {
