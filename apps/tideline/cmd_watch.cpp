@@ -13,6 +13,7 @@
 #include "control/tasks/fleet_models.h"
 #include "control/watch/site.h"
 #include "core/base/address_parts.h"
+#include "core/base/backoff.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/endpoints/reading_source.h"
@@ -146,14 +147,27 @@ Result<std::unique_ptr<fleet::OwnNode>> start_watch_node(const Context& context,
   return local;
 }
 
+// The pace depends on the nodes' speeds, so this waits for those that have never been measured.
+Result<fleet::LoadedFleet> load_when_measured(const Context& context, const std::string& file, double profile_seconds) {
+  const TaskCaller silent{.control = {.cancel = context.interrupted}, .credentials = context.credentials};
+  TIDELINE_TRY(const fleet::Fleet parsed, fleet::load_fleet(file));
+  Backoff backoff(std::chrono::seconds(1), std::chrono::seconds(10));
+  for (std::string awaited;;) {
+    TIDELINE_TRY(fleet::LoadedFleet loaded, load_fleet_to_run(silent, parsed, fleet::Profiling::kToStart, profile_seconds));
+    const auto lacking = std::ranges::find_if(loaded.pending, [](const auto& model) { return !model.needed_nodes.empty(); });
+    if (lacking == loaded.pending.end()) return loaded;
+    const std::string& node = parsed.cluster.nodes[lacking->needed_nodes.front()].name;
+    if (std::exchange(awaited, node) != node)
+      print_note(context, fmt::format("waiting for node '{}', which is unreachable", node));
+    if (context.interrupted.wait_for(backoff.next())) return Error{ErrorCode::kCancelled, "interrupted"};
+  }
+}
+
 // The profile stays beside the cluster file, where the coordinator finds it.
 Result<watch::Pace> measure_pace(const Context& context, const WatchArguments& arguments, const watch::Site& site,
                                  const std::string& file) {
   print_note(context, site.task.cluster.empty() ? "measuring the model on this machine" : "measuring the model on the nodes");
-  const TaskCaller silent{.control = {.cancel = context.interrupted}, .credentials = context.credentials};
-  TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(file));
-  TIDELINE_TRY(const fleet::LoadedFleet loaded,
-               load_fleet_to_run(silent, std::move(parsed), fleet::Profiling::kToStart, arguments.plan.profile_seconds));
+  TIDELINE_TRY(const fleet::LoadedFleet loaded, load_when_measured(context, file, arguments.plan.profile_seconds));
   if (site.fixed_rate_hz == 0) return watch::choose_pace(loaded.fleet, loaded.profiles, arguments.max_rate_hz);
   TIDELINE_TRY(const watch::Pace pace, watch::choose_pace(loaded.fleet, loaded.profiles, site.fixed_rate_hz));
   if (pace.rate_hz >= site.fixed_rate_hz) return pace;
