@@ -222,8 +222,9 @@ class Sensors(unittest.TestCase):
         host, port = BROKER.split(":")
         (self.folder / "broker.conf").write_text(
             f"listener {port} {host}\nallow_anonymous true\nuser {getpass.getuser()}\nlog_type information\nlog_type subscribe\n")
-        self.enterContext(self.service("broker", [shutil.which("mosquitto") or "/usr/sbin/mosquitto", "-c", "broker.conf"],
-                                       " running")).start()
+        program = shutil.which("mosquitto") or "/usr/sbin/mosquitto"
+        broker = self.enterContext(self.service("broker", [program, "-c", "broker.conf"], " running"))
+        broker.start()
 
         def publish(topic, messages):
             subprocess.run(["mosquitto_pub", "-h", host, "-p", port, "-q", "1", "-t", topic, "-l"], text=True, check=True,
@@ -248,6 +249,16 @@ class Sensors(unittest.TestCase):
         self.fleet.start()
         for task in ("hall", "plant"):
             self.assertEqual(results(self.wait_for_events(3, task)), expected(rows), task)
+
+        # A broker without persistence begins its packet ids again, so equal messages are no redeliveries.
+        broker.stop(signal.SIGTERM)
+        self.lines.clear()
+        broker.start()
+        wait_for("no new subscription", lambda: any(line.endswith(" 1 plant/+") for line in self.lines))
+        self.fleet.stop(signal.SIGTERM)
+        publish("plant/pump", ["unknown"] * 10)
+        self.fleet.start()
+        wait_for(lambda: self.task("plant"), lambda: self.task("plant")["frames"]["readings"]["unavailable"] == 2510)
 
     def test_http_files_and_commands_in_a_fleet(self):
         rows = rows_from(0, 12)

@@ -312,7 +312,7 @@ std::optional<Outcome> SensorWindows::check_time(Sensor& sensor, const Reading& 
   return std::nullopt;
 }
 
-bool SensorWindows::add(const Reading& reading, const ReadingArrival& arrival, const Emit& emit) {
+bool SensorWindows::add(const Reading& reading, const ReadingArrival& arrival, const Emit& emit, bool is_delayed) {
   ++counts_.read;
   std::string joined;
   if (!arrival.sensor.empty() && !reading.sensor.empty()) joined = fmt::format("{}/{}", arrival.sensor, reading.sensor);
@@ -348,6 +348,7 @@ bool SensorWindows::add(const Reading& reading, const ReadingArrival& arrival, c
                     fmt::format("a task keeps the windows of {} sensors at most", sensors_max_));
   }
   if (joins) {
+    if (is_delayed) sensor->part_arrived = arrival.at;
     if (const std::optional<bool> is_taken = join_values(*sensor, reading, arrival)) return *is_taken;
     invalid.reset();
   }

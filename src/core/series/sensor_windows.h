@@ -38,8 +38,9 @@ class SensorWindows {
   SensorWindows(const SensorWindows&) = delete;
   SensorWindows& operator=(const SensorWindows&) = delete;
 
-  // Whether the reading has entered a window, or waits for the other fields of a join.
-  bool add(const Reading& reading, const ReadingArrival& arrival, const Emit& emit);
+  // Whether the reading has entered a window, or waits for the other fields of a join. `is_delayed`: on its way, so the fields
+  // that wait for it have not aged.
+  bool add(const Reading& reading, const ReadingArrival& arrival, const Emit& emit, bool is_delayed = false);
   // Readings were lost, or have ended: no window continues. `is_gap`: count it as one for each sensor.
   void restart(bool is_gap);
 

@@ -72,7 +72,13 @@ BrokerReader::~BrokerReader() {
 
 std::string BrokerReader::read_connection() {
   const auto opened = answers::MqttConnection::open(settings_, stop_);
-  if (!opened) return without_area(opened.error().message);
+  if (!opened) {
+    // Some small brokers do not reply to a version that they lack.
+    if (may_alternate_)
+      settings_.config.is_mqtt5 = !settings_.config.is_mqtt5 || !opened.error().message.ends_with("does not respond");
+    return without_area(opened.error().message);
+  }
+  may_alternate_ = false;
   answers::MqttConnection& connection = **opened;
   for (const std::string& filter : stale_) connection.unsubscribe(filter);
   for (const std::string& filter : filters_) {

@@ -53,6 +53,7 @@ class BrokerReader {
   const std::vector<std::string> stale_;
   Listener& listener_;
   const CancelToken stop_;
+  bool may_alternate_ = settings_.config.is_mqtt5;  // between the versions, until one has worked
   std::thread thread_;
 };
 

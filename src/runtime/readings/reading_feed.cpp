@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
+#include <map>
 #include <utility>
 
 #include <fmt/format.h>
@@ -165,9 +166,10 @@ void ReadingFeed::take_unstored(const series::Reading& reading) {
   (void)add(reading, {}, {});
 }
 
-void ReadingFeed::note_gap() {
+void ReadingFeed::note_gap(bool is_new_session) {
   proto::InputRecord record;
   record.set_is_gap(true);
+  record.set_is_new_session(is_new_session);
   const std::lock_guard lock(log_mutex());
   if (append(record, false)) (void)apply(record, Nanos(0));
 }
@@ -185,6 +187,12 @@ std::size_t ReadingFeed::apply(const proto::InputRecord& record, Nanos shift) {
     windows_->restart(true);
   }
   const SteadyTime time = restored_time(record.clock_ns(), shift);
+  if (record.is_new_session()) receipts_.clear();
+  // More than one round of a sensor's fields at once shows that the link has held them back.
+  std::map<std::string_view, std::size_t> parts;
+  const bool joins = windows_->rules().on_invalid == series::OnInvalid::kJoin;
+  if (joins)
+    for (const proto::InputMessage& message : record.messages()) ++parts[message.sensor()];
   std::size_t taken = 0;
   series::Reading reading;
   for (const proto::InputMessage& message : record.messages()) {
@@ -199,21 +207,24 @@ std::size_t ReadingFeed::apply(const proto::InputRecord& record, Nanos shift) {
         .is_retained = message.is_retained()};
     for (const proto::InputMessage::Reading& stored : message.readings()) {
       restore_reading(stored, reading);
-      if (add(reading, arrival, {.taken_ms = record.wall_ms(), .arrived = time})) ++taken;
+      if (add(reading, arrival, {.taken_ms = record.wall_ms(), .arrived = time},
+              joins && parts[message.sensor()] > model_.signal->fields))
+        ++taken;
     }
   }
   return taken;
 }
 
-bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArrival& arrival, FedFrame frame) {
+bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArrival& arrival, FedFrame frame, bool is_delayed) {
   std::optional<Result<std::vector<Tensor>>> inputs;
   std::unique_lock lock(windows_mutex_);
-  const bool is_taken = windows_->add(reading, arrival, [&](const std::string& sensor, const series::SampleWindow& window) {
+  const auto emit = [&](const std::string& sensor, const series::SampleWindow& window) {
     inputs = model_.with_window(window.values);
     frame.source = sensor;
     frame.sequence = window.sequence;
     frame.follows_gap = window.follows_gap;
-  });
+  };
+  const bool is_taken = windows_->add(reading, arrival, emit, is_delayed);
   lock.unlock();
   if (!is_taken) {
     if (!arrival.is_retained) rejected("no reading is usable: " + windows_->counts().last_problem);

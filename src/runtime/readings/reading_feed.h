@@ -82,7 +82,7 @@ class ReadingFeed : public StoredFeed {
   // For a file, whose readings are not stored. Blocks while the queue is full.
   void take_unstored(const series::Reading& reading);
   // Readings may have been lost: every window restarts.
-  void note_gap();
+  void note_gap(bool is_new_session = false);
   // Of the messages whose acknowledgements the broker may have missed.
   std::set<std::uint64_t> receipts() const;
   Bytes window_bytes() const;
@@ -94,7 +94,7 @@ class ReadingFeed : public StoredFeed {
   void replay(const proto::InputLog& log, Nanos shift) override;
   // These three require log_mutex(). `frame`: the times of a window that the reading completes.
   std::size_t apply(const proto::InputRecord& record, Nanos shift);
-  bool add(const series::Reading& reading, const series::ReadingArrival& arrival, FedFrame frame);
+  bool add(const series::Reading& reading, const series::ReadingArrival& arrival, FedFrame frame, bool is_delayed = false);
   // Under the present hop and rules.
   void continue_sensors(std::list<series::SensorWindows::Sensor> sensors, Millis arrival_gap);
 

@@ -198,7 +198,7 @@ class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener
     may_have_gap_ = has_session;
     may_repeat_ = has_session ? receipts() : std::set<std::uint64_t>();
     backlog_until_ = has_session ? std::chrono::steady_clock::now() + kBrokerBacklogTime : SteadyTime();
-    if (!has_session) note_gap();
+    if (!has_session) note_gap(true);
   }
 
   void on_message(const answers::MqttMessage& message) override {

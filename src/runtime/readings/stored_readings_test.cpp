@@ -190,6 +190,25 @@ TEST_F(StoredReadings, ABodyThatWouldDisplaceWindowsHasNoRoom) {
   EXPECT_EQ(room_for(3900), QueueRoom::kLater);
 }
 
+TEST_F(StoredReadings, AStalledLinkShiftsNoJoin) {
+  model_ = window_model(1, 1, 2);
+  source_.rules = {.on_invalid = series::OnInvalid::kJoin, .max_age = Millis(5000)};
+  restart();
+  const auto arrive = [&](int second, std::initializer_list<unsigned> parts) {
+    ReadingBatch batch;
+    for (const unsigned part : parts) {
+      series::Reading reading{.values = {std::nan(""), std::nan("")}, .fault = series::ReadingFault::kMissing};
+      reading.values[part % 2] = part;
+      batch.begin_message({.at = SteadyTime(std::chrono::seconds(second))});
+      batch.add(reading);
+    }
+    EXPECT_TRUE(dynamic_cast<ReadingFeed&>(*feed_).take(batch, true));
+  };
+  arrive(1, {0});
+  arrive(15, {1, 2, 3, 4, 5});
+  EXPECT_THAT(drain(*feed_), ElementsAre(": 0 1", ": 2 3", ": 4 5"));
+}
+
 TEST_F(StoredReadings, ADamagedSpoolIsSetAsideAndCounted) {
   restart();
   kept_.reset();
