@@ -120,6 +120,7 @@ CHECKS = {
     "Li, Ota and Dong, offline": deploys("li2018"),
     "Li, Ota and Dong, online": deploys("li2018-theta"),
     "AAIoT": prints("^373 ms = .* planned by aaiot"),
+    "Power with many tasks": prints("^admitted +2 of 4", r"2\.95 W planned of a budget of 3 W"),
     "Neurosurgeon": prints(r"^alexnet +Wi-Fi .* after pool5", r"\[yes\] Speech and language: The paper's argmin"),
     "Edgent": prints(r"^latency 79\.8 ms.* accuracy 0\.846; planned for accuracy", r"\(exit 1\)"),
     "BranchyNet": prints(r"^exit1: [1-9]\d* hits in 20 requests"),
