@@ -29,6 +29,8 @@ constexpr double kRateFactorMax = 1.25;
 // A join that took this long, and is followed by another field this much sooner, has begun in the middle of a burst.
 constexpr double kSlowJoinMs = 2000;
 constexpr double kStragglerShare = 0.05;
+// A link may stall in the middle of a round. After a longer pause its connection has ended, or the sensor has restarted.
+constexpr double kStallMsMax = 60'000;
 
 bool is_value(float value) { return !std::isnan(value); }
 
@@ -153,6 +155,7 @@ std::optional<std::string> SensorWindows::repeat_values(Sensor& sensor, bool is_
 
 std::optional<bool> SensorWindows::join_values(Sensor& sensor, const Reading& reading, const ReadingArrival& arrival) {
   const bool is_own_time = reading.time && sensor.part_ms;
+  const double before_ms = sensor.clock_ms;
   // A step back makes the waiting values as doubtful as a pause does.
   if (is_own_time)
     sensor.clock_ms += std::abs(reading.time->ms - *sensor.part_ms);
@@ -160,16 +163,29 @@ std::optional<bool> SensorWindows::join_values(Sensor& sensor, const Reading& re
     sensor.clock_ms += std::abs(Millis(*arrival.at - *sensor.part_arrived).count());
   sensor.part_ms = reading.time ? std::optional(reading.time->ms) : std::nullopt;
   sensor.part_arrived = arrival.at;
-  if (sensor.clock_ms < sensor.stragglers_until_ms && !std::ranges::all_of(row_, is_value))
-    return reject(Outcome::kLate, sensor.name, reading, "it belongs to the previous reading, which was joined without it");
-
+  const auto has_expired = [&](const Field& field) {
+    const double age_ms = sensor.clock_ms - field.clock_ms.value_or(0);
+    return rules_.max_age ? age_ms > rules_.max_age->count() : exceeds_gap(sensor, age_ms, is_own_time);
+  };
+  if (!std::ranges::all_of(row_, is_value)) {
+    const auto part = static_cast<std::size_t>(std::ranges::find_if(row_, is_value) - row_.begin());
+    const double pause_ms = sensor.clock_ms - before_ms;
+    const bool begins =
+        std::ranges::all_of(sensor.fields, [&](const Field& field) { return !field.value || has_expired(field); });
+    if (begins && sensor.is_joining && pause_ms <= kStallMsMax && sensor.rounds.first_field.value_or(part) != part) {
+      forget_values(sensor);
+      sensor.rounds.interrupt(row_.size());
+    }
+    if (!begins) sensor.rounds.extend(part, pause_ms);
+    const bool is_straggler = sensor.clock_ms < sensor.stragglers_until_ms && part != sensor.rounds.first_field;
+    if (begins && (is_straggler || !sensor.rounds.begin(part, row_.size(), pause_ms)))
+      return reject(Outcome::kLate, sensor.name, reading, "it belongs to the previous reading, which was joined without it");
+  }
   bool has_lost = false;
   double oldest_ms = sensor.clock_ms;
   for (std::size_t i = 0; i < row_.size(); ++i) {
     Field& field = sensor.fields[i];
-    const double age_ms = sensor.clock_ms - field.clock_ms.value_or(0);
-    if (field.value &&
-        (is_value(row_[i]) || (rules_.max_age ? age_ms > rules_.max_age->count() : exceeds_gap(sensor, age_ms, is_own_time)))) {
+    if (field.value && (is_value(row_[i]) || has_expired(field))) {
       has_lost = true;
       field.value.reset();
     }
@@ -278,6 +294,7 @@ void SensorWindows::restart(Sensor& sensor, bool is_gap) {
 void SensorWindows::restart(bool is_gap) {
   for (Sensor& sensor : sensors_) {
     forget_values(sensor);
+    sensor.rounds.interrupt(shape_.channels);
     restart(sensor, is_gap);
   }
 }
@@ -312,7 +329,7 @@ std::optional<Outcome> SensorWindows::check_time(Sensor& sensor, const Reading& 
   return std::nullopt;
 }
 
-bool SensorWindows::add(const Reading& reading, const ReadingArrival& arrival, const Emit& emit, bool is_delayed) {
+bool SensorWindows::add(const Reading& reading, const ReadingArrival& arrival, const Emit& emit) {
   ++counts_.read;
   std::string joined;
   if (!arrival.sensor.empty() && !reading.sensor.empty()) joined = fmt::format("{}/{}", arrival.sensor, reading.sensor);
@@ -348,7 +365,6 @@ bool SensorWindows::add(const Reading& reading, const ReadingArrival& arrival, c
                     fmt::format("a task keeps the windows of {} sensors at most", sensors_max_));
   }
   if (joins) {
-    if (is_delayed) sensor->part_arrived = arrival.at;
     if (const std::optional<bool> is_taken = join_values(*sensor, reading, arrival)) return *is_taken;
     invalid.reset();
   }

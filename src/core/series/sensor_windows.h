@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "core/base/units.h"
+#include "core/series/join_rounds.h"
 #include "core/series/reading.h"
 #include "core/series/reading_counts.h"
 #include "core/series/reading_rules.h"
@@ -38,9 +39,8 @@ class SensorWindows {
   SensorWindows(const SensorWindows&) = delete;
   SensorWindows& operator=(const SensorWindows&) = delete;
 
-  // Whether the reading has entered a window, or waits for the other fields of a join. `is_delayed`: on its way, so the fields
-  // that wait for it have not aged.
-  bool add(const Reading& reading, const ReadingArrival& arrival, const Emit& emit, bool is_delayed = false);
+  // Whether the reading has entered a window, or waits for the other fields of a join.
+  bool add(const Reading& reading, const ReadingArrival& arrival, const Emit& emit);
   // Readings were lost, or have ended: no window continues. `is_gap`: count it as one for each sensor.
   void restart(bool is_gap);
 
@@ -66,6 +66,7 @@ class SensorWindows {
     std::optional<double> part_ms = {};
     std::optional<SteadyTime> part_arrived = {};
     double stragglers_until_ms = 0;
+    JoinRounds rounds = {};
     // Of the latest reading that was in order:
     std::optional<double> time_ms = {};
     std::optional<SteadyTime> arrived = {};

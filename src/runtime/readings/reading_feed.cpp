@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
-#include <map>
 #include <utility>
 
 #include <fmt/format.h>
@@ -188,11 +187,6 @@ std::size_t ReadingFeed::apply(const proto::InputRecord& record, Nanos shift) {
   }
   const SteadyTime time = restored_time(record.clock_ns(), shift);
   if (record.is_new_session()) receipts_.clear();
-  // More than one round of a sensor's fields at once shows that the link has held them back.
-  std::map<std::string_view, std::size_t> parts;
-  const bool joins = windows_->rules().on_invalid == series::OnInvalid::kJoin;
-  if (joins)
-    for (const proto::InputMessage& message : record.messages()) ++parts[message.sensor()];
   std::size_t taken = 0;
   series::Reading reading;
   for (const proto::InputMessage& message : record.messages()) {
@@ -207,15 +201,13 @@ std::size_t ReadingFeed::apply(const proto::InputRecord& record, Nanos shift) {
         .is_retained = message.is_retained()};
     for (const proto::InputMessage::Reading& stored : message.readings()) {
       restore_reading(stored, reading);
-      if (add(reading, arrival, {.taken_ms = record.wall_ms(), .arrived = time},
-              joins && parts[message.sensor()] > model_.signal->fields))
-        ++taken;
+      if (add(reading, arrival, {.taken_ms = record.wall_ms(), .arrived = time})) ++taken;
     }
   }
   return taken;
 }
 
-bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArrival& arrival, FedFrame frame, bool is_delayed) {
+bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArrival& arrival, FedFrame frame) {
   std::optional<Result<std::vector<Tensor>>> inputs;
   std::unique_lock lock(windows_mutex_);
   const auto emit = [&](const std::string& sensor, const series::SampleWindow& window) {
@@ -224,7 +216,7 @@ bool ReadingFeed::add(const series::Reading& reading, const series::ReadingArriv
     frame.sequence = window.sequence;
     frame.follows_gap = window.follows_gap;
   };
-  const bool is_taken = windows_->add(reading, arrival, emit, is_delayed);
+  const bool is_taken = windows_->add(reading, arrival, emit);
   lock.unlock();
   if (!is_taken) {
     if (!arrival.is_retained) rejected("no reading is usable: " + windows_->counts().last_problem);
@@ -336,7 +328,7 @@ void ReadingFeed::finish(std::string why) {
 std::optional<FedFrame> ReadingFeed::wait(SteadyTime deadline, const CancelToken& cancel) {
   std::optional<FedFrame> frame = StoredFeed::wait(deadline, cancel);
   if (!logs_) return frame;
-  const FrameCounts state = QueueFeed::counts();
+  const FrameCounts state = StoredFeed::counts();
   if (was_away_.exchange(state.is_away) != state.is_away && !state.ended)
     log(LogLevel::kWarning, state.is_away ? "[readings] " + state.why : "[readings] readings arrive again");
   return frame;

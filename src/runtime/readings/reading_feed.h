@@ -94,7 +94,7 @@ class ReadingFeed : public StoredFeed {
   void replay(const proto::InputLog& log, Nanos shift) override;
   // These three require log_mutex(). `frame`: the times of a window that the reading completes.
   std::size_t apply(const proto::InputRecord& record, Nanos shift);
-  bool add(const series::Reading& reading, const series::ReadingArrival& arrival, FedFrame frame, bool is_delayed = false);
+  bool add(const series::Reading& reading, const series::ReadingArrival& arrival, FedFrame frame);
   // Under the present hop and rules.
   void continue_sensors(std::list<series::SensorWindows::Sensor> sensors, Millis arrival_gap);
 

@@ -190,23 +190,34 @@ TEST_F(StoredReadings, ABodyThatWouldDisplaceWindowsHasNoRoom) {
   EXPECT_EQ(room_for(3900), QueueRoom::kLater);
 }
 
-TEST_F(StoredReadings, AStalledLinkShiftsNoJoin) {
+// Part 2n is the first field of round n, and part 2n + 1 follows 300 ms later.
+TEST_F(StoredReadings, AJoinFindsTheBeginningOfItsRounds) {
   model_ = window_model(1, 1, 2);
   source_.rules = {.on_invalid = series::OnInvalid::kJoin, .max_age = Millis(5000)};
-  restart();
-  const auto arrive = [&](int second, std::initializer_list<unsigned> parts) {
-    ReadingBatch batch;
-    for (const unsigned part : parts) {
+  const auto right_and_wrong = [&](unsigned omitted, unsigned stall_s) {
+    ++crashes_;
+    restart();
+    for (unsigned part = 0; part < 60; ++part) {
       series::Reading reading{.values = {std::nan(""), std::nan("")}, .fault = series::ReadingFault::kMissing};
       reading.values[part % 2] = part;
-      batch.begin_message({.at = SteadyTime(std::chrono::seconds(second))});
-      batch.add(reading);
+      const unsigned ms = std::max(part / 2 * 1000 + part % 2 * 300, part > 10 ? 1000 * (5 + stall_s) : 0);
+      ReadingBatch batch;
+      batch.begin_message({.at = SteadyTime(std::chrono::milliseconds(ms))});
+      if (part != omitted) batch.add(reading);
+      EXPECT_TRUE(dynamic_cast<ReadingFeed&>(*feed_).take(batch, true));
     }
-    EXPECT_TRUE(dynamic_cast<ReadingFeed&>(*feed_).take(batch, true));
+    const std::vector<std::string> windows = drain(*feed_);
+    std::ptrdiff_t right = 0;
+    for (int part = 0; part < 60; part += 2) right += std::ranges::count(windows, fmt::format(": {} {}", part, part + 1));
+    return std::array{right, std::ssize(windows) - right};
   };
-  arrive(1, {0});
-  arrive(15, {1, 2, 3, 4, 5});
-  EXPECT_THAT(drain(*feed_), ElementsAre(": 0 1", ": 2 3", ": 4 5"));
+  constexpr unsigned kNone = 60;
+  EXPECT_THAT(right_and_wrong(kNone, 0), ElementsAre(30, 0));
+  EXPECT_THAT(right_and_wrong(kNone, 4), ElementsAre(30, 0));
+  EXPECT_THAT(right_and_wrong(kNone, 14), ElementsAre(29, 0));
+  EXPECT_THAT(right_and_wrong(11, 0), ElementsAre(29, 0));
+  EXPECT_THAT(right_and_wrong(0, 0), ElementsAre(26, 3));
+  EXPECT_THAT(right_and_wrong(10, 0), ElementsAre(26, 3));
 }
 
 TEST_F(StoredReadings, ADamagedSpoolIsSetAsideAndCounted) {

@@ -38,6 +38,11 @@ void save_sensor(const Sensor& from, proto::SensorWindows::Sensor& to) {
   if (from.part_ms) to.set_part_ms(*from.part_ms);
   if (from.part_arrived) to.set_part_arrived_ns(stored_time(*from.part_arrived));
   to.set_stragglers_until_ms(from.stragglers_until_ms);
+  if (from.rounds.first_field) to.set_first_field(*from.rounds.first_field);
+  to.set_longest_pause_ms(from.rounds.longest_pause_ms);
+  to.set_field_after_pause(from.rounds.field_after_pause);
+  to.set_misaligned(from.rounds.misaligned);
+  to.set_skips_left(from.rounds.skips_left);
   if (from.time_ms) to.set_time_ms(*from.time_ms);
   if (from.arrived) to.set_arrived_ns(stored_time(*from.arrived));
   to.mutable_intervals_ms()->Add(from.intervals_ms.begin(), from.intervals_ms.end());
@@ -61,6 +66,11 @@ Sensor restore_sensor(const proto::SensorWindows::Sensor& from, const series::Wi
             .part_ms = value_if(from.has_part_ms(), from.part_ms()),
             .part_arrived = value_if(from.has_part_arrived_ns(), restored_time(from.part_arrived_ns(), shift)),
             .stragglers_until_ms = from.stragglers_until_ms(),
+            .rounds = {.first_field = value_if(from.has_first_field(), from.first_field()),
+                       .longest_pause_ms = from.longest_pause_ms(),
+                       .field_after_pause = from.field_after_pause(),
+                       .misaligned = from.misaligned(),
+                       .skips_left = from.skips_left()},
             .time_ms = value_if(from.has_time_ms(), from.time_ms()),
             .arrived = value_if(from.has_arrived_ns(), restored_time(from.arrived_ns(), shift)),
             .intervals = from.intervals(),
