@@ -8,6 +8,7 @@
 
 #include "core/base/backoff.h"
 #include "core/base/guard.h"
+#include "core/base/log.h"
 #include "core/base/text.h"
 
 namespace tideline {
@@ -70,15 +71,26 @@ BrokerReader::~BrokerReader() {
   thread_.join();
 }
 
+Result<std::unique_ptr<answers::MqttConnection>> BrokerReader::connect() {
+  const auto is_ignored = [](const auto& opened) { return !opened && opened.error().message.ends_with("does not respond"); };
+  auto opened = answers::MqttConnection::open(settings_, stop_);
+  if (!settings_.config.is_mqtt5 || !is_ignored(opened)) return opened;
+  // Some small brokers do not reply to a version that they lack. Others have only stalled, so MQTT 5 gets a second chance.
+  answers::MqttConnection::Settings probe{.config = settings_.config, .client_id = answers::random_client_id(), .will_topic = {}};
+  probe.config.is_mqtt5 = false;
+  TIDELINE_TRY(const auto older, answers::MqttConnection::open(probe, stop_));
+  older->disconnect();
+  opened = answers::MqttConnection::open(settings_, stop_);
+  if (!is_ignored(opened) || stop_.cancelled()) return opened;
+  log(LogLevel::kWarning,
+      fmt::format("the MQTT broker {} ignores MQTT 5; set `version: 3.1.1` to connect sooner", answers::shown(probe.config)));
+  settings_.config.is_mqtt5 = false;
+  return answers::MqttConnection::open(settings_, stop_);
+}
+
 std::string BrokerReader::read_connection() {
-  const auto opened = answers::MqttConnection::open(settings_, stop_);
-  if (!opened) {
-    // Some small brokers do not reply to a version that they lack.
-    if (may_alternate_)
-      settings_.config.is_mqtt5 = !settings_.config.is_mqtt5 || !opened.error().message.ends_with("does not respond");
-    return without_area(opened.error().message);
-  }
-  may_alternate_ = false;
+  const auto opened = connect();
+  if (!opened) return without_area(opened.error().message);
   answers::MqttConnection& connection = **opened;
   for (const std::string& filter : stale_) connection.unsubscribe(filter);
   for (const std::string& filter : filters_) {

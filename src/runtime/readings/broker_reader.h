@@ -45,6 +45,7 @@ class BrokerReader {
 
  private:
   void run();
+  Result<std::unique_ptr<answers::MqttConnection>> connect();
   // One life of the connection; why it has ended.
   std::string read_connection();
 
@@ -53,7 +54,6 @@ class BrokerReader {
   const std::vector<std::string> stale_;
   Listener& listener_;
   const CancelToken stop_;
-  bool may_alternate_ = settings_.config.is_mqtt5;  // between the versions, until one has worked
   std::thread thread_;
 };
 

@@ -204,7 +204,7 @@ class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener
   void on_message(const answers::MqttMessage& message) override {
     const std::uint64_t receipt = message.retain ? 0 : receipt_of(message);
     if (receipt != 0) {
-      if (may_repeat_.erase(receipt) > 0) return;
+      if (message.may_be_repeated && may_repeat_.erase(receipt) > 0) return;
       may_repeat_.clear();
       needs_ack_ = true;
     } else if (!message.retain && std::exchange(may_have_gap_, false)) {

@@ -88,6 +88,7 @@ std::string random_client_id() {
 MqttConnection::MqttConnection(const Settings& settings, Features features)
     : broker_(shown(settings.config)),
       is_mqtt5_(settings.config.is_mqtt5),
+      uses_tls_(!settings.config.ca_file.empty()),
       on_message_(settings.on_message),
       before_ack_(settings.before_ack),
       on_accepted_(settings.on_accepted),
@@ -120,13 +121,16 @@ Status MqttConnection::configure(const Settings& settings) {
     if (mosquitto_tls_set(client_, config.ca_file.c_str(), nullptr, nullptr, nullptr, nullptr) != MOSQ_ERR_SUCCESS)
       return Error{ErrorCode::kInvalidArgument,
                    "[answers] the certificates in " + printable(config.ca_file, 400) + " cannot be used"};
-    // Only the library's log says what went wrong in a handshake.
+  }
+  // Only the library's log says what went wrong in a handshake, and whether a message has the DUP flag.
+  if (uses_tls_ || before_ack_)
     mosquitto_log_callback_set(client_, [](mosquitto*, void* self, int level, const char* text) {
       in_callback(self, [&](MqttConnection& connection) {
-        if (level == MOSQ_LOG_ERR && connection.tls_error_.empty()) connection.tls_error_ = printable(text, 200);
+        if (level == MOSQ_LOG_ERR && connection.tls_error_.empty() && connection.uses_tls_)
+          connection.tls_error_ = printable(text, 200);
+        if (std::string_view(text).find(" received PUBLISH (d0,") != std::string_view::npos) connection.is_first_attempt_ = true;
       });
     });
-  }
   constexpr std::string_view kWill = "offline";
   if (!settings.will_topic.empty() && mosquitto_will_set(client_, settings.will_topic.c_str(), kWill.size(), kWill.data(),
                                                          features_.qos, features_.retain) != MOSQ_ERR_SUCCESS)
@@ -161,8 +165,11 @@ void MqttConnection::set_callbacks() {
       ++connection.packets_;
       const std::string_view payload(static_cast<const char*>(message->payload), static_cast<std::size_t>(message->payloadlen));
       if (connection.on_message_)
-        connection.on_message_(
-            {.topic = message->topic, .payload = payload, .retain = message->retain, .id = message->qos > 0 ? message->mid : 0});
+        connection.on_message_({.topic = message->topic,
+                                .payload = payload,
+                                .retain = message->retain,
+                                .id = message->qos > 0 ? message->mid : 0,
+                                .may_be_repeated = !std::exchange(connection.is_first_attempt_, false)});
     });
   });
 }

@@ -32,7 +32,8 @@ struct MqttMessage {
   std::string topic;
   std::string_view payload;
   bool retain = false;
-  int id = 0;  // of a received message that the broker sends again until it is acknowledged; otherwise 0
+  int id = 0;                    // of a received message that the broker sends again until it is acknowledged; otherwise 0
+  bool may_be_repeated = false;  // its DUP flag
 };
 
 // Keep it across reconnections, so that the broker drops a stale connection, and publishes its will, before the new one is used.
@@ -105,6 +106,7 @@ class MqttConnection {
 
   const std::string broker_;
   const bool is_mqtt5_;
+  const bool uses_tls_;
   const std::function<void(const MqttMessage&)> on_message_;
   const std::function<Status()> before_ack_;
   const std::function<void(bool)> on_accepted_;
@@ -120,6 +122,7 @@ class MqttConnection {
   std::vector<std::pair<int, int>> acks_;  // message id and reason code
   std::optional<bool> is_granted_;         // the reply to the last subscription
   std::string tls_error_;
+  bool is_first_attempt_ = false;  // of the message that is being received
 };
 
 }  // namespace tideline::answers
