@@ -237,10 +237,11 @@ def task_with(feature, entry):
 
 
 def conflict_cells():
+    on_node = ", in a camera that a node reads"
     for row in table("Feature"):
-        subject, scope = re.fullmatch(r"(.*?)(, in a fleet|, without .*| \(gate\))?", row["Feature"]).groups()
+        subject, scope = re.fullmatch(r"(.*?)(, in .*|, without .*| \(gate\))?", row["Feature"]).groups()
         for other in row["Cannot be used with"].split("; "):
-            for entry in {", in a fleet": (WATCH, FLEET), " (gate)": (RUN, LIBRARY)}.get(scope, ENTRIES):
+            for entry in {", in a fleet": (WATCH, FLEET), on_node: (FLEET,), " (gate)": (RUN, LIBRARY)}.get(scope, ENTRIES):
                 first, second = task_with(subject, entry), task_with(other, entry)
                 if not first or not second or (entry, subject, other) == (LIBRARY, "--plan", "--cuts"):
                     continue
@@ -258,6 +259,8 @@ def conflict_cells():
                 if scope == " (gate)":  # the planner may refuse it first
                     messages.append((3, f"{b} cannot be used with {a}"))
                 task = Task(first.options | second.options, model, first.cluster and second.cluster, config=config)
+                if scope == on_node:
+                    task.options = task.options | {"frames": CAMERA}
                 # These are checked behind the roles of the nodes, or behind the first model's plan.
                 if "private" in task.options:
                     task.options, task.cluster = task.options | {"server": "server", "dealer": "helper"}, "parties"

@@ -145,7 +145,7 @@ class Site(unittest.TestCase):
 
     def start_fleet(self, *prefix):
         for state in self.folder.glob("fleet.yaml.state*"):
-            state.unlink()
+            shutil.rmtree(state) if state.is_dir() else state.unlink()
         fleet = self.enterContext(self.service([*prefix, BINARY, "fleet", "up", "fleet.yaml", "--page", "off"], "control at"))
         fleet.start()
         return fleet

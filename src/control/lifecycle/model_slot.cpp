@@ -110,7 +110,8 @@ Status ModelSlotBase::load_untyped(const WatchedFiles& files, const std::functio
     opened = Error{ErrorCode::kUnsupported,
                    "a graph with external weights cannot be replaced in place: add it as a new version, or restart"};
   else if (running_config_.starts_with(config) && running_config_.find_first_not_of(" \r\n", config.size()) != std::string::npos)
-    opened = Error{ErrorCode::kInvalidArgument, "its YAML file has lost its end; if that is intended, end it with a comment"};
+    opened = Error{ErrorCode::kInvalidArgument,
+                   "its YAML file is missing or has lost its end; to apply a shorter one, end it with a comment"};
   else
     guarded("loading a model", [&] { opened = open(); });
   // Its parts may be of different versions.

@@ -203,7 +203,7 @@ bool finds(const LoadedModel& loaded, const ModelGate& gate, const std::vector<T
 bool finds(const FilterRule& rule, const std::vector<Tensor>& answer) {
   if (answer.empty()) return false;
   const std::vector<OutputStep>& steps = rule.steps;
-  if (makes_boxes(steps)) return answer[0].data.size() > 0;
+  if (makes_boxes(steps)) return !answer[0].data.empty();
   const auto numbers = Floats::of_numbers(view(answer.back()));
   if (!numbers || numbers->values().empty()) return false;
   const std::span<const float> values = numbers->values();

@@ -58,7 +58,7 @@ void InputSpool::renew() {
 
 Status InputSpool::commit(const std::string& record) {
   const SteadyTime now = std::chrono::steady_clock::now();
-  const Status written = now < retry_at_ ? Error{ErrorCode::kNotFound, error_} : write(record);
+  Status written = now < retry_at_ ? Error{ErrorCode::kNotFound, error_} : write(record);
   added_.clear();
   if (written) {
     if (!std::exchange(error_, {}).empty()) log(LogLevel::kInfo, fmt::format("the input spool of '{}' is writable again", name_));

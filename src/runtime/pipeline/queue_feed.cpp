@@ -152,7 +152,7 @@ void QueueFeed::give_back(std::uint64_t number) {
 
 void QueueFeed::enqueue(std::uint64_t number, FedFrame frame) {
   const Bytes bytes = queued_bytes(frame);
-  if (!waiting_.try_emplace(number, std::move(frame)).second) return;
+  if (!waiting_.insert({number, std::move(frame)}).second) return;
   waiting_bytes_ += bytes;
   ++account_.received;
   changed_.notify_all();
