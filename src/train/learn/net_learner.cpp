@@ -332,7 +332,9 @@ Result<std::unique_ptr<Learner>> make_net_learner(std::unique_ptr<NetModel> mode
                                                   std::vector<std::uint32_t> rows, std::optional<Teaching> teaching) {
   if (data == nullptr) rows.clear();
   if (rows.empty() && data != nullptr) return Error{ErrorCode::kInvalidArgument, "[train] a worker has no samples"};
-  if (data != nullptr) TIDELINE_CHECK_OK(model->fits(*data, rows));
+  // Samples without targets were checked when the teacher ran on them.
+  if (data != nullptr && !(teaching && model->target().kind == TargetKind::kValues && data->targets.empty()))
+    TIDELINE_CHECK_OK(model->fits(*data, rows));
   if (teaching && (teaching->probabilities.empty() || teaching->probabilities.size() % rows.size() != 0))
     return Error{ErrorCode::kInvalidArgument, fmt::format("[train] a teacher's {} predictions do not match the {} samples",
                                                           teaching->probabilities.size(), rows.size())};
