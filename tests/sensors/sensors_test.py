@@ -210,7 +210,8 @@ class Sensors(unittest.TestCase):
         self.assert_counts(self.task("plant")["frames"]["readings"], used=114, incomplete=1, missing=1, malformed=1)
 
         # A topic for each field, as ESPHome has it.
-        self.write_fleet(**tasks, rooms={"frames": {**login, "topic": "+/sensor/{field}/state", "gap": "never"}})
+        self.write_fleet(**tasks, rooms={"frames": {**login, "topic": "+/sensor/{field}/state", "gap": "never",
+                                                    "max_age": "1h"}})
         self.tideline("fleet", "reload", "fleet.yaml")
         wait_for_subscriptions(8)
         for a, b in more:

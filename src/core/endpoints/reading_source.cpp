@@ -115,6 +115,7 @@ Result<ReadingSource> read_reading_source(const YamlNode& node) {
   if (const YamlNode fields = map.optional("fields"); fields.present()) {
     TIDELINE_TRY(source.format.fields, read_field_names(fields));
   }
+  if (source.topic.find("{field}") != std::string::npos) source.rules.on_invalid = OnInvalid::kJoin;
   TIDELINE_CHECK_OK(read_reading_keys(map, source.format, source.rules));
   if (source.kind != ReadingSource::Kind::kFile) {
     TIDELINE_TRY(source.timeout, camera::read_timeout(map.optional("timeout")));

@@ -1,5 +1,5 @@
-// JoinRounds: where a sensor's round of fields begins, when they arrive one by one. Rounds are taken to be separated by their
-// longest pause. Without that, a join that once begins in the middle would pair the fields of two rounds for ever. A value.
+// JoinRounds: where a sensor's round of fields begins, when they arrive one by one. A join that once begins in the middle
+// would pair the fields of two rounds for ever. Pauses alone can mislead, so it is moved only to the first listed field. A value.
 #pragma once
 
 #include <cstddef>
@@ -13,6 +13,7 @@ struct JoinRounds {
   std::size_t field_after_pause = 0;
   std::size_t misaligned = 0;  // joins in a row that had a longer pause inside than behind them
   std::size_t skips_left = 0;  // while it looks for the first field
+  std::size_t stragglers = 0;  // since the latest join
 
   void extend(std::size_t field, double pause_ms) {
     if (pause_ms <= longest_pause_ms) return;
@@ -24,15 +25,15 @@ struct JoinRounds {
   // Whether a part may begin a join. Otherwise it belongs to the previous round.
   bool begin(std::size_t field, std::size_t fields, double pause_ms) {
     // Shorter pauses are jitter, and one odd join is a stall of the link.
-    constexpr double kPauseMsMin = 50, kClearFactor = 1.5;
+    constexpr double kPauseMsMin = 10, kClearFactor = 1.5;
     constexpr std::size_t kMisalignedJoins = 3;
     const auto is_longer = [](double one, double other) { return one >= kPauseMsMin && one > kClearFactor * other; };
     if (skips_left == 0) {
-      misaligned = is_longer(longest_pause_ms, pause_ms) ? misaligned + 1 : 0;
+      misaligned = field_after_pause == 0 && is_longer(longest_pause_ms, pause_ms) ? misaligned + 1 : 0;
       if (is_longer(pause_ms, longest_pause_ms)) first_field = field;
     }
     if (misaligned >= kMisalignedJoins) {
-      first_field = field_after_pause;
+      first_field = 0;
       misaligned = 0;
       interrupt(fields);
     }

@@ -177,7 +177,9 @@ std::optional<bool> SensorWindows::join_values(Sensor& sensor, const Reading& re
       sensor.rounds.interrupt(row_.size());
     }
     if (!begins) sensor.rounds.extend(part, pause_ms);
-    const bool is_straggler = sensor.clock_ms < sensor.stragglers_until_ms && part != sensor.rounds.first_field;
+    // More than a whole round of them is a backlog.
+    const bool is_straggler = sensor.clock_ms < sensor.stragglers_until_ms && part != sensor.rounds.first_field &&
+                              sensor.rounds.stragglers++ < row_.size();
     if (begins && (is_straggler || !sensor.rounds.begin(part, row_.size(), pause_ms)))
       return reject(Outcome::kLate, sensor.name, reading, "it belongs to the previous reading, which was joined without it");
   }
@@ -207,6 +209,8 @@ std::optional<bool> SensorWindows::join_values(Sensor& sensor, const Reading& re
   }
   if (has_lost) ++counts_[Outcome::kMissing];
   for (std::size_t i = 0; i < row_.size(); ++i) row_[i] = *std::exchange(sensor.fields[i].value, std::nullopt);
+  sensor.rounds.stragglers = 0;
+  sensor.stragglers_until_ms = 0;
   if (const double span_ms = sensor.clock_ms - oldest_ms; span_ms >= kSlowJoinMs)
     sensor.stragglers_until_ms = sensor.clock_ms + kStragglerShare * span_ms;
   return std::nullopt;

@@ -192,6 +192,19 @@ TEST(SensorWindows, AJoinGivesOneReadingForEachRound) {
   EXPECT_EQ(fields.counts().gaps, 1U);
 }
 
+TEST(SensorWindows, AJoinKeepsASlowLastFieldAndTheBacklogOfAStall) {
+  SeparateFields slow({.on_invalid = OnInvalid::kJoin}), stalled({.on_invalid = OnInvalid::kJoin});
+  for (int second = 0; second < 100; second += 10) {
+    slow.add_burst("ab", second);
+    slow.add('c', second + 8);
+  }
+  ASSERT_EQ(slow.windows.size(), 10U);
+  EXPECT_EQ(slow.windows.back(), (std::vector<float>{90, 90, 98}));
+  stalled.add('a', 0);
+  stalled.add_burst("bcabcabcabcabc", 8);
+  EXPECT_EQ(stalled.windows.size(), 4U);
+}
+
 TEST(SensorWindows, EachSensorHasItsWindowAndItsPace) {
   Series series;
   const auto at = [](int seconds) { return SteadyTime() + std::chrono::seconds(seconds); };

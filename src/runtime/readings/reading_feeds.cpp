@@ -216,8 +216,8 @@ class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener
     series::ReadingArrival arrival = arriving_now(names_sensors_ ? message.topic : std::string_view());
     arrival.is_retained = message.retain;
     if (match) arrival.sensor = match->sensor;
-    // The arrival of what has waited at the broker shows neither a sensor's pace nor its pauses.
-    const bool has_waited = receipt != 0 && arrival.at < backlog_until_;
+    // The arrival of what has waited at the broker shows neither a sensor's pace nor its pauses. But `max_age` must hold.
+    const bool has_waited = receipt != 0 && arrival.at < backlog_until_ && !source().rules.max_age;
     batch_.begin_message(has_waited ? series::ReadingArrival{.sensor = arrival.sensor} : arrival, receipt);
     parse_message(message.payload, match ? field_topics_->value_format() : format(), arrival,
                   [&](const series::Reading& reading) {

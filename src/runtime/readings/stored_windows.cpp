@@ -42,6 +42,7 @@ void save_sensor(const Sensor& from, proto::SensorWindows::Sensor& to) {
   to.set_longest_pause_ms(from.rounds.longest_pause_ms);
   to.set_field_after_pause(from.rounds.field_after_pause);
   to.set_misaligned(from.rounds.misaligned);
+  to.set_stragglers(from.rounds.stragglers);
   to.set_skips_left(from.rounds.skips_left);
   if (from.time_ms) to.set_time_ms(*from.time_ms);
   if (from.arrived) to.set_arrived_ns(stored_time(*from.arrived));
@@ -70,7 +71,8 @@ Sensor restore_sensor(const proto::SensorWindows::Sensor& from, const series::Wi
                        .longest_pause_ms = from.longest_pause_ms(),
                        .field_after_pause = from.field_after_pause(),
                        .misaligned = from.misaligned(),
-                       .skips_left = from.skips_left()},
+                       .skips_left = from.skips_left(),
+                       .stragglers = from.stragglers()},
             .time_ms = value_if(from.has_time_ms(), from.time_ms()),
             .arrived = value_if(from.has_arrived_ns(), restored_time(from.arrived_ns(), shift)),
             .intervals = from.intervals(),
