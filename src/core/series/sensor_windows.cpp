@@ -178,8 +178,7 @@ std::optional<bool> SensorWindows::join_values(Sensor& sensor, const Reading& re
     }
     if (!begins) sensor.rounds.extend(part, pause_ms);
     // More than a whole round of them is a backlog.
-    const bool is_straggler = sensor.clock_ms < sensor.stragglers_until_ms && part != sensor.rounds.first_field &&
-                              sensor.rounds.stragglers++ < row_.size();
+    const bool is_straggler = sensor.clock_ms < sensor.stragglers_until_ms && sensor.rounds.stragglers++ < row_.size();
     if (begins && (is_straggler || !sensor.rounds.begin(part, row_.size(), pause_ms)))
       return reject(Outcome::kLate, sensor.name, reading, "it belongs to the previous reading, which was joined without it");
   }

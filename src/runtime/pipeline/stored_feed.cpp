@@ -53,6 +53,15 @@ QueuePosition last_position(const proto::InputLog& log) {
   return position;
 }
 
+// Of the readings that follow the last position, as after a crash. An estimate, for when they cannot be replayed.
+std::uint64_t windows_since_position(const proto::InputLog& log) {
+  std::uint64_t readings = 0;
+  for (auto record = log.records().rbegin(); record != log.records().rend() && !record->has_position(); ++record)
+    for (const proto::InputMessage& message : record->messages()) readings += static_cast<std::uint64_t>(message.readings_size());
+  return readings == 0 ? 0
+                       : 1 + (readings - 1) / std::max<std::uint64_t>(1, log.records(0).checkpoint().readings().rules().hop());
+}
+
 // Only the wall clock knows how long the process was down.
 std::chrono::milliseconds time_since(const proto::InputRecord& last) {
   const std::int64_t now_ms = wall_ms();
@@ -131,10 +140,11 @@ void StoredFeed::restore(const proto::InputLog& log) {
     resume({.account = position.account}, 1);
     const std::chrono::duration<double> down = time_since(*log.records().rbegin());
     if (!checkpoint.is_last()) count_lost(static_cast<std::uint64_t>(down.count() * definition_.steady_rate_hz));
+    const std::uint64_t queued = position.account.queued + windows_since_position(log);
     // What was read ahead in a file is still in the file.
-    if (checkpoint.keeps() == static_cast<std::uint32_t>(Keeps::kPosition) || position.account.queued == 0) return;
-    count_lost(position.account.queued);
-    tideline::log(LogLevel::kWarning, fmt::format("task '{}' has lost {} queued windows: {}", name_, position.account.queued,
+    if (checkpoint.keeps() == static_cast<std::uint32_t>(Keeps::kPosition) || queued == 0) return;
+    count_lost(queued);
+    tideline::log(LogLevel::kWarning, fmt::format("task '{}' has lost {} queued windows: {}", name_, queued,
                                                   definition_.keeps == Keeps::kNothing ? "live sound and arrays are not stored"
                                                                                        : "they do not fit its present input"));
     return;

@@ -1,6 +1,7 @@
 #include "runtime/readings/reading_feeds.h"
 
 #include <algorithm>
+#include <cmath>
 #include <cstring>
 #include <filesystem>
 #include <optional>
@@ -217,7 +218,8 @@ class MqttReadingFeed final : public ReadingFeed, private BrokerReader::Listener
     arrival.is_retained = message.retain;
     if (match) arrival.sensor = match->sensor;
     // The arrival of what has waited at the broker shows neither a sensor's pace nor its pauses. But `max_age` must hold.
-    const bool has_waited = receipt != 0 && arrival.at < backlog_until_ && !source().rules.max_age;
+    const bool has_waited =
+        receipt != 0 && arrival.at < backlog_until_ && std::isinf(source().rules.max_age.value_or(Millis(HUGE_VAL)).count());
     batch_.begin_message(has_waited ? series::ReadingArrival{.sensor = arrival.sensor} : arrival, receipt);
     parse_message(message.payload, match ? field_topics_->value_format() : format(), arrival,
                   [&](const series::Reading& reading) {

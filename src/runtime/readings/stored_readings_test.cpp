@@ -149,6 +149,12 @@ TEST_F(StoredReadings, AnotherHopKeepsTheWindowsAndAnotherLengthCountsThem) {
   model_ = window_model(3, 1);
   reload();
   EXPECT_EQ(account_of(*feed_), (SourceAccount{.received = 6, .answered = 4, .lost = 2}));
+  ASSERT_TRUE(post(*feed_, "a", numbered(1, 2)));
+  feed_->tick(0);
+  ASSERT_TRUE(post(*feed_, "a", numbered(3, 7)));
+  model_ = window_model(4, 1);
+  crash();
+  EXPECT_GE(account_of(*feed_).lost, 7U);
 }
 
 TEST_F(StoredReadings, WhatCannotBeStoredIsNotTaken) {
@@ -213,7 +219,7 @@ TEST_F(StoredReadings, AJoinFindsTheBeginningOfItsRounds) {
   };
   constexpr unsigned kNone = 60;
   EXPECT_THAT(right_and_wrong(kNone, 0), ElementsAre(30, 0));
-  EXPECT_THAT(right_and_wrong(kNone, 4), ElementsAre(30, 0));
+  EXPECT_THAT(right_and_wrong(kNone, 4), ElementsAre(29, 0));
   EXPECT_THAT(right_and_wrong(kNone, 14), ElementsAre(29, 0));
   EXPECT_THAT(right_and_wrong(11, 0), ElementsAre(29, 0));
   EXPECT_THAT(right_and_wrong(0, 0), ElementsAre(26, 3));
