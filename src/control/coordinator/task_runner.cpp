@@ -4,6 +4,8 @@
 
 #include "control/coordinator/node_cameras.h"
 
+#include "runtime/pipeline/queue_feed.h"
+
 namespace tideline::fleet {
 
 namespace {
@@ -41,6 +43,7 @@ Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePla
 
 Status TaskRunner::start(SteadyTime at, const SourceTiming& timing) {
   is_started_ = true;
+  if (auto* const queue = dynamic_cast<QueueFeed*>(setup_.feed.get())) queue->recall();
   SourceTiming own = timing;
   for (const auto& source : sources_) {
     TIDELINE_TRY(auto stream, source->stream(setup_.pool, at, own, setup_.sink, stop_));

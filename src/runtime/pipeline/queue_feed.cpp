@@ -50,7 +50,7 @@ bool QueuePosition::is_settled(std::uint64_t number) const {
 
 class QueueFeed::Ticket final : public FrameTicket {
  public:
-  Ticket(std::weak_ptr<QueueFeed> queue, std::uint64_t number) : queue_(std::move(queue)), number_(number) {}
+  Ticket(QueueFeed& queue, std::uint64_t number) : queue_(queue.weak_from_this()), number_(number), recalls_(queue.recalls_) {}
   ~Ticket() override {
     with_queue([&](QueueFeed& queue) {
       queue.in_flight_.erase(number_);
@@ -99,13 +99,14 @@ class QueueFeed::Ticket final : public FrameTicket {
     const std::shared_ptr<QueueFeed> queue = queue_.lock();
     if (!queue) return;
     const std::lock_guard lock(queue->mutex_);
-    if (queue->is_frozen_) return;
+    if (queue->is_frozen_ || queue->recalls_ != recalls_) return;
     change(*queue);
     if (!queue->waiting_.empty() || queue->counts_.ended) queue->changed_.notify_all();
   }
 
   std::weak_ptr<QueueFeed> queue_;  // empty once the frame has left flight
   const std::uint64_t number_;
+  const std::uint64_t recalls_;
   bool is_claimed_ = false;
 };
 
@@ -254,7 +255,7 @@ std::optional<FedFrame> QueueFeed::wait(SteadyTime deadline, const CancelToken& 
   FedFrame frame;
   if (has_tickets_) {
     frame = copy_of_frame(waiting_.begin()->second);
-    frame.ticket = std::make_shared<Ticket>(weak_from_this(), waiting_.begin()->first);
+    frame.ticket = std::make_shared<Ticket>(*this, waiting_.begin()->first);
     in_flight_.insert(pop(waiting_.begin()));
   } else {
     frame = std::move(pop(waiting_.begin()).mapped());
@@ -292,6 +293,14 @@ void QueueFeed::set_unread() {
   const std::lock_guard lock(mutex_);
   is_unread_ = true;
   changed_.notify_all();
+}
+
+void QueueFeed::recall() {
+  const std::lock_guard lock(mutex_);
+  // Those cannot be overtaken, and may still advance their state.
+  if (is_serial_) return;
+  ++recalls_;
+  while (!in_flight_.empty()) give_back(in_flight_.begin()->first);
 }
 
 void QueueFeed::issue_tickets(bool until_secured) {

@@ -76,6 +76,8 @@ class QueueFeed : public FrameFeed, public std::enable_shared_from_this<QueueFee
   // While its task is down, a command's frames fill kQueueFeedBytesMax before it waits, since other tasks may share the command.
   // The next wait() ends that.
   void set_unread();
+  // For a new reader, whose results must not overtake those of a stopped one: takes back the frames in flight.
+  void recall();
   std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override;
   FrameCounts counts() const override;
   std::uint64_t take_dropped() override;
@@ -134,6 +136,7 @@ class QueueFeed : public FrameFeed, public std::enable_shared_from_this<QueueFee
   Frames waiting_;
   Bytes waiting_bytes_ = 0;
   Frames in_flight_;
+  std::uint64_t recalls_ = 0;  // each makes the earlier tickets void
   struct Unsecured {
     std::uint64_t mark = 0;
     Frames::node_type frame;

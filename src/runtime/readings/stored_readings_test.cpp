@@ -124,6 +124,16 @@ TEST_F(StoredReadings, ARetryKeepsTheOrderOfEachSensor) {
   EXPECT_THAT(drain(*feed_), ElementsAre("a: 1 2", "a: 3 4"));
 }
 
+TEST_F(StoredReadings, ANewReaderBeginsWithTheWindowsThatHangInTheOldOne) {
+  restart();
+  ASSERT_TRUE(post(*feed_, "a", numbered(1, 4)));
+  const FedFrame hanging = next_of(*feed_);
+  feed_->recall();
+  EXPECT_THAT(drain(*feed_), ElementsAre("a: 1 2", "a: 3 4"));
+  EXPECT_EQ(answer(hanging), "none");
+  EXPECT_EQ(account_of(*feed_), (SourceAccount{.received = 2, .answered = 2}));
+}
+
 TEST_F(StoredReadings, StateOutlastsAnEditAndHasOneWindowInFlight) {
   restart();
   const auto states = feed_->states_for("model");
