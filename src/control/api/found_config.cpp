@@ -49,7 +49,7 @@ bool is_folder_of_clips(const std::string& input) {
 Status take_first_window(const LiveInput& file, const TempFolder& folder, ModelArguments& arguments, const Control& control) {
   TIDELINE_TRY(const LoadedModel loaded, load_model(arguments, control));
   TIDELINE_TRY(const auto feed, file.start(loaded, {}));
-  const std::optional<FedFrame> window = feed->wait(kNoDeadline, control.cancel);
+  const std::optional<FedFrame> window = feed->wait(SteadyTime::max(), control.cancel);
   TIDELINE_CHECK_OK(control.check());
   if (!window) return feed->counts().why.empty() ? Status() : Error{ErrorCode::kInvalidArgument, feed->counts().why};
   TIDELINE_TRY(const std::string npy, write_npy(view(window->values[input_template(loaded).position])));
