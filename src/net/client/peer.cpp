@@ -148,7 +148,7 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
   hello.session = options_.session;
   hello.name = options_.own_name;
   hello.message = options_.on_behalf_of;
-  hello.capabilities |= wire::kCapDenials;
+  hello.capabilities |= wire::kCapDenials | wire::kCapHedges;
   const auto theirs = channel->greet(hello, std::min(patience.deadline, deadline_in(limits::kHandshakeTimeout)));
   if (!theirs) return patience.cancelled() ? interrupted() : theirs.error();
   if (kind == wire::ConnectionKind::kControl) capabilities_ = theirs->capabilities;

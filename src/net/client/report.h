@@ -24,6 +24,7 @@ struct StageReport {
   Millis back{0};     // of the next node's result, the same
   Millis decode{0};   // of tensors that came in a codec
   Millis encode{0};   // of those that leave in one
+  wire::StageTiming::Path path = {};
 };
 
 // Where a result comes from when the whole model did not compute it for this request. Events carry it
@@ -48,6 +49,8 @@ struct RunAnswer {
   std::vector<wire::CacheWord> caches = {};   // what the plan's caches have done with it
   std::vector<wire::Absent> absent = {};      // nodes that were asked on the way and have not answered
   ResultOrigin origin = {};                   // filled in by the caller, who knows the names (runtime/gating/result_origin.h)
+  // Of an earlier attempt that ended after a standby had returned its result. It measures a route that requests avoid.
+  std::vector<StageReport> overtaken = {};
 };
 
 // What the client knows of a plan's stages beforehand: by stage, the first one of the same visit of its node (itself, unless it

@@ -43,6 +43,15 @@ struct ConnectionCounters {
   std::uint64_t receive_calls = 0;
 };
 
+// What the operating system knows of a connection's path. Zero: unknown.
+struct PathState {
+  Nanos round_trip{0};            // smoothed, with the queues on the path
+  std::uint64_t bytes_per_s = 0;  // as last delivered, unless the sender had too little to send
+  std::uint64_t unacknowledged_bytes = 0;
+  std::uint64_t unsent_bytes = 0;  // of these
+  bool is_stalled = false;         // a retransmission has not been acknowledged
+};
+
 // One stream. One thread may send while another receives; shutdown() and peer() are for any thread. Closed when destroyed.
 //
 // Errors: kDeadlineExceeded; kDisconnected when the peer is gone (its end of stream between messages included) or after
@@ -82,6 +91,8 @@ class Connection {
   // Of what was sent, the bytes that the peer's host has, as far as that can be known: while there are others and these do not
   // grow, nothing gets there. Any thread.
   virtual std::uint64_t arrived_bytes() const { return counters().sent_bytes; }
+  // Any thread.
+  virtual PathState path_state() const { return {}; }
   // What the peer has proven; null if the transport does not authenticate. Valid as long as the connection. Any thread.
   virtual const trust::Identity* identity() const { return nullptr; }
 };

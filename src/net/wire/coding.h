@@ -18,6 +18,15 @@ namespace tideline::wire {
 template <class Codec, class Message>
 using Ref = std::conditional_t<Codec::kReading, Message&, const Message&>;
 
+// Whether an optional last field follows; `is_set` is what a writer knows.
+template <class Codec>
+bool has_trailer([[maybe_unused]] Codec& codec, [[maybe_unused]] bool is_set) {
+  if constexpr (Codec::kReading)
+    return !codec.at_end();
+  else
+    return is_set;
+}
+
 template <class Codec>
 void visit(Codec& codec, Ref<Codec, ErrorMessage> message) {
   codec.number(message.code);

@@ -154,10 +154,12 @@ void visit(Codec& codec, Ref<Codec, Run> message) {
   if constexpr (Codec::kReading) {
     if (codec.at_end()) return;
   } else {
-    if (message.geometry == 0) return;
+    if (message.geometry == 0 && message.spare_rank == 0) return;
   }
   codec.number(message.geometry);
-  codec.require(message.geometry != 0, "has an empty geometry");
+  if (!has_trailer(codec, message.spare_rank != 0)) return codec.require(message.geometry != 0, "has an empty geometry");
+  codec.number(message.spare_rank);
+  codec.require(message.spare_rank != 0, "has an empty rank");
 }
 
 template <class Codec>
@@ -179,6 +181,9 @@ void visit(Codec& codec, Ref<Codec, RunResult> message) {
   });
   // Behind the rest, and only as far as there is something to say.
   std::vector<StageCoding> codings = codings_of(message.stages);
+  const auto has_paths = [&] {
+    return std::ranges::any_of(message.stages, [](const StageTiming& timing) { return timing.path != StageTiming::Path(); });
+  };
   if constexpr (Codec::kReading) {
     if (codec.at_end()) return;
     codec.list(codings, limits::kPlanHopsMax, visit_coding<Codec>);
@@ -194,7 +199,7 @@ void visit(Codec& codec, Ref<Codec, RunResult> message) {
     }
     if (codec.at_end()) return;
   } else {
-    const bool has_more = message.ending > 0 || !message.caches.empty() || !message.absent.empty();
+    const bool has_more = message.ending > 0 || !message.caches.empty() || !message.absent.empty() || has_paths();
     if (!codings.empty() || has_more) codec.list(codings, limits::kPlanHopsMax, visit_coding<Codec>);
     if (!has_more) return;
   }
@@ -204,17 +209,23 @@ void visit(Codec& codec, Ref<Codec, RunResult> message) {
     codec.require(message.ending >= 1 || !codec.at_end(), "reports an early exit without a gate");
     if (codec.at_end()) return;
   } else {
-    if (message.caches.empty() && message.absent.empty()) return;
+    if (message.caches.empty() && message.absent.empty() && !has_paths()) return;
   }
   visit_cache_words<Codec>(codec, message.caches);
   if constexpr (Codec::kReading) {
     codec.require(!message.caches.empty() || !codec.at_end(), "has an empty list of caches");
     if (codec.at_end()) return;
   } else {
-    if (message.absent.empty()) return;
+    if (message.absent.empty() && !has_paths()) return;
   }
   visit_absent<Codec>(codec, message.absent);
-  codec.require(!message.absent.empty(), "has an empty list of missing nodes");
+  if (!has_trailer(codec, has_paths())) return codec.require(!message.absent.empty(), "has an empty list of missing nodes");
+  for (auto& timing : message.stages) {
+    codec.number(timing.path.round_trip_ns);
+    codec.number(timing.path.bytes_per_s);
+    codec.number(timing.path.backlog_bytes);
+  }
+  codec.require(has_paths(), "has only empty link measurements");
 }
 
 template <class Codec>

@@ -299,6 +299,8 @@ struct Share {
 
 // A capability like those above: StageCache::shared, ProgramStage::relays_sharing and CacheWord::is_shared.
 inline constexpr std::uint64_t kCapSharedCaches = std::uint64_t{1} << 46U;
+// Run::spare_rank, StageTiming::path and StartStream::hedging.
+inline constexpr std::uint64_t kCapHedges = std::uint64_t{1} << 60U;
 
 // Stages with the same name, `results` and settings use one cache on their node, whoever has installed them.
 struct SharedCache {
@@ -479,6 +481,8 @@ struct Run {
   std::vector<WireTensor> tensors;
   // picture_geometry() of the frame that the tensors come from; 0: none. Only on the way to a cache with a maximum age.
   std::uint64_t geometry = 0;
+  // Above 0: it runs only on workers that no other request wants, and a higher rank goes first. Only to a peer with kCapHedges.
+  std::uint16_t spare_rank = 0;
   bool operator==(const Run&) const = default;
 };
 
@@ -498,6 +502,14 @@ struct StageTiming {
   // Of its tensors, those that arrive and those that leave; with those of a stage that only hands an answer to its call on.
   std::uint64_t decode_ns = 0;
   std::uint64_t encode_ns = 0;
+  // The connection to the next node, as TCP has measured it; 0: unknown. Only to a peer with kCapHedges.
+  struct Path {
+    std::uint64_t round_trip_ns = 0;
+    std::uint64_t bytes_per_s = 0;
+    std::uint64_t backlog_bytes = 0;  // unacknowledged before this request was sent
+    bool operator==(const Path&) const = default;
+  };
+  Path path = {};
   bool operator==(const StageTiming&) const = default;
 };
 // The answer to RUN. Payload as there.

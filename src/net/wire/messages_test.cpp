@@ -349,6 +349,20 @@ void expect_round_trip(const Message& message) {
   EXPECT_EQ(*back, message);
 }
 
+TEST(Hedges, RanksAndPathsFollowTheReleasedFields) {
+  const auto check = []<class Message>(const Message& plain, const Message& extended) {
+    std::vector<std::byte> before;
+    std::vector<std::byte> after;
+    ASSERT_TRUE(encode(plain, before) && encode(extended, after));
+    EXPECT_TRUE(std::ranges::equal(before, std::span(after).first(before.size())));
+    EXPECT_EQ(decode<Message>(after, 0).value(), extended);
+    after.pop_back();
+    EXPECT_FALSE(decode<Message>(after, 0));
+  };
+  check(wire::Run{}, wire::Run{.spare_rank = 3});
+  check(RunResult{.stages = {{.node = "a"}}}, RunResult{.stages = {{.node = "a", .path = {1, 2, 3}}}});
+}
+
 TEST(Expiry, AgesAndGeometryTravelOnlyWhereThereAreAny) {
   ProgramStage stage = gated_stage();
   stage.gates.insert(stage.gates.begin(), StageGate{.ending = 0, .tensors = {"y"}, .cache = StageCache{.eviction = 1}});

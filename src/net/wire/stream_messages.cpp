@@ -50,15 +50,6 @@ void visit_stream_sink(Codec& codec, Ref<Codec, StreamSink> sink) {
   codec.flag(sink.changes);
 }
 
-// Whether an optional last field follows; `is_set` is what a writer knows.
-template <class Codec>
-bool has_trailer([[maybe_unused]] Codec& codec, [[maybe_unused]] bool is_set) {
-  if constexpr (Codec::kReading)
-    return !codec.at_end();
-  else
-    return is_set;
-}
-
 // For an optional field that is known to be present: a reader creates it.
 template <class Codec, class Optional>
 auto& present_value(Optional& field) {
@@ -156,18 +147,30 @@ void visit_stream_settings(Codec& codec, Ref<Codec, StartStream> message) {
 }
 
 template <class Codec>
+void visit_hedging(Codec& codec, Ref<Codec, StartStream::Hedging> hedging) {
+  codec.number(hedging.spare_rank);
+  codec.require(hedging.spare_rank != 0, "has an empty rank");
+  codec.flag(hedging.duplicates);
+  codec.number(hedging.deadline_ms);
+  codec.number(hedging.first_ms);
+  codec.number(hedging.fallback_ms);
+}
+
+template <class Codec>
 void visit(Codec& codec, Ref<Codec, StartStream> message) {
   visit_stream_settings<Codec>(codec, message);
   const auto has_variant = [&] { return !message.variant.empty() || !message.fallback_variant.empty(); };
-  const auto has_more = [&] { return message.every_frame || message.program_bytes > 0; };
+  const auto has_more = [&] { return message.every_frame || message.program_bytes > 0 || message.hedging; };
   if (!has_trailer(codec, has_variant() || has_more())) return;
   visit_variant<Codec>(codec, message.variant);
   visit_variant<Codec>(codec, message.fallback_variant);
   if (has_trailer(codec, has_more())) {
     codec.flag(message.every_frame);
-    if (has_trailer(codec, message.program_bytes > 0)) {
+    if (has_trailer(codec, message.program_bytes > 0 || message.hedging)) {
       codec.number(message.program_bytes);
-      codec.require(message.program_bytes > 0 && message.moment_age_ms == 0, "has an empty program, or one for a group");
+      if (has_trailer(codec, message.hedging.has_value())) visit_hedging<Codec>(codec, present_value<Codec>(message.hedging));
+      codec.require((message.program_bytes > 0 || message.hedging) && message.moment_age_ms == 0,
+                    "has an empty program, or one for a group");
     }
     codec.require(has_more(), "has an unset flag at its end");
   }

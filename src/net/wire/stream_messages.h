@@ -125,6 +125,16 @@ struct StartStream {
   std::string fallback_variant = {};
   // Only to a peer with kCapTaskPrograms: a TaskProgram (runtime/events/task.proto) follows the tensors' bytes.
   std::uint32_t program_bytes = 0;
+  // Only to a peer with kCapHedges: overdue requests also start on the fall-back plan (runtime/adapt/router.h).
+  struct Hedging {
+    std::uint16_t spare_rank = 1;
+    bool duplicates = true;
+    std::uint32_t deadline_ms = 0;
+    std::uint32_t first_ms = 0;  // predicted latencies
+    std::uint32_t fallback_ms = 0;
+    bool operator==(const Hedging&) const = default;
+  };
+  std::optional<Hedging> hedging = {};
   bool operator==(const StartStream&) const = default;
 };
 

@@ -22,11 +22,20 @@ using Clock = std::chrono::steady_clock;
 
 // For the next node's own word about a deadline or a cancellation to arrive.
 constexpr std::chrono::milliseconds kDeadlineGrace{200};
-constexpr std::chrono::milliseconds kCancelGrace{1000};
+constexpr std::chrono::milliseconds kCancelGrace{200};
 // What waking the reader costs, about.
 constexpr std::chrono::microseconds kLinger{50};
 // For which a piece of a message beyond its share lets others go first.
 constexpr std::chrono::seconds kPieceWaitMost{1};
+// A socket that needs longer than this for its unsent bytes gets no further message, and is checked again after a fifth of it.
+constexpr std::chrono::milliseconds kSocketQueueMax{100};
+
+// A message can be dropped while it is in the outbox, but no longer in the socket.
+bool is_backed_up(const PathState& path) {
+  const double room =
+      static_cast<double>(path.bytes_per_s) * std::chrono::duration<double>(kSocketQueueMax + path.round_trip).count();
+  return path.is_stalled || (path.bytes_per_s > 0 && static_cast<double>(path.unsent_bytes) > room);
+}
 
 }  // namespace
 
@@ -43,6 +52,7 @@ class OutgoingCall final : public Outgoing {
         stage_(request.stage),
         tensors_(std::move(tensors)) {
     if (stage_->relays_ages()) run.geometry = request.geometry;
+    if (line_.peer_->knows(wire::kCapHedges)) run.spare_rank = request.spare_rank;
   }
 
   wire::Run run;
@@ -66,7 +76,7 @@ class OutgoingCall final : public Outgoing {
       drop(sent.error(), true);
       return {};
     }
-    if (sent) line_.has_sent(id_, began);
+    if (sent) line_.has_sent(id_, began, path_);
     tensors_ = {};
     upstream_->passed_on(upstream_id_);
     return sent;
@@ -81,6 +91,8 @@ class OutgoingCall final : public Outgoing {
   std::optional<SteadyTime> held_until() override {
     const SteadyTime now = Clock::now();
     if (over(now)) return std::nullopt;
+    path_ = line_.line_.channel->connection().path_state();
+    if (is_backed_up(path_)) return now + kSocketQueueMax / 5;
     Leave leave = stage_->leave(now, tensors_.total_bytes());
     in_pieces_ = std::move(leave.in_pieces);
     return leave.at > now ? std::optional(leave.at) : std::nullopt;
@@ -114,6 +126,7 @@ class OutgoingCall final : public Outgoing {
   const std::shared_ptr<Stage> stage_;   // that calls
   std::shared_ptr<LinkLoad> in_pieces_;  // when it leaves beyond its share
   TensorSet tensors_;
+  PathState path_;  // just before it is sent
 };
 
 CallLine::CallLine(NodeCore& core, std::shared_ptr<Peer> peer, Peer::Line line)
@@ -206,12 +219,13 @@ std::optional<CallLine::Entry> CallLine::take(std::uint64_t id) {
   return entry;
 }
 
-void CallLine::has_sent(std::uint64_t id, SteadyTime began) {
+void CallLine::has_sent(std::uint64_t id, SteadyTime began, const PathState& path) {
   const SteadyTime now = Clock::now();
   const MutexLock lock(mutex_);
   if (const auto found = calls_.find(id); found != calls_.end()) {
     found->second.began = began;
     found->second.sent = now;
+    found->second.request->timing.path = {nanoseconds(path.round_trip), path.bytes_per_s, path.unacknowledged_bytes};
   }
 }
 

@@ -58,7 +58,7 @@ class CallLine {
   Status handle_credit(const Frame& frame);
   Status handle_result(const Frame& frame, Entry entry, SteadyTime arrived, bool reader);
   std::optional<Entry> take(std::uint64_t id);
-  void has_sent(std::uint64_t id, SteadyTime began);
+  void has_sent(std::uint64_t id, SteadyTime began, const PathState& path);
   void end(const Error& reason);
   // The credit of a call that nobody waits for any more is out until the next node lets go of it.
   void abandon(std::uint64_t id, const Entry& entry);

@@ -46,13 +46,14 @@ std::vector<CancelToken> ComputeSlot::choose_preempted(Shared& shared) {
 
 Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const CancelToken& cancel, std::size_t waiting_max,
                                                const std::optional<Beyond>& beyond, bool is_exclusive) {
-  QueuePosition place{beyond.has_value(), deadline, 0, is_exclusive ? shared_->workers : 1};
+  QueuePosition place{.beyond_share = beyond.has_value(), .deadline = deadline, .workers = is_exclusive ? shared_->workers : 1};
+  if (beyond && !beyond->share) place.spare_order = (1U << 16U) - beyond->spare_rank;
   std::vector<CancelToken> preempted;
   {
     const std::lock_guard lock(shared_->mutex);
     if (shared_->free >= place.workers && shared_->waiting.empty()) return give(shared_, place);
     // Those beyond their share are behind this one if it is within its own: they do not keep it out.
-    const auto behind = shared_->waiting.lower_bound(QueuePosition{true, SteadyTime::min(), 0});
+    const auto behind = shared_->waiting.lower_bound(QueuePosition{.beyond_share = true, .deadline = SteadyTime::min()});
     const auto ahead =
         place.beyond_share ? shared_->waiting.size() : static_cast<std::size_t>(std::distance(shared_->waiting.begin(), behind));
     if (ahead >= waiting_max)
@@ -75,7 +76,7 @@ Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const Cancel
   };
   bool in_time = false;
   while (place.beyond_share) {
-    const SteadyTime due = beyond->share->due();
+    const SteadyTime due = beyond->share ? beyond->share->due() : deadline;
     in_time = shared_->changed.wait_until(lock, std::min(deadline, due), is_over);
     if (in_time || due >= deadline) break;
     if (!beyond->share->take(std::chrono::steady_clock::now(), beyond->amount)) continue;  // another of the session's has it

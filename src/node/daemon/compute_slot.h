@@ -2,7 +2,7 @@
 // the others (node/daemon/shares.h), then the one with the earliest deadline; of equal ones, which requests without a deadline
 // are, the one that came first. A run within its share is never preempted. One beyond it is when a request within its share finds
 // no free worker: it then gives its turn back, and its work is lost. A request that waits beyond its share is within it once that
-// has caught up. Thread-safe.
+// has caught up. Hedges are beyond any share for good, and wait behind all others, by rank. Thread-safe.
 #pragma once
 
 #include <compare>
@@ -54,6 +54,7 @@ class ComputeSlot {
   // Where a request stands among those that wait: the least goes first.
   struct QueuePosition {
     bool beyond_share = false;
+    std::uint32_t spare_order = 0;  // above 0 for a hedge; less for a higher rank
     SteadyTime deadline;
     std::uint64_t ticket = 0;
     int workers = 1;  // that it needs
@@ -61,8 +62,9 @@ class ComputeSlot {
   };
   // A request that its share did not have room for: which share, and for how much of the engine.
   struct Beyond {
-    std::shared_ptr<RateShare> share;
+    std::shared_ptr<RateShare> share = nullptr;  // null for a hedge
     double amount = 0;
+    std::uint16_t spare_rank = 0;
   };
   // Waits for the turn. kDeadlineExceeded, kCancelled, or kOverloaded when `waiting_max` wait already. An exclusive turn
   // takes all workers.

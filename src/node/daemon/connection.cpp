@@ -146,7 +146,7 @@ Status NodeConnection::greet() {
   if (core_.options.streams != nullptr)
     ours.capabilities |= wire::kCapStreamCursor | wire::kCapStreamSinks | wire::kCapStreamScale | wire::kCapCameraLoads |
                          wire::kCapStreamFallback | wire::kCapStreamVisits | wire::kCapStreamEveryFrame | wire::kCapTaskPrograms;
-  ours.capabilities |= wire::kCapResultTypes;
+  ours.capabilities |= wire::kCapResultTypes | wire::kCapHedges;
   ours.role = wire::Role::kNode;
   ours.capabilities |= wire::kCapStrings | (core_.options.streams != nullptr ? wire::kCapZoneStays : 0);
   ours.kind = hello_.kind;

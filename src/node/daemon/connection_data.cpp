@@ -410,6 +410,7 @@ Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool p
   Request& ready = **request;
   ready.fired = arrived;
   ready.geometry = run->geometry;
+  ready.spare_rank = run->spare_rank;
   ready.timing = stage->new_timing(inputs);
   ready.timing.receive_ns = nanoseconds(Clock::now() - arrived);
   ready.stage = std::move(stage);

@@ -89,9 +89,10 @@ Status recall(Request& request, const Stage& stage, NodeCore& core) {
 
 // What leaves the request's stage. `is_answer`: there and then, whatever would come behind it.
 Result<TensorSet> compute(Request& request, Stage& stage, BufferPool& buffers, bool& is_answer) {
-  if (stage.gates() == nullptr) return stage.compute(request.tensors, request.timing, buffers, request.deadline, request.cancel);
+  if (stage.gates() == nullptr)
+    return stage.compute(request.tensors, request.timing, buffers, request.deadline, request.cancel, request.spare_rank);
   TIDELINE_TRY(StageGates::Outcome outcome, stage.gates()->compute(request.tensors, request.geometry, request.timing, buffers,
-                                                                   request.deadline, request.cancel));
+                                                                   request.deadline, request.cancel, request.spare_rank));
   request.ending = outcome.ending;
   is_answer = outcome.is_answer;
   if (outcome.cache) request.caches.push_back(*outcome.cache);

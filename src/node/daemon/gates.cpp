@@ -84,6 +84,7 @@ const Stage& StageGates::first() const { return *gates_.front().before; }
 struct StageGates::Passage {
   SteadyTime deadline;
   std::uint64_t geometry = 0;
+  std::uint16_t spare_rank = 0;
   std::vector<FeatureCache::Visit> visits = {};
   std::vector<wire::StageTiming> timings = {};
   std::vector<wire::Absent> absent = {};
@@ -94,8 +95,9 @@ struct StageGates::Passage {
 };
 
 Result<StageGates::Outcome> StageGates::compute(TensorSet& inputs, std::uint64_t geometry, wire::StageTiming& timing,
-                                                BufferPool& buffers, SteadyTime deadline, const CancelToken& cancel) const {
-  Passage passage{.deadline = deadline, .geometry = geometry};
+                                                BufferPool& buffers, SteadyTime deadline, const CancelToken& cancel,
+                                                std::uint16_t spare_rank) const {
+  Passage passage{.deadline = deadline, .geometry = geometry, .spare_rank = spare_rank};
   Result<Outcome> outcome = pass(passage, inputs, timing, buffers, cancel);
   if (!outcome) {
     if (!passage.said || cancel.cancelled()) return outcome;
@@ -117,7 +119,7 @@ Result<StageGates::Outcome> StageGates::pass(Passage& passage, TensorSet& inputs
                                              const CancelToken& cancel) const {
   const auto run = [&](Stage& piece, TensorSet& read) {
     wire::StageTiming part;
-    auto made = piece.compute(read, part, buffers, passage.deadline, cancel);
+    auto made = piece.compute(read, part, buffers, passage.deadline, cancel, passage.spare_rank);
     timing.queue_ns += part.queue_ns;
     timing.compute_ns += part.compute_ns;
     timing.decode_ns += part.decode_ns;

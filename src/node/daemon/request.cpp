@@ -141,6 +141,8 @@ void Request::answer(std::unique_ptr<Request> request) {
   outgoing->result.stages = std::move(request->timings);
   if (!request->from_->knows_codecs())
     for (wire::StageTiming& timing : outgoing->result.stages) timing.decode_ns = timing.encode_ns = 0;
+  if (!request->from_->knows_hedges())
+    for (wire::StageTiming& timing : outgoing->result.stages) timing.path = {};
   outgoing->tensors = std::move(request->tensors);
   request->answered_ = outgoing->counts = true;
   Upstream& upstream = *request->from_;

@@ -63,7 +63,7 @@ std::vector<std::vector<Nanos>> simulate(const std::vector<SimulatedTask>& tasks
       const auto [at, j] = *arrivals.begin();
       arrivals.erase(arrivals.begin());
       const bool is_within = !with_shares || shares[j]->take(at, static_cast<double>(tasks[j].run.count()));
-      waiting.insert({{!is_within, at + tasks[j].deadline, ticket++}, j, at});
+      waiting.insert({{!is_within, 0, at + tasks[j].deadline, ticket++}, j, at});
     }
     const Job job = *waiting.begin();
     waiting.erase(waiting.begin());

@@ -190,13 +190,15 @@ Status Stage::run_on_workers(const std::vector<TensorView>& inputs, std::vector<
 }
 
 Status Stage::run_segment(const std::vector<TensorView>& inputs, std::vector<RunOutput>& outputs, wire::StageTiming& timing,
-                          BufferPool& buffers, SteadyTime deadline, const CancelToken& cancel) {
+                          BufferPool& buffers, SteadyTime deadline, const CancelToken& cancel, std::uint16_t spare_rank) {
   const SteadyTime asked = Clock::now();
-  const std::shared_ptr<RateShare> share = options_.engine_share ? options_.engine_share
-                                           : options_.shares     ? options_.shares->rest_of_engine()
-                                                                 : nullptr;
+  const std::shared_ptr<RateShare> share = spare_rank > 0          ? nullptr
+                                           : options_.engine_share ? options_.engine_share
+                                           : options_.shares       ? options_.shares->rest_of_engine()
+                                                                   : nullptr;
   const double expected = last_run_ns_.load(std::memory_order_relaxed);
   Claim claim{.deadline = deadline, .cancel = cancel};
+  if (spare_rank > 0) claim.beyond = {.spare_rank = spare_rank};
   if (share && !share->take(asked, expected)) claim.beyond = {share, expected};
   Status ran = run_on_workers(inputs, outputs, buffers, claim);
   const SteadyTime ended = Clock::now();
@@ -232,7 +234,7 @@ Status Stage::open_video(ConnectionVideo& video, TensorSet& inputs, wire::StageT
 }
 
 Result<TensorSet> Stage::compute(TensorSet& inputs, wire::StageTiming& timing, BufferPool& buffers, SteadyTime deadline,
-                                 const CancelToken& cancel) {
+                                 const CancelToken& cancel, std::uint16_t spare_rank) {
   if (!program_.codec_in.is_raw() && std::find(to_decode_.begin(), to_decode_.end(), true) != to_decode_.end())
     TIDELINE_CHECK_OK(timed([&] { return decode_tensors(program_.codec_in, to_decode_, buffers, inputs); }, timing.decode_ns,
                             deadline, cancel));
@@ -252,7 +254,7 @@ Result<TensorSet> Stage::compute(TensorSet& inputs, wire::StageTiming& timing, B
       made[i].buffer = lent.bytes;
       loans[i] = std::move(lent.owner);
     }
-    TIDELINE_CHECK_OK(run_segment(views, made, timing, buffers, deadline, cancel));
+    TIDELINE_CHECK_OK(run_segment(views, made, timing, buffers, deadline, cancel, spare_rank));
   }
   TensorSet outputs;
   for (const int source : output_sources_) {

@@ -115,7 +115,7 @@ class Stage {
                     SteadyTime deadline, const CancelToken& cancel) const;
   // The outputs, as they leave; fills in queue_ns, compute_ns and the times of coding. The inputs are decoded where they are.
   Result<TensorSet> compute(TensorSet& inputs, wire::StageTiming& timing, BufferPool& buffers, SteadyTime deadline,
-                            const CancelToken& cancel);
+                            const CancelToken& cancel, std::uint16_t spare_rank = 0);
 
  private:
   Stage(const wire::ProgramStage& program, std::shared_ptr<LoadedSegment> segment, std::shared_ptr<NextNode> next,
@@ -132,7 +132,7 @@ class Stage {
   };
   // Runs the segment, and charges its time to the session's share.
   Status run_segment(const std::vector<TensorView>& inputs, std::vector<RunOutput>& outputs, wire::StageTiming& timing,
-                     BufferPool& buffers, SteadyTime deadline, const CancelToken& cancel);
+                     BufferPool& buffers, SteadyTime deadline, const CancelToken& cancel, std::uint16_t spare_rank);
   // The input steps and the graph, each on its kind of worker.
   Status run_on_workers(const std::vector<TensorView>& inputs, std::vector<RunOutput>& outputs, BufferPool& buffers,
                         Claim& claim);

@@ -31,6 +31,7 @@ class Upstream {
   Outbox& outbox() { return outbox_; }
   // Whether the peer can read what codecs took, in a RESULT.
   bool knows_codecs() const { return knows_codecs_; }
+  bool knows_hedges() const { return knows_hedges_; }
   bool knows_denials() const { return knows_denials_; }
 
   // The first CREDIT. Once.
@@ -100,6 +101,7 @@ class Upstream {
   Channel& channel_;
   const bool flow_;  // the peer keeps to credits and understands CREDIT
   const bool knows_codecs_;
+  const bool knows_hedges_;
   const bool knows_denials_;
   const std::size_t turns_max_;
   const std::uint32_t credit_requests_;

@@ -43,6 +43,26 @@ TEST(WorkerSlots, OnlyAsManyRunsArePreemptedAsRequestsLackAWorker) {
   EXPECT_FALSE(older->wanted()->cancelled());
 }
 
+TEST(WorkerSlots, HedgesYieldToOtherRequestsAndGoByRank) {
+  ComputeSlot slot(1);
+  const CancelToken never;
+  std::optional running = slot.acquire(kNoDeadline, never, 10, ComputeSlot::Beyond{.spare_rank = 9});
+  std::vector<int> order;
+  std::vector<std::future<void>> waiting;
+  for (const int rank : {1, 2, 0}) {
+    waiting.push_back(std::async(std::launch::async, [&, rank] {
+      const ComputeSlot::Beyond hedge{.spare_rank = static_cast<std::uint16_t>(rank)};
+      const auto turn = slot.acquire(kNoDeadline, never, 10, rank > 0 ? std::optional(hedge) : std::nullopt);
+      order.push_back(rank);
+    }));
+    while (slot.waiting() < waiting.size()) std::this_thread::yield();
+  }
+  EXPECT_TRUE((**running).wanted()->wait_for(kWorkersPatience));
+  running.reset();
+  waiting.clear();
+  EXPECT_EQ(order, std::vector({0, 2, 1}));
+}
+
 TEST(WorkerSlots, AnExclusiveTurnTakesAllWorkers) {
   ComputeSlot slot(2);
   const CancelToken never;

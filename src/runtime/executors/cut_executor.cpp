@@ -8,7 +8,8 @@ namespace tideline {
 namespace {
 
 RunRequest run_request_of(const InferRequest& request) {
-  return {.timeout = request.timeout, .cancel = request.cancel, .geometry = request.frame.geometry};
+  return {
+      .timeout = request.timeout, .cancel = request.cancel, .geometry = request.frame.geometry, .spare_rank = request.spare_rank};
 }
 
 class PendingCut final : public Executor::Pending {

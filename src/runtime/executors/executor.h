@@ -57,6 +57,7 @@ struct InferRequest {
   FrameInfo frame = {};
   Nanos timeout = limits::kRequestDeadlineDefault;
   CancelToken cancel = CancelToken::none();
+  std::uint16_t spare_rank = 0;  // as in wire::Run
 };
 
 // What a gate at the source has done with a request.

@@ -1,7 +1,7 @@
 #include <fcntl.h>
 #include <linux/sockios.h>
+#include <linux/tcp.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <sched.h>
 #include <sys/ioctl.h>
@@ -147,6 +147,18 @@ class TcpConnection final : public Connection {
     if (::ioctl(socket_.get(), SIOCOUTQ, &waiting) != 0 || waiting < 0) return 0;
     const std::uint64_t sent = sent_bytes_.load(std::memory_order_relaxed);
     return sent - std::min(sent, static_cast<std::uint64_t>(waiting));
+  }
+  PathState path_state() const override {
+    tcp_info state{};
+    socklen_t size = sizeof(state);
+    if (::getsockopt(socket_.get(), IPPROTO_TCP, TCP_INFO, &state, &size) != 0) return {};
+    const bool is_idle = state.tcpi_unacked == 0 && state.tcpi_notsent_bytes == 0;
+    const std::uint64_t sent = sent_bytes_.load(std::memory_order_relaxed);
+    return {.round_trip = std::chrono::microseconds(state.tcpi_rtt),
+            .bytes_per_s = state.tcpi_delivery_rate_app_limited != 0 ? 0 : state.tcpi_delivery_rate,
+            .unacknowledged_bytes = is_idle ? 0 : sent - std::min<std::uint64_t>(sent, state.tcpi_bytes_acked),
+            .unsent_bytes = state.tcpi_notsent_bytes,
+            .is_stalled = state.tcpi_retransmits > 0};
   }
 
  private:

@@ -32,6 +32,7 @@ class TlsConnection final : public Connection {
   std::string peer() const override { return inner_->peer(); }
   // Of the ciphertext, so that a record that crawls over a slow link counts as progress.
   ConnectionCounters counters() const override { return inner_->counters(); }
+  PathState path_state() const override { return inner_->path_state(); }
   std::uint64_t arrived_bytes() const override { return inner_->arrived_bytes(); }
   const trust::Identity* identity() const override { return session_.identity(); }
 
