@@ -53,9 +53,9 @@ Status simulate_cluster(const SimulateClusterArguments& arguments, Context& cont
   if (!violations.empty()) context.exit_code = kExitThresholdMissed;
   const std::uint64_t seeds = range.second - range.first;
   if (context.output == Output::kJson) {
-    const nlohmann::ordered_json json{{"seeds", seeds},          {"faults", sum.faults}, {"requests", sum.requests},
-                                      {"retries", sum.retries},  {"failed", sum.failed}, {"switches", sum.switches},
-                                      {"violations", violations}};
+    const nlohmann::ordered_json json{{"seeds", seeds},         {"faults", sum.faults},    {"requests", sum.requests},
+                                      {"retries", sum.retries}, {"failed", sum.failed},    {"switches", sum.switches},
+                                      {"hedges", sum.hedges},   {"violations", violations}};
     fmt::print("{}\n", json.dump(2));
     return {};
   }

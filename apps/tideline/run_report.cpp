@@ -171,6 +171,7 @@ nlohmann::json to_json(const RunReport& report, const std::string& emulation, co
                                   {"why", one.why},
                                   {"downtime_ms", one.downtime.count()}});
     json["retries"] = report.adaptation->retries;
+    json["hedges"] = report.adaptation->hedges;
     json["failed"] = report.failed;
   }
   json["made_up_inputs"] = report.made_up_inputs;
@@ -456,6 +457,7 @@ void print_switches(const RunReport& report) {
   const adapt::AdaptReport& adaptation = *report.adaptation;
   fmt::print("\nplan switches: {}, retries: {}, failed requests: {}\n", adaptation.switches.size(), adaptation.retries,
              report.failed);
+  if (adaptation.hedges > 0) fmt::print("hedges: {}\n", adaptation.hedges);
   for (const adapt::Switch& one : adaptation.switches)
     fmt::print("  {:7.1f} s  {}: {}\n", one.at.count() / 1e3, one.to, printable(one.why, kMessageBytesMax));
 }

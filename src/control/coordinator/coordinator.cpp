@@ -327,8 +327,8 @@ void Coordinator::tend_inputs() {
   feeds_.kept().tick(publisher_->secured());
 }
 
-std::optional<Plan> Coordinator::fallback_of(FleetTask task, const std::string& model, const Plan& plan,
-                                             const Cluster& seen) const {
+std::optional<Standby> Coordinator::fallback_of(FleetTask task, const std::string& model, const Plan& plan,
+                                                const Cluster& seen) const {
   std::unique_lock lock(mutex_);
   const auto site = site_;
   const auto profiles = shown_profiles_;

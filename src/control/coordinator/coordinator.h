@@ -260,7 +260,7 @@ class Coordinator {
   void tend_inputs();
   // Counts the task's requests, and what they use of the site. It keeps the task's model and `cluster` alive.
   RequestSink sink_of(const Task& task, std::shared_ptr<const Cluster> cluster) const;
-  std::optional<Plan> fallback_of(FleetTask task, const std::string& model, const Plan& plan, const Cluster& seen) const;
+  std::optional<Standby> fallback_of(FleetTask task, const std::string& model, const Plan& plan, const Cluster& seen) const;
   void rest(Task& task);
   // Has the nodes of a task watched; kOverloaded when the system gives no threads for that.
   Status watch(const FleetTask& task);
@@ -301,6 +301,7 @@ class Coordinator {
   bool is_stalled(const Task& task) const;
   void add_stuck_nodes(const std::vector<const Task*>& stalled, FleetObservation& seen) const;
   void probe_links(FleetObservation& seen);
+  void hold_unmeasured_links(const std::set<std::size_t>& measured, FleetObservation& seen);
   void expect_traffic(Task& task) const;
   // With the model to which the routes of its plan refer.
   FleetTask as_planned(const Task& task) const;
@@ -404,8 +405,9 @@ class Coordinator {
   SteadyTime sampled_{};
   std::map<std::size_t, Millis> nodes_sampled_;  // by a result, since the start
   struct SuspectLink {
-    std::size_t source = 0;  // by way of which it is probed
-    Millis late_at{0};       // when a task on it last was late
+    std::size_t source = 0;      // by way of which it is probed
+    Millis late_at{0};           // when a task on it last was late
+    bool is_unmeasured = false;  // since it was down
   };
   std::map<SiteResource, SuspectLink> suspect_links_;
   std::vector<FleetSwitch> switches_;         // the latest

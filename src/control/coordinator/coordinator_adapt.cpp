@@ -34,6 +34,10 @@ Outage outage_of(const NodesSeen& seen) {
   return outage;
 }
 
+bool is_out(const Outage& outage, const SiteResource& link) {
+  return outage.links.contains(link) || outage.nodes.contains(link.to);
+}
+
 std::vector<SiteResource> resources_on(const FleetTask& task, const TaskRoute& route) {
   const std::size_t source = task.sources[route.source].node;
   std::vector<SiteResource> resources{SiteResource::engine(route.gateway)};
@@ -63,6 +67,10 @@ void Coordinator::expect_traffic(Task& task) const {
                                                         TaskTraffic::Expected{static_cast<std::uint32_t>(node), compute});
       // Its results do not say by which of two cuts they came.
       if (!is_new && known->second.compute != compute) known->second.compute = Millis(0);
+      known->second.is_last = known->second.is_last || node == route.server;
+      const std::size_t link = link_between(setup_.fleet.cluster, route.gateway, node);
+      if (is_new && link != SitePath::kNoLink) known->second.uplink.emplace(link, setup_.fleet.cluster.links[link]);
+      if (known->second.uplink && known->second.uplink->first != link) known->second.uplink.reset();
     }
   task.traffic->expect(std::move(expected));
 }
@@ -117,7 +125,7 @@ void Coordinator::probe_links(FleetObservation& seen) {
   for (auto entry = suspect_links_.begin(); entry != suspect_links_.end();) {
     auto& [resource, suspect] = *entry;
     const std::size_t link = link_between(setup_.fleet.cluster, resource.from, resource.to);
-    const bool is_down = seen.seen.links.contains(resource) || seen.seen.nodes.contains(resource.to);
+    const bool is_down = is_out(seen.seen, resource);
     const bool was_late = seen.now - suspect.late_at < kSuspectIntervals * setup_.switch_interval;
     if (link == SitePath::kNoLink || !(was_late || basis.slow.contains(resource))) {
       entry = suspect_links_.erase(entry);
@@ -127,6 +135,18 @@ void Coordinator::probe_links(FleetObservation& seen) {
     if (!was_late) suspect.late_at = adapt::kNever;
     if (!is_down) probes_->probe_link(suspect.source, link, controller_->conditions().links[link].bandwidth);
     ++entry;
+  }
+}
+
+// A link that has seemed dead may only be slow, so it stays down until a probe has measured it.
+void Coordinator::hold_unmeasured_links(const std::set<std::size_t>& measured, FleetObservation& seen) {
+  const Outage reported = seen.seen;
+  for (auto& [resource, suspect] : suspect_links_) {
+    if (measured.contains(link_between(setup_.fleet.cluster, resource.from, resource.to))) suspect.is_unmeasured = false;
+    if (is_out(reported, resource)) suspect.is_unmeasured = true;
+    if (!suspect.is_unmeasured || seen.has_stopped_tasks) continue;
+    if (controller_->basis().links.contains(resource)) seen.seen.links.insert(resource);
+    if (controller_->basis().nodes.contains(resource.to)) seen.seen.nodes.insert(resource.to);
   }
 }
 
@@ -141,21 +161,27 @@ FleetObservation Coordinator::observe(SteadyTime now) {
     if (task->removed) continue;
     seen.has_stopped_tasks = seen.has_stopped_tasks || (!task->place && task->state == TaskState::kDown);
     for (const adapt::Sample& sample : takes_samples ? task->traffic->take_samples() : std::vector<adapt::Sample>()) {
-      nodes_sampled_[sample.index] = seen.now;
+      if (sample.kind == adapt::Sample::Kind::kSlowdown) nodes_sampled_[sample.index] = seen.now;
       seen.samples.push_back(sample);
     }
     const bool has_stalled = is_stalled(*task);
     if (has_stalled) stalled.push_back(task.get());
     // A deployment takes its time, and its segments fill the link.
     const bool is_late = task->runner && task->place && !task->deployment && (has_stalled || task->traffic->is_late());
-    for (const TaskRoute& route : is_late ? task->plan.routes : TaskPlacement())
+    // Hedges bridge a short fault. After that the task needs a plan with reservations.
+    const std::optional<Millis> on_standby = task->place ? task->traffic->time_on_standby() : std::nullopt;
+    const bool is_hedged = on_standby >= setup_.switch_interval;
+    for (const TaskRoute& route : is_late || on_standby ? task->plan.routes : TaskPlacement())
       for (const SiteResource& resource : resources_on(task->task, route)) {
-        seen.late.insert(resource);
+        if (!is_late && !is_hedged && !is_out(seen.seen, resource)) continue;
+        if (is_late) seen.late.insert(resource);
+        if (is_hedged && resource.to == route.server) seen.suspect.insert(resource);
         if (resource.is_link()) suspect_links_[resource] = {task->task.sources[route.source].node, seen.now};
       }
   }
   if (!stalled.empty()) add_stuck_nodes(stalled, seen);
   if (takes_samples) probe_links(seen);
+  hold_unmeasured_links(probed.links, seen);
   for (const auto& [link, suspect] : suspect_links_)
     if (suspect.late_at != adapt::kNever) seen.suspect.insert(link);
   return seen;

@@ -119,7 +119,8 @@ TaskView Coordinator::view_of(const Task& task, SteadyTime now) const {
   if (task.runner) {
     view.gates = task.runner->gates();
     view.notes = task.runner->notes();
-    view.retries = task.runner->retries();
+    view.retries = task.runner->traffic().retries;
+    view.hedges = task.runner->traffic().hedges;
     view.stealing = task.runner->steal_counts();
   }
   if (view.frames && !view.frames->spool_error.empty())

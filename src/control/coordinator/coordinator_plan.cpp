@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "control/coordinator/coordinator.h"
+#include "control/coordinator/fallback_plan.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "planning/fleet/site.h"
@@ -189,6 +190,13 @@ Coordinator::Place Coordinator::routed_place(const Reachable& now, const FleetPl
                           .shares = shares_of(now.fleet, setup_.profiles, plan, task, place.ways.size()),
                           .source = route.source,
                           .replica = replica});
+    // A node that reads the camera gets its standby from NodeCameras, which knows what that node supports.
+    if (route.server != route.gateway && !setup_.trial && !asked.frames.is_on_node() && asked.devices.empty() &&
+        has_spare_memory(now.fleet, setup_.profiles, route.gateway)) {
+      Cluster seen = now.fleet.cluster;
+      seen.source = static_cast<NodeId>(source);
+      place.ways.back().standby = fallback_plan(place.ways.back().plan, now.fleet, asked, seen, setup_.profiles);
+    }
     place.nodes.insert(place.nodes.end(), {source, route.gateway});
     if (route.server != route.gateway) place.nodes.push_back(route.server);
     // After a failure it may be a path that was not among the first.

@@ -1,18 +1,44 @@
 #include "control/coordinator/fallback_plan.h"
 
 #include <algorithm>
+#include <map>
 
 #include "core/codec/video.h"
 #include "planning/cost/cost.h"
 #include "planning/fleet/task_variants.h"
 
 namespace tideline::fleet {
+namespace {
 
-std::optional<Plan> fallback_plan(const Plan& plan, const Fleet& site, FleetTask task, const Cluster& cluster,
-                                  const FleetProfiles& profiles) {
+// `node` computes; the nodes without a profile only forward.
+std::optional<Estimate> estimate_on(const Plan& plan, const Cluster& cluster, std::vector<const Profile*> profiles,
+                                    std::size_t node) {
+  const Profile* const own = profiles[node];
+  if (own == nullptr) return std::nullopt;
+  std::ranges::replace(profiles, nullptr, own);
+  Result<Estimate> predicted = estimate({.cluster = &cluster, .profiles = std::move(profiles)}, plan);
+  return predicted ? std::optional(std::move(*predicted)) : std::nullopt;
+}
+
+}  // namespace
+
+bool has_spare_memory(const Fleet& site, const FleetProfiles& profiles, std::size_t node) {
+  const std::optional<Bytes> limit = site.cluster.nodes[node].memory_bytes;
+  if (!limit) return true;
+  std::map<std::size_t, Bytes> by_model;
+  for (const FleetTask& task : site.tasks)
+    if (const Profile* const profile = profiles.of_task(task)[node])
+      by_model[task.model] = segment_memory_bytes(*profile, 0, static_cast<std::uint32_t>(profile->blocks.size() - 1));
+  Bytes sum = 0;
+  // Once for the standby, and at most once more for the parts that admitted plans run there.
+  for (const auto& [model, bytes] : by_model) sum += 2 * bytes;
+  return sum <= *limit;
+}
+
+std::optional<Standby> fallback_plan(const Plan& plan, const Fleet& site, FleetTask task, const Cluster& cluster,
+                                     const FleetProfiles& profiles) {
   const auto is_video_hop = [](const std::string& codec) { return codec == name_of(kVideo) || codec == name_of(kKeyFrames); };
-  if (task.node || plan.route.size() < 3 || plan.tiling || task.node || std::ranges::any_of(plan.codecs, is_video_hop))
-    return std::nullopt;
+  if (task.node || plan.route.size() < 3 || plan.tiling || std::ranges::any_of(plan.codecs, is_video_hop)) return std::nullopt;
   // A fleet's route leads out to its last node and returns the same way.
   const auto last = static_cast<std::ptrdiff_t>(plan.route.size() / 2);
   Plan fallback = plan;
@@ -23,24 +49,29 @@ std::optional<Plan> fallback_plan(const Plan& plan, const Fleet& site, FleetTask
   if (cluster.nodes[node].tier == Tier::kDevice || site.power_budget_w.contains(plan.route[at])) return std::nullopt;
   const auto source = std::ranges::find(task.sources, static_cast<std::size_t>(cluster.source), &FleetSource::node);
   const double rate_hz = task.rate_hz * (source != task.sources.end() ? source->share : 1);
-  std::optional<Plan> fastest;
+  const std::optional<Estimate> first = estimate_on(plan, cluster, profiles.of_task(task), node);
+  std::optional<Standby> fastest;
   Millis least = Millis::max();
   for (const std::size_t model : models_of(site, profiles, task)) {
     task.model = model;
-    CostInput input{.cluster = &cluster, .profiles = profiles.of_task(task)};
-    const Profile* const profile = input.profiles[node];
+    const Profile* const profile = profiles.of_task(task)[node];
     if (profile == nullptr) continue;
-    // The others only forward.
-    std::replace(input.profiles.begin(), input.profiles.end(), static_cast<const Profile*>(nullptr), profile);
     fallback.model_sha256 = profile->model_sha256;
     fallback.chain_sha256 = profile->chain_sha256;
     fallback.segments = {
         {.at = at, .node = plan.route[at], .last_block = static_cast<std::uint32_t>(profile->blocks.size() - 1)}};
     fallback.variant = site.models[model].variant;
-    const Result<Estimate> alone = estimate(input, fallback);
+    const std::optional<Estimate> alone = estimate_on(fallback, cluster, profiles.of_task(task), node);
     if (!alone || !alone->infeasible.empty() || alone->latency > task.deadline) continue;
-    if (rate_hz * alone->compute.count() / 1e3 <= workers_of(site, profiles, node)) return fallback;
-    if (alone->compute < least) fastest = fallback;
+    Standby standby{.plan = fallback,
+                    .policy = {.deadline = task.deadline,
+                               .spare_rank = adapt::spare_rank_of(task.priority),
+                               .duplicates = profile->noise_cut == 0,
+                               .is_last_resort = fallback.variant != plan.variant},
+                    .latency = alone->latency,
+                    .first_latency = first ? first->latency : Millis(0)};
+    if (rate_hz * alone->compute.count() / 1e3 <= workers_of(site, profiles, node)) return standby;
+    if (alone->compute < least) fastest = std::move(standby);
     least = std::min(least, alone->compute);
   }
   return fastest;

@@ -1,11 +1,11 @@
-// The second plan of a camera that a node reads: the one that the node switches to by itself while the first plan fails. Pure.
+// The standby of a fleet's task: the plan that takes requests while the first plan is overdue or fails. Pure.
 #pragma once
 
 #include <optional>
 
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/profiles.h"
-#include "planning/plan/plan.h"
+#include "runtime/deploy/model_route.h"
 
 namespace tideline::fleet {
 
@@ -16,7 +16,10 @@ namespace tideline::fleet {
 //
 // Of the models that the task may run (planning/fleet/task_variants.h) it has the most accurate one that also keeps up with the
 // task's rate there, or else the fastest one.
-std::optional<Plan> fallback_plan(const Plan& plan, const Fleet& site, FleetTask task, const Cluster& cluster,
-                                  const FleetProfiles& profiles);
+std::optional<Standby> fallback_plan(const Plan& plan, const Fleet& site, FleetTask task, const Cluster& cluster,
+                                     const FleetProfiles& profiles);
+
+// Whether the node could hold all models of the site at once. Otherwise a standby might evict the segments of admitted tasks.
+bool has_spare_memory(const Fleet& site, const FleetProfiles& profiles, std::size_t node);
 
 }  // namespace tideline::fleet

@@ -22,7 +22,7 @@ struct FleetObservation {
   Outage seen = {};  // by the health probes; without slowness
   std::vector<adapt::Sample> samples = {};
   std::set<SiteResource> late = {};     // the nodes and links of late tasks
-  std::set<SiteResource> suspect = {};  // links whose tasks were late a moment ago
+  std::set<SiteResource> suspect = {};  // those whose tasks were late a moment ago, or run on their standbys
   // Some task has no route. An unreliable node is then better than none, and returns without a delay.
   bool has_stopped_tasks = false;
   std::optional<Millis> trial_took = {};  // the trial that was asked for has ended

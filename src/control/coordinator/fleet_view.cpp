@@ -68,6 +68,7 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
           {"outage_ms", task.outage.count()},
           {"since_result_ms", number_or_null(task.since_result)},
           {"retries", task.retries},
+          {"hedges", task.hedges},
           {"lost", all.lost},
           {"on_time", task.runs() && all.on_time()},
           {"recent",

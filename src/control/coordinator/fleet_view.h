@@ -65,6 +65,7 @@ struct TaskView {
   std::vector<GateCount> gates;              // what they have answered since the task began here
   std::vector<std::string> notes = {};       // settings that are not in effect, and why
   std::uint64_t retries = 0;                 // since the task began here
+  std::uint64_t hedges = 0;                  // the same
   double rate_share = 1;                     // less: its rate is lowered
   std::optional<TaskTotals> totals = {};     // none for a submitted task that no longer fits the fleet
   std::string variant = {};                  // of the plan; empty: the full model

@@ -391,10 +391,14 @@ Status NodeCameras::start(std::size_t source, const Plan& plan, const NodeShares
   own.knows_variants = peer->knows(wire::kCapStreamVariants);
   if (const auto fallback = setup_.fallback(plan, seen, own.knows_variants); fallback && peer->knows(wire::kCapStreamFallback)) {
     // It has no shares, so it takes nothing that is reserved for other tasks.
-    if (auto pushed = push(*fallback, {})) {
+    if (auto pushed = push(fallback->plan, {})) {
       stream.fallback_parts = std::move(pushed->parts);
       stream.fallback_roots = std::move(pushed->roots);
-      stream.fallback_variant = fallback->variant;
+      stream.fallback_variant = fallback->plan.variant;
+      const auto ms = [](Millis time) { return static_cast<std::uint32_t>(std::min(1e9, std::ceil(time.count()))); };
+      if (peer->knows(wire::kCapHedges))
+        stream.hedging = {fallback->policy.spare_rank, fallback->policy.duplicates, ms(task.deadline),
+                          ms(fallback->first_latency), ms(fallback->latency)};
     } else if (!cancel.cancelled()) {
       log(LogLevel::kWarning, fmt::format("task '{}' starts without a fall-back plan: {}", task.name, pushed.error().message));
     }

@@ -33,7 +33,7 @@ class NodeCameras final : public TaskCameras {
     Transport& transport;
     const Cluster& cluster;
     // fallback_plan() with the present profiles; called by deploy().
-    std::function<std::optional<Plan>(const Plan& plan, const Cluster& seen, bool may_use_variants)> fallback;
+    std::function<std::optional<Standby>(const Plan& plan, const Cluster& seen, bool may_use_variants)> fallback;
     SiteStreams& streams;
     RequestSink sink;
     std::uint32_t in_flight_max = limits::kFleetInFlightMax;  // of each source

@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t kLinkProbesMax = 4;
 // A link rests for so many times what its probe took.
 constexpr double kLinkRest = 20;
-constexpr double kLinkRestPeriodsMax = 10;
+constexpr double kLinkRestPeriodsMax = 5;
 constexpr std::chrono::seconds kEchoTimeout{4};
 // The first one is cold.
 constexpr int kTrialRuns = 2;
@@ -60,6 +60,7 @@ void SiteProbes::run_probe(std::size_t source, std::size_t link, double expected
                                           .timeout = kEchoTimeout,
                                           .cancel = stop_});
   const std::lock_guard lock(mutex_);
+  if (reading.is_up) outcomes_.links.insert(link);
   for (const adapt::Sample& sample : adapt::samples_of(asked, static_cast<std::uint32_t>(link), reading))
     outcomes_.samples.push_back(sample);
   due_[link] = deadline_in(

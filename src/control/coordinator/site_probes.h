@@ -7,6 +7,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "core/platform/thread_pool.h"
@@ -30,6 +31,7 @@ class SiteProbes {
   struct Outcomes {
     std::vector<adapt::Sample> samples = {};
     std::optional<Millis> trial_took = {};  // try_nodes() has ended
+    std::set<std::size_t> links = {};       // that have responded to a probe
   };
 
   // `transport` must outlive it. `period`: the least time between two probes of a link.

@@ -32,7 +32,7 @@ Result<std::shared_ptr<TaskRunner>> TaskRunner::deploy(Setup setup, std::vector<
 Status TaskRunner::deploy_source(std::size_t source, const std::vector<SourcePlan>& ways, const Cluster& cluster,
                                  const CancelToken& cancel) {
   std::vector<PlanRoute> plans;
-  for (const SourcePlan& way : ways) plans.push_back({way.plan, setup_.with_shares ? way.shares : NodeShares{}});
+  for (const SourcePlan& way : ways) plans.push_back({way.plan, setup_.with_shares ? way.shares : NodeShares{}, way.standby});
   if (setup_.cameras)
     setup_.cameras->set_rate_share(ways.front().rate_share);
   else
@@ -93,13 +93,17 @@ Status TaskRunner::change(Change next, const CancelToken& cancel) {
 }
 
 bool TaskRunner::take_lost() {
-  const auto has_no_route = [](const auto& source) { return !source->host().switching().active(); };
+  const auto has_no_route = [](const auto& source) { return source->host().has_lost_route(); };
   return setup_.cameras ? setup_.cameras->take_lost() : std::ranges::any_of(sources_, has_no_route);
 }
 
-std::uint64_t TaskRunner::retries() const {
-  std::uint64_t sum = 0;
-  for (const auto& source : sources_) sum += source->host().switching().traffic().retries;
+adapt::SwitchingExecutor::Traffic TaskRunner::traffic() const {
+  adapt::SwitchingExecutor::Traffic sum;
+  for (const auto& source : sources_) {
+    const auto own = source->host().switching().traffic();
+    sum.retries += own.retries;
+    sum.hedges += own.hedges;
+  }
   return sum;
 }
 

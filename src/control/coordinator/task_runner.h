@@ -24,6 +24,7 @@ class TaskRunner {
     std::size_t source = 0;   // position in FleetTask::sources
     std::size_t replica = 0;  // among its routes
     double rate_share = 1;    // of the task's rate; the other frames are dropped
+    std::optional<Standby> standby = {};
     bool operator==(const SourcePlan&) const = default;
   };
   struct Setup {
@@ -68,8 +69,8 @@ class TaskRunner {
   Status change(Change next, const CancelToken& cancel);
   // A route has failed, or a node has answered that it knows nothing of the plan.
   bool take_lost();
-  // Requests that were sent again.
-  std::uint64_t retries() const;
+  // Retries and hedges of the sources in this process.
+  adapt::SwitchingExecutor::Traffic traffic() const;
   // What the model's gates have answered, all sources together.
   std::vector<GateCount> gates() const;
   // Settings that are not in effect, and why; each once.

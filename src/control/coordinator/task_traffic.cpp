@@ -1,6 +1,7 @@
 #include "control/coordinator/task_traffic.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "runtime/adapt/model_replanner.h"
@@ -21,6 +22,7 @@ void TaskTraffic::expect(std::map<std::string, Expected> by_node) {
   since_ = std::chrono::steady_clock::now();
   if (!expected_.empty()) heard_ = since_;
   late_.clear();
+  on_standby_since_.reset();
 }
 
 void TaskTraffic::count(bool is_late) {
@@ -38,9 +40,29 @@ void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& ans
   if (expected_.empty() || answer.stages.empty() || age < std::min(latency, std::max(answer.latency, on_nodes) + deadline))
     return;
   count(latency > deadline);
-  if (answer.ending > 0 || !answer.caches.empty() || samples_.size() >= kTaskSamplesMax) return;
-  for (const StageReport& stage : answer.stages) {
+  measure(answer.overtaken);
+  const bool has_reached_end = std::ranges::any_of(answer.stages, [&](const StageReport& stage) {
+    return expected_.contains(stage.node) && expected_.at(stage.node).is_last;
+  });
+  if (has_reached_end) on_standby_since_.reset();
+  if (answer.ending > 0 || !answer.caches.empty()) return;
+  if (has_reached_end)
+    measure(answer.stages);
+  else if (!on_standby_since_)
+    on_standby_since_ = heard_;
+}
+
+std::optional<Millis> TaskTraffic::time_on_standby() const {
+  const std::scoped_lock lock(mutex_);
+  return on_standby_since_ ? std::optional(Millis(heard_ - *on_standby_since_)) : std::nullopt;
+}
+
+void TaskTraffic::measure(const std::vector<StageReport>& stages) {
+  for (std::size_t i = 0; i < stages.size() && samples_.size() < kTaskSamplesMax; ++i) {
+    const StageReport& stage = stages[i];
     const auto expected = expected_.find(stage.node);
+    if (const auto uplink = expected != expected_.end() && i > 0 ? expected->second.uplink : std::nullopt)
+      std::ranges::copy(adapt::samples_of(uplink->second, uplink->first, stages[i - 1], stage), std::back_inserter(samples_));
     // Queues are no part of it: admission models them.
     if (expected != expected_.end() && stage.compute > Millis(0) && adapt::is_measurable(expected->second.compute, stage.compute))
       samples_.push_back({adapt::Sample::Kind::kSlowdown, expected->second.node, stage.compute / expected->second.compute});

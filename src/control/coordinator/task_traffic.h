@@ -19,7 +19,10 @@ class TaskTraffic {
  public:
   struct Expected {
     std::uint32_t node = 0;
-    Millis compute{0};  // by the profile
+    Millis compute{0};     // by the profile
+    bool is_last = false;  // a route ends here
+    // The link by which requests reach a server; nothing if there are several.
+    std::optional<std::pair<std::uint32_t, Link>> uplink = {};
   };
   // The task runs under a new plan. By the name of the node; empty: the plan is changing, or has no such prediction.
   void expect(std::map<std::string, Expected> by_node);
@@ -28,6 +31,8 @@ class TaskTraffic {
 
   // Two of the last ten requests under this plan were.
   bool is_late() const;
+  // For how long all results have come from a standby. Nothing: the last one has not.
+  std::optional<Millis> time_on_standby() const;
   // Since the last result, the last new plan or resume().
   Millis silence() const;
   // The task has not been expected to have results until now.
@@ -36,13 +41,15 @@ class TaskTraffic {
   std::vector<adapt::Sample> take_samples();
 
  private:
-  void count(bool is_late);  // with mutex_
+  void count(bool is_late);                              // with mutex_
+  void measure(const std::vector<StageReport>& stages);  // the same
 
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   std::map<std::string, Expected> expected_;
   SteadyTime since_{};
   SteadyTime heard_ = std::chrono::steady_clock::now();
+  std::optional<SteadyTime> on_standby_since_;
   std::deque<bool> late_;
   std::vector<adapt::Sample> samples_;
 };

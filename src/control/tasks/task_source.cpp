@@ -88,13 +88,16 @@ TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, b
   Features source;
   source.set(Feature::kMixedSources, task.frames.kind == FrameOrigin::Kind::kListen);
   source.set(Feature::kCrops, task.frames.kind == FrameOrigin::Kind::kCrops);
+  const adapt::SwitchingOptions switching{
+      .retries = fails_over, .renews_timeout = true, .log_prefix = fmt::format("task '{}': ", task.name)};
   return {.model = {.fetches = task.frames.is_submitted() || task.then || !task.answers.empty() || !inputs.references.empty(),
                     .is_unattended = true,
                     .source = source,
                     .tile_sharing =
                         task.stealing ? TileSharing{.pool = std::move(tiles), .gateway = task.stealing->gateway} : TileSharing(),
-                    .policy = {.kept_blocks = task.keep_on_source}},
-          .switching = adapt::SwitchingOptions{.retries = fails_over, .renews_timeout = true},
+                    .policy = {.kept_blocks = task.keep_on_source},
+                    .standby = switching},
+          .switching = switching,
           .warm_up = InferRequest{.inputs = borrow_inputs(inputs.values.front()), .timeout = timeout_of(task)}};
 }
 

@@ -27,6 +27,7 @@ inline constexpr std::size_t kSwitchesKept = 1000;
 struct AdaptReport {
   std::vector<Switch> switches = {};  // the latest kSwitchesKept
   std::uint64_t retries = 0;
+  std::uint64_t hedges = 0;
   Conditions conditions = {};
   SteadyTime began = {};  // the origin of Switch::at
 };

@@ -52,7 +52,9 @@ AdaptiveExecutor::AdaptiveExecutor(Transport& transport, AdaptiveOptions options
       switching_(switching_options()) {}
 
 SwitchingOptions AdaptiveExecutor::switching_options() {
-  SwitchingOptions switching{.on_failure = [this](const Route& route, const Error& error) { fail(route.id, error); },
+  SwitchingOptions switching{.hedging = options_.hedging,
+                             .log_prefix = log_prefix(options_),
+                             .on_failure = [this](const Route& route, const Error& error) { fail(route.id, error); },
                              .on_result = std::bind_front(&AdaptiveExecutor::observe, this)};
   if (options_.choose)
     switching.choose = [this](const InferRequest& request, std::span<const PlanId> plans) {
@@ -65,7 +67,8 @@ SwitchingOptions AdaptiveExecutor::switching_options() {
 void AdaptiveExecutor::observe(const Route& route, const InferRequest& request, const InferResponse& response,
                                std::uint32_t others) {
   std::vector<Sample> samples = options_.observe ? options_.observe(route.plan, response, others) : std::vector<Sample>();
-  if (options_.sample && request.inputs && !has_size_of(*options_.sample, *request.inputs))
+  // A hedge yields to all other work.
+  if (request.spare_rank > 0 || (options_.sample && request.inputs && !has_size_of(*options_.sample, *request.inputs)))
     std::erase_if(samples, [](const Sample& sample) { return sample.kind == Sample::Kind::kSlowdown; });
   const Lock lock(mutex_);
   // Borrowed inputs end with their request.
@@ -92,7 +95,8 @@ Status AdaptiveExecutor::begin(const CancelToken& cancel) {
   if (!first && !is_unreachable(first.error()) && !has_others) return std::move(first).error();
   if (first) {
     const InstallId id = state.adopt(options_.first);
-    installed_[id] = std::make_shared<Route>(Route{.id = id, .plan = options_.first, .executor = std::move(*first)});
+    installed_[id] = std::make_shared<Route>(
+        Route{.id = id, .plan = options_.first, .executor = std::move(*first), .name = options_.planner->name(options_.first)});
   } else {
     state.retries[options_.first] = {.failures = 1, .failed_at = Millis(AdaptClock::now() - began_)};
     state.lost = {{.plan = options_.first}, first.error().message};
@@ -132,7 +136,7 @@ void AdaptiveExecutor::control(ControlState state) {
 void AdaptiveExecutor::publish(const Decision& decision) {
   std::vector<std::shared_ptr<const Route>> routes;
   for (const InstallId id : decision.routes) routes.push_back(installed_.at(id));
-  switching_.set_routes(routes);
+  switching_.set_routes(routes, decision.facts);
   const Lock lock(mutex_);
   conditions_ = decision.state.conditions;
 }
@@ -165,7 +169,8 @@ void AdaptiveExecutor::perform(const Action& action, const Conditions& condition
   std::shared_ptr<Route> installed;
   if (action.kind != Action::Kind::kProbe) {
     if (action.kind == Action::Kind::kInstall)
-      installed_[action.installation] = std::make_shared<Route>(Route{.id = action.installation, .plan = action.plan});
+      installed_[action.installation] = std::make_shared<Route>(
+          Route{.id = action.installation, .plan = action.plan, .name = options_.planner->name(action.plan)});
     installed = installed_.at(action.installation);
     if (action.kind == Action::Kind::kDrain || action.kind == Action::Kind::kAbort) installed_.erase(action.installation);
   }
@@ -262,6 +267,7 @@ AdaptReport AdaptiveExecutor::report() const {
   const std::deque<Recorded> switches = switches_;
   lock.unlock();
   report.retries = switching_.traffic().retries;
+  report.hedges = switching_.traffic().hedges;
   for (const Recorded& recorded : switches) {
     report.switches.push_back(recorded.done);
     report.switches.back().downtime = switching_.downtime(recorded.from);

@@ -43,6 +43,7 @@ struct AdaptiveOptions {
   // For warm-ups and trials. Null: the inputs of a recent request, and no warm-up before the first one.
   SharedInputs sample = {};
   std::string name = {};  // for the log: "task 'door'"
+  std::optional<HedgePolicy> hedging = {};
 };
 
 class AdaptiveExecutor final : public Executor {
@@ -59,6 +60,7 @@ class AdaptiveExecutor final : public Executor {
 
   // Nothing while no plan is ready.
   std::optional<PlanId> active() const { return switching_.active(); }
+  bool is_on_standby() const { return switching_.standby_in_use().has_value(); }
   AdaptReport report() const;
 
  private:

@@ -26,6 +26,8 @@ constexpr double kRestFactor = 20;
 constexpr std::size_t kProbesMax = 8;
 constexpr Millis kRoundTripSlack{5};
 constexpr Millis kProbeTimeout{2000};
+// An echo may wait in the queue of a slow link. Heartbeats end it earlier if the node is dead or frozen.
+constexpr Millis kQueuedProbeTimeout{8000};
 // Retries while no plan is ready.
 constexpr Millis kUrgentRetry{50};
 constexpr Millis kUrgentRetryMax{1000};
@@ -73,7 +75,7 @@ class Step {
     reconcile_installations();
     try_recovery();
     if (state_.settings.probes) probe();
-    for (const Installation* ready : ready_by_preference()) decision_.routes.push_back(ready->id);
+    for (const Installation* ready : ready_by_preference()) publish(*ready);
     return std::move(decision_);
   }
 
@@ -84,6 +86,14 @@ class Step {
     const auto [known, is_new] = outlooks_.try_emplace(plan);
     if (is_new) known->second = planner_.outlook(plan, state_.conditions);
     return known->second;
+  }
+
+  void publish(const Installation& ready) {
+    decision_.routes.push_back(ready.id);
+    const std::optional<Outlook>& known = outlook(ready.plan);
+    // An active plan that has become slow is accepted as it is only while no other is better.
+    const bool is_superseded = ready.id == state_.active && state_.candidate;
+    if (known) decision_.facts[ready.id] = {known->links, is_superseded ? Millis(0) : known->latency};
   }
 
   Installation* by_id(std::optional<InstallId> id) {
@@ -111,7 +121,7 @@ class Step {
       link.is_in_probe = false;
       link.is_probed = true;
       const Millis rest = health.is_up ? kRestFactor * health.took : Millis(0);
-      link.probe_at = now_ + std::clamp(rest, intervals(kProbePeriod), intervals(kProbePeriodMax));
+      link.probe_at = now_ + std::clamp(rest, intervals(kProbePeriod), intervals(1));
     }
     for (const InstallId id : seen.ready) {
       Installation* const done = by_id(id);
@@ -389,8 +399,11 @@ class Step {
       const bool is_slow = state_.conditions.links[i].bandwidth < 1 / kSlow ||
                            state_.conditions.links[i].rtt > kSlow * state_.cluster.links[i].rtt + kRoundTripSlack;
       action.measures = !is_busy && (is_slow || now_ - link.measured_at >= intervals(kProbePeriodMax));
+      // Plans return to a link at the speed that it has now.
+      action.measures = action.measures || !link.is_up;
       if (action.measures) link.measured_at = now_;
-      action.timeout = kProbeTimeout + 4 * state_.conditions.links[i].rtt + (is_used(i) ? 2 * in_use.latency : Millis(0));
+      action.timeout = (link.is_up && link.is_probed ? kQueuedProbeTimeout : kProbeTimeout) + 4 * state_.conditions.links[i].rtt +
+                       (is_used(i) ? 2 * in_use.latency : Millis(0));
       decision_.actions.push_back(std::move(action));
     }
   }

@@ -17,6 +17,7 @@
 #include "core/base/units.h"
 #include "planning/cluster/cluster.h"
 #include "runtime/adapt/conditions.h"
+#include "runtime/adapt/hedge_policy.h"
 #include "runtime/adapt/replanner.h"
 
 namespace tideline::adapt {
@@ -148,6 +149,7 @@ struct Decision {
   std::vector<Action> actions = {};
   // The ready installations, in the order in which a request tries them.
   std::vector<InstallId> routes = {};
+  std::map<InstallId, RouteFacts> facts = {};
 };
 
 Decision step(ControlState state, const Observation& seen, Replanner& planner);

@@ -155,10 +155,11 @@ TEST(Estimator, DropsSamplesThatAreNoMeasurements) {
 TEST(Router, SkipsAFailedInstallationBeforeTheControllerKnows) {
   Router router;
   router.follow({1, 2});
-  EXPECT_TRUE(router.fail(1, 1));
+  router.fail(1);
   router.follow({1, 2});
   EXPECT_THAT(router.routes(), testing::ElementsAre(2));
-  EXPECT_FALSE(router.fail(2, kAttemptsMax));
+  router.fail(2);
+  EXPECT_TRUE(router.routes().empty());
 }
 
 }  // namespace

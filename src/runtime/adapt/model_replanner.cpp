@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <iterator>
 
 #include "planning/choose/placement_text.h"
 
@@ -56,6 +57,27 @@ std::vector<Sample> samples_of(const Link& link, std::uint32_t index, const Link
   return samples;
 }
 
+std::vector<Sample> samples_of(const Link& link, std::uint32_t index, const StageReport& sender, const StageReport& receiver) {
+  const Millis smoothed(static_cast<double>(sender.path.round_trip_ns) / 1e6);
+  if (smoothed < std::max(kTransferMin, link.rtt / 2)) return {};
+  const auto backlog = static_cast<double>(sender.path.backlog_bytes);
+  const auto delivered = static_cast<double>(sender.path.bytes_per_s);
+  // Both include the wait behind earlier requests, which plans count as the use of bandwidth.
+  const Millis loaded = std::min(smoothed, sender.send - receiver.receive - sender.back);
+  std::vector<Sample> samples;
+  double bytes_per_s = link.bytes_per_s;
+  if (receiver.receive >= kTransferMin && sender.bytes > 0) {
+    bytes_per_s = 1e3 * static_cast<double>(sender.bytes) / receiver.receive.count();
+  } else if (backlog > 0 && delivered > 0 && loaded > 2 * link.rtt + kTransferMin) {
+    // Messages that fit into one packet have no transfer time, but fill a queue.
+    bytes_per_s = delivered;
+    samples.push_back({Sample::Kind::kBandwidth, index, delivered / link.bytes_per_s});
+  }
+  const Millis round_trip = std::max(std::min(loaded, link.rtt), loaded - Millis(1e3 * backlog / bytes_per_s));
+  samples.push_back({Sample::Kind::kRoundTrip, index, round_trip.count()});
+  return samples;
+}
+
 std::vector<Sample> samples_of(const Cluster& cluster, const Estimate& predicted, const RunAnswer& result, std::uint32_t others) {
   std::vector<Sample> samples;
   // A request that left early has done only a part of the predicted work.
@@ -76,7 +98,11 @@ std::vector<Sample> samples_of(const Cluster& cluster, const Estimate& predicted
     // The size of an image or of compressed data varies.
     const double size = is_clear ? static_cast<double>(stage.bytes) / static_cast<double>(hop->bytes) : 0;
     if (is_clear) samples.push_back({Sample::Kind::kBandwidth, hop->link, (size * hop->forward + hop->back) / moving});
-    if (others == 0) samples.push_back({Sample::Kind::kRoundTrip, hop->link, std::max(Millis(0), stage.send - moving).count()});
+    if (others == 0)
+      samples.push_back({Sample::Kind::kRoundTrip, hop->link, std::max(Millis(0), stage.send - moving).count()});
+    else
+      std::ranges::copy(samples_of(cluster.links[hop->link], hop->link, stage, result.stages[i + 1]),
+                        std::back_inserter(samples));
   }
   return samples;
 }

@@ -29,6 +29,8 @@ std::vector<std::uint32_t> links_of(const Estimate& predicted);
 // Whether a measured computing time says something about a node, and not only about its scheduler.
 bool is_measurable(Millis predicted, Millis measured);
 std::vector<Sample> samples_of(const Link& link, std::uint32_t index, const LinkReading& reading);
+// What TCP has measured on a link that overlapping requests load. Empty where it sees only a proxy, or the link is emulated.
+std::vector<Sample> samples_of(const Link& link, std::uint32_t index, const StageReport& sender, const StageReport& receiver);
 // What the timings of a result say of the nodes and links on its route. `others`: requests of the same caller that were in flight
 // beside it, whose share of the queues is not held against a node or a link.
 std::vector<Sample> samples_of(const Cluster& cluster, const Estimate& predicted, const RunAnswer& result, std::uint32_t others);

@@ -1,15 +1,19 @@
-// Router: which installation a request takes, and whether a failed request is retried. A fail-over needs no step of the
-// controller: the next request already skips an installation that has failed. A value.
+// Router: which installation a request takes, when it is hedged on another, and whether it is retried after a failure
+// (docs/internals/controller.md#hedging). None of this waits for a step of the controller. A value without clock or thread.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
 #include <set>
+#include <span>
 #include <vector>
 
 #include "core/base/error_kinds.h"
 #include "core/base/result.h"
 #include "runtime/adapt/controller.h"
+#include "runtime/adapt/hedge_policy.h"
 
 namespace tideline::adapt {
 
@@ -25,23 +29,57 @@ inline bool is_route_failure(const Error& error) {
 
 class Router {
  public:
-  // Decision::routes.
-  void follow(std::vector<InstallId> routes) {
-    std::erase_if(failed_, [&](InstallId id) { return std::ranges::find(routes, id) == routes.end(); });
-    std::erase_if(routes, [&](InstallId id) { return failed_.contains(id); });
-    routes_ = std::move(routes);
-  }
-  // The first one is the default. Empty: the request waits.
+  // Without a policy nothing is hedged.
+  explicit Router(std::optional<HedgePolicy> hedging = {}) : hedging_(hedging) {}
+
+  // Decision::routes and Decision::facts.
+  void follow(std::vector<InstallId> routes, const std::map<InstallId, RouteFacts>& facts = {});
+  // The first one is preferred. Empty: the request waits.
   const std::vector<InstallId>& routes() const { return routes_; }
-  // A request's attempt number `attempt`, from 1 on, has failed with a route failure. True: retry it.
-  bool fail(InstallId installation, std::uint32_t attempt) {
-    if (std::erase(routes_, installation) > 0) failed_.insert(installation);
-    return attempt < kAttemptsMax;
-  }
+  // An attempt has ended with a route failure.
+  void fail(InstallId installation);
+
+  // Whether another route avoids one of its links.
+  bool has_standby(InstallId route) const { return standby_latency(route).has_value(); }
+  // The routes on which an attempt may begin, by preference. `overdue_on`: those of the request's earlier attempts.
+  std::vector<InstallId> open_routes(std::span<const InstallId> overdue_on = {}) const;
+  // After this time an attempt is overdue.
+  Millis hedge_delay(InstallId route) const;
+  // `change`: 1 when an attempt becomes overdue, and -1 when that attempt or its request ends.
+  void count_overdue(InstallId route, int change);
+  // An attempt has returned its request's result.
+  void won(InstallId route, Millis latency);
+  // An attempt is still running, and another has returned the result. True: it goes on as the route's trial; otherwise cancel it.
+  bool lost(InstallId route, InstallId winner, Millis now);
+  // A request skips this route. True: send it there too, as the route's trial.
+  bool begin_trial(InstallId route, Millis now);
+  // `latency`: nothing if the trial has failed, or ended before it had crossed the links.
+  void end_trial(InstallId route, std::optional<Millis> latency, Millis now);
+  // Since when requests avoid the route.
+  std::optional<Millis> suspended_since(InstallId route) const;
 
  private:
+  struct Known {
+    RouteFacts facts = {};
+    std::deque<Millis> latencies = {};  // of the latest attempts that won
+    std::uint32_t unsummarised = 0;
+    Millis median{0};
+    Millis high{0};
+    int overdue = 0;
+    std::optional<Millis> suspended_since = {};
+    bool is_in_trial = false;
+    Millis trial_at = kNever;
+    Millis typical() const { return latencies.empty() ? facts.expected : median; }
+  };
+  // Whether `route` is `other`, or crosses all links of an `other` that has some.
+  bool depends_on(InstallId route, InstallId other) const;
+  std::optional<Millis> standby_latency(InstallId route) const;
+  void resume(InstallId route);
+
+  std::optional<HedgePolicy> hedging_;
   std::vector<InstallId> routes_;
-  std::set<InstallId> failed_;  // until the controller has heard of it
+  std::set<InstallId> failed_;        // until the controller has heard of it
+  std::map<InstallId, Known> known_;  // of routes_
 };
 
 }  // namespace tideline::adapt

@@ -26,6 +26,9 @@ constexpr double kNoise = 0.05;
 constexpr double kBestSlack = 1.1;
 // An outage explains retries for so long after its end.
 constexpr Millis kAftermath{10'000};
+// With the source alone as a standby, a request takes at most so many times as long as there, for each node, and the slack.
+constexpr double kWaitFactor = 3;
+constexpr Millis kWaitSlack{1500};
 // A blocked operation looks again after this time.
 constexpr Millis kBlockedPeriod{100};
 
@@ -72,10 +75,18 @@ class Simulation {
     PlanId plan = 0;
     Millis since{0};
   };
+  struct Attempt {
+    std::uint64_t request = 0;
+    InstallId on = 0;
+    Millis began{0};
+    bool is_trial = false;
+    bool is_overdue = false;
+  };
   struct Request {
     Millis arrived{0};
-    std::uint32_t attempts = 0;
-    std::optional<InstallId> on = {};  // nothing: it waits for a route
+    std::uint32_t rounds = 0;
+    std::vector<InstallId> tried = {};    // in this round; empty: it waits for a route
+    std::optional<InstallId> local = {};  // the source alone, if that was ready
   };
 
   void at(Millis time, std::function<void()> event) { events_.emplace(time, std::move(event)); }
@@ -141,6 +152,17 @@ class Simulation {
     at(std::min(now_ + kBlockedPeriod, operation->deadline), [this, operation] { complete(operation, true); });
   }
 
+  // How long a transfer that reaches the link at `from` waits for the earlier ones. The bytes of a cancelled request stay.
+  Millis enqueue(std::uint32_t link, Millis from, Millis duration) {
+    std::map<Millis, Millis>& busy = transfers_[link];
+    std::erase_if(busy, [&](const auto& transfer) { return transfer.second <= now_; });
+    Millis start = from;
+    for (const auto& [begins, ends] : busy)
+      if (begins < start + duration && ends > start) start = ends;
+    if (duration > Millis(0)) busy[start] = start + duration;
+    return start - from;
+  }
+
   // Runs one request by the installation. Its samples are observed if it succeeds.
   void execute(InstallId id, Millis deadline, std::function<void(Outcome)> done) {
     const Installed installed = installed_.at(id);
@@ -151,23 +173,34 @@ class Simulation {
     const Estimate real = *estimate(cost, known.plan);
     RunAnswer answer;
     Millis receive{0};
+    Millis elapsed{0};
+    Millis queued{0};
     for (const StageEstimate& stage : real.stages) {
       StageReport report{
           .node = stage.node, .compute = Millis(noisy(stage.compute.count())), .stage = stage.at, .receive = receive};
+      elapsed += stage.compute;
       if (const auto hop = std::ranges::find(real.hops, stage.at, &HopEstimate::at); hop != real.hops.end()) {
         receive = Millis(noisy(hop->forward.count()));
         report.back = hop->back;
-        report.send = receive + hop->back + Millis(noisy(hop->rtt.count()));
+        const Millis wait = enqueue(hop->link, now_ + elapsed, hop->forward);
+        queued += wait;
+        elapsed += wait + hop->forward + hop->rtt / 2;
+        const Millis round_trip = wait + Millis(noisy(hop->rtt.count()));
+        report.send = receive + hop->back + round_trip;
+        const double bytes_per_s = now.links[hop->link].bytes_per_s;
+        report.path = {static_cast<std::uint64_t>(1e6 * round_trip.count()), static_cast<std::uint64_t>(bytes_per_s),
+                       static_cast<std::uint64_t>(bytes_per_s * wait.count() / 1e3)};
         report.bytes = hop->bytes;
       }
       answer.stages.push_back(std::move(report));
     }
     const auto finish = [this, done = std::move(done),
-                         samples = samples_of(scenario_.cluster, known.estimate, answer, 0)](Outcome outcome) {
+                         samples =
+                             samples_of(scenario_.cluster, known.estimate, answer, queued > Millis(0) ? 1 : 0)](Outcome outcome) {
       if (outcome == Outcome::kDone) seen_.samples.insert(seen_.samples.end(), samples.begin(), samples.end());
       done(outcome);
     };
-    begin({links_of(known.estimate), installed.since, deadline, finish}, real.latency);
+    begin({links_of(known.estimate), installed.since, deadline, finish}, real.latency + queued);
   }
 
   void next_frame() {
@@ -176,6 +209,8 @@ class Simulation {
     if (requests_.size() >= kWindow) return;
     const std::uint64_t number = result_.counts.requests++;
     requests_[number].arrived = now_;
+    for (const InstallId id : router_.routes())
+      if (planner_.known(installed_.at(id).plan).estimate.hops.empty()) requests_[number].local = id;
     at(now_ + kRequestTimeout, [this, number] {
       if (requests_.contains(number)) lose(number);
     });
@@ -183,33 +218,93 @@ class Simulation {
   }
 
   void send(std::uint64_t number) {
-    Request& request = requests_.at(number);
     if (router_.routes().empty()) return;
-    const InstallId id = router_.routes().front();
-    request.on = id;
-    const std::uint32_t attempt = ++request.attempts;
+    ++requests_.at(number).rounds;
+    const InstallId preferred = router_.routes().front();
+    const std::vector<InstallId> open = router_.has_standby(preferred) ? router_.open_routes() : router_.routes();
+    const InstallId id = open.empty() ? preferred : open.front();
+    start(number, id, false);
+    if (id != preferred && router_.begin_trial(preferred, now_)) start(number, preferred, true);
+  }
+
+  void start(std::uint64_t number, InstallId id, bool is_trial) {
+    Request& request = requests_.at(number);
+    result_.counts.hedges += request.tried.empty() ? 0 : 1;
+    request.tried.push_back(id);
+    const std::uint64_t key = ++last_attempt_;
+    attempts_[key] = {.request = number, .on = id, .began = now_, .is_trial = is_trial};
+    if (router_.has_standby(router_.routes().front())) at(now_ + router_.hedge_delay(id), [this, key] { hedge(key); });
     const Plan& plan = planner_.known(installed_.at(id).plan).plan;
     const PlanSegment& first = plan.segments.front();
     if (scenario_.keep_on_source > 0 && (first.at != 0 || first.last_block + 1 < scenario_.keep_on_source))
       violate("keep on source", planner_.name(installed_.at(id).plan));
-    execute(id, request.arrived + kRequestTimeout, [this, number, attempt](Outcome outcome) {
-      const auto found = requests_.find(number);
-      // It was aborted meanwhile.
-      if (found == requests_.end() || !found->second.on || found->second.attempts != attempt) return;
-      if (outcome == Outcome::kDone) requests_.erase(found);
-      if (outcome == Outcome::kRefused) retry(number);
-    });
+    execute(id, request.arrived + kRequestTimeout, [this, key](Outcome outcome) { end(key, outcome); });
   }
 
-  void retry(std::uint64_t number) {
-    Request& request = requests_.at(number);
-    const InstallId id = *std::exchange(request.on, std::nullopt);
+  template <class Member, class Value>
+  std::vector<std::uint64_t> attempts_with(Member member, Value value) const {
+    std::vector<std::uint64_t> keys;
+    for (const auto& [key, attempt] : attempts_)
+      if (attempt.*member == value) keys.push_back(key);
+    return keys;
+  }
+
+  void hedge(std::uint64_t key) {
+    if (!attempts_.contains(key) || !requests_.contains(attempts_.at(key).request)) return;
+    Attempt& attempt = attempts_.at(key);
+    if (!std::exchange(attempt.is_overdue, true)) router_.count_overdue(attempt.on, 1);
+    at(now_ + kBlockedPeriod, [this, key] { hedge(key); });
+    const auto is_overdue = [&](std::uint64_t other) { return attempts_.at(other).is_overdue; };
+    if (!std::ranges::all_of(attempts_with(&Attempt::request, attempt.request), is_overdue)) return;
+    const std::vector<InstallId> open = router_.open_routes(requests_.at(attempt.request).tried);
+    if (!open.empty()) start(attempt.request, open.front(), false);
+  }
+
+  void end(std::uint64_t key, Outcome outcome) {
+    // It was cancelled meanwhile.
+    if (!attempts_.contains(key)) return;
+    const Attempt attempt = attempts_.extract(key).mapped();
+    const Millis took = now_ - attempt.began;
+    if (attempt.is_overdue) router_.count_overdue(attempt.on, -1);
+    if (attempt.is_trial) router_.end_trial(attempt.on, outcome == Outcome::kDone ? std::optional(took) : std::nullopt, now_);
+    if (outcome == Outcome::kRefused) return retry(attempt.request, attempt.on);
+    if (outcome != Outcome::kDone || !requests_.contains(attempt.request)) return;
+    router_.won(attempt.on, took);
+    check_wait(requests_.extract(attempt.request).mapped());
+    for (const std::uint64_t other : attempts_with(&Attempt::request, attempt.request)) {
+      Attempt& loser = attempts_.at(other);
+      if (std::exchange(loser.is_overdue, false)) {
+        router_.count_overdue(loser.on, -1);
+        loser.is_trial = router_.lost(loser.on, attempt.on, now_) || loser.is_trial;
+      }
+      if (!loser.is_trial) attempts_.erase(other);
+    }
+  }
+
+  void check_wait(const Request& request) {
+    if (!request.local || !installed_.contains(*request.local)) return;
+    double slowdown = 1;
+    for (const Fault& fault : scenario_.faults)
+      if (fault.kind == Fault::Kind::kSlowdown && static_cast<NodeId>(fault.index) == scenario_.cluster.source &&
+          fault.from <= now_)
+        slowdown = std::max(slowdown, fault.factor);
+    const Millis alone = slowdown * planner_.known(installed_.at(*request.local).plan).estimate.latency;
+    if (now_ - request.arrived > kWaitFactor * static_cast<double>(scenario_.cluster.nodes.size()) * alone + kWaitSlack)
+      violate("bounded wait",
+              fmt::format("{}, and {} on the source alone", format_millis(now_ - request.arrived), format_millis(alone)));
+  }
+
+  void retry(std::uint64_t number, InstallId id) {
     const auto explains = [&](const Fault& fault) {
       return fault.is_outage() && fault.from <= now_ && fault.to > std::min(installed_since_.at(id), now_ - kAftermath);
     };
     if (std::ranges::none_of(scenario_.faults, explains)) violate("no needless retry", fmt::format("request {}", number));
     report_failure(id);
-    if (!router_.fail(id, request.attempts)) return lose(number);
+    router_.fail(id);
+    if (!requests_.contains(number) || !attempts_with(&Attempt::request, number).empty()) return;
+    Request& request = requests_.at(number);
+    request.tried.clear();
+    if (request.rounds >= kAttemptsMax) return lose(number);
     ++result_.counts.retries;
     send(number);
   }
@@ -244,18 +339,12 @@ class Simulation {
     seen_.now = now_;
     Decision decision = options_.step(std::move(state_), std::exchange(seen_, {}), planner_);
     state_ = std::move(decision.state);
-    router_.follow(std::move(decision.routes));
+    router_.follow(std::move(decision.routes), decision.facts);
     for (const Action& action : decision.actions) perform(action);
     if (installed_.size() > 2 * scenario_.cluster.nodes.size() + 2 || probes_ > scenario_.cluster.links.size())
       violate("bounded resources", fmt::format("{} installations and {} probes", installed_.size(), probes_));
-    for (const std::uint64_t number : requests_on(std::nullopt)) send(number);
-  }
-
-  std::vector<std::uint64_t> requests_on(std::optional<InstallId> id) const {
-    std::vector<std::uint64_t> numbers;
     for (const auto& [number, request] : requests_)
-      if (request.on == id) numbers.push_back(number);
-    return numbers;
+      if (request.tried.empty()) send(number);
   }
 
   void perform(const Action& action) {
@@ -284,7 +373,7 @@ class Simulation {
       case Action::Kind::kAbort:
         note("abort");
         installed_.erase(id);
-        for (const std::uint64_t number : requests_on(id)) retry(number);
+        for (const std::uint64_t key : attempts_with(&Attempt::on, id)) end(key, Outcome::kRefused);
         return;
       case Action::Kind::kProbe: return probe(action);
     }
@@ -338,13 +427,16 @@ class Simulation {
   const Scenario scenario_;
   ModelReplanner planner_;
   ControlState state_;
-  Router router_;
+  Router router_{HedgePolicy()};
   Observation seen_;
   Millis now_{0};
   std::multimap<Millis, std::function<void()>> events_;  // of equal times in the order of their insertion
   std::map<InstallId, Installed> installed_;
   std::map<InstallId, Millis> installed_since_;  // also of removed ones
   std::map<std::uint64_t, Request> requests_;    // without a final result
+  std::map<std::uint64_t, Attempt> attempts_;
+  std::uint64_t last_attempt_ = 0;
+  std::map<std::uint32_t, std::map<Millis, Millis>> transfers_;  // by link: from when to when it is busy
   std::size_t probes_ = 0;
   bool is_woken_ = false;
   Millis switched_at_ = kNever;
@@ -359,6 +451,7 @@ SimulationCounts& SimulationCounts::operator+=(const SimulationCounts& more) {
   retries += more.retries;
   failed += more.failed;
   switches += more.switches;
+  hedges += more.hedges;
   return *this;
 }
 

@@ -1,6 +1,6 @@
 // Deterministic simulation of the controller, the router and the model's replanner on a virtual clock. A seed gives a cluster, a
 // model and faults: kills, freezes, silent and flapping links, and changes of bandwidth, round trip and load. Nodes and links are
-// the cost model's predictions with noise. docs/internals/controller.md lists the invariants.
+// the cost model's predictions with noise, and each link has a queue. docs/internals/controller.md lists the invariants.
 //
 //   for (const Violation& one : simulate(17, {}).violations) report(one);
 #pragma once
@@ -21,7 +21,8 @@ struct SimulationOptions {
 };
 
 struct Violation {
-  // "one result", "no loss", "no needless retry", "bounded resources", "bounded switches", "keep on source", "best plan"
+  // "one result", "no loss", "no needless retry", "bounded resources", "bounded switches", "keep on source", "best plan",
+  // "bounded wait"
   std::string invariant;
   Millis at{0};
   std::string detail;
@@ -34,6 +35,7 @@ struct SimulationCounts {
   std::uint64_t retries = 0;
   std::uint64_t failed = 0;
   std::uint64_t switches = 0;
+  std::uint64_t hedges = 0;
   SimulationCounts& operator+=(const SimulationCounts& more);
   bool operator==(const SimulationCounts&) const = default;
 };

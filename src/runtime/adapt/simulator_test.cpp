@@ -18,6 +18,7 @@ TEST_P(Seeds, KeepTheInvariants) {
   }
   // The faults did hit.
   EXPECT_GT(sum.retries, 50U);
+  EXPECT_GT(sum.hedges, 50U);
   EXPECT_GT(sum.switches, 125U);
 }
 INSTANTIATE_TEST_SUITE_P(FiveHundred, Seeds, testing::Values(0, 125, 250, 375));
@@ -53,7 +54,14 @@ void replace(Decision& decision, Action::Kind from, Action::Kind to) {
 }
 
 TEST(PlantedBug, RequestsStayOnAFrozenNode) {
-  EXPECT_TRUE(finds("no loss", [](Decision& decision) { replace(decision, Action::Kind::kAbort, Action::Kind::kDrain); }));
+  EXPECT_TRUE(finds("no loss", [](Decision& decision) {
+    decision.facts.clear();
+    replace(decision, Action::Kind::kAbort, Action::Kind::kDrain);
+  }));
+}
+
+TEST(PlantedBug, OverdueRequestsAreNotHedged) {
+  EXPECT_TRUE(finds("bounded wait", [](Decision& decision) { decision.facts.clear(); }));
 }
 
 TEST(PlantedBug, APlannedSwitchAbortsRequests) {

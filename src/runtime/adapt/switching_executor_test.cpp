@@ -93,5 +93,94 @@ TEST(SwitchingExecutor, WithoutARouteTheTimeoutNamesTheLastFailure) {
   EXPECT_THAT(response.error().message, testing::EndsWith("before the request's timeout: it failed"));
 }
 
+// Route 1 crosses a link that is silent until heal(); route 2 is its standby.
+class Hedging : public testing::Test {
+ protected:
+  void open(const Behaviour& standby, HedgePolicy policy = {}) {
+    const auto remote = [this](const InferRequest& request) -> Result<InferResponse> {
+      ++sent_;
+      while (!healed_.wait_for(std::chrono::milliseconds(1)))
+        if (request.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
+      // A result that comes too late still reads its inputs.
+      if (request.inputs) EXPECT_EQ(request.inputs->at(0).spec.name, "x");
+      return InferResponse();
+    };
+    switching_ = std::make_unique<SwitchingExecutor>(SwitchingOptions{.hedging = policy});
+    switching_->set_routes({route(1, remote), route(2, standby)}, {{1, {{0}, Millis(1)}}, {2, {{}, Millis(200)}}});
+  }
+  PlanId winner(const InferRequest& request = {}) { return switching_->run(request).value().plan; }
+  void heal() { healed_.cancel(); }
+
+  CancelToken healed_;
+  std::atomic<int> sent_ = 0;
+  std::unique_ptr<SwitchingExecutor> switching_;
+};
+
+TEST_F(Hedging, ASilentRouteGetsOneRequestUntilItResponds) {
+  open(
+      [](const InferRequest& request) {
+        EXPECT_EQ(request.spare_rank, 7);
+        return InferResponse();
+      },
+      {.spare_rank = 7});
+  {
+    std::vector<Tensor> inputs(1);
+    inputs[0].spec.name = "x";
+    EXPECT_EQ(winner({.inputs = borrow_inputs(inputs)}), 2U);
+  }
+  for (int n = 0; n < 5; ++n) EXPECT_EQ(winner(), 2U);
+  EXPECT_EQ(sent_, 1);
+  EXPECT_EQ(switching_->traffic().hedges, 1U);
+  heal();
+  while (winner() != 1) {
+  }
+  EXPECT_EQ(switching_->traffic().retries, 0U);
+}
+
+TEST_F(Hedging, TheLoserIsCancelledAndIsNoFailure) {
+  std::promise<void> cancelled;
+  open([&](const InferRequest& request) {
+    heal();
+    if (request.cancel.wait_for(std::chrono::minutes(1))) cancelled.set_value();
+    return Error{ErrorCode::kCancelled, "interrupted"};
+  });
+  EXPECT_EQ(winner(), 1U);
+  cancelled.get_future().wait();
+  switching_->end_trials();
+  EXPECT_FALSE(switching_->has_lost_route());
+}
+
+TEST_F(Hedging, AFullStandbyFailsNoRequest) {
+  open([&](const InferRequest&) {
+    heal();
+    return Error{ErrorCode::kOverloaded, "the queue is full"};
+  });
+  EXPECT_EQ(winner(), 1U);
+}
+
+TEST_F(Hedging, NoiseAndVideoRunOnce) {
+  for (const bool is_video : {false, true}) {
+    healed_ = CancelToken();
+    open(works, {.duplicates = is_video});
+    auto first = std::async(std::launch::async, [&] { return winner({.frame = {.is_video = is_video}}); });
+    EXPECT_EQ(first.wait_for(std::chrono::milliseconds(300)), std::future_status::timeout);
+    heal();
+    EXPECT_EQ(first.get(), 1U);
+    EXPECT_EQ(switching_->traffic().hedges, 0U);
+  }
+}
+
+TEST_F(Hedging, ACancelledRequestEndsAllItsAttempts) {
+  const CancelToken caller;
+  open([&](const InferRequest& request) {
+    caller.cancel();
+    request.cancel.wait_for(std::chrono::minutes(1));
+    return Error{ErrorCode::kCancelled, "interrupted"};
+  });
+  EXPECT_EQ(switching_->run({.cancel = caller}).error().code, ErrorCode::kCancelled);
+  switching_->end_trials();
+  EXPECT_FALSE(switching_->has_lost_route());
+}
+
 }  // namespace
 }  // namespace tideline::adapt

@@ -20,14 +20,18 @@ constexpr Millis kReturnInterval{2000};
 // A node has no profiles. It knows only that its coordinator prefers the first plan, which needs a link more.
 class FixedPreference final : public adapt::Replanner {
  public:
+  explicit FixedPreference(const wire::StartStream::Hedging& times) : times_(times) {}
   std::vector<adapt::PlanId> propose(const adapt::Conditions& /*conditions*/) override { return {kFirstPlanId, kFallbackPlanId}; }
   std::optional<adapt::Outlook> outlook(adapt::PlanId plan, const adapt::Conditions& conditions) override {
-    if (plan == kFallbackPlanId) return adapt::Outlook{.cost = 2};
-    adapt::Outlook first{.cost = 1};
+    if (plan == kFallbackPlanId) return adapt::Outlook{.cost = 2, .latency = Millis(times_.fallback_ms)};
+    adapt::Outlook first{.cost = 1, .latency = Millis(times_.first_ms)};
     if (!conditions.links.empty()) first.links.push_back(static_cast<std::uint32_t>(conditions.links.size() - 1));
     return first;
   }
   std::string name(adapt::PlanId plan) const override { return plan == kFirstPlanId ? "first plan" : "fall-back plan"; }
+
+ private:
+  const wire::StartStream::Hedging times_;
 };
 
 class PendingOnEither final : public Executor::Pending {
@@ -52,11 +56,17 @@ class KeptByRequests final : public Executor {
 
 }  // namespace
 
-Result<std::shared_ptr<FallbackExecutor>> FallbackExecutor::open(Transport& transport, const std::string& task,
+Result<std::shared_ptr<FallbackExecutor>> FallbackExecutor::open(Transport& transport, const wire::StartStream& stream,
                                                                  std::shared_ptr<StreamPlan> first,
                                                                  std::shared_ptr<StreamPlan> fallback,
                                                                  const CancelToken& cancel) {
-  const std::string name = fmt::format("task '{}'", printable(task));
+  const std::string name = fmt::format("task '{}'", printable(stream.task));
+  std::optional<adapt::HedgePolicy> hedging;
+  if (stream.hedging)
+    hedging = {.deadline = Millis(stream.hedging->deadline_ms),
+               .spare_rank = stream.hedging->spare_rank,
+               .duplicates = stream.hedging->duplicates,
+               .is_last_resort = stream.fallback_variant != stream.variant};
   const auto is_opening = std::make_shared<std::atomic<bool>>(true);
   const auto install = [=](adapt::PlanId plan, const CancelToken& abort) -> Result<std::shared_ptr<Executor>> {
     if (plan == kFirstPlanId && is_opening->exchange(false)) {
@@ -74,14 +84,16 @@ Result<std::shared_ptr<FallbackExecutor>> FallbackExecutor::open(Transport& tran
   };
   // No probes, which would cost every stream further connections to the server: heartbeats end the requests to a frozen node, and
   // installing the first plan again finds out that it is back.
-  auto adaptive = adapt::AdaptiveExecutor::open(transport,
-                                                {.cluster = first->cluster(),
-                                                 .control = {.switch_interval = kReturnInterval, .probes = false},
-                                                 .planner = std::make_shared<FixedPreference>(),
-                                                 .first = kFirstPlanId,
-                                                 .install = install,
-                                                 .name = name},
-                                                cancel);
+  auto adaptive = adapt::AdaptiveExecutor::open(
+      transport,
+      {.cluster = first->cluster(),
+       .control = {.switch_interval = kReturnInterval, .probes = false},
+       .planner = std::make_shared<FixedPreference>(stream.hedging.value_or(wire::StartStream::Hedging())),
+       .first = kFirstPlanId,
+       .install = install,
+       .name = name,
+       .hedging = hedging},
+      cancel);
   // With its own code, by which the coordinator learns of a lost segment.
   if (!adaptive) return first->error().value_or(adaptive.error());
   return std::shared_ptr<FallbackExecutor>(new FallbackExecutor(std::move(first), std::move(fallback), std::move(*adaptive)));
@@ -127,11 +139,11 @@ Result<StreamPlans> StreamPlans::successors(const wire::StartStream& request, co
   parts.roots = request.fallback_roots;
   parts.variant = request.fallback_variant;
   const auto fallback = std::make_shared<StreamPlan>(caller.transport, std::move(remaining), std::move(parts), caller.owner);
-  TIDELINE_TRY(plans.both, FallbackExecutor::open(caller.transport, request.task, plans.first, fallback, stop));
+  TIDELINE_TRY(plans.both, FallbackExecutor::open(caller.transport, request, plans.first, fallback, stop));
   return plans;
 }
 
-bool FallbackExecutor::is_on_fallback() const { return adaptive_->active() == kFallbackPlanId; }
+bool FallbackExecutor::is_on_fallback() const { return adaptive_->active() == kFallbackPlanId || adaptive_->is_on_standby(); }
 
 bool FallbackExecutor::lacks_segment() const {
   const auto is_missing = [](const std::optional<Error>& error) { return error && error->code == ErrorCode::kNotFound; };

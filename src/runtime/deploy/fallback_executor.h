@@ -22,7 +22,7 @@ namespace tideline::streams {
 class FallbackExecutor final : public Executor {
  public:
   // The caller has tried to install `first`; `fallback` is installed here. Fails only if neither is installed.
-  static Result<std::shared_ptr<FallbackExecutor>> open(Transport& transport, const std::string& task,
+  static Result<std::shared_ptr<FallbackExecutor>> open(Transport& transport, const wire::StartStream& stream,
                                                         std::shared_ptr<StreamPlan> first, std::shared_ptr<StreamPlan> fallback,
                                                         const CancelToken& cancel);
 

@@ -12,6 +12,7 @@
 #include "net/client/stage_cache.h"
 #include "planning/choose/gated_exits.h"
 #include "planning/choose/node_caches.h"
+#include "planning/choose/placement_text.h"
 #include "planning/task/options.h"
 #include "planning/task/rules.h"
 #include "runtime/executors/cut_executor.h"
@@ -180,13 +181,13 @@ Result<DeployReport> ModelExecutor::deploy(const ModelRoute& route, const Contro
 }
 
 Result<DeployReport> ModelExecutor::open(const PlanRoute& route, const Control& control) {
-  const auto& [plan, shares] = route;
+  const auto& [plan, shares, standby] = route;
   TIDELINE_TRY(ActiveGates active, gates_for(route_features(plan)));
   DeployReport report;
   if (!plan.tiling) {
     TIDELINE_TRY(report, deploy_cuts(*client_, plan, shares, control, active));
     TIDELINE_CHECK_OK(tally_.follow(plan, cluster_, active));
-    use(std::make_shared<CutExecutor>(client_, options_.fetches), active);
+    use(with_standby(std::make_shared<CutExecutor>(client_, options_.fetches), route, control, active), active);
     follow_input_form(plan);
     return report;
   }
@@ -199,6 +200,36 @@ Result<DeployReport> ModelExecutor::open(const PlanRoute& route, const Control& 
   tally_.follow(Program(), active);
   use(std::move(executor), active);
   return report;
+}
+
+std::shared_ptr<Executor> ModelExecutor::with_standby(std::shared_ptr<Executor> first, const PlanRoute& route,
+                                                      const Control& control, ActiveGates gates) {
+  // A result that stays on another node must be stored once.
+  if (!route.standby || route.plan.result_to != ResultTo::kSource) return first;
+  const Standby& standby = *route.standby;
+  const auto client = std::make_shared<ClusterClient>(transport_, cluster_, options_.connect_timeout);
+  gates.caches = standby_caches(gates.caches, loaded_.chain, standby.plan, route.plan, cluster_);
+  if (const auto installed = deploy_cuts(*client, standby.plan, {}, control, gates, true); !installed) {
+    if (!control.cancel.cancelled()) add_note("requests are not hedged: " + installed.error().message);
+    return first;
+  }
+  const auto route_to = [&](adapt::PlanId id, const Plan& plan, std::shared_ptr<Executor> executor) {
+    return std::make_shared<const adapt::Route>(
+        adapt::Route{.id = id, .plan = id, .executor = std::move(executor), .name = placement_text(cluster_, plan)});
+  };
+  const std::vector routes{route_to(0, route.plan, std::move(first)),
+                           route_to(1, standby.plan, std::make_shared<CutExecutor>(client, options_.fetches))};
+  adapt::SwitchingOptions switching = options_.standby;
+  switching.waits_for_route = false;
+  switching.hedging = standby.policy;
+  auto both = std::make_shared<adapt::SwitchingExecutor>(std::move(switching));
+  both->set_routes(routes, {{0, {.links = {0}, .expected = standby.first_latency}}, {1, {.expected = standby.latency}}});
+  return both;
+}
+
+std::shared_ptr<adapt::SwitchingExecutor> ModelExecutor::hedged() const {
+  const MutexLock lock(mutex_);
+  return std::dynamic_pointer_cast<adapt::SwitchingExecutor>(executor_);
 }
 
 Result<DeployReport> ModelExecutor::open(const LocalRoute& route, const Control& control) {
@@ -270,6 +301,13 @@ Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Contr
                                  .first = first,
                                  .sample = borrow_inputs(loaded_.sample),
                                  .name = fmt::format("model '{}'", loaded_.model.name())};
+  if (chosen.plan.result_to == ResultTo::kSource) {
+    const Question question = chosen.request(control.cancel).question;
+    const std::optional<double> limit = question.limits.of(Objective::kLatency);
+    options.hedging = {.deadline = limit ? std::optional(Millis(*limit)) : std::nullopt,
+                       .duplicates = loaded_.chain.noise_cut == 0,
+                       .is_last_resort = question.prefers_full_model || question.objective != Objective::kLatency};
+  }
   options.install = [this, plans, installations, active, first](adapt::PlanId id,
                                                                 const CancelToken& cancel) -> Result<std::shared_ptr<Executor>> {
     const adapt::KnownPlan& known = plans->known(id);
@@ -360,14 +398,20 @@ Result<InferResponse> ModelExecutor::warm_up(const InferRequest& request) {
     const MutexLock lock(mutex_);
     executor = executor_;
   }
+  // A warm-up shows whether the first plan works, and its time is not typical.
+  if (std::dynamic_pointer_cast<adapt::SwitchingExecutor>(executor))
+    executor = std::make_shared<CutExecutor>(client_, options_.fetches);
   Result<InferResponse> response = executor->run(request);
   if (response) tally_.learn(*response);
   return response;
 }
 
 std::vector<std::string> ModelExecutor::notes() const {
+  const auto both = hedged();
+  const std::optional<std::string> standby = both ? both->standby_in_use() : std::nullopt;
   const MutexLock lock(mutex_);
   std::vector<std::string> notes = notes_;
+  if (standby) notes.push_back(fmt::format("its route is overdue, and results come from the standby '{}'", *standby));
   notes.insert(notes.end(), sharing_notes_.begin(), sharing_notes_.end());
   return notes;
 }

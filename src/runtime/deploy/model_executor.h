@@ -32,10 +32,11 @@ struct ModelExecutorOptions {
   // A gate that cannot work is switched off, with a warning in the log and in notes(), so that an unattended task keeps running.
   // Otherwise it is an error.
   bool is_unattended = false;
-  Features source = {};            // such as Feature::kMixedSources, which rules out some gates
-  bool runs_untiled_here = false;  // TilingOptions::runs_rest_here
-  TileSharing tile_sharing = {};   // of a plan with tiles
-  SourcePolicy policy = {};        // checked for every plan before it is installed
+  Features source = {};                  // such as Feature::kMixedSources, which rules out some gates
+  bool runs_untiled_here = false;        // TilingOptions::runs_rest_here
+  TileSharing tile_sharing = {};         // of a plan with tiles
+  SourcePolicy policy = {};              // checked for every plan before it is installed
+  adapt::SwitchingOptions standby = {};  // of the executor between a plan and its standby
 };
 
 // What reports on a route. Those of other kinds of routes are null.
@@ -63,6 +64,9 @@ class ModelExecutor final : public Executor {
   // A request that bypasses the gates at the source, and is not counted.
   Result<InferResponse> warm_up(const InferRequest& request);
 
+  // Of a PlanRoute with a standby; otherwise null. Its plan 0 is the first one.
+  std::shared_ptr<adapt::SwitchingExecutor> hedged() const;
+
   // Whether a frame may be sent as uncompressed pixels: it is decoded on this machine, and crosses no link.
   bool takes_pixels() const { return takes_pixels_; }
   // The exits by RunAnswer::ending - 1.
@@ -86,6 +90,9 @@ class ModelExecutor final : public Executor {
   // `is_standby`: a node that refuses a shared cache gets a private one, as it does when unattended.
   Result<DeployReport> deploy_cuts(ClusterClient& client, const Plan& plan, const NodeShares& shares, const Control& control,
                                    ActiveGates& active, bool is_standby = false);
+  // `first`, hedged on the route's standby if that can be installed.
+  std::shared_ptr<Executor> with_standby(std::shared_ptr<Executor> first, const PlanRoute& route, const Control& control,
+                                         ActiveGates gates);
   void add_note(const std::string& note);
   void follow_input_form(const Plan& plan);
   void use(std::shared_ptr<Executor> executor, const ActiveGates& active);

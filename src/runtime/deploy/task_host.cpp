@@ -25,9 +25,10 @@ TaskHost::TaskHost(const LoadedModel& loaded, Transport& transport, TaskHostOpti
       switching_(options_.switching ? std::make_shared<adapt::SwitchingExecutor>(*options_.switching) : nullptr) {}
 
 Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, const Cluster& cluster, const Control& control) {
+  const auto previous = hedged();
   Replicas replicas;
   // On the same nodes the replicas stay, with their gates' state, and each node exchanges the shares of the two plans itself.
-  if (std::ranges::equal(routes_, routes, is_on_same_nodes)) {
+  if (!is_on_standby_ && std::ranges::equal(routes_, routes, is_on_same_nodes)) {
     const MutexLock lock(mutex_);
     replicas = replicas_;
   }
@@ -48,15 +49,25 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
     adopt(std::move(replicas));
   else
     next->abort = installed_->abort;
-  installed_ = std::move(next);
+  const auto replaced = std::exchange(installed_, std::move(next));
   if (switching_) switching_->set_routes({installed_});
   routes_ = routes;
+  // The standbys have no share, so the new routes could starve the requests that they have left.
+  if (std::exchange(is_on_standby_, false) && replaced && switching_->traffic().in_flight > 1) replaced->abort.cancel();
+  // Otherwise their last request would wait for that.
+  for (const auto& both : previous) both->end_trials();
   return report;
 }
 
 Result<DeployReport> TaskHost::deploy(ModelExecutor& replica, const ModelRoute& route, const Control& control) const {
   TIDELINE_TRY(const DeployReport report, replica.deploy(route, control));
-  if (!options_.warm_up) return report;
+  const auto* const next = std::get_if<PlanRoute>(&route);
+  // A warm-up would only delay the requests that the same engine is running.
+  const auto was_standby = [&](const ModelRoute& present) {
+    const auto* const was = std::get_if<PlanRoute>(&present);
+    return next != nullptr && was != nullptr && was->standby && was->standby->plan.route == next->plan.route;
+  };
+  if (!options_.warm_up || std::ranges::any_of(routes_, was_standby)) return report;
   InferRequest request = *options_.warm_up;
   request.cancel = control.cancel;
   for (int n = 0; n < kWarmUps; ++n) TIDELINE_CHECK_OK(replica.warm_up(request));
@@ -77,7 +88,24 @@ std::shared_ptr<const adapt::Route> TaskHost::retire() {
   return std::exchange(installed_, nullptr);
 }
 
+std::vector<std::shared_ptr<adapt::SwitchingExecutor>> TaskHost::hedged() const {
+  std::vector<std::shared_ptr<adapt::SwitchingExecutor>> all;
+  const MutexLock lock(mutex_);
+  for (const auto& replica : replicas_)
+    if (auto both = replica->hedged()) all.push_back(std::move(both));
+  return all;
+}
+
+bool TaskHost::has_lost_route() const {
+  return !switching_->active() || std::ranges::any_of(hedged(), &adapt::SwitchingExecutor::has_lost_route);
+}
+
 void TaskHost::abort() {
+  const auto standbys = hedged();
+  for (const auto& both : standbys) both->abort(0);
+  is_on_standby_ = !standbys.empty() && standbys.size() == routes_.size() &&
+                   std::ranges::all_of(standbys, [](const auto& both) { return both->active().has_value(); });
+  if (is_on_standby_) return;
   if (const auto route = retire()) route->abort.cancel();
 }
 

@@ -40,7 +40,7 @@ class TaskHost {
   // Make before break: installs a route for each replica, and only then sends requests by them. Those in flight end on the
   // previous ones. After kOverloaded the previous routes are removed, to free their shares. `cluster` has the addresses to use.
   Result<DeployReport> apply(const std::vector<ModelRoute>& routes, const Cluster& cluster, const Control& control);
-  // The routes are down: their requests are retried after the next apply().
+  // The routes are down: their requests are retried on their standbys, or after the next apply().
   void abort();
 
   // For requests that share one recurrent state. `second` runs on the boxes of each result. REQUIRES: apply().
@@ -53,6 +53,8 @@ class TaskHost {
   std::shared_ptr<ModelExecutor> model() const;
   // REQUIRES: TaskHostOptions::switching.
   const adapt::SwitchingExecutor& switching() const { return *switching_; }
+  // A route or a standby has failed, and needs apply(). REQUIRES: the same.
+  bool has_lost_route() const;
   bool takes_pixels() const;
   // What the gates have done on all routes so far, by position in loaded.gates.
   std::vector<GateCount> gates() const;
@@ -61,6 +63,7 @@ class TaskHost {
  private:
   using Replicas = std::vector<std::shared_ptr<ModelExecutor>>;
   Result<DeployReport> deploy(ModelExecutor& replica, const ModelRoute& route, const Control& control) const;
+  std::vector<std::shared_ptr<adapt::SwitchingExecutor>> hedged() const;
   // Requests no longer take the present routes.
   std::shared_ptr<const adapt::Route> retire();
   // Replaces the replicas, and keeps their counts.
@@ -73,6 +76,7 @@ class TaskHost {
   // Of the thread in apply().
   std::shared_ptr<const adapt::Route> installed_;
   std::vector<ModelRoute> routes_;
+  bool is_on_standby_ = false;
   adapt::InstallId installations_ = 0;
   mutable Mutex mutex_;
   Replicas replicas_ TIDELINE_GUARDED_BY(mutex_);

@@ -1,0 +1,46 @@
+#!/usr/bin/python3
+"""A slow link fails no request, so only hedges move the results to the gateway and back. NumPy judges the state."""
+import json
+import subprocess
+import unittest
+
+import numpy as np
+from node_tasks_test import COORDINATOR, READINGS, TIMEOUT_S, SiteTest, sensors
+
+
+class Hedging(SiteTest):
+    def test_state_advances_once_on_either_route(self):
+        site, rows, tasks = self.site, [], ("here", "hosted")
+        source = {"mqtt": site.address("broker"), "topic": "pump", "fields": ["a", "b"], "gap": "never"}
+        site.add_running_sum("sum", READINGS)
+        site.write("cameras.yaml", {"hosted": source})
+        site.write_tasks(here={"model": "sum", "frames": source, "events": [site.sink(COORDINATOR)]}, hosted={"model": "sum"})
+        site.broker.server.command.append("-v")
+        site.broker.start()
+        site.server.start()
+        site.gateway.start("--emulation-input", "--link=server=rtt:1ms,bandwidth:1Gbit/s", has_input=True)
+        site.coordinator.start("--switch-interval", "1h")
+        site.wait_for("no subscriptions", lambda: sum("Sending SUBACK to tideline" in line for line in site.lines) >= len(tasks))
+
+        def results_come_from(node):
+            rows.extend(sensors.rows_from(len(rows), sensors.LENGTH))
+            subprocess.run(["mosquitto_pub", *site.broker.client, "-t", "pump", "-l"], text=True, check=True, timeout=TIMEOUT_S,
+                           input="".join(json.dumps({"a": a, "b": b}) + "\n" for a, b in rows[-sensors.LENGTH:]))
+            sums = np.cumsum(sensors.expected(rows)).tolist()
+            events = [site.wait_for_events(COORDINATOR, task, len(sums)) for task in tasks]
+            for own in events:
+                self.assertEqual(sensors.results(own), sums)
+            return all(own[-1]["nodes"][-1] == node for own in events)
+
+        site.wait_for("no result of the server", lambda: results_come_from("server"))
+        print("server=rtt:700ms,bandwidth:1Gbit/s", file=site.gateway.process.stdin, flush=True)
+        site.wait_for(site.status, lambda: results_come_from("gateway") and all(site.task(task)["notes"] for task in tasks))
+        self.assertIn("results come from the standby", site.task("here")["notes"][0])
+        self.assertGreater(site.task("here")["hedges"], 0)
+        print("server=rtt:1ms,bandwidth:1Gbit/s", file=site.gateway.process.stdin, flush=True)
+        site.wait_for(site.status, lambda: results_come_from("server") and not any(site.task(task)["notes"] for task in tasks))
+        self.assertEqual([site.task(task)["failed"] for task in tasks], [0, 0])
+
+
+if __name__ == "__main__":
+    unittest.main()
