@@ -13,7 +13,7 @@ sys.path.insert(0, str(ROOT / "tests" / "chaos"))
 
 from processes import Failure, Service, wait_for  # noqa: E402
 
-__all__ = ["BINARY", "ROOT", "Failure", "Json", "Model", "Row", "Site", "tideline", "wait_for"]
+__all__ = ["BINARY", "ROOT", "Failure", "Json", "Model", "Row", "Service", "Site", "tideline", "wait_for"]
 
 BINARY = os.path.abspath(os.environ.get("TIDELINE_BINARY", "build/bench/bin/tideline"))
 THIRD_PARTY = ROOT / "build" / "third_party"
