@@ -52,7 +52,7 @@ class FleetAdapt(unittest.TestCase):
         self.server.start()
         task = self.wait_for_results_on("server")
         self.assertEqual(task["failed"], 0, self.site.lines)
-        self.assertGreater(task["retries"], 0)
+        self.assertGreater(task["retries"] + task["hedges"], 0)
         switches = self.site.status()["switches"]
         self.assertIn("node 'server' is down", switches[0]["why"])
         self.assertEqual([(move["task"], move["to"]) for move in switches[0]["tasks"]], [("hall", "on gateway")])

@@ -104,7 +104,7 @@ class Adapt(unittest.TestCase):
         self.stream.send_signal(signal.SIGINT)
         report = json.loads(self.stream.stdout.read())
         self.assertEqual((report["failed"], report["verified"]), (0, True), self.log())
-        self.assertGreaterEqual(report["retries"], 1)
+        self.assertGreaterEqual(report["retries"] + report["hedges"], 1)
         self.assertGreaterEqual(len(report["switches"]), 6)
         self.assertEqual(set(report["switches"][0]), {"at_ms", "from", "to", "why", "downtime_ms"})
         self.assertEqual(len((self.folder / "events.jsonl").read_bytes().splitlines()), report["requests"])

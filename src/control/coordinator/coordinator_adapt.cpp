@@ -20,6 +20,8 @@ constexpr double kStuckFactor = 2;
 constexpr double kStuckCoresMin = 0.2;
 // In switch intervals. A congested link may look dead, and is measured when its tasks have left it.
 constexpr double kSuspectIntervals = 3;
+// A lost packet or a busy scheduler keeps a task on its standby for less.
+constexpr Millis kStandbyTimeMin{3000};
 constexpr std::size_t kMovesNamed = 4;
 constexpr std::size_t kFleetSwitchesKept = 20;
 
@@ -170,7 +172,7 @@ FleetObservation Coordinator::observe(SteadyTime now) {
     const bool is_late = task->runner && task->place && !task->deployment && (has_stalled || task->traffic->is_late());
     // Hedges bridge a short fault. After that the task needs a plan with reservations.
     const std::optional<Millis> on_standby = task->place ? task->traffic->time_on_standby() : std::nullopt;
-    const bool is_hedged = on_standby >= setup_.switch_interval;
+    const bool is_hedged = on_standby >= std::max(setup_.switch_interval, kStandbyTimeMin);
     for (const TaskRoute& route : is_late || on_standby ? task->plan.routes : TaskPlacement())
       for (const SiteResource& resource : resources_on(task->task, route)) {
         if (!is_late && !is_hedged && !is_out(seen.seen, resource)) continue;

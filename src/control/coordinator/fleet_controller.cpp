@@ -19,6 +19,8 @@ constexpr double kPenaltyMax = 6;
 // In switch intervals.
 constexpr double kPenaltyDelay = 0.4;
 constexpr Millis kDelayNoise{5};
+// An echo through two busy hosts can take so much longer on a healthy link.
+constexpr Millis kDelayNotable{20};
 // Install, trial and switch of a basis take no time, but a step each.
 constexpr int kStepsPerUpdate = 6;
 
@@ -109,7 +111,8 @@ Outage FleetController::basis_for(const adapt::Conditions& conditions) const {
     const Millis unit = cluster_.links[i].rtt + kDelayNoise;
     const Slowness was = planned(link);
     const double was_delay = 1 + was.delay / unit;
-    const double delay = next_factor(was_delay, (conditions.links[i].rtt + kDelayNoise) / unit, late_.contains(link));
+    const bool is_delayed = late_.contains(link) && conditions.links[i].rtt > cluster_.links[i].rtt + kDelayNotable;
+    const double delay = next_factor(was_delay, (conditions.links[i].rtt + kDelayNoise) / unit, is_delayed);
     const Slowness slowness{
         .factor = next_factor(was.factor, 1 / conditions.links[i].bandwidth, late_.contains(link), penalty(link)),
         .delay = std::abs(delay - was_delay) < 1e-6 ? was.delay : (delay - 1) * unit};
